@@ -22,12 +22,13 @@ const (
 	LevelPacked                       // the writes of all servers share entries of the log: see package pack of server/consensus
 	LevelIncr                         // nodes can be incremented: see [znode.OpIncr]
 	LevelIdempotency                  // writes can carry a key: see [wire.Idempotency]
+	LevelMigration                    // a cluster can take over from a running ZooKeeper, and hand back
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
 	LevelStrict = LevelIdempotency // see [access.Table.StrictCaller] and [znode.Txn].Strict
 
-	LevelNewest = LevelIdempotency // the newest one that this release knows
+	LevelNewest = LevelMigration // the newest one that this release knows
 )
 
 // changes says what each level has changed, in the words that an operator reads before raising it. Everything that Apply does in another
@@ -43,6 +44,8 @@ var changes = [LevelNewest + 1]string{
 
 	LevelIdempotency: "writes can carry idempotency keys, revoking a credential also stops its writes in flight, " +
 		"ACLs can name SASL principals, a grant can create its own path, and a full cluster accepts writes that add no data",
+
+	LevelMigration: "the cluster can take over from a running ZooKeeper, and hand back",
 }
 
 // Changes says what the level has changed; empty for one that this release does not know.
