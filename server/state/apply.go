@@ -10,13 +10,17 @@ import (
 )
 
 // Begin begins to apply an entry and returns its number of commands; each [State.Step] applies one. entry must not change until the
-// last Step; nothing of it is kept after that. An entry that cannot be decoded has no commands.
+// last Step; nothing of it is kept after that. An entry that cannot be decoded has no commands, and
+// neither has one that violates its [Order].
 func (s *State) Begin(entry []byte) (Header, int) {
 	s.decoder.Reset(entry)
 	var err error
 	s.header, s.left, s.capacity, err = decodeHeader(&s.decoder)
 	if err != nil {
 		return Header{}, 0
+	}
+	if s.level >= LevelPipelined && !s.positions.admit(s.header) {
+		s.left = 0
 	}
 	return s.header, s.left
 }

@@ -32,6 +32,7 @@ type Header struct {
 	Boot   session.Boot
 	Number uint64 // number of the entry in this boot of the server; an entry that is proposed again keeps it
 	TimeMS int64  // wall clock of the proposer, ms since 1970: only for ctime and mtime
+	Order  Order
 }
 
 // Batch collects the commands of one entry. The zero value is an empty batch. Its methods retain none of their arguments.
@@ -61,8 +62,10 @@ func (b *Batch) Reset(keepBytes int) {
 // Entry appends the log entry with header h to dst.
 func (b *Batch) Entry(dst []byte, h Header) []byte {
 	fields := 6
-	if b.capacity > 0 {
-		fields++
+	if h.Order != OrderNone {
+		fields = 8
+	} else if b.capacity > 0 {
+		fields = 7
 	}
 	dst = wire.AppendArray(dst, fields)
 	dst = wire.AppendUint(dst, EntryVersion)
@@ -71,8 +74,11 @@ func (b *Batch) Entry(dst []byte, h Header) []byte {
 	dst = wire.AppendUint(dst, h.Number)
 	dst = wire.AppendInt(dst, h.TimeMS)
 	dst = wire.AppendUint(dst, uint64(b.count))
-	if b.capacity > 0 {
+	if fields > 6 {
 		dst = wire.AppendInt(dst, b.capacity)
+	}
+	if fields > 7 {
+		dst = wire.AppendUint(dst, uint64(h.Order))
 	}
 	return append(dst, b.commands...)
 }
@@ -199,7 +205,10 @@ func decodeHeader(d *wire.Decoder) (h Header, count int, capacity int64, err err
 	if fields > 6 {
 		capacity = d.Int()
 	}
-	for range fields - 7 {
+	if fields > 7 {
+		h.Order = Order(d.Uint8())
+	}
+	for range fields - 8 {
 		d.Skip()
 	}
 	switch {

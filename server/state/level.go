@@ -26,6 +26,8 @@ const (
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
+	LevelPipelined = LevelMigration // a server can have several entries in flight: see [Order]
+
 	LevelStrict = LevelIdempotency // see [access.Table.StrictCaller] and [znode.Txn].Strict
 
 	LevelNewest = LevelMigration // the newest one that this release knows
@@ -45,7 +47,8 @@ var changes = [LevelNewest + 1]string{
 	LevelIdempotency: "writes can carry idempotency keys, revoking a credential also stops its writes in flight, " +
 		"ACLs can name SASL principals, a grant can create its own path, and a full cluster accepts writes that add no data",
 
-	LevelMigration: "the cluster can take over from a running ZooKeeper, and hand back",
+	LevelMigration: "writes are pipelined; " +
+		"the cluster can take over from a running ZooKeeper, and hand back",
 }
 
 // Changes says what the level has changed; empty for one that this release does not know.

@@ -51,7 +51,7 @@ func (s *State) Refound() error {
 		return errZxidsUsedUp
 	}
 	s.zxid++
-	s.refounding = true
+	s.refounding, s.positions = true, nil
 	var open []session.ID
 	s.sessions.Each(0, func(i session.Info) bool {
 		open = append(open, i.ID)

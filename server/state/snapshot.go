@@ -37,6 +37,7 @@ type Snapshot struct {
 	imported   imported
 	observers  observers
 	keys       []*keyRecord
+	positions  positions
 	refounding bool
 }
 
@@ -47,6 +48,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.clock, n.servers, n.sessions, n.tombstones = s.sessions.Snapshot()
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = slices.Clone(s.keys.queue), s.refounding
+	n.positions = slices.Clone(s.positions)
 	return n
 }
 
@@ -86,6 +88,7 @@ const (
 
 	sectionKey        = 10 // [10, user, key, request, expiry, reply]: an idempotency key, in expiry order
 	sectionRefounding = 11 // [11]: the next entry is the first of a restored cluster
+	sectionPosition   = 14 // [14, server, boot, number]: see [Order]
 )
 
 // WriteTo writes the snapshot to w in the format of chunk.go. It holds shared for a short time for each shard of the tree. It returns
@@ -151,6 +154,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	for _, r := range n.keys {
 		out.end(r.appendTo(out.begin(keyFields, sectionKey)))
+	}
+	for _, p := range n.positions {
+		out.end(p.appendTo(out.begin(positionFields, sectionPosition)))
 	}
 	if n.refounding {
 		out.end(out.begin(1, sectionRefounding))
@@ -296,6 +302,9 @@ func (l *restorer) value(d *wire.Decoder) error {
 	case section == sectionKey && l.state.level >= LevelIdempotency:
 		want = keyFields
 		l.state.keys.add(decodeKeyRecord(d))
+	case section == sectionPosition && l.state.level >= LevelPipelined:
+		want = positionFields
+		l.state.positions = append(l.state.positions, decodePosition(d))
 	case section == sectionRefounding:
 		want, l.state.refounding = 1, true
 	case section == sectionTombstone:

@@ -21,6 +21,7 @@ type State struct {
 
 	observers observers
 	keys      keyTable
+	positions positions
 
 	refounding bool // between Refound and the first entry
 
@@ -95,6 +96,9 @@ func (s *State) Digest() uint64 {
 	}
 	if len(s.keys.queue) > 0 {
 		b = wire.AppendUint(b, s.keys.digest)
+	}
+	for _, p := range s.positions {
+		b = p.appendTo(b)
 	}
 	if s.refounding {
 		b = wire.AppendBool(b, true)

@@ -1,0 +1,65 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// Order constrains when an entry takes effect. A server with several entries in flight needs it,
+// because the log may lose, duplicate and reorder them. It is ignored below [LevelPipelined].
+type Order uint8
+
+// The values are part of the log format.
+const (
+	// OrderNone entries always take effect. Their server has no other entry in flight.
+	OrderNone Order = iota
+	// OrderFirst entries always take effect, and may be followed by an OrderNext entry.
+	OrderFirst
+	// OrderNext entries are skipped unless the entry with the previous number has taken effect.
+	OrderNext
+)
+
+// position identifies the latest ordered entry of a server that has taken effect.
+type position struct {
+	server session.Server
+	boot   session.Boot
+	number uint64
+}
+
+const positionFields = 4 // in a snapshot, including the section
+
+// positions is sorted by server.
+type positions []position
+
+// admit reports whether the entry with header h takes effect, and records it if so. Duplicates are
+// admitted: their commands are idempotent and repeat the recorded replies.
+func (ps *positions) admit(h Header) bool {
+	if h.Order == OrderNone {
+		return true
+	}
+	i, found := slices.BinarySearchFunc(*ps, h.Server, func(p position, s session.Server) int { return cmp.Compare(p.server, s) })
+	var last position
+	if found {
+		last = (*ps)[i]
+	}
+	if h.Order != OrderFirst && (h.Boot != last.boot || h.Number > last.number+1) {
+		return false
+	}
+	if next := (position{h.Server, h.Boot, h.Number}); !found {
+		*ps = slices.Insert(*ps, i, next)
+	} else if h.Boot > last.boot || h.Boot == last.boot && h.Number > last.number {
+		(*ps)[i] = next
+	}
+	return true
+}
+
+func (p position) appendTo(b []byte) []byte {
+	return wire.AppendUint(wire.AppendUint(wire.AppendUint(b, uint64(p.server)), uint64(p.boot)), p.number)
+}
+
+func decodePosition(d *wire.Decoder) position {
+	return position{session.Server(d.Uint()), session.Boot(d.Uint()), d.Uint()}
+}
