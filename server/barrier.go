@@ -1,21 +1,28 @@
 package server
 
-// barrierState tracks the read barrier of one connection, in queue positions.
+import "slices"
+
+// barrierState tracks the read barriers of one connection, in queue positions. Barriers overlap,
+// so that callers who share the connection do not wait for each other's round trips.
 type barrierState struct {
-	inFlight  bool
-	wanted    uint64 // the last read that needs a barrier
-	armed     uint64 // the last read that the barrier in flight covers
-	confirmed uint64 // the last read that a completed barrier covers
+	wanted    uint64   // the last read that needs a barrier
+	requested uint64   // the last read for which one was requested
+	armed     []uint64 // the last read that each barrier in flight covers; they complete in order
+	confirmed uint64   // the last read that a completed barrier covers
 }
+
+// needed reports whether another barrier should be requested.
+func (b *barrierState) needed() bool { return b.wanted > b.requested && len(b.armed) < pendingMax }
 
 // requestBarrier requests one barrier for all reads queued since the previous barrier, and resumes
 // stalled reads. It reports whether it did either.
 func (c *conn) requestBarrier() bool {
 	c.mu.Lock()
 	stalled := c.stalled && len(c.out) < outHighBytes
-	needed := !c.barrier.inFlight && c.barrier.wanted > c.barrier.confirmed && !c.closing
+	needed := c.barrier.needed() && !c.closing
 	if needed {
-		c.barrier.inFlight, c.barrier.armed = true, c.barrier.wanted
+		c.barrier.requested = c.barrier.wanted
+		c.barrier.armed = append(c.barrier.armed, c.barrier.wanted)
 	}
 	c.mu.Unlock()
 	if needed {
@@ -34,8 +41,8 @@ func (c *conn) BarrierDone(last bool, err error) {
 		return // the server is shutting down
 	}
 	c.mu.Lock()
-	c.barrier.inFlight = false
-	c.barrier.confirmed = c.barrier.armed
+	c.barrier.confirmed = c.barrier.armed[0]
+	c.barrier.armed = slices.Delete(c.barrier.armed, 0, 1)
 	c.mu.Unlock()
 	c.resume()
 	c.requestBarrier()

@@ -190,7 +190,7 @@ func (c *conn) waitUntil(ready func() bool) bool {
 	defer c.backpressured.Store(false)
 	for !c.closing && !ready() {
 		c.backpressured.Store(true)
-		if c.stalled || !c.barrier.inFlight && c.barrier.wanted > c.barrier.confirmed {
+		if c.stalled || c.barrier.needed() {
 			// The queue may be full of reads that are ready or still need a barrier.
 			c.mu.Unlock()
 			moved := c.requestBarrier()

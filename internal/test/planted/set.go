@@ -140,7 +140,7 @@ var coreBugs = []Bug{
 		Name:   "barrier-of-another",
 		Breaks: "a read waits for a barrier that began behind it: one that was under way already counts for it too",
 		Edits: []overlay.Replacement{edit("server/barrier.go",
-			"c.barrier.confirmed = c.barrier.armed", "c.barrier.confirmed = c.barrier.wanted")},
+			"c.barrier.confirmed = c.barrier.armed[0]", "c.barrier.confirmed = c.barrier.wanted")},
 		Suite: simulated(`\bP1\b`),
 	},
 	{
