@@ -106,15 +106,15 @@ func (f *freshness) awaitCurrent() bool {
 	return f.awaitLog(b.done) && b.err == nil
 }
 
-// awaitLog reports whether done is closed before the log stops making progress. A proposal is at
-// most two entries away; if both were applied without a result, a snapshot has skipped it.
+// awaitLog reports whether done is closed before the log stops making progress. If the pending
+// entries, at least two, were applied without a result, a snapshot has skipped the proposal.
 func (f *freshness) awaitLog(done <-chan struct{}) bool {
 	if f.raft.diskStalled() {
 		return false
 	}
 	timer := time.NewTimer(f.raft.progressTimeout())
 	defer timer.Stop()
-	_, first := f.proposer.Progress()
+	made, first := f.proposer.Progress()
 	for before := first; ; timer.Reset(f.raft.progressTimeout()) {
 		select {
 		case <-done:
@@ -125,7 +125,7 @@ func (f *freshness) awaitLog(done <-chan struct{}) bool {
 		if isClosed(done) {
 			return true
 		}
-		if applied == before || applied >= first+2 {
+		if applied == before || applied >= max(made, first+2) {
 			return false
 		}
 		before = applied

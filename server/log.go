@@ -8,6 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 )
 
@@ -52,6 +54,12 @@ type timedLog interface {
 	DiskStalled() bool
 }
 
+// pipelinedLog is implemented by logs that let a server overlap its entries.
+type pipelinedLog interface {
+	Window() consensus.Window
+	Pipeline(cmd []byte) (consensus.Submission, error)
+}
+
 func openLog(cfg consensus.Config, m consensus.Machine) (Log, error) {
 	l, err := consensus.Open(cfg, m)
 	if err != nil {
@@ -74,6 +82,20 @@ func (l *raftLog) open(open func(consensus.Config, consensus.Machine) (Log, erro
 	l.process, _ = l.Log.(processLog)
 	l.timed, _ = l.Log.(timedLog)
 	return err
+}
+
+// forProposer returns the proposer's view of the log. level returns the applied feature level.
+func (l *raftLog) forProposer(level func() state.Level) proposer.Log {
+	pipelined, ok := l.Log.(pipelinedLog)
+	if !ok {
+		return proposer.Log{Submit: l.Submit}
+	}
+	return proposer.Log{Submit: l.Submit, Pipeline: pipelined.Pipeline, Window: func() consensus.Window {
+		if level() < state.LevelPipelined {
+			return consensus.Window{}
+		}
+		return pipelined.Window()
+	}}
 }
 
 // timing returns the log's measurements, or nil if it has none.

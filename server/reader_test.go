@@ -17,7 +17,7 @@ func TestReadFlushesDeferredWrite(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := notStarted()
 			b.proposer = proposer.New[waiter]()
-			go b.proposer.Run(t.Context(), state.Header{}, func(*batch) {}, func(context.Context, []byte) error { return nil })
+			go b.proposer.Run(t.Context(), state.Header{}, func(*batch) {}, proposer.Log{Submit: func(context.Context, []byte) error { return nil }})
 			c := newConn(b, nil, newNativeConn)
 			b.proposer.Write(&c.writer, time.Hour, func(b *batch) { b.Commands.Write(1, 0, nil) })
 			c.writeDeferred = true

@@ -119,7 +119,7 @@ func (s *Server) logConfig(accept func()) consensus.Config {
 func (s *Server) startTasks(ctx context.Context) {
 	keeper := &housekeeper{backend: &s.backend, leaseLapsed: s.monitor.stalls.leaseLapsed}
 	s.tasks.Go(func() {
-		err := s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.Submit)
+		err := s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.forProposer(s.replica.level))
 		if ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
 			s.fatal(fmt.Errorf("the log no longer accepts entries: %w", err))
 		}

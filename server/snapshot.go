@@ -77,6 +77,7 @@ func (r *replica) Recover(from io.Reader) error {
 func (r *replica) resync(before *store) {
 	r.watches.with(func(t *watch.Table[*conn]) { t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, r.addFired) })
 	r.deliverFired()
+	r.proposer.SnapshotInstalled()
 	r.lease.reconcile(r.st.Sessions(), r.now())
 	for _, c := range r.conns.allBound() {
 		c.skippedEntries()

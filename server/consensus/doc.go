@@ -113,6 +113,9 @@
 // come from all replicas into one entry, so that a commit of all costs as much as one of each, see package pack. Nobody answers. When the leader
 // changes, there is no connection, or the entry has not come back after a while, Submit proposes it to Dragonboat.
 //
+// [Log.Pipeline] leaves the retries to its caller, which can then overlap commands and resend them
+// in order. The machine must enforce that order.
+//
 // # Snapshots
 //
 // A snapshot is written when the log since the last one is as large as that one, and at least 64 MiB. So snapshots cost no more than the log

@@ -58,6 +58,7 @@ func newLog(cfg Config, m Machine) *Log {
 	e, signal := &l.env, func() chan struct{} { return make(chan struct{}, 1) }
 	l.submitter = submitter{env: e, packer: pack.New(), submissions: submissions{waiting: map[uint64]chan struct{}{}}}
 	l.submitter.packer.Serial = l.pacer.diskBound
+	l.submitter.packer.Start = l.submitter.startPack
 	l.barrier = barrier{env: e, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}
 	l.roster = roster{env: e, machine: m, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
 	l.adapter = adapter{env: e, peers: &l.peers, roster: &l.roster}
@@ -174,7 +175,7 @@ func (l *Log) open() error {
 		Listener: listener, Credentials: creds, Plaintext: l.cfg.Plaintext, Insecure: l.cfg.InsecureRaft, Shard: shardID,
 		Replica: l.cfg.ReplicaID, Cluster: l.cfg.Cluster, Members: members, Book: l.book, Joins: l.joins,
 		Dial: l.cfg.Dial, Answer: l.answer, Level: l.dir.level.Load, Admit: l.admit, Meet: l.guard.meet, SpaceFor: l.cfg.spaceForSnapshot, DurableIndex: l.durable.Load,
-		Reads: &l.reads, ReadIndex: l.answerRead, TakeEntry: l.submitter.takeEntry,
+		Reads: &l.reads, ReadIndex: l.answerRead, TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
 		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat,
 		Log: l.cfg.Log, Metrics: l.stats.set,
 	}

@@ -15,6 +15,7 @@ type pacer struct {
 	self       uint64
 	timeout    atomic.Int64 // the election timeout
 	conditions atomic.Pointer[timing.Conditions]
+	window     atomic.Pointer[Window]
 
 	mu           sync.Mutex
 	election     timing.Election
@@ -29,6 +30,7 @@ func newPacer(self uint64, electionMin time.Duration) *pacer {
 	p := &pacer{self: self, election: timing.Election{Min: electionMin}}
 	p.timeout.Store(int64(electionMin))
 	p.conditions.Store(new(timing.Conditions))
+	p.window.Store(new(Window))
 	return p
 }
 
@@ -74,6 +76,9 @@ func (p *pacer) update(now time.Time, c timing.Conditions, survived func(uint64,
 	timeout := p.election.Update(now, c.Round())
 	p.timeout.Store(int64(timeout))
 	p.conditions.Store(&c)
+	var w Window
+	w.Entries, w.Interval, w.Near = c.Window()
+	p.window.Store(&w)
 	return timeout
 }
 
@@ -84,9 +89,4 @@ func (p *pacer) recentElections() int {
 	return len(p.elections)
 }
 
-// diskBound reports whether slow syncs dominate a commit. Raft handles no acknowledgement during a
-// sync, so a second entry in flight would delay the first by a whole sync.
-func (p *pacer) diskBound() bool {
-	c := p.conditions.Load()
-	return c.Sync >= slowSyncMin && c.Round() < 3*c.Sync
-}
+func (p *pacer) diskBound() bool { return p.conditions.Load().DiskBound() }

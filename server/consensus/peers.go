@@ -67,7 +67,7 @@ func (p *peers) responding(now time.Time) (all []timing.Peer) {
 	defer p.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(p.byID)) {
 		if peer := p.byID[id]; now.Sub(peer.last.Sent) < sampleValidFor+2*peer.last.RTT {
-			all = append(all, timing.Peer{ID: id, RTT: peer.rtt.Value(), Sync: peer.last.Answer.Info.Sync})
+			all = append(all, timing.Peer{ID: id, RTT: peer.rtt.Value(), BaseRTT: peer.rtt.Min(), Sync: peer.last.Answer.Info.Sync})
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -13,18 +14,20 @@ import (
 
 // submissions are the Submits of this process that have not been applied, by sequence number.
 type submissions struct {
+	last atomic.Uint64
+
 	mu      sync.Mutex
-	next    uint64
 	waiting map[uint64]chan struct{}
 }
 
-func (s *submissions) add() (seq uint64, applied <-chan struct{}) {
-	c := make(chan struct{})
+// await returns a channel that closes when the next copy of an entry is applied.
+func (s *submissions) await(seq uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.next++
-	s.waiting[s.next] = c
-	return s.next, c
+	if s.waiting[seq] == nil {
+		s.waiting[seq] = make(chan struct{})
+	}
+	return s.waiting[seq]
 }
 
 func (s *submissions) remove(seq uint64) {
@@ -55,42 +58,21 @@ type submitter struct {
 
 // submit implements [Log.Submit].
 func (s *submitter) submit(ctx context.Context, cmd []byte) error {
-	if len(cmd) == 0 || len(cmd) > CommandBytesMax {
-		return ErrCommandTooLarge
-	}
-	if err := ctx.Err(); err != nil {
+	sub, err := s.newSubmission(cmd)
+	if err != nil {
 		return err
 	}
-	seq, applied := s.submissions.add()
-	defer s.submissions.remove(seq)
-	entry := appendEntry(make([]byte, 0, 31+len(cmd)), origin{replica: s.cfg.ReplicaID, boot: s.boot, seq: seq}, cmd)
-	s.stats.submits.Inc()
-	if sentIn := s.leadership.view(); s.handOver(sentIn, entry) {
-		s.stats.proposals.Inc()
-		if done, err := s.awaitHandedOver(ctx, applied, sentIn, len(entry)); done || err != nil {
-			return err
-		}
+	defer sub.Close()
+	for err = ctx.Err(); err == nil && !sub.done; err = sub.Wait(ctx) {
+		sub.Send()
 	}
-	for retries := 0; ; {
-		sentIn, sentAt, timeout := s.leadership.view(), time.Now(), s.pacer.commitTimeout(len(entry), retries)
-		var request *dragonboat.RequestState
-		if sentIn.leader != 0 {
-			s.stats.proposals.Inc()
-			request = s.raft.propose(entry, timeout)
-		}
-		if done, err := s.awaitApplied(ctx, applied, request, sentIn); done || err != nil {
-			return err
-		}
-		if sentIn == s.leadership.view() && time.Since(sentAt) > timeout/2 { // timed out, not rejected
-			retries++
-		}
-	}
+	return err
 }
 
 // handOver gives an entry to the leader, which packs it with those of other replicas. It reports false if the entry must be proposed to Raft.
-func (s *submitter) handOver(to *view, entry []byte) bool {
+func (s *submitter) handOver(to *view, entry []byte, pipelined bool) bool {
 	leader := to.leader
-	if leader == 0 || s.cfg.PackLevel == 0 || s.cfg.Level() < s.cfg.PackLevel || len(entry) > pack.EntryBytesMax {
+	if leader == 0 || s.cfg.PackLevel == 0 || s.cfg.Level() < s.cfg.PackLevel || !pipelined && len(entry) > pack.EntryBytesMax {
 		return false
 	}
 	voters := s.raft.shardInfo().Replicas
@@ -99,9 +81,18 @@ func (s *submitter) handOver(to *view, entry []byte) bool {
 	case !votes || len(voters) == 1:
 		return false
 	case leader == s.cfg.ReplicaID:
-		return s.packer.Add(leader, entry)
+		return s.pack(leader, entry, pipelined)
+	case pipelined:
+		return s.entries.SendPipelined(leader, to.term, name, entry, to.changed)
 	}
 	return s.entries.Send(leader, to.term, name, entry, s.pacer.ticks(handOverTicks))
+}
+
+func (s *submitter) pack(from uint64, entry []byte, pipelined bool) bool {
+	if pipelined {
+		return s.packer.AddPipelined(entry)
+	}
+	return s.packer.Add(from, entry)
 }
 
 // awaitHandedOver returns true when the submission has been applied, false when it should be proposed to Raft, because it may be lost.
@@ -123,15 +114,25 @@ func (s *submitter) awaitHandedOver(ctx context.Context, applied <-chan struct{}
 	}
 }
 
-// takeEntry packs an entry that another replica has handed over. If this one does not know yet that it leads, or no longer does, Dragonboat gets it.
-func (s *submitter) takeEntry(from uint64, entry []byte) bool {
+func (s *submitter) takeEntry(from uint64, entry []byte) bool     { return s.take(from, entry, false) }
+func (s *submitter) takePipelined(from uint64, entry []byte) bool { return s.take(from, entry, true) }
+
+// take packs an entry that another replica has handed over. If this one does not know yet that it leads, or no longer does, Dragonboat gets it.
+func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 	if by, _, ok := splitEntry(entry); !ok || by.replica != from {
 		return false
 	}
-	if !s.leads() || !s.packer.Add(from, entry) {
+	if !s.leads() || !s.pack(from, entry, pipelined) {
 		s.raft.propose(entry, s.pacer.commitTimeout(0, 0))
 	}
 	return true
+}
+
+// startPack proposes a pack once, without waiting. If it is lost, its senders retry.
+func (s *submitter) startPack(entry []byte) {
+	if s.leads() {
+		s.raft.propose(entry, s.pacer.commitTimeout(len(entry), 0))
+	}
 }
 
 // proposePack proposes a pack until it has been applied or this replica leads no more. Then those who have handed over its entries propose them

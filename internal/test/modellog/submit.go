@@ -10,10 +10,11 @@ import (
 
 // submission is a Submit that has not returned. Guarded by Cluster.mu.
 type submission struct {
-	entry    entry
-	applied  chan struct{}      // closed some time after the first copy was applied
-	proposal consensus.Proposal // the newest copy: the real log's rules say when another one is due
-	proposed uint64             // how many there were
+	entry     entry
+	applied   chan struct{}      // closed some time after the first copy was applied
+	proposal  consensus.Proposal // the newest copy: the real log's rules say when another one is due
+	proposed  uint64             // how many there were
+	pipelined bool               // the caller retries, so applied also closes when another copy is due
 }
 
 // Submit puts cmd into the log and returns nil when this replica has applied it, as consensus.Log does.
@@ -41,6 +42,10 @@ func (l *Log) Submit(ctx context.Context, cmd []byte) error {
 		defer c.mu.Unlock()
 		l.withdraw(s)
 	}()
+	return l.await(ctx, s)
+}
+
+func (l *Log) await(ctx context.Context, s *submission) error {
 	select {
 	case <-s.applied:
 		return nil
@@ -100,7 +105,11 @@ func (l *Log) pack(e entry) {
 
 // reconsider proposes a submission again if that is due.
 func (l *Log) reconsider(s *submission) {
-	if slices.Contains(l.submissions, s) && s.proposal.Due(l.view.leader, l.view.term) {
+	switch {
+	case !slices.Contains(l.submissions, s) || !s.proposal.Due(l.view.leader, l.view.term):
+	case s.pipelined:
+		l.release(s.entry.from)
+	default:
 		l.propose(s)
 	}
 }

@@ -10,9 +10,12 @@
 //
 // # When a pack is complete
 //
-// A server has one entry under way and sends the next one when that has been applied. So a pack waits for the servers that had an entry in
+// A server in lockstep has one entry in flight and sends the next one when that has been applied. So a pack waits for the servers that had an entry in
 // the last one, or one that came meanwhile: see [Company]. An entry that is alone does not wait, and the next pack does not wait for it:
 // with few writes each takes the time of one commit. A server's entry waits for its clients by the same rule.
+//
+// Pipelined entries wait for no other server, and for the previous pack only if [Packer].Serial
+// says so.
 //
 // # What it does not do
 //

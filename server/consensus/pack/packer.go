@@ -2,6 +2,7 @@ package pack
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,10 @@ const (
 
 	// packBytesMax bounds a pack: what is collected and what is under way have this much memory each.
 	packBytesMax = 1 << 20
+
+	// pipelinedBytesMax bounds a pack with pipelined entries. Large ones must pass through it too,
+	// or they would overtake small ones.
+	pipelinedBytesMax = 12 << 20
 )
 
 // Packer collects entries while a pack is under way. Its zero value is not ready for use.
@@ -20,12 +25,16 @@ type Packer struct {
 	// Serial reports whether even a single entry must be applied before the next pack starts. Set
 	// it before Run; nil means never.
 	Serial func() bool
+	// Start proposes a pack with pipelined entries, without waiting for it or retaining it. Set it
+	// before Run; if it is nil, such packs are serial.
+	Start func(pack []byte)
 
 	mu sync.Mutex
 	// guarded by mu
-	open  []byte   // a pack
-	count int      // its entries
-	from  []uint64 // the servers that have made them, each once
+	open      []byte   // a pack
+	count     int      // its entries
+	from      []uint64 // the servers that have made them, each once
+	pipelined bool     // it contains a pipelined entry
 
 	wake chan struct{} // capacity 1: an entry was added
 }
@@ -49,11 +58,29 @@ func (p *Packer) Add(server uint64, entry []byte) bool {
 		p.from = append(p.from, server)
 	}
 	p.mu.Unlock()
+	p.signal()
+	return true
+}
+
+// AddPipelined is like Add for a server that has several entries in flight. Such entries are
+// proposed in order and never wait for other servers.
+func (p *Packer) AddPipelined(entry []byte) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.open)+len(entry) > pipelinedBytesMax {
+		return false
+	}
+	p.open, p.pipelined = add(p.open, entry), true
+	p.count++
+	p.signal()
+	return true
+}
+
+func (p *Packer) signal() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
 	}
-	return true
 }
 
 // Run calls propose with one pack after the other until ctx ends. propose returns when the pack has been applied or given up, and does not
@@ -66,9 +93,12 @@ func (p *Packer) Run(ctx context.Context, propose func(entry []byte)) {
 	alone <- nil
 	for p.await(ctx, &company) {
 		began := time.Now()
+		if cap(pack) > 2*packBytesMax {
+			pack = nil
+		}
 		p.mu.Lock()
-		count := p.count
-		pack, p.open, p.count = p.open, pack[:0], 0
+		count, pipelined := p.count, p.pipelined
+		pack, p.open, p.count, p.pipelined = p.open, pack[:0], 0, false
 		from, p.from = p.from, from[:0]
 		p.mu.Unlock()
 		entry := pack
@@ -76,7 +106,13 @@ func (p *Packer) Run(ctx context.Context, propose func(entry []byte)) {
 			for entry = range Entries(pack) {
 			}
 		}
-		if count == 1 && (p.Serial == nil || !p.Serial()) {
+		overlap := p.Serial == nil || !p.Serial()
+		if overlap && pipelined && p.Start != nil {
+			p.Start(entry)
+			company.Expect(0, began)
+			continue
+		}
+		if overlap && !pipelined && count == 1 {
 			select {
 			case memory := <-alone:
 				entry = append(memory[:0], entry...)
@@ -108,10 +144,18 @@ func (p *Packer) await(ctx context.Context, company *Company) bool {
 	return ctx.Err() == nil
 }
 
-// servers returns how many servers have an entry in the open pack.
-func (p *Packer) servers() int { return p.serversWith(nil) }
+// servers returns how many servers have an entry in the open pack. A pipelined entry must not
+// linger, so it counts as more than can be expected.
+func (p *Packer) servers() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pipelined {
+		return math.MaxInt32
+	}
+	return len(p.from)
+}
 
-// serversWith counts others, too.
+// serversWith counts the servers that are in others or have a lockstep entry in the open pack.
 func (p *Packer) serversWith(others []uint64) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

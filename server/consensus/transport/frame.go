@@ -25,7 +25,8 @@ const (
 	frameReadQuestion frameKind = 8 // the question of package readindex, only to servers whose Info says that they know it
 	frameReadAnswer   frameKind = 9 // the answer to it, on the same connection
 
-	frameEntry frameKind = 10 // an entry for the log, only to servers marked for a feature level that has it
+	frameEntry     frameKind = 10 // an entry for the log, only to servers marked for a feature level that has it
+	framePipelined frameKind = 11 // like frameEntry, from a server with several entries in flight
 )
 
 // bytesMax is the limit for a payload of this kind, 0 for an unknown kind.
@@ -39,6 +40,8 @@ func (k frameKind) bytesMax() int {
 		return queryBytesMax
 	case frameEntry:
 		return entryHeadBytes + entryBytesMax
+	case framePipelined:
+		return entryHeadBytes + pipelinedBytesMax
 	case frameInfo, frameServers:
 		return infoBytesMax
 	}

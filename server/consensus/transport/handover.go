@@ -47,6 +47,31 @@ func (t *Transport) NewEntrySender(ctx context.Context) *EntrySender {
 // Send hands an entry to the member with this id and name, which leads in term and must know feature levels. It reports false if there is no
 // connection yet, or if the member does not take the entry within limit.
 func (s *EntrySender) Send(id, term uint64, name string, entry []byte, limit time.Duration) bool {
+	return s.send(id, term, name, frameEntry, entry, func(l *link, frame []byte) error {
+		l.conn.SetWriteDeadline(time.Now().Add(limit))
+		_, err := l.conn.Write(frame)
+		return err
+	})
+}
+
+// SendPipelined is like Send for an entry of any size that must not overtake earlier ones. It
+// blocks while the connection is congested but making progress, or until abort is closed.
+func (s *EntrySender) SendPipelined(id, term uint64, name string, entry []byte, abort <-chan struct{}) bool {
+	return s.send(id, term, name, framePipelined, entry, func(l *link, frame []byte) error {
+		written := make(chan struct{})
+		defer close(written)
+		defer time.AfterFunc(abortAfter, func() {
+			select {
+			case <-abort:
+				socketOf(l.conn).Close()
+			case <-written:
+			}
+		}).Stop()
+		return l.write(frame)
+	})
+}
+
+func (s *EntrySender) send(id, term uint64, name string, kind frameKind, entry []byte, write func(*link, []byte) error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := &s.links
@@ -59,11 +84,14 @@ func (s *EntrySender) Send(id, term uint64, name string, entry []byte, limit tim
 	}
 	self, _ := l.t.cfg.Book.Entry(l.t.cfg.Replica)
 	h := handover{l.t.cfg.Replica, self.Moves, entry}
-	l.frame = sealFrame(h.appendTo(append(l.frame[:0], make([]byte, frameHeaderBytes)...)), frameEntry)
-	p, now := l.peers[id], time.Now()
-	p.link.used = now
-	p.link.conn.SetWriteDeadline(now.Add(limit))
-	if _, err := p.link.conn.Write(l.frame); err != nil {
+	l.frame = sealFrame(h.appendTo(append(l.frame[:0], make([]byte, frameHeaderBytes)...)), kind)
+	p := l.peers[id]
+	p.link.used = time.Now()
+	err := write(p.link.link, l.frame)
+	if cap(l.frame) > keepBytes {
+		l.frame = nil
+	}
+	if err != nil {
 		l.failed(id)
 		return false
 	}
@@ -81,7 +109,7 @@ func (s *EntrySender) Lost(id uint64) {
 }
 
 // entry takes an entry from those from whom Raft's messages are taken.
-func (c *inboundConn) entry(payload []byte) error {
+func (c *inboundConn) entry(payload []byte, take func(from uint64, entry []byte) bool) error {
 	h, err := decodeHandover(payload)
 	if err != nil {
 		return err
@@ -89,7 +117,7 @@ func (c *inboundConn) entry(payload []byte) error {
 	if admitted, err := c.admits(h.from, h.moves); !admitted {
 		return err
 	}
-	if !c.t.cfg.TakeEntry(h.from, h.entry) {
+	if !take(h.from, h.entry) {
 		return frameError("entry did not originate from its sender")
 	}
 	return nil

@@ -132,7 +132,9 @@ func (c *inboundConn) receive() error {
 		case frameReadQuestion:
 			err = c.readQuestion(payload)
 		case frameEntry:
-			err = c.entry(payload)
+			err = c.entry(payload, c.t.cfg.TakeEntry)
+		case framePipelined:
+			err = c.entry(payload, c.t.cfg.TakePipelined)
 		case frameServers:
 			err = c.t.servers(payload)
 		case frameLevel:

@@ -19,6 +19,9 @@ const (
 	// entryBytesMax bounds an entry that is handed over. The log hands over smaller ones only.
 	entryBytesMax = 1 << 20
 
+	// pipelinedBytesMax bounds a pipelined entry: the largest command and its header.
+	pipelinedBytesMax = 16<<20 + 1<<10
+
 	// growBytes is how much of a frame is allocated before any of its payload has come. After that the buffer doubles
 	// each time it is full.
 	growBytes = 64 << 10
@@ -92,6 +95,8 @@ const (
 	// sidePauseMin is the time until another attempt at a connection besides that for messages. It doubles up to sidePauseMax.
 	sidePauseMin = 100 * time.Millisecond
 	sidePauseMax = 5 * time.Second
+	// abortAfter is how long the write of a pipelined entry blocks before it can be aborted.
+	abortAfter = 10 * time.Millisecond
 	// sideIdleMax is how long such a connection is kept unused. The peer closes it after idleTimeout.
 	sideIdleMax = time.Minute
 

@@ -138,7 +138,11 @@ func (l *link) send(kind frameKind, payloadBytesMax int, m raftpb.Marshaler) err
 		l.buf = make([]byte, max(need, 4<<10))
 	}
 	payload := raftpb.MustMarshalTo(m, l.buf[frameHeaderBytes:cap(l.buf)])
-	frame := sealFrame(l.buf[:frameHeaderBytes+len(payload)], kind)
+	return l.write(sealFrame(l.buf[:frameHeaderBytes+len(payload)], kind))
+}
+
+// write writes a frame, for as long as that makes progress.
+func (l *link) write(frame []byte) error {
 	for piece := range slices.Chunk(frame, writeStepBytes) {
 		l.conn.SetWriteDeadline(time.Now().Add(l.stall))
 		if _, err := l.conn.Write(piece); err != nil {

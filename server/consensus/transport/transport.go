@@ -72,6 +72,8 @@ type Config struct {
 	// TakeEntry gets an entry that a replica hands over for the log, and does not retain it. It reports false if that replica has not made it.
 	// Nil: all are dropped.
 	TakeEntry func(from uint64, entry []byte) bool
+	// TakePipelined is the same for [EntrySender.SendPipelined]. Nil: TakeEntry is used.
+	TakePipelined func(from uint64, entry []byte) bool
 
 	// HeartbeatOverdue is how long Raft may produce no heartbeat or heartbeat response before the
 	// transport repeats the last one. Zero: never.
@@ -136,6 +138,9 @@ func New(cfg Config) *Transport {
 	}
 	if cfg.TakeEntry == nil {
 		cfg.TakeEntry = func(uint64, []byte) bool { return true }
+	}
+	if cfg.TakePipelined == nil {
+		cfg.TakePipelined = cfg.TakeEntry
 	}
 	if cfg.Refuse == nil {
 		cfg.Refuse = func(uint64) error { return nil }

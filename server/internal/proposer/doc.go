@@ -1,5 +1,21 @@
-// Package proposer batches the commands of one server into log entries.
+// Package proposer batches the commands of one server into log entries, and matches the applied
+// entries with their waiters.
 //
-// Commands collect in an open batch while the previous entry is in flight. Keeping one entry in
-// flight per server preserves command order and minimizes messages and fsyncs for a given load.
+// Commands collect in an open batch, which is sealed and sent in one of two modes:
+//
+//   - In lockstep, one entry is in flight, and the next one lingers for the writers that were just
+//     served. This minimizes messages and fsyncs. It is used when commits are very fast, and for
+//     closed-loop writers in a cluster with short round trips.
+//   - Otherwise entries are pipelined: they leave without lingering, paced by [consensus.Window].
+//
+// # Invariants
+//
+// The log may lose, duplicate and reorder entries. These rules hold regardless:
+//
+//   - Entries first take effect in the order of their numbers. One that is sent while its
+//     predecessor is in flight has [state.OrderNext], so the state skips it if it arrives early.
+//   - Waiters are claimed once and in entry order, because connections match replies by position.
+//   - If the oldest entry was lost or skipped, all entries in flight are resent in order.
+//   - Only entries that were in flight when a snapshot was installed can take effect without
+//     their waiters. Their resent copies deliver the recorded replies.
 package proposer

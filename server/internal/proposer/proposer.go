@@ -1,14 +1,13 @@
 package proposer
 
 import (
-	"context"
 	"math"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/consensus/pack"
 	"github.com/coxswain-io/coxswain/server/measure"
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // Writer is a source of writes, such as a connection. Its callbacks run under the proposer's lock
@@ -17,23 +16,35 @@ type Writer struct {
 	Closed  func() bool // reports whether a blocked write should be abandoned
 	Blocked func(bool)  // called before and after waiting for capacity
 
-	lastBatch uint64 // number of the last sealed batch with a command from this writer
+	lastBatch   uint64    // number of the last sealed batch with a command from this writer
+	replies     int       // recent replies that no write has followed yet
+	promptUntil time.Time // when those stop being recent
 }
 
-// Proposer collects commands and submits them one entry at a time. It is safe for concurrent use.
+// Proposer collects commands and submits them as log entries. It is safe for concurrent use.
 // The fill callbacks run under its lock.
 type Proposer[W any] struct {
-	wake chan struct{} // capacity 1: the open batch is due
+	wake    chan struct{} // capacity 1: the open batch is due
+	applied atomic.Uint64 // batches applied
 
 	mu        sync.Mutex
 	capacity  sync.Cond // signaled when the open batch is sealed
 	open      *Batch[W]
-	unclaimed *Batch[W] // the entry in flight, until it is first applied
-	number    uint64    // of the latest entry
-	sealed    uint64    // batches sealed
-	applied   uint64    // batches applied
-	returned  int       // writes from the previous batch's writers since it was applied
+	unclaimed []recipients[W] // of the entries after claimed, in order
+	claimed   uint64          // number of the latest entry whose waiters were claimed
+	sealed    uint64          // batches sealed
+	returned  int             // writes from the previous batch's writers since it was applied
+	loop      loopDetector
+	draining  bool // no entry is sent until none is in flight
 	closed    bool
+}
+
+// recipients are the waiters of an entry in flight.
+type recipients[W any] struct {
+	waiters  []W
+	writers  []*Writer
+	sealedAt time.Duration
+	sentAt   time.Time
 }
 
 // New returns a proposer that collects commands until [Proposer.Run] submits them.
@@ -59,6 +70,7 @@ func (p *Proposer[W]) Write(from *Writer, delay time.Duration, fill func(*Batch[
 		return false
 	}
 	fill(p.open)
+	p.loop.observe(time.Now(), from)
 	sealed := p.sealed
 	if from.lastBatch == sealed {
 		p.returned++
@@ -132,51 +144,13 @@ func (p *Proposer[W]) Progress() (made, applied uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open.Empty() {
-		return p.sealed, p.applied
+		return p.sealed, p.applied.Load()
 	}
-	return p.sealed + 1, p.applied
+	return p.sealed + 1, p.applied.Load()
 }
 
-// Run submits batches until submit fails or ctx is canceled. finish encodes the periodic commands
-// of a sealed batch. submit must block until the entry has been applied locally.
-func (p *Proposer[W]) Run(ctx context.Context, header state.Header, finish func(*Batch[W]), submit func(context.Context, []byte) error) error {
-	var entry []byte
-	var linger pack.Company
-	for b := new(Batch[W]); ; b.reset() {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-p.wake:
-		}
-		linger.Await(ctx, p.returnedWrites, p.wake)
-		began := time.Now()
-		if b = p.seal(b); b.Empty() {
-			continue
-		}
-		finish(b)
-		if b.Commands.Len() > 0 {
-			p.mu.Lock()
-			p.number++
-			p.unclaimed, header.Number, header.TimeMS = b, p.number, began.UnixMilli()
-			p.mu.Unlock()
-			entry = b.Commands.Entry(entry[:0], header)
-			if err := submit(ctx, entry); err != nil {
-				return err
-			}
-		}
-		p.mu.Lock()
-		p.unclaimed = nil
-		p.applied++
-		p.mu.Unlock()
-		linger.Expect(len(b.writers), began)
-		if cap(entry) > keepBytes {
-			entry = nil
-		}
-	}
-}
-
-// seal returns the open batch and replaces it with spare.
-func (p *Proposer[W]) seal(spare *Batch[W]) *Batch[W] {
+// seal replaces the open batch with spare, and returns it and the number of batches sealed.
+func (p *Proposer[W]) seal(spare *Batch[W]) (*Batch[W], uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	b := p.open
@@ -189,7 +163,7 @@ func (p *Proposer[W]) seal(spare *Batch[W]) *Batch[W] {
 		}
 		p.capacity.Broadcast()
 	}
-	return b
+	return b, p.sealed
 }
 
 // returnedWrites is the count that lingering waits for. A batch that is full or renews the lease
@@ -203,15 +177,34 @@ func (p *Proposer[W]) returnedWrites() int {
 	return p.returned
 }
 
-// Claim returns the waiters of the entry with the given number the first time it is applied, and
-// nil for duplicates. The slice is valid until submit returns.
+// expect makes the waiters of b claimable as those of the next entry.
+func (p *Proposer[W]) expect(b *Batch[W], now time.Time) {
+	r := recipients[W]{slices.Clone(b.Waiters), slices.Clone(b.writers), b.sealedAt, now}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.unclaimed = append(p.unclaimed, r)
+}
+
+// Claim returns the waiters of the entry with the given number, which is taking effect. It returns
+// nil if they were claimed before, or if those of an earlier entry are still waiting.
 func (p *Proposer[W]) Claim(number uint64) (waiters []W, sealedAt time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b := p.unclaimed
-	if b == nil || number != p.number {
+	if len(p.unclaimed) == 0 || number != p.claimed+1 {
 		return nil, 0
 	}
-	p.unclaimed, p.returned = nil, 0
-	return b.Waiters, b.sealedAt
+	r, now := p.unclaimed[0], time.Now()
+	p.unclaimed, p.claimed, p.returned = slices.Delete(p.unclaimed, 0, 1), p.claimed+1, 0
+	for _, w := range r.writers {
+		w.replied(now, now.Sub(r.sentAt))
+	}
+	return r.waiters, r.sealedAt
+}
+
+// SnapshotInstalled holds back new entries until those in flight are claimed. The snapshot may
+// contain some of them, and later entries would then take effect without their waiters.
+func (p *Proposer[W]) SnapshotInstalled() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.draining = true
 }

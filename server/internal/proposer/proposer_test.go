@@ -24,7 +24,7 @@ func start(t *testing.T, p *Proposer[string], latency time.Duration) (finish fun
 	began, done := time.Now(), make(chan error)
 	var entries []string
 	go func() {
-		done <- p.Run(ctx, state.Header{}, func(*Batch[string]) {}, func(context.Context, []byte) error {
+		done <- p.Run(ctx, state.Header{}, func(*Batch[string]) {}, Log{Submit: func(context.Context, []byte) error {
 			at, number := time.Since(began), uint64(len(entries)+1)
 			time.Sleep(latency)
 			stale, _ := p.Claim(number - 1)
@@ -34,7 +34,7 @@ func start(t *testing.T, p *Proposer[string], latency time.Duration) (finish fun
 			}
 			entries = append(entries, fmt.Sprint(at, " ", strings.Join(waiters, ",")))
 			return nil
-		})
+		}})
 	}()
 	return func() string {
 		time.Sleep(time.Second)

@@ -18,6 +18,8 @@ type Peer struct {
 	ID   uint64
 	RTT  time.Duration
 	Sync time.Duration // 0 if the peer does not report it
+
+	BaseRTT time.Duration // the shortest recent RTT, which excludes queueing and scheduling
 }
 
 // Conditions is what one server has measured.

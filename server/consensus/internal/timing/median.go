@@ -25,3 +25,8 @@ func (m *Median) Value() time.Duration {
 	slices.Sort(sorted[:n])
 	return sorted[(n-1)/2]
 }
+
+// Min returns the smallest of the samples, or 0 without any.
+func (m *Median) Min() time.Duration {
+	return slices.Min(m.samples[:max(1, min(m.count, uint64(len(m.samples))))])
+}

@@ -1,0 +1,57 @@
+package timing
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// pipelineMin is the shortest commit that is worth overlapping. Faster commits are dominated
+	// by CPU time, which batching saves.
+	pipelineMin = 2 * time.Millisecond
+	// nearRTTMax separates zones from regions.
+	nearRTTMax = 5 * time.Millisecond
+	// entriesPerCommit is how many entries a server may send in the time of one commit. A write
+	// waits for the next one, which adds at most 2 % to its latency.
+	entriesPerCommit = 48
+	// intervalMin bounds the entry rate of a server, and so the CPU time spent per entry.
+	intervalMin = 500 * time.Microsecond
+)
+
+// quorumRTT returns the propagation delay to the nearest majority.
+func (c Conditions) quorumRTT() time.Duration {
+	needed := min(c.quorum()-1, len(c.Peers))
+	if needed == 0 {
+		return 0
+	}
+	rtts := make([]time.Duration, len(c.Peers))
+	for i, p := range c.Peers {
+		rtts[i] = p.BaseRTT
+	}
+	slices.Sort(rtts)
+	return rtts[needed-1]
+}
+
+// DiskBound reports whether a leader should commit one group of entries at a time. Raft handles no
+// acknowledgement during a sync, so starting another sync to save less than a round trip would
+// delay the previous entries by more than that.
+func (c Conditions) DiskBound() bool { return c.Sync >= pipelineMin && c.Sync > c.quorumRTT() }
+
+// Window returns how many entries this server may have in flight and the interval between them.
+// near reports whether commits are limited by disks and CPUs rather than by distance.
+func (c Conditions) Window() (entries int, interval time.Duration, near bool) {
+	rtt := c.quorumRTT()
+	network := rtt
+	for _, p := range c.Peers {
+		if p.ID == c.Leader {
+			rtt, network = max(rtt, p.BaseRTT), network+p.BaseRTT
+		}
+	}
+	commit := network + c.Sync
+	if rtt == 0 || commit < pipelineMin {
+		return 1, 0, true
+	}
+	interval = max(commit/entriesPerCommit, intervalMin)
+	// The window fills only if commits take twice as long as expected. Batches then grow instead.
+	return int(2 * commit / interval), interval, rtt < max(nearRTTMax, c.Sync)
+}

@@ -1,0 +1,99 @@
+package consensus
+
+import (
+	"context"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+)
+
+// Window describes how a replica should overlap its commands under the measured round-trip and
+// fsync times. It affects only performance.
+type Window struct {
+	Entries  int           // commands in flight; below 2, overlapping does not pay
+	Interval time.Duration // minimum time between two commands
+	Near     bool          // disks and CPUs limit commits, so fewer commands give more throughput
+}
+
+// Submission is a command whose retries the caller controls, so that it can keep several commands
+// in order. Its methods must not be called concurrently.
+type Submission interface {
+	// Send proposes a copy of the command. Copies usually enter the log in the order of their Send
+	// calls, but may be lost or reordered. Send may block while the network is congested.
+	Send()
+	// Wait must follow a Send. It returns nil once a copy has been applied locally or another Send
+	// is due; the machine knows which. It fails like [Log.Submit].
+	Wait(ctx context.Context) error
+	// Close releases the submission. Copies that were sent may still be applied.
+	Close()
+}
+
+// Window returns the current window.
+func (l *Log) Window() Window { return *l.pacer.window.Load() }
+
+// Pipeline returns an unsent submission of cmd, or [ErrCommandTooLarge]. It does not retain cmd.
+// Every member must run a release that supports pipelining, which a feature level can ensure.
+func (l *Log) Pipeline(cmd []byte) (Submission, error) {
+	s, err := l.submitter.newSubmission(cmd)
+	if err != nil {
+		return nil, err
+	}
+	s.pipelined = true
+	return s, nil
+}
+
+// submission implements [Submission], and the attempts of [Log.Submit]. The first copy is handed
+// over to the leader if possible, and later ones are proposed to Raft.
+type submission struct {
+	*submitter
+	seq       uint64
+	entry     []byte
+	pipelined bool
+	timeouts  int // proposals that timed out
+
+	// The latest copy.
+	applied    <-chan struct{}
+	sentIn     *view
+	lateAt     time.Time // a later failure is a timeout rather than a rejection
+	handedOver bool
+	request    *dragonboat.RequestState
+	done       bool // Wait saw it applied
+}
+
+func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
+	if len(cmd) == 0 || len(cmd) > CommandBytesMax {
+		return nil, ErrCommandTooLarge
+	}
+	s.stats.submits.Inc()
+	from := origin{replica: s.cfg.ReplicaID, boot: s.boot, seq: s.submissions.last.Add(1)}
+	return &submission{submitter: s, seq: from.seq, entry: appendEntry(make([]byte, 0, 31+len(cmd)), from, cmd)}, nil
+}
+
+func (s *submission) Send() {
+	first := s.sentIn == nil
+	if first || s.pipelined { // the machine may have skipped a pipelined copy that was applied
+		s.applied = s.submissions.await(s.seq)
+	}
+	s.sentIn, s.request = s.leadership.view(), nil
+	if s.handedOver = first && s.handOver(s.sentIn, s.entry, s.pipelined); s.sentIn.leader == 0 {
+		return
+	}
+	if s.stats.proposals.Inc(); !s.handedOver {
+		timeout := s.pacer.commitTimeout(len(s.entry), s.timeouts)
+		s.request, s.lateAt = s.raft.propose(s.entry, timeout), time.Now().Add(timeout/2)
+	}
+}
+
+func (s *submission) Wait(ctx context.Context) (err error) {
+	if s.handedOver {
+		s.done, err = s.awaitHandedOver(ctx, s.applied, s.sentIn, len(s.entry))
+		return err
+	}
+	s.done, err = s.awaitApplied(ctx, s.applied, s.request, s.sentIn)
+	if !s.done && s.sentIn == s.leadership.view() && time.Now().After(s.lateAt) {
+		s.timeouts++
+	}
+	return err
+}
+
+func (s *submission) Close() { s.submissions.remove(s.seq) }

@@ -1,0 +1,66 @@
+package proposer
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// inFlightBytesMax matches the leader's flow control window for one follower.
+	inFlightBytesMax = 8 << 20
+	// backlogMax is roughly how long the bytes in flight may take to commit. A lease renewal
+	// queues behind them, so it is well below the lease.
+	backlogMax = time.Second
+)
+
+// byteWindow limits the bytes in flight to what the log has recently committed. Like TCP's slow
+// start it doubles with each round trip, but on a narrow link it stays at one batch.
+type byteWindow struct {
+	committed float64 // decays with the time constant backlogMax
+	at        time.Time
+}
+
+func (w *byteWindow) recent(now time.Time) float64 {
+	return w.committed * math.Exp(-float64(now.Sub(w.at))/float64(backlogMax))
+}
+
+func (w *byteWindow) commit(now time.Time, bytes int) {
+	w.committed, w.at = w.recent(now)+float64(bytes), now
+}
+
+func (w *byteWindow) limit(now time.Time) int {
+	return int(min(BatchBytesMax+w.recent(now), inFlightBytesMax))
+}
+
+const (
+	// loopWrites is the number of writes that a loopDetector averages over.
+	loopWrites = 32
+	// The load counts as a closed loop from loopEnter until the share drops below loopLeave.
+	loopEnter, loopLeave = 0.85, 0.5
+)
+
+// loopDetector tells closed-loop writers, which write again right after each reply, from writes
+// that arrive independently.
+type loopDetector struct {
+	share  float64 // of recent writes that promptly followed a reply
+	closed bool
+}
+
+// replied records a reply to w after a commit that took the given time.
+func (w *Writer) replied(now time.Time, took time.Duration) {
+	if now.After(w.promptUntil) {
+		w.replies = 0
+	}
+	w.replies++
+	w.promptUntil = now.Add(took / 2)
+}
+
+func (d *loopDetector) observe(now time.Time, from *Writer) {
+	prompt := 0.0
+	if from.replies > 0 && !now.After(from.promptUntil) {
+		from.replies--
+		prompt = 1
+	}
+	d.share += (prompt - d.share) / loopWrites
+	d.closed = d.share > loopEnter || d.closed && d.share > loopLeave
+}
