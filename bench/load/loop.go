@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 )
@@ -9,11 +10,21 @@ import (
 // loop is a run of callers.
 type loop struct {
 	*recorder
-	step  func(ctx context.Context, c *caller, n int) error
-	begin time.Time
-	rate  float64 // operations per second; 0: closed
+	step    func(ctx context.Context, c *caller, n int) error
+	begin   time.Time
+	rate    float64 // operations per second; 0: closed
+	poisson bool
 
-	next atomic.Int64 // at a fixed rate: the number of the next call
+	next    atomic.Int64 // at a fixed rate: the number of the next call
+	arrival atomic.Int64 // with Poisson arrivals: when the latest call is due
+}
+
+// nextDue returns when the next call of an open loop is due.
+func (l *loop) nextDue() time.Duration {
+	if l.poisson {
+		return time.Duration(l.arrival.Add(int64(rand.ExpFloat64() / l.rate * float64(time.Second))))
+	}
+	return time.Duration(float64(l.next.Add(1)-1) / l.rate * float64(time.Second))
 }
 
 func (l *loop) now() time.Duration { return time.Since(l.begin) }
@@ -51,7 +62,7 @@ func (l *loop) fixedRate(ctx context.Context, i int, c *caller) {
 	var timer = time.NewTimer(0)
 	defer timer.Stop()
 	for n := i; ; n++ {
-		due := time.Duration(float64(l.next.Add(1)-1) / l.rate * float64(time.Second))
+		due := l.nextDue()
 		if due >= l.end() {
 			return
 		}
@@ -59,6 +70,9 @@ func (l *loop) fixedRate(ctx context.Context, i int, c *caller) {
 			timer.Reset(wait)
 			select {
 			case <-timer.C:
+				if l.poisson { // Go's timers are up to a millisecond late, which is not the service's latency
+					due = min(l.now(), due+time.Millisecond)
+				}
 			case <-ctx.Done():
 				return
 			}

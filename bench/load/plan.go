@@ -12,6 +12,7 @@ type Plan struct {
 	Clients  int
 	Callers  int     // of each client
 	Rate     float64 // operations to start per second; 0: closed loop
+	Poisson  bool    // operations at Rate arrive independently instead of evenly
 	Keys     int     // nodes of each client, used in turn; 0: as many as the workload needs
 	Children int     // of the node to list; 0: 1000
 	Size     int     // bytes of data per node

@@ -82,7 +82,7 @@ func (p Plan) callers(ctx context.Context, f *fleet, w Workload) ([]*caller, err
 func (p Plan) measure(ctx context.Context, w Workload, callers []*caller, progress func(Progress)) (Result, error) {
 	calls, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	l := &loop{recorder: newRecorder(len(callers), p.Warmup, p.Warmup+p.Duration), step: w.step, rate: p.Rate, begin: time.Now()}
+	l := &loop{recorder: newRecorder(len(callers), p.Warmup, p.Warmup+p.Duration), step: w.step, rate: p.Rate, poisson: p.Poisson, begin: time.Now()}
 	var working sync.WaitGroup
 	for i, c := range callers {
 		working.Go(func() { l.run(calls, i, c) })

@@ -26,7 +26,7 @@ func eachSystem(t *testing.T, servers int, test func(t *testing.T, ctx context.C
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), testMax)
 			t.Cleanup(cancel)
-			c, err := s.start(ctx, servers)
+			c, err := s.start(ctx, new(site), servers)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -322,7 +322,7 @@ func TestAMissingSystemSaysWhatToDo(t *testing.T) {
 		if missing == nil {
 			t.Errorf("%s is nowhere, and not missing", s.name)
 		}
-		if _, err := s.start(t.Context(), 1); err == nil {
+		if _, err := s.start(t.Context(), new(site), 1); err == nil {
 			t.Errorf("%s is nowhere, and started", s.name)
 		}
 	}

@@ -55,19 +55,26 @@ func (c *comparison) run(ctx context.Context) error {
 // sideBySide starts a cluster of each system, warms all of them, and measures each row with one after the other. An error is one of the
 // journal, as of all methods below.
 func (c *comparison) sideBySide(ctx context.Context, g group) error {
+	at, steps := new(site), c.missing(g)
+	if len(steps) > 0 && steps[0].row.injected() {
+		var err error
+		if at, err = openSite(g.servers); err != nil {
+			return c.failed(ctx, steps, err)
+		}
+		defer at.network.Close()
+	}
 	clusters := map[string]load.Cluster{}
 	defer func() {
 		for name, cluster := range clusters {
 			c.end(name, cluster)
 		}
 	}()
-	steps := c.missing(g)
 	for _, s := range c.systems {
 		own := slices.DeleteFunc(slices.Clone(steps), func(st step) bool { return st.system != s.name })
 		if len(own) == 0 {
 			continue
 		}
-		cluster, err := s.start(ctx, g.servers)
+		cluster, err := s.start(ctx, at, g.servers)
 		if err == nil {
 			clusters[s.name] = cluster
 			err = c.warm(ctx, cluster, own)
@@ -79,7 +86,15 @@ func (c *comparison) sideBySide(ctx context.Context, g group) error {
 			}
 		}
 	}
+	var imposed profile
 	for _, st := range steps {
+		if st.row.profile != imposed {
+			imposed = st.row.profile
+			if err := at.impose(imposed); err != nil {
+				return err
+			}
+			time.Sleep(settleTime)
+		}
 		if err := c.make(ctx, clusters[st.system], st); err != nil || ctx.Err() != nil {
 			return err
 		}
@@ -107,7 +122,7 @@ func (c *comparison) oneByOne(ctx context.Context, g group) error {
 
 func (c *comparison) onOneCluster(ctx context.Context, g group, steps []step) error {
 	s := c.systems[slices.IndexFunc(c.systems, func(s system) bool { return s.name == steps[0].system })]
-	cluster, err := s.start(ctx, g.servers)
+	cluster, err := s.start(ctx, new(site), g.servers)
 	if err != nil {
 		return c.failed(ctx, steps, err)
 	}
@@ -156,6 +171,9 @@ func (c *comparison) make(ctx context.Context, cluster load.Cluster, s step) err
 
 // measure makes one measurement.
 func (c *comparison) measure(ctx context.Context, cluster load.Cluster, r row) (load.Result, error) {
+	if r.injected() {
+		return c.measureProfile(ctx, cluster, r)
+	}
 	workload := r.workloadOf(cluster.Name())
 	if r.zooKeeper {
 		cluster = withZooKeepersClient(cluster)

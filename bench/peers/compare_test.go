@@ -35,7 +35,7 @@ func TestASystemThatDoesNotStart(t *testing.T) {
 	var started []string
 	one := &comparison{rounds: 2, journal: j, out: io.Discard}
 	for _, name := range systemNames {
-		one.systems = append(one.systems, system{name: name, start: func(context.Context, int) (load.Cluster, error) {
+		one.systems = append(one.systems, system{name: name, start: func(context.Context, *site, int) (load.Cluster, error) {
 			started = append(started, name)
 			return nil, errors.New("there is no port")
 		}})

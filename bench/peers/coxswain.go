@@ -6,7 +6,6 @@ import (
 	"os"
 
 	"github.com/coxswain-io/coxswain/bench/load"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -18,32 +17,31 @@ type coxswain struct {
 }
 
 // startCoxswain starts n servers of binary and waits until each serves.
-func startCoxswain(ctx context.Context, binary string, n int) (*coxswain, error) {
+func startCoxswain(ctx context.Context, at *site, binary string, n int) (*coxswain, error) {
 	if err := built(binary, "make build"); err != nil {
 		return nil, err
 	}
-	places, err := process.Loopback(n)
+	addrs, err := at.addrs(n, 4)
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := ports.Free(n)
-	if err != nil {
-		return nil, err
-	}
+	places := make([]process.Place, n)
 	for i := range places {
-		places[i].Through = []string{"env", "COXSWAIN_ZOOKEEPER_ADDR=" + addrs[i]}
+		places[i] = process.Place{
+			Client: addrs[n+i], Raft: addrs[2*n+i], Admin: addrs[3*n+i], Through: at.command(i, "env", "COXSWAIN_ZOOKEEPER_ADDR="+addrs[i]),
+		}
 	}
-	dir, err := newDir()
+	dir, err := at.newDir()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyMax)
 	defer cancel()
-	servers, err := process.StartAt(ctx, binary, dir, places)
+	servers, err := process.StartAt(ctx, binary, dir, places, "--insecure-raft")
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	return &coxswain{&load.CoxCluster{Cox: load.NewCox(servers.Addrs()), Servers: servers}, dir, addrs}, nil
+	return &coxswain{&load.CoxCluster{Cox: load.NewCox(servers.Addrs()), Servers: servers}, dir, addrs[:n]}, nil
 }
 
 // Close ends all servers and removes their data.

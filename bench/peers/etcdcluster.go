@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coxswain-io/coxswain/bench/load"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 )
 
 // etcd is a cluster of etcd's own server, with all settings as they are by default: fsync before each acknowledgement,
@@ -22,7 +21,7 @@ type etcd struct {
 }
 
 // startEtcd starts n servers of binary, which is that of the module in etcd/, and waits until each serves.
-func startEtcd(ctx context.Context, binary string, n int) (*etcd, error) {
+func startEtcd(ctx context.Context, at *site, binary string, n int) (*etcd, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return nil, err
@@ -30,11 +29,11 @@ func startEtcd(ctx context.Context, binary string, n int) (*etcd, error) {
 	if err := built(binary, "make bench-peers"); err != nil {
 		return nil, err
 	}
-	addrs, err := ports.Free(2 * n)
+	addrs, err := at.addrs(n, 2)
 	if err != nil {
 		return nil, err
 	}
-	p, err := newProcesses(n)
+	p, err := newProcesses(at, n)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 // processes are the servers of one peer's cluster. They keep their addresses and their data over kills and restarts, and end
 // with this process, however it ends. Methods may be called from several goroutines, but not for the same server at once.
 type processes struct {
+	site    *site
 	dir     string // of all servers; removed by Close
 	servers []*serverProcess
 }
@@ -27,23 +28,13 @@ type serverProcess struct {
 	ended chan struct{} // closed when cmd has been waited for
 }
 
-// newDir makes the directory of a cluster, below the working directory and not in the system's temporary one, which may be memory:
-// fsync must be real.
-func newDir() (string, error) {
-	here, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	return os.MkdirTemp(here, ".coxbench-")
-}
-
 // newProcesses makes the directories of n servers.
-func newProcesses(n int) (*processes, error) {
-	dir, err := newDir()
+func newProcesses(at *site, n int) (*processes, error) {
+	dir, err := at.newDir()
 	if err != nil {
 		return nil, err
 	}
-	p := &processes{dir: dir}
+	p := &processes{site: at, dir: dir}
 	for i := range n {
 		p.servers = append(p.servers, &serverProcess{})
 		if err := os.MkdirAll(p.DataDir(i), 0o755); err != nil {
@@ -103,7 +94,8 @@ func (p *processes) Run(i int) error {
 		return err
 	}
 	defer log.Close()
-	s.cmd = exec.Command(s.argv[0], s.argv[1:]...)
+	argv := p.site.command(i, s.argv...)
+	s.cmd = exec.Command(argv[0], argv[1:]...)
 	s.cmd.Dir, s.cmd.Stdout, s.cmd.Stderr = p.dir, log, log
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	s.ended = make(chan struct{})

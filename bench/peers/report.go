@@ -16,7 +16,7 @@ Three servers of each on loopback, all durable as shipped (they sync before they
 sessions of %s and values of %d bytes. The load generator runs on the same cores.
 
 - **Throughput, latency, watches and lists**: the clusters of all systems are up side by side, and one at a time has load. Before the first
-  figure, each is under the same loads until its CPU time per operation is steady: a young Java machine needs two to three times
+  figure, each is under the same loads, ZooKeeper until its CPU time per operation is steady: a young Java machine needs two to three times
   that of a warm one.
   Then each row is measured with one system right after the other, for %s after %s of warm-up, in %d rounds. Another system is first in
   each round.
@@ -42,10 +42,10 @@ func report(j *journal) string {
 	fmt.Fprintf(&b, method, sessionTimeout, valueBytes, s.Duration, s.Warmup, s.Rounds)
 	b.WriteString("## Throughput and latency\n\n" +
 		"| workload | clients | coxswain | ZooKeeper | etcd | ratio |\n|---|---:|---:|---:|---:|---:|\n")
-	eachRow(j, row.throughput, func(r row) { throughputLine(&b, j, r) })
+	eachRow(j, func(r row) bool { return r.throughput() && !r.injected() }, func(r row) { throughputLine(&b, j, r) })
 	b.WriteString("\n## Capacity and recovery\n\n| what | coxswain | ZooKeeper | etcd | ratio |\n|---|---:|---:|---:|---:|\n")
-	eachRow(j, func(r row) bool { return !r.throughput() }, func(r row) { capacityLines(&b, j, r) })
-	b.WriteString(notes)
+	eachRow(j, func(r row) bool { return !r.throughput() && !r.injected() }, func(r row) { capacityLines(&b, j, r) })
+	b.WriteString(notes + profileReport(j))
 	if failures := j.failures(); len(failures) > 0 {
 		b.WriteString("\n## What failed\n\n")
 		for _, f := range failures {

@@ -22,7 +22,14 @@ type row struct {
 	place     place             // where the clients connect
 	zooKeeper bool              // the clients are ZooKeeper's, of our cluster too
 	bars      []bar
+
+	profile profile  // zero: loopback and the real disk
+	size    int      // of a value under the profile, in bytes
+	streams []string // the workloads of an open loop
+	rate    float64  // of each stream, per server and second
 }
+
+func (r row) injected() bool { return r.profile != profile{} }
 
 // throughput reports whether the row is about a workload, and not about a capacity.
 func (r row) throughput() bool { return r.clients > 0 }
@@ -150,6 +157,8 @@ var groups = []group{
 				under(1.3, named("create, CPU", "create_us_ratio", "×", 1)),
 			}},
 	}},
+	// Last, because fsync stays intercepted for the rest of the process.
+	{servers: 3, together: true, rows: profileRows()},
 }
 
 // oneClient is a row for a client on the leader, and one for a client on another server: it makes a difference of up to a half.

@@ -19,7 +19,7 @@ type system struct {
 	// missing says what must be there before it can be started, and how it gets there; nil: nothing.
 	missing func() error
 	// start starts a new cluster of n servers, with nothing in it, and waits until they serve.
-	start func(ctx context.Context, n int) (load.Cluster, error)
+	start func(ctx context.Context, at *site, n int) (load.Cluster, error)
 	// versions says what it consists of.
 	versions func() string
 }
@@ -30,8 +30,8 @@ func systems(binary, etcdServer string) []system {
 		{
 			name:    ours,
 			missing: func() error { return built(binary, "make build") },
-			start: func(ctx context.Context, n int) (load.Cluster, error) {
-				c, err := startCoxswain(ctx, binary, n)
+			start: func(ctx context.Context, at *site, n int) (load.Cluster, error) {
+				c, err := startCoxswain(ctx, at, binary, n)
 				if err != nil {
 					return nil, err // and no cluster of another type that is nil
 				}
@@ -44,8 +44,8 @@ func systems(binary, etcdServer string) []system {
 		{
 			name:    "ZooKeeper",
 			missing: zooKeeperMissing,
-			start: func(ctx context.Context, n int) (load.Cluster, error) {
-				c, err := startZooKeeper(ctx, n)
+			start: func(ctx context.Context, at *site, n int) (load.Cluster, error) {
+				c, err := startZooKeeper(ctx, at, n)
 				if err != nil {
 					return nil, err
 				}
@@ -58,8 +58,8 @@ func systems(binary, etcdServer string) []system {
 		{
 			name:    "etcd",
 			missing: func() error { return built(etcdServer, "make bench-peers") },
-			start: func(ctx context.Context, n int) (load.Cluster, error) {
-				c, err := startEtcd(ctx, etcdServer, n)
+			start: func(ctx context.Context, at *site, n int) (load.Cluster, error) {
+				c, err := startEtcd(ctx, at, etcdServer, n)
 				if err != nil {
 					return nil, err
 				}

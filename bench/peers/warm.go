@@ -47,6 +47,9 @@ func (c *comparison) warm(ctx context.Context, cluster load.Cluster, steps []ste
 			l.micros = r.ServerCPUMicros
 		}
 		if pass == 0 {
+			if cluster.Name() != "ZooKeeper" { // the others are compiled ahead of time
+				return nil
+			}
 			continue
 		}
 		fmt.Fprint(c.out, " ", number(change))

@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/bench/load"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 )
 
 // What Debian's packages zookeeper and default-jre-headless install.
@@ -39,15 +38,15 @@ type zooKeeper struct {
 }
 
 // startZooKeeper starts n servers and waits until each serves.
-func startZooKeeper(ctx context.Context, n int) (*zooKeeper, error) {
+func startZooKeeper(ctx context.Context, at *site, n int) (*zooKeeper, error) {
 	if err := zooKeeperMissing(); err != nil {
 		return nil, err
 	}
-	addrs, err := ports.Free(3 * n)
+	addrs, err := at.addrs(n, 3)
 	if err != nil {
 		return nil, err
 	}
-	p, err := newProcesses(n)
+	p, err := newProcesses(at, n)
 	if err != nil {
 		return nil, err
 	}

@@ -98,6 +98,11 @@ func (w *wire) due(l Link, size int, now time.Time) time.Time {
 
 func (w *wire) chance(p float64) bool { return p > 0 && w.rng.Float64() < p }
 
+const (
+	timerSlack   = 1200 * time.Microsecond // how late a Go timer may fire on an idle machine
+	deliveryStep = 50 * time.Microsecond   // a burst of packets shares one wakeup
+)
+
 // run hands packets over when they are due, until stop is closed.
 func (w *wire) run(stop <-chan struct{}) {
 	timer := time.NewTimer(0)
@@ -109,8 +114,12 @@ func (w *wire) run(stop <-chan struct{}) {
 		case <-timer.C:
 		case <-w.wake:
 		}
-		if wait, any := w.deliver(time.Now()); any {
-			timer.Reset(wait)
+		wait, any := w.deliver(time.Now())
+		for ; any && wait <= timerSlack; wait, any = w.deliver(time.Now()) {
+			sleepExactly(max(wait, deliveryStep))
+		}
+		if any {
+			timer.Reset(wait - timerSlack)
 		}
 	}
 }

@@ -1,0 +1,201 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/bench/load"
+)
+
+// profile is an injected round-trip time between servers and an injected fsync time.
+type profile struct{ rtt, fsync time.Duration }
+
+const (
+	zoneRTT    = 2 * time.Millisecond
+	farRTT     = 80 * time.Millisecond
+	largeBytes = 100_000
+
+	// Profiles run longer than loopback rows, because they complete far fewer requests.
+	openLoopStretch, closedLoopStretch, warmupStretch = 3, 2, 3
+
+	// settleTime lets servers that measure their network notice a new profile.
+	settleTime = 3 * time.Second
+)
+
+// floor returns the least time in milliseconds for a request that a leader's majority confirms.
+func (p profile) floor(workload string, at place) float64 {
+	least := p.rtt
+	if workload == "set" {
+		if least += p.fsync; at == onFollower {
+			least += p.rtt
+		}
+	}
+	return least.Seconds() * 1000
+}
+
+func profileRows() (rows []row) {
+	for _, rtt := range []time.Duration{zoneRTT, 20 * time.Millisecond, farRTT} {
+		for _, fsync := range []time.Duration{time.Millisecond, 5 * time.Millisecond} {
+			p := profile{rtt, fsync}
+			rows = append(rows, p.openLoop(valueBytes, 50, "set", "get"), p.openLoop(largeBytes, 10, "set"), p.closedLoop(valueBytes))
+			if rtt == farRTT { // on shorter links, forwarding the packets would be the bottleneck
+				rows = append(rows, p.closedLoop(largeBytes))
+			}
+		}
+	}
+	return rows
+}
+
+func (p profile) row(loop string, size int) row {
+	kind, name, title := "region", "small", fmt.Sprintf("%d B", size)
+	if p.rtt == zoneRTT {
+		kind = "zone"
+	}
+	if size == largeBytes {
+		name, title = "large", fmt.Sprintf("%d KB", size/1000)
+	}
+	name = fmt.Sprintf("%s-%d-fsync%d-%s-%s", kind, p.rtt.Milliseconds(), p.fsync.Milliseconds(), loop, name)
+	return row{name: name, title: title, profile: p, size: size, takes: 5 * time.Second}
+}
+
+// openLoop is a row in which every server receives rate requests per second of each workload.
+func (p profile) openLoop(size int, rate float64, workloads ...string) row {
+	r := p.row("open", size)
+	r.rate, r.streams = rate, workloads
+	r.eachStream(func(workload string, at place, median, tail figure) {
+		switch {
+		case workload == "set" && p.rtt == zoneRTT:
+			r.bars = append(r.bars, atMost(1.1, median))
+		case workload == "set":
+			r.bars = append(r.bars, atMost(1.05, median), atMost(1.2, tail))
+		case p.rtt != zoneRTT:
+			r.bars = append(r.bars, under(1.15*p.floor(workload, at), median))
+		}
+	})
+	return r
+}
+
+func (p profile) closedLoop(size int) row {
+	r := p.row("closed", size)
+	r.workload, r.clients, r.bars = "set", 64, []bar{atLeast(0.95, throughput)}
+	return r
+}
+
+func streamKey(workload string, at place, of figure) string {
+	return fmt.Sprintf("%s_%s_%s_ms", workload, at, of.name)
+}
+
+// eachStream visits the reported request streams of an open-loop row.
+func (r row) eachStream(visit func(workload string, at place, median, tail figure)) {
+	for _, workload := range r.streams {
+		for _, at := range []place{onLeader, onFollower} {
+			stream := func(f figure) figure {
+				return named(fmt.Sprint(workload, " ", at, " ", f.name), streamKey(workload, at, f), "ms", 1)
+			}
+			visit(workload, at, stream(p50), stream(p99))
+		}
+	}
+}
+
+// measureProfile measures a row whose profile has been imposed. Any failed request fails the row.
+func (c *comparison) measureProfile(ctx context.Context, cluster load.Cluster, r row) (load.Result, error) {
+	leader, err := cluster.Leader(ctx)
+	if err != nil {
+		return load.Result{}, err
+	}
+	// run connects the clients to count servers, starting at an offset from the leader.
+	run := func(offset, count int, plan load.Plan) (load.Result, error) {
+		plan.Size, plan.Warmup = r.size, warmupStretch*c.warmup
+		result, err := load.Run(ctx, placed{cluster, func(n int) int { return (leader + offset + n%count) % cluster.Len() }}, plan, nil)
+		if err == nil && result.Errors > 0 {
+			err = fmt.Errorf("%d requests failed: %q", result.Errors, result.Problems)
+		}
+		return result, err
+	}
+	if r.throughput() {
+		return run(0, cluster.Len(), load.Plan{Workload: r.workload, Clients: r.clients, Callers: 1, Duration: closedLoopStretch * c.duration})
+	}
+	var mu sync.Mutex
+	var running sync.WaitGroup
+	all := load.Result{Target: cluster.Name(), Figures: map[string]float64{}}
+	r.eachStream(func(workload string, at place, _, _ figure) {
+		offset, count := 0, 1
+		if at == onFollower {
+			offset, count = 1, cluster.Len()-1
+		}
+		running.Go(func() {
+			result, failure := run(offset, count, load.Plan{
+				Workload: workload, Clients: 8 * count, Callers: 4, Rate: r.rate * float64(count), Poisson: true, Duration: openLoopStretch * c.duration,
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			err = errors.Join(err, failure)
+			all.Figures[streamKey(workload, at, p50)], all.Figures[streamKey(workload, at, p99)] = result.P50, result.P99
+		})
+	})
+	running.Wait()
+	return all, err
+}
+
+const profileMethod = `
+## Zones and regions
+
+Servers run in network namespaces with delayed IP packets, and keep their data in memory with a delay
+added to each fsync. Clients have no delay to their server. Every server receives Poisson arrivals:
+50 writes and 50 linearizable reads per second of 100 B, or 10 writes of 100 KB. The 64 writers are
+a closed loop, spread over all servers. Open loops are measured for %d × %s and closed loops for
+%d × %[2]s, in %[4]d interleaved rounds after warm-up.
+
+Times are p50 / p99 in ms, as medians of the rounds. The ratio is the median of coxswain's figure
+divided by the better peer's in the same round; for reads it is the p50 divided by the floor. The
+floor counts only round trips and one fsync. ZooKeeper's read is sync + get, which asks no majority.
+
+| RTT | fsync | request | floor | coxswain | ZooKeeper | etcd | ratio |
+|---:|---:|---|---:|---:|---:|---:|---:|
+`
+
+// profileReport returns the report's section on profiles, or "" if none was measured.
+func profileReport(j *journal) string {
+	var b strings.Builder
+	eachRow(j, row.injected, func(r row) {
+		line := func(request string, floor float64, ratio string, figures ...figure) {
+			fmt.Fprintf(&b, "| %d | %d | %s, %s | %s |", r.profile.rtt.Milliseconds(), r.profile.fsync.Milliseconds(), r.title, request, boundText(floor))
+			for _, system := range systemNames {
+				var cells []string
+				for _, f := range figures {
+					cells = append(cells, numberOrDash(j.all(r.name, f)[system].median()))
+				}
+				fmt.Fprintf(&b, " %s |", strings.Join(cells, " / "))
+			}
+			fmt.Fprintf(&b, " %s |\n", ratio)
+		}
+		toPeer := func(goal bar) string { return numberOrDash(goal.judge(j.all(r.name, goal.figure)).ratio) }
+		if r.throughput() {
+			beside := (r.clients + 2) / 3 // writers on the leader
+			limit := 1000 * (float64(beside)/r.profile.floor("set", onLeader) + float64(r.clients-beside)/r.profile.floor("set", onFollower))
+			line(fmt.Sprintf("%d writers, per second", r.clients), limit, toPeer(r.bars[0]), throughput)
+		}
+		r.eachStream(func(workload string, at place, median, tail figure) {
+			floor, ratio := r.profile.floor(workload, at), toPeer(atMost(1, median))+" / "+toPeer(atMost(1, tail))
+			if workload == "get" {
+				ratio = numberOrDash(j.all(r.name, median)[ours].median()/floor) + " × floor"
+			}
+			line(fmt.Sprint(workload, " on ", at), floor, ratio, median, tail)
+		})
+	})
+	if b.Len() == 0 {
+		return ""
+	}
+	return fmt.Sprintf(profileMethod, openLoopStretch, j.setting.Duration, closedLoopStretch, j.setting.Rounds) + b.String()
+}
+
+func numberOrDash(v float64) string {
+	if v == 0 {
+		return "–"
+	}
+	return number(v)
+}
