@@ -98,7 +98,7 @@ func (b *Reader) next() ([]byte, error) {
 		return nil, &Damaged{At: start, Detail: fmt.Sprintf("a block has %d bytes, the limit is %d", length, blockBytesMax)}
 	}
 	if int(length) > cap(b.block) {
-		b.block = make([]byte, max(length, blockBytes))
+		b.block = make([]byte, length)
 	}
 	content := b.block[:length]
 	if _, err := io.ReadFull(b.r, content); err != nil {
