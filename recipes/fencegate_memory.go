@@ -111,15 +111,19 @@ func (g *MemoryGate) release(r *gateResource) {
 // evict forgets an eighth of the resources, the least recently used, and raises the floor to their highest token. Resources in use
 // stay.
 func (g *MemoryGate) evict() {
-	var idle []string
+	type candidate struct {
+		resource string
+		used     uint64 // copied, because map lookups would dominate the sort
+	}
+	idle := make([]candidate, 0, len(g.known))
 	for resource, r := range g.known {
 		if r.users == 0 {
-			idle = append(idle, resource)
+			idle = append(idle, candidate{resource, r.used})
 		}
 	}
-	slices.SortFunc(idle, func(a, b string) int { return cmp.Compare(g.known[a].used, g.known[b].used) })
-	for _, resource := range idle[:(len(idle)+7)/8] {
-		g.floor = max(g.floor, g.known[resource].marks.highest())
-		delete(g.known, resource)
+	slices.SortFunc(idle, func(a, b candidate) int { return cmp.Compare(a.used, b.used) })
+	for _, c := range idle[:(len(idle)+7)/8] {
+		g.floor = max(g.floor, g.known[c.resource].marks.highest())
+		delete(g.known, c.resource)
 	}
 }
