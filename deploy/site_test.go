@@ -5,7 +5,6 @@ package deploy_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -48,10 +48,7 @@ var build = sync.OnceValue(func() error {
 	if err := filepath.WalkDir("../cmd", func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
 		return err
 	}
-	if out, err := exec.Command("go", "build", "-o", built, "../cmd/coxswain", "../cmd/cox").CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
-	}
-	return nil
+	return binaries.Build(built, "cmd/coxswain", "cmd/cox")
 })
 
 // atSite runs the test that calls it again, beside three machines, and reports whether this is that run.

@@ -3,14 +3,14 @@
 package docs_test
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 )
 
 // page is one file of the manual.
@@ -51,11 +51,7 @@ var prepare = sync.OnceValue(func() error {
 	if err := lookAtSources(); err != nil {
 		return err
 	}
-	build := exec.Command("go", "build", "-o", programs, "./cmd/coxswain", "./cmd/cox", "./bench")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return nil
+	return binaries.Build(programs, "cmd/coxswain", "cmd/cox", "bench")
 })
 
 // lookAtSources lists all directories, so that the cache of go test counts the files that a go build in a test reads, too.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/process"
 )
@@ -190,8 +191,8 @@ func startProcesses(t *testing.T, n int) *process.Cluster {
 	t.Helper()
 	binary := filepath.Join(scratch, "coxswain")
 	if _, err := os.Stat(binary); err != nil {
-		if out, err := exec.Command("go", "build", "-o", binary, "github.com/coxswain-io/coxswain/cmd/coxswain").CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+		if err := binaries.Build(scratch, "cmd/coxswain"); err != nil {
+			t.Fatal(err)
 		}
 	}
 	cluster, err := process.Start(t.Context(), binary, t.TempDir(), n)

@@ -3,11 +3,12 @@ package load
 import (
 	"context"
 	"maps"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 )
 
 // Every capacity is measured, with small numbers, on processes of our own; each tells all its figures, and leaves a cluster that
@@ -17,8 +18,8 @@ func TestCapacitiesOfACluster(t *testing.T) {
 		t.Skip("starts clusters of processes")
 	}
 	binary := filepath.Join(t.TempDir(), "coxswain")
-	if out, err := exec.Command("go", "build", "-o", binary, "github.com/coxswain-io/coxswain/cmd/coxswain").CombinedOutput(); err != nil {
-		t.Fatal(string(out))
+	if err := binaries.Build(filepath.Dir(binary), "cmd/coxswain"); err != nil {
+		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir()) // the clusters' data goes below the working directory
 	for _, test := range []struct {

@@ -1,10 +1,11 @@
 package load
 
 import (
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 )
 
 // TestALeaderIsLostDuringARun: the run goes on, and tells for how long nobody was answered.
@@ -13,8 +14,8 @@ func TestALeaderIsLostDuringARun(t *testing.T) {
 		t.Skip("-short: starts a cluster of processes and measures it")
 	}
 	binary := filepath.Join(t.TempDir(), "coxswain")
-	if out, err := exec.Command("go", "build", "-o", binary, "github.com/coxswain-io/coxswain/cmd/coxswain").CombinedOutput(); err != nil {
-		t.Fatal(string(out))
+	if err := binaries.Build(filepath.Dir(binary), "cmd/coxswain"); err != nil {
+		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir())
 	cluster, err := StartCox(t.Context(), binary, 3)

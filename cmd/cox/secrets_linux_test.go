@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -48,8 +49,8 @@ func TestNoSecretIsWritten(t *testing.T) {
 		w.file(name, text+"\n")
 	}
 	w.file("super", "root:"+superPassword+"\n")
-	if out, err := exec.Command("go", "build", "-o", w.path("coxswain"), "github.com/coxswain-io/coxswain/cmd/coxswain").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	if err := binaries.Build(w.dir, "cmd/coxswain"); err != nil {
+		t.Fatal(err)
 	}
 	w.run(0, "./coxswain", "tls", "init", "certs", "--server", "1=127.0.0.1")
 	w.run(0, "./coxswain", "tls", "client", "certs", "alice")

@@ -1,7 +1,6 @@
 package chaos_test
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/overlay"
 )
 
@@ -28,30 +28,30 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// plain is coxswain as it is released, clocked one whose wall clock can be shifted: for that the standard library is built anew,
-// which takes minutes the first time.
-var plain, clocked = sync.OnceValues(func() (string, error) { return build("coxswain") }),
-	sync.OnceValues(func() (string, error) {
-		tree, err := overlay.Find()
-		if err != nil {
-			return "", err
-		}
-		cache, err := os.UserCacheDir() // of a constant place, so that what was built is found again
-		if err != nil {
-			return "", err
-		}
-		replaced, err := tree.Write(filepath.Join(cache, "coxswain-wallclock"), overlay.WallClock())
-		if err != nil {
-			return "", err
-		}
-		return build("coxswain-clocked", "-overlay", replaced)
-	})
+// plain builds coxswain as it is released.
+var plain = sync.OnceValues(func() (string, error) {
+	return filepath.Join(directory, "coxswain"), binaries.Build(directory, "cmd/coxswain")
+})
 
-func build(name string, flags ...string) (string, error) {
-	binary := filepath.Join(directory, name)
-	args := append(append([]string{"build", "-o", binary}, flags...), "github.com/coxswain-io/coxswain/cmd/coxswain")
-	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-		return "", errors.Join(err, fmt.Errorf("%s", out))
+// clocked builds a coxswain whose wall clock can be shifted. Its first use recompiles the standard
+// library, which takes minutes.
+var clocked = sync.OnceValues(func() (string, error) {
+	tree, err := overlay.Find()
+	if err != nil {
+		return "", err
+	}
+	cache, err := os.UserCacheDir() // a stable path keeps the build cacheable
+	if err != nil {
+		return "", err
+	}
+	replaced, err := tree.Write(filepath.Join(cache, "coxswain-wallclock"), overlay.WallClock())
+	if err != nil {
+		return "", err
+	}
+	binary := filepath.Join(directory, "coxswain-clocked")
+	build := exec.Command("go", "build", "-o", binary, "-overlay", replaced, "github.com/coxswain-io/coxswain/cmd/coxswain")
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%w: %s", err, out)
 	}
 	return binary, nil
-}
+})

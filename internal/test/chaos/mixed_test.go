@@ -1,12 +1,12 @@
 package chaos_test
 
 import (
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
 )
 
@@ -17,8 +17,8 @@ func TestMixedProtocols(t *testing.T) {
 		t.Skip("-short: a round takes at least ten seconds")
 	}
 	cox := filepath.Join(directory, "cox")
-	if out, err := exec.Command("go", "build", "-o", cox, "github.com/coxswain-io/coxswain/cmd/cox").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	if err := binaries.Build(directory, "cmd/cox"); err != nil {
+		t.Fatal(err)
 	}
 	cfg := chaos.Config{
 		Cox: cox, Seed: *seed, Servers: *servers, For: *duration, Operations: 200, Clients: 4, Calm: *calm, Network: true,

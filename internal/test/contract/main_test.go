@@ -7,12 +7,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -48,9 +48,8 @@ func runWithCluster(m *testing.M) error {
 	defer os.RemoveAll(dir)
 	if *binDir == "" {
 		*binDir = dir
-		build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, "../../../cmd/coxswain", "../../../cmd/cox")
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("%w: %s", err, out)
+		if err := binaries.Build(dir, "cmd/coxswain", "cmd/cox"); err != nil {
+			return err
 		}
 	}
 	places, err := process.Loopback(3)

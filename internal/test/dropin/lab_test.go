@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/process"
 )
@@ -35,8 +36,8 @@ func TestMain(m *testing.M) {
 		}
 		defer os.RemoveAll(dir)
 		*binary = filepath.Join(dir, "coxswain")
-		if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", *binary, "../../../cmd/coxswain").CombinedOutput(); err != nil {
-			panic(fmt.Sprint(err, string(out)))
+		if err := binaries.Build(dir, "cmd/coxswain"); err != nil {
+			panic(err)
 		}
 	}
 	m.Run()

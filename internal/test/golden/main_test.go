@@ -3,7 +3,6 @@ package golden
 import (
 	"context"
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/process"
 )
@@ -28,9 +28,8 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 		defer os.RemoveAll(binDir)
-		build := exec.Command("go", "build", "-ldflags=-s -w", "-o", binDir, "../../../cmd/coxswain", "../../../cmd/cox")
-		if out, err := build.CombinedOutput(); err != nil {
-			panic(fmt.Sprintf("%v: %s", err, out))
+		if err := binaries.Build(binDir, "cmd/coxswain", "cmd/cox"); err != nil {
+			panic(err)
 		}
 	}
 	m.Run()

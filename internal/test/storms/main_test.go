@@ -7,13 +7,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -37,8 +37,8 @@ func TestMain(m *testing.M) {
 		}
 		defer os.RemoveAll(dir)
 		program = filepath.Join(dir, "coxswain")
-		if out, err := exec.Command("go", "build", "-o", program, "github.com/coxswain-io/coxswain/cmd/coxswain").CombinedOutput(); err != nil {
-			panic(string(out))
+		if err := binaries.Build(dir, "cmd/coxswain"); err != nil {
+			panic(err)
 		}
 		return m.Run()
 	}())

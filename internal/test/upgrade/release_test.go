@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -73,7 +74,9 @@ func released(t *testing.T, commit string) string {
 func today(t *testing.T) string {
 	t.Helper()
 	programs := t.TempDir()
-	run(t, "", "go", "build", "-o", programs, "github.com/coxswain-io/coxswain/cmd/coxswain")
+	if err := binaries.Build(programs, "cmd/coxswain"); err != nil {
+		t.Fatal(err)
+	}
 	return programs
 }
 
