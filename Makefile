@@ -14,11 +14,12 @@ AXE = axe-core@4.14.1
 RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
 
-BUILD = $(GO) build -ldflags='-s -w'
+# The compiler is about 15% faster with fewer garbage collections.
+BUILD = GOGC=400 $(GO) build -ldflags='-s -w'
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
 .PHONY: help run demo test build binaries install clean ci lint lint-scripts race test-core test-long
-.PHONY: test-system test-deploy-files interop console-test upgrade compatible release tag
+.PHONY: test-system test-deploy-files interop console-test upgrade compatible precompile release tag
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -77,15 +78,23 @@ CORE = znode session wire server/state server/watch client/internal/session
 # These packages have tests that need root and network namespaces.
 SYSTEM = server/process internal/test/chaos deploy
 # These packages only drive binaries, which are built without the race detector.
-BINARY = internal/test/upgrade internal/test/golden
+BINARY = docs internal/test/upgrade internal/test/golden
 OTHERS = $$($(GO) list ./... | grep -vE '/$(subst $() ,$$|/,$(CORE) $(SYSTEM) $(BINARY))$$')
 # The slowest packages start first, so that no core idles at the end.
 LONG = cmd/cox recipes server/consensus server/servertest client server
-# The compiler is faster without debug information and with fewer garbage collections.
-RACE = -race -gcflags=all=-dwarf=false -p 4 -exec 'env -u GOGC CGO_ENABLED=0' -vet=off -timeout 40m
+# The compiler is faster without debug information.
+RACE_BUILD = -race -gcflags=all=-dwarf=false
+RACE = $(RACE_BUILD) -p 4 -exec 'env -u GOGC CGO_ENABLED=0' -vet=off -timeout 40m
 race test-system: export CGO_ENABLED = 1
 race test-system: export GOGC = 400
 race test-system: export CGO_CFLAGS = -O0
+
+# CI compiles for later targets while earlier ones wait for their clusters.
+COMPILE = GOGC=400 $(GO) list -export -test -deps -f '{{""}}'
+precompile:
+	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(COMPILE) $(RACE_BUILD) $(addprefix ./,$(LONG))
+	cd deploy/validate && $(COMPILE) ./...
+	$(COMPILE) $(DETERMINISTIC) ./internal/test/simulation
 
 race: ## run the full tests under the race detector (needs gcc)
 	$(GO) test $(RACE) $(addprefix ./,$(LONG)) $(OTHERS)
