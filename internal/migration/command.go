@@ -1,0 +1,56 @@
+package migration
+
+import (
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Op is the kind of a [Command]. The values are part of the log format.
+type Op uint8
+
+// The operations, with the fields of [Command] that they use besides ID and Version.
+const (
+	Begin       Op = iota + 1 // reserve a new cluster for a take-over: Members
+	Report                    // Member, Condition
+	Follow                    // replace the follower and drop the copied sessions: Member, Epoch
+	Copy                      // Follower, Number (from 0), and Zxid to Sessions
+	Arm                       // Follower
+	Disarm                    // the copy cannot be completed: Follower
+	Retire                    // Member
+	DeclareDead               // Member
+	Open                      // start serving: Follower
+	Abort                     // give up before the switch
+	Ready                     // a hand-back command is waiting: Member, Number
+	Freeze                    // stop serving
+	Thaw                      // give up a hand-back
+	Stage                     // Member, Number (the State.Freezes of its snapshot)
+	Release                   // make the hand-back irrevocable
+)
+
+// versioned is false for the frequent operations, which would starve the others.
+func (op Op) versioned() bool { return op != Copy && op != Ready }
+
+// Command is a step of a migration. Applying it a second time has no effect.
+type Command struct {
+	ID        uint64 // random
+	Op        Op
+	Version   uint64
+	Member    uint64
+	Condition Condition
+	Epoch     uint64
+	Follower  uint64
+	Number    uint64
+	Members   []Member
+
+	Zxid       znode.Zxid
+	CaughtUpMS int64          // nonzero if this part completes the copy up to Zxid
+	Deleted    []string       // subtrees, removed before Nodes are stored
+	Nodes      []znode.Record // parents first
+	Sessions   []Session
+}
+
+// Session is a ZooKeeper session that was opened or, if TimeoutMS is 0, closed.
+type Session struct {
+	ID        session.ID
+	TimeoutMS int64
+}

@@ -1,0 +1,215 @@
+package migration
+
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Phase is the stage of a migration. The values are stored in snapshots.
+type Phase string
+
+// The phases.
+const (
+	None       Phase = ""            // the cluster was not created for a take-over
+	Waiting    Phase = "waiting"     // no follower has started
+	Copying    Phase = "copying"     // the copy is incomplete
+	Following  Phase = "following"   // the copy tracks the source
+	Armed      Phase = "armed"       // the source's log contains every acknowledged write
+	Serving    Phase = "serving"     // the cluster has taken over
+	Frozen     Phase = "frozen"      // snapshots are being written for a hand-back
+	HandedBack Phase = "handed-back" // ZooKeeper may run on the new snapshots
+	Aborted    Phase = "aborted"     // ZooKeeper may run on its original files
+)
+
+// Serves reports whether the cluster accepts sessions and writes.
+func (p Phase) Serves() bool { return p == None || p == Serving }
+
+// BeforeSwitch reports whether the cluster may still take over.
+func (p Phase) BeforeSwitch() bool {
+	return p == Waiting || p == Copying || p == Following || p == Armed
+}
+
+// Final reports whether the cluster will never serve again.
+func (p Phase) Final() bool { return p == HandedBack || p == Aborted }
+
+// Condition is what a server observes of the ZooKeeper member on its machine.
+type Condition string
+
+// The conditions.
+const (
+	Unknown Condition = ""       // it may be serving clients
+	Active  Condition = "active" // it is serving clients
+	Idle    Condition = "idle"   // it is stopped or has no quorum
+	Fenced  Condition = "fenced" // it is stopped and cannot restart
+)
+
+// Member is a ZooKeeper server.
+type Member struct {
+	ID        uint64
+	Voter     bool
+	Condition Condition
+	// Verified is set once it was Active, which proves that its server watches the right port.
+	Verified bool
+	Retired  bool   // the operator may stop it
+	Dead     bool   // the operator has promised that it will not run
+	Ready    uint64 // heartbeat counter of its hand-back command
+	Staged   bool   // its snapshot of the frozen state is on disk
+}
+
+// Gone reports whether m can take no part in a quorum.
+func (m Member) Gone() bool { return m.Dead || m.Condition == Fenced }
+
+// Silent reports whether m is known not to serve clients.
+func (m Member) Silent() bool { return m.Gone() || m.Condition == Idle }
+
+// RevivedBy reports whether an observation overrides the operator's word that m is dead.
+func (m Member) RevivedBy(observed Condition) bool {
+	return observed == Active || observed == Fenced && m.Verified
+}
+
+// State is the replicated state of a migration. Members is shared between copies and immutable.
+type State struct {
+	Phase   Phase
+	ID      uint64 // of the Begin command
+	Version uint64 // counts the commands other than Copy and Ready
+	Members []Member
+
+	Source     uint64     // the member whose log is copied
+	Epoch      uint64     // changes with each election that the source takes part in
+	Follower   uint64     // ID of the latest Follow command
+	Parts      uint64     // Copy commands since then
+	Zxid       znode.Zxid // the last ZooKeeper transaction copied
+	CaughtUpMS int64      // Unix time at which the log contained nothing newer
+	StoppedMS  int64      // Unix time at which the source was fenced
+
+	FirstZxid znode.Zxid // the cluster's zxid when it took over
+	Freezes   uint64
+}
+
+// Member returns the member with the given ID, or the zero Member.
+func (s *State) Member(id uint64) Member {
+	if i := s.index(id); i >= 0 {
+		return s.Members[i]
+	}
+	return Member{}
+}
+
+func (s *State) index(id uint64) int {
+	return slices.IndexFunc(s.Members, func(m Member) bool { return m.ID == id })
+}
+
+// SameEnsemble reports whether members has the IDs and roles that the migration began with.
+func (s *State) SameEnsemble(members []Member) bool {
+	return slices.EqualFunc(s.Members, members, func(a, b Member) bool { return a.ID == b.ID && a.Voter == b.Voter })
+}
+
+// Lost reports whether ZooKeeper issued zxid after the last transaction that was taken over.
+func (s *State) Lost(zxid znode.Zxid) bool { return s.Zxid < zxid && zxid < s.FirstZxid }
+
+func (s *State) all(match func(Member) bool) bool {
+	return !slices.ContainsFunc(s.Members, func(m Member) bool { return !match(m) })
+}
+
+// quorum reports whether most voters match.
+func (s *State) quorum(match func(Member) bool) bool {
+	margin := 0
+	for _, m := range s.Members {
+		if m.Voter && match(m) {
+			margin++
+		} else if m.Voter {
+			margin--
+		}
+	}
+	return margin > 0
+}
+
+// needsSource reports whether ZooKeeper can commit nothing without the source.
+func (s *State) needsSource() bool {
+	return !s.quorum(func(m Member) bool { return m.ID != s.Source && !m.Gone() })
+}
+
+// Next returns the state after c, which must have passed [State.Check], at Unix time nowMS.
+func (s State) Next(c *Command, nowMS int64) State {
+	s.Members = slices.Clone(s.Members)
+	if c.Op.versioned() {
+		s.Version++
+	}
+	switch c.Op {
+	case Begin:
+		s.Phase, s.ID = Waiting, c.ID
+		for _, m := range c.Members {
+			s.Members = append(s.Members, Member{ID: m.ID, Voter: m.Voter})
+		}
+	case Report:
+		s.report(&s.Members[s.index(c.Member)], c.Condition, nowMS)
+	case Follow:
+		if s.Phase != Armed || s.Source != c.Member || s.Epoch != c.Epoch {
+			s.Phase = Copying
+		}
+		s.Source, s.Epoch, s.Follower, s.Parts = c.Member, c.Epoch, c.ID, 0
+	case Copy:
+		s.Parts++
+		if c.CaughtUpMS != 0 {
+			s.Zxid, s.CaughtUpMS = c.Zxid, c.CaughtUpMS
+			if s.Phase == Copying {
+				s.Phase = Following
+			}
+		}
+	case Arm:
+		s.Phase = Armed
+	case Disarm:
+		s.Phase = Copying
+	case Retire:
+		s.Members[s.index(c.Member)].Retired = true
+	case DeclareDead:
+		s.Members[s.index(c.Member)].Dead = true
+	case Open, Thaw:
+		s.Phase = Serving
+	case Abort:
+		s.Phase = Aborted
+	case Ready:
+		m := &s.Members[s.index(c.Member)]
+		m.Ready = max(m.Ready, c.Number)
+	case Freeze:
+		s.Phase = Frozen
+		s.Freezes++
+		for i := range s.Members {
+			s.Members[i].Staged = false
+		}
+	case Stage:
+		s.Members[s.index(c.Member)].Staged = true
+	case Release:
+		s.Phase = HandedBack
+	}
+	return s
+}
+
+func (s *State) report(m *Member, observed Condition, nowMS int64) {
+	if m.ID == s.Source && observed == Fenced && s.Phase.BeforeSwitch() {
+		s.StoppedMS = nowMS
+		for i := range s.Members {
+			if other := &s.Members[i]; other.Condition == Idle {
+				other.Condition = Unknown // it may have rejoined the source since that report
+			}
+		}
+	}
+	if m.Condition = observed; m.RevivedBy(observed) {
+		m.Verified, m.Dead = true, false
+	}
+	if s.Phase == Armed && !s.needsSource() {
+		s.Phase = Following
+	}
+}
+
+// Restored returns the state of a cluster that is restored from s. Restoring closes all sessions,
+// so an unfinished take-over is aborted and staged snapshots are outdated.
+func (s State) Restored() State {
+	switch {
+	case s.Phase.BeforeSwitch():
+		return s.Next(&Command{Op: Abort}, 0)
+	case s.Phase == Frozen:
+		return s.Next(&Command{Op: Freeze}, 0)
+	}
+	return s
+}
