@@ -1,7 +1,9 @@
 package datadir
 
 import (
+	"fmt"
 	"hash/crc32"
+	"iter"
 	"strings"
 	"unicode"
 
@@ -30,10 +32,20 @@ func asciiPath(r rune) rune {
 	return r
 }
 
-func (t *Tree) digest(charset func(rune) rune) uint64 {
-	input := t.evidence.system.appendDigestInput(nil, charset)
+func (e *evidence) verifyDigest(nodes iter.Seq[*Node], zxid znode.Zxid) (matches bool, err error) {
+	switch {
+	case e.digest == nil || e.system == nil:
+		return false, nil
+	case e.digestOf(nodes, utf8Path) != *e.digest && e.digestOf(nodes, asciiPath) != *e.digest:
+		return false, fmt.Errorf("the nodes do not match ZooKeeper's digest at %v: a log is missing, or the files are from different servers", zxid)
+	}
+	return true, nil
+}
+
+func (e *evidence) digestOf(nodes iter.Seq[*Node], charset func(rune) rune) uint64 {
+	input := e.system.appendDigestInput(nil, charset)
 	sum := uint64(crc32.ChecksumIEEE(input))
-	for _, n := range t.nodes {
+	for n := range nodes {
 		input = n.appendDigestInput(input[:0], charset)
 		sum += uint64(crc32.ChecksumIEEE(input))
 	}
@@ -48,15 +60,5 @@ func (n *Node) appendDigestInput(b []byte, charset func(rune) rune) []byte {
 	for _, field := range []int64{int64(n.Czxid), int64(n.Mzxid), int64(n.Pzxid), n.CtimeMS, n.MtimeMS} {
 		b = jute.AppendLong(b, field)
 	}
-	for _, field := range []int32{n.Version, int32(n.Created), n.Aversion} {
-		b = jute.AppendInt(b, field)
-	}
-	owner := n.Owner
-	switch n.Kind {
-	case znode.Container:
-		owner = containerOwner
-	case znode.TTL:
-		owner = ttlOwner<<40 | uint64(n.TTLMS)
-	}
-	return jute.AppendLong(b, int64(owner))
+	return n.appendVersionsAndOwner(b)
 }

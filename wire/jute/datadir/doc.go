@@ -1,4 +1,5 @@
 // Package datadir reads the data directory of a ZooKeeper server, for an import without that server.
+// [Follow] tracks a running server, and [WriteSnapshot] writes a file that a server can start from.
 //
 //	snapshot.500000012 ──▶ nodes as they were, more or less, at that zxid ─┐
 //	log.500000001 ───────▶ transactions ──────────────────────────────────┴─▶ Tree
@@ -40,6 +41,7 @@
 //	 5 setData             string path, buffer data, int version
 //	 7 setACL              string path, [acl], int version
 //	14 multi               int count; int type, buffer with the body. It has no effect if one of the types is −1
-//	−1 error               no effect; nor have 13 check, 16 reconfig and −10, the begin of a session
+//	−1 error               no effect; nor have 13 check and 16 reconfig
+//	−10 createSession      int timeout in ms
 //	−11 closeSession       [string path] of its ephemeral nodes, missing in old files
 package datadir

@@ -23,13 +23,22 @@ const versionDir = "version-2"
 // Errors name the file. Load fails if transactions are missing between two files of one epoch;
 // [Tree.Verify] looks for other signs of missing data.
 func Load(data, logs fs.FS) (*Tree, error) {
-	snapshots, err := filesOf(data, "snapshot.")
+	b, behind, err := loadSnapshot(data, logs)
 	if err != nil {
 		return nil, err
 	}
+	return b.finish(behind)
+}
+
+// loadSnapshot returns the newest intact snapshot and the logs to apply to it.
+func loadSnapshot(data, logs fs.FS) (*builder, []file, error) {
+	snapshots, err := filesOf(data, "snapshot.")
+	if err != nil {
+		return nil, nil, err
+	}
 	all, err := filesOf(logs, "log.")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(snapshots) == 0 {
 		return loadWithoutSnapshot(all)
@@ -51,25 +60,25 @@ func Load(data, logs fs.FS) (*Tree, error) {
 		}
 		behind := logsBehind(all, s.zxid)
 		if i < len(snapshots)-1 && (len(behind) == 0 || behind[0].zxid > s.zxid+1) {
-			return nil, fmt.Errorf("%w; and the log does not begin at the snapshot before it, %s", damaged, s.name)
+			return nil, nil, fmt.Errorf("%w; and the log does not begin at the snapshot before it, %s", damaged, s.name)
 		}
-		return b.finish(behind)
+		return b, behind, nil
 	}
-	return nil, damaged
+	return nil, nil, damaged
 }
 
-// loadWithoutSnapshot replays logs that start at the first transaction. Before 3.5 a server wrote no
-// initial snapshot.
-func loadWithoutSnapshot(logs []file) (*Tree, error) {
+// loadWithoutSnapshot returns an empty tree if logs start at the first transaction. Before 3.5 a
+// server wrote no initial snapshot.
+func loadWithoutSnapshot(logs []file) (*builder, []file, error) {
 	if len(logs) == 0 {
-		return nil, errors.New("no snapshot.* here: is this the dataDir of a ZooKeeper server?")
+		return nil, nil, errors.New("no snapshot.* here: is this the dataDir of a ZooKeeper server?")
 	}
 	if first := logs[0]; epoch(first.zxid) > 1 || counter(first.zxid) != 1 {
-		return nil, fmt.Errorf("no snapshot.* here, and %s does not start at the first transaction", first.name)
+		return nil, nil, fmt.Errorf("no snapshot.* here, and %s does not start at the first transaction", first.name)
 	}
 	b := newBuilder()
 	b.add(&Node{Path: "/", Data: []byte{}, ACL: everybody}, nil)
-	return b.finish(logs)
+	return b, logs, nil
 }
 
 // finish applies the logs and returns the tree.

@@ -33,15 +33,25 @@ type transaction struct {
 
 // applyLog applies the transactions of a log whose zxid is above that of b.
 func (b *builder) applyLog(in io.Reader) error {
+	b.offset = 0
+	return b.resumeLog(in, false)
+}
+
+// resumeLog continues applyLog at b.offset. A growing log may end in a partly written record.
+func (b *builder) resumeLog(in io.Reader, growing bool) error {
 	s := newStream(in, nil)
-	if s.int() != logMagic || s.int() != formatVersion {
-		s.fail("not a log of ZooKeeper")
+	if s.off = b.offset; s.off == 0 {
+		if s.int() != logMagic || s.int() != formatVersion {
+			s.fail("not a log of ZooKeeper")
+		}
+		s.long()
+	} else if err := seek(in, s.off); err != nil {
+		return err
 	}
-	s.long()
 	record := make([]byte, 0, 4<<10)
 	at := s.off
 	for s.err == nil {
-		at = s.off
+		at, b.offset = s.off, s.off
 		sum := s.long()
 		record = s.value(record)
 		end := s.next(1)
@@ -49,12 +59,15 @@ func (b *builder) applyLog(in io.Reader) error {
 			break
 		}
 		if end[0] != recordEnd || len(record) == 0 {
-			if b.padded = s.zerosOnly(); b.padded {
+			if b.padded = growing || s.zerosOnly(); b.padded {
 				return nil // the end, or the server died while it wrote this transaction, and has not acknowledged it
 			}
 			return fmt.Errorf("the transaction at byte %d has no end", at)
 		}
 		if int64(adler32.Checksum(record)) != sum {
+			if growing {
+				return nil
+			}
 			return fmt.Errorf("the transaction at byte %d has a wrong checksum", at)
 		}
 		if err := b.applyRecord(record); err != nil {
@@ -62,7 +75,7 @@ func (b *builder) applyLog(in io.Reader) error {
 		}
 	}
 	if errors.Is(s.err, io.ErrUnexpectedEOF) {
-		if s.off > at || s.in.Buffered() > 0 {
+		if !growing && (s.off > at || s.in.Buffered() > 0) {
 			b.suspect("%s is truncated in the transaction at byte %d", b.lastLog.name, at)
 		}
 		return nil
@@ -109,11 +122,13 @@ func (b *builder) apply(t transaction, op jute.Op, d *jute.Decoder) error {
 	case jute.OpSetData:
 		path, data, version := d.String(), d.Buffer(), d.Int()
 		if n := b.get(path); n != nil && d.Err() == nil {
+			b.touch(n.Path)
 			n.Data, n.Version, n.Mzxid, n.MtimeMS = bytes.Clone(data), version, t.zxid, t.timeMS
 		}
 	case jute.OpSetACL:
 		path, acl, version := d.String(), d.ACLs(nil), d.Int()
 		if n := b.get(path); n != nil && d.Err() == nil {
+			b.touch(n.Path)
 			n.ACL, n.Aversion = b.list(acl), version
 			delete(b.unlisted, n)
 		}
@@ -130,12 +145,17 @@ func (b *builder) apply(t transaction, op jute.Op, d *jute.Decoder) error {
 			b.remove(path, t.zxid)
 		}
 		delete(b.ephemerals, t.session)
+		b.setSession(t.session, 0)
 		return nil
 	case jute.OpMulti:
 		return b.applyMulti(t, d)
-	case jute.OpError, opCreateSession:
-		d.Int() // the error code or the session timeout
-	case jute.OpCheck, jute.OpReconfig:
+	case opCreateSession:
+		b.setSession(t.session, d.Int())
+	case jute.OpError:
+		d.Int() // the error code
+	case jute.OpReconfig:
+		b.reconfigured = true
+	case jute.OpCheck:
 	default:
 		return &jute.UnknownOp{Op: op, Part: -1}
 	}
@@ -162,6 +182,7 @@ func (b *builder) applyCreate(t transaction, op jute.Op, d *jute.Decoder) error 
 	if op == jute.OpCreateTTL {
 		n.TTLMS = d.Long()
 	}
+	b.quotas = b.quotas || strings.HasPrefix(n.Path, quotaPrefix)
 	if d.Err() != nil || internal(n.Path) || !strings.HasPrefix(n.Path, "/") || n.Path == "/" {
 		return d.Err()
 	}
@@ -169,6 +190,7 @@ func (b *builder) applyCreate(t transaction, op jute.Op, d *jute.Decoder) error 
 	if parent == nil {
 		return nil // the snapshot was taken after the parent was deleted
 	}
+	b.touch(parent.Path)
 	if created == -1 { // servers before 3.4
 		created = int32(parent.Created) + 1
 	}
@@ -183,6 +205,7 @@ func (b *builder) applyCreate(t transaction, op jute.Op, d *jute.Decoder) error 
 		return nil
 	}
 	n.Path, n.Data, n.ACL = strings.Clone(n.Path), bytes.Clone(n.Data), b.list(acl)
+	b.touch(n.Path)
 	b.add(n, parent)
 	return nil
 }

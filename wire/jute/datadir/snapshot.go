@@ -3,6 +3,7 @@ package datadir
 import (
 	"hash/adler32"
 	"io"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
@@ -26,12 +27,10 @@ func readSnapshot(in io.Reader) (*builder, error) {
 		s.fail("not a snapshot of ZooKeeper")
 	}
 	s.long()
-	for range s.count() {
-		if s.next(8+4) == nil { // a session and its timeout
-			break
-		}
-	}
 	b := newBuilder()
+	for n := s.count(); n > 0 && s.err == nil; n-- {
+		b.setSession(uint64(s.long()), s.int())
+	}
 	lists := readLists(s, b)
 	for s.err == nil {
 		path := string(s.value(nil))
@@ -73,6 +72,7 @@ func readLists(s *stream, b *builder) map[int64][]jute.ACL {
 func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 	data := s.value(nil)
 	fields := s.next(nodeFieldsBytes)
+	b.quotas = b.quotas || strings.HasPrefix(path, quotaPrefix)
 	if fields == nil || internal(path) && path != systemPath {
 		return
 	}

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -63,10 +64,14 @@ func (s *stream) next(n int) []byte {
 // zerosOnly reads to the end and reports whether all is zero.
 func (s *stream) zerosOnly() bool {
 	for {
-		b, err := s.in.ReadByte()
-		if err != nil || b != 0 {
+		b, err := s.in.Peek(bufferBytes)
+		if bytes.Count(b, []byte{0}) != len(b) {
+			return false
+		}
+		if err != nil {
 			return err == io.EOF
 		}
+		s.in.Discard(len(b))
 	}
 }
 

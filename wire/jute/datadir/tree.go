@@ -52,7 +52,14 @@ type builder struct {
 	lists      map[string][]jute.ACL      // by their encoding
 	key        []byte                     // scratch for it
 	unlisted   map[*Node]int64            // nodes whose list is not in the snapshot, with its number
+	sessions   map[uint64]int32           // timeouts in milliseconds
 	evidence
+
+	// For a Follower.
+	offset               int64 // of the next record in lastLog
+	changedPaths         map[string]struct{}
+	changedSessions      map[uint64]struct{}
+	reconfigured, quotas bool
 }
 
 func newBuilder() *builder {
@@ -61,11 +68,15 @@ func newBuilder() *builder {
 		ephemerals: map[uint64]map[string]bool{},
 		lists:      map[string][]jute.ACL{},
 		unlisted:   map[*Node]int64{},
+		sessions:   map[uint64]int32{},
 		evidence:   evidence{system: &Node{Path: systemPath}},
 	}
 }
 
-const systemPath = "/zookeeper"
+const (
+	systemPath  = "/zookeeper"
+	quotaPrefix = systemPath + "/quota/"
+)
 
 // The owner field of a container, and the top 24 bits of that of a TTL node.
 const containerOwner, ttlOwner = 1 << 63, 0xff0000
@@ -127,8 +138,10 @@ func (b *builder) remove(path string, zxid znode.Zxid) {
 	n := b.get(path)
 	if parent := b.get(parentOf(path)); parent != nil {
 		parent.Pzxid = max(parent.Pzxid, zxid)
+		b.touch(parent.Path)
 	}
 	if n != nil {
+		b.touch(n.Path)
 		n.parent.NumChildren--
 		b.forget(n)
 	}
@@ -163,7 +176,7 @@ func (n *Node) setOwner(owner uint64) {
 	}
 }
 
-// tree returns the nodes in order. b must not be used any more.
+// tree returns the nodes in order, and drops those whose parent was deleted.
 func (b *builder) tree() *Tree {
 	t := &Tree{Zxid: b.zxid, evidence: b.evidence, nodes: make([]*Node, 0, len(b.nodes))}
 	for _, n := range b.nodes {

@@ -50,12 +50,8 @@ func (t *Tree) Verify() (digestMatches bool, err error) {
 		return false, fmt.Errorf("a log is missing: a snapshot contains transaction %v, but %s ends at %v", e.expected, e.lastLog.name, e.last.zxid)
 	case counter(e.snapshot) > 0 && e.lastLog.zxid <= e.snapshot && t.Zxid > e.snapshot && t.Zxid-e.snapshot <= inFlightMax:
 		return false, fmt.Errorf("log.%x is probably missing: ZooKeeper starts a new log with each snapshot", uint64(t.Zxid+1))
-	case e.digest == nil || e.system == nil:
-		return false, nil
-	case t.digest(utf8Path) != *e.digest && t.digest(asciiPath) != *e.digest:
-		return false, fmt.Errorf("the nodes do not match ZooKeeper's digest at %v: a log is missing, or the files are from different servers", t.Zxid)
 	}
-	return true, nil
+	return e.verifyDigest(t.Nodes(), t.Zxid)
 }
 
 // LastWriteMS returns the time of the last logged transaction in Unix milliseconds, or 0.
