@@ -97,11 +97,16 @@ func (t *Table) endLease(h *replica) {
 // detachAll detaches all sessions of a server and sets their deadlines.
 func (t *Table) detachAll(h *replica) {
 	h.attached.Scan(func(e *entry) bool {
-		e.attached = false
-		e.deadline = t.clock + Clock(e.timeoutMS) + t.slack
-		t.deadlines.Set(e)
-		t.seal(e)
+		t.detach(e, 0)
 		return true
 	})
 	h.attached.Clear()
+}
+
+// detach gives a session a deadline. The caller unlinks it.
+func (t *Table) detach(e *entry, grace Clock) {
+	e.attached = false
+	e.deadline = t.clock + Clock(e.timeoutMS) + t.slack + grace
+	t.deadlines.Set(e)
+	t.seal(e)
 }

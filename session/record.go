@@ -133,7 +133,7 @@ func (t *Table) restoreSession(r *Record) error {
 		return fmt.Errorf("its server %d is unknown", r.Server)
 	case r.Attached && (!h.live || h.boot != r.Boot || r.Deadline != 0):
 		return fmt.Errorf("attached to boot %d of server %d without a live lease, or with a deadline", r.Boot, r.Server)
-	case !r.Attached && (r.Boot > h.boot || r.Deadline <= 0 || r.Deadline > t.clock+Clock(r.TimeoutMS)+MaxStepMS):
+	case !r.Attached && (r.Boot > h.boot || r.Deadline <= 0 || r.Deadline > t.clock+Clock(r.TimeoutMS)+MaxStepMS+r.graceMax()):
 		return fmt.Errorf("detached from boot %d of server %d with deadline %d at clock %d", r.Boot, r.Server, r.Deadline, t.clock)
 	case len(r.Name) > NameBytesMax:
 		return fmt.Errorf("its name has %d bytes, the limit is %d", len(r.Name), NameBytesMax)

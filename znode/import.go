@@ -29,58 +29,73 @@ func (t *Tree) Import(txn Txn, nodes []Record, changes []Change) ([]Change, *Err
 }
 
 func (t *Tree) importNode(txn Txn, r Record) (Change, *Error) {
-	if err := validateWritePath(r.Path, false, false); err != nil {
-		return Change{}, err
-	}
-	fail := func(code Code, path, detail string) (Change, *Error) {
-		return Change{}, &Error{Code: code, Path: path, Detail: detail}
-	}
-	list, err := t.resolve(txn.Caller, &Op{Path: r.Path, ACL: r.ACL})
+	r.Owner = 0
+	n, err := t.foreignNode(txn, r)
 	if err != nil {
 		return Change{}, err
 	}
-	r.ACL, r.Owner, r.NumChildren, r.TouchMS = nil, 0, 0, 0
+	if r.Path != "/" {
+		return t.linkForeign(n.czxid, n)
+	}
+	old := t.Get("/")
+	n.at, n.children = old.at, old.children
+	n.created, n.pzxid = max(old.created, n.created+n.children), max(old.pzxid, n.pzxid)
+	n.hash = n.contentHash() + n.metaHash()
+	t.do(step{old: old, new: n})
+	return Change{Type: DataChanged, Path: r.Path, Old: old, New: n}, nil
+}
+
+// foreignNode validates a record from another service and returns it as a childless node.
+func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
+	if err := validateWritePath(r.Path, false, false); err != nil {
+		return nil, err
+	}
+	fail := func(detail string) (*Node, *Error) {
+		return nil, &Error{Code: CodeBadArguments, Path: r.Path, Detail: detail}
+	}
+	list, err := t.resolve(txn.Caller, &Op{Path: r.Path, ACL: r.ACL})
+	if err != nil {
+		return nil, err
+	}
+	r.ACL, r.NumChildren, r.TouchMS = nil, 0, 0
 	if list != nil {
 		r.ACL = list.list
 	}
-	if r.Kind.Expires() { // its life begins anew
+	if r.Kind.Expires() { // its lifetime restarts
 		r.TouchMS = txn.ClockMS
 	}
 	switch broken := r.fault(); {
-	case r.Kind == Ephemeral:
-		return fail(CodeBadArguments, r.Path, "an ephemeral node belongs to a session of the other service; leave it out")
+	case r.Kind == Ephemeral && r.Owner == 0:
+		return fail("an ephemeral node belongs to a session of the other service; leave it out")
 	case broken != "":
-		return fail(CodeBadArguments, r.Path, "it cannot be imported: "+broken)
+		return fail("it cannot be imported: " + broken)
 	case r.Version == 0 && r.Mzxid != r.Czxid, r.Version > 0 && r.Mzxid == r.Czxid && r.MtimeMS != r.CtimeMS:
-		return fail(CodeBadArguments, r.Path, "it cannot be imported: its version, zxids and times contradict each other")
+		return fail("it cannot be imported: its version, zxids and times contradict each other")
 	case max(r.Mzxid, r.Pzxid) > txn.Zxid:
-		return fail(CodeBadArguments, r.Path, "it has a later zxid than the import, "+txn.Zxid.String())
+		return fail("it has a later zxid than the import, " + txn.Zxid.String())
 	}
 	n := nodeOf(&r)
 	if list != nil {
 		n.extra.acl = list
 	}
-	old := t.Get(r.Path)
-	if r.Path == "/" {
-		n.at, n.children = old.at, old.children
-		n.created, n.pzxid = max(old.created, n.created+n.children), max(old.pzxid, n.pzxid)
-		n.hash = n.contentHash() + n.metaHash()
-		t.do(step{old: old, new: n})
-		return Change{Type: DataChanged, Path: r.Path, Old: old, New: n}, nil
-	}
-	above := nodepath.Parent(r.Path)
+	return n, nil
+}
+
+// linkForeign adds the result of foreignNode, and raises its parent's pzxid to at least zxid.
+func (t *Tree) linkForeign(zxid Zxid, n *Node) (Change, *Error) {
+	above := nodepath.Parent(n.Path())
 	parent := t.Get(above)
 	switch {
 	case parent == nil:
-		return fail(CodeNoNode, above, "the parent is absent; import it first")
-	case old != nil:
-		return fail(CodeNodeExists, r.Path, "")
+		return Change{}, &Error{Code: CodeNoNode, Path: above, Detail: "the parent is absent; import it first"}
+	case t.Get(n.Path()) != nil:
+		return Change{}, &Error{Code: CodeNodeExists, Path: n.Path()}
 	case parent.Kind() == Ephemeral:
-		return fail(CodeNoChildrenForEphemerals, above, "import into an empty tree")
+		return Change{}, &Error{Code: CodeNoChildrenForEphemerals, Path: above, Detail: "import into an empty tree"}
 	}
 	// The parent has counted this child already, unless its record was wrong.
-	after := parent.withChildren(n.czxid, max(parent.created, parent.children+1), parent.children+1)
+	after := parent.withChildren(zxid, max(parent.created, parent.children+1), parent.children+1)
 	t.do(step{in: parent.at, new: n})
 	t.do(step{old: parent, new: after})
-	return Change{Type: Created, Path: r.Path, New: n, OldParent: parent, NewParent: after}, nil
+	return Change{Type: Created, Path: n.Path(), New: n, OldParent: parent, NewParent: after}, nil
 }

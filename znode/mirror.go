@@ -1,0 +1,50 @@
+package znode
+
+import (
+	"maps"
+	"slices"
+)
+
+// Mirror updates a copy of another service's tree in one transaction. It removes the deleted
+// subtrees, if present, and then stores nodes like [Tree.Import], except that they may be ephemeral
+// or already exist. A node that was recreated loses its children. Mirror reports no changes, so
+// nothing may be watching the tree.
+func (t *Tree) Mirror(txn Txn, deleted []string, nodes []Record) *Error {
+	for _, path := range deleted {
+		if n := t.Get(path); n != nil && path != "/" {
+			t.dropSubtree(n)
+		}
+	}
+	for _, r := range nodes {
+		if err := t.mirrorNode(txn, r); err != nil {
+			t.rollBack()
+			return err
+		}
+	}
+	t.keep()
+	return nil
+}
+
+func (t *Tree) dropSubtree(n *Node) { t.unlinkAll(0, n.at.tree(n.at.size()), nil) }
+
+func (t *Tree) mirrorNode(txn Txn, r Record) *Error {
+	n, err := t.foreignNode(txn, r)
+	if err != nil {
+		return err
+	}
+	switch old := t.Get(r.Path); {
+	case old == nil:
+	case r.Path != "/" && (old.czxid != r.Czxid || old.Kind() != r.Kind || old.rare().owner != r.Owner):
+		t.dropSubtree(old)
+	default:
+		n.at, n.children, n.created = old.at, old.children, max(n.created, old.children)
+		n.hash = n.contentHash() + n.metaHash()
+		t.do(step{old: old, new: n})
+		return nil
+	}
+	_, err = t.linkForeign(0, n)
+	return err
+}
+
+// Owners returns the sessions that own ephemeral nodes, in ascending order.
+func (t *Tree) Owners() []uint64 { return slices.Sorted(maps.Keys(t.owners)) }
