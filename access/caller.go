@@ -27,6 +27,9 @@ type Caller struct {
 	reader bool // grants are all that it has: lists do not count
 
 	users *Table // set by [Table.StrictCaller] only
+
+	namespaces      namespaces
+	listsNamespaces bool // see [NamespacesReader]
 }
 
 // Reader returns a part of the service that may read the nodes that a pattern covers, whatever their lists say, and do nothing else.
@@ -39,7 +42,7 @@ func (c *Caller) Administrator() bool { return c == nil || c.admin }
 
 // MayAsk reports whether c may learn that there is no node at path.
 func (c *Caller) MayAsk(path string) bool {
-	return c.Administrator() || !Reserved(path) && !c.LacksLogin()
+	return c.Administrator() || c.readsRecord(path) || !Reserved(path) && !c.LacksLogin() && !c.Excluded(path)
 }
 
 // LacksLogin reports whether c is a [Table.StrictCaller] that must log in before doing anything.
@@ -59,7 +62,7 @@ func (c *Caller) turnedAway() bool { return !c.open && c.User == "" }
 
 // Allowed reports whether c has a permission on the node at path, which has list l. want is a single permission.
 func (c *Caller) Allowed(want Perms, path string, l List) bool {
-	if c == nil || l == nil && c.open && !Reserved(path) {
+	if c == nil || l == nil && c.open && !Reserved(path) && c.namespaces.containing(path) == "" {
 		return true
 	}
 	_, allowed := c.rule(want, path, l)
@@ -89,7 +92,9 @@ func (c *Caller) rule(want Perms, path string, l List) (r rule, allowed bool) {
 	case c.admin:
 		return rule{text: "an administrator may do everything"}, true
 	case Reserved(path):
-		return rule{}, false
+		return rule{text: "the service publishes namespaces"}, want == Read && c.readsRecord(path)
+	case c.namespaces.containing(path) != "":
+		l = nil // ZooKeeper clients grant world:anyone by default
 	case l == nil && c.open:
 		return rule{text: "the node has no access control list, and the cluster is open"}, true
 	case c.reader:
@@ -123,6 +128,8 @@ func (c *Caller) Explain(want Perms, path string, l List) (allowed bool, why str
 		return false, "only administrators may use " + ReservedRoot
 	case c.turnedAway():
 		return false, "nobody has logged in, and access is required in this cluster"
+	case c.namespaces.containing(path) != "":
+		return false, "no role grants it, and only roles apply in namespace " + c.namespaces.containing(path)
 	case l != nil:
 		return false, "neither the node's access control list nor a role grants it"
 	}

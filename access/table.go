@@ -38,6 +38,9 @@ type Table struct {
 	users    map[string]UserRecord
 	roles    map[string][]Grant
 	version  uint64
+
+	namespaces namespaces
+	holders    map[string][]string // users by role
 }
 
 // Concerns reports whether the node at path is one that administrators may write, although it is the service's: it has a meaning, so
@@ -87,20 +90,27 @@ func parse(path string, data []byte) (r record, err error) {
 // Set takes over the data of the node at path, which [Check] has accepted. Quotas are not in the table: see [ParseQuota].
 func (t *Table) Set(path string, data []byte) {
 	t.version++
+	if t.users == nil {
+		t.users, t.roles, t.holders, t.namespaces = map[string]UserRecord{}, map[string][]Grant{}, map[string][]string{}, namespaces{}
+	}
+	if nodepath.Parent(path) == NamespaceRoot {
+		if n, err := ParseNamespace(nodepath.Name(path), string(data)); err == nil {
+			t.namespaces[n.Name] = n
+		}
+		return
+	}
 	r, err := parse(path, data)
 	switch {
 	case err != nil: // Check has refused it
 	case r.required != nil:
 		t.required = *r.required
 	case r.user != nil:
-		if t.users == nil {
-			t.users = map[string]UserRecord{}
-		}
+		t.removeUser(r.user.Name)
 		t.users[r.user.Name] = *r.user
-	case nodepath.Parent(path) == RoleRoot:
-		if t.roles == nil {
-			t.roles = map[string][]Grant{}
+		for _, role := range r.user.Roles {
+			t.holders[role] = append(t.holders[role], r.user.Name)
 		}
+	case nodepath.Parent(path) == RoleRoot:
 		t.roles[nodepath.Name(path)] = r.role
 	}
 }
@@ -112,10 +122,22 @@ func (t *Table) Remove(path string) {
 	case ReservedRoot:
 		t.required = false
 	case UserRoot:
-		delete(t.users, nodepath.Name(path))
+		t.removeUser(nodepath.Name(path))
+	case NamespaceRoot:
+		delete(t.namespaces, nodepath.Name(path))
 	case RoleRoot:
 		delete(t.roles, nodepath.Name(path))
 	}
+}
+
+func (t *Table) removeUser(name string) {
+	for _, role := range t.users[name].Roles {
+		t.holders[role] = slices.DeleteFunc(t.holders[role], func(user string) bool { return user == name })
+		if len(t.holders[role]) == 0 {
+			delete(t.holders, role)
+		}
+	}
+	delete(t.users, name)
 }
 
 // Version changes with every change: callers from before must be asked for again.
@@ -135,7 +157,7 @@ func (t *Table) User(name string) (UserRecord, bool) {
 
 // Caller returns the caller with an identity. A user who was deleted since is nobody.
 func (t *Table) Caller(i Identity) *Caller {
-	c := &Caller{Identity: i, admin: i.Super, open: !t.required}
+	c := &Caller{Identity: i, admin: i.Super, open: !t.required, namespaces: t.namespaces}
 	u, ok := t.users[i.User]
 	if !ok && !i.Super {
 		c.User = ""

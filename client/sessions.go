@@ -18,13 +18,16 @@ type SessionEntry struct {
 	Left       time.Duration // time until expiry on the service's clock; 0 while attached
 	Ephemerals int64         // number of ephemeral nodes owned
 	Writes     uint64        // number of writes made
+	User       string        // empty if anonymous, or on older servers
+	Namespace  string        // that the session is charged to, if any
 }
 
 // Sessions returns an iterator over the cluster's sessions in ID order, which is creation order.
 // Pages are fetched on demand, so concurrently opened or closed sessions may or may not appear.
 // Each iteration starts a new listing and stops after yielding an error.
 //
-// If the cluster requires login, only administrators see other users' sessions.
+// If the cluster requires login, only administrators see other users' sessions. The sessions of a
+// namespace are visible to exactly those who may read its root.
 func (c *Client) Sessions(ctx context.Context, opts ...ReadOption) iter.Seq2[SessionEntry, error] {
 	return c.SessionsAfter(ctx, 0, opts...)
 }
@@ -64,7 +67,7 @@ func (c *Client) sessionsPage(ctx context.Context, after SessionID, o *readOptio
 	more, err = wire.DecodeSessions(cl.Result, func(e wire.SessionEntry) {
 		entries = append(entries, SessionEntry{
 			ID: e.ID, Name: e.Name, Server: uint64(e.Server), Attached: e.Attached, Timeout: milliseconds(e.TimeoutMS),
-			Left: milliseconds(e.LeftMS), Ephemerals: e.Ephemerals, Writes: uint64(e.LastSeq),
+			Left: milliseconds(e.LeftMS), Ephemerals: e.Ephemerals, Writes: uint64(e.LastSeq), User: e.User, Namespace: e.Namespace,
 		})
 	})
 	if err == nil && more && len(entries) == 0 {

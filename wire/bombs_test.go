@@ -60,6 +60,8 @@ var decoders = map[string]func(body []byte) error{
 	},
 	"descendants":   func(b []byte) error { _, err := DecodeDescendants(b); return err },
 	"ephemerals":    func(b []byte) error { _, err := DecodeEphemerals(b, func(string) {}); return err },
+	"namespaces":    func(b []byte) error { _, err := DecodeNamespaces(b, func(NamespaceEntry) {}); return err },
+	"usage":         func(b []byte) error { _, err := DecodeUsage(b); return err },
 	"quotas":        func(b []byte) error { _, err := DecodeQuotas(b); return err },
 	"multi-read":    func(b []byte) error { return DecodeMultiRead(b, func(Code, []byte) {}) },
 	"failure":       func(b []byte) error { _, err := DecodeFailure(b); return err },

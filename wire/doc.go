@@ -92,6 +92,7 @@
 //	14 Import       [u import id, u part, t last, u zxid, [node…]]; see ImportPart
 //	15 Incr         [s path, i delta, guard, u mode, i ttl ms, acl, u flags]
 //	16 Keyed        [s key, s operation, u kind, body]; see Idempotency
+//	18 RotateToken  [s name, b32 hash, i lifetime ms, i grace ms]; see Rotation
 //	32 Get          [u level, s path, t watch, u at least]
 //	33 Exists       [u level, s path, t watch, u at least]
 //	34 Children     [u level, s path, t watch, s after, u limit, t with stat, u at least, t with data]
@@ -106,6 +107,8 @@
 //	43 Access       [u level, s path, s user, u permission, u at least]
 //	44 Quotas       [u level, s path, u at least]
 //	45 OwnedBy      [u level, s prefix, s after, u limit, u at least, u session id]
+//	47 Namespaces   [u level, s path, s after, u limit, u at least]   the one that contains path; all for "/"
+//	48 Usage        [u level, s path, u at least]
 //	64 Ping         []
 //	65 SetWatches   [u since zxid, [s data path…], [s exist path…], [s child path…]]
 //	66 RemoveWatch  [u watch kind 1 data|2 child|3 persistent, s path, u watch id]
@@ -218,12 +221,15 @@
 //	GetACL       [acl, stat]
 //	Access       [identity, t required, t allowed, s why]
 //	Quotas       [[s path, nodes, bytes]…]        those at and above the path; both are [i soft limit, i hard limit, i used], 0: no limit
+//	Namespaces   [[[s name, t no dns, i write rate, i watches, i sessions, i nodes, i bytes,
+//	              i used nodes, i used bytes, i used sessions, i used watches]…], t more]
+//	Usage        [[[s path, nodes, bytes]…], [[i interval ms, i requests, i mean latency µs]…]]
 //	others       []
 //	op result    [u op, s path, stat?, t existed, i count, b data]   one for each operation, at its point of the transaction
 //	stat         [u czxid, u mzxid, u pzxid, i ctime ms, i mtime ms, i version, i cversion, i aversion, u owner,
 //	              i data length, i children, u kind, i ttl ms]
 //	identity     [s user, t administrator, [s scheme, s name]…]
-//	session      [u id, s name, u server id, t attached, i timeout ms, i left ms, i ephemerals, u last seq]
+//	session      [u id, s name, u server id, t attached, i timeout ms, i left ms, i ephemerals, u last seq, s user, s namespace]
 //
 // kind is 0 persistent, 1 ephemeral, 2 container, 3 TTL. owner is the session id of an ephemeral node. An entry has a stat and data if the request
 // asks for them. In an op result, path is that of the node: with its digits after a create, the new one after a copy or move. stat is nil for 2, 4

@@ -24,6 +24,15 @@ func (f *Fields) Next() bool {
 	return true
 }
 
+// ints reads consecutive integer fields.
+func (f *Fields) ints(fields ...*int64) {
+	for _, field := range fields {
+		if f.Next() {
+			*field = f.d.Int()
+		}
+	}
+}
+
 // End skips the fields that are left.
 func (f *Fields) End() {
 	for f.Next() {

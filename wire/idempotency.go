@@ -28,7 +28,9 @@ func AppendKeyedBody(dst []byte, id Idempotency, kind Kind, body []byte) []byte 
 }
 
 // TakesKey reports whether a request of kind k can carry an idempotency key.
-func (k Kind) TakesKey() bool { return k.Write() && k != CloseSession && k != Import }
+func (k Kind) TakesKey() bool {
+	return k.Write() && k != CloseSession && k != Import && k != RotateToken
+}
 
 // decodeKeyed decodes the body of a Keyed request and replaces r.Kind with the wrapped kind.
 func decodeKeyed(d *Decoder, r *Request) error {

@@ -26,6 +26,8 @@ const (
 	// [Request] has the kind of the wrapped write.
 	Keyed Kind = 16
 
+	RotateToken Kind = 18
+
 	Get         Kind = 32
 	Exists      Kind = 33
 	Children    Kind = 34
@@ -40,6 +42,8 @@ const (
 	Access      Kind = 43
 	Quotas      Kind = 44
 	OwnedBy     Kind = 45
+	Namespaces  Kind = 47
+	Usage       Kind = 48
 
 	Ping        Kind = 64
 	SetWatches  Kind = 65
@@ -53,6 +57,7 @@ var kindNames = [...]string{
 	DeleteTree: "delete tree", CopyTree: "copy tree", MoveTree: "move tree", Txn: "transaction", KillSession: "kill session",
 	MultiRead: "multi-read", Sync: "sync", List: "list", Sessions: "sessions", Outcomes: "outcomes",
 	Import: "import", Incr: "incr", SetACL: "set acl", GetACL: "get acl", Access: "access", Quotas: "quotas",
+	RotateToken: "rotate token", Namespaces: "namespaces", Usage: "usage",
 	OwnedBy: "owned by", AddWatches: "add watches", Ping: "ping", SetWatches: "set watches", RemoveWatch: "remove watch",
 }
 

@@ -77,6 +77,8 @@ type SessionEntry struct {
 	LeftMS     int64 // until it expires unless it is attached again, on the cluster clock; 0 while attached
 	Ephemerals int64
 	LastSeq    session.Seq // the number of its newest write
+	User       string      // empty if anonymous
+	Namespace  string      // the user's home, if any
 }
 
 const sessionEntryFields = 8
@@ -87,7 +89,7 @@ func BeginSessionsResult(dst []byte) ([]byte, ListMark) { return BeginEphemerals
 
 // AppendSessionEntry appends one session to a Sessions result.
 func AppendSessionEntry(dst []byte, e *SessionEntry) []byte {
-	dst = AppendArray(dst, sessionEntryFields)
+	dst = AppendArray(dst, optional(sessionEntryFields, 2, e.User != ""))
 	dst = AppendUint(dst, uint64(e.ID))
 	dst = AppendString(dst, cut(e.Name, NameBytesMax))
 	dst = AppendUint(dst, uint64(e.Server))
@@ -95,7 +97,11 @@ func AppendSessionEntry(dst []byte, e *SessionEntry) []byte {
 	dst = AppendInt(dst, e.TimeoutMS)
 	dst = AppendInt(dst, e.LeftMS)
 	dst = AppendInt(dst, e.Ephemerals)
-	return AppendUint(dst, uint64(e.LastSeq))
+	dst = AppendUint(dst, uint64(e.LastSeq))
+	if e.User != "" {
+		dst = AppendString(AppendString(dst, e.User), e.Namespace)
+	}
+	return dst
 }
 
 // EndSessionsResult ends a Sessions result of n entries.
@@ -227,13 +233,15 @@ func decodeSessionEntry(d *Decoder) (e SessionEntry) {
 	if f.Next() {
 		e.Attached = d.Bool()
 	}
-	for _, number := range [...]*int64{&e.TimeoutMS, &e.LeftMS, &e.Ephemerals} {
-		if f.Next() {
-			*number = d.Int()
-		}
-	}
+	f.ints(&e.TimeoutMS, &e.LeftMS, &e.Ephemerals)
 	if f.Next() {
 		e.LastSeq = session.Seq(d.Uint())
+	}
+	if f.Next() {
+		e.User = d.String()
+	}
+	if f.Next() {
+		e.Namespace = d.String()
 	}
 	f.End()
 	return e

@@ -147,6 +147,9 @@ func requestMessages() []message {
 		requestMessage("get-acl", Request{Kind: GetACL, Xid: 41, Level: AtLeast, Path: "/a", AtLeast: 0x1234}),
 		requestMessage("quotas", Request{Kind: Quotas, Xid: 43, Level: Session, Path: "/a"}),
 		requestMessage("owned-by", Request{Kind: OwnedBy, Xid: 44, Level: AtLeast, Path: "/", Target: 0x1122, After: "/a", Limit: 50, AtLeast: 0x1234}),
+		requestMessage("namespaces", Request{Kind: Namespaces, Xid: 47, Path: "/", After: "ads", Limit: 50}),
+		requestMessage("usage", Request{Kind: Usage, Xid: 48, Level: Session, Path: "/namespaces/pay"}),
+		requestMessage("rotate-token", Request{Kind: RotateToken, Xid: 49, Seq: 3, Rotation: Rotation{"ci", [32]byte{1, 31: 2}, 60_000, 1000}}),
 		requestMessage("access", Request{Kind: Access, Xid: 42, Path: "/a", User: "alice", Want: access.Write}),
 		requestMessage("remove-persistent-watch", Request{Kind: RemoveWatch, Xid: 37, WatchKind: WatchPersistent, WatchID: 1 << 40}),
 	}

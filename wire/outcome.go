@@ -27,7 +27,7 @@ func AppendOutcome(dst []byte, kind Kind, zxid znode.Zxid, results []znode.Resul
 		return AppendStat(AppendArray(dst, 1), &results[0].Stat)
 	case Incr:
 		return AppendStat(AppendInt(AppendArray(dst, 2), results[0].Count), &results[0].Stat)
-	case Delete, CloseSession, KillSession, Import:
+	case Delete, CloseSession, KillSession, RotateToken, Import:
 		return AppendArray(dst, 0)
 	case DeleteTree:
 		return AppendInt(AppendArray(dst, 1), results[0].Count)

@@ -8,14 +8,18 @@ import (
 // AppendQuotasReply appends the frame of the reply to a Quotas.
 func AppendQuotasReply(dst []byte, xid Xid, zxid znode.Zxid, all []znode.QuotaUse) []byte {
 	dst, mark := BeginReply(dst, xid, zxid)
-	dst = AppendArray(AppendArray(dst, 1), len(all))
+	return EndFrame(appendQuotas(AppendArray(dst, 1), all), mark)
+}
+
+func appendQuotas(dst []byte, all []znode.QuotaUse) []byte {
+	dst = AppendArray(dst, len(all))
 	for i := range all {
 		q := &all[i]
 		dst = AppendString(AppendArray(dst, 3), q.Path)
 		dst = appendLimit(dst, q.Nodes, q.UsedNodes)
 		dst = appendLimit(dst, q.Bytes, q.UsedBytes)
 	}
-	return EndFrame(dst, mark)
+	return dst
 }
 
 func appendLimit(dst []byte, l access.Limit, used int64) []byte {
@@ -28,18 +32,7 @@ func DecodeQuotas(result []byte) (all []znode.QuotaUse, err error) {
 	outer := d.Fields(0)
 	if outer.Next() {
 		for range d.Array(0, znode.MaxDepth+1) {
-			f := d.Fields(1)
-			var q znode.QuotaUse
-			if f.Next() {
-				q.Path = d.String()
-			}
-			if f.Next() {
-				q.Nodes, q.UsedNodes = decodeLimitUse(&d)
-			}
-			if f.Next() {
-				q.Bytes, q.UsedBytes = decodeLimitUse(&d)
-			}
-			f.End()
+			q := decodeQuota(&d)
 			if d.Err() != nil {
 				return nil, d.Err()
 			}
@@ -50,17 +43,24 @@ func DecodeQuotas(result []byte) (all []znode.QuotaUse, err error) {
 	return all, d.End()
 }
 
+func decodeQuota(d *Decoder) (q znode.QuotaUse) {
+	f := d.Fields(1)
+	if f.Next() {
+		q.Path = d.String()
+	}
+	if f.Next() {
+		q.Nodes, q.UsedNodes = decodeLimitUse(d)
+	}
+	if f.Next() {
+		q.Bytes, q.UsedBytes = decodeLimitUse(d)
+	}
+	f.End()
+	return q
+}
+
 func decodeLimitUse(d *Decoder) (l access.Limit, used int64) {
 	f := d.Fields(0)
-	if f.Next() {
-		l.Soft = d.Int()
-	}
-	if f.Next() {
-		l.Hard = d.Int()
-	}
-	if f.Next() {
-		used = d.Int()
-	}
+	f.ints(&l.Soft, &l.Hard, &used)
 	f.End()
 	return l, used
 }

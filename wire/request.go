@@ -39,6 +39,11 @@ type Request struct {
 	// NoKeys makes Decode treat Keyed as unknown, like releases before it. Reset keeps it.
 	NoKeys bool
 
+	// NoNamespaces makes Decode treat RotateToken, Namespaces and Usage as unknown. Reset keeps it.
+	NoNamespaces bool
+
+	Rotation Rotation // RotateToken
+
 	Idempotency Idempotency // writes; see [Kind.TakesKey]
 
 	// ZooKeeper makes Decode accept up to znode.MaxOpsZooKeeper operations. Reset keeps it.
@@ -91,6 +96,9 @@ type WatchSpec struct {
 
 // Known reports whether the kind of r is known, to older releases if NoAccess, NoZooKeeper or NoIncr is set.
 func (r *Request) Known() bool {
+	if r.NoNamespaces && (r.Kind == RotateToken || r.Kind == Namespaces || r.Kind == Usage) {
+		return false
+	}
 	if r.NoAccess && (r.Kind == SetACL || r.Kind == GetACL || r.Kind == Access || r.Kind == Quotas) {
 		return false
 	}
@@ -127,19 +135,20 @@ const requestKeepMax = 64
 // Reset empties r for reuse. It keeps the memory of short lists, but no references to data.
 func (r *Request) Reset() {
 	*r = Request{
-		NoAccess:    r.NoAccess,
-		NoZooKeeper: r.NoZooKeeper,
-		NoIncr:      r.NoIncr,
-		NoKeys:      r.NoKeys,
-		ZooKeeper:   r.ZooKeeper,
-		Ops:         emptied(r.Ops),
-		Reads:       emptied(r.Reads),
-		DataPaths:   emptied(r.DataPaths),
-		ExistPaths:  emptied(r.ExistPaths),
-		ChildPaths:  emptied(r.ChildPaths),
-		If:          emptied(r.If),
-		Else:        emptied(r.Else),
-		WatchList:   emptied(r.WatchList),
+		NoAccess:     r.NoAccess,
+		NoZooKeeper:  r.NoZooKeeper,
+		NoIncr:       r.NoIncr,
+		NoKeys:       r.NoKeys,
+		NoNamespaces: r.NoNamespaces,
+		ZooKeeper:    r.ZooKeeper,
+		Ops:          emptied(r.Ops),
+		Reads:        emptied(r.Reads),
+		DataPaths:    emptied(r.DataPaths),
+		ExistPaths:   emptied(r.ExistPaths),
+		ChildPaths:   emptied(r.ChildPaths),
+		If:           emptied(r.If),
+		Else:         emptied(r.Else),
+		WatchList:    emptied(r.WatchList),
 	}
 }
 

@@ -99,6 +99,9 @@ func decodeRequestBody(d *Decoder, r *Request) error {
 		return decodeTxn(d, r)
 	case Import:
 		return decodeImport(d, &r.Import)
+	case RotateToken:
+		r.Rotation = decodeRotation(d)
+		return nil
 	case KillSession:
 		f := d.Fields(1)
 		if f.Next() {
@@ -137,7 +140,7 @@ func decodeRead(d *Decoder, r *Request) error {
 	if f.Next() {
 		r.Path = d.String()
 	}
-	paged := r.Kind == Children || r.Kind == Ephemerals || r.Kind == List || r.Kind == OwnedBy
+	paged := r.Kind == Children || r.Kind == Ephemerals || r.Kind == List || r.Kind == OwnedBy || r.Kind == Namespaces
 	if r.Kind == Access {
 		if f.Next() {
 			r.User = d.String()

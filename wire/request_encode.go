@@ -63,7 +63,9 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 		return appendImport(dst, &r.Import)
 	case KillSession:
 		return AppendUint(AppendArray(dst, 1), uint64(r.Target))
-	case GetACL, Quotas:
+	case RotateToken:
+		return appendRotation(dst, &r.Rotation)
+	case GetACL, Quotas, Usage:
 		dst = AppendArray(dst, 3)
 		dst = AppendUint(dst, uint64(r.Level))
 		dst = AppendString(dst, r.Path)
@@ -110,7 +112,7 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 		dst = AppendArray(dst, optional(2, 1, r.AtLeast != 0))
 		dst = AppendUint(dst, uint64(r.Level))
 		return appendAtLeast(AppendString(dst, r.Path), r)
-	case Ephemerals:
+	case Ephemerals, Namespaces:
 		dst = AppendArray(dst, optional(4, 1, r.AtLeast != 0))
 		dst = AppendUint(dst, uint64(r.Level))
 		dst = AppendString(dst, r.Path)

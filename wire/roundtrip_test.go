@@ -157,6 +157,7 @@ func TestListsRoundTrip(t *testing.T) {
 			e := SessionEntry{
 				session.ID(u.Draw(t, "id")), rapid.StringN(0, 30, NameBytesMax).Draw(t, "name"), session.Server(u.Draw(t, "server")), rapid.Bool().Draw(t, "attached"),
 				i.Draw(t, "timeout"), i.Draw(t, "left"), i.Draw(t, "ephemerals"), session.Seq(u.Draw(t, "seq")),
+				"u" + anyText.Draw(t, "user"), anyText.Draw(t, "namespace"),
 			}
 			sessions = append(sessions, e)
 			dst = AppendSessionEntry(dst, &e)

@@ -116,6 +116,20 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	return nil
 }
 
+// checkNamespace enforces namespace boundaries without looking at the tree, so that its errors
+// reveal nothing about the nodes.
+func checkNamespace(c *access.Caller, op *Op) *Error {
+	for _, path := range [...]string{op.Path, op.To} {
+		if c.Excluded(path) {
+			return &Error{Code: CodeNoAuth, Path: path, Detail: "this needs a role in the namespace"}
+		}
+	}
+	if (op.Kind == OpDelete || op.Kind == OpDeleteTree || op.Kind == OpMoveTree) && c.Pinned(op.Path) {
+		return &Error{Code: CodeNoAuth, Path: op.Path, Detail: "only administrators may remove a namespace root"}
+	}
+	return nil
+}
+
 // mayChangeAll checks the permissions on each node of a tree that is deleted, moved or copied.
 func (t *Tree) mayChangeAll(c *access.Caller, kind OpKind, all []*place) *Error {
 	if c.Administrator() {

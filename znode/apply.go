@@ -100,6 +100,9 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	if txn.Caller.LacksLogin() {
 		return Result{}, nil, &Error{Code: CodeNoAuth, Path: op.Path, Detail: "log in first"}
 	}
+	if err := checkNamespace(txn.Caller, op); err != nil {
+		return Result{}, nil, err
+	}
 	if op.Kind == OpCreate {
 		return t.create(txn, op, changes)
 	}

@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -19,6 +20,17 @@ type QuotaUse struct {
 // SoftExceeded reports whether a soft limit is exceeded.
 func (u *QuotaUse) SoftExceeded() bool {
 	return u.Nodes.Soft > 0 && u.UsedNodes > u.Nodes.Soft || u.Bytes.Soft > 0 && u.UsedBytes > u.Bytes.Soft
+}
+
+// Fullness returns the highest ratio of usage to a limit: the hard limit, or else the soft limit.
+func (u *QuotaUse) Fullness() float64 {
+	ratio := func(used int64, l access.Limit) float64 {
+		if limit := cmp.Or(l.Hard, l.Soft); limit > 0 {
+			return float64(used) / float64(limit)
+		}
+		return 0
+	}
+	return max(ratio(u.UsedNodes, u.Nodes), ratio(u.UsedBytes, u.Bytes))
 }
 
 // quota is a quota of the tree. The use follows from the nodes: put keeps it up to date.
@@ -176,6 +188,14 @@ func (t *Tree) Quotas(path string) (all []QuotaUse) {
 	t.quotas.above(path, func(q *quota) { all = append(all, q.QuotaUse) })
 	slices.Reverse(all)
 	return all
+}
+
+// Quota returns the quota that is set on path itself, or zero.
+func (t *Tree) Quota(path string) QuotaUse {
+	if q := t.quotas.byPath[path]; q != nil {
+		return q.QuotaUse
+	}
+	return QuotaUse{}
 }
 
 // AllQuotas returns all quotas, ordered by path.

@@ -17,6 +17,8 @@ func kind(root string) string {
 	switch root {
 	case access.UserRoot:
 		return "user"
+	case access.NamespaceRoot:
+		return "namespace"
 	case access.QuotaRoot:
 		return "quota"
 	}
@@ -94,11 +96,16 @@ func write(ctx context.Context, c *client.Client, path string, f func(data strin
 			return nil
 		case ok && failed.Index < len(also) && errors.Is(failed, client.ErrNoNode):
 			return missing(err, access.RoleRoot, nodepath.Name(failed.Path))
-		case ok && slices.ContainsFunc([]error{client.ErrNodeExists, client.ErrNoNode, client.ErrBadVersion, client.ErrMismatch}, failed.Is):
+		case ok && isConflict(failed):
 			continue
 		}
 		return explain(ctx, c, err)
 	}
+}
+
+// isConflict reports whether a guarded write lost a race.
+func isConflict(e *client.Error) bool {
+	return slices.ContainsFunc([]error{client.ErrNodeExists, client.ErrNoNode, client.ErrBadVersion, client.ErrMismatch}, e.Is)
 }
 
 // missing returns err with the name of the user or role that does not exist.

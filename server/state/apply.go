@@ -197,6 +197,12 @@ func (s *State) endSession(id session.ID, why wire.Code, detail string) {
 }
 
 func (s *State) open(number uint64, o session.Open, who access.Identity) {
+	if full := s.sessionLimit(who.User, ""); full != "" {
+		s.effects = append(s.effects, Effect{
+			Kind: Opened, Code: wire.CodeTooMany, Detail: full, Server: s.header.Server, Boot: s.header.Boot, Zxid: s.zxid,
+		})
+		return
+	}
 	txn := s.txn(0)
 	id := session.ID(txn.Zxid)
 	o.Server, o.Boot, o.Number = s.header.Server, s.header.Boot, number

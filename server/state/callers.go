@@ -157,6 +157,8 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 	check := access.CheckStrict
 	if s.level < LevelStrict {
 		check = access.Check
+	} else if s.level >= LevelNamespaces {
+		check = access.CheckWithNamespaces
 	}
 	for i := range ops {
 		op := &ops[i]

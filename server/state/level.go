@@ -30,6 +30,8 @@ const (
 
 	LevelStrict = LevelIdempotency // see [access.Table.StrictCaller] and [znode.Txn].Strict
 
+	LevelNamespaces = LevelMigration // see [access.Namespace] and [wire.Rotation]
+
 	LevelNewest = LevelMigration // the newest one that this release knows
 )
 
@@ -47,7 +49,8 @@ var changes = [LevelNewest + 1]string{
 	LevelIdempotency: "writes can carry idempotency keys, revoking a credential also stops its writes in flight, " +
 		"ACLs can name SASL principals, a grant can create its own path, and a full cluster accepts writes that add no data",
 
-	LevelMigration: "writes are pipelined; " +
+	LevelMigration: "teams can have namespaces, users can rotate and thereby extend their own tokens, " +
+		"writes are pipelined; " +
 		"the cluster can take over from a running ZooKeeper, and hand back",
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,6 +23,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req := &s.request
 	req.NoAccess, req.NoZooKeeper, req.NoIncr, req.ZooKeeper = s.level < LevelAccess, s.level < LevelZooKeeper, s.level < LevelIncr, brief
 	req.NoKeys = brief || s.level < LevelIdempotency
+	req.NoNamespaces = brief || s.level < LevelNamespaces
 	var detail string
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)
@@ -106,6 +108,8 @@ func (s *State) carryOut(id session.ID, req *wire.Request) outcome {
 		return outcome{code: wire.CodeUnimplemented, failed: &znode.Error{Path: onlyPath(req), Detail: "ACLs are not enforced yet, so none is accepted"}}
 	case s.sessions.LowDisk() && (req.Kind == wire.Import || s.level < LevelStrict && (grows(req.Ops) || grows(req.Else))):
 		return outcome{code: wire.CodeNoSpace, failed: &znode.Error{Path: onlyPath(req)}}
+	case req.Kind == wire.RotateToken:
+		return failure(s.rotateToken(id, &req.Rotation))
 	case req.Kind == wire.KillSession:
 		return s.kill(id, req.Target)
 	case req.Kind == wire.Import:
@@ -132,7 +136,7 @@ func (s *State) operate(id session.ID, ops []znode.Op) *znode.Error {
 		txn.Full, txn.Capacity = s.sessions.LowDisk(), s.capacity
 	}
 	if s.level >= LevelAccess {
-		if failed := s.checkAccess(ops); failed != nil {
+		if failed := cmp.Or(s.checkAccess(ops), s.checkNamespacesUnused(txn.Caller, ops)); failed != nil {
 			return failed
 		}
 	}

@@ -67,6 +67,7 @@ func (t *Table[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
 	r.left = len(r.watches)
 	mine.bytes += bytes
 	t.count += len(r.watches)
+	mine.group.add(len(r.watches))
 	if len(mine.keys) == 0 && len(mine.ids) == 0 {
 		delete(t.owned, w)
 	}

@@ -24,6 +24,9 @@ type key struct {
 type Table[W comparable] struct {
 	Max int // largest number of watches; 0 is no limit
 
+	// GroupOf, if set, returns a watcher's group or nil. It is called when watches are added.
+	GroupOf func(W) *Group
+
 	index      index[W]
 	owned      map[W]*owned[W] // the same watches by watcher, for Drop and the limits
 	count      int
@@ -36,6 +39,7 @@ type owned[W comparable] struct {
 	keys  map[key]struct{}
 	ids   map[wire.WatchID]*persistentWatch[W] // also those that are not live yet
 	bytes int                                  // of their paths
+	group *Group
 }
 
 // NewTable returns a table without watches.
@@ -56,6 +60,9 @@ func (t *Table[W]) ownedBy(w W) *owned[W] {
 		mine = &owned[W]{keys: map[key]struct{}{}, ids: map[wire.WatchID]*persistentWatch[W]{}}
 		t.owned[w] = mine
 	}
+	if t.GroupOf != nil {
+		mine.regroup(t.GroupOf(w))
+	}
 	return mine
 }
 
@@ -74,9 +81,11 @@ func (e *Full) Error() string {
 
 // room returns why a watcher cannot have that many more watches, with that many bytes of paths; nil if it can.
 func (t *Table[W]) room(mine *owned[W], watches, bytes int) error {
-	switch {
+	switch g := mine.group; {
 	case !mine.fits(watches, bytes):
 		return ErrTooMany
+	case g != nil && g.Max > 0 && g.count+int64(watches) > g.Max:
+		return new(GroupFull(*g))
 	case t.Max > 0 && t.count+watches > t.Max:
 		return &Full{t.count, t.Max}
 	}
@@ -104,6 +113,7 @@ func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
 	}
 	(*watchers)[w] = struct{}{}
 	t.count++
+	mine.group.add(1)
 	return nil
 }
 
@@ -220,6 +230,7 @@ func (t *Table[W]) forgot(w W, mine *owned[W], path string) {
 		delete(t.owned, w)
 	}
 	t.count--
+	mine.group.add(-1)
 }
 
 // Fire delivers the events that the changes of one transaction cause (trigger table W-1), and removes the one-shot watches that

@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// A NamespaceEntry describes a namespace's limits and usage.
+type NamespaceEntry = wire.NamespaceEntry
+
+// Namespace returns a view of c rooted at the named namespace, regardless of c's own root. Unlike
+// [Client.Chroot], it fails with [ErrNoNode] if the namespace does not exist and with [ErrNoAuth]
+// if the client may not read its root. An invalid name returns [ErrBadArguments].
+func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
+	if err := access.CheckNamespaceName(name); err != nil {
+		return nil, &Error{Code: wire.CodeBadArguments, Op: "namespace", Detail: err.Error()}
+	}
+	root, cluster := access.NamespacePath(name), &Client{core: c.core}
+	var local []ReadOption
+	if c.Level() != Stale {
+		local = append(local, AtLevel(Session))
+	}
+	if _, err := cluster.namespaces(ctx, root, local); err != nil {
+		// The server may not have applied the namespace yet.
+		if _, err := cluster.namespaces(ctx, root, nil); err != nil {
+			return nil, err
+		}
+	}
+	return &Client{core: c.core, root: chroot(root), acl: c.acl}, nil
+}
+
+// Namespaces returns the namespaces whose roots the client may read, sorted by name. A view returns
+// only the namespace that contains its root, or [ErrNoNode].
+func (c *Client) Namespaces(ctx context.Context, opts ...ReadOption) ([]NamespaceEntry, error) {
+	return c.namespaces(ctx, "/", opts)
+}
+
+func (c *Client) namespaces(ctx context.Context, path string, opts []ReadOption) (all []NamespaceEntry, _ error) {
+	const name = "namespaces"
+	o := c.readOptions(opts)
+	for after := ""; ; after = all[len(all)-1].Name {
+		cl, err := c.read(ctx, name, &wire.Request{Kind: wire.Namespaces, Path: path, After: after}, &o)
+		if err != nil {
+			return nil, err
+		}
+		before := len(all)
+		more, err := wire.DecodeNamespaces(cl.Result, func(e NamespaceEntry) { all = append(all, e) })
+		if err == nil && more && len(all) == before {
+			err = errEmptyPage
+		}
+		if err := c.decoded(cl, name, path, err); err != nil || !more {
+			return all, err
+		}
+	}
+}
+
+// A UsageReport is the result of [Client.Usage].
+type UsageReport = wire.UsageReport
+
+// Usage returns the 100 fullest readable quotas in c's view, and the last five minutes of traffic
+// on the connected server. In a namespace, the traffic is that of its members. It is omitted if the
+// client may not read the namespace root or, outside namespaces, the cluster's root.
+func (c *Client) Usage(ctx context.Context, opts ...ReadOption) (UsageReport, error) {
+	const name = "usage"
+	o := c.readOptions(opts)
+	cl, err := c.read(ctx, name, &wire.Request{Kind: wire.Usage, Path: "/"}, &o)
+	if err != nil {
+		return UsageReport{}, err
+	}
+	u, err := wire.DecodeUsage(cl.Result)
+	for i := range u.Quotas {
+		u.Quotas[i].Path = c.root.out(u.Quotas[i].Path)
+	}
+	return u, c.decoded(cl, name, "/", err)
+}

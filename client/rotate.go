@@ -1,0 +1,40 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"time"
+
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// The defaults of cox and the HTTP API for [Client.RotateToken].
+const (
+	TokenLifetimeDefault = 90 * 24 * time.Hour
+	TokenGraceDefault    = time.Hour
+)
+
+// RotateToken replaces the secret of one of the user's own tokens and returns the new secret, which
+// is valid for lifetime, at most 90 days. An empty name selects the token that c logged in with; a
+// token can only rotate itself.
+//
+// The previous secret stays valid for grace, but not past its original expiry. Rotating with it
+// again invalidates the new secret, so a lost result can be recovered.
+//
+// It can fail with [ErrNoAuth], [ErrBadArguments], or [ErrUnimplemented] below feature level 8.
+func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace time.Duration) (Secret, error) {
+	const op = "rotate token"
+	who, err := c.WhoAmI(ctx)
+	if err != nil {
+		return Secret{}, err
+	}
+	token := who.User + ":" + rand.Text()
+	cl := c.newCall(&wire.Request{Kind: wire.RotateToken, Rotation: wire.Rotation{
+		Name: name, Hash: sha256.Sum256([]byte(token)), LifetimeMS: lifetime.Milliseconds(), GraceMS: grace.Milliseconds(),
+	}})
+	if err := c.ask(ctx, cl, op, "", &readOptions{}); err != nil {
+		return Secret{}, err
+	}
+	return NewSecret(token), c.decoded(cl, op, "", wire.DecodeEmpty(cl.Result))
+}

@@ -1,0 +1,70 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// rotatedLifetimeMaxMS limits the lifetime that users can give their own tokens. It equals the
+// default of cox user token.
+const rotatedLifetimeMaxMS = 90 * 24 * 60 * 60 * 1000
+
+// rotateToken replaces the secret of one of the session user's tokens. The old and new secrets
+// share the token's name, so revoking that name revokes both.
+func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
+	caller := s.caller(id)
+	user, ok := s.callers.table.User(caller.User)
+	if !ok {
+		return &znode.Error{Code: znode.CodeNoAuth, Detail: "log in as the token's user to rotate it"}
+	}
+	if r.LifetimeMS < 1 || r.GraceMS < 0 || max(r.LifetimeMS, r.GraceMS) > rotatedLifetimeMaxMS {
+		return &znode.Error{Code: znode.CodeBadArguments, Detail: "the lifetime must be positive, and the lifetime and grace period at most 90 days"}
+	}
+	old, failed := tokenToRotate(user, caller.Credential, r.Name)
+	if failed != nil {
+		return failed
+	}
+	user.Tokens = slices.DeleteFunc(slices.Clone(user.Tokens), func(t access.Token) bool { return t.Name == old.Name })
+	if old.EndMS = min(old.EndMS, s.header.TimeMS+r.GraceMS); old.EndMS > s.header.TimeMS {
+		user.Tokens = append(user.Tokens, old)
+	}
+	user.Tokens = append(user.Tokens, access.Token{Name: old.Name, Hash: r.Hash, EndMS: s.header.TimeMS + r.LifetimeMS})
+
+	ops := []znode.Op{{Kind: znode.OpSet, Path: nodepath.Join(access.UserRoot, user.Name), Data: []byte(user.String())}}
+	if failed := s.checkAccess(ops); failed != nil {
+		return failed
+	}
+	txn := s.txn(id)
+	txn.Caller = s.callers.table.StrictCaller(access.Identity{Super: true})
+	if s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results, s.changes); failed == nil {
+		s.commit(txn, s.changes)
+	}
+	return failed
+}
+
+// tokenToRotate returns the token that was used to log in, or else the newest with the given name.
+func tokenToRotate(user access.UserRecord, credential, name string) (named access.Token, _ *znode.Error) {
+	for _, t := range user.Tokens {
+		switch own := t.Credential() == credential; {
+		case own && (name == "" || name == t.Name):
+			return t, nil
+		case own:
+			return t, &znode.Error{Code: znode.CodeNoAuth, Detail: fmt.Sprintf("token %s can only rotate itself", t.Name)}
+		case t.Name == name:
+			named = t
+		}
+	}
+	switch {
+	case name == "":
+		return named, &znode.Error{Code: znode.CodeBadArguments, Detail: "this login uses no token; name the token to rotate"}
+	case named.Name == "":
+		return named, &znode.Error{Code: znode.CodeBadArguments, Detail: fmt.Sprintf("user %s has no token of that name", user.Name)}
+	}
+	return named, nil
+}
