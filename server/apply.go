@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -19,13 +20,14 @@ import (
 
 // applyTargets are the components that applied entries affect.
 type applyTargets struct {
-	proposer *proposer.Proposer[waiter]
-	conns    *connections
-	watches  *watchTable
-	lease    *lease
-	auth     *authenticator
-	audit    *auditor
-	meter    *meter
+	proposer  *proposer.Proposer[waiter]
+	conns     *connections
+	watches   *watchTable
+	lease     *lease
+	auth      *authenticator
+	audit     *auditor
+	meter     *meter
+	scheduler *tenant.Scheduler
 }
 
 // waiter is the connection that awaits the result of a command, or zero.
@@ -48,6 +50,7 @@ func (r *replica) Apply(entries []consensus.Entry) {
 			r.st.index = entries[i].Index
 		}
 	})
+	r.scheduler.Resume()
 	r.meter.finishApply(committed)
 }
 
@@ -73,6 +76,7 @@ func (r *replica) applyEntry(entry []byte) {
 		if nodes := r.st.ReplacedACLs(); len(nodes) > 0 {
 			r.st.history.AppendACLs(r.st.Zxid(), nodes, int64(r.st.appliedAt))
 		}
+		r.observeLoad(effects)
 		for j := range effects {
 			r.deliver(&effects[j], w)
 		}
@@ -117,6 +121,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 	case state.Ended:
 		r.lease.forget(e.Session)
 		if c := r.conns.bound(e.Session); c != nil {
+			c.countSessionLimit(e)
 			c.goodbye(e.Code, e.Detail)
 			r.touch(c)
 		}

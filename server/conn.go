@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/clientport"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -34,6 +35,8 @@ type backend struct {
 	audit     *auditor
 	resources *resources
 	meter     *meter
+	tenants   *tenants
+	scheduler *tenant.Scheduler
 	cluster   reporter
 }
 
@@ -56,6 +59,8 @@ type conn struct {
 	latency     *latency       // nil unless the protocol reports it
 	fixedCaller *access.Caller // the permissions of a [Server.ConnectReader]; otherwise nil
 	writer      proposer.Writer
+	scheduled   tenant.Client
+	member      atomic.Pointer[membership] // never nil; stored by the reader
 
 	welcomed chan struct{} // closed when the handshake has been applied
 	wake     chan struct{} // capacity 1: the writer has work
@@ -112,6 +117,7 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
 	c.policy.plaintext = b.config.ClientPlaintext
+	c.member.Store(new(membership))
 	c.protocol = newProtocol(c)
 	c.writer = proposer.Writer{Closed: c.done.Load, Blocked: func(blocked bool) {
 		if c.backpressured.Store(blocked); blocked {
@@ -147,6 +153,7 @@ func (c *conn) run() {
 	c.mu.Lock()
 	c.closeLocked()
 	c.mu.Unlock()
+	c.scheduler.Close(&c.scheduled)
 	c.wakeWriter()
 	<-c.written
 	if c.lingers.Load() {

@@ -15,6 +15,7 @@
 //   - conn orders the requests and responses of one client. Its protocol, native or ZooKeeper,
 //     encodes them.
 //   - proposer batches commands into log entries.
+//   - scheduler holds back busy tenants' writes, and tenants accounts for namespace usage.
 //   - authenticator verifies and revokes logins; loginPolicy decides when they need a read barrier.
 //   - resources tracks disk space and memory, and freshness the staleness of the state.
 //   - housekeeper renews the lease and expires sessions; monitor runs the health checks.

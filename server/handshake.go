@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -168,7 +169,8 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		return
 	}
 	if e.Code != wire.CodeOK {
-		c.goodbyeLocked(e.Code, attachFailure(e))
+		c.countSessionLimit(e)
+		c.goodbyeLocked(e.Code, cmp.Or(e.Detail, attachFailure(e)))
 		return
 	}
 	if c.who().User == "" && st.Access().Required() && !traits.authAfterAttach && c.fixedCaller == nil {

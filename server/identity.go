@@ -71,6 +71,7 @@ func (c *conn) checkUserLimits(user string, opensSession bool) bool {
 	if user == "" {
 		return true
 	}
+	c.member.Store(c.tenants.membershipOf(user))
 	if limit := c.limits.Load().SessionsPerUserMax; limit > 0 && opensSession {
 		var n int
 		c.replica.read(func(st *store) { n = st.SessionsOf(user) })

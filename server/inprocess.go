@@ -17,10 +17,10 @@ func (s *Server) Connect(from net.Addr, certificate *x509.Certificate) (net.Conn
 }
 
 // ConnectReader opens an in-process connection for a component that publishes a subtree, such as
-// the DNS server. It can read path and its descendants without a login, regardless of their ACLs,
-// and nothing else.
+// the DNS server. It can read path and its descendants without a login, regardless of their ACLs.
+// It can also read the namespace records and that path in each namespace, but nothing else.
 func (s *Server) ConnectReader(path string) (net.Conn, error) {
-	return s.connect(&net.UnixAddr{Name: "this server", Net: "unix"}, nil, access.Reader(path))
+	return s.connect(&net.UnixAddr{Name: "this server", Net: "unix"}, nil, access.NamespacesReader(path))
 }
 
 func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *access.Caller) (net.Conn, error) {

@@ -86,6 +86,7 @@ func (m *meter) finishApply(committed time.Duration) {
 		m.requests.Queue.Add(o.Queue)
 		m.requests.Add(w.kind, w.code, o.Took)
 		w.conn.latency.add(o.Took)
+		w.conn.member.Load().account.Served(o.Took)
 		if w.trace != nil || m.isSlow(o.Took) {
 			o.Session, _ = w.conn.session()
 			m.describe(w.conn, &w.subject, w.code, o)
@@ -102,6 +103,7 @@ func (m *meter) served(c *conn, r *subject, code wire.Code) {
 	took := measure.Now() - r.arrived
 	m.requests.Add(r.kind, code, took)
 	c.latency.add(took)
+	c.member.Load().account.Served(took)
 	if r.trace != nil || m.isSlow(took) {
 		m.describe(c, r, code, measure.Operation{Session: c.id, Took: took})
 	}
@@ -114,7 +116,8 @@ func (m *meter) isSlow(took time.Duration) bool {
 
 // describe passes a request to the slow log and the tracer.
 func (m *meter) describe(c *conn, r *subject, code wire.Code, o measure.Operation) {
-	o.Kind, o.Path, o.Code, o.Client, o.Ended = r.kind, r.path, code, c.socket.RemoteAddr().String(), time.Now()
+	o.Kind, o.Path, o.Code, o.Ended = r.kind, r.path, code, time.Now()
+	c.attribute(&o)
 	if m.isSlow(o.Took) {
 		m.slow.Request(&o)
 	}
@@ -122,6 +125,12 @@ func (m *meter) describe(c *conn, r *subject, code wire.Code, o measure.Operatio
 		o.Trace = *r.trace
 		m.config.Traced(o)
 	}
+}
+
+// attribute names the client in o.
+func (c *conn) attribute(o *measure.Operation) {
+	m := c.member.Load()
+	o.Client, o.User, o.Namespace = c.socket.RemoteAddr().String(), m.user, m.namespace.Name
 }
 
 // sent records how long a client took to accept output.
@@ -132,6 +141,8 @@ func (m *meter) sent(c *conn, bytes int, took time.Duration) {
 	m.requests.Answer.Add(took)
 	if m.isSlow(took) {
 		id, _ := c.session()
-		m.slow.Answer(id, c.socket.RemoteAddr().String(), bytes, took)
+		o := measure.Operation{Session: id, Took: took}
+		c.attribute(&o)
+		m.slow.Client(&o, bytes)
 	}
 }

@@ -24,6 +24,7 @@ func (s *Server) WriteMetrics(w io.Writer) {
 	writeGauges(&all, st)
 	writeLimits(&all, st, s.limits.Load())
 	s.meter.requests.Write(&all)
+	s.tenants.writeMetrics(&all)
 	if s.archive != nil {
 		s.archive.WriteMetrics(&all)
 	}

@@ -19,7 +19,7 @@ type nativeConn struct {
 }
 
 func newNativeConn(c *conn) protocol {
-	return &nativeConn{conn: c, responder: native.Responder{Watches: connWatches{c}, Grow: growForPage}}
+	return &nativeConn{conn: c, responder: native.Responder{Watches: connWatches{c}, Tenants: c.tenants, Grow: growForPage}}
 }
 
 func (*nativeConn) traits() traits {
@@ -73,7 +73,7 @@ func (c *nativeConn) serve(body []byte) bool {
 	case c.stale && (req.Seq != 0 || err == nil && (!req.Kind.Stale() || req.Watch || req.Kind.Read() && req.Level != wire.Session)):
 		return c.handleRejected(pending{xid: req.Xid}, wire.CodeBadArguments, "without a session, only reads at consistency level 1 (local state) are allowed, and no watches")
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
-		if full := c.shed(req.Kind); full != "" {
+		if full := c.shed(req, len(body)); full != "" {
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")
 		}
 		return c.handleWrite(pending{xid: req.Xid}, body) // even if invalid, it consumes its sequence number

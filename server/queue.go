@@ -16,6 +16,7 @@ type pending struct {
 	read      *wire.Request // nil for a write or a rejection
 	rejection *rejection
 	identity  *access.Identity // if not nil, the write replaces the client's identity
+	scheduled bool             // the write goes through the scheduler
 	form      responseForm
 	subject   subject
 }

@@ -5,9 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/metric"
-	"github.com/coxswain-io/coxswain/server/audit"
-	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -57,6 +54,7 @@ func (c *conn) readRequests() {
 				return
 			}
 			heard, c.arrived = true, measure.Now()
+			c.refreshMembership()
 		}
 		if tooLarge != nil {
 			if !c.protocol.tooLarge(tooLarge) {
@@ -107,74 +105,6 @@ func (c *conn) hearLate(id session.ID, attempt session.Attempt) bool {
 func (c *conn) resetIdleTimeout() bool {
 	_ = c.socket.SetReadDeadline(time.Now().Add(time.Duration(c.hello.TimeoutMS) * time.Millisecond))
 	return !c.done.Load()
-}
-
-// shed returns why a write must be rejected under overload, or "". Deletes are exempt because they
-// free locks and memory.
-func (c *conn) shed(k wire.Kind) string {
-	if k == wire.CloseSession || k == wire.Delete {
-		return ""
-	}
-	reason := c.work.Full()
-	if reason != "" {
-		c.counters.Inc(metric.Refused.With("requests"))
-	}
-	return reason
-}
-
-// handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
-// false if c is closing.
-func (c *conn) handleWrite(p pending, body []byte) bool {
-	c.mu.Lock()
-	if c.queue.reads > readsBeforeWriteMax {
-		c.mu.Unlock()
-		c.replica.read(c.estimateResponses)
-		c.mu.Lock()
-	}
-	if !c.waitUntil(c.canQueueWrite) {
-		c.mu.Unlock()
-		return false
-	}
-	id, attempt := c.id, session.Attempt(0)
-	if c.replica.hasAccess() {
-		attempt = c.attempt
-	}
-	cost, code := 0, wire.CodeOK
-	p.bytes, p.dataBytes, p.subject = len(body), min(len(body), wire.DataMax), c.subjectOf(c.request)
-	if p.rejection != nil {
-		code = p.rejection.code
-	} else if cost = max(proposer.Cost(c.request.Ops), proposer.Cost(c.request.Else)); cost == proposer.TreeCost {
-		p.dataBytes = wire.DataMax
-	}
-	c.queue.push(p)
-	c.mu.Unlock()
-	var record *audit.Write
-	if c.audited != nil && p.rejection == nil && p.identity == nil {
-		record = audit.WriteOf(c.audited, c.request)
-	}
-	var delay time.Duration
-	if proposer.MayJoinLockQueue(c.request.Ops) {
-		c.replica.read(func(st *store) { delay = proposer.LockQueueDelay(st.Tree(), c.request.Ops) })
-	}
-	c.writeDeferred = delay > 0
-	return c.proposer.Write(&c.writer, delay, func(b *batch) {
-		b.Cost += cost
-		switch {
-		case p.identity != nil:
-			b.Commands.Identify(id, attempt, c.request.Seq, p.identity)
-		case !c.protocol.traits().resendsWrites:
-			b.Commands.WriteBrief(id, attempt, code, body)
-		default:
-			b.Commands.WriteBy(id, attempt, code, body)
-		}
-		b.Await(&c.writer, waiter{conn: c, audit: record})
-	})
-}
-
-// canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The
-// caller holds c.mu.
-func (c *conn) canQueueWrite() bool {
-	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax)
 }
 
 // canQueue reports whether c may accept another request. An overloaded server allows each

@@ -43,6 +43,7 @@ type replica struct {
 
 	// Copies of the state that can be read without mu.
 	published struct {
+		accessVersion           atomic.Uint64
 		zxid, level             atomic.Uint64
 		cluster                 atomic.Pointer[wire.Cluster]
 		observer, loginRequired atomic.Bool
@@ -98,6 +99,7 @@ func (r *replica) update(f func()) {
 	p := &r.published
 	p.zxid.Store(uint64(r.st.Zxid()))
 	p.level.Store(uint64(r.st.Level()))
+	p.accessVersion.Store(r.st.AccessVersion())
 	if required := r.st.Access().Required(); !p.loginRequired.Swap(required) && required {
 		r.logLoginRequired()
 	}

@@ -83,6 +83,9 @@ func (c *conn) respondWrite(e *state.Effect) {
 	if c.closing { // closing has emptied the queue
 		return
 	}
+	if p.scheduled {
+		c.scheduler.Done(&c.scheduled)
+	}
 	c.queue.pop()
 	c.boundOut()
 	c.respondReady(true)
@@ -128,7 +131,7 @@ func (c *conn) estimateResponses(st *store) {
 				return head + wire.PageBytesMax + wire.DataMax
 			}
 			return head + wire.PageBytesMax
-		case wire.Ephemerals, wire.OwnedBy, wire.Sessions:
+		case wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage:
 			return head + wire.PageBytesMax
 		case wire.MultiRead, wire.Outcomes:
 			return wire.FrameMax

@@ -12,7 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/backup/archive"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
+	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -40,16 +42,19 @@ func newServer(e *env, ports *listeners) *Server {
 	s.backend = backend{
 		env: e, cluster: s, raft: new(raftLog), lease: new(lease), proposer: proposer.New[waiter](),
 		conns: newConnections(e), watches: newWatchTable(e.config.WatchesMax), meter: newMeter(e),
+		scheduler: tenant.NewScheduler(measure.Now),
 	}
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})
 	s.audit = &auditor{env: e, conns: s.conns}
 	s.replica = newReplica(e, applyTargets{
 		proposer: s.proposer, conns: s.conns, watches: s.watches, lease: s.lease, auth: auth, audit: s.audit, meter: s.meter,
+		scheduler: s.scheduler,
 	})
 	s.freshness = newFreshness(e, s.raft, s.replica, s.proposer)
 	s.logins = &loginPolicy{env: e, auth: auth, audit: s.audit, replica: s.replica, freshness: s.freshness}
 	s.resources = &resources{env: e, replica: s.replica, freshness: s.freshness, proposer: s.proposer, frames: newFrameBudget()}
 	s.attacher = &attacher{env: e, proposer: s.proposer, lease: s.lease, resources: s.resources}
+	s.tenants = &tenants{replica: s.replica, watches: s.watches, requests: &s.meter.requests}
 	s.archive = s.newArchive()
 	s.monitor = &monitor{backend: &s.backend, ports: ports, archive: s.archive}
 	return s
@@ -126,6 +131,7 @@ func (s *Server) startTasks(ctx context.Context) {
 	})
 	for _, task := range []func(context.Context){
 		s.raiseNewCluster, keeper.run, s.monitor.run, s.logins.closeExpired, s.resources.collectWhileLow, s.keepBackups,
+		s.scheduler.Run, s.tenants.run,
 	} {
 		s.tasks.Go(func() { task(ctx) })
 	}

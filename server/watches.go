@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -18,7 +19,7 @@ type watchTable struct {
 
 func newWatchTable(limit int) *watchTable {
 	table := watch.NewTable[*conn]()
-	table.Max = limit
+	table.Max, table.GroupOf = limit, (*conn).watchGroup
 	return &watchTable{table: table, leaving: map[*conn]*watch.Leaving[*conn]{}}
 }
 
@@ -118,8 +119,11 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 }
 
 func (w connWatches) countRejection(err error) error {
-	if _, full := err.(*watch.Full); full {
+	switch err.(type) {
+	case *watch.Full:
 		w.c.counters.Inc(metric.Refused.With("watches"))
+	case *watch.GroupFull:
+		w.c.member.Load().account.Refused(tenant.Watches)
 	}
 	return err
 }

@@ -107,7 +107,7 @@ func (c *zookeeperConn) appendWelcome(w *wire.Welcome) {
 // appendGoodbye reports an expired session during the handshake. The protocol cannot express any
 // other reason.
 func (c *zookeeperConn) appendGoodbye(code wire.Code, detail string) {
-	if c.established {
+	if c.established && code != wire.CodeTooMany { // a namespace's session limit applies at login
 		return
 	}
 	c.logRejection(code, detail)
@@ -154,7 +154,7 @@ func (c *zookeeperConn) dispatch(a zookeeper.Action, p pending, bytes int) bool 
 		}
 		return c.handleRead(req, p.form, bytes)
 	case zookeeper.Propose:
-		if full := c.shed(req.Kind); full != "" {
+		if full := c.shed(req, bytes); full != "" {
 			c.client.GiveBack()
 			return c.handleRejected(p, wire.CodeThrottled, full)
 		}

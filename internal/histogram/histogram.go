@@ -55,6 +55,9 @@ func (h *Histogram) Count() (n uint64) {
 	return n
 }
 
+// Sum returns the total of all durations.
+func (h *Histogram) Sum() time.Duration { return time.Duration(h.sum.Load()) }
+
 // Write writes h in Prometheus's text format as the metric name, which ends with _seconds. labels are like `kind="set"`, or empty.
 func (h *Histogram) Write(w io.Writer, name, labels string) {
 	more, only := "", ""

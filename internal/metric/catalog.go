@@ -27,6 +27,16 @@ var (
 	BuildInfo              = declare("gauge", "coxswain_build_info", "Always 1; labels identify the release")
 )
 
+// Namespaces.
+var (
+	Namespaces                      = declare("gauge", "coxswain_namespaces", "Namespaces in the cluster")
+	NamespaceRequestDurationSeconds = declare("histogram", "coxswain_namespace_request_duration_seconds", "Request latency in the server, by the user's namespace")
+	NamespaceRefused                = declare("counter", "coxswain_namespace_refused_total", "Requests rejected by a namespace limit")
+	NamespaceUsed                   = declare("gauge", "coxswain_namespace_used", "Nodes, bytes, sessions and watches of a namespace")
+	NamespaceUsedRatio              = declare("gauge", "coxswain_namespace_used_ratio", "Usage of a namespace as a fraction of its limit; 0 if unlimited")
+	WritesHeld                      = counter("coxswain_writes_held_total", "Writes delayed by fair scheduling")
+)
+
 // Limits and refused clients.
 var (
 	Limit     = declare("gauge", "coxswain_limit", "Configured limits")

@@ -16,6 +16,8 @@ type Operation struct {
 	Client  string // address
 	Trace   wire.Trace
 
+	User, Namespace string // empty if there is none
+
 	Ended time.Time
 	Took  time.Duration // since the request arrived
 	// The parts of Took for a write, see the picture of the package; 0 for others.

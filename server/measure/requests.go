@@ -58,6 +58,15 @@ func (r *Requests) Add(kind wire.Kind, code wire.Code, took time.Duration) {
 	r.failed[failure{kind, code}]++
 }
 
+// Totals returns the number of completed requests and the sum of their latencies.
+func (r *Requests) Totals() (requests int64, latency time.Duration) {
+	for i := range r.kinds {
+		requests += int64(r.kinds[i].took.Count())
+		latency += r.kinds[i].took.Sum()
+	}
+	return requests, latency
+}
+
 // Write writes the metrics in Prometheus's text format. Kinds without a request are left out.
 func (r *Requests) Write(w io.Writer) {
 	for _, s := range []struct {

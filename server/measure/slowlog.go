@@ -32,6 +32,7 @@ func (l *SlowLog) Request(o *Operation) {
 		return
 	}
 	line.Str("kind", KindName(o.Kind)).Str("path", o.Path).Stringer("session", o.Session).Str("client", o.Client).Str("code", o.Code.Name()).Dur("took_ms", o.Took)
+	o.attribute(line)
 	if o.Commit > 0 {
 		line.Dur("queue_ms", o.Queue).Dur("commit_ms", o.Commit).Dur("apply_ms", o.Apply)
 	}
@@ -40,8 +41,23 @@ func (l *SlowLog) Request(o *Operation) {
 
 // Answer logs a client that took long to accept so many bytes of answers and events.
 func (l *SlowLog) Answer(id session.ID, client string, bytes int, took time.Duration) {
+	l.Client(&Operation{Session: id, Client: client, Took: took}, bytes)
+}
+
+// Client is like Answer, and also names o's user and namespace.
+func (l *SlowLog) Client(o *Operation, bytes int) {
 	if line := l.line(); line != nil {
-		line.Stringer("session", id).Str("client", client).Int("bytes", bytes).Dur("answer_ms", took).Msg("slow client: it is not reading its responses")
+		o.attribute(line.Stringer("session", o.Session).Str("client", o.Client))
+		line.Int("bytes", bytes).Dur("answer_ms", o.Took).Msg("slow client: it is not reading its responses")
+	}
+}
+
+func (o *Operation) attribute(line *zerolog.Event) {
+	if o.User != "" {
+		line.Str("user", o.User)
+	}
+	if o.Namespace != "" {
+		line.Str("namespace", o.Namespace)
 	}
 }
 

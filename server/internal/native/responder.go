@@ -24,6 +24,7 @@ type View struct {
 // Responder serves the reads of one connection.
 type Responder struct {
 	Watches Watches
+	Tenants Tenants
 	Grow    func(out []byte, entries int64) []byte // reserves space for a page of a list
 
 	// Valid during Respond.
@@ -79,6 +80,10 @@ func (r *Responder) dispatch(tree *znode.Tree, req *wire.Request) (complete bool
 		r.accessInfo(tree, req)
 	case wire.Quotas:
 		r.quotas(tree, req.Path, n)
+	case wire.Namespaces:
+		r.namespaces(req)
+	case wire.Usage:
+		r.usage(tree, req.Path)
 	case wire.Sessions:
 		r.sessions(req)
 	case wire.Outcomes:

@@ -15,8 +15,20 @@ import (
 // SecretOf returns the hash that the log and the state store in place of a session password.
 func SecretOf(p wire.Password) session.Secret { return sha256.Sum256(p[:]) }
 
-// sessions serves one page of sessions, sorted by id. If logins are required, only administrators
-// see the sessions of other users.
+// seesSession reports whether the client may list a session. Outside namespaces, an open cluster
+// shows all sessions.
+func (r *Responder) seesSession(id session.ID) bool {
+	st, caller := r.view.State, r.view.Caller
+	if caller.Administrator() || id == r.view.Session || caller.User != "" && caller.User == st.UserOf(id) {
+		return true
+	}
+	if namespace := st.NamespaceOf(id); namespace != "" {
+		return r.seesNamespace(namespace)
+	}
+	return !st.Access().Required()
+}
+
+// sessions serves one page of the visible sessions, sorted by id.
 func (r *Responder) sessions(req *wire.Request) {
 	table, tree := r.view.State.Sessions(), r.view.State.Tree()
 	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
@@ -29,6 +41,7 @@ func (r *Responder) sessions(req *wire.Request) {
 		e := wire.SessionEntry{
 			ID: i.ID, Name: i.Name, Server: i.Server, Attached: i.Attached, TimeoutMS: i.TimeoutMS,
 			Ephemerals: tree.EphemeralCount(uint64(i.ID)), LastSeq: i.Last,
+			User: r.view.State.UserOf(i.ID), Namespace: r.view.State.NamespaceOf(i.ID),
 		}
 		if !i.Attached {
 			e.LeftMS = max(0, int64(i.Deadline-table.Clock()))
@@ -36,12 +49,7 @@ func (r *Responder) sessions(req *wire.Request) {
 		out = wire.AppendSessionEntry(out, &e)
 		return true
 	}
-	caller := r.view.Caller
-	seesAll := caller.Administrator() || !r.view.State.Access().Required()
-	table.Each(req.AfterID, func(i session.Info) bool {
-		listed := seesAll || i.ID == r.view.Session || caller.User != "" && caller.User == r.view.State.UserOf(i.ID)
-		return !listed || visit(i)
-	})
+	table.Each(req.AfterID, func(i session.Info) bool { return !r.seesSession(i.ID) || visit(i) })
 	r.out = wire.EndFrame(wire.EndSessionsResult(out, list, p.entries, p.more), frame)
 }
 

@@ -1,0 +1,153 @@
+package tenant
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	// SampleEvery and samplesKept give five minutes of traffic history.
+	SampleEvery = 5 * time.Second
+	samplesKept = 60
+)
+
+// Accounts holds an [Account] for each namespace. The zero value is ready to use, and it is safe
+// for concurrent use.
+type Accounts struct {
+	mu      sync.Mutex
+	byName  map[string]*Account
+	labeled int    // accounts with their own series
+	other   series // shared by the remaining accounts
+	server  traffic
+	sampled time.Duration
+}
+
+// Account is one namespace's usage of this server.
+type Account struct {
+	Watches watch.Group // guarded by the watch table's lock
+
+	name              string
+	series            *series
+	requests, latency atomic.Int64 // totals; latency is in nanoseconds
+	traffic           traffic      // guarded by Accounts.mu
+
+	mu     sync.Mutex
+	rate   int64
+	refill time.Duration // when the rate limiter's bucket will be full again
+}
+
+// Of returns the account of a namespace, creating it if necessary.
+func (as *Accounts) Of(namespace string) *Account {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	if a := as.byName[namespace]; a != nil {
+		return a
+	}
+	if as.byName == nil {
+		as.byName = map[string]*Account{}
+	}
+	a := &Account{name: namespace, Watches: watch.Group{Namespace: namespace}, series: &as.other}
+	if as.labeled < LabelsMax {
+		a.series = &series{label: namespace}
+		as.labeled++
+	}
+	as.byName[namespace] = a
+	return a
+}
+
+// Prune drops the accounts of deleted namespaces, which frees their metric labels.
+func (as *Accounts) Prune(exists func(namespace string) bool) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	for name, a := range as.byName {
+		if exists(name) {
+			continue
+		}
+		if delete(as.byName, name); a.series != &as.other {
+			as.labeled--
+		}
+	}
+}
+
+// Sample extends each traffic history. requests and latency are the server's totals.
+func (as *Accounts) Sample(now time.Duration, requests int64, latency time.Duration) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	interval := SampleEvery
+	if as.sampled > 0 {
+		interval = max(now-as.sampled, time.Millisecond)
+	}
+	as.sampled = now
+	as.server.sample(interval, requests, latency)
+	for _, a := range as.byName {
+		a.traffic.sample(interval, a.requests.Load(), time.Duration(a.latency.Load()))
+	}
+}
+
+// Traffic returns the history of a namespace, or for "" of the whole server.
+func (as *Accounts) Traffic(namespace string) []wire.TrafficSample {
+	t := &as.server
+	if namespace != "" {
+		t = &as.Of(namespace).traffic
+	}
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	return slices.Clone(t.samples)
+}
+
+type traffic struct {
+	samples  []wire.TrafficSample
+	requests int64 // totals at the latest sample
+	latency  time.Duration
+}
+
+func (t *traffic) sample(interval time.Duration, requests int64, latency time.Duration) {
+	s := wire.TrafficSample{IntervalMS: interval.Milliseconds(), Requests: requests - t.requests}
+	if s.Requests > 0 {
+		s.LatencyUS = (latency - t.latency).Microseconds() / s.Requests
+	}
+	if len(t.samples) == samplesKept {
+		t.samples = slices.Delete(t.samples, 0, 1)
+	}
+	t.samples, t.requests, t.latency = append(t.samples, s), requests, latency
+}
+
+// Served records a completed request. a may be nil.
+func (a *Account) Served(took time.Duration) {
+	if a != nil {
+		a.requests.Add(1)
+		a.latency.Add(int64(took))
+		a.series.duration.Add(took)
+	}
+}
+
+// Refused counts a rejection at a limit. a may be nil.
+func (a *Account) Refused(l Limit) {
+	if a != nil {
+		a.series.refused[l].Add(1)
+	}
+}
+
+// Throttle charges operations to a token bucket that holds one second at the given positive rate.
+// It returns why the write is rejected, or "". A transaction may overdraw a non-empty bucket, so
+// none is too large to ever pass.
+func (a *Account) Throttle(now time.Duration, rate int64, operations int) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	each := time.Second / time.Duration(rate)
+	if rate != a.rate { // debt from another rate would outlast a raised limit
+		a.rate, a.refill = rate, min(a.refill, now+time.Second-each)
+	}
+	if a.refill+each > now+time.Second {
+		a.Refused(WriteRate)
+		return fmt.Sprintf("namespace %s exceeded its write-rate limit (%d per second and server)", a.name, rate)
+	}
+	a.refill = max(a.refill, now) + each*time.Duration(max(operations, 1))
+	return ""
+}

@@ -1,0 +1,158 @@
+package tenant
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/session"
+)
+
+// TestSchedulerModel interleaves readers, the dispatcher, Apply, disconnects and changes in
+// contention. Each write must be proposed once and in order, with no lost wakeup or leaked state.
+func TestSchedulerModel(t *testing.T) {
+	type connection struct {
+		Client
+		sent, proposed int
+		closed         bool
+	}
+	for seed := range uint64(300) {
+		random, now := rand.New(rand.NewPCG(seed, 0)), time.Duration(0)
+		s := NewScheduler(func() time.Duration { return now })
+		conns := []*connection{{}, {}, {}, {}, {}}
+		var log []*connection
+		var grants []granted
+		dispatch := func() {
+			if len(grants) > 0 {
+				grants[0].run()
+				grants = grants[1:]
+			} else if len(s.wake) > 0 {
+				<-s.wake
+				grants = s.grant()
+			}
+		}
+		apply := func() {
+			if len(log) == 0 {
+				return
+			}
+			if !log[0].closed {
+				s.Done(&log[0].Client)
+				s.Resume()
+			}
+			log = log[1:]
+		}
+		write := func(c *connection) {
+			c.sent++
+			number, scheduled := c.sent, s.Applies(&c.Client)
+			propose := func() {
+				if c.proposed++; c.proposed != number {
+					t.Fatalf("seed %d: write %d was proposed in position %d", seed, number, c.proposed)
+				}
+				if scheduled {
+					log = append(log, c)
+				}
+			}
+			if scheduled {
+				s.Submit(&c.Client, Write{[]string{"", "a", "b"}[random.IntN(3)], 1 + random.IntN(20), random.IntN(5) == 0, propose})
+			} else {
+				propose()
+			}
+		}
+		for range 600 {
+			now += time.Duration(random.IntN(100)) * time.Microsecond
+			switch i, step := random.IntN(len(conns)), random.IntN(100); {
+			case step < 2:
+				conns[i].closed = true
+				s.Close(&conns[i].Client)
+				conns[i] = new(connection)
+			case step < 6:
+				s.Contention.light.Store(random.Int32N(3))
+			case step < 40:
+				write(conns[i])
+			case step < 75:
+				dispatch()
+			default:
+				apply()
+			}
+		}
+		for len(log)+len(grants)+len(s.wake) > 0 {
+			dispatch()
+			apply()
+		}
+		stuck := slices.ContainsFunc(conns, func(c *connection) bool { return c.proposed != c.sent || c.flow != nil })
+		if stuck || len(s.namespaces)+len(s.backlogged) > 0 {
+			t.Fatalf("seed %d: writes are stuck or state has leaked", seed)
+		}
+	}
+}
+
+func TestSchedulerAdmitsOtherTenantsAndReleases(t *testing.T) {
+	s := NewScheduler(func() time.Duration { return 0 })
+	s.Contention.light.Store(1)
+	held := func(namespace string, release bool) bool {
+		return s.Submit(new(Client), Write{namespace, 1, release, func() {}})
+	}
+	for i := range 100 {
+		if got := held("busy", false); got != (i >= windowMin) {
+			t.Fatalf("connection %d of the busy namespace: held = %v", i, got)
+		}
+	}
+	if held("quiet", false) || held("", false) || held("busy", true) {
+		t.Error("another tenant's write or a lock release was held")
+	}
+}
+
+func TestWindowFollowsLatency(t *testing.T) {
+	var w window
+	now := time.Duration(0)
+	for _, latency := range []time.Duration{80 * time.Millisecond, 100 * time.Microsecond, 20 * time.Millisecond} {
+		now += probeEvery
+		for range 10 {
+			w.completed(now, now+latency, w.at(now))
+			now += latency
+		}
+		if got, want := w.at(now), max(int(latency/unitTime), windowMin); got != want {
+			t.Errorf("window at %v = %d, want %d", latency, got, want)
+		}
+	}
+}
+
+func TestContention(t *testing.T) {
+	namespaceOf := func(id session.ID) string { return map[session.ID]string{3: "a", 4: "a"}[id] }
+	for name, test := range map[string]struct {
+		loads []int // by session
+		want  bool
+	}{
+		"lone writer":     {[]int{1000}, false},
+		"similar writers": {[]int{1000, 500, 700}, false},
+		"one namespace":   {[]int{3: 1000, 4: 1}, false},
+		"light writer":    {[]int{1000, 1}, true},
+		"light namespace": {[]int{0: 1000, 3: 1, 4: 1}, true},
+	} {
+		var c Contention
+		for id, load := range test.loads {
+			for range load {
+				c.Observe(0, session.ID(id), 1, namespaceOf)
+			}
+		}
+		if c.Present() != test.want {
+			t.Errorf("%s: contention = %v", name, c.Present())
+		}
+		if c.Observe(time.Minute, 0, 1, namespaceOf); c.Present() || len(c.tenants) != 1 {
+			t.Errorf("%s: idle tenants were not forgotten", name)
+		}
+	}
+}
+
+func TestThrottleAllowsBurstPlusRate(t *testing.T) {
+	a, passed := new(Accounts).Of("a"), 0
+	for now := time.Duration(0); now <= 10*time.Second; now += time.Millisecond {
+		if a.Throttle(now, 50, 1) == "" {
+			passed++
+		}
+	}
+	if passed != 550 {
+		t.Errorf("%d writes passed in 10 s at 50 per second, want 550", passed)
+	}
+}

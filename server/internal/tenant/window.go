@@ -1,0 +1,42 @@
+package tenant
+
+import "time"
+
+const (
+	// unitTime is the commit latency that earns one more unit in flight. It is several times the
+	// processing time of a unit, so a full window adds only a fraction to that latency.
+	unitTime = 50 * time.Microsecond
+
+	// windowMin keeps batching effective when commits are very fast.
+	windowMin = 16
+
+	// probeEvery is how often the window restarts from windowMin to measure unloaded latency.
+	probeEvery = 10 * time.Second
+)
+
+// window is the work that backlogged tenants may have in flight together. It is proportional to the
+// unloaded commit latency, so a long link carries as many writes per second as a short one.
+type window struct {
+	size   int
+	base   time.Duration // lowest latency since probed; 0 if none
+	probed time.Duration
+}
+
+// at returns the current size.
+func (w *window) at(now time.Duration) int {
+	if w.size == 0 || now-w.probed >= probeEvery {
+		*w = window{size: windowMin, probed: now}
+	}
+	return w.size
+}
+
+// completed doubles the window each round trip, up to its target.
+func (w *window) completed(admitted, now time.Duration, cost int) {
+	if admitted < w.probed {
+		return
+	}
+	if latency := now - admitted; w.base == 0 || latency < w.base {
+		w.base = latency
+	}
+	w.size = max(min(w.size+cost, int(w.base/unitTime)), windowMin)
+}

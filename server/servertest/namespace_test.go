@@ -1,0 +1,320 @@
+package servertest_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/server/state"
+)
+
+// wantError fails unless err matches want, which may be nil, and contains all texts.
+func wantError(t *testing.T, err, want error, texts ...string) {
+	t.Helper()
+	if !errors.Is(err, want) || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(err.Error(), text) }) {
+		t.Fatalf("got %v, want %v with %q", err, want, texts)
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func namespaceSpec(name string) admin.NamespaceSpec {
+	return admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}
+}
+
+// withNamespaces starts an open cluster in which pay and ads are namespaces and their users.
+func withNamespaces(t *testing.T, servers int, options ...servertest.Option) (_ *servertest.Cluster, root, pay *client.Client) {
+	t.Parallel()
+	cluster, root := withUsers(t, servers, map[string]string{"pay": "pay", "viewer": "pay.read", "ads": "ads"}, options...)
+	for _, name := range []string{"pay", "ads"} {
+		wantError(t, admin.NamespacesOf(root).Create(t.Context(), namespaceSpec(name)), nil)
+	}
+	pay, err := cluster.Client(t, as("pay")).Namespace(t.Context(), "pay")
+	wantError(t, err, nil)
+	return cluster, root, pay
+}
+
+// TestNamespaceIsOpaque checks noninterference: while a team writes at random, outsiders get no
+// events, and the same error for each request whether or not its node exists.
+func TestNamespaceIsOpaque(t *testing.T) {
+	cluster, root, pay := withNamespaces(t, 1)
+	ctx, random := t.Context(), rand.New(rand.NewPCG(1, 2))
+	paths := []string{"/a", "/a/b", "/a/b/c"}
+	for _, user := range []string{"", "ads"} {
+		wantError(t, admin.Require(ctx, root, user != ""), nil)
+		outsider := cluster.Client(t, as(user))
+		observe := func() (seen []string) {
+			for _, path := range paths {
+				path = "/namespaces/pay" + path
+				errs := []error{errorOf(outsider.Get(ctx, path)), errorOf(outsider.Quotas(ctx, path)), errorOf(outsider.Txn(ctx, client.If(client.AbsentOp(path))))}
+				for _, op := range []client.Op{
+					client.CreateOp(path, nil), client.SetOp(path, nil), client.DeleteOp(path), client.CopyTreeOp(path, "/namespaces/ads/x"),
+					client.CopyTreeOp("/namespaces/ads", path), client.DeleteTreeOp("/namespaces"),
+				} {
+					errs = append(errs, errorOf(outsider.Multi(ctx, op)))
+				}
+				for _, err := range errs {
+					wantError(t, err, client.ErrNoAuth)
+					seen = append(seen, err.Error())
+				}
+			}
+			return seen
+		}
+		watch, err := outsider.AddWatch(ctx, "/", client.Recursive())
+		wantError(t, err, nil)
+		before := observe()
+		for range 10 {
+			path := paths[random.IntN(len(paths))]
+			create := client.CreateOp(path, nil, client.Parents(), client.WithACL(access.Open()))
+			wantError(t, errorOf(pay.Txn(ctx, client.If(client.AbsentOp(path)).Then(create).Else(client.DeleteTreeOp(path)))), nil)
+			if after := observe(); !slices.Equal(before, after) {
+				t.Fatalf("user %q saw %q, then %q", user, before, after)
+			}
+		}
+		created(t, root, "/public"+user, "", client.WithACL(access.Open()))
+		if e := <-watch.C(); e.Path != "/public"+user {
+			t.Errorf("user %q received %+v", user, e)
+		}
+		for s, err := range outsider.Sessions(ctx) {
+			if err != nil || s.User == "pay" {
+				t.Errorf("user %q listed %+v, %v", user, s, err)
+			}
+		}
+		wantError(t, errorOf(outsider.Namespace(ctx, "pay")), client.ErrNoAuth)
+		namespaces, err := outsider.Namespaces(ctx)
+		usage, usageErr := outsider.Usage(ctx)
+		if wantError(t, cmp.Or(err, usageErr), nil); strings.Contains(fmt.Sprintf("%#v %#v", namespaces, usage), "pay") {
+			t.Errorf("user %q sees %#v and %#v", user, namespaces, usage)
+		}
+	}
+
+	viewer := cluster.Client(t, as("viewer"))
+	created(t, pay, "/open", "", client.WithACL(access.Open()))
+	wantError(t, errorOf(viewer.Get(ctx, "/namespaces/pay/open")), nil)
+	wantError(t, errorOf(viewer.Set(ctx, "/namespaces/pay/open", nil)), client.ErrNoAuth)
+	var users []string
+	for s, err := range viewer.Sessions(ctx) {
+		wantError(t, err, nil)
+		users = append(users, s.User)
+	}
+	if !slices.Equal(users, []string{"pay", "viewer"}) {
+		t.Errorf("a member lists the sessions of %v", users)
+	}
+}
+
+func TestNamespaceLifecycleLosesNothing(t *testing.T) {
+	cluster, root, pay := withNamespaces(t, 1, func(c *server.Config) { c.SnapshotEntries = 20 })
+	ctx, namespaces := t.Context(), admin.NamespacesOf(root)
+	for i := range 50 {
+		created(t, pay, fmt.Sprint("/data/", i), "")
+	}
+	cluster.Stop(0)
+	cluster.Run(0)
+	cluster.WaitReady(0)
+	created(t, root, "/namespaces/legacy/x", "")
+	created(t, root, access.RoleRoot+"/taken", "r /x")
+	for _, name := range []string{"pay", "legacy", "taken"} {
+		wantError(t, namespaces.Create(ctx, namespaceSpec(name)), client.ErrNodeExists, name)
+	}
+	wantError(t, errorOf(root.Get(ctx, "/namespaces/taken")), client.ErrNoNode)
+	ads := cluster.Client(t, as("ads"))
+	wantError(t, errorOf(ads.Get(ctx, "/namespaces/legacy/x")), nil)
+	wantError(t, admin.NamespacesOf(ads).Create(ctx, namespaceSpec("mine")), client.ErrNoAuth)
+	wantError(t, errorOf(pay.DeleteTree(ctx, "/")), client.ErrNoAuth)
+
+	wantError(t, namespaces.Delete(ctx, "pay"), client.ErrNotEmpty, "pay, viewer", "nodes")
+	wantError(t, cmp.Or(admin.UsersOf(root).Put(ctx, "pay"), admin.UsersOf(root).Delete(ctx, "viewer")), nil)
+	wantError(t, namespaces.Delete(ctx, "pay"), client.ErrNotEmpty, "nodes")
+	wantError(t, errorOf(root.DeleteTree(ctx, access.Root)), client.ErrNotEmpty)
+	if n, err := root.DeleteTree(ctx, "/namespaces/pay/data"); n != 51 {
+		t.Fatalf("%d nodes survived, %v", n, err)
+	}
+	wantError(t, namespaces.Delete(ctx, "pay"), nil)
+	wantError(t, namespaces.Delete(ctx, "pay"), client.ErrNoNode, "no namespace pay")
+	wantError(t, namespaces.Create(ctx, namespaceSpec("pay")), nil)
+}
+
+func TestNamespaceLimits(t *testing.T) {
+	cluster, root, pay := withNamespaces(t, 1)
+	ctx := t.Context()
+	limit := func(f func(*admin.NamespaceSpec)) { wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", f), nil) }
+	hold, err := recipes.NewLock(pay, "/locks/a").Acquire(ctx)
+	wantError(t, err, nil)
+	limit(func(s *admin.NamespaceSpec) { s.WriteRate, s.Sessions = 1, 2 })
+	// The bucket stays overdrawn for 1,000 s.
+	wantError(t, errorOf(pay.Multi(ctx, slices.Repeat([]client.Op{client.SetOp("/", nil)}, 1000)...)), nil)
+	wantError(t, errorOf(pay.Set(ctx, "/", nil)), client.ErrThrottled, "namespace pay", "write-rate limit (1 ")
+	wantError(t, cmp.Or(pay.Ping(ctx), hold.Release(ctx)), nil)
+	created(t, cluster.Client(t, as("ads")), "/namespaces/ads/x", "")
+
+	viewer := cluster.Client(t, as("viewer"))
+	config := client.Config{Servers: []string{cluster.Server(0).ClientAddr()}}
+	as("pay")(&config)
+	dialing, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	dials := 0
+	config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if dials++; dials > 1 { // Dial retries until a session is free
+			giveUp()
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	wantError(t, errorOf(client.Dial(dialing, config)), client.ErrTooMany, "namespace pay", "session limit (2)")
+
+	limit(func(s *admin.NamespaceSpec) { s.WriteRate, s.Watches = 0, 1 })
+	var watch, rejected *client.Watch
+	wantError(t, errorOf(pay.Get(ctx, "/", client.WithWatch(&watch))), nil)
+	wantError(t, errorOf(viewer.Get(ctx, "/namespaces/pay", client.WithWatch(&rejected))), client.ErrTooMany, "watch limit (1 ")
+	wantError(t, errorOf(viewer.AddWatch(ctx, "/namespaces/pay")), client.ErrTooMany, "namespace pay")
+	wantError(t, errorOf(pay.Set(ctx, "/", nil)), nil) // fires the watch
+	wantError(t, errorOf(viewer.AddWatch(ctx, "/namespaces/pay")), nil)
+
+	metrics := metricsOf(cluster.Server(0))
+	for _, want := range []string{
+		`refused_total{namespace="pay",limit="write_rate"} 1`, `refused_total{namespace="pay",limit="watches"} 2`,
+		`refused_total{namespace="pay",limit="sessions"} 1`, `used_ratio{namespace="pay",resource="sessions"} 1`,
+		`used{namespace="pay",resource="watches"} 1`, `used{namespace="ads",resource="nodes"} 2`,
+	} {
+		if !strings.Contains(metrics, "coxswain_namespace_"+want+"\n") {
+			t.Errorf("the metrics lack %s", want)
+		}
+	}
+}
+
+func metricsOf(s *server.Server) string {
+	var text strings.Builder
+	s.WriteMetrics(&text)
+	return text.String()
+}
+
+// TestSchedulingSpansServers checks that a light writer makes another server hold a busy tenant's
+// writes, and that those still apply exactly once across a lost reply.
+func TestSchedulingSpansServers(t *testing.T) {
+	cluster, _, _ := withNamespaces(t, 2)
+	ctx := t.Context()
+	on := func(i int) func(*client.Config) { return func(c *client.Config) { c.Servers = c.Servers[i : i+1] } }
+	busy, light := cluster.Client(t, as("ads"), on(0)), cluster.Client(t, as("pay"), on(1))
+	writes := int64(0)
+	round := func() {
+		var writers sync.WaitGroup
+		for range 1000 {
+			writes++
+			writers.Go(func() {
+				if _, err := busy.Set(ctx, "/namespaces/ads", nil); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		writers.Wait()
+	}
+	counter := func() string {
+		return regexp.MustCompile(`coxswain_writes_held_total \d+`).FindString(metricsOf(cluster.Server(0)))
+	}
+	round() // until now the administrator was the busiest writer
+	before := counter()
+	held := func() bool { return counter() != before }
+	if round(); held() {
+		t.Error("a lone tenant was held back")
+	}
+	for ; !held(); round() {
+		if wantError(t, errorOf(light.Set(ctx, "/namespaces/pay", nil)), nil); writes > 100_000 {
+			t.Fatal("the busy tenant was never held back")
+		}
+	}
+	cluster.DropReply(busy.Session().ID)
+	round()
+	if n, err := busy.Get(ctx, "/namespaces/ads"); n.Stat.Version != writes {
+		t.Errorf("%d of %d writes were applied, %v", n.Stat.Version, writes, err)
+	}
+}
+
+// TestManyNamespacesStayBounded measures the process's heap, so it does not run in parallel.
+func TestManyNamespacesStayBounded(t *testing.T) {
+	n := 1000
+	if testing.Short() {
+		n = 260 // more than one page
+	}
+	roles := map[string]string{}
+	for i := range n {
+		roles[fmt.Sprint("team-", i)] = fmt.Sprint("team-", i)
+	}
+	cluster, root := withUsers(t, 1, roles)
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	ctx, before := t.Context(), heap()
+	for name := range roles {
+		wantError(t, admin.NamespacesOf(root).Create(ctx, namespaceSpec(name)), nil)
+		config := client.Config{Servers: []string{cluster.Server(0).ClientAddr()}}
+		as(name)(&config)
+		c, err := client.Dial(ctx, config)
+		wantError(t, err, nil)
+		created(t, c, access.NamespacePath(name)+"/x", "")
+		wantError(t, c.Close(ctx), nil)
+	}
+	each, metrics := (heap()-before)/n, metricsOf(cluster.Server(0))
+	series := strings.Count(metrics, `{namespace="`)
+	t.Logf("%d namespaces: %d metric series, %d heap bytes each", n, series, each)
+	rest := fmt.Sprintf(`coxswain_namespace_used{namespace="_other",resource="nodes"} %d`, 2*(n-tenant.LabelsMax))
+	if series != 31*(tenant.LabelsMax+1) || each > 64<<10 || !strings.Contains(metrics, rest) {
+		t.Errorf("metrics or memory are unbounded, or %s is missing", rest)
+	}
+	if all, err := root.Namespaces(ctx); len(all) != n {
+		t.Errorf("listed %d namespaces, %v", len(all), err)
+	}
+}
+
+func TestRotateToken(t *testing.T) {
+	cluster, root, pay := withNamespaces(t, 1)
+	ctx := t.Context()
+	logIn := func(token client.Secret) error {
+		return cluster.Server(0).CheckLogin(&net.TCPAddr{IP: net.IPv6loopback}, nil, "pay", token.Reveal())
+	}
+	wantError(t, errorOf(cluster.Client(t).RotateToken(ctx, "t", time.Hour, 0)), client.ErrNoAuth)
+	wantError(t, errorOf(pay.RotateToken(ctx, "other", time.Hour, 0)), client.ErrNoAuth)
+	wantError(t, errorOf(pay.RotateToken(ctx, "", 2*client.TokenLifetimeDefault, 0)), client.ErrBadArguments)
+	lost, err := pay.RotateToken(ctx, "", time.Hour, time.Hour)
+	wantError(t, cmp.Or(err, logIn(lost), logIn(client.NewSecret("pay:token"))), nil)
+	second, err := pay.RotateToken(ctx, "", time.Hour, 0)
+	wantError(t, cmp.Or(err, logIn(second)), nil)
+	wantError(t, logIn(lost), client.ErrAuthFailed)
+	wantError(t, logIn(client.NewSecret("pay:token")), client.ErrAuthFailed)
+
+	third, err := cluster.Client(t, func(c *client.Config) { c.Token = second }).RotateToken(ctx, "t", time.Hour, time.Hour)
+	wantError(t, cmp.Or(err, admin.UsersOf(root).DeleteToken(ctx, "pay", "t")), nil)
+	wantError(t, logIn(second), client.ErrAuthFailed)
+	wantError(t, logIn(third), client.ErrAuthFailed)
+}
+
+func TestNamespacesRequireFeatureLevel(t *testing.T) {
+	t.Parallel()
+	super := filepath.Join(t.TempDir(), "super")
+	wantError(t, os.WriteFile(super, []byte("root:first"), 0o600), nil)
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
+	wantError(t, cluster.Server(0).RaiseLevel(t.Context(), uint64(state.LevelNamespaces-1)), nil)
+	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
+	wantError(t, admin.NamespacesOf(root).Create(t.Context(), namespaceSpec("pay")), client.ErrUnimplemented, "level 8")
+	wantError(t, errorOf(root.RotateToken(t.Context(), "t", time.Hour, 0)), client.ErrUnimplemented)
+}

@@ -1,0 +1,139 @@
+package server
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// shed returns why a write of the given size must be rejected under overload or a rate limit, or
+// "". Releases are exempt because they free locks and memory.
+func (c *conn) shed(req *wire.Request, size int) string {
+	if tenant.Releases(req, size) {
+		return ""
+	}
+	if reason := c.work.Full(); reason != "" {
+		c.counters.Inc(metric.Refused.With("requests"))
+		return reason
+	}
+	if m := c.member.Load(); m.namespace.WriteRate > 0 {
+		return m.account.Throttle(measure.Now(), m.namespace.WriteRate, operations(req))
+	}
+	return ""
+}
+
+func operations(req *wire.Request) int { return max(len(req.Ops), len(req.Else)) }
+
+// proposal is a write on its way to the proposer.
+type proposal struct {
+	session  session.ID
+	attempt  session.Attempt
+	seq      session.Seq
+	code     wire.Code // if not OK, the write only consumes its sequence number
+	body     []byte
+	identity *access.Identity // see [pending]
+	audit    *audit.Write
+	cost     int           // see [proposer.Cost]
+	delay    time.Duration // see [proposer.LockQueueDelay]
+}
+
+// handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
+// false if c is closing.
+func (c *conn) handleWrite(p pending, body []byte) bool {
+	c.mu.Lock()
+	if c.queue.reads > readsBeforeWriteMax {
+		c.mu.Unlock()
+		c.replica.read(c.estimateResponses)
+		c.mu.Lock()
+	}
+	if !c.waitUntil(c.canQueueWrite) {
+		c.mu.Unlock()
+		return false
+	}
+	w := proposal{session: c.id, seq: c.request.Seq, body: body, identity: p.identity}
+	if c.replica.hasAccess() {
+		w.attempt = c.attempt
+	}
+	p.bytes, p.dataBytes, p.subject = len(body), min(len(body), wire.DataMax), c.subjectOf(c.request)
+	if p.rejection != nil {
+		w.code = p.rejection.code
+	} else if w.cost = max(proposer.Cost(c.request.Ops), proposer.Cost(c.request.Else)); w.cost == proposer.TreeCost {
+		p.dataBytes = wire.DataMax
+	}
+	p.scheduled = c.scheduler.Applies(&c.scheduled)
+	c.queue.push(p)
+	c.mu.Unlock()
+	if c.audited != nil && p.rejection == nil && p.identity == nil {
+		w.audit = audit.WriteOf(c.audited, c.request)
+	}
+	if p.scheduled { // entries are frequent under contention, so deferring gains nothing
+		c.schedule(w)
+		return !c.done.Load()
+	}
+	if proposer.MayJoinLockQueue(c.request.Ops) {
+		c.replica.read(func(st *store) { w.delay = proposer.LockQueueDelay(st.Tree(), c.request.Ops) })
+	}
+	c.writeDeferred = w.delay > 0
+	return c.propose(&w)
+}
+
+// canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The
+// caller holds c.mu.
+func (c *conn) canQueueWrite() bool {
+	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax)
+}
+
+// schedule hands w to the scheduler, which may propose it after the reader has moved on.
+func (c *conn) schedule(w proposal) {
+	w.body = bytes.Clone(w.body)
+	held := c.scheduler.Submit(&c.scheduled, tenant.Write{
+		Namespace: c.member.Load().namespace.Name,
+		Cost:      tenant.Cost(operations(c.request), len(w.body)+w.cost),
+		Release:   tenant.Releases(c.request, len(w.body)),
+		Propose:   func() { c.propose(&w) },
+	})
+	if held {
+		c.counters.Inc(metric.WritesHeld)
+	}
+}
+
+// propose adds w to the open batch. It returns false if c or the proposer is closed.
+func (c *conn) propose(w *proposal) bool {
+	return c.proposer.Write(&c.writer, w.delay, func(b *batch) {
+		b.Cost += w.cost
+		switch {
+		case w.identity != nil:
+			b.Commands.Identify(w.session, w.attempt, w.seq, w.identity)
+		case !c.protocol.traits().resendsWrites:
+			b.Commands.WriteBrief(w.session, w.attempt, w.code, w.body)
+		default:
+			b.Commands.WriteBy(w.session, w.attempt, w.code, w.body)
+		}
+		b.Await(&c.writer, waiter{conn: c, audit: w.audit})
+	})
+}
+
+// observeLoad reports an applied command to the scheduler if it is a write. A session's last write
+// does not count, because there is no one left to protect.
+func (r *replica) observeLoad(effects []state.Effect) {
+	if len(effects) == 0 || effects[len(effects)-1].Kind != state.Replied {
+		return
+	}
+	changes, size := effects[0].Changes, 0
+	for i := range changes {
+		if n := changes[i].New; n != nil {
+			size += len(n.Data())
+		}
+	}
+	now := time.Duration(r.st.appliedAt) * time.Millisecond
+	r.scheduler.Contention.Observe(now, effects[len(effects)-1].Session, tenant.Cost(len(changes), size), r.st.NamespaceOf)
+}
