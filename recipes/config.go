@@ -1,10 +1,12 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -48,7 +50,8 @@ var (
 // few thousand cause [client.ErrTooMany].
 //
 // Get costs two reads, the second served from the connected server's memory. Set adds a write and
-// repeats all three on conflict. A watch costs one event and two reads per change. The service
+// repeats all three on conflict; it also reads the client's identity once.
+// A watch costs one event and two reads per change. The service
 // keeps the current value in memory twice and older values once. Values are limited to 1 MiB minus
 // a few hundred bytes.
 //
@@ -95,6 +98,7 @@ type Versioned[T any] struct {
 
 	// The remaining fields are set only for history entries.
 	By      client.SessionID // writer's session; 0 if unknown
+	User    string           // as recorded by the writer's client; empty if anonymous or unknown
 	Comment string
 	Err     error // [ErrInvalid] if the value is unusable; Value is then zero
 }
@@ -105,6 +109,7 @@ type ConfigSetOption func(*configChange)
 // configChange is what a Set writes with the value, and its condition.
 type configChange struct {
 	comment string
+	user    string
 	guarded bool
 	current client.Zxid
 	commit  *CommitFunc // a pointer keeps the struct comparable, as released
@@ -179,7 +184,11 @@ func (cf *Config[T]) Rollback(ctx context.Context, version int64, options ...Con
 	if ch.comment == "" {
 		ch.comment = fmt.Sprintf("rollback to version %d", version)
 	}
-	v, err := cf.write(ctx, ch, func(*revision) (value T, _ []client.Op, err error) {
+	v, err := cf.write(ctx, ch, func(r *revision) (value T, _ []client.Op, err error) {
+		if r.external && r.version == version {
+			value, err = cf.decode(r.data)
+			return value, nil, err
+		}
 		e, err := readVersion(ctx, cf.c, cf.path, version)
 		if err != nil {
 			return value, nil, err
@@ -194,6 +203,11 @@ func (cf *Config[T]) Rollback(ctx context.Context, version int64, options ...Con
 // metadata is still set.
 func (cf *Config[T]) At(ctx context.Context, version int64) (Versioned[T], error) {
 	e, err := readVersion(ctx, cf.c, cf.path, version)
+	if errors.Is(err, ErrNoVersion) {
+		if v, err := cf.direct(ctx); err != nil || v.Version == version && version > 0 {
+			return v, failed("get", cf.path, cmp.Or(err, v.Err))
+		}
+	}
 	if err != nil {
 		return Versioned[T]{}, failed("get", cf.path, err)
 	}
@@ -201,24 +215,49 @@ func (cf *Config[T]) At(ctx context.Context, version int64) (Versioned[T], error
 	return v, failed("get", cf.path, v.Err)
 }
 
-// History returns the retained versions, newest first. Unusable versions have Err set. A
-// nonexistent path has an empty history.
+// History returns the retained versions, newest first, including a current value that was written
+// directly to the node. Unusable versions have Err set. A nonexistent path has an empty history.
 func (cf *Config[T]) History(ctx context.Context) ([]Versioned[T], error) {
+	direct, err := cf.direct(ctx) // first, because a concurrent Set moves it into the history
+	if err != nil {
+		return nil, failed("history", cf.path, err)
+	}
 	kept, err := readHistory(ctx, cf.c, cf.path)
 	if err != nil {
 		return nil, failed("history", cf.path, err)
 	}
-	versions := make([]Versioned[T], len(kept))
-	for i, e := range kept {
-		versions[len(kept)-1-i] = cf.fromHistory(e)
+	versions := make([]Versioned[T], 0, len(kept)+1)
+	if direct.Version > 0 && (len(kept) == 0 || direct.Version > kept[len(kept)-1].number) {
+		versions = append(versions, direct)
+	}
+	for _, e := range slices.Backward(kept) {
+		versions = append(versions, cf.fromHistory(e))
 	}
 	return versions, nil
+}
+
+// direct returns the current value if it bypassed Set, and otherwise version 0.
+func (cf *Config[T]) direct(ctx context.Context) (Versioned[T], error) {
+	r, err := readRevision(ctx, cf.c, cf.path, freshest(cf.c))
+	if errors.Is(err, client.ErrTooMany) {
+		err = nil // the history is paged, so it stays readable
+	}
+	if !r.external {
+		return Versioned[T]{}, err
+	}
+	v, err := cf.versioned(r)
+	v.Comment, v.Err = "written directly to the node", err
+	return v, nil
 }
 
 // write writes the value that next computes from the present one, together with operations that guard it. It tries again while
 // others are faster.
 func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revision) (T, []client.Op, error)) (Versioned[T], error) {
-	for {
+	who, err := cf.c.WhoAmI(ctx)
+	if err != nil && !errors.Is(err, client.ErrUnimplemented) {
+		return Versioned[T]{}, err
+	}
+	for ch.user = who.User; ; {
 		r, err := readRevision(ctx, cf.c, cf.path, linearizable)
 		if err != nil {
 			return Versioned[T]{}, err
@@ -261,7 +300,7 @@ func (cf *Config[T]) fromHistory(e keptVersion) Versioned[T] {
 		v.Err = invalid(v.Err)
 		return v
 	}
-	v.By, v.Comment = r.session(), r.Comment
+	v.By, v.User, v.Comment = r.session(), r.User, r.Comment
 	if r.Zxid > 0 && r.Zxid < v.Zxid {
 		v.Zxid, v.Time = r.Zxid, time.UnixMilli(r.Time)
 	}

@@ -22,6 +22,7 @@ const versionPrefix = "v-"
 type versionRecord struct {
 	Value   json.RawMessage `json:"value"`
 	By      string          `json:"by,omitempty"` // the session that wrote it
+	User    string          `json:"user,omitempty"`
 	Comment string          `json:"comment,omitempty"`
 
 	// Only for a value that another program has written.
@@ -147,7 +148,7 @@ func (r *revision) replace(ctx context.Context, c *client.Client, path string, d
 		ops = append(ops, client.CreateOp(versionPath(path, r.version), taken))
 		kept = append(kept, r.version)
 	}
-	made, err := marshal(versionRecord{Value: data, By: c.Session().ID.String(), Comment: ch.comment})
+	made, err := marshal(versionRecord{Value: data, By: c.Session().ID.String(), User: ch.user, Comment: ch.comment})
 	if err != nil {
 		return client.Stat{}, false, err
 	}

@@ -40,8 +40,11 @@ type InstanceRecord struct {
 	owner client.SessionID
 }
 
-// Record returns the record of instance id of a service, as owned by the given session. It does not
-// contact the service. An invalid name or id is a client.ErrBadArguments.
+// NoSession is the owner of a persistent instance, which stays registered until it is deleted.
+const NoSession client.SessionID = 0
+
+// Record returns the record of instance id of a service, as owned by a session or [NoSession]. It
+// does not contact the service. An invalid name or id is a client.ErrBadArguments.
 func (r *Registry) Record(name, id string, owner client.SessionID) (InstanceRecord, error) {
 	path, err := r.servicePath("register", name)
 	if err == nil {
@@ -80,7 +83,11 @@ func (r InstanceRecord) Put(ctx context.Context, spec InstanceSpec, commit Commi
 	}
 	n, err := r.c.Get(ctx, r.path, linearizable)
 	ops := []client.Op{client.CreateOp(r.path, data, client.Ephemeral(), client.ContainerParents())}
+	if r.owner == NoSession {
+		ops[0] = client.CreateOp(r.path, data, client.ContainerParents())
+	}
 	owner := client.SessionID(n.Stat.Owner)
+	created = err != nil || owner != r.owner
 	switch {
 	case errors.Is(err, client.ErrNoNode):
 		err = nil
@@ -96,13 +103,15 @@ func (r InstanceRecord) Put(ctx context.Context, spec InstanceSpec, commit Commi
 		}
 	case spec.Replace:
 		ops = slices.Insert(ops, 0, client.DeleteOp(r.path, client.IfCzxid(n.Stat.Czxid)))
+	case owner == NoSession:
+		err = fmt.Errorf("%w (persistently, until it is deregistered)", ErrRegistered)
 	default:
 		err = fmt.Errorf("%w (%v)", ErrRegistered, owner)
 	}
 	if err == nil {
 		_, err = commit(ctx, ops...)
 	}
-	return Health(record.Health), owner != r.owner, failed("register", r.path, err)
+	return Health(record.Health), created, failed("register", r.path, err)
 }
 
 // SetHealth updates the health and note, preserving all other fields, known or unknown. commit
@@ -167,10 +176,18 @@ func (r InstanceRecord) Delete(ctx context.Context, commit CommitFunc) error {
 func (r InstanceRecord) read(ctx context.Context) (client.Node, error) {
 	n, err := r.c.Get(ctx, r.path, linearizable)
 	if errors.Is(err, client.ErrNoNode) || err == nil && client.SessionID(n.Stat.Owner) != r.owner {
-		err = ErrNotRegistered
+		if err = ErrNotRegistered; r.owner == NoSession {
+			err = notPersistent{}
+		}
 	}
 	return n, err
 }
+
+// notPersistent is [ErrNotRegistered] for a record without a session.
+type notPersistent struct{}
+
+func (notPersistent) Error() string { return "no such persistent instance" }
+func (notPersistent) Unwrap() error { return ErrNotRegistered }
 
 // encodeNewInstance validates and encodes a record that is about to be registered at path.
 func encodeNewInstance(path string, record layout.Instance) ([]byte, error) {
