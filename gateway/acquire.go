@@ -49,7 +49,7 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 		return hold{}, err
 	}
 	defer release()
-	slot, done := r.gateway.slots.get(sessionPath{r.caller.session.Session(), path})
+	slot, done := r.gateway.slots.get(r.inSession(path))
 	defer done()
 
 	// The join must outlive a disconnecting client, or nothing would withdraw its ticket.
@@ -73,7 +73,7 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 		return hold{}, err
 	}
 	r.body.release()
-	return holdOf(ticket), r.await(path, ticket.Via(pooled.client), slot, r.began.Add(wait))
+	return holdOf(ticket), r.await(path, ticket.Via(r.rooted(pooled)), slot, r.began.Add(wait))
 }
 
 // await returns nil if ticket holds by the deadline. Otherwise it withdraws the ticket, or reports
@@ -124,7 +124,7 @@ func (r *request) cleanupContext() (context.Context, context.CancelFunc) {
 func holdOf(t recipes.Ticket) hold { return hold{t.Path(), t.Fence()} }
 
 func (r *request) heldProblem(path string) *problem {
-	detail := fmt.Sprintf("another session holds %s or is ahead in the queue; see GET %s", path, r.URL.Path)
+	detail := fmt.Sprintf("another session holds %s or is ahead in the queue; see GET %s", path, r.link(r.URL.Path))
 	return &problem{Status: http.StatusConflict, Code: "Held", Path: path, Detail: detail}
 }
 

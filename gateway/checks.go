@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/layout"
@@ -145,12 +146,15 @@ func (c *checks) report(of sessionPath, health assessment) {
 func (c *checks) resume(s *shared, who caller) {
 	ctx, cancel := context.WithTimeout(c.closing, answerMax)
 	defer cancel()
-	nodes, err := s.client.Ephemerals(ctx, layout.ServicesRoot)
+	nodes, err := s.client.Ephemerals(ctx, "/")
 	if err != nil {
 		return // the session has ended, or its user may not read services
 	}
+	namespaced := access.Grant{Pattern: access.NamespacePath("*") + layout.ServicesRoot}
 	for _, path := range nodes {
-		c.load(ctx, s, who, path)
+		if nodepath.Within(path, layout.ServicesRoot) || namespaced.Covers(path) {
+			c.load(ctx, s, who, path)
+		}
 	}
 }
 
@@ -228,7 +232,8 @@ func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) 
 		return err
 	}
 	defer release()
-	record, err := registry(writer.client).Record(nodepath.Name(nodepath.Parent(k.path)), nodepath.Name(k.path), k.session)
+	service := nodepath.Parent(k.path)
+	record, err := recipes.NewRegistry(writer.client, nodepath.Parent(service)).Record(nodepath.Name(service), nodepath.Name(k.path), k.session)
 	if err != nil {
 		return err
 	}

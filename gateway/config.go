@@ -22,9 +22,9 @@ const configPath = "/v1/config/{name...}"
 var configRoutes = []route{
 	{
 		method: "GET", path: configPath, summary: "read a configuration's JSON value",
-		params: []param{{"version", "version to read instead of the latest", integerSchema}, {"history", "list the retained versions, newest first", booleanSchema}, staleParam},
+		params: []param{{"version", "version to read instead of the latest", integerSchema}, {"history", "list the retained versions, newest first", booleanSchema}, followParam, staleParam},
 		id:     "getConfig", answer: getConfig, guards: []string{ifMatch, ifNoneMatch},
-		returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}, {http.StatusOK, mediaJSON, historyJSON{}}, notModified},
+		returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}, {http.StatusOK, mediaJSON, historyJSON{}}, {http.StatusOK, mediaEvents, versionJSON{}}, notModified},
 	},
 	{
 		method: "PUT", path: configPath, summary: "write a new version; use If-Match for compare-and-swap", body: "the JSON value",
@@ -55,12 +55,13 @@ type versionJSON struct {
 	Zxid    string          `json:"zxid"`
 	TimeMS  int64           `json:"time_ms"`
 	By      string          `json:"by,omitempty"` // the session that has written it
+	User    string          `json:"user,omitempty"`
 	Comment string          `json:"comment,omitempty"`
 	Error   string          `json:"error,omitempty"` // why it has no value
 }
 
 func newVersion(path string, v *configVersion) versionJSON {
-	answer := versionJSON{Path: path, Version: v.Version, Value: v.Value, Zxid: v.Zxid.String(), TimeMS: v.Time.UnixMilli(), Comment: v.Comment}
+	answer := versionJSON{Path: path, Version: v.Version, Value: v.Value, Zxid: v.Zxid.String(), TimeMS: max(v.Time.UnixMilli(), 0), User: v.User, Comment: v.Comment}
 	if v.By != 0 {
 		answer.By = v.By.String()
 	}
@@ -95,7 +96,14 @@ func getConfig(r *request) error {
 	if err != nil {
 		return err
 	}
-	if history {
+	switch follow, err := r.flag(followParam.name); {
+	case err != nil:
+		return err
+	case follow && (history || chosen || r.match.given):
+		return badRequest("follow cannot be combined with version, history or If-Match")
+	case follow:
+		return r.followNode(path, func() error { return r.followConfig(config, path) })
+	case history:
 		return r.replyHistory(config, path)
 	}
 	var v configVersion
@@ -118,6 +126,22 @@ func getConfig(r *request) error {
 		return r.replyEmpty(http.StatusNotModified)
 	}
 	return r.reply(http.StatusOK, v.Value)
+}
+
+// followConfig streams the latest valid value. An event has an error while the stored value is
+// absent or invalid.
+func (r *request) followConfig(config *jsonConfig, path string) error {
+	watch, err := config.Watch(r.ctx)
+	if err != nil {
+		return err
+	}
+	defer watch.Close()
+	r.streamLatest(watch.Done(), func() (any, <-chan struct{}) {
+		v, changed := watch.Value()
+		v.Err = watch.Err()
+		return newVersion(path, &v), changed
+	})
+	return nil
 }
 
 type historyJSON struct {

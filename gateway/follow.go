@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -41,7 +42,7 @@ func (r *request) follow(paths []string, serve func() error) error {
 			return err
 		}
 		defer release()
-		r.shared, r.client = pooled, pooled.client
+		r.shared, r.client = pooled, r.rooted(pooled)
 	}
 	defer r.keepSession()()
 	if err := r.probe(r.ctx, paths); err != nil {
@@ -67,6 +68,38 @@ func (r *request) followNode(path string, serve func() error) error {
 		}
 		return serve()
 	})
+}
+
+// streamLatest sends the value that latest returns, and again whenever it changes, until done is
+// closed. Each event is complete, so a reconnecting client needs no position.
+func (r *request) streamLatest(done <-chan struct{}, latest func() (value any, changed <-chan struct{})) {
+	s := r.stream()
+	defer s.end()
+	silent := time.NewTicker(streamAlive)
+	defer silent.Stop()
+	for sent := []byte(nil); ; {
+		value, changed := latest()
+		select {
+		case <-done: // value may describe the shutdown
+			return
+		default:
+		}
+		if encoded := encodeJSON(value); !bytes.Equal(encoded, sent) {
+			s.add("", 0, value)
+			sent = encoded
+		}
+		if !s.flush() {
+			return
+		}
+		select {
+		case <-changed:
+		case <-done:
+		case <-silent.C:
+			s.addNothing()
+		case <-r.ctx.Done():
+			return
+		}
+	}
 }
 
 // monitor returns the first probe failure, or nil when ctx is done.

@@ -30,7 +30,7 @@ type registeredJSON struct {
 	Service string         `json:"service"`
 	ID      string         `json:"id"`
 	Health  recipes.Health `json:"health"`
-	Session string         `json:"session"`
+	Session string         `json:"session,omitempty"` // absent if persistent
 }
 
 func registry(c *client.Client) *recipes.Registry { return recipes.NewRegistry(c, layout.ServicesRoot) }
@@ -38,15 +38,27 @@ func registry(c *client.Client) *recipes.Registry { return recipes.NewRegistry(c
 // instance returns the record of the instance in the URL, and the key of its health check.
 func (r *request) instance() (recipes.InstanceRecord, sessionPath, error) {
 	session := r.caller.session.Session()
+	switch persistent, err := r.flag(persistentParam.name); {
+	case err != nil:
+		return recipes.InstanceRecord{}, sessionPath{}, err
+	case persistent && session != recipes.NoSession:
+		return recipes.InstanceRecord{}, sessionPath{}, badRequest("a persistent instance has no session; omit the header %s", sessionHeader)
+	case !persistent && session == recipes.NoSession:
+		return recipes.InstanceRecord{}, sessionPath{}, badRequest("%v, or use ?persistent=true", needsSession())
+	}
 	record, err := registry(r.client).Record(r.PathValue("name"), r.PathValue("id"), session)
 	if err != nil {
 		err = badRequest("want /v1/services/NAME/ID, each without a slash: %v", err)
 	}
-	return record, sessionPath{session, record.Path()}, err
+	return record, r.inSession(record.Path()), err
 }
 
 func (r *request) replyRegistered(status int, health recipes.Health) error {
-	return r.reply(status, registeredJSON{r.PathValue("name"), r.PathValue("id"), health, r.caller.session.Session().String()})
+	registered := registeredJSON{Service: r.PathValue("name"), ID: r.PathValue("id"), Health: health}
+	if !r.caller.session.IsZero() {
+		registered.Session = r.caller.session.Session().String()
+	}
+	return r.reply(status, registered)
 }
 
 // instanceSpec parses a registration. plan is nil without a health check.
@@ -61,6 +73,9 @@ func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.P
 	spec = recipes.InstanceSpec{Address: body.Address, Tags: body.Tags, Metadata: body.Metadata, Health: recipes.HealthPassing, KeepHealth: true}
 	if spec.Replace, err = r.flag("replace"); err != nil || body.Check == nil {
 		return spec, nil, err
+	}
+	if r.caller.session.IsZero() {
+		return spec, nil, badRequest("health checks need a session; report a persistent instance's health with PUT …/health")
 	}
 	accepted, err := r.gateway.checks.accept(body.Check)
 	if err != nil {
@@ -93,12 +108,12 @@ func putInstance(r *request) error {
 	checks := &r.gateway.checks
 	switch {
 	case err != nil:
-		if outcome(err) != "" { // an instance that is registered late still needs its check
+		if outcome(err) != "" && r.shared.lasting { // an instance that is registered late still needs its check
 			r.gateway.clients.attend(r.shared, func() { checks.load(checks.closing, r.shared, r.caller, key.path) })
 		}
 		return err
 	case replayed:
-		stat, _, err := r.client.Exists(r.ctx, key.path)
+		stat, _, err := r.client.Exists(r.ctx, record.Path())
 		health, created = cmp.Or(health, spec.Health), err == nil && stat.Czxid == r.zxid
 	case plan == nil:
 		checks.stop(key)
@@ -141,7 +156,7 @@ func putHealth(r *request) error {
 	case len(body.Note) > layout.NoteBytesMax:
 		return badRequest("note: the limit is %d bytes", layout.NoteBytesMax)
 	case r.gateway.checks.asks(key):
-		return &problem{Status: http.StatusConflict, Code: "Checked", Path: key.path, Detail: "the server probes this instance; to report its health, register it without a check or with a ttl"}
+		return &problem{Status: http.StatusConflict, Code: "Checked", Path: record.Path(), Detail: "the server probes this instance; to report its health, register it without a check or with a ttl"}
 	}
 	replayed, err := r.once(func(commit recipes.CommitFunc) error { return record.SetHealth(r.ctx, body.Health, body.Note, commit) })
 	if err != nil {

@@ -154,7 +154,7 @@ func (r *request) written(path string, created bool, stat client.Stat) error {
 	status := http.StatusOK
 	if created {
 		status = http.StatusCreated
-		r.w.Header().Set("Location", (&url.URL{Path: "/v1/nodes" + path}).EscapedPath())
+		r.w.Header().Set("Location", r.link((&url.URL{Path: "/v1/nodes" + path}).EscapedPath()))
 	}
 	r.w.Header().Set("ETag", etag(stat.Mzxid))
 	return r.reply(status, writtenJSON{path, created, nodejson.NewStat(stat)})

@@ -36,6 +36,8 @@ type request struct {
 	upToDate time.Time       // of a stale read: it shows everything until then; zero: unknown
 	creates  string          // the path of the node that the request is to create
 
+	namespace, root string // both empty outside a namespace
+
 	parted       bool  // the caller has named the operations of the transaction, and errors refer to them
 	precondition error // what the service answers if a condition in the header of the request does not hold; nil: there is none
 }
@@ -66,6 +68,9 @@ func (r *request) run() error {
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithDeadline(traced, r.deadline())
 	defer cancel()
+	if err := r.enterNamespace(); err != nil {
+		return err
+	}
 	return r.route.answer(r)
 }
 
@@ -75,7 +80,7 @@ func (r *request) acquireClient() (release func(), err error) {
 		return nil, err
 	}
 	if r.route.session && r.caller.session.IsZero() {
-		return nil, badRequest("this needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
+		return nil, needsSession()
 	}
 	if r.caller.stale = r.query.Get("level") == "stale"; r.caller.stale && !r.caller.session.IsZero() {
 		return nil, badRequest("level=stale cannot use a session; omit the header %s", sessionHeader)
@@ -85,6 +90,10 @@ func (r *request) acquireClient() (release func(), err error) {
 	}
 	r.client = r.shared.client
 	return release, nil
+}
+
+func needsSession() *problem {
+	return badRequest("this needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
 }
 
 // readQuery reads the parameters and rejects those that the route does not have.

@@ -42,9 +42,15 @@ var (
 
 // routes returns all routes.
 func routes() []route {
-	return slices.Concat(indexRoutes, openapiRoutes, nodeRoutes, childRoutes, treeRoutes, transactionRoutes, ownSessionRoutes, lockRoutes,
+	all := slices.Concat(indexRoutes, openapiRoutes, nodeRoutes, childRoutes, treeRoutes, transactionRoutes, ownSessionRoutes, lockRoutes,
 		clusterRoutes, accessRoutes, explainRoutes, sessionRoutes, changeRoutes,
-		watchRoutes, serviceRoutes, electionRoutes, configRoutes)
+		watchRoutes, serviceRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes)
+	for i := range all {
+		if !all[i].public {
+			all[i].params = append(slices.Clip(all[i].params), namespaceParam)
+		}
+	}
+	return all
 }
 
 // Parameters of several routes.
@@ -55,6 +61,7 @@ var (
 	}
 	levelSchema  = enum("linearizable", "session", "stale")
 	staleParam   = param{"level", "stale: read this server's copy, even without a quorum; any other level is linearizable", levelSchema}
+	followParam  = param{"follow", "stream the current state, then each change; rapid changes may be coalesced", booleanSchema}
 	versionParam = param{"version", "only if the node has this version", integerSchema}
 	parentsParam = param{"parents", "create missing parents", booleanSchema}
 )

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -22,29 +23,30 @@ var serviceRoutes = []route{
 	},
 	{
 		method: "GET", path: "/v1/services/{name}", summary: "list a service's instances, healthy first; Accept: text/plain returns only addresses",
-		params: []param{{"passing", "return only healthy instances", booleanSchema}, {"tag", "return only instances with this tag", stringSchema}, staleParam},
+		params: []param{{"passing", "return only healthy instances", booleanSchema}, {"tag", "return only instances with this tag", stringSchema}, followParam, staleParam},
 		id:     "getService", answer: getService,
-		returns: []response{{http.StatusOK, mediaJSON, serviceJSON{}}, {http.StatusOK, mediaText, ""}},
+		returns: []response{{http.StatusOK, mediaJSON, serviceJSON{}}, {http.StatusOK, mediaText, ""}, {http.StatusOK, mediaEvents, serviceJSON{}}},
 	},
 	{
-		method: "PUT", path: instancePath, summary: "register or update an instance for the lifetime of the session", body: `{"address":"10.0.0.7:80","tags":["eu"],"metadata":{"weight":"10"},"check":{"http":"http://10.0.0.7:80/health","interval":"10s","timeout":"2s"}}; instead of http: "tcp":"10.0.0.7:80", or "ttl":"30s" for an instance that reports its health`,
-		params:  []param{{"replace", "take over an instance registered by another session, for example after a restart", booleanSchema}},
-		session: true,
-		id:      "registerInstance", answer: putInstance, guards: writeGuards, accepts: registrationJSON{},
+		method: "PUT", path: instancePath, summary: "register or update an instance for the lifetime of the session, or persistently", body: `{"address":"10.0.0.7:80","tags":["eu"],"metadata":{"weight":"10"},"check":{"http":"http://10.0.0.7:80/health","interval":"10s","timeout":"2s"}}; instead of http: "tcp":"10.0.0.7:80", or "ttl":"30s" for an instance that reports its health`,
+		params: []param{{"replace", "take over an instance registered by another session, for example after a restart", booleanSchema}, persistentParam},
+		id:     "registerInstance", answer: putInstance, guards: writeGuards, accepts: registrationJSON{},
 		returns: []response{{http.StatusOK, mediaJSON, registeredJSON{}}, {http.StatusCreated, mediaJSON, registeredJSON{}}},
 	},
 	{
-		method: "DELETE", path: instancePath, summary: "deregister one of the session's instances", session: true,
+		method: "DELETE", path: instancePath, summary: "deregister an instance", params: []param{persistentParam},
 		id: "deregisterInstance", answer: deleteInstance, guards: writeGuards,
 		returns: []response{noContent},
 	},
 	{
-		method: "PUT", path: instancePath + "/health", summary: "report the health of one of the session's instances; an empty body means passing",
-		body: `{"health":"critical","note":"no database"}`, session: true,
+		method: "PUT", path: instancePath + "/health", summary: "report the health of an instance; an empty body means passing",
+		body: `{"health":"critical","note":"no database"}`, params: []param{persistentParam},
 		id: "reportHealth", answer: putHealth, guards: writeGuards, accepts: reportJSON{}, optional: true,
 		returns: []response{{http.StatusOK, mediaJSON, registeredJSON{}}},
 	},
 }
+
+var persistentParam = param{"persistent", "the instance has no session and stays until it is deregistered; otherwise a session is required", booleanSchema}
 
 const instancePath = "/v1/services/{name}/{id}"
 
@@ -147,21 +149,50 @@ func getService(r *request) error {
 	if err != nil {
 		return err
 	}
-	answer := serviceJSON{Name: r.PathValue("name"), Instances: []instanceJSON{}}
-	instances, err := registry(r.client).Lookup(r.ctx, answer.Name)
+	follow, err := r.flag(followParam.name)
 	if err != nil {
 		return err
 	}
+	name := r.PathValue("name")
+	if follow {
+		return r.followNode(layout.ServicesRoot+"/"+name, func() error { return r.followService(name, passing) })
+	}
+	instances, err := registry(r.client).Lookup(r.ctx, name)
+	if err != nil {
+		return err
+	}
+	service := r.selectInstances(instances, passing)
+	if !r.prefers(mediaText, mediaJSON) {
+		return r.reply(http.StatusOK, service)
+	}
 	var addresses strings.Builder
+	for _, instance := range service.Instances {
+		fmt.Fprintln(&addresses, instance.Address)
+	}
+	return r.replyText(http.StatusOK, addresses.String())
+}
+
+// selectInstances applies the request's health and tag filters.
+func (r *request) selectInstances(instances []recipes.ServiceInstance, passing bool) serviceJSON {
+	service := serviceJSON{Name: r.PathValue("name"), Instances: []instanceJSON{}}
 	for i, instance := range instances {
 		if passing && instance.Health != recipes.HealthPassing || r.query.Has("tag") && !slices.Contains(instance.Tags, r.query.Get("tag")) {
 			continue
 		}
-		answer.add(&instances[i])
-		fmt.Fprintln(&addresses, instance.Address)
+		service.add(&instances[i])
 	}
-	if r.prefers(mediaText, mediaJSON) {
-		return r.replyText(http.StatusOK, addresses.String())
+	return service
+}
+
+func (r *request) followService(name string, passing bool) error {
+	discovery, err := registry(r.client).Watch(r.ctx, name)
+	if err != nil {
+		return err
 	}
-	return r.reply(http.StatusOK, answer)
+	defer discovery.Close()
+	r.streamLatest(discovery.Done(), func() (any, <-chan struct{}) {
+		instances, changed := discovery.Instances()
+		return r.selectInstances(instances, passing), changed
+	})
+	return nil
 }

@@ -56,6 +56,9 @@ func getSessions(r *request) error {
 		if err != nil {
 			return err
 		}
+		if r.namespace != "" && s.Namespace != r.namespace {
+			continue
+		}
 		if len(answer.Sessions) == limit {
 			answer.Next = answer.Sessions[limit-1].ID
 			break

@@ -85,7 +85,7 @@ func (q *query) answer(opcode int, class uint16) int {
 	q.Authoritative = true
 	if len(labels) == 0 {
 		q.addTop()
-	} else if !q.catalog.loaded() {
+	} else if _, _, ready := q.catalog.route(labels); !ready {
 		q.Authoritative = false
 		return dns.RcodeServerFailure
 	} else if !q.addBelow(labels) {
@@ -126,12 +126,19 @@ func (q *query) addTop() {
 
 // addBelow adds the records of a name below the domain, and reports whether it exists.
 func (q *query) addBelow(labels []string) bool {
-	last := len(labels) - 1
-	if last == 0 && labels[0] == "ns" {
+	if len(labels) == 1 && labels[0] == "ns" {
 		if q.qtype == dns.TypeA && q.local.Is4() || q.qtype == dns.TypeAAAA && q.local.Is6() {
 			q.addAddress(&q.Answer, q.name, q.local)
 		}
 		return true
+	}
+	services, labels, ready := q.catalog.route(labels)
+	if services == nil || !ready {
+		return false
+	}
+	last := len(labels) - 1
+	if last < 0 {
+		return true // a namespace is an empty non-terminal
 	}
 	if labels[last] != "service" {
 		return false
@@ -143,12 +150,12 @@ func (q *query) addBelow(labels []string) bool {
 		if strings.HasPrefix(labels[0], "_") {
 			return true // the same
 		}
-		if s := q.catalog.find(labels[0]); s != nil {
+		if s := services.find(labels[0]); s != nil {
 			q.addGroup(&s.group)
 			return true
 		}
 	case 2:
-		if g := q.catalog.findBelow(labels[0], labels[1]); g != nil {
+		if g := services.findBelow(labels[0], labels[1]); g != nil {
 			q.addGroup(g)
 			return true
 		}

@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net"
 	"net/netip"
@@ -9,7 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -20,10 +23,15 @@ const (
 	stringBytesMax = 255
 )
 
+// nameBytesMax is the length of the longest DNS name, with its final dot.
+const nameBytesMax = 254
+
 // catalog has the services by label. It computes the records of a service when somebody asks for it, once after each change.
 type catalog struct {
 	domain  string // with a dot at the end
 	udpSize int    // see Config.UDPSize
+
+	namespaces atomic.Pointer[map[string]*catalog] // only in the top-level catalog
 
 	mu       sync.RWMutex
 	cache    *recipes.Cache      // of layout.ServicesRoot; nil until it has been read once
@@ -53,6 +61,26 @@ type instance struct {
 	port   uint16
 	weight uint16
 	text   []string
+}
+
+// mirror keeps the catalog up to date with the services under root until ctx is done or it fails.
+func (c *catalog) mirror(ctx context.Context, cl *client.Client, root string) error {
+	view, err := cl.Chroot(root)
+	if err != nil {
+		return err
+	}
+	cache, err := recipes.NewCache(ctx, view, layout.ServicesRoot)
+	if err != nil {
+		return err
+	}
+	defer cache.Close()
+	changes := cache.Changes()
+	defer changes.Close()
+	c.follow(cache)
+	for change := range client.Until(ctx, changes.C()) {
+		c.apply(&change)
+	}
+	return cmp.Or(ctx.Err(), changes.Err())
 }
 
 // follow makes the catalog one of another copy.
@@ -203,6 +231,9 @@ func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		i.ip, i.target = ip.Unmap(), Label(s.ID)+"."+Label(s.Name)+".service."+domain
+		if len(i.target) > nameBytesMax { // possible only with a namespace
+			i.target, i.port = "", 0 // keep the address records, but omit the SRV record
+		}
 		if ip.Zone() != "" {
 			return nil // it means something on one machine only
 		}

@@ -34,7 +34,7 @@ func (s *Server) WriteMetrics(w io.Writer) {
 		}
 	}
 	current := 0
-	if c := s.client.Load(); c != nil {
+	if c := s.client.Load(); c != nil && s.catalog.loaded() {
 		if state, _ := c.State(); state == client.Connected {
 			current = 1
 		}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/miekg/dns"
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/recipes"
 )
 
 const (
@@ -105,26 +105,30 @@ func Listen(config Config) (*Server, error) {
 }
 
 // Follow begins to follow the services in the background. connect connects to a server of the cluster, where the node at a path and all below it
-// may be read. Call Follow once, and not after Close.
+// may be read; namespaces are published if that connection can also read their records.
+// Call Follow once, and not after Close.
 func (s *Server) Follow(connect func(path string) (net.Conn, error)) {
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: "DNS", Renew: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return connect(layout.ServicesRoot) },
 	}
-	s.running.Go(func() {
-		for {
-			err := s.followClient(s.closing, config)
-			if s.closing.Err() != nil {
-				return
-			}
-			s.config.Log.Warn().Err(err).Msg("DNS service watch failed; retrying")
-			select {
-			case <-s.closing.Done():
-				return
-			case <-time.After(retryPause):
-			}
+	s.running.Go(func() { s.retry(s.closing, func() error { return s.followClient(s.closing, config) }) })
+}
+
+// retry calls follow again after each failure, until ctx is done.
+func (s *Server) retry(ctx context.Context, follow func() error) {
+	for {
+		err := follow()
+		if ctx.Err() != nil {
+			return
 		}
-	})
+		s.config.Log.Warn().Err(err).Msg("DNS service watch failed; retrying")
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(retryPause):
+		}
+	}
 }
 
 // Addr returns the address, with the port that was picked for port 0.
@@ -154,26 +158,11 @@ func (s *Server) followClient(ctx context.Context, config client.Config) error {
 		defer cancel()
 		_ = c.Close(ctx)
 	}()
-	cache, err := recipes.NewCache(ctx, c, layout.ServicesRoot)
-	if err != nil {
-		return err
-	}
-	defer cache.Close()
-	changes := cache.Changes()
-	defer changes.Close()
-	s.catalog.follow(cache)
 	s.client.Store(c)
-	for {
-		select {
-		case change, open := <-changes.C():
-			if !open {
-				return changes.Err()
-			}
-			s.catalog.apply(&change)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	group, following := errgroup.WithContext(ctx)
+	group.Go(func() error { return s.catalog.mirror(following, c, "/") })
+	group.Go(func() error { return s.followNamespaces(following, c) })
+	return group.Wait()
 }
 
 // ServeDNS implements dns.Handler.

@@ -12,12 +12,14 @@ type Session struct {
 	LeftMS     int64  `json:"left_ms,omitempty"`
 	Ephemerals int64  `json:"ephemerals"`
 	Writes     uint64 `json:"writes"`
+	User       string `json:"user,omitempty"`
+	Namespace  string `json:"namespace,omitempty"`
 }
 
 // NewSession returns an entry for JSON.
 func NewSession(e client.SessionEntry) *Session {
 	return &Session{
 		ID: e.ID.String(), Name: e.Name, Server: e.Server, Attached: e.Attached, TimeoutMS: e.Timeout.Milliseconds(),
-		LeftMS: e.Left.Milliseconds(), Ephemerals: e.Ephemerals, Writes: e.Writes,
+		LeftMS: e.Left.Milliseconds(), Ephemerals: e.Ephemerals, Writes: e.Writes, User: e.User, Namespace: e.Namespace,
 	}
 }

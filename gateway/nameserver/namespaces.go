@@ -1,0 +1,91 @@
+package nameserver
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+// namespaceLabel separates a namespace from the domain: web.service.pay.ns.coxswain.
+const namespaceLabel = "ns"
+
+// followNamespaces maintains a catalog for each published namespace until ctx is done or c fails.
+func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
+	records, err := recipes.NewCache(ctx, c, access.NamespaceRoot)
+	if errors.Is(err, client.ErrNoAuth) { // the function given to Follow does not offer namespaces
+		s.catalog.namespaces.Store(new(map[string]*catalog))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer records.Close()
+	var followers sync.WaitGroup
+	defer followers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stops := map[string]context.CancelFunc{}
+	for {
+		view, changed := records.View()
+		published := s.catalog.publish(view)
+		for name, stop := range stops {
+			if published[name] == nil {
+				stop()
+				delete(stops, name)
+			}
+		}
+		for name, catalog := range published {
+			if stops[name] == nil {
+				ctx, stop := context.WithCancel(ctx)
+				stops[name] = stop
+				followers.Go(func() { s.retry(ctx, func() error { return catalog.mirror(ctx, c, access.NamespacePath(name)) }) })
+			}
+		}
+		select {
+		case <-changed:
+		case <-records.Done():
+			return records.Err()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// publish replaces the set of namespaces, keeping the catalogs of those that remain.
+func (c *catalog) publish(records recipes.View) map[string]*catalog {
+	published := map[string]*catalog{}
+	for record := range records.Children(access.NamespaceRoot) {
+		n, err := access.ParseNamespace(nodepath.Name(record.Path), string(record.Data))
+		if err != nil || n.NoDNS {
+			continue
+		}
+		if published[n.Name], _ = c.namespace(n.Name); published[n.Name] == nil {
+			published[n.Name] = &catalog{domain: n.Name + "." + namespaceLabel + "." + c.domain}
+		}
+	}
+	c.namespaces.Store(&published)
+	return published
+}
+
+// namespace returns the catalog of a namespace, or nil. known is false until they are listed.
+func (c *catalog) namespace(name string) (_ *catalog, known bool) {
+	if all := c.namespaces.Load(); all != nil {
+		return (*all)[name], true
+	}
+	return nil, false
+}
+
+// route returns the catalog for a name and the labels below that catalog's domain. The catalog is
+// nil for an unknown namespace. ready is false while the name's data is still loading.
+func (c *catalog) route(labels []string) (_ *catalog, below []string, ready bool) {
+	n := len(labels)
+	if n < 2 || labels[n-1] != namespaceLabel {
+		return c, labels, c.loaded()
+	}
+	found, known := c.namespace(labels[n-2])
+	return found, labels[:n-2], known && (found == nil || found.loaded())
+}

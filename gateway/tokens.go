@@ -1,0 +1,42 @@
+package gateway
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/coxswain-io/coxswain/client"
+)
+
+var tokenRoutes = []route{{
+	method: "POST", path: "/v1/token", summary: "rotate the caller's token and return its new secret",
+	params: []param{
+		{"name", "token to rotate; by default the one in the Authorization header", stringSchema},
+		{"lifetime", "validity of the new secret (default and maximum 2160h)", stringSchema},
+		{"grace", "remaining validity of the previous secret (default 1h)", stringSchema},
+	},
+	id: "rotateToken", answer: postToken,
+	returns: []response{{http.StatusOK, mediaJSON, tokenJSON{}}},
+}}
+
+type tokenJSON struct {
+	Token string `json:"token"`
+}
+
+func postToken(r *request) error {
+	lifetime, hasLifetime, lifetimeErr := r.duration("lifetime")
+	grace, hasGrace, graceErr := r.duration("grace")
+	if err := cmp.Or(lifetimeErr, graceErr); err != nil {
+		return err
+	}
+	if !hasLifetime {
+		lifetime = client.TokenLifetimeDefault
+	}
+	if !hasGrace {
+		grace = client.TokenGraceDefault
+	}
+	token, err := r.client.RotateToken(r.ctx, r.query.Get("name"), lifetime, grace)
+	if err != nil {
+		return err
+	}
+	return r.reply(http.StatusOK, tokenJSON{token.Reveal()})
+}
