@@ -129,7 +129,7 @@ func (c *call) client() (cl *client.Client, err error) {
 			return nil, err
 		}
 	}
-	return c.shell.view(c.stale)
+	return c.shell.view(ctx, c.stale)
 }
 
 // queryClient returns the client for a read-only recipe query, which cox -r makes a stale read.

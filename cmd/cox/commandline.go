@@ -15,6 +15,7 @@ import (
 var globalOptions = []parse.Option{
 	parse.Setting("s", "servers", "ADDRESSES", "comma-separated HOST:PORT list; append /app to make all paths relative to /app; zkCli's -server is an alias").
 		WithDefault(parse.ServersDefault).WithEnv("COXSWAIN_SERVERS"),
+	parse.Setting("n", "namespace", "NAME", "resolve all paths and names in this namespace"),
 	parse.Setting("", "ca", "FILE", "use TLS and verify servers with this PEM CA").WithEnv("COX_CA"),
 	parse.Setting("", "cert", "FILE", "client certificate").WithEnv("COX_CERT"),
 	parse.Setting("", "key", "FILE", "private key for --cert").WithEnv("COX_KEY"),
@@ -58,6 +59,11 @@ func (s *shell) configure(c *cli.Context) error {
 	var err error
 	if s.servers, s.root, err = parse.Servers(c.String("servers")); err != nil {
 		return &parse.UsageError{Text: err.Error()}
+	}
+	if c.IsSet("namespace") {
+		if err := s.selectNamespace(c.String("namespace")); err != nil {
+			return err
+		}
 	}
 	if s.tls, err = client.LoadTLS(c.String("ca"), c.String("cert"), c.String("key")); err != nil {
 		return &parse.UsageError{Text: "--ca, --cert and --key: " + err.Error()}

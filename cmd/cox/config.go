@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -23,6 +24,7 @@ func configVerb() *verb {
 				parse.Setting("m", "comment", "TEXT", "set, rollback: comment to store with the version"),
 				parse.Setting("", "if-zxid", "ZXID", "set, rollback: require that this transaction wrote the current value; 0 requires no value"),
 				parse.DataFile,
+				usersOption,
 			},
 		},
 		timeoutPerRequest: true, actions: []string{"get", "set", "history", "rollback", "watch"}, group: "Coordination",
@@ -46,6 +48,7 @@ type configRecord struct {
 	Zxid    string          `json:"zxid"`
 	TimeMS  int64           `json:"time_ms"`
 	By      string          `json:"by,omitempty"`
+	User    string          `json:"user,omitempty"`
 	Comment string          `json:"comment,omitempty"`
 	Error   string          `json:"error,omitempty"`
 
@@ -55,7 +58,7 @@ type configRecord struct {
 func newConfigRecord(path, action string, v recipes.Versioned[json.RawMessage]) *configRecord {
 	r := &configRecord{
 		Path: path, Version: v.Version, Value: v.Value, Zxid: v.Zxid.String(), TimeMS: v.Time.UnixMilli(), Comment: v.Comment,
-		action: action,
+		User: v.User, action: action,
 	}
 	if v.By != 0 {
 		r.By = v.By.String()
@@ -80,17 +83,24 @@ func (r *configRecord) PrintText(o *render.Output) {
 type configHistoryRecord struct {
 	Path     string          `json:"path"`
 	Versions []*configRecord `json:"versions"`
+
+	users bool
 }
 
 func (r *configHistoryRecord) PrintText(o *render.Output) {
-	rows := [][]string{{"version", "time", "session", "comment", "value"}}
+	rows := [][]string{{"version", "time", "user", "session", "comment", "value"}}
 	for _, v := range r.Versions {
 		value := string(v.Value)
 		if v.Error != "" {
 			value = v.Error
 		}
 		at := time.UnixMilli(v.TimeMS).Format(time.DateTime)
-		rows = append(rows, []string{strconv.FormatInt(v.Version, 10), at, v.By, v.Comment, value})
+		rows = append(rows, []string{strconv.FormatInt(v.Version, 10), at, v.User, v.By, v.Comment, value})
+	}
+	if user := slices.Index(rows[0], "user"); !r.users {
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], user, user+1)
+		}
 	}
 	o.PrintTable("", rows)
 }
@@ -131,6 +141,8 @@ func (c *call) configOptions(action string) (options []recipes.ConfigSetOption, 
 		return nil, err
 	case !writes && (guarded || c.Has("comment")):
 		return nil, c.Misuse("--comment and --if-zxid apply only to config set and rollback")
+	case action != "history" && c.Has(usersOption.Long):
+		return nil, c.Misuse("--users applies only to config history")
 	case action != "get" && c.Has("version"):
 		return nil, c.Misuse("-v applies only to config get")
 	case action != "set" && c.Has(parse.DataFile.Long):
@@ -217,7 +229,7 @@ func (c *call) configHistory(path string) error {
 	if err != nil {
 		return err
 	}
-	r := &configHistoryRecord{path, []*configRecord{}}
+	r := &configHistoryRecord{path, []*configRecord{}, c.showsUsers()}
 	for _, v := range versions {
 		r.Versions = append(r.Versions, newConfigRecord(path, "history", v))
 	}

@@ -1,6 +1,9 @@
 package main
 
-import "github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+import (
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+)
 
 func connectVerb() *verb {
 	return &verb{
@@ -22,6 +25,9 @@ func runConnect(c *call) error {
 		if servers, root, err = parse.Servers(c.Args[0]); err != nil {
 			return c.Misuse("connect: %v", err)
 		}
+	}
+	if root == "" && c.shell.namespace != "" {
+		root = access.NamespacePath(c.shell.namespace)
 	}
 	return c.reconnect(servers, root)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -65,16 +64,20 @@ func (s *shell) openSession(ctx context.Context) error {
 	if granted := c.Session().Timeout; s.sessionTimeout != 0 && granted != s.sessionTimeout && shared.IsZero() {
 		s.out.Note("the session timeout is %v, not %v, because of server limits", granted, s.sessionTimeout)
 	}
-	s.cluster, s.closed, s.reported = c, false, client.Connected
-	s.client, err = s.view(c)
+	view, err := s.view(ctx, c)
+	switch {
+	case err == nil:
+		s.client, s.cluster, s.closed, s.reported = view, c, false, client.Connected
+	case shared.IsZero():
+		_ = c.Close(ctx) // the unused session expires if this fails
+	default:
+		c.Detach()
+	}
 	return err
 }
 
 // connectString is what -s takes, for programs that cox runs.
 func (s *shell) connectString() string { return strings.Join(s.servers, ",") + s.root }
-
-// view returns a client that sees what is below root.
-func (s *shell) view(c *client.Client) (*client.Client, error) { return c.Chroot(cmp.Or(s.root, "/")) }
 
 // wholePath returns the cluster's name of a path that the user has written.
 func (s *shell) wholePath(path string) string {

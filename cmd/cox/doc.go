@@ -81,8 +81,8 @@
 //	                      "encoding"}
 //	service               register {"service", "id", "address"}; list {"services"}, of one {"service", "instances": [INSTANCE, …]};
 //	                      watch {"event", "instance": INSTANCE}, event being passing, critical or gone, an INSTANCE {"id",
-//	                      "address", "health", "note", "tags", "metadata", "session"}
-//	config                {"path", "version", "value", "zxid", "time_ms", "by", "comment", "error"}, the last three in a history,
+//	                      "address", "health", "note", "tags", "metadata", "session"}; deregister {"service", "id", "deleted"}
+//	config                {"path", "version", "value", "zxid", "time_ms", "by", "user", "comment", "error"}, the last four in a history,
 //	                      which is {"path", "versions"}; value is the JSON itself, and absent if it is none
 //	why                   {"path", "purpose", "zxid", "stat", "claims", "permits", "left_ms"} for each path, a claim being {"path",
 //	                      "holds", "shared", "permits", "waits_for", "fence", "since_ms", "session", "ended", "data", "encoding"},
@@ -96,13 +96,16 @@
 //	whoami                {"user", "administrator", "others", "login_required"}: without user nobody has logged in
 //	login                 as session
 //	user                  add, role, password {"user", "roles", "password", "tokens": [{"name", "end_ms"}, …]}; list {"users"};
-//	                      token {"user", "name", "token"}; delete {"user", "deleted"}
+//	                      token {"user", "name", "token"}; rotate {"token"}; delete {"user", "deleted"}
 //	role                  set {"role", "grants"}; list {"roles"}; delete {"role", "deleted"}
+//	namespace             create, set, delete {"namespace", "path", "deleted"}; list {"namespaces": [{"name", "path",
+//	                      "write_rate", "dns", "nodes", "bytes", "sessions", "watches"}, …]}, the last four {"used", "limit"}
 //	access                {"login_required"}
 //	sync                  {"synced": true}
 //	session, also create, and connect
 //	                      {"id", "timeout_ms", "server", "server_id", "state", "valid_for_ms", "name", "zxid"}
-//	sessions              {"id", "name", "server", "attached", "timeout_ms", "left_ms", "ephemerals", "writes"} for each
+//	sessions              {"id", "name", "server", "attached", "timeout_ms", "left_ms", "ephemerals", "writes", "user",
+//	                      "namespace"} for each
 //	kill-session          {"id", "killed": true}
 //	close                 {"closed": true}
 //	printwatches          {"printwatches"}: "on" or "off"

@@ -98,7 +98,10 @@ func (s *shell) describeInterruption() render.Failure {
 }
 
 // withoutPath are the calls of the client that have no path.
-var withoutPath = map[string]bool{"kill session": true, "sessions": true, "sync": true, "multi": true, "transaction": true, "close": true}
+var withoutPath = map[string]bool{
+	"kill session": true, "sessions": true, "sync": true, "multi": true, "transaction": true, "close": true,
+	"rotate token": true,
+}
 
 // describeServerError describes a request that the server has rejected, or the client on its behalf.
 func (s *shell) describeServerError(e *client.Error) render.Failure {
@@ -141,7 +144,9 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 	case errors.Is(e, client.ErrNoAuth) && access.Reserved(e.Path):
 		f.Hint = "this requires the admin role or the user in the server's --super-user-file; " + s.howToLogIn()
 	case errors.Is(e, client.ErrNoAuth):
-		f.Hint = s.describeIdentity() + "acl check all " + parse.Quote(e.Path) + " shows why"
+		f.Hint = s.describeIdentity() + "acl check all " + parse.Quote(e.Path) + " shows why" + s.namespaceHint()
+	case errors.Is(e, client.ErrNotEmpty) && e.Op == "delete namespace":
+		f.Hint = "user role changes a user's roles; export and deleteall save and delete nodes"
 	case errors.Is(e, client.ErrNotEmpty):
 		f.Hint = "use deleteall to delete a subtree"
 	case errors.Is(e, client.ErrNoSpace):

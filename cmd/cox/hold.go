@@ -119,6 +119,9 @@ func (c *call) otherOwner(ctx context.Context, cl *client.Client, path string) s
 	defer cancel()
 	stat, there, err := cl.Exists(ctx, path)
 	if owner := client.SessionID(stat.Owner); err == nil && there && owner != cl.Session().ID {
+		if owner == 0 {
+			return "waiting for " + path + ", which is persistent and must be removed first"
+		}
 		return fmt.Sprintf("waiting for %s, which session %s has", path, owner)
 	}
 	return ""

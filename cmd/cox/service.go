@@ -17,15 +17,16 @@ import (
 func serviceVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "service", Args: "register|list|watch [NAME] [ID] [ADDRESS]", ArgsMin: 1, ArgsMax: 4, Program: true,
+			Name: "service", Args: "register|deregister|list|watch [NAME] [ID] [ADDRESS]", ArgsMin: 1, ArgsMax: 4, Program: true,
 			Options: []parse.Option{
 				parse.Setting("", "tags", "TAG,…", "tags for the registered instance"),
 				parse.Setting("", "check", "COMMAND", "health check command, run with sh -c; status 0 passes"),
 				parse.Setting("", "ttl", "DURATION", "mark the instance critical after this long without a passing check (default 30s); checks run three times per period"),
+				parse.Flag("", "persistent", "register and return immediately; the instance stays until deregister"),
 				sessionOption,
 			},
 		},
-		timeoutPerRequest: true, actions: []string{"register", "list", "watch"}, group: "Coordination",
+		timeoutPerRequest: true, actions: []string{"register", "deregister", "list", "watch"}, group: "Coordination",
 		summary: "register or discover service instances",
 		details: `register NAME ID ADDRESS keeps an instance registered until PROGRAM exits or you press Ctrl-C.
 ADDRESS is HOST:PORT. Without --check, the instance is healthy as long as cox is running. With
@@ -36,11 +37,15 @@ change.
 If another session holds the ID, cox reports that on stderr and waits. If a single command loses its
 session, it registers again with a new one.
 
+With --persistent, the instance has no session or health check. Registering it again updates it, and
+deregister NAME ID removes it.
+
 list prints all services, and list NAME prints a service's instances. watch NAME also prints changes
 until Ctrl-C. Services are stored under /services.
 
   cox service register web a1 10.0.0.7:8080 --tags eu,v2 \
     --check 'curl -fsS localhost:8080/health' -- ./server
+  service register --persistent db main 10.0.0.9:5432
   service list web
   cox service watch --json web`,
 		run: runService,
@@ -120,10 +125,12 @@ func runService(c *call) error {
 	switch {
 	case action == "register" && len(c.Args) < 4:
 		return c.Misuse("service register takes a NAME, an ID and an ADDRESS")
+	case action == "register" && c.Has("persistent"), action == "deregister":
+		return c.changePersistentInstance()
 	case action == "register":
 		return c.registerService()
 	case action != "list" && action != "watch":
-		return c.Misuse("service subcommand must be register, list or watch, not %q", action)
+		return c.Misuse("service subcommand must be register, deregister, list or watch, not %q", action)
 	case len(c.Args) > 2 || c.Program != nil:
 		return c.Misuse("service %s takes a NAME only", action)
 	case action == "watch" && len(c.Args) < 2:

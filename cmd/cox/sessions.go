@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -9,18 +10,23 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
+// usersOption is opt-in for pipes, because scripts depend on the existing columns.
+var usersOption = parse.Flag("", "users", "add a user column (default on a terminal)")
+
+func (c *call) showsUsers() bool { return c.out.Terminal || c.Has(usersOption.Long) }
+
 func sessionsVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
 			Name:    "sessions",
-			Options: parse.Freshness,
+			Options: append(slices.Clip(parse.Freshness), usersOption),
 		},
 		group:   "Session",
 		summary: "list the cluster's sessions",
 		details: `Sessions are listed oldest first. "server" is the ID of the server a session is attached to. A
 detached session expires after the time shown. Names are chosen by clients and are not verified.
---json prints one object per session. When logins are required, only administrators see other users'
-sessions.
+--json prints one object per session. When logins are required, you see your own sessions and those
+of your namespaces; administrators see all.
 
   sessions`,
 		run: runSessions,
@@ -40,14 +46,17 @@ func runSessions(c *call) error {
 			_ = c.out.Flush() // of what was listed so far; the command returns err
 			return err
 		}
+		if c.shell.namespace != "" && e.Namespace != c.shell.namespace {
+			continue
+		}
 		if first {
 			first = false
 			c.shell.printEvents()
-			if !c.out.JSON && !c.out.Terminal {
+			if !c.out.JSON && !c.showsUsers() {
 				c.out.Printf("%-18s  %6s  %-20s  %8s  %10s  %8s  %s\n", "id", "server", "state", "timeout", "ephemerals", "writes", "name")
 			}
 		}
-		if c.out.Terminal && !c.out.JSON {
+		if c.showsUsers() && !c.out.JSON {
 			rows = c.addSession(rows, e, own)
 			continue
 		}
@@ -68,12 +77,12 @@ func (c *call) addSession(rows [][]string, e client.SessionEntry, own client.Ses
 		rows = nil
 	}
 	if len(rows) == 0 {
-		rows = [][]string{{"id", "server", "state", "timeout", "ephemerals", "writes", "name"}}
+		rows = [][]string{{"id", "server", "state", "timeout", "ephemerals", "writes", "user", "name"}}
 	}
 	state, name := describeSession(e, own)
 	return append(rows, []string{
 		e.ID.String(), strconv.FormatUint(e.Server, 10), state, e.Timeout.String(), strconv.FormatInt(e.Ephemerals, 10),
-		strconv.FormatUint(e.Writes, 10), name,
+		strconv.FormatUint(e.Writes, 10), e.User, name,
 	})
 }
 

@@ -31,6 +31,7 @@ type shell struct {
 	// How cox was started.
 	mode         mode
 	servers      []string    // connect may change them, and root
+	namespace    string      // from --namespace; it determines root
 	root         string      // the path of the node below which commands see all others; "": they see all
 	tls          *tls.Config // nil: plaintext
 	caFile       string

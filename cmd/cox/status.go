@@ -31,8 +31,18 @@ cox status exits with status 1 if there are problems.
 	}
 }
 
+// statusRetry separates the attempts of --waitforconnection.
+const statusRetry = 200 * time.Millisecond
+
 func runStatus(c *call) error {
 	cluster, err := client.Health(c.ctx, c.shell.config())
+	for c.shell.patient && onlyRefused(err) && c.ctx.Err() == nil {
+		select {
+		case <-time.After(statusRetry):
+			cluster, err = client.Health(c.ctx, c.shell.config())
+		case <-c.ctx.Done():
+		}
+	}
 	if err != nil {
 		if errors.Is(err, client.ErrAuthFailed) {
 			return err

@@ -19,26 +19,30 @@ var newPasswordOption = parse.Setting("", "new-password-file", "FILE", "add, pas
 func userVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "user", Args: "add|delete|list|password|token|role [NAME] [ROLE]…", ArgsMin: 1, ArgsMax: -1,
+			Name: "user", Args: "add|delete|list|password|token|rotate|role [NAME] [ROLE]…", ArgsMin: 1, ArgsMax: -1,
 			Options: []parse.Option{
 				newPasswordOption,
 				parse.Flag("", "no-password", "add: allow only token or client certificate logins"),
 				parse.Flag("", "no-roles", "role: remove all roles"),
-				parse.Setting("", "name", "TOKEN", "token: token name (default \"default\")"),
-				parse.Setting("", "lifetime", "DURATION", "token: validity period (default 2160h, 90 days)"),
+				parse.Setting("", "name", "TOKEN", "token, rotate: token name (default \"default\", or for rotate the token in use)"),
+				parse.Setting("", "lifetime", "DURATION", "token, rotate: validity period (default 2160h, 90 days)"),
+				parse.Setting("", "grace", "DURATION", "rotate: how long the previous secret stays valid (default 1h)"),
 				parse.Setting("", "revoke", "TOKEN", "token: revoke the named token"),
 			},
 		},
-		timeoutPerRequest: true, actions: []string{"add", "delete", "list", "password", "token", "role"}, group: "Access",
+		timeoutPerRequest: true, actions: []string{"add", "delete", "list", "password", "token", "rotate", "role"}, group: "Access",
 		summary: "manage users, passwords, tokens and role assignments",
 		details: `add creates a user with the given roles. role replaces a user's roles, or prints them if none are
 given. token prints a new token for use with --token-file or COX_TOKEN_FILE; it is shown only once.
 A client certificate authenticates the user in its common name. New passwords are hashed locally
 before they are sent.
 
+rotate prints a new secret for your own token. Unlike the rest, it needs no administrator rights.
+
   user add bob readers
   user role bob readers operators
-  cox user token ci --name builds > ci.token`,
+  cox user token ci --name builds > ci.token
+  cox --token-file ci.token user rotate > new.token && mv new.token ci.token`,
 		run: runUser,
 	}
 }
@@ -96,13 +100,14 @@ func (r *newTokenRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token)
 
 // userOptions are the options of user, each with the actions that take it.
 var userOptions = map[string][]string{
-	newPasswordOption.Long: {"add", "password"}, "no-password": {"add"}, "no-roles": {"role"}, "name": {"token"}, "lifetime": {"token"}, "revoke": {"token"},
+	newPasswordOption.Long: {"add", "password"}, "no-password": {"add"}, "no-roles": {"role"},
+	"name": {"token", "rotate"}, "lifetime": {"token", "rotate"}, "grace": {"rotate"}, "revoke": {"token"},
 }
 
 func runUser(c *call) error {
 	action, rest := c.Args[0], c.Args[1:]
 	if !slices.Contains(c.verb.actions, action) {
-		return c.Misuse("user subcommand must be add, delete, list, password, token or role, not %q", action)
+		return c.Misuse("user subcommand must be add, delete, list, password, token, rotate or role, not %q", action)
 	}
 	for option, actions := range userOptions {
 		if c.Has(option) && !slices.Contains(actions, action) {
@@ -110,8 +115,10 @@ func runUser(c *call) error {
 		}
 	}
 	switch {
-	case action == "list" && len(rest) > 0:
-		return c.Misuse("user list takes no NAME")
+	case (action == "list" || action == "rotate") && len(rest) > 0:
+		return c.Misuse("user %s takes no NAME", action)
+	case action == "rotate":
+		return c.rotateToken()
 	case action == "list":
 		return c.listUsers()
 	case len(rest) == 0:
@@ -237,16 +244,13 @@ func (c *call) addUser(name string, roles []string) error {
 	})
 }
 
-// tokenLifetime is how long a token is valid if the user does not say it.
-const tokenLifetime = 90 * 24 * time.Hour
-
 func (c *call) userToken(user string) error {
 	lifetime, ok, err := c.Duration("lifetime")
 	if err != nil {
 		return err
 	}
 	if !ok {
-		lifetime = tokenLifetime
+		lifetime = client.TokenLifetimeDefault
 	}
 	if token, ok := c.Values["revoke"]; ok {
 		if c.Has("name") || c.Has("lifetime") {

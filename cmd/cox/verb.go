@@ -46,7 +46,7 @@ func allVerbs() []*verb {
 		watchVerb(), addWatchVerb(), removewatchesVerb(), printwatchesVerb(),
 		lockVerb(), unlockVerb(), semaphoreVerb(), electVerb(), observeVerb(), barrierVerb(), groupVerb(), serviceVerb(), configVerb(), whyVerb(),
 		multiVerb(), txnVerb(), syncVerb(),
-		getACLVerb(), setACLVerb(), aclVerb(), whoamiVerb(), loginVerb(), userVerb(), roleVerb(), accessVerb(),
+		getACLVerb(), setACLVerb(), aclVerb(), whoamiVerb(), loginVerb(), userVerb(), roleVerb(), namespaceVerb(), accessVerb(),
 		statusVerb(), sessionVerb(), sessionsVerb(), killSessionVerb(), connectVerb(), closeVerb(), historyVerb(), redoVerb(), quitVerb(),
 		versionVerb(), completionVerb(), helpVerb(),
 	}
@@ -75,6 +75,7 @@ const (
 	seeTransfer = "coxswain members transfer ID makes a server the leader, on a machine where one runs"
 	seeKeys     = "use get, put, delete, ls and watch as top-level commands"
 	seeServices = "service list shows the services and where they run"
+	noDirectory = "paths are absolute; connect HOST:PORT/app makes them relative to /app"
 	automatic   = "the servers do this automatically"
 )
 
@@ -86,6 +87,10 @@ var foreignCommands = map[string]string{
 	"dir": "ls lists a node's children", "keys": "ls -R lists all nodes",
 
 	"auth": "login opens a session as a user; access required makes the cluster ask for one", "passwd": "user password NAME changes a password",
+
+	"edit": "get prints a node's data and set replaces it; the console has an editor",
+	"cd":   noDirectory, "pwd": noDirectory,
+	"queue": "create -s /QUEUE/item- DATA appends a node; the Go package recipes has a work queue",
 
 	"ls2": "ls -s prints the stat as well",
 

@@ -1,0 +1,205 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/nodejson"
+	"github.com/coxswain-io/coxswain/internal/usertext"
+)
+
+func namespaceVerb() *verb {
+	return &verb{
+		Syntax: parse.Syntax{
+			Name: "namespace", Args: "create|set|list|delete [NAME]", ArgsMin: 1, ArgsMax: 2,
+			Options: []parse.Option{
+				parse.Setting("", "nodes", "NODES", "hard limit on the node count (default 100000)"),
+				parse.Setting("", "bytes", "BYTES", "hard limit on the data size (default 256MiB)"),
+				parse.Setting("", "write-rate", "N", "limit on writes per second and server; 0 removes it"),
+				parse.Setting("", "watches", "N", "limit on watches per server; 0 removes it"),
+				parse.Setting("", "sessions", "N", "limit on sessions in the cluster; 0 removes it"),
+				parse.Setting("", "dns", "on|off", "publish services over DNS, which has no login (default on)"),
+			},
+		},
+		actions: []string{"create", "set", "list", "delete"}, group: "Access",
+		summary: "give a team its own subtree, roles and limits",
+		details: `create sets up /namespaces/NAME, its quota, and the roles NAME (full access) and NAME.read in one
+transaction. set changes the given limits. delete fails while the namespace has nodes or members.
+These require administrator rights. list shows the namespaces that you may read, with their usage.
+
+  namespace create pay --bytes 64MiB --sessions 200
+  user add alice pay
+  cox --user alice --namespace pay lock deploy -- ./deploy`,
+		run: runNamespace,
+	}
+}
+
+type namespaceChangeRecord struct {
+	Namespace string `json:"namespace"`
+	Path      string `json:"path"`
+	Deleted   bool   `json:"deleted,omitempty"`
+
+	done string
+}
+
+func (r *namespaceChangeRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.done) }
+
+type namespacesRecord struct {
+	Namespaces []nodejson.Namespace `json:"namespaces"`
+}
+
+func (r *namespacesRecord) PrintText(o *render.Output) {
+	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
+	usage := func(r nodejson.Resource, format func(uint64) string) string {
+		if r.Limit == 0 {
+			return format(uint64(r.Used))
+		}
+		return format(uint64(r.Used)) + " of " + format(uint64(r.Limit))
+	}
+	rows := [][]string{{"namespace", "nodes", "data", "sessions", "watches", "write rate", "dns"}}
+	for _, n := range r.Namespaces {
+		rate, dns := "unlimited", "off"
+		if n.WriteRate > 0 {
+			rate = fmt.Sprintf("%d/s", n.WriteRate)
+		}
+		if n.DNS {
+			dns = "on"
+		}
+		rows = append(rows, []string{
+			n.Name, usage(n.Nodes, number), usage(n.Bytes, binaryBytes), usage(n.Sessions, number), usage(n.Watches, number), rate, dns,
+		})
+	}
+	o.PrintTable("", rows)
+}
+
+func runNamespace(c *call) error {
+	action, name := c.Args[0], c.Arg(1)
+	hasLimits := slices.ContainsFunc(c.verb.Options, func(o parse.Option) bool { return c.Has(o.Long) })
+	switch {
+	case !slices.Contains(c.verb.actions, action):
+		return c.Misuse("namespace subcommand must be create, set, list or delete, not %q", action)
+	case hasLimits && (action == "list" || action == "delete"):
+		return c.Misuse("limits apply only to namespace create and set")
+	case action == "list":
+		return c.listNamespaces()
+	case len(c.Args) < 2:
+		return c.Misuse("namespace %s: NAME is missing", action)
+	case action == "set" && !hasLimits:
+		return c.Misuse("namespace set needs a limit to change, such as --sessions 100")
+	}
+	spec := admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}
+	if err := errors.Join(access.CheckNamespaceName(name), c.applyLimits(&spec)); err != nil {
+		return c.Misuse("%v", err)
+	}
+	cl, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	r := &namespaceChangeRecord{Namespace: name, Path: access.NamespacePath(name)}
+	switch namespaces := admin.NamespacesOf(cl); action {
+	case "create":
+		r.done = fmt.Sprintf("Created namespace %s at %s, with roles %[1]s and %[3]s", name, r.Path, spec.ReaderRole())
+		err = namespaces.Create(c.ctx, spec)
+	case "set":
+		r.done = "Changed namespace " + name
+		err = namespaces.Change(c.ctx, name, func(s *admin.NamespaceSpec) { _ = c.applyLimits(s) }) // validated above
+	default:
+		r.done, r.Deleted = "Deleted namespace "+name, true
+		err = namespaces.Delete(c.ctx, name)
+	}
+	if err != nil {
+		return err
+	}
+	return c.print(r)
+}
+
+// applyLimits stores the given options in s.
+func (c *call) applyLimits(s *admin.NamespaceSpec) error {
+	for _, l := range []struct {
+		option string
+		value  *int64
+		least  uint64
+		parse  func(string) (uint64, error)
+	}{
+		{"nodes", &s.Nodes, 1, usertext.Uint}, {"bytes", &s.Bytes, 1, usertext.Size}, {"write-rate", &s.WriteRate, 0, usertext.Uint},
+		{"watches", &s.Watches, 0, usertext.Uint}, {"sessions", &s.Sessions, 0, usertext.Uint},
+	} {
+		if text, given := c.Values[l.option]; given {
+			n, err := l.parse(text)
+			if err != nil || n < l.least || n > math.MaxInt64 {
+				return fmt.Errorf("--%s takes a number of at least %d, not %q", l.option, l.least, text)
+			}
+			*l.value = int64(n)
+		}
+	}
+	if text, given := c.Values["dns"]; given {
+		if s.NoDNS = text == "off"; text != "on" && !s.NoDNS {
+			return fmt.Errorf("--dns takes on or off, not %q", text)
+		}
+	}
+	return nil
+}
+
+func (c *call) listNamespaces() error {
+	cl, err := c.cluster()
+	if err == nil && len(c.Args) > 1 {
+		cl, err = cl.Namespace(c.ctx, c.Args[1])
+	}
+	if err != nil {
+		return err
+	}
+	entries, err := cl.Namespaces(c.ctx)
+	if err != nil {
+		return err
+	}
+	return c.print(&namespacesRecord{nodejson.NewNamespaces(entries)})
+}
+
+// selectNamespace applies --namespace.
+func (s *shell) selectNamespace(name string) error {
+	if err := access.CheckNamespaceName(name); err != nil {
+		return &parse.UsageError{Text: "--namespace: " + err.Error()}
+	}
+	root := access.NamespacePath(name)
+	if s.root != "" && s.root != root {
+		return &parse.UsageError{Text: fmt.Sprintf("--namespace %s conflicts with the path %s in the server address", name, parse.Quote(s.root))}
+	}
+	s.namespace, s.root = name, root
+	return nil
+}
+
+// view returns c as seen from the shell's root. A namespace must exist, or a typo would create an
+// unprotected subtree.
+func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, error) {
+	if s.root != access.NamespacePath(s.namespace) {
+		return c.Chroot(cmp.Or(s.root, "/"))
+	}
+	view, err := c.Namespace(ctx, s.namespace)
+	if errors.Is(err, client.ErrNoNode) { // not wrapped: commands take ErrNoNode for an absent node
+		return nil, &parse.UsageError{Text: "there is no namespace " + s.namespace + "; cox namespace list shows yours"}
+	}
+	return view, err
+}
+
+// namespaceHint suggests --namespace to a member who was denied access outside it.
+func (s *shell) namespaceHint() string {
+	if s.client == nil || s.root != "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), identityMax)
+	defer cancel()
+	if own, _ := s.client.Namespaces(ctx); len(own) > 0 { // without a response there is no hint
+		return "; --namespace " + own[0].Name + " selects your namespace"
+	}
+	return ""
+}
