@@ -1,4 +1,5 @@
 // Requests to the service.
+import {scoped} from "./namespace.js";
 import {encodePath, setClock} from "./text.js";
 
 // Problem is an answer that is an error, in the words of the service.
@@ -26,9 +27,10 @@ async function changeToken() {
 // resetToken is called after a login, because the token belongs to the user.
 export const resetToken = () => { token = undefined; };
 
-// call sends a request, and returns the answer: as JSON, or null if it has none.
-export async function call(method, resource, {path = "", query, body, headers: more, signal} = {}) {
-	const url = "../v1/" + resource + encodePath(path) + (query ? "?" + new URLSearchParams(query) : "");
+// call sends a request, and returns the answer: as JSON, or null if it has none. With raw it returns the text, in which
+// numbers keep their precision.
+export async function call(method, resource, {path = "", query, body, headers: more, signal, raw} = {}) {
+	const url = "../v1/" + resource + encodePath(path) + scoped(query);
 	for (let first = true; ; first = false) {
 		const headers = {Accept: "application/json", ...more};
 		if (method !== "GET") headers["Coxswain-Console"] = token ?? await changeToken();
@@ -44,6 +46,7 @@ export async function call(method, resource, {path = "", query, body, headers: m
 		zxid = answer.headers.get("Coxswain-Zxid") ?? zxid;
 		const text = await answer.text();
 		const isJSON = /json/.test(answer.headers.get("Content-Type"));
+		if (answer.ok && raw) return text;
 		if (answer.ok) return isJSON && text ? JSON.parse(text) : null;
 		const problem = new Problem(answer.status, isJSON ? JSON.parse(text) : {detail: text.trim()});
 		if (problem.code === "StaleToken" && first) {
@@ -55,7 +58,7 @@ export async function call(method, resource, {path = "", query, body, headers: m
 	}
 }
 
-const staleResources = ["nodes", "children", "acl", "services", "explain"]; // these accept level=stale
+const staleResources = ["nodes", "children", "acl", "services", "explain", "config", "namespaces", "usage"]; // these accept level=stale
 const quorumRetryMS = 10000;
 let quorumLostAt = -Infinity;
 

@@ -1,4 +1,5 @@
 import {latestZxid} from "./api.js";
+import {scoped} from "./namespace.js";
 
 const retryMS = 5000, addressMax = 6000; // characters of a URL that every server takes
 
@@ -35,7 +36,7 @@ export class Changes {
 		const query = new URLSearchParams({paths: this.#paths.join("\n")});
 		this.#since ??= latestZxid();
 		if (this.#since) query.set("since", this.#since);
-		const stream = this.#stream = new EventSource("../v1/changes?" + query);
+		const stream = this.#stream = new EventSource("../v1/changes" + scoped(Object.fromEntries(query)));
 		stream.onmessage = (event) => {
 			this.#since = event.lastEventId;
 			const changed = JSON.parse(event.data).changed;

@@ -1,7 +1,7 @@
 import {follow, get} from "./api.js";
 import {h, none, patch, table} from "./dom.js";
-import {killSession, sessionLink} from "./sessions.js";
-import {address, count, lasted, nameOf, nodeLink, plain, since, user} from "./text.js";
+import {endClass, killSession, sessionLink} from "./sessions.js";
+import {address, count, lasted, nameOf, nodeLink, parentOf, plain, since, user} from "./text.js";
 
 // usual are the parents of locks and the like: if the tree is too large or its root is unreadable, only these are searched.
 const usual = ["/locks", "/semaphores", "/elections", "/leases"];
@@ -86,10 +86,15 @@ export function client(claim) {
 	return sessionLink(claim.session.id, claim.session.name);
 }
 
-function deadlock({circle}) {
-	return h("div", {class: "critical note"}, h("strong", null, count(circle.length, "session waits for itself", "sessions wait for each other")),
-		h("ul", null, circle.map((c) => h("li", null, client(c), " waits for ", nodeLink(c.waits_for)))));
-}
+export const deadlockTitle = (circle) => "Deadlock: " + count(circle.length, "session waits for itself", "sessions wait for each other");
+
+// deadlockWaits links to the locks, because a holder's node disappears when its session is ended.
+export const deadlockWaits = (circle) => circle.map((c) => {
+	const parent = parentOf(c.path), path = c.permits ? parentOf(parent) : parent; // semaphores queue one level down
+	return h("div", null, client(c), " waits for ", h("a", {href: address("locks", path), class: "path"}, user(path)));
+});
+
+const deadlock = ({circle}) => h("div", {class: "critical note"}, h("strong", null, deadlockTitle(circle)), deadlockWaits(circle));
 
 // lock shows one lock: who holds it, and the line of those who wait.
 function lock(main, path, signal) {
@@ -112,7 +117,7 @@ export function claims(e) {
 			h("span", {class: c.holds ? "strong" : "muted"}, c.holds ? {election: "leads", members: "member"}[e.purpose] ?? "holds" : "waits", c.permits ? ` (${count(c.permits, "permit")})` : c.shared && e.purpose === "lock" ? " (shared)" : ""),
 			client(c), since(c.since_ms), alive(c), label(c), String(c.fence),
 			nodeLink(c.path, nameOf(c.path)),
-			c.session && !c.ended && h("button", {class: "quiet for-administrators", onclick: () => killSession(c.session)}, "End session")],
+			c.session && !c.ended && h("button", {class: "quiet " + endClass(c.session), onclick: () => killSession(c.session)}, "End session")],
 	})));
 }
 

@@ -13,7 +13,7 @@ export async function logIn(then) {
 	const done = await ask({
 		title: "Log in", action: "Log in",
 		body: [field("User", {name: "user", autocomplete: "username", autofocus: true}),
-			field("Password", {name: "password", type: "password", autocomplete: "current-password"})],
+			field("Password or token", {name: "password", type: "password", autocomplete: "current-password"})],
 		act: async (form) => {
 			const answer = await fetch("login", {method: "POST", body: new URLSearchParams(form)});
 			if (!answer.ok) throw new Error((await answer.text()).trim());
@@ -28,5 +28,6 @@ export async function logIn(then) {
 
 export async function logOut() {
 	await fetch("logout", {method: "POST"});
+	history.replaceState(null, "", location.pathname + location.hash); // the next user may have another namespace
 	location.reload(); // nothing of what was shown stays
 }

@@ -1,8 +1,10 @@
 // The address of a page is in the fragment of the URL: #/nodes/app/db?as=hex. So links can be shared, and no server's log has them.
 import {get, Problem} from "./api.js";
+import {configs} from "./configs.js";
 import {h, patch} from "./dom.js";
 import {logIn, logOut} from "./login.js";
 import {locks} from "./locks.js";
+import {namespaceMenu, selectDefault} from "./namespace.js";
 import {nodes} from "./nodes.js";
 import {overview} from "./overview.js";
 import {services} from "./services.js";
@@ -10,7 +12,7 @@ import {sessions} from "./sessions.js";
 import {user} from "./text.js";
 
 // A page is shown in an element until its signal is aborted. It may return a function that goes to another address of the same page.
-const pages = {"": ["Overview", overview], nodes: ["Nodes", nodes], locks: ["Locks", locks], sessions: ["Sessions", sessions], services: ["Services", services]};
+const pages = {"": ["Overview", overview], nodes: ["Nodes", nodes], locks: ["Locks", locks], sessions: ["Sessions", sessions], services: ["Services", services], config: ["Config", configs]};
 
 const main = document.getElementById("main");
 let shown; // the current page
@@ -53,15 +55,19 @@ function notFound(main) {
 
 // showUser shows who is logged in, and how to change that.
 async function showUser() {
-	let who = {};
+	let who = {}, names = [];
 	try {
-		who = await get("whoami");
+		const query = {namespace: ""};
+		who = await get("whoami", {query});
+		names = (await get("namespaces", {query})).namespaces.map((n) => n.name);
 	} catch (error) {
 		if (!(error instanceof Problem)) throw error;
 		if (error.code === "Unimplemented") who = {login_required: false}; // by the feature level of the cluster
 	}
+	if (!who.administrator && selectDefault(names)) return restart();
+	document.body.dataset.user = who.user ?? "";
 	document.body.classList.toggle("administers", who.administrator || who.login_required === false);
-	patch(document.getElementById("who"), who.user
+	patch(document.getElementById("who"), namespaceMenu(names), who.user
 		? [h("span", {title: who.administrator ? "an administrator" : null}, user(who.user)), h("button", {class: "quiet", onclick: logOut}, "Log out")]
 		: h("button", {class: "quiet", onclick: () => logIn(restart)}, "Log in"));
 }
@@ -81,7 +87,7 @@ addEventListener("login", async () => {
 	await logIn(restart);
 });
 addEventListener("keydown", (event) => {
-	const typing = event.target.closest("input, textarea, dialog");
+	const typing = event.target.closest("input, textarea, select, dialog");
 	if (event.key !== "/" || typing || event.ctrlKey || event.metaKey || event.altKey) return;
 	const filter = main.querySelector("input[type=search]");
 	if (filter) {

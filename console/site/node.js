@@ -1,4 +1,5 @@
 import {allowed, call, get} from "./api.js";
+import {configAddress} from "./configs.js";
 import {announce, ask, h, patch} from "./dom.js";
 import {editor} from "./editor.js";
 import {bestForm, dumpLines, forms, fromBase64, textOf} from "./formats.js";
@@ -60,6 +61,7 @@ export function nodeView(element, signal, leave) {
 	}
 
 	function edit() {
+		if (historyOf(node)) return location.assign(historyOf(node)); // a direct write would bypass the history
 		const shown = form ?? bestForm(node.data);
 		editing = editor({node, form: shown, end: (saved) => {
 			editing = undefined;
@@ -168,11 +170,16 @@ async function copy(text) {
 	announce("Copied");
 }
 
+// historyOf returns the address of a node's version history, if it is a configuration.
+const historyOf = ({path, use}) => use?.purpose === "config" && configAddress(path);
+
 const contention = {lock: "This is a lock", election: "This is an election", semaphore: "This is a semaphore", members: "Members", place: "Queue entry"};
 
 function details({path, stat, list, may, use}, protect) {
+	const history = historyOf({path, use});
 	const facts = [
-		["Changed", since(stat.mtime_ms, " ago")], ["Version", count(stat.version)], ["Created", since(stat.ctime_ms, " ago")], ["Children", count(stat.num_children)],
+		stat.mtime_ms && ["Changed", since(stat.mtime_ms, " ago")], ["Version", history ? h("a", {href: history}, "see its history") : count(stat.version)],
+		stat.ctime_ms && ["Created", since(stat.ctime_ms, " ago")], ["Children", count(stat.num_children)],
 		["Kind", stat.kind], stat.owner && ["Session", sessionLink(stat.owner)], stat.ttl_ms && ["Expires after", lasted(stat.ttl_ms) + " without a change"],
 		["Last transaction", h("span", {class: "path"}, stat.mzxid)],
 		may !== undefined && ["Access list", [!list ? "not readable" : list.acl.length ? h("ul", {class: "plain path"}, list.acl.map((entry) => h("li", null, user(entry)))) : "none (roles apply) ",

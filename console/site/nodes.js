@@ -1,6 +1,7 @@
 import {Changes} from "./changes.js";
 import {h} from "./dom.js";
 import {nodeView} from "./node.js";
+import {searchInto} from "./subtree.js";
 import {address, parentOf} from "./text.js";
 import {Tree} from "./tree.js";
 
@@ -10,7 +11,9 @@ export function nodes(main, route, signal) {
 	const details = h("section", {class: "node", "aria-label": "Node"});
 	const tree = new Tree(signal, () => follow());
 	const view = nodeView(details, signal, () => tree.element.focus());
-	main.append(h("section", {class: "side", "aria-label": "Tree"}, filter, tree.element), details);
+	const matches = h("div", {class: "matches"});
+	const search = searchInto(matches, (path) => !tree.branch(parentOf(path)), signal);
+	main.append(h("section", {class: "side", "aria-label": "Tree"}, filter, tree.element, matches), details);
 
 	let path;
 	const changes = new Changes(signal, (changed) => {
@@ -20,7 +23,11 @@ export function nodes(main, route, signal) {
 	// What a page shows are the node, the ones above it, and the children of what is open.
 	const follow = () => changes.follow([...new Set([path, ...tree.openBranches()])]);
 
-	filter.oninput = () => tree.setFilter(filter.value.startsWith("/") ? "" : filter.value);
+	filter.oninput = () => {
+		const text = filter.value.startsWith("/") ? "" : filter.value;
+		tree.setFilter(text);
+		search(text);
+	};
 	filter.onkeydown = (event) => {
 		if (event.key === "Enter" && filter.value.startsWith("/")) {
 			location.hash = address("nodes", filter.value.replace(/(.)\/+$/, "$1"));

@@ -1,6 +1,8 @@
 import {follow, get} from "./api.js";
+import {trafficCharts} from "./charts.js";
 import {announce, h, none, patch, table} from "./dom.js";
-import {client, contended, readLocks} from "./locks.js";
+import {limitFindings, namespaceTable, quotaFindings, readServices, serviceFindings} from "./findings.js";
+import {client, contended, deadlockTitle, deadlockWaits, readLocks} from "./locks.js";
 import {address, bytes, count, sentence, since, user} from "./text.js";
 
 // Codes of problems for which requests of clients fail.
@@ -8,50 +10,79 @@ const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "
 
 const problemsShown = 20, locksShown = 5;
 
+// The overview's sources load independently, so that cluster problems show without a quorum.
+const sources = {
+	cluster: [2000, (signal) => get("cluster", {signal})],
+	locks: [5000, readLocks],
+	services: [5000, readServices],
+	quotas: [5000, (signal) => get("usage", {signal})],
+	namespaces: [5000, (signal) => get("namespaces", {signal})],
+};
+
 export function overview(main, _, signal) {
-	const cluster = h("div"), waiting = h("section");
-	main.append(cluster, waiting);
-	patch(cluster, h("h1", null, "Overview"), h("p", {class: "muted"}, "Loading…"));
-	let before, last;
-	follow(signal, 2000, (signal) => get("cluster", {signal}), (data, error) => {
-		last = data ? {...data, problems: withoutEffects(data.problems)} : last;
-		patch(cluster, error && h("p", {class: "error", role: "alert"}, error.message), last && describe(last));
-		const verdict = last && headline(last);
+	const data = {}, errors = {};
+	let before;
+	const show = () => {
+		const found = findings(data), names = Object.keys(sources);
+		const loading = names.some((name) => !(name in errors)), unchecked = names.filter((name) => errors[name] || data[name]?.partial);
+		const error = errors.cluster ?? errors.namespaces;
+		let verdict = unchecked.length ? "No problems found" : "All is well";
+		if (loading || error) verdict = "Overview";
+		if (found.length) verdict = count(found.length, "problem");
+		patch(main, h("h1", {class: found.length ? "bad" : "good"}, verdict), [
+			[error && h("p", {class: "error", role: "alert"}, error.message), problemList(found),
+				loading && h("p", {class: "muted"}, "Reading…"),
+				unchecked.length > 0 && h("p", {class: "muted"}, `Not fully checked: ${unchecked.join(", ")}.`)],
+			data.locks && longestWaits(data.locks), data.quotas && trafficCharts(data.quotas.traffic),
+			data.namespaces && namespaceTable(data.namespaces.namespaces), data.cluster && describe(data.cluster),
+		].map((part) => h("div", null, part)));
 		if (before !== verdict && before !== undefined) announce(verdict);
-		before = verdict;
-	});
-	follow(signal, 5000, readLocks, (found, error) => {
-		if (error) {
-			patch(waiting); // the cluster's problems say why
-			return;
-		}
-		const all = contended(found.explanations).slice(0, locksShown);
-		patch(waiting, h("h2", null, "Longest waits"), all.length
-			? table("Longest waits", [["Lock or semaphore"], ["Held by"], ["Held for", "number"], ["Waiting", "number"], ["Longest wait", "number"]], all.map((e) => ({
-				key: e.path, cells: [h("a", {href: address("locks", e.path), class: "path"}, user(e.path)),
-					e.holder ? client(e.holder) : "nobody", e.holder ? since(e.holder.since_ms) : none,
-					count(e.waiters.length), since(e.waiters[0].since_ms)],
-			})))
-			: h("p", {class: "muted"}, found.partial || found.explanations.some((e) => e.purpose === "unreadable")
-				? "No waiters were found, but part of the tree could not be read." : "No clients are waiting for a lock or semaphore."));
-	});
+		if (!loading) before = verdict;
+	};
+	show();
+	for (const [name, [everyMS, load]] of Object.entries(sources)) {
+		follow(signal, everyMS, load, (loaded, error) => {
+			data[name] = loaded ?? data[name];
+			errors[name] = error;
+			show();
+		});
+	}
+}
+
+// findings returns all problems, critical ones first.
+const findings = ({cluster, locks, services, quotas, namespaces}) => [
+	withoutEffects(cluster?.problems ?? []).map((p) => ({
+		key: p.code + p.server + p.what, severity: critical.includes(p.code) ? "critical" : "warning",
+		what: sentence(attributed(p)), sinceMS: Date.parse(p.since), detail: sentence(p.do)})),
+	locks?.deadlocks?.map(({circle}) => ({key: circle[0].path, severity: "critical", what: deadlockTitle(circle), detail: deadlockWaits(circle)})),
+	services?.services.flatMap(serviceFindings), quotas?.quotas.flatMap(quotaFindings), namespaces?.namespaces.flatMap(limitFindings),
+].flatMap((some) => some ?? []).sort((a, b) => (b.severity === "critical") - (a.severity === "critical"));
+
+const problemList = (found) => h("ul", {class: "problems", hidden: !found.length}, found.slice(0, problemsShown).map((f) =>
+	h("li", {"data-key": f.key, class: f.severity},
+		h("span", {class: "what"}, f.what), f.sinceMS && h("span", {class: "muted"}, "for ", since(f.sinceMS)), h("div", null, f.detail))));
+
+function longestWaits(found) {
+	const all = contended(found.explanations).slice(0, locksShown);
+	return h("section", null, h("h2", null, "Longest waits"), all.length
+		? table("Longest waits", [["Lock or semaphore"], ["Held by"], ["Held for", "number"], ["Waiting", "number"], ["Longest wait", "number"]], all.map((e) => ({
+			key: e.path, cells: [h("a", {href: address("locks", e.path), class: "path"}, user(e.path)),
+				e.holder ? client(e.holder) : "nobody", e.holder ? since(e.holder.since_ms) : none,
+				count(e.waiters.length), since(e.waiters[0].since_ms)],
+		})))
+		: h("p", {class: "muted"}, found.partial || found.explanations.some((e) => e.purpose === "unreadable")
+			? "No waiters were found, but part of the tree could not be read." : "No clients are waiting for a lock or semaphore."));
 }
 
 // causes are problems of one server by which others are short of something, too. Those say nothing new then.
 const causes = ["disk-full", "memory-full"];
 const withoutEffects = (problems) => problems.some((p) => causes.includes(p.code)) ? problems.filter((p) => p.code !== "writes-refused") : problems;
 
-const headline = ({problems}) => problems.length ? count(problems.length, "problem") : "All is well";
-
 function describe(cluster) {
-	const {problems, servers} = cluster;
+	const {servers} = cluster;
 	return [
-		h("h1", {class: problems.length ? "bad" : "good"}, headline(cluster)),
-		h("ul", {class: "problems", hidden: !problems.length}, problems.slice(0, problemsShown).map((p) =>
-			h("li", {"data-key": p.code + p.server + p.what, class: critical.includes(p.code) ? "critical" : "warning"},
-				h("span", {class: "what"}, sentence(attributed(p))), h("span", {class: "muted"}, "for ", since(Date.parse(p.since))), h("p", null, sentence(p.do))))),
 		h("h2", null, count(servers.length, "server")),
-		table("Servers", [["Server"], ["State"], ["Role"], ["Behind", "number"], ["Free disk", "number"], ["Sessions", "number"], ["Clients", "number"], ["Release"], ["Address"]],
+		table("Servers", [["Server"], ["State"], ["Role"], ["Behind", "number"], ["Free disk", "number"], ["Sessions", "number"], ["Clients", "number"], ["Release"], ["Address", "wide"]],
 			servers.map((s) => ({key: s.id, cells: [
 				String(s.id) + (s.id === cluster.asked ? " (this server)" : ""), state(s), s.role === "leader" ? h("span", {class: "strong"}, "leader") : s.role,
 				...(s.report ? [s.behind ? count(s.behind, "entry", "entries") : "0", disk(s), count(s.report.sessions), count(s.report.connections)] : [none, none, none, none]),

@@ -1,23 +1,30 @@
 import {follow, get} from "./api.js";
 import {h, none, patch, table} from "./dom.js";
 import {sessionLink} from "./sessions.js";
-import {count, since, user} from "./text.js";
+import {address, count, since, user} from "./text.js";
 
-export function services(main, _, signal) {
+const healthFilters = {All: () => true, Failing: (s) => s.failing > 0, Passing: (s) => !s.failing && !s.unreadable};
+
+const failing = (instance) => instance.health !== "passing";
+
+export function services(main, route, signal) {
+	if (route.path !== "/") return service(main, route.path.slice(1), signal);
 	const filter = h("input", {type: "search", placeholder: "Filter by name, address or tag", "aria-label": "Filter by name, address or tag"});
+	const health = h("select", {"aria-label": "Filter by health"}, Object.keys(healthFilters).map((name) => h("option", null, name)));
 	const list = h("div");
-	main.append(h("div", {class: "title"}, h("h1", null, "Services"), filter), list);
+	main.append(h("div", {class: "title"}, h("h1", null, "Services"), health, filter), list);
 	patch(list, h("p", {class: "muted"}, "Reading…"));
 	let found, error;
 	const show = () => {
 		const text = filter.value.toLowerCase();
-		const matches = (service, i) => [service.name, i.id, i.address, ...(i.tags ?? [])].join(" ").toLowerCase().includes(text);
-		const some = (found?.services ?? []).map((s) => ({...s, shown: s.instances.filter((i) => matches(s, i)).sort((a, b) => (a.health === "passing") - (b.health === "passing")), ill: s.instances.filter((i) => i.health !== "passing").length}))
-			.filter((s) => s.shown.length || s.unreadable).sort((a, b) => b.ill - a.ill || (a.name < b.name ? -1 : 1));
-		patch(list, error && h("p", {class: "error", role: "alert"}, error.message), some.map(service),
-			found && !some.length && h("p", {class: "muted"}, text ? "No services match the filter." : "No services are registered."));
+		const matches = (s) => [s.name, ...s.instances.flatMap((i) => [i.id, i.address, ...(i.tags ?? [])])].join(" ").toLowerCase().includes(text);
+		const some = (found?.services ?? []).map((s) => ({...s, failing: s.instances.filter(failing).length}))
+			.filter(matches).filter(healthFilters[health.value]).sort((a, b) => b.failing - a.failing || (a.name < b.name ? -1 : 1));
+		patch(list, error && h("p", {class: "error", role: "alert"}, error.message),
+			some.length > 0 && table("Services", [["Service"], ["Health"], ["Tags"]], some.map(row)),
+			found && !some.length && h("p", {class: "muted"}, found.services.length ? "No services match the filter." : "No services are registered."));
 	};
-	filter.oninput = show;
+	filter.oninput = health.onchange = show;
 	follow(signal, 2000, (signal) => get("services", {query: {instances: true}, signal}), (data, problem) => {
 		found = data ?? found;
 		error = problem;
@@ -25,10 +32,23 @@ export function services(main, _, signal) {
 	});
 }
 
-function service({name, instances, shown, ill, unreadable}) {
-	if (unreadable) return h("section", {"data-key": name}, h("h2", null, user(name)), h("p", {class: "muted"}, "You do not have permission to read all instances of this service."));
-	return h("section", {"data-key": name}, h("h2", null, user(name), h("span", {class: ill ? "bad count" : "muted count"}, ill ? `${ill} of ${instances.length} failing` : `${count(instances.length)} passing`)),
-		table(name, [["Instance"], ["Health"], ["Address"], ["Tags"], ["Since", "number"], ["Session"]], shown.map((i) => ({
-			key: i.id, cells: [user(i.id), i.health === "passing" ? "passing" : h("span", {class: "bad"}, i.health, i.note && [": ", user(i.note)]),
-				user(i.address, {class: "path"}), i.tags ? user(i.tags.join(", ")) : "", i.since_ms ? since(i.since_ms) : none, i.session ? sessionLink(i.session) : none]}))));
+function row({name, instances, failing, unreadable}) {
+	const tags = [...new Set(instances.flatMap((i) => i.tags ?? []))].sort().join(", ");
+	const health = failing ? h("span", {class: "bad"}, `${failing} of ${instances.length} failing`) : `${count(instances.length)} passing`;
+	return {key: name, cells: [h("a", {href: address("services", "/" + name)}, user(name)), unreadable ? "not visible to you" : health, tags && user(tags)]};
+}
+
+// service shows the instances of one service, failing ones first.
+function service(main, name, signal) {
+	const view = h("div");
+	main.append(h("p", null, h("a", {href: "#/services"}, "Services")), h("h1", null, user(name)), view);
+	let instances;
+	follow(signal, 2000, (signal) => get("services", {path: "/" + name, signal}), (data, error) => {
+		instances = data?.instances.sort((a, b) => failing(b) - failing(a)) ?? instances;
+		patch(view, error && h("p", {class: "error", role: "alert"}, error.message),
+			instances?.length === 0 && h("p", {class: "muted"}, "No instances are registered."),
+			instances?.length > 0 && table("Instances", [["Instance"], ["Health"], ["Address", "wide"], ["Tags"], ["Since", "number"], ["Session"]], instances.map((i) => ({
+				key: i.id, cells: [user(i.id), failing(i) ? h("span", {class: "bad"}, i.health, i.note && [": ", user(i.note)]) : "passing",
+					user(i.address, {class: "path"}), i.tags ? user(i.tags.join(", ")) : "", i.since_ms ? since(i.since_ms) : none, i.session ? sessionLink(i.session) : "persistent"]}))));
+	});
 }

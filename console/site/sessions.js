@@ -1,10 +1,13 @@
 import {call, follow, get} from "./api.js";
-import {ask, h, patch, table} from "./dom.js";
+import {ask, h, none, patch, table} from "./dom.js";
 import {count, lasted, nodeLink, sessionAddress, user} from "./text.js";
 
 const rowsShown = 200, readMax = 20000;
 
 export const sessionLink = (id, name) => h("a", {href: sessionAddress(id), title: "session " + id}, name ? user(name) : h("span", {class: "path"}, id));
+
+// endClass shows an "End session" button only to administrators and the session's own user.
+export const endClass = (session) => (session.user && session.user === document.body.dataset.user ? "" : "for-administrators");
 
 // killSession asks, and ends a session. It returns whether that was done.
 export async function killSession({id, name, ephemerals}) {
@@ -30,21 +33,21 @@ async function readSessions(signal) {
 
 export function sessions(main, route, signal) {
 	if (route.path !== "/") return session(main, route.path.slice(1), signal);
-	const filter = h("input", {type: "search", placeholder: "Filter by name or id", "aria-label": "Filter by name or id"});
+	const filter = h("input", {type: "search", placeholder: "Filter by name, user or id", "aria-label": "Filter by name, user or id"});
 	const list = h("div");
 	main.append(h("div", {class: "title"}, h("h1", null, "Sessions"), filter), list);
 	patch(list, h("p", {class: "muted"}, "Reading…"));
 	let found, error, rows = rowsShown;
 	const show = () => {
 		const text = filter.value.toLowerCase();
-		const all = (found?.all ?? []).filter((s) => (s.name + " " + s.id).toLowerCase().includes(text));
+		const all = (found?.all ?? []).filter((s) => [s.name, s.user, s.id].join(" ").toLowerCase().includes(text));
 		// Lost sessions are what people look for; then those that own most.
 		all.sort((a, b) => a.attached - b.attached || b.ephemerals - a.ephemerals);
 		patch(list,
 			error && h("p", {class: "error", role: "alert"}, error.message),
 			found && h("p", {class: "muted"}, count(all.length, "session"), found.more && " of the oldest " + count(readMax)),
-			all.length > 0 && table("Sessions", [["Client"], ["Session"], ["State"], ["Ephemeral nodes", "number"], ["Timeout", "number"], ["Writes", "number"]], all.slice(0, rows).map((s) => ({
-				key: s.id, cells: [s.name ? user(s.name) : h("span", {class: "muted"}, "unnamed"), h("a", {href: sessionAddress(s.id), class: "path"}, s.id), state(s),
+			all.length > 0 && table("Sessions", [["Client"], ["User"], ["Session"], ["State"], ["Ephemeral nodes", "number"], ["Timeout", "number"], ["Writes", "number"]], all.slice(0, rows).map((s) => ({
+				key: s.id, cells: [s.name ? user(s.name) : h("span", {class: "muted"}, "unnamed"), s.user ? user(s.user) : none, h("a", {href: sessionAddress(s.id), class: "path"}, s.id), state(s),
 					count(s.ephemerals), lasted(s.timeout_ms), count(s.writes)]}))),
 			all.length > rows && h("button", {onclick: () => { rows *= 4; show(); }}, "Show more"));
 	};
@@ -67,8 +70,8 @@ function session(main, id, signal) {
 			return;
 		}
 		patch(view, h("div", {class: "title"}, h("h1", null, s.name ? user(s.name) : h("span", {class: "path"}, id)),
-			h("div", {class: "actions"}, h("button", {class: "danger for-administrators", onclick: () => killSession(s)}, "End session"))),
-			h("dl", {class: "facts"}, [["Session", h("span", {class: "path"}, id)], ["State", state(s)], ["Timeout", lasted(s.timeout_ms)], ["Writes", count(s.writes)]]
+			h("div", {class: "actions"}, h("button", {class: "danger " + endClass(s), onclick: () => killSession(s)}, "End session"))),
+			h("dl", {class: "facts"}, [["Session", h("span", {class: "path"}, id)], ["User", s.user ? user(s.user) : none], ["Namespace", s.namespace ?? none], ["State", state(s)], ["Timeout", lasted(s.timeout_ms)], ["Writes", count(s.writes)]]
 				.map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value)))),
 			h("h2", null, count(s.ephemerals, "ephemeral node")),
 			h("ul", {class: "plain"}, s.paths.map((path) => h("li", {"data-key": path}, nodeLink(path)))),
