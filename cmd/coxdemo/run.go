@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +15,7 @@ import (
 
 const (
 	clientAddr = "127.0.0.1:7181" // the defaults of coxswain serve and cox
+	consoleURL = "http://127.0.0.1:7183/console/"
 	dataDir    = "coxswain-data"
 	startMax   = 20 * time.Second
 )
@@ -28,7 +30,7 @@ func run(bin string) int {
 	}
 	if serverListens() {
 		fmt.Fprintf(os.Stderr, "a server runs on %s already: opening the shell on it\n", clientAddr)
-		return shell(bin)
+		return shell(bin, nil)
 	}
 	logName := filepath.Join(dataDir, "server.log")
 	log, err := os.OpenFile(logName, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -37,6 +39,16 @@ func run(bin string) int {
 	}
 	defer log.Close()
 	server := exec.Command(filepath.Join(bin, "coxswain"), "serve", "--data-dir", dataDir)
+	secrets, err := os.MkdirTemp("", "coxdemo")
+	if err != nil {
+		return failed(err)
+	}
+	defer os.RemoveAll(secrets)
+	serverEnv, shellEnv, err := superUser(secrets)
+	if err != nil {
+		return failed(err)
+	}
+	server.Env = append(os.Environ(), serverEnv...)
 	server.Stdout, server.Stderr = log, log
 	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C at the terminal does not reach it
 	if err := server.Start(); err != nil {
@@ -44,7 +56,7 @@ func run(bin string) int {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Wait() }()
-	for deadline := time.Now().Add(startMax); !serverListens(); {
+	for deadline := time.Now().Add(startMax); !serverReady(bin); {
 		select {
 		case <-ended:
 			return failed(fmt.Errorf("the server did not start: see %s", logName))
@@ -56,7 +68,8 @@ func run(bin string) int {
 		}
 	}
 	fmt.Fprintf(os.Stderr, "server on %s, data in ./%s, log in ./%s\n", clientAddr, dataDir, logName)
-	status := shell(bin)
+	fmt.Fprintln(os.Stderr, "console at", consoleURL)
+	status := shell(bin, shellEnv)
 	if err := server.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return failed(err)
 	}
@@ -64,6 +77,22 @@ func run(bin string) int {
 		return failed(fmt.Errorf("the server ended with %w: see %s", err, logName))
 	}
 	return status
+}
+
+// superUser writes one-time credentials to dir and returns the environment that makes the shell an
+// administrator, so that it can manage quotas and namespaces. A configured login takes precedence.
+func superUser(dir string) (server, shell []string, err error) {
+	if os.Getenv("COXSWAIN_SUPER_USER_FILE")+os.Getenv("COXSWAIN_SERVERS")+os.Getenv("COX_USER")+os.Getenv("COX_TOKEN_FILE") != "" {
+		return nil, nil, nil
+	}
+	password, userFile, passwordFile := rand.Text(), filepath.Join(dir, "super-user"), filepath.Join(dir, "password")
+	err = errors.Join(os.WriteFile(userFile, []byte("root:"+password), 0o600), os.WriteFile(passwordFile, []byte(password), 0o600))
+	return []string{"COXSWAIN_SUPER_USER_FILE=" + userFile}, []string{"COX_USER=root", "COX_PASSWORD_FILE=" + passwordFile}, err
+}
+
+// serverReady reports whether the server is ready. A new cluster has no logins before that.
+func serverReady(bin string) bool {
+	return serverListens() && exec.Command(filepath.Join(bin, "coxswain"), "health", "--data-dir", dataDir).Run() == nil
 }
 
 // serverListens reports whether a server listens on the default client address.
@@ -77,8 +106,9 @@ func serverListens() bool {
 }
 
 // shell runs cox and returns its exit status.
-func shell(bin string) int {
+func shell(bin string, env []string) int {
 	cox := exec.Command(filepath.Join(bin, "cox"))
+	cox.Env = append(os.Environ(), env...)
 	cox.Stdin, cox.Stdout, cox.Stderr = os.Stdin, os.Stdout, os.Stderr
 	err := cox.Run()
 	var exit *exec.ExitError

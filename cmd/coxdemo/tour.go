@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -36,7 +37,11 @@ func tour(ctx context.Context, binary string) (err error) {
 
 	title("Three servers, each a process with its own disk")
 	start := time.Now()
-	cluster, err := process.Start(ctx, binary, dir, 3)
+	places, err := process.Loopback(3)
+	if err != nil {
+		return err
+	}
+	cluster, err := process.StartAt(ctx, binary, dir, places)
 	if err != nil {
 		return err
 	}
@@ -46,6 +51,7 @@ func tour(ctx context.Context, binary string) (err error) {
 		return err
 	}
 	say("%s are ready after %d ms; server %d leads.", strings.Join(cluster.Addrs(), ", "), time.Since(start).Milliseconds(), leader+1)
+	say("During the tour, the console is at http://%s/console/", places[0].Admin)
 
 	g := &guide{ctx: ctx, cluster: cluster}
 	if g.a, err = client.Dial(ctx, client.Config{Servers: cluster.Addrs()[:1], Name: "client A"}); err != nil {
@@ -54,12 +60,13 @@ func tour(ctx context.Context, binary string) (err error) {
 	if g.b, err = client.Dial(ctx, client.Config{Servers: cluster.Addrs()[1:2], Name: "client B"}); err != nil {
 		return err
 	}
-	for _, step := range []func() error{g.nodes, g.watches, g.sequence, g.transactions, g.ephemerals, g.leaderDies} {
+	for _, step := range []func() error{g.nodes, g.watches, g.sequence, g.transactions, g.fencedLock, g.ephemerals, g.leaderDies} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
 	say("\nThat was the tour. Everything it made is removed.")
+	say("To explore on your own, use make run and open %s", consoleURL)
 	return g.a.Close(ctx)
 }
 
@@ -149,6 +156,36 @@ func (g *guide) transactions() error {
 	}
 	show("delete /app/one, create /app/two: %v; /app/one is still there", err)
 	return nil
+}
+
+func (g *guide) fencedLock() error {
+	title("A fenced lock: a former holder cannot write")
+	const lock, report = "/locks/report", "/app/config"
+	write := func(c *client.Client, hold *recipes.Hold) error {
+		_, err := c.Multi(g.ctx, append(hold.Checks(), client.SetOp(report, []byte("fenced")))...)
+		return err
+	}
+	stale, err := recipes.NewLock(g.a, lock).Acquire(g.ctx)
+	if err != nil {
+		return err
+	}
+	show("A acquires %s with fence %d, then stalls", lock, uint64(stale.Fence()))
+	if _, err := g.b.DeleteTree(g.ctx, lock); err != nil {
+		return err
+	}
+	current, err := recipes.NewLock(g.b, lock).Acquire(g.ctx)
+	if err != nil {
+		return err
+	}
+	if err := write(g.b, current); err != nil {
+		return err
+	}
+	show("An operator breaks the lock; B acquires it with fence %d, and its write is accepted", uint64(current.Fence()))
+	if err := write(g.a, stale); !errors.Is(err, client.ErrMismatch) && !errors.Is(err, client.ErrNoNode) {
+		return fmt.Errorf("a write with a stale fence was not rejected: %v", err)
+	}
+	show("A resumes and writes with stale fence %d: rejected by the server", uint64(stale.Fence()))
+	return current.Release(g.ctx)
 }
 
 func (g *guide) ephemerals() error {

@@ -30,7 +30,7 @@ import (
 // that port requires TLS.
 func listenAdmin(o *options) (*admin.Listener, error) {
 	address, files := o.adminAddr, o.ClientTLS
-	if files.Cert == "" || o.ClientPlaintext || loopback(address) {
+	if !o.adminUsesTLS() {
 		return admin.Listen(address, nil)
 	}
 	credentials, err := tlsfiles.Load(files, "admin port", zerolog.Nop()) // the client port logs reloads of these files
@@ -42,6 +42,10 @@ func listenAdmin(o *options) (*admin.Listener, error) {
 		auth = tls.NoClientCert
 	}
 	return admin.ListenTLS(address, nil, credentials.ServerConfig(auth, nil))
+}
+
+func (o *options) adminUsesTLS() bool {
+	return o.ClientTLS.Cert != "" && !o.ClientPlaintext && !loopback(o.adminAddr)
 }
 
 // adminPorts holds the admin port and socket. Both respond while a first start waits for peers.
@@ -102,6 +106,8 @@ type gateways struct {
 	dns     *nameserver.Server  // nil: none
 	prober  *healthcheck.Prober // nil: none
 	log     zerolog.Logger
+
+	consoleURL string // empty without a console
 }
 
 // openGateways opens the configured ports.
@@ -193,6 +199,9 @@ func (g *gateways) addTo(line *zerolog.Event) {
 	if g.http != nil {
 		line.Str("http", g.http.Addr())
 	}
+	if g.consoleURL != "" {
+		line.Str("console", g.consoleURL)
+	}
 	if g.dns != nil {
 		line.Str("dns", g.dns.Addr())
 	}
@@ -201,7 +210,7 @@ func (g *gateways) addTo(line *zerolog.Event) {
 // serveConsole serves the console at the admin port. On an address that other machines reach it needs TLS.
 func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Server) {
 	local := loopback(o.adminAddr)
-	if !local && (o.ClientTLS.Cert == "" || o.ClientPlaintext) {
+	if !local && !o.adminUsesTLS() {
 		port.StartedWith(s, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "the console needs TLS on a non-loopback address; set --tls-cert, or tunnel to a loopback --admin-addr", http.StatusForbidden)
 		}))
@@ -209,6 +218,11 @@ func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Serv
 	}
 	certified := o.ClientAuth() == tls.RequireAndVerifyClientCert && !o.ClientPlaintext
 	g.console = gateway.New(s, g.prober)
+	scheme := "http"
+	if o.adminUsesTLS() {
+		scheme = "https"
+	}
+	g.consoleURL = scheme + "://" + port.Addr() + "/console/"
 	port.StartedWith(s, console.New(console.Config{Gateway: g.console, Remote: !local, CertificateRequired: certified, CheckLogin: func(r *http.Request, user, password string) error {
 		if s.Status().Level < uint64(state.LevelAccess) {
 			return errors.New("this cluster has no users yet: raise its feature level")
