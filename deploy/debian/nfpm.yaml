@@ -20,6 +20,8 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/coxswain/copyright, file_info: {mode: 0644}}
   - {src: THIRD_PARTY_LICENSES, dst: /usr/share/doc/coxswain/THIRD_PARTY_LICENSES, file_info: {mode: 0644}}
   - {src: changelog.gz, dst: /usr/share/doc/coxswain/changelog.gz, file_info: {mode: 0644}}
+  - {src: docs/*, dst: /usr/share/doc/coxswain/docs/, file_info: {mode: 0644}}
+  - {src: alerts.yml, dst: /usr/share/coxswain/alerts.yml, file_info: {mode: 0644}}
   - {src: completion/cox.bash, dst: /usr/share/bash-completion/completions/cox, file_info: {mode: 0644}}
   - {src: completion/cox.zsh, dst: /usr/share/zsh/vendor-completions/_cox, file_info: {mode: 0644}}
   - {src: completion/cox.fish, dst: /usr/share/fish/vendor_completions.d/cox.fish, file_info: {mode: 0644}}
