@@ -166,6 +166,10 @@
 # slow disks and links
 #election-timeout: 200ms
 
+# IDS of the servers that should lead, best first, such as 1,2; set the same
+# list on all servers
+#preferred-leaders: ""
+
 # log the path, session and stage timings of requests that take at least TIME; 0
 # disables
 #slow-log: 1s

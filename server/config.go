@@ -123,6 +123,9 @@ type Config struct {
 	// ElectionTimeout is the minimum election timeout (default and at least: 10 ticks). The timeout
 	// in force grows with the measured round-trip and fsync times.
 	ElectionTimeout time.Duration
+	// PreferredLeaders lists the IDs of the servers that should lead, best first. A server uses only
+	// its own position, so set the same list on all of them.
+	PreferredLeaders []uint64
 	// Interrupt, when closed, cancels a first start that is waiting for other members.
 	Interrupt <-chan struct{}
 	// Waiting, if set, is called every few seconds with what a first start is waiting for. Clients

@@ -41,24 +41,25 @@ type limits struct {
 	RequestsInFlightMax, BytesInFlightMax                           int64
 	DiskWatermark, MemoryLimit                                      uint64
 	SlowLog                                                         time.Duration
+	leaderRank                                                      uint
 }
 
 func (c *Config) limits() *limits {
 	return &limits{
 		c.ConnectionsMax, c.ConnectionsPerAddressMax, c.ConnectionsPerUserMax, c.SessionsPerUserMax, c.WatchesMax,
-		c.RequestsInFlightMax, c.BytesInFlightMax, c.DiskWatermark, c.MemoryLimit, c.SlowLog,
+		c.RequestsInFlightMax, c.BytesInFlightMax, c.DiskWatermark, c.MemoryLimit, c.SlowLog, c.leaderRank(),
 	}
 }
 
 // SetLimits applies these fields of config to a running server: ConnectionsMax,
 // ConnectionsPerAddressMax, ConnectionsPerUserMax, SessionsPerUserMax, WatchesMax,
-// RequestsInFlightMax, BytesInFlightMax, DiskWatermark, MemoryLimit and SlowLog. Lowering a limit
-// does not revoke what clients already hold.
+// RequestsInFlightMax, BytesInFlightMax, DiskWatermark, MemoryLimit, SlowLog and PreferredLeaders.
+// Lowering a limit does not revoke what clients already hold.
 func (s *Server) SetLimits(config Config) error {
 	if err := config.validateLimits(); err != nil {
 		return err
 	}
-	config.openFiles = s.config.openFiles
+	config.ID, config.openFiles = s.config.ID, s.config.openFiles
 	lowered, err := config.boundConnections()
 	if err != nil {
 		return err

@@ -57,7 +57,7 @@ func (o *options) mergeConfig(file []byte) error {
 		}
 		lines[name] = node.Line
 		text := scalar
-		if name == "members" {
+		if name == "members" || name == "preferred-leaders" && node.Kind == yaml.SequenceNode {
 			text = memberList
 		}
 		value, err := text(&node)

@@ -128,6 +128,8 @@ func (o *options) settings() []setting {
 
 		fixed("election-timeout", &o.ElectionTimeout, electionTimeout, "200ms",
 			"minimum `TIME` to wait for an unresponsive leader; increases automatically on slow disks and links"),
+		reloadable("preferred-leaders", &o.PreferredLeaders, serverIDs, "",
+			"`IDS` of the servers that should lead, best first, such as 1,2; set the same list on all servers"),
 		reloadable("slow-log", &o.SlowLog, slowLog, "1s",
 			"log the path, session and stage timings of requests that take at least `TIME`; 0 disables"),
 		reloadable("log-level", &o.logLevel, levelOf, "info",

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,6 +51,21 @@ func serverID(text string) (uint64, error) {
 		err = fmt.Errorf("want a number from 1, not %q", text)
 	}
 	return id, err
+}
+
+// serverIDs parses a list of distinct server IDs.
+func serverIDs(text string) (ids []uint64, err error) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+		id, err := serverID(word)
+		if err != nil {
+			return nil, fmt.Errorf("want server IDs such as 1,2: %w", err)
+		}
+		if slices.Contains(ids, id) {
+			return nil, fmt.Errorf("server %d is named twice", id)
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }
 
 // words splits a list of four-letter words. The server validates them.

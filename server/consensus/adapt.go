@@ -32,6 +32,7 @@ func (a *adapter) run() {
 	defer ticker.Stop()
 	self := a.cfg.ReplicaID
 	var handoff timing.Handoff
+	var placement timing.Placement
 	for a.raft.timer != nil {
 		v, voters := a.leadership.view(), a.raft.shardInfo().Replicas
 		a.peers.track(a.ctx, a.probeTargets(voters), a.startProbe)
@@ -46,8 +47,12 @@ func (a *adapter) run() {
 		}
 		a.raft.timer.set(uint64(timeout/a.cfg.Tick), offset)
 
+		rank, _ := a.cfg.LeaderRank()
 		if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {
 			a.cfg.Log.Warn().Uint64("to", to).Dur("fsync", c.Sync).Msg("transferring leadership: this server's disk is much slower than its followers'")
+			a.running.Go(func() { a.stepAside(to) })
+		} else if to := placement.Successor(now, self, rank, c); to != 0 {
+			a.cfg.Log.Info().Uint64("to", to).Msg("transferring leadership to a preferred leader")
 			a.running.Go(func() { a.stepAside(to) })
 		}
 		select {

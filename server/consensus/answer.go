@@ -41,6 +41,9 @@ func (l *Log) describe(asker uint64) *peerquery.Info {
 	if l.files != nil {
 		info.Sync = l.files.RecentSyncs(time.Now()).Expected()
 	}
+	if rank, fit := l.cfg.LeaderRank(); fit && l.pacer.conditions.Load().ReachesQuorum() {
+		info.LeaderRank = rank
+	}
 	info.KnownAt = l.raft.voters()[asker]
 	if m := l.roster.newest.Load(); info.KnownAt == "" && m != nil {
 		info.KnownAt = m.learners[asker]

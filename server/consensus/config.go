@@ -81,6 +81,9 @@ type Config struct {
 	SetObserves func(ctx context.Context, replica uint64, observes bool) error
 	// PackLevel is the feature level from which on the entries of several replicas are packed into one. 0: never.
 	PackLevel uint64
+	// LeaderRank returns this replica's position among the preferred leaders, from 1, or 0 (the
+	// default), and whether it is fit to take over. It must not block.
+	LeaderRank func() (rank uint, fit bool)
 	// Release is the name of this program's release, by which others can name it. May be empty.
 	Release string
 	// Report returns what this server says about its health, for the result of [Log.MemberLevels] on another one (default: nothing). Called by
@@ -123,6 +126,9 @@ func (c Config) complete() (Config, error) {
 	c.Release = peerquery.ReleaseName(c.Release)
 	if c.Level == nil {
 		c.Level = func() uint64 { return 1 }
+	}
+	if c.LeaderRank == nil {
+		c.LeaderRank = func() (uint, bool) { return 0, false }
 	}
 	if c.Observes == nil {
 		c.Observes = func(uint64) bool { return false }

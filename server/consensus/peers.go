@@ -67,7 +67,8 @@ func (p *peers) responding(now time.Time) (all []timing.Peer) {
 	defer p.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(p.byID)) {
 		if peer := p.byID[id]; now.Sub(peer.last.Sent) < sampleValidFor+2*peer.last.RTT {
-			all = append(all, timing.Peer{ID: id, RTT: peer.rtt.Value(), BaseRTT: peer.rtt.Min(), Sync: peer.last.Answer.Info.Sync})
+			info := peer.last.Answer.Info
+			all = append(all, timing.Peer{ID: id, RTT: peer.rtt.Value(), BaseRTT: peer.rtt.Min(), Sync: info.Sync, Rank: info.LeaderRank})
 		}
 	}
 	return all

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
 // TransferLeadership makes another voting member the leader, a reachable one if possible. It returns when this replica knows that it no
@@ -69,7 +71,7 @@ func (l *Log) takeLeadershipFrom(ctx context.Context, m *membership, id uint64) 
 	return l.TransferLeadershipTo(ctx, successor)
 }
 
-// successors returns the other voting members, reachable ones first.
+// successors returns the other voting members, reachable ones first and in order of preference.
 func (l *Log) successors() []uint64 {
 	members := l.raft.voters()
 	delete(members, l.cfg.ReplicaID)
@@ -81,6 +83,11 @@ func (l *Log) successors() []uint64 {
 			others = append(others, id)
 		}
 	}
+	ranks := map[uint64]uint{}
+	for _, p := range l.pacer.conditions.Load().Peers {
+		ranks[p.ID] = p.Rank
+	}
+	slices.SortStableFunc(reachable, func(a, b uint64) int { return timing.CompareRanks(ranks[a], ranks[b]) })
 	return append(reachable, others...)
 }
 

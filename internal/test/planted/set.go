@@ -18,7 +18,7 @@ func simulated(words string) Suite {
 }
 
 // Bugs is the set.
-var Bugs = slices.Concat(coreBugs, protocolBugs)
+var Bugs = slices.Concat(coreBugs, pipelineBugs, protocolBugs)
 
 var coreBugs = []Bug{
 	{

@@ -94,3 +94,24 @@ func TestEachTermHasItsOwnConnection(t *testing.T) {
 	}
 	waitFor(t, "another connection", func() bool { return send(6) })
 }
+
+func TestSendPipelinedAbortsBlockedWrite(t *testing.T) {
+	blocked, release := make(chan struct{}), make(chan struct{})
+	defer close(release)
+	_, addr := confirming(t, 1, func(c *Config) {
+		c.TakePipelined = func(uint64, []byte) bool {
+			close(blocked)
+			<-release
+			return false
+		}
+	})
+	tr, _ := bareTransport(t, listen(t), nil, 2, nil, nil)
+	sender := tr.NewEntrySender(t.Context())
+	waitFor(t, "a connection", func() bool { return sender.SendPipelined(1, 5, addr, []byte("entry"), nil) })
+	<-blocked
+	link := sender.links.peers[1].link // only the abort can end the write
+	link.stall = time.Hour
+	resetUserTimeout(link.conn, time.Hour)
+	large := make([]byte, 2*entryBytesMax)
+	waitFor(t, "an aborted write", func() bool { return !sender.SendPipelined(1, 5, addr, large, blocked) })
+}

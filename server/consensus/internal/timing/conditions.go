@@ -20,6 +20,7 @@ type Peer struct {
 	Sync time.Duration // 0 if the peer does not report it
 
 	BaseRTT time.Duration // the shortest recent RTT, which excludes queueing and scheduling
+	Rank    uint          // as a preferred leader, from 1; 0 if it is not preferred or not fit to lead
 }
 
 // Conditions is what one server has measured.

@@ -19,8 +19,25 @@ const (
 type Handoff struct {
 	slowSince time.Time // zero while the leader is not the outlier
 	slowFrom  uint64    // sync count at slowSince
-	last      time.Time // the last handoff
-	pause     time.Duration
+	backoff   backoff
+}
+
+// backoff spaces leadership transfers.
+type backoff struct {
+	last  time.Time
+	pause time.Duration
+}
+
+// allow reports whether the pause has elapsed, and if so begins one that is twice as long.
+func (b *backoff) allow(now time.Time, least, most time.Duration) bool {
+	if now.Sub(b.last) < b.pause {
+		return false
+	}
+	if now.Sub(b.last) > 2*most {
+		b.pause = 0
+	}
+	b.last, b.pause = now, min(max(2*b.pause, least), most)
+	return true
 }
 
 // Successor returns the peer that self should transfer leadership to now, or 0. syncs counts the
@@ -34,14 +51,10 @@ func (h *Handoff) Successor(now time.Time, self uint64, c Conditions, syncs uint
 	if h.slowSince.IsZero() {
 		h.slowSince, h.slowFrom = now, syncs
 	}
-	if now.Sub(h.slowSince) < handoffAfter || syncs-h.slowFrom < handoffSyncs || now.Sub(h.last) < h.pause {
+	if now.Sub(h.slowSince) < handoffAfter || syncs-h.slowFrom < handoffSyncs || !h.backoff.allow(now, handoffPauseMin, handoffPauseMax) {
 		return 0
 	}
-	if now.Sub(h.last) > 2*handoffPauseMax {
-		h.pause = 0
-	}
-	h.slowSince, h.last = time.Time{}, now
-	h.pause = min(max(2*h.pause, handoffPauseMin), handoffPauseMax)
+	h.slowSince = time.Time{}
 	return best
 }
 

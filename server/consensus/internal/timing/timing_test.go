@@ -17,12 +17,12 @@ func TestConditions(t *testing.T) {
 		stalled bool // after two seconds
 	}{
 		"single server":     {Conditions{1, 1, 5 * ms, nil}, 5 * ms, false},
-		"slow minority":     {Conditions{1, 3, ms, []Peer{{2, ms, ms}, {3, 250 * ms, ms}}}, 3 * ms, true},
-		"hung leader":       {Conditions{2, 3, ms, []Peer{{2, ms, time.Hour}, {3, ms, ms}}}, 3 * ms, false},
-		"distant leader":    {Conditions{2, 3, ms, []Peer{{2, 250 * ms, ms}, {3, ms, ms}}}, 251 * ms, true},
-		"all disks slow":    {Conditions{1, 3, 600 * ms, []Peer{{2, 0, 600 * ms}, {3, 0, 600 * ms}}}, 1200 * ms, false},
-		"needed for quorum": {Conditions{1, 3, ms, []Peer{{2, ms, ms}}}, 3 * ms, false},
-		"five servers":      {Conditions{1, 5, 0, []Peer{{2, ms, 0}, {3, 9 * ms, 0}, {4, 80 * ms, 0}}}, 9 * ms, true},
+		"slow minority":     {Conditions{1, 3, ms, []Peer{{ID: 2, RTT: ms, Sync: ms}, {ID: 3, RTT: 250 * ms, Sync: ms}}}, 3 * ms, true},
+		"hung leader":       {Conditions{2, 3, ms, []Peer{{ID: 2, RTT: ms, Sync: time.Hour}, {ID: 3, RTT: ms, Sync: ms}}}, 3 * ms, false},
+		"distant leader":    {Conditions{2, 3, ms, []Peer{{ID: 2, RTT: 250 * ms, Sync: ms}, {ID: 3, RTT: ms, Sync: ms}}}, 251 * ms, true},
+		"all disks slow":    {Conditions{1, 3, 600 * ms, []Peer{{ID: 2, RTT: 0, Sync: 600 * ms}, {ID: 3, RTT: 0, Sync: 600 * ms}}}, 1200 * ms, false},
+		"needed for quorum": {Conditions{1, 3, ms, []Peer{{ID: 2, RTT: ms, Sync: ms}}}, 3 * ms, false},
+		"five servers":      {Conditions{1, 5, 0, []Peer{{ID: 2, RTT: ms, Sync: 0}, {ID: 3, RTT: 9 * ms, Sync: 0}, {ID: 4, RTT: 80 * ms, Sync: 0}}}, 9 * ms, true},
 	} {
 		if round, stalled := tc.c.Round(), tc.c.Stalled(2*time.Second); round != tc.round || stalled != tc.stalled {
 			t.Errorf("%s: round %v, stalled %t; want %v, %t", name, round, stalled, tc.round, tc.stalled)
@@ -75,7 +75,7 @@ func TestElectionCoversRoundAndRecovers(t *testing.T) {
 }
 
 func TestHandoffsPerHour(t *testing.T) {
-	fast := []Peer{{2, ms, 3 * ms}, {3, ms, ms}}
+	fast := []Peer{{ID: 2, RTT: ms, Sync: 3 * ms}, {ID: 3, RTT: ms, Sync: ms}}
 	for name, tc := range map[string]struct {
 		peers          []Peer
 		slowSeconds    int // in every ten
@@ -85,9 +85,9 @@ func TestHandoffsPerHour(t *testing.T) {
 		"always slow when leading": {fast, 10, 10, 6},
 		"brief spikes":             {fast, 4, 10, 0},
 		"idle":                     {fast, 10, 0, 0},
-		"slow majority":            {[]Peer{{2, ms, 90 * ms}, {3, ms, ms}}, 10, 10, 0},
-		"hidden by the round trip": {[]Peer{{2, 150 * ms, ms}, {3, 150 * ms, ms}}, 10, 10, 0},
-		"peers do not report":      {[]Peer{{2, ms, 0}, {3, ms, 0}}, 10, 10, 0},
+		"slow majority":            {[]Peer{{ID: 2, RTT: ms, Sync: 90 * ms}, {ID: 3, RTT: ms, Sync: ms}}, 10, 10, 0},
+		"hidden by the round trip": {[]Peer{{ID: 2, RTT: 150 * ms, Sync: ms}, {ID: 3, RTT: 150 * ms, Sync: ms}}, 10, 10, 0},
+		"peers do not report":      {[]Peer{{ID: 2, RTT: ms, Sync: 0}, {ID: 3, RTT: ms, Sync: 0}}, 10, 10, 0},
 	} {
 		var h Handoff
 		handoffs := map[uint64]int{}

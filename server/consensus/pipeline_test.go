@@ -1,0 +1,68 @@
+package consensus
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/server/consensus/pack"
+)
+
+// pipelineAll sends all commands without waiting, then resends each until it is applied. It reports
+// whether all first copies were handed over and sufficed.
+func pipelineAll(t *testing.T, n *node, cmds []string) (smooth bool) {
+	ctx, cancel := testContext()
+	defer cancel()
+	var sent []*submission
+	for _, cmd := range cmds {
+		s, err := n.log.Pipeline([]byte(cmd))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		s.Send()
+		sent = append(sent, s.(*submission))
+	}
+	for _, s := range sent {
+		for err := s.Wait(ctx); !s.done; err = s.Wait(ctx) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Send()
+		}
+	}
+	return !slices.ContainsFunc(sent, func(s *submission) bool { return !s.handedOver })
+}
+
+func TestPipelineKeepsSmallAndLargeCommandsInOrder(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 3, func(c *Config) { c.PackLevel, c.ElectionTimeout = 1, steadyElection })
+	round := 0
+	for _, n := range nodes {
+		cmds := make([]string, 9)
+		waitFor(t, "a connection to the leader", func() bool {
+			round++
+			for i := range cmds {
+				cmds[i] = fmt.Sprint(round, i, strings.Repeat("x", i%3/2*pack.EntryBytesMax))
+			}
+			return pipelineAll(t, n, cmds)
+		})
+		if got := sameLedgers(t, nodes); !slices.Equal(got[len(got)-len(cmds):], cmds) {
+			t.Errorf("server %d: applied %.6q", n.cfg.ReplicaID, got)
+		}
+	}
+}
+
+func TestPipelineOutlivesLeader(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 3, packs)
+	leader := leaderOf(t, nodes)
+	rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })
+	waitFor(t, "a connection to the leader", func() bool { return pipelineAll(t, rest[0], []string{"before"}) })
+	leader.stop(t)
+	pipelineAll(t, rest[0], []string{"a", "b"})
+	if got := sameLedgers(t, rest); !slices.Contains(got, "a") || !slices.Contains(got, "b") {
+		t.Errorf("applied %q", got)
+	}
+}

@@ -1,0 +1,14 @@
+package server
+
+import "slices"
+
+// leaderRank returns this server's position in PreferredLeaders, from 1, or 0.
+func (c *Config) leaderRank() uint { return uint(slices.Index(c.PreferredLeaders, c.ID) + 1) }
+
+// leaderRank implements [consensus.Config].LeaderRank. A transfer blocks writes until its target
+// has caught up, so a lagging server is not fit.
+func (m *monitor) leaderRank() (rank uint, fit bool) {
+	rank = m.limits.Load().leaderRank
+	// Until the server has served, the log may still be opening.
+	return rank, rank > 0 && m.replica.hasServed() && m.ready() && m.freshness.recentlyCurrent()
+}

@@ -1,0 +1,34 @@
+package process_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/process"
+)
+
+func TestPreferredLeaderReturnsAfterRestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("each transfer waits until its target has been stable for 5 s")
+	}
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	cluster, err := process.Start(ctx, binary, t.TempDir(), 3, "--preferred-leaders", "3,2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	awaitLeader := func(want int, err error) {
+		t.Helper()
+		for got := -1; err == nil && got != want; got, err = cluster.Leader(ctx) {
+			time.Sleep(50 * time.Millisecond) // the polling interval
+		}
+		if err != nil {
+			t.Fatalf("waiting for server %d to lead: %v", want+1, err)
+		}
+	}
+	awaitLeader(1, cluster.Kill(2))
+	awaitLeader(2, cluster.Run(2))
+}
