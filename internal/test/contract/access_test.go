@@ -26,7 +26,7 @@ func (s *scenario) newToken() (token client.Secret, revoke func()) {
 
 // loginAndWrite writes s.node in a new session. ZooKeeper reports a bad login only on the write.
 func (s *scenario) loginAndWrite(p Protocol, o Options) error {
-	c, err := p.Dial(s.ctx, deployment, o)
+	c, err := p.Dial(s.ctx, s.deployment, o)
 	if err != nil {
 		return err
 	}
@@ -50,6 +50,23 @@ func TestPermissionsConfineUser(t *testing.T) {
 		s.want("lock", err, ErrDenied)
 		_, err = c.Holders(s.ctx, outside)
 		s.want("holders", err, ErrDenied)
+	})
+}
+
+// TestNamespaceExcludesOthers uses world:anyone, the default ACL of ZooKeeper clients.
+func TestNamespaceExcludesOthers(t *testing.T) {
+	eachProtocol(t, []string{Confined}, func(s *scenario, p Protocol) {
+		present := access.NamespacePath(Namespace) + s.node
+		_, _, err := operator.Create(s.ctx, present, []byte("secret"), client.WithACL(access.Open()))
+		s.ok("create", err)
+		c := s.dial(p, s.options(0))
+		for _, path := range []string{present, present + "-absent"} {
+			_, err = c.Get(s.ctx, path)
+			s.want("read", err, ErrDenied)
+			_, err = c.Set(s.ctx, path, "value", Guard{})
+			s.want("write", err, ErrDenied)
+			s.want("create", c.CreateEphemeral(s.ctx, path+"/child"), ErrDenied)
+		}
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ type coxClient struct {
 	program string
 	dir     string // holds the token and the session file
 	env     []string
+	options []string
 }
 
 func dialCox(ctx context.Context, d *Deployment, o Options) (Client, error) {
@@ -36,6 +38,9 @@ func dialCox(ctx context.Context, d *Deployment, o Options) (Client, error) {
 		"COXSWAIN_SERVERS=" + strings.Join(nativeAddrs(o.Endpoints), ","),
 		"COX_CA=" + d.file("tls-ca"), "COX_TOKEN_FILE=" + token,
 	}}
+	if c.options = []string{"--json", "--waitforconnection", "--timeout=1m"}; d.namespace != "" {
+		c.options = append(c.options, "--namespace", d.namespace)
+	}
 	if err := c.run(ctx, nil, "session", "create", "--ttl", o.TTL.String()); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
@@ -44,7 +49,7 @@ func dialCox(ctx context.Context, d *Deployment, o Options) (Client, error) {
 
 // stream runs cox and passes each JSON object that it prints to handle.
 func (c *coxClient) stream(ctx context.Context, handle func([]byte) error, args ...string) error {
-	cmd := exec.CommandContext(ctx, c.program, append([]string{"--json", "--waitforconnection", "--timeout=1m"}, args...)...)
+	cmd := exec.CommandContext(ctx, c.program, slices.Concat(c.options, args)...)
 	var stderr bytes.Buffer
 	cmd.Env, cmd.Stderr = c.env, &stderr
 	stdout, err := cmd.StdoutPipe()

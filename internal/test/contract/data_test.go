@@ -26,7 +26,7 @@ func TestWriteWithLostResponseAppliesOnce(t *testing.T) {
 		var dropped atomic.Bool
 		options := s.options(0)
 		options.Endpoints = s.relay(options.Endpoints[0], func() bool {
-			node, err := operator.Get(s.ctx, s.node)
+			node, err := s.operator.Get(s.ctx, s.node)
 			return err != nil || node.Stat.Version == 0 || dropped.Swap(true)
 		})
 		c := s.dial(p, options)

@@ -26,9 +26,13 @@ import (
 const (
 	Administrator = "administrator"
 	Confined      = "confined"
+	Member        = "member" // of Namespace
 )
 
-// The subtrees that Confined may use. The HTTP API fixes the parents of locks and elections.
+// Namespace is the namespace of Member.
+const Namespace = "pay"
+
+// The subtrees that Confined may use. They also exist inside Namespace.
 const (
 	DataRoot     = "/team"
 	LockRoot     = "/locks/team"
@@ -43,9 +47,10 @@ type Deployment struct {
 	Endpoints []Endpoint
 	Tokens    map[string]client.Secret // by user; set by Secure
 
-	cox, dir string
-	tls      *tls.Config
-	password string // of the super user and the SASL users
+	namespace string // that clients are rooted in, if any
+	cox, dir  string
+	tls       *tls.Config
+	password  string // of the super user and the SASL users
 }
 
 // NewDeployment writes credentials to dir, and modifies places so that their servers use them and
@@ -72,7 +77,8 @@ func NewDeployment(cox, dir string, places []process.Place) (*Deployment, error)
 			"COXSWAIN_RAFT_CA="+d.file("raft-ca"), "COXSWAIN_SUPER_USER_FILE="+d.file("super-user"),
 			"COXSWAIN_TLS_ALLOW_PLAINTEXT=true") // process.Cluster polls the admin port without TLS
 	}
-	jaas := fmt.Appendf(nil, "Server { DigestLoginModule required user_%s=%q user_%s=%[2]q; };", Administrator, d.password, Confined)
+	jaas := fmt.Appendf(nil, "Server { DigestLoginModule required user_%s=%q user_%s=%[2]q user_%[4]s=%[2]q; };",
+		Administrator, d.password, Confined, Member)
 	err := errors.Join(d.issue("tls", hosts), d.issue("raft", hosts), d.write("jaas", jaas),
 		d.write("super-user", []byte("root:"+d.password)))
 	if err != nil {
@@ -118,7 +124,7 @@ func (d *Deployment) issue(name string, hosts []string) error {
 // Secure creates the users and their subtrees in a new cluster, and makes it require a login.
 func (d *Deployment) Secure(ctx context.Context, cluster *process.Cluster) (err error) {
 	for i := 0; i < cluster.Len(); {
-		if status, err := cluster.Status(ctx, i); err == nil && status.Level >= uint64(state.LevelAccess) {
+		if status, err := cluster.Status(ctx, i); err == nil && status.Level >= uint64(state.LevelNamespaces) {
 			i++
 		} else if !pause(ctx, pollInterval) {
 			return errors.Join(errors.New("the new cluster did not raise its feature level"), err)
@@ -131,9 +137,13 @@ func (d *Deployment) Secure(ctx context.Context, cluster *process.Cluster) (err 
 		return err
 	}
 	defer func() { err = errors.Join(err, root.Close(ctx)) }()
+	if err := admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: Namespace}}); err != nil {
+		return err
+	}
 	var grants []access.Grant
 	for _, path := range []string{DataRoot, LockRoot, ElectionRoot} {
-		if _, _, err := root.Create(ctx, path, nil, client.Parents()); err != nil {
+		inside := access.NamespacePath(Namespace) + path
+		if _, err := root.Multi(ctx, client.CreateOp(path, nil, client.Parents()), client.CreateOp(inside, nil, client.Parents())); err != nil {
 			return err
 		}
 		grants = append(grants, access.Grant{Perms: access.All &^ access.Admin, Pattern: path})
@@ -142,7 +152,7 @@ func (d *Deployment) Secure(ctx context.Context, cluster *process.Cluster) (err 
 		return err
 	}
 	users := admin.UsersOf(root)
-	for user, role := range map[string]string{Administrator: "admin", Confined: "team"} {
+	for user, role := range map[string]string{Administrator: "admin", Confined: "team", Member: Namespace} {
 		if err := users.Put(ctx, user, role); err != nil {
 			return err
 		}

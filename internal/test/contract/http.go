@@ -22,10 +22,11 @@ var errUnavailable = errors.New("server unavailable")
 
 // httpClient sends each request to the next server, as a round-robin load balancer would.
 type httpClient struct {
-	options  Options
-	http     http.Client
-	session  string
-	requests atomic.Uint32
+	options   Options
+	http      http.Client
+	session   string
+	namespace string
+	requests  atomic.Uint32
 }
 
 type httpRequest struct {
@@ -36,7 +37,7 @@ type httpRequest struct {
 }
 
 func dialHTTP(ctx context.Context, d *Deployment, o Options) (Client, error) {
-	c := &httpClient{options: o}
+	c := &httpClient{options: o, namespace: d.namespace}
 	c.http.Transport = &http.Transport{
 		TLSClientConfig: d.tls, TLSHandshakeTimeout: attemptTimeout,
 		DialContext: (&net.Dialer{Timeout: attemptTimeout}).DialContext,
@@ -57,6 +58,10 @@ func (c *httpClient) send(ctx context.Context, r httpRequest) (*http.Response, e
 	request, err := http.NewRequestWithContext(ctx, r.method, "https://"+endpoint.HTTP+r.target, strings.NewReader(r.body))
 	if err != nil {
 		return nil, err
+	}
+	if query := request.URL.Query(); c.namespace != "" {
+		query.Set("namespace", c.namespace)
+		request.URL.RawQuery = query.Encode()
 	}
 	request.Header.Set("Authorization", "Bearer "+c.options.Token.Reveal())
 	if c.session != "" {

@@ -21,7 +21,7 @@ func (s *scenario) handOver(holder Client, old Hold, acquire func() (Hold, error
 	}
 	_, err = holder.Set(s.ctx, s.node, "late", Guard{Hold: &old})
 	s.want("write under a released hold", err, ErrRejected)
-	if node, err := operator.Get(s.ctx, s.node); err != nil || node.Stat != written {
+	if node, err := s.operator.Get(s.ctx, s.node); err != nil || node.Stat != written {
 		s.Fatalf("after a rejected transaction: %q, %v", node.Data, err)
 	}
 }

@@ -81,7 +81,9 @@ type scenario struct {
 	ctx                  context.Context
 	user                 string
 	node, lock, election string
-	created              client.Zxid // of the three nodes
+	deployment           *Deployment
+	operator             *client.Client // with the same root as the user's clients
+	created              client.Zxid    // of the three nodes
 }
 
 func newScenario(t *testing.T, user string) *scenario {
@@ -89,7 +91,10 @@ func newScenario(t *testing.T, user string) *scenario {
 	t.Cleanup(cancel)
 	name := "/" + rand.Text()
 	s := &scenario{T: t, ctx: ctx, user: user, node: DataRoot + name, lock: LockRoot + name, election: ElectionRoot + name}
-	results, err := operator.Multi(ctx, client.CreateOp(s.node, nil), client.CreateOp(s.lock, nil), client.CreateOp(s.election, nil))
+	if s.deployment, s.operator = deployment, operator; user == Member {
+		s.deployment, s.operator = deployment.inNamespace(operator)
+	}
+	results, err := s.operator.Multi(ctx, client.CreateOp(s.node, nil), client.CreateOp(s.lock, nil), client.CreateOp(s.election, nil))
 	s.ok("create", err)
 	s.created = results[0].Stat.Czxid
 	return s
@@ -99,7 +104,7 @@ func testUsers() []string {
 	if testing.Short() {
 		return []string{Confined}
 	}
-	return []string{Administrator, Confined}
+	return []string{Administrator, Confined, Member}
 }
 
 // run runs test in parallel subtests, one per user.
@@ -135,7 +140,7 @@ func (s *scenario) options(firstServer int) Options {
 
 func (s *scenario) dial(p Protocol, o Options) Client {
 	s.Helper()
-	c, err := p.Dial(s.ctx, deployment, o)
+	c, err := p.Dial(s.ctx, s.deployment, o)
 	s.ok("login over "+p.Name, err)
 	s.Cleanup(func() { _ = c.Close(s.ctx) }) // ctx is done: this only frees local resources
 	return c
@@ -156,7 +161,7 @@ func (s *scenario) want(what string, got, want error) {
 // change writes s.node as the operator.
 func (s *scenario) change() client.Zxid {
 	s.Helper()
-	stat, err := operator.Set(s.ctx, s.node, []byte("changed"))
+	stat, err := s.operator.Set(s.ctx, s.node, []byte("changed"))
 	s.ok("set", err)
 	return stat.Mzxid
 }

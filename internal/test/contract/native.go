@@ -22,6 +22,13 @@ func dialNative(ctx context.Context, d *Deployment, o Options) (Client, error) {
 	if err != nil {
 		return nil, nativeError(err)
 	}
+	if d.namespace != "" {
+		view, err := c.Namespace(ctx, d.namespace)
+		if err != nil {
+			return nil, errors.Join(nativeError(err), c.Close(ctx))
+		}
+		c = view
+	}
 	return &nativeClient{client: c, holds: map[Hold]*recipes.Hold{}}, nil
 }
 

@@ -17,7 +17,7 @@ func TestSessionCloseDeletesEphemeralsAndLocks(t *testing.T) {
 		wantNodes := func(want bool) {
 			s.Helper()
 			for _, path := range []string{ephemeral, hold.Node} {
-				if _, exists, err := operator.Exists(s.ctx, path); err != nil || exists != want {
+				if _, exists, err := s.operator.Exists(s.ctx, path); err != nil || exists != want {
 					s.Fatalf("%s exists: got %v, %v; want %v", path, exists, err, want)
 				}
 			}

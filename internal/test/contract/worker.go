@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -168,7 +167,7 @@ func (w *worker) use(ctx context.Context, path string, hold Hold) error {
 
 // revoke checks that a token works as soon as it is issued, and not after it is revoked.
 func (w *worker) revoke(ctx context.Context) error {
-	users, name := admin.UsersOf(w.Operator), "t"+strconv.Itoa(w.rng.Int())
+	users, name := w.users, "t"+strconv.Itoa(w.rng.Int())
 	token, err := users.NewToken(ctx, w.user, name, time.Hour)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 )
 
@@ -23,7 +24,8 @@ const (
 )
 
 // Workload runs one client per protocol and user. They read and write one register, watch it,
-// compete for one lock and one election, and have tokens issued and revoked.
+// compete for one lock and one election, and have tokens issued and revoked. With an odd Seed they
+// do so inside Namespace.
 type Workload struct {
 	Deployment *Deployment
 	Operator   *client.Client // an administrator with Config.Renew
@@ -44,6 +46,8 @@ type workloadRun struct {
 	Workload
 	start                    time.Time
 	register, lock, election string
+	user                     string // the unprivileged one
+	users                    admin.Users
 
 	mu      sync.Mutex
 	result  Result
@@ -58,6 +62,11 @@ func (w Workload) Run(ctx context.Context) (*Result, error) {
 		Workload: w, start: time.Now(), uses: map[string][]history.Use{},
 		register: DataRoot + name, lock: LockRoot + name, election: ElectionRoot + name,
 	}
+	r.user, r.users = Confined, admin.UsersOf(w.Operator)
+	if w.Seed%2 == 1 {
+		r.user = Member
+		r.Deployment, r.Operator = w.Deployment.inNamespace(w.Operator)
+	}
 	r.result.Completed = map[string]int{}
 	created, err := r.administer(ctx, client.CreateOp(r.register, nil, client.IfAbsent()),
 		client.CreateOp(r.lock, nil, client.IfAbsent()), client.CreateOp(r.election, nil, client.IfAbsent()))
@@ -69,9 +78,9 @@ func (w Workload) Run(ctx context.Context) (*Result, error) {
 	var workers, watchers sync.WaitGroup
 	var writes audit
 	var auditErr error
-	watchers.Go(func() { auditErr = writes.watch(ctx, w.Operator, r.register, created[0].Stat.Czxid) })
+	watchers.Go(func() { auditErr = writes.watch(ctx, r.Operator, r.register, created[0].Stat.Czxid) })
 	for i, p := range Protocols {
-		for j, user := range []string{Administrator, Confined} {
+		for j, user := range []string{Administrator, r.user} {
 			worker := &worker{workloadRun: r, protocol: p, user: user, rng: rand.New(rand.NewPCG(w.Seed, uint64(2*i+j)))}
 			workers.Go(func() { worker.run(ctx) })
 		}
@@ -113,7 +122,7 @@ func (r *workloadRun) watch(ctx context.Context, p Protocol, server int, since c
 	stream := history.Stream{Client: server, Path: r.register, Persistent: true, From: since, Upto: since}
 	finished := false
 	for ; ctx.Err() == nil; pause(ctx, thinkTime) {
-		c, err := p.Dial(ctx, r.Deployment, Options{r.Deployment.From(server), r.Deployment.Tokens[Confined], workloadTTL})
+		c, err := p.Dial(ctx, r.Deployment, Options{r.Deployment.From(server), r.Deployment.Tokens[r.user], workloadTTL})
 		if err == nil {
 			err = c.Watch(ctx, r.register, stream.Upto, func(e client.Event) {
 				stream.Told, stream.Upto = append(stream.Told, history.Told{At: r.now(), Event: e}), e.Zxid

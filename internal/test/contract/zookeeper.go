@@ -40,11 +40,11 @@ type zooKeeperClient struct {
 }
 
 func dialZooKeeper(ctx context.Context, d *Deployment, o Options) (Client, error) {
-	return (&zooKeeperClient{options: o, tls: d.tls}).dial(ctx)
+	return d.chroot((&zooKeeperClient{options: o, tls: d.tls}).dial(ctx))
 }
 
 func dialSASL(ctx context.Context, d *Deployment, o Options) (Client, error) {
-	return (&zooKeeperClient{options: o, tls: d.tls, saslPassword: d.password}).dial(ctx)
+	return d.chroot((&zooKeeperClient{options: o, tls: d.tls, saslPassword: d.password}).dial(ctx))
 }
 
 func (c *zooKeeperClient) dial(ctx context.Context) (Client, error) {
