@@ -71,6 +71,7 @@ func scrape(t *testing.T, c *servertest.Cluster) map[string]string {
 // constant are the metrics of coxswain that do not move in TestMetrics, and why.
 var constant = map[string]string{
 	"coxswain_election_timeout_seconds":          "grows only on a slow disk or network",
+	"coxswain_writes_held_total":                 "needs contention: TestSchedulingSpansServers",
 	"coxswain_build_info":                        "the release",
 	"coxswain_ready":                             "the servers serve all the time",
 	"coxswain_requests_in_flight":                "0 whenever nobody waits: TestRequestsInFlight",
@@ -121,6 +122,7 @@ func TestMetrics(t *testing.T) {
 	must(err)
 	_, err = kv.Get(ctx, "/app")
 	must(err)
+	must(admin.NamespacesOf(kv).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}}))
 	must(admin.ChangeQuota(ctx, kv, "/app", func(q *access.Quota) { q.Nodes.Soft = 1 }))
 	_, _, err = kv.Create(ctx, "/app/over", nil)
 	must(err)
