@@ -13,22 +13,33 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
+	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// openBook makes the address book of a start. known is nil at a first start.
-func (l *Log) openBook(known *addresses) {
+// locator tracks servers that move to new Raft addresses.
+type locator struct {
+	*env
+	dir       *dataDir
+	transport *transport.Transport
+	book      *addressbook.Book
+	ranAt     string // this replica's current or previous address
+}
+
+// openBook returns an address book that saves its changes in dir. known is nil on the first start.
+func (l *locator) openBook(dir *dataDir, known *addresses) *addressbook.Book {
 	if known == nil {
 		known = unmoved(l.cfg.Members, l.cfg.ReplicaID, l.cfg.RaftAddr)
 	}
-	l.ranAt = known.RanAt
+	l.dir, l.ranAt = dir, known.RanAt
 	l.book = addressbook.New(known.Servers, func(entries map[uint64]addressbook.Entry) error {
-		return l.dir.writeAddresses(&addresses{RanAt: l.ranAt, Servers: entries})
+		return dir.writeAddresses(&addresses{RanAt: l.ranAt, Servers: entries})
 	})
+	return l.book
 }
 
 // checkAddress refuses a start at another address than the cluster has for this server, because it may be that of a copied data directory.
 // given is the address in the configuration.
-func (l *Log) checkAddress(given string) error {
+func (l *locator) checkAddress(given string) error {
 	self, _ := l.book.Entry(l.cfg.ReplicaID)
 	if raftaddr.Canonical(self.Addr) != raftaddr.Canonical(given) {
 		if err := l.askAddresses(); err != nil {
@@ -58,7 +69,7 @@ func otherAddressRefusal(id uint64, known, given string) error {
 }
 
 // askAddresses asks all other members once where the servers are, this one among them.
-func (l *Log) askAddresses() error {
+func (l *locator) askAddresses() error {
 	var err error
 	askRunning(l.ctx, l.transport, l.cfg.question(), addrsOf(l.book.Entries()), func(id uint64, answer peerquery.Answer) {
 		if answer.Info != nil && err == nil {
@@ -73,6 +84,10 @@ func (l *Log) askAddresses() error {
 //
 // A change that would do harm is refused with a [*Refusal].
 func (l *Log) UpdateMember(ctx context.Context, id uint64, raftAddr string) error {
+	return l.locator.move(ctx, id, raftAddr)
+}
+
+func (l *locator) move(ctx context.Context, id uint64, raftAddr string) error {
 	if err := l.cfg.checkNewMember(id, raftAddr); err != nil {
 		return err
 	}
@@ -108,7 +123,7 @@ func (l *Log) UpdateMember(ctx context.Context, id uint64, raftAddr string) erro
 }
 
 // followers returns the addresses of the other servers that run, without the one that moves. It fails if one of them cannot follow it.
-func (l *Log) followers(ctx context.Context, moving uint64) (map[uint64]string, error) {
+func (l *locator) followers(ctx context.Context, moving uint64) (map[uint64]string, error) {
 	others := addrsOf(l.book.Entries())
 	delete(others, moving)
 	running := map[uint64]string{}

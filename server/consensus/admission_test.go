@@ -17,7 +17,7 @@ func TestWhenAnAnswerIsFinal(t *testing.T) {
 	removed := map[uint64]struct{}{5: {}}
 	members := map[uint64]string{1: "a:1", 4: "d:1"}
 	listener := listen(t)
-	l.openBook(nil)
+	l.book = l.locator.openBook(l.dir, nil)
 	l.connect(startTransport(t, transport.Config{Listener: listener, Replica: 1, Members: members}))
 	l.firstStart.info.Store(&peerquery.Info{RaftAddr: "a:1"})
 	q := peerquery.Question{Replica: 3, Cluster: "c"}

@@ -25,7 +25,6 @@ type Log struct {
 	transport   *transport.Transport
 	credentials *tlsfiles.Credentials // for the raft port; nil: plaintext
 	book        *addressbook.Book
-	ranAt       string       // this replica's current or last address
 	files       *disk.RaftFS // nil until Dragonboat is configured
 	detach      func()       // from Dragonboat's loggers
 
@@ -33,6 +32,7 @@ type Log struct {
 	submitter      submitter
 	barrier        barrier
 	roster         roster
+	locator        locator
 	adapter        adapter
 	firstStart     firstStart
 	guard          rollbackGuard

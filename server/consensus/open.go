@@ -62,6 +62,7 @@ func newLog(cfg Config, m Machine) *Log {
 	l.barrier = barrier{env: e, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}
 	l.roster = roster{env: e, machine: m, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
 	l.adapter = adapter{env: e, peers: &l.peers, roster: &l.roster}
+	l.locator = locator{env: e}
 	l.firstStart = firstStart{env: e}
 	l.guard = rollbackGuard{env: e, machine: m, durable: &l.durable, stop: l.roster.noteEnd, met: map[uint64]bool{}}
 	l.history = peerHistory{env: e, machine: m}
@@ -74,7 +75,7 @@ func newLog(cfg Config, m Machine) *Log {
 // connect gives the parts the data directory, the address book and t, whose callbacks are their
 // methods.
 func (l *Log) connect(t *transport.Transport) {
-	l.transport, l.adapter.transport = t, t
+	l.transport, l.adapter.transport, l.locator.transport = t, t, t
 	l.barrier.asker, l.submitter.entries = t.NewReadAsker(l.ctx), t.NewEntrySender(l.ctx)
 	l.roster.transport, l.roster.book = t, l.book
 	l.firstStart.transport, l.firstStart.dir = t, l.dir
@@ -162,7 +163,7 @@ func (l *Log) open() error {
 		return &Refusal{Reason: ReasonPort, Detail: fmt.Sprintf("raft port %s cannot be opened: "+
 			"stop the program that uses it, or correct the address, which must be one of this host", l.cfg.ListenAddr), Err: err}
 	}
-	l.openBook(known)
+	l.book = l.locator.openBook(l.dir, known)
 	pasts := l.dir.readPasts()
 	l.history.saved.Store(&pasts)
 	members := l.cfg.Members
@@ -207,7 +208,7 @@ func (l *Log) beginStart(id *identity, given string) (err error) {
 	if id == nil {
 		err = l.dir.beginFirstStart()
 	} else {
-		err = l.checkAddress(given)
+		err = l.locator.checkAddress(given)
 	}
 	if err == nil {
 		l.boot, err = l.dir.nextBoot(id == nil)
