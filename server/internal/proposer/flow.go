@@ -37,6 +37,8 @@ const (
 	loopWrites = 32
 	// The load counts as a closed loop from loopEnter until the share drops below loopLeave.
 	loopEnter, loopLeave = 0.85, 0.5
+	// busyWrites is the number of pending writes from which a server counts as busy.
+	busyWrites = 8
 )
 
 // loopDetector tells closed-loop writers, which write again right after each reply, from writes
@@ -46,13 +48,22 @@ type loopDetector struct {
 	closed bool
 }
 
-// replied records a reply to w after a commit that took the given time.
-func (w *Writer) replied(now time.Time, took time.Duration) {
+// promptWithin returns how soon after a reply a write counts as prompt. Clients of a busy server
+// get longer, because they queue for CPU time and batching gains more.
+func promptWithin(commit time.Duration, pendingWrites int) time.Duration {
+	if pendingWrites >= busyWrites {
+		return 2 * commit
+	}
+	return commit / 2
+}
+
+// replied records a reply to w.
+func (w *Writer) replied(now time.Time, prompt time.Duration) {
 	if now.After(w.promptUntil) {
 		w.replies = 0
 	}
 	w.replies++
-	w.promptUntil = now.Add(took / 2)
+	w.promptUntil = now.Add(prompt)
 }
 
 func (d *loopDetector) observe(now time.Time, from *Writer) {

@@ -193,10 +193,14 @@ func (p *Proposer[W]) Claim(number uint64) (waiters []W, sealedAt time.Duration)
 	if len(p.unclaimed) == 0 || number != p.claimed+1 {
 		return nil, 0
 	}
-	r, now := p.unclaimed[0], time.Now()
+	r, now, pending := p.unclaimed[0], time.Now(), len(p.open.writers)
+	for i := range p.unclaimed {
+		pending += len(p.unclaimed[i].writers)
+	}
+	prompt := promptWithin(now.Sub(r.sentAt), pending)
 	p.unclaimed, p.claimed, p.returned = slices.Delete(p.unclaimed, 0, 1), p.claimed+1, 0
 	for _, w := range r.writers {
-		w.replied(now, now.Sub(r.sentAt))
+		w.replied(now, prompt)
 	}
 	return r.waiters, r.sealedAt
 }

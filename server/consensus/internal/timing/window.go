@@ -8,7 +8,7 @@ import (
 const (
 	// pipelineMin is the shortest commit that is worth overlapping. Faster commits are dominated
 	// by CPU time, which batching saves.
-	pipelineMin = 2 * time.Millisecond
+	pipelineMin = 3 * time.Millisecond
 	// nearRTTMax separates zones from regions.
 	nearRTTMax = 5 * time.Millisecond
 	// entriesPerCommit is how many entries a server may send in the time of one commit. A write
@@ -48,7 +48,7 @@ func (c Conditions) Window() (entries int, interval time.Duration, near bool) {
 		}
 	}
 	commit := network + c.Sync
-	if rtt == 0 || commit < pipelineMin {
+	if rtt == 0 || rtt+c.Sync < pipelineMin {
 		return 1, 0, true
 	}
 	interval = max(commit/entriesPerCommit, intervalMin)
