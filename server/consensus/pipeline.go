@@ -42,6 +42,10 @@ func (l *Log) Pipeline(cmd []byte) (Submission, error) {
 	return s, nil
 }
 
+// requestLifetime is how long Dragonboat tracks a proposal. It exceeds the time that the largest
+// command takes at bandwidthMin, so that Wait decides when to retry.
+const requestLifetime = 3 * time.Minute
+
 // submission implements [Submission], and the attempts of [Log.Submit]. The first copy is handed
 // over to the leader if possible, and later ones are proposed to Raft.
 type submission struct {
@@ -54,7 +58,6 @@ type submission struct {
 	// The latest copy.
 	applied    <-chan struct{}
 	sentIn     *view
-	lateAt     time.Time // a later failure is a timeout rather than a rejection
 	handedOver bool
 	request    *dragonboat.RequestState
 	done       bool // Wait saw it applied
@@ -79,8 +82,7 @@ func (s *submission) Send() {
 		return
 	}
 	if s.stats.proposals.Inc(); !s.handedOver {
-		timeout := s.pacer.commitTimeout(len(s.entry), s.timeouts)
-		s.request, s.lateAt = s.raft.propose(s.entry, timeout), time.Now().Add(timeout/2)
+		s.request = s.raft.propose(s.entry, requestLifetime)
 	}
 }
 
@@ -89,11 +91,16 @@ func (s *submission) Wait(ctx context.Context) (err error) {
 		s.done, err = s.awaitHandedOver(ctx, s.applied, s.sentIn, len(s.entry))
 		return err
 	}
-	s.done, err = s.awaitApplied(ctx, s.applied, s.request, s.sentIn)
-	if !s.done && s.sentIn == s.leadership.view() && time.Now().After(s.lateAt) {
+	// The timeout starts now rather than at Send, because the copy may have queued behind others.
+	attempt, cancel := context.WithTimeout(ctx, s.pacer.commitTimeout(len(s.entry), s.timeouts))
+	defer cancel()
+	if s.done, err = s.awaitApplied(attempt, s.applied, s.request, s.sentIn); err != context.DeadlineExceeded {
+		return err
+	}
+	if s.request != nil && s.sentIn == s.leadership.view() {
 		s.timeouts++
 	}
-	return err
+	return ctx.Err()
 }
 
 func (s *submission) Close() { s.submissions.remove(s.seq) }

@@ -34,6 +34,8 @@ func decodeHandover(b []byte) (handover, error) {
 // EntrySender hands entries to other servers, each on a connection of its own. There is no answer: the sender sees the entry in the
 // log. It may be used by any goroutine.
 type EntrySender struct {
+	lost chan struct{} // unbuffered: aborts a blocked write, which holds mu
+
 	mu    sync.Mutex
 	links sideLinks // guarded by mu
 	term  uint64    // of the newest entry; guarded by mu
@@ -41,7 +43,7 @@ type EntrySender struct {
 
 // NewEntrySender returns an EntrySender whose connections end with ctx, or when the transport closes.
 func (t *Transport) NewEntrySender(ctx context.Context) *EntrySender {
-	return &EntrySender{links: t.newSideLinks(ctx)}
+	return &EntrySender{lost: make(chan struct{}), links: t.newSideLinks(ctx)}
 }
 
 // Send hands an entry to the member with this id and name, which leads in term and must know feature levels. It reports false if there is no
@@ -55,7 +57,7 @@ func (s *EntrySender) Send(id, term uint64, name string, entry []byte, limit tim
 }
 
 // SendPipelined is like Send for an entry of any size that must not overtake earlier ones. It
-// blocks while the connection is congested but making progress, or until abort is closed.
+// blocks while the connection is congested, until abort is closed or Lost is called.
 func (s *EntrySender) SendPipelined(id, term uint64, name string, entry []byte, abort <-chan struct{}) bool {
 	return s.send(id, term, name, framePipelined, entry, func(l *link, frame []byte) error {
 		written := make(chan struct{})
@@ -63,9 +65,11 @@ func (s *EntrySender) SendPipelined(id, term uint64, name string, entry []byte, 
 		defer time.AfterFunc(abortAfter, func() {
 			select {
 			case <-abort:
-				socketOf(l.conn).Close()
+			case <-s.lost:
 			case <-written:
+				return
 			}
+			socketOf(l.conn).Close()
 		}).Stop()
 		return l.write(frame)
 	})
@@ -101,6 +105,7 @@ func (s *EntrySender) send(id, term uint64, name string, kind frameKind, entry [
 
 // Lost notes that an entry has not come into the log. The connection may be dead, so another one is made a moment later.
 func (s *EntrySender) Lost(id uint64) {
+	signal(s.lost)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.links.peers[id]; p != nil && p.link != nil {

@@ -57,9 +57,7 @@ func (b *Batch[W]) Await(from *Writer, w W) {
 // Empty reports whether there is nothing to propose.
 func (b *Batch[W]) Empty() bool { return b.Commands.Len() == 0 && b.Periodic == 0 }
 
-func (b *Batch[W]) bytes() int { return b.Commands.Bytes() + b.Cost }
-
-func (b *Batch[W]) full() bool { return b.bytes()-b.handshakeBytes >= BatchBytesMax }
+func (b *Batch[W]) full() bool { return b.Commands.Bytes()-b.handshakeBytes+b.Cost >= BatchBytesMax }
 
 func (b *Batch[W]) reset() {
 	b.Commands.Reset(keepBytes)

@@ -33,6 +33,7 @@ type sender[W any] struct {
 	flights []flight   // the pipelined entries, oldest first
 	waited  chan error // result of the Wait for flights[0], which is always running
 	bytes   int        // sum over flights
+	cost    int        // likewise
 	budget  byteWindow
 }
 
@@ -42,6 +43,7 @@ type flight struct {
 	number uint64
 	batch  uint64 // the last batch that is complete once this entry is applied
 	bytes  int
+	cost   int // see [Cost]
 }
 
 // Run submits batches until the log fails or ctx is canceled. finish encodes the periodic commands
@@ -94,7 +96,9 @@ func (s *sender[W]) window() (w consensus.Window, fits bool) {
 		s.draining = false
 		return w, true
 	}
-	return w, !s.draining && len(s.flights) < w.Entries && s.bytes+s.open.bytes() <= s.budget.limit(time.Now())
+	// The entries in flight may be applied together, so they share the cost limit of one batch.
+	return w, !s.draining && len(s.flights) < w.Entries && s.cost+s.open.Cost <= BatchBytesMax &&
+		s.bytes+s.open.Commands.Bytes() <= s.budget.limit(time.Now())
 }
 
 // encode seals the open batch into s.entry, which is empty if there are no commands.
@@ -115,7 +119,7 @@ func (s *sender[W]) encode(order state.Order) (f flight, writes int) {
 		s.entry = b.Commands.Entry(s.entry, s.header)
 		s.expect(b, s.sentAt)
 	}
-	return flight{number: s.header.Number, batch: sealed, bytes: b.bytes()}, len(b.writers)
+	return flight{number: s.header.Number, batch: sealed, bytes: b.Commands.Bytes(), cost: b.Cost}, len(b.writers)
 }
 
 // sendInLockstep submits the open batch and waits until it is applied.
@@ -152,7 +156,7 @@ func (s *sender[W]) sendPipelined(ctx context.Context) (err error) {
 		return err
 	}
 	f.Send()
-	s.flights, s.bytes = append(s.flights, f), s.bytes+f.bytes
+	s.flights, s.bytes, s.cost = append(s.flights, f), s.bytes+f.bytes, s.cost+f.cost
 	if ahead == 0 {
 		s.awaitOldest(ctx)
 	}
@@ -178,7 +182,7 @@ func (s *sender[W]) settle(ctx context.Context) {
 	}
 	for _, f := range s.flights[:done] {
 		f.Close()
-		s.bytes -= f.bytes
+		s.bytes, s.cost = s.bytes-f.bytes, s.cost-f.cost
 		s.budget.commit(time.Now(), f.bytes)
 		s.applied.Store(f.batch)
 	}

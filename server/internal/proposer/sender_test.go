@@ -199,7 +199,7 @@ func TestPipelineRespectsWindow(t *testing.T) {
 		"unlimited": {consensus.Window{Entries: 100}, 0, 10},
 		"entries":   {consensus.Window{Entries: 4}, 0, 4},
 		"interval":  {consensus.Window{Entries: 100, Interval: 5 * time.Millisecond}, 0, 3},
-		"bytes":     {consensus.Window{Entries: 100}, BatchBytesMax * 2 / 5, 2},
+		"cost":      {consensus.Window{Entries: 100}, BatchBytesMax * 2 / 5, 2},
 		"lockstep":  {consensus.Window{Entries: 1}, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -232,6 +232,19 @@ func TestPipelineUsesLockstepOnlyForNearClosedLoops(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPipelineLimitsBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startModel(t, 0, false, consensus.Window{Entries: 100})
+		for range 3 {
+			m.Add(func(b *Batch[uint64]) { b.Commands.WriteBrief(1, 1, 0, make([]byte, BatchBytesMax*2/5)) })
+			synctest.Wait()
+		}
+		if got := m.takePeak(); got != 2 {
+			t.Errorf("%d entries in flight, want 2", got)
+		}
+	})
 }
 
 func TestByteWindowFollowsCommits(t *testing.T) {
