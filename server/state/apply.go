@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -47,7 +48,8 @@ func (s *State) Step() []Effect {
 	d := &s.decoder
 	fields := d.Array(1, wire.FieldsMax)
 	kind, want := commandKind(d.Uint8()), 0
-	if kind > commandRaise && s.level < LevelZooKeeper || kind > commandIdentify && s.level < LevelObservers {
+	if kind > commandRaise && s.level < LevelZooKeeper || kind > commandIdentify && s.level < LevelObservers ||
+		kind > commandObserve && s.level < LevelMigration {
 		kind = 0 // as unknown as to the releases before
 	}
 	switch kind {
@@ -91,7 +93,9 @@ func (s *State) Step() []Effect {
 	case commandExpire:
 		want = 3
 		id, attempt := session.ID(d.Uint()), session.Attempt(d.Uint())
-		if d.Err() == nil && s.sessions.Expire(id, attempt) {
+		if d.Err() == nil && !s.serves() {
+			s.sessions.Detach(id, attempt) // its server does not propose the expiry again
+		} else if d.Err() == nil && s.sessions.Expire(id, attempt) {
 			s.endSession(id, wire.CodeSessionExpired, "no heartbeat within the session timeout")
 		}
 	case commandBeat:
@@ -110,13 +114,13 @@ func (s *State) Step() []Effect {
 		if revision != Revision {
 			mark = Mark{Clock: -1} // not compared: the state of another release may differ
 		}
-		if d.Err() == nil {
+		if d.Err() == nil && s.serves() {
 			s.advance(from, to, mark)
 		}
 	case commandReap:
 		want = 5
 		e := znode.Expiry{Path: d.String(), Czxid: znode.Zxid(d.Uint()), Mzxid: znode.Zxid(d.Uint()), Created: d.Int()}
-		if d.Err() == nil {
+		if d.Err() == nil && s.serves() {
 			s.reap(e)
 		}
 	case commandRaise:
@@ -134,7 +138,7 @@ func (s *State) Step() []Effect {
 	case commandIdentify:
 		want = 5
 		id, attempt, seq, who := session.ID(d.Uint()), session.Attempt(d.Uint()), session.Seq(d.Uint()), d.Identity()
-		if d.Err() == nil && !s.overtaken(id, attempt) {
+		if d.Err() == nil && s.serves() && !s.overtaken(id, attempt) {
 			s.identifyAs(id, seq, who)
 		}
 	case commandObserve:
@@ -142,6 +146,11 @@ func (s *State) Step() []Effect {
 		changes, server, observes := d.Uint(), session.Server(d.Uint()), d.Bool()
 		if d.Err() == nil {
 			s.observe(changes, server, observes)
+		}
+	case commandMigrate:
+		want = 2
+		if c := migration.DecodeCommand(d); d.Err() == nil {
+			s.migrate(c)
 		}
 	default:
 		want = 1
@@ -204,9 +213,20 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 		return
 	}
 	txn := s.txn(0)
+	if s.migration.Phase == migration.Serving {
+		for s.sessions.Used(session.ID(txn.Zxid)) { // by ZooKeeper, whose IDs are not zxids
+			txn.Zxid++
+		}
+		if o.Secret == (session.Secret{}) {
+			o.Secret = session.ZooKeeperSecret(session.ID(txn.Zxid))
+		}
+	}
 	id := session.ID(txn.Zxid)
 	o.Server, o.Boot, o.Number = s.header.Server, s.header.Boot, number
-	code := wire.Code(s.sessions.Open(id, o))
+	code := wire.CodeBusy
+	if s.serves() {
+		code = wire.Code(s.sessions.Open(id, o))
+	}
 	e := Effect{Kind: Opened, Code: code, Server: s.header.Server, Boot: s.header.Boot}
 	if code == wire.CodeOK {
 		s.commit(txn, nil)
@@ -221,7 +241,9 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, who access.Identity) {
 	code := wire.CodeSessionExpired // as for a wrong password
 	before, _ := s.sessions.Get(id)
-	if s.MayUse(id, who) {
+	if !s.serves() {
+		code = wire.CodeBusy
+	} else if s.MayUse(id, who) {
 		code = wire.Code(s.sessions.Attach(id, secret, a, s.header.Server, s.header.Boot))
 	}
 	e := Effect{Kind: Attached, Code: code, Session: id, Server: s.header.Server, Boot: s.header.Boot, Attempt: a, Zxid: s.zxid}

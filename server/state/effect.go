@@ -41,6 +41,8 @@ const (
 	Unsupported
 	// Refounded: a restored cluster skipped the zxids that its predecessors may have used. Zxid.
 	Refounded
+	// Migrated: a [Batch.Migrate] was applied. Number (its ID), Detail (why it was refused, or empty).
+	Migrated
 )
 
 // Effect is one consequence of a command. Changes and Results are valid until the next [State.Step]; Reply is immutable and may be kept.

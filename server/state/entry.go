@@ -24,6 +24,7 @@ const (
 	commandWriteBrief // this and all below: from LevelZooKeeper on
 	commandIdentify
 	commandObserve // from LevelObservers on
+	commandMigrate // since LevelMigration
 )
 
 // Header says which server has proposed an entry, and when.
@@ -112,7 +113,8 @@ func (b *Batch) WriteBy(id session.ID, a session.Attempt, refusal wire.Code, req
 }
 
 // Open adds a new session, attached to the proposing server. number counts the Opens of this boot of the server. A name of more than
-// session.NameBytesMax is cut. who is nil before [LevelAccess].
+// session.NameBytesMax is cut. who is nil before [LevelAccess]. After a take-over, a zero secret
+// selects [session.ZooKeeperSecret].
 func (b *Batch) Open(number uint64, secret session.Secret, timeoutMS int64, name string, who *access.Identity) {
 	name = name[:min(len(name), session.NameBytesMax)]
 	fields := 3

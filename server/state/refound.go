@@ -68,6 +68,7 @@ func (s *State) Refound() error {
 		return err
 	}
 	s.imported, s.observers = imported{}, observers{}
+	s.migration = s.migration.Restored()
 	s.refoundCluster()
 	s.mark = Mark{Clock: clock, Digest: s.Digest()}
 	return nil

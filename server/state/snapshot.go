@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -39,6 +40,7 @@ type Snapshot struct {
 	keys       []*keyRecord
 	positions  positions
 	refounding bool
+	migration  migration.State
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the table of sessions but not the tree, so its cost does not depend on
@@ -49,6 +51,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = slices.Clone(s.keys.queue), s.refounding
 	n.positions = slices.Clone(s.positions)
+	n.migration = s.migration
 	return n
 }
 
@@ -89,6 +92,7 @@ const (
 	sectionKey        = 10 // [10, user, key, request, expiry, reply]: an idempotency key, in expiry order
 	sectionRefounding = 11 // [11]: the next entry is the first of a restored cluster
 	sectionPosition   = 14 // [14, server, boot, number]: see [Order]
+	sectionMigration  = 12 // [12, state], if the cluster was created for a take-over
 )
 
 // WriteTo writes the snapshot to w in the format of chunk.go. It holds shared for a short time for each shard of the tree. It returns
@@ -160,6 +164,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	if n.refounding {
 		out.end(out.begin(1, sectionRefounding))
+	}
+	if n.migration.Phase != migration.None {
+		out.end(n.migration.AppendTo(out.begin(2, sectionMigration)))
 	}
 	nodes := 0
 	for shard := range n.tree.Shards() {
@@ -307,6 +314,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		l.state.positions = append(l.state.positions, decodePosition(d))
 	case section == sectionRefounding:
 		want, l.state.refounding = 1, true
+	case section == sectionMigration && l.state.level >= LevelMigration:
+		want, l.state.migration = 2, migration.DecodeState(d)
 	case section == sectionTombstone:
 		want = tombstoneFields
 		l.tombstones = append(l.tombstones, decodeTombstone(d))

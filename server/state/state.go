@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -22,6 +23,7 @@ type State struct {
 	observers observers
 	keys      keyTable
 	positions positions
+	migration migration.State
 
 	refounding bool // between Refound and the first entry
 
@@ -69,9 +71,9 @@ func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 
 // NeedsClock reports whether the cluster clock must run: there are sessions, containers, TTL nodes
 // or idempotency keys. Otherwise an idle cluster writes nothing to its log, and keeps session
-// tombstones for longer.
+// tombstones for longer. A migration stops the clock while the cluster does not serve.
 func (s *State) NeedsClock() bool {
-	return s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.queue) > 0
+	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.queue) > 0)
 }
 
 // Digest returns a hash of the whole replicated state. It is always up to date and does not depend on the order in which nodes and
@@ -99,6 +101,9 @@ func (s *State) Digest() uint64 {
 	}
 	for _, p := range s.positions {
 		b = p.appendTo(b)
+	}
+	if s.migration.Phase != migration.None {
+		b = s.migration.AppendTo(b)
 	}
 	if s.refounding {
 		b = wire.AppendBool(b, true)

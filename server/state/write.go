@@ -20,6 +20,9 @@ type outcome struct {
 
 // write applies a write of a session (the sequence rule). A brief one is that of a client that never sends it again.
 func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool) {
+	if !s.serves() {
+		return // the freeze has closed its connection
+	}
 	req := &s.request
 	req.NoAccess, req.NoZooKeeper, req.NoIncr, req.ZooKeeper = s.level < LevelAccess, s.level < LevelZooKeeper, s.level < LevelIncr, brief
 	req.NoKeys = brief || s.level < LevelIdempotency
