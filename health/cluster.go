@@ -21,6 +21,8 @@ type Cluster struct {
 	Leader   uint64    `json:"leader"`   // as that server knows it; 0: none
 	Problems []Problem `json:"problems"` // of all servers, the gravest first
 	Servers  []Server  `json:"servers"`  // by id
+
+	Migration *Migration `json:"migration,omitempty"` // nil unless the cluster was created to take over from ZooKeeper
 }
 
 // Server is one member of a cluster.
@@ -125,10 +127,14 @@ func (c *Cluster) addSilent(now time.Time) {
 	}
 }
 
-// addNotReady adds the servers that do not serve clients, unless a critical problem explains it.
+// addNotReady adds the servers that do not serve clients, unless a critical problem or a
+// migration explains it.
 func (c *Cluster) addNotReady(now time.Time) {
 	for _, s := range c.Servers {
 		if s.Report == nil || s.Report.Ready || slices.ContainsFunc(s.Report.Problems, func(p Problem) bool { return p.Code.Critical() }) {
+			continue
+		}
+		if c.Migration != nil && !c.Migration.Serving && s.Report.Leader != 0 {
 			continue
 		}
 		why := "it is starting, catching up or shutting down"

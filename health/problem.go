@@ -32,11 +32,13 @@ const (
 	CommitsStalled       Code = "commits-stalled"        // the server knows a leader, but its requests do not complete
 	LeaderUnstable       Code = "leader-unstable"        // elections are frequent
 	RemovedMemberRunning Code = "removed-member-running" // a server that was left out of a recovery still runs
+	MigrationLostWrites  Code = "migration-lost-writes"  // a client saw ZooKeeper writes that were not taken over
+	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
 )
 
 // Codes are all kinds of problems, the gravest first.
 var Codes = []Code{
-	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, RemovedMemberRunning, LeaderUnstable, DiskSlow,
+	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, ConnectionsFull, HTTPFull, UnsafeLockMix,
 }
 

@@ -154,6 +154,9 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		}
 	case state.Imported, state.Refounded:
 		r.st.history.Reset(e.Zxid)
+	case state.Migrated:
+		r.publishStandby() // at once: a thaw may follow in the same update
+		r.migrated(e)
 	case state.Unsupported:
 		r.fatal(errors.New(e.Detail))
 	}

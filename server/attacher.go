@@ -29,8 +29,12 @@ func (a *attacher) propose(c *conn) bool {
 			b.Commands.Beat(number, a.resources.blocksWrites())
 		}
 		if h := &c.hello; h.SessionID == 0 {
-			rand.Read(h.Password[:]) // never fails
-			b.Commands.Open(a.opens.Add(1), native.SecretOf(h.Password), h.TimeoutMS, h.Name, c.identity)
+			rand.Read(h.Password[:])  // never fails
+			var secret session.Secret // zero selects the derived password
+			if !c.policy.derivesPasswords {
+				secret = native.SecretOf(h.Password)
+			}
+			b.Commands.Open(a.opens.Add(1), secret, h.TimeoutMS, h.Name, c.identity)
 		} else {
 			b.Commands.Attach(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.identity)
 		}

@@ -63,7 +63,7 @@ func (c *conn) handshake() bool {
 		}
 		return false
 	}
-	if !c.identify(forSession) || !c.checkUserLimits(c.who().User, c.hello.SessionID == 0) {
+	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.who().User, c.hello.SessionID == 0) {
 		return false
 	}
 	if c.hello.SessionID != 0 && c.hello.Attempt == 0 {
@@ -182,7 +182,9 @@ func (c *conn) finishHandshake(e *state.Effect) {
 	c.conns.bind(c, c.id)
 	var password wire.Password // sent only for a new session
 	if c.hello.SessionID == 0 {
-		password = c.hello.Password
+		if password = c.hello.Password; c.policy.derivesPasswords {
+			password = session.ZooKeeperPassword(e.Session)
+		}
 	}
 	c.protocol.appendWelcome(&wire.Welcome{
 		Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, SessionID: e.Session, Password: password,
@@ -210,6 +212,8 @@ func attachFailure(e *state.Effect) string {
 		return fmt.Sprintf("session %v was attached by a later attempt", e.Session)
 	case wire.CodeTooMany:
 		return fmt.Sprintf("cluster session limit (%d) reached", session.SessionsMax)
+	case wire.CodeBusy:
+		return standbyDetail
 	case wire.CodeNoLease:
 		return "the server lost its quorum while attaching the session: try again"
 	}

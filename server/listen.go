@@ -32,6 +32,8 @@ type listeners struct {
 type portPolicy struct {
 	plaintext  bool // accepted even if the port has TLS
 	superUsers []access.ID
+	// derivesPasswords gives new sessions ZooKeeper's passwords, and acceptsDerived resumes them.
+	derivesPasswords, acceptsDerived bool
 }
 
 func (p *portPolicy) isSuper(ids []access.ID) bool {

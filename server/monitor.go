@@ -38,6 +38,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkHTTPLimits(now)
 		m.checkLockMixes(now)
 		m.checkStalls(now)
+		m.checkMigration(now)
 		if now.Sub(polled) >= behindMax {
 			polled = now
 			m.checkMembers(ctx, now, &members)
@@ -48,7 +49,7 @@ func (m *monitor) run(ctx context.Context) {
 func (m *monitor) ready() bool {
 	_, _, hasLeader := m.raft.Leader()
 	return hasLeader && m.replica.hasServed() && !m.conns.unaudited.Load() && !m.conns.isDraining() &&
-		!m.stalls.stalled.Load() && !m.raft.diskStalled()
+		!m.stalls.stalled.Load() && !m.raft.diskStalled() && !m.replica.standby()
 }
 
 func (m *monitor) checkCapacity(now time.Time) {

@@ -37,7 +37,7 @@ func (o *overviewCache) get(ctx context.Context, poll func(context.Context) heal
 
 func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 	status := m.raft.Status()
-	c := health.Cluster{Asked: uint64(m.me), Leader: status.Leader, Level: uint64(m.replica.level())}
+	c := health.Cluster{Asked: uint64(m.me), Leader: status.Leader, Level: uint64(m.replica.level()), Migration: m.replica.migrationHealth()}
 	if id := m.replica.clusterID(); id != (wire.Cluster{}) {
 		c.ID = id.String()
 	}

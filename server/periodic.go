@@ -42,7 +42,7 @@ func (h *housekeeper) run(ctx context.Context) {
 		if elapsed := now - checked; due(&checked, now, advanceEvery) {
 			h.replica.read(func(st *store) { paused = still.check(st.reattached, st.Sessions().Detached(), elapsed) })
 		}
-		if paused {
+		if paused || h.replica.standby() {
 			h.lease.refresh(now)
 		}
 		h.expireSilent(now)
@@ -54,7 +54,7 @@ func (h *housekeeper) run(ctx context.Context) {
 		if leader && !paused && due(&advanced, now, advanceEvery) {
 			next |= proposer.Advance
 		}
-		if leader && due(&reaped, now, reapEvery) {
+		if leader && !h.replica.standby() && due(&reaped, now, reapEvery) {
 			next |= proposer.Reap
 		}
 		h.proposer.Schedule(next)

@@ -36,17 +36,18 @@ func (st *store) stat(path string) (znode.Stat, bool) {
 type replica struct {
 	*env
 	applyTargets
-	lockMixes mixDetector
+	lockMixes  mixDetector
+	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 
 	registered chan struct{} // closed when the state has recorded this boot
 	raised     chan struct{} // closed when a new cluster has its initial feature level
 
 	// Copies of the state that can be read without mu.
 	published struct {
-		accessVersion           atomic.Uint64
-		zxid, level             atomic.Uint64
-		cluster                 atomic.Pointer[wire.Cluster]
-		observer, loginRequired atomic.Bool
+		accessVersion                    atomic.Uint64
+		zxid, level                      atomic.Uint64
+		cluster                          atomic.Pointer[wire.Cluster]
+		observer, loginRequired, standby atomic.Bool
 	}
 
 	mu      sync.RWMutex // the state lock
@@ -63,6 +64,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 	}
 	r.published.level.Store(uint64(r.st.Level()))
 	r.published.cluster.Store(new(wire.Cluster))
+	r.published.standby.Store(e.config.ZooKeeper.TakeOver)
 	return r
 }
 
@@ -108,6 +110,7 @@ func (r *replica) update(f func()) {
 	if id := wire.Cluster(r.st.Cluster()); id != r.clusterID() {
 		p.cluster.Store(new(id))
 	}
+	r.publishStandby()
 	for _, c := range r.touched {
 		c.wakeWriter()
 	}

@@ -61,6 +61,8 @@ type Status struct {
 	Problems []health.Problem `json:"problems"`
 	// Timing holds the measured fsync and round-trip times, and the recent elections.
 	Timing *health.Timing `json:"timing,omitempty"`
+	// Migration is nil unless the cluster was created to take over from ZooKeeper.
+	Migration *health.Migration `json:"migration,omitempty"`
 	// Level is the feature level of the cluster, and ClusterID its identity: 32 hexadecimal digits,
 	// empty at the first level.
 	Level     uint64 `json:"level"`
@@ -85,7 +87,7 @@ func (s *Server) Status() Status {
 		Members: decimalKeys(raft.Members), Joining: decimalKeys(raft.Joining), Observers: decimalKeys(raft.Observers),
 		Connections: s.conns.count(), FreeDisk: s.resources.freeDisk.Load(), LowDisk: s.resources.lowDisk.Load(),
 		WritesRefused: s.WritesRefused(), MemoryLimit: s.limits.Load().MemoryLimit, LowMemory: s.resources.memory.Low(),
-		Problems: s.problems.Current(), Timing: s.raft.timing(),
+		Problems: s.problems.Current(), Timing: s.raft.timing(), Migration: s.replica.migrationHealth(),
 	}
 	v.MemoryUsed, _ = s.resources.memory.Used()
 	v.ZooKeeperConnections, v.ZooKeeperRequests, v.ZooKeeperReplies = s.zookeeper.stats()

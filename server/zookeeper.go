@@ -60,6 +60,9 @@ func (c *zookeeperConn) readHello(body []byte, err error) bool {
 	}
 	c.lingers.Store(true)
 	c.lastZxid, c.hello.LastZxid = c.hello.LastZxid, 0 // checked in appendWelcome
+	if !c.checkMigration() {
+		return false
+	}
 	c.hello.Name = "client of ZooKeeper at " + c.socket.RemoteAddr().String()
 	z := &c.config.ZooKeeper
 	c.hello.TimeoutMS = min(max(c.hello.TimeoutMS, z.SessionTimeoutMin.Milliseconds()), z.SessionTimeoutMax.Milliseconds())
@@ -174,7 +177,9 @@ func (c *zookeeperConn) dispatch(a zookeeper.Action, p pending, bytes int) bool 
 }
 
 // readOnlyMode reports whether read-only mode is enabled and the quorum is lost.
-func (b *backend) readOnlyMode() bool { return b.config.ZooKeeper.ReadOnly && b.freshness.stalled() }
+func (b *backend) readOnlyMode() bool {
+	return b.config.ZooKeeper.ReadOnly && !b.replica.standby() && b.freshness.stalled()
+}
 
 // append stores the extended output buffer, and closes the connection if next says so.
 func (c *zookeeperConn) append(out []byte, next zookeeper.Next) (complete bool) {

@@ -15,13 +15,18 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// ZooKeeperConfig configures the ZooKeeper ports. It does not affect other protocols.
+// ZooKeeperConfig configures the ZooKeeper ports. Only TakeOver affects other protocols.
 type ZooKeeperConfig struct {
 	// SessionTimeoutMin and SessionTimeoutMax bound the timeouts of new sessions (default 4 s, as
 	// in ZooKeeper's sample configuration, and 10 minutes).
 	SessionTimeoutMin, SessionTimeoutMax time.Duration
 	// ReadOnly serves stale reads without a quorum to clients that request read-only mode.
 	ReadOnly bool
+	// TakeOver rejects sessions of all protocols until the cluster has taken over from ZooKeeper.
+	TakeOver bool
+	// KeepWayBack gives sessions opened after a take-over [session.ZooKeeperPassword] instead of a
+	// random password, so that ZooKeeper accepts them after a hand-back.
+	KeepWayBack bool
 
 	// SecureAddr opens a TLS-only port. It implies Plaintext.
 	SecureAddr string

@@ -38,7 +38,7 @@ func (p *zookeeperPort) newConn(c *conn) protocol {
 func (p *zookeeperPort) newSecureConn(c *conn) protocol { return p.wrap(c, false) }
 
 func (p *zookeeperPort) wrap(c *conn, plaintext bool) protocol {
-	c.policy = portPolicy{plaintext: plaintext, superUsers: c.config.ZooKeeper.SuperUsers}
+	c.policy = portPolicy{plaintext: plaintext, superUsers: c.config.ZooKeeper.SuperUsers, acceptsDerived: true}
 	c.latency = &latency{parent: &p.latency}
 	return &zookeeperConn{conn: c, port: p, view: zookeeper.View{Watches: connWatches{c}}}
 }

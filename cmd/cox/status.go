@@ -76,6 +76,12 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 		o.PrintSentence("%s, for %s", p.Attributed(), health.Lasted(now.Sub(p.Since)))
 		o.PrintSentence("    %s", p.Do)
 	}
+	if m := a.Migration; m != nil {
+		o.PrintSentence("ZooKeeper migration: %s", m.String())
+		if m.Next != "" {
+			o.PrintSentence("    next: %s", m.Next)
+		}
+	}
 	o.Printf("\n")
 	rows := [][]string{{"server", "role", "state", "behind", "free disk", "sessions", "release", "raft address"}}
 	for i := range a.Servers {

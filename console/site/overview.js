@@ -81,6 +81,7 @@ const withoutEffects = (problems) => problems.some((p) => causes.includes(p.code
 function describe(cluster) {
 	const {servers} = cluster;
 	return [
+		migration(cluster.migration),
 		h("h2", null, count(servers.length, "server")),
 		table("Servers", [["Server"], ["State"], ["Role"], ["Behind", "number"], ["Free disk", "number"], ["Sessions", "number"], ["Clients", "number"], ["Release"], ["Address", "wide"]],
 			servers.map((s) => ({key: s.id, cells: [
@@ -90,6 +91,12 @@ function describe(cluster) {
 		timing(servers.filter((s) => s.report?.timing)),
 		h("p", {class: "muted"}, cluster.cluster_id && ["Cluster ", h("span", {class: "path"}, cluster.cluster_id), " · "], "Feature level " + cluster.level),
 	];
+}
+
+function migration(m) {
+	return m && h("section", {id: "migration"}, h("h2", null, "ZooKeeper migration"),
+		h("p", null, "Phase ", h("span", {class: "strong"}, m.phase), m.lag_seconds > 0 && ` · lag ${m.lag_seconds.toFixed(1)}\u00a0s`),
+		m.next && h("p", {class: "muted"}, "Next: ", m.next));
 }
 
 // attributed prefixes a problem with its server, like Problem.Attributed in package health.

@@ -140,6 +140,8 @@ func condition(s *server.Server) *http.ServeMux {
 			notReady(w, "the server is shutting down, and its clients connect to others\n"+details)
 		case st.Leader == 0:
 			notReady(w, "the server knows no leader: fewer than a majority of the servers can reach each other\n"+details)
+		case st.Migration != nil && !st.Migration.Serving:
+			notReady(w, "ZooKeeper migration: "+st.Migration.String()+"\n"+details)
 		case len(st.Problems) > 0 && st.Problems[0].Code.Critical():
 			notReady(w, "the server cannot complete requests\n"+details)
 		default:

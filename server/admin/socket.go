@@ -67,7 +67,14 @@ func (l *Listener) Control(s *server.Server, reload func() (Reloaded, error)) {
 	l.serve.Store(handler{controlled(s, reload)})
 }
 
-func controlled(s *server.Server, reload func() (Reloaded, error)) http.Handler {
+// ControlWith is like Control, and also passes the requests that match pattern to h.
+func (l *Listener) ControlWith(s *server.Server, reload func() (Reloaded, error), pattern string, h http.Handler) {
+	mux := controlled(s, reload)
+	mux.Handle(pattern, h)
+	l.serve.Store(handler{mux})
+}
+
+func controlled(s *server.Server, reload func() (Reloaded, error)) *http.ServeMux {
 	mux := ControlHandler(s)
 	if reload != nil {
 		mux.HandleFunc("POST /reload", func(w http.ResponseWriter, _ *http.Request) {

@@ -1,0 +1,145 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const standbyDetail = "the cluster is not serving clients because of a ZooKeeper migration; see cox status"
+
+// Migration returns this replica's view of the migration from ZooKeeper. Like CurrentMigration and
+// Migrate, it exists for the coxswain command.
+func (s *Server) Migration() migration.State { return s.replica.migration() }
+
+// CurrentMigration is like Migration, but linearizable. A final phase needs no quorum.
+func (s *Server) CurrentMigration() (migration.State, error) {
+	if !s.Migration().Phase.Final() && !s.freshness.awaitCurrent() {
+		return migration.State{}, fmt.Errorf("%w: %s", wire.CodeNoQuorum, s.freshness.noQuorum())
+	}
+	return s.Migration(), nil
+}
+
+// Migrate commits a step of the migration and returns its result. It waits for a quorum until ctx
+// is done, in which case the step may still be applied.
+func (s *Server) Migrate(ctx context.Context, c *migration.Command) error {
+	if s.replica.level() < state.LevelMigration {
+		return fmt.Errorf("a migration requires feature level %d", state.LevelMigration)
+	}
+	refusal := make(chan string, 1)
+	s.replica.migrations.Store(c.ID, refusal)
+	defer s.replica.migrations.Delete(c.ID)
+	var step state.Batch
+	step.Migrate(c)
+	step.SetCapacity(s.resources.capacity())
+	if err := s.submit(ctx, &step); err != nil {
+		return err
+	}
+	select {
+	case text := <-refusal:
+		if text == "" {
+			return nil
+		}
+		return migration.Refusal(text)
+	default: // a snapshot skipped the entry
+		return migration.ErrOutdated
+	}
+}
+
+func (r *replica) migration() (m migration.State) {
+	r.read(func(st *store) { m = st.Migration() })
+	return m
+}
+
+// migrated passes the first result of a command to [Server.Migrate].
+func (r *replica) migrated(e *state.Effect) {
+	if refusal, waiting := r.migrations.LoadAndDelete(e.Number); waiting {
+		refusal.(chan string) <- e.Detail
+	}
+}
+
+// standby reports whether a migration keeps this server from serving sessions.
+func (r *replica) standby() bool { return r.published.standby.Load() }
+
+// publishStandby closes all connections when the cluster freezes. The caller holds the state lock.
+func (r *replica) publishStandby() {
+	phase := r.st.Migration().Phase
+	standby := !phase.Serves() || phase == migration.None && r.config.ZooKeeper.TakeOver
+	if !r.published.standby.Swap(standby) && standby {
+		for _, c := range r.conns.all() {
+			c.goodbye(wire.CodeBusy, standbyDetail)
+			r.touch(c)
+		}
+	}
+}
+
+// checkSessionAllowed rejects a handshake in standby, and a guessable password on the native port.
+func (c *conn) checkSessionAllowed() bool {
+	switch {
+	case c.replica.standby():
+		c.disconnect(wire.CodeBusy, standbyDetail)
+	case hasDerivedPassword(&c.hello) && !c.policy.acceptsDerived:
+		c.disconnect(wire.CodeSessionExpired, "a session with a ZooKeeper password can be resumed only on a ZooKeeper port")
+	default:
+		return true
+	}
+	return false
+}
+
+// checkMigration reports whether a ZooKeeper handshake may proceed, and chooses the kind of
+// password for a new session.
+func (c *zookeeperConn) checkMigration() bool {
+	if c.replica.standby() {
+		c.respondAndClose(func() {}) // the client retries elsewhere, and does not count it as a timeout
+		return false
+	}
+	var m migration.State
+	var live bool
+	c.replica.read(func(st *store) {
+		m = st.Migration()
+		_, live = st.Sessions().Get(c.hello.SessionID)
+	})
+	if live && m.Lost(c.lastZxid) && hasDerivedPassword(&c.hello) {
+		what := fmt.Sprintf("session %v has seen ZooKeeper's zxid %v, but the take-over ended at %v", c.hello.SessionID, c.lastZxid, m.Zxid)
+		c.problems.Begin(health.Problem{
+			Code: health.MigrationLostWrites, Server: uint64(c.me), Since: time.Now(), What: what,
+			Do: "stop any running ZooKeeper member and keep its files; restart this server to clear the problem",
+		})
+		c.disconnect(wire.CodeZxidAhead, what)
+		return false
+	}
+	c.policy.derivesPasswords = c.config.ZooKeeper.KeepWayBack && m.Phase == migration.Serving
+	return true
+}
+
+// hasDerivedPassword reports whether h resumes a session with a password that anyone can compute.
+func hasDerivedPassword(h *wire.Hello) bool {
+	return h.SessionID != 0 && h.Password == session.ZooKeeperPassword(h.SessionID)
+}
+
+// migrationHealth returns nil if there is no migration.
+func (r *replica) migrationHealth() *health.Migration {
+	m := r.migration()
+	if m.Phase == migration.None {
+		return nil
+	}
+	h := &health.Migration{Phase: string(m.Phase), Serving: m.Phase.Serves(), Next: m.NextStep()}
+	if m.Phase.BeforeSwitch() && m.CaughtUpMS != 0 {
+		h.LagSeconds = max(time.Since(time.UnixMilli(m.CaughtUpMS)), time.Millisecond).Seconds()
+	}
+	return h
+}
+
+func (m *monitor) checkMigration(now time.Time) {
+	st := m.replica.migration()
+	paused := st.Phase == migration.Frozen || st.Phase.BeforeSwitch() && st.Member(st.Source).Condition == migration.Fenced
+	m.problems.Set(now, paused, health.Problem{
+		Code: health.MigrationPaused, Server: uint64(m.me), What: "neither ZooKeeper nor coxswain is serving clients", Do: st.NextStep(),
+	}, "the migration has moved on")
+}
