@@ -44,21 +44,25 @@ if it finds a problem and 2 if the settings are invalid.`,
 			if err != nil {
 				return usageError{err}
 			}
-			findings := findingsOf(o)
-			for _, text := range o.overridden {
-				findings = append(findings, preflight.New("config", preflight.Warning, "%s", text))
-			}
-			if err := printFindings(c.App.Writer, findings, c.Bool("json")); err != nil {
-				return err
-			}
-			for _, f := range findings {
-				if f.Result == preflight.Problem {
-					return errProblems
-				}
-			}
-			return nil
+			return reportFindings(c, o, findingsOf(o))
 		},
 	}
+}
+
+// reportFindings prints findings and the configuration warnings. Any problem yields errProblems.
+func reportFindings(c *cli.Context, o *options, findings []preflight.Finding) error {
+	for _, text := range o.overridden {
+		findings = append(findings, preflight.New("config", preflight.Warning, "%s", text))
+	}
+	if err := printFindings(c.App.Writer, findings, c.Bool("json")); err != nil {
+		return err
+	}
+	for _, f := range findings {
+		if f.Result == preflight.Problem {
+			return errProblems
+		}
+	}
+	return nil
 }
 
 func printFindings(out io.Writer, findings []preflight.Finding, asJSON bool) error {
@@ -183,6 +187,9 @@ func portsOf(ctx context.Context, o *options, checked server.Config) (findings [
 	}
 	addrs := o.listenAddrs()
 	addrs["client-addr"], addrs["raft-addr"] = checked.ClientAddr, checked.RaftAddr // with defaults applied
+	if o.ZooKeeper.TakeOver {                                                       // ZooKeeper is expected to hold them
+		addrs["zookeeper-addr"], addrs["zookeeper-secure-addr"] = "", ""
+	}
 	for _, name := range listenSettings {
 		if addrs[name] != "" {
 			findings = append(findings, preflight.Port(ctx, name, addrs[name]))

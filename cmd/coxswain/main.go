@@ -1,5 +1,6 @@
 // Command coxswain is the server: coxswain serve starts one, coxswain members shows and changes the cluster it is in, coxswain backup
 // saves its data, coxswain restore makes a new cluster of them, and coxswain import copies the data of ZooKeeper.
+// coxswain zookeeper takes over from a running ZooKeeper.
 //
 // coxswain help serve lists the flags, each of which is also an environment variable and a key of a configuration file.
 // Exit status: 0 after an orderly stop or when done, 1 for an error or if backups differ, 2 for wrong usage.
@@ -35,13 +36,13 @@ func run(args []string, stderr *logQueue) int {
 		Usage:       "a Raft-replicated coordination service: znodes, sessions, watches and locks",
 		Description: "Start a server with defaults, keeping its data in ./coxswain-data:\n\n   coxswain serve\n\nand talk to it with the shell:\n\n   cox",
 		Version:     buildinfo.Read().String(),
-		Commands:    []*cli.Command{serveCommand(stderr), membersCommand(stderr), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(), restoreCommand(stderr), importCommand(), tlsCommand(), versionCommand()},
+		Commands:    []*cli.Command{serveCommand(stderr), membersCommand(stderr), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(), restoreCommand(stderr), importCommand(), zooKeeperCommand(), tlsCommand(), versionCommand()},
 		// Errors are printed here, once, and not by the library.
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   wrongUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return usageError{fmt.Errorf("unknown command %q: there are serve, members, health, check, config, reload, backup, restore, import, tls and version (see coxswain help)", c.Args().First())}
+				return usageError{fmt.Errorf("unknown command %q: there are serve, members, health, check, config, reload, backup, restore, import, zookeeper, tls and version (see coxswain help)", c.Args().First())}
 			}
 			return cli.ShowAppHelp(c)
 		},

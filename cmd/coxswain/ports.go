@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/supervisor"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/takeover"
 	"github.com/coxswain-io/coxswain/console"
 	"github.com/coxswain-io/coxswain/gateway"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
@@ -70,14 +71,16 @@ func (p *adminPorts) waiting(what string) {
 }
 
 // control attaches the admin socket to the started server.
-func (p *adminPorts) control(s *server.Server, reload func() (admin.Reloaded, error)) (err error) {
-	if p.socket != nil {
-		p.socket.Control(s, reload)
-		return nil
+func (p *adminPorts) control(s *server.Server, reload func() (admin.Reloaded, error), migration http.Handler) (err error) {
+	if p.socket == nil {
+		p.socket, err = admin.ListenSocket(p.dataDir, nil, nil)
 	}
-	if p.socket, err = admin.ListenSocket(p.dataDir, s, reload); errors.Is(err, admin.ErrPathTooLong) {
+	if errors.Is(err, admin.ErrPathTooLong) {
 		p.log.Warn().Err(err).Msg("no admin socket: coxswain members cannot reach this server")
 		return nil
+	}
+	if err == nil {
+		p.socket.ControlWith(s, reload, takeover.ControlPath, migration)
 	}
 	return err
 }

@@ -152,20 +152,26 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 		config.HTTPAddr = gateways.http.Addr()
 	}
 	config.Metrics = gateways.writeMetrics
+	agent, err := newAgent(o.zooCfgFile, &config, log)
+	if err != nil {
+		return err
+	}
 	s, err := server.Start(config)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
+	ready, stopAgent := runAgent(agent, s)
+	defer stopAgent()
 	if ports.port != nil {
 		gateways.serveConsole(o, ports.port, s)
 	}
 	gateways.started(s)
 	current := &reloader{given: given, server: s, log: log, texts: o.texts}
-	if err := ports.control(s, current.reload); err != nil {
+	if err := ports.control(s, current.reload, agent.Handler(s)); err != nil {
 		return err
 	}
-	return serveUntil(s, stop, hangups, current, adminListens, gateways)
+	return serveUntil(s, ready, stop, hangups, current, adminListens, gateways)
 }
 
 // closeTraces sends the last traces, unless that takes long. A failure is logged.
@@ -176,13 +182,13 @@ func closeTraces(traces *tracing.Exporter) {
 }
 
 // serveUntil logs when the server is ready, waits for a signal, and stops the server.
-func serveUntil(s *server.Server, stop chan os.Signal, hangups <-chan os.Signal, current *reloader, adminListens string, gateways gateways) error {
+func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop chan os.Signal, hangups <-chan os.Signal, current *reloader, adminListens string, gateways gateways) error {
 	log := current.log
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	terminal := isatty.IsTerminal(os.Stderr.Fd())
 	ready := make(chan error, 1)
-	go func() { ready <- s.Ready(ctx) }()
+	go func() { ready <- awaitReady(ctx) }()
 	waiting := time.NewTicker(5 * time.Second)
 	defer waiting.Stop()
 	var alive <-chan time.Time

@@ -23,6 +23,10 @@ func (o *options) zooKeeperSettings() []setting {
 	return []setting{
 		fixed("zookeeper-config", &o.zooCfgFile, path, "",
 			"read settings from a zoo.cfg `FILE`, myid and SERVER_JVMFLAGS; all other settings take precedence"),
+		boolean("take-over", &z.TakeOver,
+			"run beside the ZooKeeper of --zookeeper-config and replace it without losing sessions; see coxswain help zookeeper"),
+		boolean("keep-way-back", &z.KeepWayBack,
+			"give new ZooKeeper sessions the predictable passwords that ZooKeeper uses, so that they survive a hand-back"),
 		fixed("zookeeper-min-session-timeout", &z.SessionTimeoutMin, usertext.Duration, "4s",
 			"shortest session timeout for ZooKeeper clients, a `TIME` of at least 1s"),
 		fixed("zookeeper-max-session-timeout", &z.SessionTimeoutMax, usertext.Duration, "10m",

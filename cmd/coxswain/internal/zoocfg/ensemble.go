@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -91,38 +90,35 @@ func (t *translator) members() map[uint64]member {
 	return members
 }
 
-func readID(dataDir string) (uint64, error) {
-	text, err := readText(filepath.Join(dataDir, "myid"))
-	if err != nil {
-		return 0, err
+// self returns this server's ID and entry, if any.
+func (t *translator) self(members map[uint64]member, dataDir string) (id uint64, self member, standalone bool) {
+	if len(members) == 0 || len(members) == 1 && t.boolean("standaloneEnabled", true) {
+		for id, self := range members {
+			return id, self, true
+		}
+		return 0, member{}, true
 	}
-	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-	id, err := strconv.ParseUint(strings.TrimSpace(line), 10, 63)
-	if err != nil {
-		return 0, fmt.Errorf("want a server ID, not %.32q", line)
+	myid, err := ReadMyID(dataDir)
+	self, listed := members[myid.ID]
+	switch {
+	case err != nil:
+		t.fail("myid", "%v", err)
+	case myid.Absent:
+		t.fail("myid", "%s: no such file", MyIDFile(dataDir))
+	case !listed:
+		t.fail("myid", "there is no server.%d", myid.ID)
 	}
-	return id, nil
+	return myid.ID, self, false
 }
 
 // ensemble translates the membership and returns this server's entry, if any.
 func (t *translator) ensemble(dataDir string) member {
 	members := t.members()
-	ids := slices.Sorted(maps.Keys(members))
-	if len(ids) == 0 {
-		return member{}
-	}
-	if len(ids) == 1 && t.boolean("standaloneEnabled", true) {
-		return members[ids[0]]
-	}
-	id, err := readID(dataDir)
-	self, listed := members[id]
-	if err == nil && !listed {
-		err = fmt.Errorf("there is no server.%d", id)
-	}
-	if err != nil {
-		t.fail("myid", "%v", err)
+	id, self, standalone := t.self(members, dataDir)
+	if standalone {
 		return self
 	}
+	ids := slices.Sorted(maps.Keys(members))
 	var offset uint64
 	if ids[0] == 0 {
 		offset = 1
@@ -141,7 +137,7 @@ func (t *translator) ensemble(dataDir string) member {
 			t.fail(fmt.Sprint("server.", id), "all servers need the same list; use the real host and quorumListenOnAllIPs=true")
 		}
 		if !members[id].observer {
-			voters = append(voters, fmt.Sprintf("%d=%s", id+offset, members[id].raftAddr()))
+			voters = append(voters, fmt.Sprintf("%d=%s", id+offset, t.raftAddr(members[id])))
 		}
 	}
 	if t.given["join"] == "" || t.given["join"] == "false" {
@@ -152,17 +148,23 @@ func (t *translator) ensemble(dataDir string) member {
 
 // peerPorts runs Raft on the quorum port. Servers that share a host cannot all use the default
 // native and admin ports, so they serve native clients on the otherwise unused election port.
+// During a take-over, ZooKeeper still uses both.
 func (t *translator) peerPorts(self member, members map[uint64]member) {
+	shared := slices.ContainsFunc(slices.Collect(maps.Values(members)), func(other member) bool { return other.host == self.host && other != self })
+	if t.takeOver {
+		if shared && t.given["raft-addr"] == "" {
+			t.fail("server.N", "members share a host, so a take-over needs --members, --raft-addr, --client-addr and --admin-addr")
+		}
+		t.set("raft-addr", t.raftAddr(self))
+		return
+	}
 	t.set("raft-addr", self.raftAddr())
 	if t.boolean("quorumListenOnAllIPs", false) {
 		t.set("raft-addr", "0.0.0.0:"+self.quorumPort)
 		t.set("advertise-raft-addr", self.raftAddr())
 	}
-	for _, other := range members {
-		if other.host == self.host && other != self {
-			t.set("client-addr", "127.0.0.1:"+self.electionPort)
-			t.set("admin-addr", "off")
-			return
-		}
+	if shared {
+		t.set("client-addr", "127.0.0.1:"+self.electionPort)
+		t.set("admin-addr", "off")
 	}
 }

@@ -35,18 +35,10 @@ type Config struct {
 
 // Load translates file. The given settings take precedence and are omitted from the result.
 func Load(file string, given map[string]string, getenv func(string) string) (*Config, error) {
-	static, err := readProperties(file)
+	t, err := newTranslator(file, given, getenv)
 	if err != nil {
 		return nil, err
 	}
-	t := &translator{
-		Config: Config{Settings: map[string]string{}, Passwords: map[string]string{}},
-		values: map[string]string{}, given: given,
-	}
-	for _, variable := range []string{"JAVA_TOOL_OPTIONS", "JAVA_OPTS", "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS"} {
-		maps.Copy(t.values, systemProperties(getenv(variable)))
-	}
-	maps.Copy(t.values, static)
 	t.checkScripts(filepath.Dir(file))
 	self := t.ensemble(t.dataDir())
 	t.clientPorts(self)
@@ -67,6 +59,24 @@ type translator struct {
 	values map[string]string // keys not yet translated
 	given  map[string]string
 	errs   []error
+
+	takeOver bool // ZooKeeper runs beside the server
+}
+
+func newTranslator(file string, given map[string]string, getenv func(string) string) (*translator, error) {
+	static, err := readProperties(file)
+	if err != nil {
+		return nil, err
+	}
+	t := &translator{
+		Config: Config{Settings: map[string]string{}, Passwords: map[string]string{}},
+		values: map[string]string{}, given: given,
+	}
+	for _, variable := range []string{"JAVA_TOOL_OPTIONS", "JAVA_OPTS", "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS"} {
+		maps.Copy(t.values, systemProperties(getenv(variable)))
+	}
+	maps.Copy(t.values, static)
+	return t, nil
 }
 
 func (t *translator) fail(key, format string, args ...any) {
@@ -135,6 +145,9 @@ func (t *translator) dataDir() string {
 		t.fail("dataDir", "not set")
 	}
 	t.set("data-dir", filepath.Join(dir, "coxswain"))
+	if t.detectTakeOver(dir); t.takeOver {
+		return dir
+	}
 	_, err := os.Stat(t.setting("data-dir"))
 	if old, _ := os.ReadDir(filepath.Join(dir, "version-2")); err != nil && len(old) > 0 {
 		t.warn("the ZooKeeper data in %q is not loaded; run coxswain import --from-zookeeper-dir before clients connect", dir)
@@ -187,7 +200,7 @@ func (t *translator) clientPort(key, listed string) string {
 
 func wildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// adminPort moves the admin port only if the AdminServer is configured explicitly.
+// adminPort moves the admin port only if the AdminServer is configured explicitly and not running.
 func (t *translator) adminPort() {
 	explicit := t.values["admin.enableServer"]+t.values["admin.serverPort"]+t.values["admin.serverAddress"] != ""
 	enabled := t.boolean("admin.enableServer", true)
@@ -200,7 +213,7 @@ func (t *translator) adminPort() {
 	if !enabled || addr == "" {
 		addr = "off"
 	}
-	if explicit {
+	if explicit && !t.takeOver {
 		t.set("admin-addr", addr)
 	}
 }

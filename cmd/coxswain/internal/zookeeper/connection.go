@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,8 @@ type connection struct {
 	inFlight []call // the oldest first
 	xid      int32  // of the newest request
 	deadline time.Time
+	session  uint64
+	password []byte
 	zxid     znode.Zxid // the newest that was seen
 
 	// notified is called with each change of a node that is watched.
@@ -57,6 +60,11 @@ func connect(ctx context.Context, addr, credentials string) (*connection, error)
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { socket.Close() })
+	return handshake(socket, credentials)
+}
+
+// handshake opens a session over socket, which it closes on failure.
+func handshake(socket net.Conn, credentials string) (*connection, error) {
 	c := &connection{socket: socket, frames: wire.NewFrameReader(socket, wire.DiscardMax), notified: func(jute.Notification) {}}
 	if err := c.open(credentials); err != nil {
 		socket.Close()
@@ -81,6 +89,8 @@ func (c *connection) open(credentials string) error {
 		return fmt.Errorf("this is no ZooKeeper server: %w", err)
 	case r.SessionID == 0:
 		return errors.New("the server has opened no session")
+	default:
+		c.session, c.password = r.SessionID, bytes.Clone(r.Password)
 	}
 	if credentials == "" {
 		return nil

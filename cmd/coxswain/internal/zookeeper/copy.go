@@ -80,14 +80,22 @@ func (c *Copy) Problems(most int) (first []Problem, count int) {
 		}
 	}
 	for r := range c.Nodes() {
-		err := admin.CheckImported(r)
-		if detailed, ok := errors.AsType[*client.Error](err); ok && detailed.Detail != "" {
-			found.add(r.Path, detailed.Detail)
-		} else if err != nil {
-			found.add(r.Path, err.Error())
+		if reason := Unsupported(r); reason != "" {
+			found.add(r.Path, reason)
 		}
 	}
 	return found.first, found.count
+}
+
+// Unsupported returns why a cluster cannot import r, or "".
+func Unsupported(r *znode.Record) string {
+	err := admin.CheckImported(r)
+	if detailed, ok := errors.AsType[*client.Error](err); ok && detailed.Detail != "" {
+		return detailed.Detail
+	} else if err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // list keeps the first problems.

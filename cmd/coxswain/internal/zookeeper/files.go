@@ -25,15 +25,20 @@ func FromFiles(tree *datadir.Tree) *Copy {
 	slices.SortFunc(nodes, func(a, b *datadir.Node) int { return nodepath.Compare(a.Path, b.Path) })
 	c.all = func(yield func(*znode.Record) bool) {
 		for _, n := range nodes {
-			r := znode.Record{
-				Path: n.Path, Data: n.Data, Null: n.Data == nil, ACL: listOf(n.ACL), Czxid: n.Czxid, Mzxid: n.Mzxid, Pzxid: n.Pzxid,
-				CtimeMS: n.CtimeMS, MtimeMS: n.MtimeMS, Version: counter(n.Version), Aversion: counter(n.Aversion), Created: int64(n.Created),
-				Kind: n.Kind, TTLMS: n.TTLMS,
-			}
+			r := RecordOf(n)
 			if !yield(&r) {
 				return
 			}
 		}
 	}
 	return c
+}
+
+// RecordOf converts a node. The record shares its data.
+func RecordOf(n *datadir.Node) znode.Record {
+	return znode.Record{
+		Path: n.Path, Data: n.Data, Null: n.Data == nil, ACL: listOf(n.ACL), Czxid: n.Czxid, Mzxid: n.Mzxid, Pzxid: n.Pzxid,
+		CtimeMS: n.CtimeMS, MtimeMS: n.MtimeMS, Version: counter(n.Version), Aversion: counter(n.Aversion), Created: int64(n.Created),
+		Kind: n.Kind, Owner: n.Owner, TTLMS: n.TTLMS,
+	}
 }

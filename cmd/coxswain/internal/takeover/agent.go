@@ -1,0 +1,196 @@
+package takeover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/state"
+)
+
+const (
+	// urgentEvery is the polling interval for whatever clients may be waiting on.
+	urgentEvery = 20 * time.Millisecond
+	// routineEvery is the interval of other polls, and of heartbeats.
+	routineEvery = 500 * time.Millisecond
+	// commitTimeout bounds the wait for a quorum. It spans many elections.
+	commitTimeout = 8 * time.Second
+)
+
+// Agent watches the ZooKeeper member beside a server, and takes over its client ports.
+type Agent struct {
+	local  *zoocfg.Server
+	prober *prober
+	ports  map[string]*port
+	log    zerolog.Logger
+
+	begun, holdsPorts atomic.Bool
+
+	// Owned by Run.
+	probedAt time.Time
+	phase    migration.Phase
+	warning  string
+}
+
+// NewAgent returns the agent for a server with the given configuration, whose Listen must then be
+// set to [Agent.Listen].
+func NewAgent(local *zoocfg.Server, config *server.Config, log zerolog.Logger) (a *Agent, err error) {
+	if config.ZooKeeperAddr != local.Addr || config.ZooKeeper.SecureAddr != local.SecureAddr {
+		return nil, errors.New("a take-over uses ZooKeeper's own client addresses; remove --zookeeper-addr and --zookeeper-secure-addr")
+	}
+	a = &Agent{local: local, ports: map[string]*port{}, log: log}
+	for _, addr := range []string{local.Addr, local.SecureAddr} {
+		if addr == "" {
+			continue
+		}
+		if a.ports[addr], err = newPort(addr); err != nil {
+			return nil, err
+		}
+	}
+	a.prober, err = newProber(local, config.ZooKeeper.TLS)
+	return a, err
+}
+
+// Listen is like net.Listen, but leaves it to [Agent.Run] to bind ZooKeeper's addresses.
+func (a *Agent) Listen(network, addr string) (net.Listener, error) {
+	if p := a.ports[addr]; p != nil {
+		return p, nil
+	}
+	return net.Listen(network, addr)
+}
+
+// Begin waits until s is ready and reserves its cluster for the take-over, unless that is done.
+func (a *Agent) Begin(ctx context.Context, s *server.Server) error {
+	if err := s.Ready(ctx); err != nil {
+		return err
+	}
+	for {
+		used := s.Status().Zxid != 0 // before the phase, because a copy also raises the zxid
+		st := s.Migration()
+		switch {
+		case st.Phase == migration.None && used:
+			return errors.New("--take-over, which a retired myid implies, requires a new cluster; use an empty --data-dir, or pass --take-over=false")
+		case len(a.local.Blockers) > 0 && (st.Phase == migration.None || st.Phase.BeforeSwitch()):
+			return errors.New(strings.Join(a.local.Blockers, "\n"))
+		case st.Phase.BeforeSwitch() && !st.SameEnsemble(a.local.Ensemble):
+			return errOtherEnsemble
+		case st.Phase != migration.None:
+			a.begun.Store(true)
+			return nil
+		}
+		err := s.RaiseLevel(ctx, uint64(state.LevelNewest))
+		if err == nil {
+			err = s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Begin, Members: a.local.Ensemble})
+		}
+		if err != nil && !errors.Is(err, migration.ErrOutdated) {
+			a.log.Warn().Err(err).Msg("cannot begin the take-over yet")
+			if err := pause(ctx, routineEvery); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+var errOtherEnsemble = errors.New("zoo.cfg lists other members than when the take-over began; correct it, or run coxswain zookeeper abort")
+
+// Run binds and releases the ports and reports the member's condition, until ctx is done.
+func (a *Agent) Run(ctx context.Context, s *server.Server) {
+	for interval := time.Duration(0); pause(ctx, interval) == nil; {
+		var st migration.State
+		if a.begun.Load() { // until then, the server may be replaying earlier phases
+			st = s.Migration()
+		}
+		if st.Phase != a.phase {
+			a.phase = st.Phase
+			a.log.Info().Str("phase", string(st.Phase)).Str("next", st.NextStep()).Msg("ZooKeeper migration")
+		}
+		switch err := a.step(ctx, s, &st); {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil && !errors.Is(err, migration.ErrOutdated) && err.Error() != a.warning && ctx.Err() == nil:
+			a.warning = err.Error()
+			a.log.Warn().Err(err).Msg("cannot watch the ZooKeeper member")
+		}
+		if interval = urgentEvery; st.Phase == migration.Serving && a.holdsPorts.Load() || st.Phase.Final() && !a.holdsPorts.Load() {
+			interval = routineEvery
+		}
+	}
+}
+
+func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State) error {
+	myid, unreadable := zoocfg.ReadMyID(a.local.DataDir)
+	switch {
+	case myid.RetiredBy != 0 || st.Phase == migration.Serving:
+		// Binding any earlier would keep a member that merely restarts from coming back.
+		if err := a.bindPorts(); err != nil && !errors.Is(err, syscall.EADDRINUSE) {
+			return err
+		}
+	case st.Phase.Final() && unreadable == nil:
+		for _, p := range a.ports {
+			p.release()
+		}
+		a.holdsPorts.Store(false)
+	}
+	if !st.Allows(migration.Report, a.local.ID) {
+		return unreadable
+	}
+	self := st.Member(a.local.ID)
+	observed := a.observe(ctx, st, self.Retired && myid.RetiredBy == st.ID)
+	if observed == nil || *observed == self.Condition && !(self.Dead && self.RevivedBy(*observed)) {
+		return unreadable
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	a.probedAt = time.Time{} // if the report is outdated, observe again at once
+	return s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Report, Version: st.Version, Member: self.ID, Condition: *observed})
+}
+
+func (a *Agent) bindPorts() error {
+	for addr, p := range a.ports {
+		if err := p.bind(); err != nil {
+			return fmt.Errorf("ZooKeeper address %s: %w", addr, err)
+		}
+	}
+	a.holdsPorts.Store(true)
+	return nil
+}
+
+// observe returns the member's condition, or nil if no probe is due. ZooKeeper logs every probe.
+func (a *Agent) observe(ctx context.Context, st *migration.State, retired bool) *migration.Condition {
+	switching := st.Phase == migration.Armed && st.Member(st.Source).Condition == migration.Fenced
+	switch {
+	case a.holdsPorts.Load() && retired:
+		return new(migration.Fenced)
+	case a.holdsPorts.Load():
+		return new(migration.Idle)
+	case time.Since(a.probedAt) < routineEvery && (!switching || st.Member(a.local.ID).Silent()):
+		return nil
+	}
+	a.probedAt = time.Now()
+	observed := conditionOf(a.prober.word(ctx, "srvr"))
+	if observed == migration.Idle && a.local.ReadOnlyMode {
+		observed = migration.Unknown // it starts serving reads after a delay
+	}
+	return &observed
+}
+
+func newID() uint64 { return 1 + rand.Uint64N(1<<63) }
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}

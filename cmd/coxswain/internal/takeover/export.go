@@ -1,0 +1,146 @@
+package takeover
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire/jute"
+	"github.com/coxswain-io/coxswain/wire/jute/datadir"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// exported returns the nodes that go back to ZooKeeper, parents first.
+func exported(st *state.State) iter.Seq[*znode.Node] {
+	return func(yield func(*znode.Node) bool) {
+		st.Tree().Walk("/", "", func(n *znode.Node) bool { return access.Reserved(n.Path()) || yield(n) })
+	}
+}
+
+// writeSnapshot includes the sessions that cannot be resumed, so that their locks are not released
+// before their clients stop relying on them.
+func writeSnapshot(w io.Writer, st *state.State) error {
+	timeouts := map[uint64]int32{}
+	st.Sessions().Each(0, func(s session.Info) bool {
+		timeouts[uint64(s.ID)] = int32(s.TimeoutMS)
+		return true
+	})
+	return datadir.WriteSnapshot(w, timeouts, func(yield func(*datadir.Node) bool) {
+		var out datadir.Node
+		for n := range exported(st) {
+			if convert(n.Record(), &out); !yield(&out) {
+				return
+			}
+		}
+	})
+}
+
+// convert reuses the memory of out.
+func convert(r znode.Record, out *datadir.Node) {
+	*out = datadir.Node{
+		Path: r.Path, Data: r.Data, ACL: out.ACL[:0], Czxid: r.Czxid, Mzxid: r.Mzxid, Pzxid: r.Pzxid, CtimeMS: r.CtimeMS, MtimeMS: r.MtimeMS,
+		Version: int32(r.Version), Aversion: int32(r.Aversion), Created: uint32(r.Created), Kind: r.Kind, Owner: r.Owner, TTLMS: r.TTLMS,
+	}
+	if r.Data == nil && !r.Null {
+		out.Data = []byte{}
+	}
+	if r.ACL == nil {
+		out.ACL = append(out.ACL, jute.OpenACL)
+	}
+	for _, e := range r.ACL {
+		out.ACL = append(out.ACL, jute.ACL{Perms: int32(e.Perms), Scheme: e.ID.Scheme, ID: e.ID.Name})
+	}
+}
+
+// examplesMax is the number of nodes or sessions that a message names.
+const examplesMax = 10
+
+// tally counts nodes or sessions and remembers the first few.
+type tally struct {
+	n        int
+	examples []string
+}
+
+func (t *tally) addIf(matches bool, name string) {
+	if !matches {
+		return
+	}
+	if t.n++; t.n <= examplesMax {
+		t.examples = append(t.examples, nodepath.Printable(name))
+	}
+}
+
+// describe appends a line to lines, unless the tally is empty.
+func (t *tally) describe(lines []string, what string) []string {
+	if t.n == 0 {
+		return lines
+	}
+	list := strings.Join(t.examples, ", ")
+	if t.n > examplesMax {
+		list += ", …"
+	}
+	return append(lines, fmt.Sprintf("%s: %d (%s)", what, t.n, list))
+}
+
+// losses is what a hand-back would not preserve.
+type losses struct {
+	pause                                     time.Duration
+	settings, unprotected, userACLs           tally
+	overflowing, ttl, passwords, shortTimeout tally
+}
+
+func lossesOf(st *state.State, local *zoocfg.Server) *losses {
+	l := &losses{pause: handBackPause(st.Tree().Len(), st.Tree().DataBytes())}
+	for _, root := range []string{access.UserRoot, access.RoleRoot, access.NamespaceRoot, access.QuotaRoot} {
+		st.Tree().Children(root, "", func(_ string, n *znode.Node) bool {
+			l.settings.addIf(true, strings.TrimPrefix(n.Path(), nodepath.Parent(root)+"/"))
+			return true
+		})
+	}
+	for n := range exported(st) {
+		acl, stat := n.ACL(), n.Stat()
+		users := count(acl, func(e access.Entry) bool { return e.ID.Scheme == access.User })
+		// A required login restricts every entry that ZooKeeper would honor on its own.
+		l.unprotected.addIf(st.Access().Required() && (acl == nil || users < len(acl)), n.Path())
+		l.userACLs.addIf(users > 0, n.Path())
+		l.overflowing.addIf(max(stat.Version, stat.Aversion, n.Created()) > math.MaxInt32, n.Path())
+		l.ttl.addIf(stat.Kind == znode.TTL && !local.ExtendedTypes, n.Path())
+	}
+	_, _, sessions, _ := st.Sessions().Snapshot()
+	for _, s := range sessions {
+		resumable := s.Secret == session.ZooKeeperSecret(s.ID)
+		l.passwords.addIf(!resumable, s.ID.String())
+		l.shortTimeout.addIf(resumable && s.TimeoutMS <= (l.pause+reconnectDelay).Milliseconds(), s.ID.String())
+	}
+	return l
+}
+
+func (l *losses) warnings() []string {
+	lines := l.settings.describe(nil, "Users, roles, namespaces and quotas that do not go back")
+	lines = l.unprotected.describe(lines, "Nodes that lose the protection of logins and roles")
+	lines = l.userACLs.describe(lines, "Nodes whose user: ACL entries will match nobody")
+	lines = l.passwords.describe(lines, "Sessions that will expire, because they are native or were opened without --keep-way-back")
+	return l.shortTimeout.describe(lines, "Sessions whose clients may give up during the pause")
+}
+
+// blockers returns why the hand-back must not proceed.
+func (l *losses) blockers(allowUnprotected bool) error {
+	lines := l.overflowing.describe(nil, "recreate the nodes whose counters exceed ZooKeeper's 31 bits")
+	lines = l.ttl.describe(lines, "set extendedTypesEnabled=true in zoo.cfg, or delete the TTL nodes")
+	if l.unprotected.n > 0 && !allowUnprotected {
+		lines = append(lines, "nodes would lose protection; review their ACLs and confirm with --allow-unprotected")
+	}
+	if lines == nil {
+		return nil
+	}
+	return errors.New(strings.Join(lines, "\n"))
+}

@@ -1,0 +1,244 @@
+package takeover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute/datadir"
+)
+
+const (
+	// partBytesMax is the size at which a part of the copy is sent. The last node may exceed it.
+	partBytesMax = 1 << 20
+	// readTriesMax is the number of consecutive failures to read the files at which follow exits.
+	// Snapshots, purges and elections cause single ones.
+	readTriesMax = 10
+)
+
+// follower is a running follow command.
+type follower struct {
+	*Operator
+	ignoreDigest bool
+
+	source   *source // nil until loaded, and after a read error
+	failures int     // consecutive read errors
+	id       uint64  // of its latest Follow command, or 0
+	synced   bool    // the cluster contains everything in source
+	verified bool    // and a comparison has confirmed it
+	sentAt   time.Time
+}
+
+// Follow copies the local member into the cluster, arms the take-over, and returns after the switch.
+func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
+	f := &follower{Operator: o, ignoreDigest: ignoreDigest}
+	err := o.repeat(ctx, func(v *view) (bool, error) {
+		if v.Phase != migration.Serving {
+			if err := f.step(ctx, v); err != nil {
+				return false, err
+			}
+		}
+		if v.Phase == migration.Serving {
+			o.say("coxswain has taken over at ZooKeeper's zxid %v", v.Zxid)
+		}
+		o.sayNext(v)
+		return v.Phase == migration.Serving, nil
+	})
+	if errors.As(err, new(unsupported)) {
+		disarmed := o.withView(ctx, func(v *view) error { return o.commit(ctx, v, migration.Command{Op: migration.Disarm, Follower: f.id}) })
+		return errors.Join(err, disarmed, errors.New("do not stop ZooKeeper: fix this and run follow again, or run coxswain zookeeper abort"))
+	}
+	return err
+}
+
+// step makes every observation after v was read, as the protocol requires.
+func (f *follower) step(ctx context.Context, v *view) error {
+	if f.id != 0 && v.Follower != f.id {
+		return migration.ErrReplaced
+	}
+	if !f.synced {
+		if err := f.resync(ctx, v); err != nil {
+			return err
+		}
+	}
+	final := v.Allows(migration.Open, f.Local.ID)
+	if _, err := f.catchUp(ctx, v, final); err != nil {
+		return err
+	}
+	switch {
+	case final:
+		return f.commit(ctx, v, migration.Command{Op: migration.Open, Follower: f.id})
+	case v.Member(v.Source).Condition == migration.Fenced && v.Phase != migration.Armed:
+		return errors.New(v.NextStep())
+	case v.Allows(migration.Arm, f.Local.ID):
+		return f.arm(ctx, v)
+	}
+	return nil
+}
+
+// resync becomes the follower and sends whatever the cluster lacks.
+func (f *follower) resync(ctx context.Context, v *view) error {
+	if !v.SameEnsemble(f.Local.Ensemble) {
+		return errOtherEnsemble
+	}
+	epoch, err := readEpoch(f.Local)
+	if err != nil {
+		return err
+	}
+	f.id, f.verified = 0, false // the command may be applied even if commit fails
+	if err := f.commit(ctx, v, migration.Command{Op: migration.Follow, Member: f.Local.ID, Epoch: epoch}); err != nil {
+		return err
+	}
+	f.id = v.Follower
+	if f.source == nil || f.source.epoch != epoch {
+		f.say("Reading %s", f.Local.DataDir)
+		if f.source, err = loadSource(f.Local, epoch); err != nil {
+			return f.readFailed(err)
+		}
+	}
+	paths, err := f.differences(ctx)
+	if err != nil {
+		return err
+	}
+	f.say("Copying %d nodes and %d sessions", len(paths), len(f.source.Sessions()))
+	f.sentAt = time.Time{}
+	return f.send(ctx, v, paths, slices.Sorted(maps.Keys(f.source.Sessions())), 0)
+}
+
+func (f *follower) readFailed(err error) error {
+	f.source, f.synced = nil, false
+	switch f.failures++; {
+	case errors.Is(err, datadir.ErrReconfigured):
+		return unsupported{err}
+	case f.failures >= readTriesMax:
+		return fmt.Errorf("%w\nfix this and run follow again, or run coxswain zookeeper abort", err)
+	}
+	return unavailable{err}
+}
+
+func (f *follower) differences(ctx context.Context) (paths []string, err error) {
+	err = f.request(ctx, "/backup", nil, func(r io.Reader) (err error) {
+		paths, err = f.source.differences(r)
+		return err
+	})
+	return paths, err
+}
+
+// catchUp copies the new transactions, and returns the sessions that they opened or closed.
+func (f *follower) catchUp(ctx context.Context, v *view, stopped bool) ([]uint64, error) {
+	began := time.Now()
+	paths, sessions, err := f.source.poll(stopped)
+	if err != nil {
+		return nil, f.readFailed(err)
+	}
+	f.failures = 0
+	if f.source.Zxid() == v.Zxid && began.Sub(f.sentAt) < routineEvery {
+		return nil, nil
+	}
+	f.sentAt = began
+	err = f.send(ctx, v, paths, sessions, began.UnixMilli())
+	f.Progress(fmt.Sprintf("zxid %v, lag %v", f.source.Zxid(), time.Since(began).Round(time.Millisecond)))
+	return sessions, err
+}
+
+// send copies the current state of the given paths and sessions, in as many parts as necessary.
+func (f *follower) send(ctx context.Context, v *view, paths []string, sessions []uint64, caughtUpMS int64) error {
+	f.synced = false
+	changes := changeQueue{source: f.source, sessions: sessions}
+	for _, path := range paths {
+		if n := f.source.Node(path); n != nil {
+			changes.nodes = append(changes.nodes, n)
+		} else {
+			changes.deleted = append(changes.deleted, path)
+		}
+	}
+	for !f.synced {
+		part := migration.Command{Op: migration.Copy, Follower: f.id, Number: v.Parts, Zxid: f.source.Zxid()}
+		if err := changes.fill(&part); err != nil {
+			return err
+		}
+		if changes.len() == 0 {
+			part.CaughtUpMS = caughtUpMS
+		} else {
+			f.Progress(fmt.Sprintf("%d of %d nodes", len(paths)-len(changes.nodes), len(paths)))
+		}
+		if err := f.commit(ctx, v, part); err != nil {
+			return err
+		}
+		f.synced = changes.len() == 0
+	}
+	return nil
+}
+
+// changeQueue holds the changes that have not been sent yet.
+type changeQueue struct {
+	source   *source
+	deleted  []string
+	nodes    []*datadir.Node
+	sessions []uint64
+}
+
+func (q *changeQueue) len() int { return len(q.deleted) + len(q.nodes) + len(q.sessions) }
+
+// fill moves as many changes as fit into part, deletions first.
+func (q *changeQueue) fill(part *migration.Command) (err error) {
+	var encoded []byte
+	for n, size := 0, 0; n < migration.ListMax && size < partBytesMax && q.len() > 0 && err == nil; n++ {
+		switch {
+		case len(q.deleted) > 0:
+			size += len(q.deleted[0])
+			part.Deleted, q.deleted = append(part.Deleted, q.deleted[0]), q.deleted[1:]
+		case len(q.nodes) > 0:
+			r := asStored(q.nodes[0])
+			encoded, err = wire.AppendRecord(encoded[:0], &r), checkNode(r)
+			size += len(encoded)
+			part.Nodes, q.nodes = append(part.Nodes, r), q.nodes[1:]
+		default:
+			id, timeoutMS := q.sessions[0], q.source.Sessions()[q.sessions[0]]
+			err = checkSession(id, timeoutMS)
+			part.Sessions, q.sessions = append(part.Sessions, migration.Session{ID: session.ID(id), TimeoutMS: int64(timeoutMS)}), q.sessions[1:]
+		}
+	}
+	return err
+}
+
+// arm proves that the files are live and contain everything that was committed without the source.
+func (f *follower) arm(ctx context.Context, v *view) error {
+	var marker uint64
+	if err := f.request(ctx, ControlPath+"marker", []byte{}, into(&marker)); err != nil {
+		return fmt.Errorf("opening a ZooKeeper session: %w", err)
+	}
+	sessions, err := f.catchUp(ctx, v, false)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(sessions, marker) {
+		return fmt.Errorf("a new ZooKeeper session is missing from the log in %s; check that the running server uses this zoo.cfg", f.Local.LogDir)
+	}
+	if !f.verified {
+		if err := f.verify(ctx); err != nil {
+			return err
+		}
+	}
+	return f.commit(ctx, v, migration.Command{Op: migration.Arm, Follower: f.id})
+}
+
+func (f *follower) verify(ctx context.Context) error {
+	f.say("Comparing both sides")
+	if err := f.source.VerifyDigest(); err != nil && !f.ignoreDigest {
+		return fmt.Errorf("%w; if ZooKeeper itself logs digest mismatches, use --ignore-digest", err)
+	}
+	paths, err := f.differences(ctx)
+	if err == nil && len(paths) > 0 {
+		err = fmt.Errorf("%d nodes differ between ZooKeeper and the copy, such as %q; run follow again", len(paths), paths[0])
+	}
+	f.verified = err == nil
+	return err
+}

@@ -1,0 +1,150 @@
+package takeover
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/migration"
+)
+
+// Operator runs a migration command beside one ZooKeeper member.
+type Operator struct {
+	Local *zoocfg.Server
+	// Do sends a request to the local server's admin socket, and fails unless the status is 200.
+	Do func(*http.Request) (*http.Response, error)
+	// Print shows a line, and Progress a transient status.
+	Print, Progress func(string)
+
+	printed string
+}
+
+// unavailable is a failure to reach the cluster, which long-running commands outlast.
+type unavailable struct{ error }
+
+func transient(err error) bool {
+	return errors.As(err, new(unavailable)) || errors.Is(err, migration.ErrOutdated)
+}
+
+// say prints a line, unless it repeats the previous one.
+func (o *Operator) say(format string, args ...any) {
+	if line := fmt.Sprintf(format, args...); line != o.printed {
+		o.printed = line
+		o.Print(line)
+	}
+}
+
+func (o *Operator) sayNext(v *view) {
+	o.say("Phase: %s. Next: %s", v.Phase, cmp.Or(v.NextStep(), "nothing; the take-over is complete"))
+}
+
+// request passes the response body to read. Without a request body it sends a GET.
+func (o *Operator) request(ctx context.Context, path string, body []byte, read func(io.Reader) error) error {
+	method := http.MethodGet
+	if body != nil {
+		method = http.MethodPost
+	}
+	request, err := http.NewRequestWithContext(ctx, method, "http://coxswain"+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	response, err := o.Do(request)
+	if err != nil {
+		return unavailable{err}
+	}
+	defer response.Body.Close()
+	if err := read(response.Body); err != nil {
+		return unavailable{err}
+	}
+	return nil
+}
+
+func into(result any) func(io.Reader) error {
+	return func(r io.Reader) error { return json.NewDecoder(r).Decode(result) }
+}
+
+// view returns the current state, after checking that the server belongs to the local member.
+func (o *Operator) view(ctx context.Context) (*view, error) {
+	v := new(view)
+	if err := o.request(ctx, ControlPath+"state", nil, into(v)); err != nil {
+		return nil, err
+	}
+	if !sameDir(v.DataDir, o.Local.DataDir) {
+		return nil, fmt.Errorf("the server runs beside the ZooKeeper in %q, not %q; check zoo.cfg and --data-dir", v.DataDir, o.Local.DataDir)
+	}
+	return v, nil
+}
+
+// commit applies c, which is based on v, and updates v.
+func (o *Operator) commit(ctx context.Context, v *view, c migration.Command) error {
+	c.ID, c.Version = newID(), v.Version
+	var refusal migration.Refusal
+	if err := o.request(ctx, ControlPath+"command", c.AppendTo(nil), into(&refusal)); err != nil {
+		return err
+	}
+	if refusal != "" {
+		return refusal
+	}
+	v.State = v.Next(&c, 0)
+	return nil
+}
+
+// withView calls f with the current state, and again if that became outdated.
+func (o *Operator) withView(ctx context.Context, f func(*view) error) error {
+	for {
+		v, err := o.view(ctx)
+		if err == nil {
+			err = f(v)
+		}
+		if !errors.Is(err, migration.ErrOutdated) {
+			return err
+		}
+	}
+}
+
+// repeat calls step with the current state until it is done. Once it has reached the server, it
+// outlasts restarts and elections.
+func (o *Operator) repeat(ctx context.Context, step func(*view) (done bool, err error)) error {
+	for reached := false; ; {
+		done := false
+		v, err := o.view(ctx)
+		if err == nil {
+			reached = true
+			done, err = step(v)
+		}
+		interval := urgentEvery
+		switch {
+		case err == nil && done, err != nil && !(reached && transient(err)):
+			return err
+		case errors.As(err, new(unavailable)) && ctx.Err() == nil:
+			o.say("Retrying: %v", err)
+			interval = routineEvery
+		}
+		if err := pause(ctx, interval); err != nil {
+			return err
+		}
+	}
+}
+
+// unreachable returns the number of servers that do not respond.
+func (o *Operator) unreachable(ctx context.Context) (int, error) {
+	var cluster health.Cluster
+	err := o.request(ctx, "/cluster", nil, into(&cluster))
+	return count(cluster.Servers, func(s health.Server) bool { return !s.Answers }), err
+}
+
+func count[T any](list []T, match func(T) bool) (n int) {
+	for _, v := range list {
+		if match(v) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,102 @@
+package takeover
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+)
+
+const (
+	probeTimeout     = 5 * time.Second // a JVM's first TLS handshake can take seconds
+	wordResponseMax  = 1 << 20         // mntr prints about 30 KB
+	notServingPrefix = "This ZooKeeper instance is not currently serving"
+)
+
+// prober connects to the ZooKeeper member on this machine.
+type prober struct {
+	addr string
+	tls  *tls.Config // nil if there is a plaintext port
+}
+
+// newProber uses ZooKeeper's own key store if the member has only a TLS port.
+func newProber(local *zoocfg.Server, keys tlsfiles.Files) (*prober, error) {
+	p := &prober{addr: cmp.Or(local.Addr, local.SecureAddr)}
+	if local.Addr != "" {
+		return p, nil
+	}
+	keys.Key = cmp.Or(keys.Key, keys.Cert)
+	credentials, err := tlsfiles.Load(keys, "ZooKeeper port", zerolog.Nop())
+	if err != nil {
+		return nil, err
+	}
+	if p.tls, err = credentials.ClientConfig(p.addr); err != nil {
+		return nil, err
+	}
+	// A listen address is no host name, so pin the certificate instead.
+	p.tls.MinVersion, p.tls.InsecureSkipVerify = tls.VersionTLS12, true
+	p.tls.VerifyConnection = func(s tls.ConnectionState) error {
+		if !bytes.Equal(s.PeerCertificates[0].Raw, p.tls.Certificates[0].Certificate[0]) {
+			return errors.New("ZooKeeper presents a certificate other than the one in the key store")
+		}
+		return nil
+	}
+	return p, nil
+}
+
+func (p *prober) dial(ctx context.Context) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: probeTimeout}
+	if p.tls != nil {
+		return (&tls.Dialer{NetDialer: dialer, Config: p.tls}).DialContext(ctx, "tcp", p.addr)
+	}
+	return dialer.DialContext(ctx, "tcp", p.addr)
+}
+
+// word returns the response to a four-letter word.
+func (p *prober) word(ctx context.Context, word string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	socket, err := p.dial(ctx)
+	if err != nil {
+		return "", err
+	}
+	context.AfterFunc(ctx, func() { socket.Close() })
+	if _, err := io.WriteString(socket, word); err != nil {
+		return "", err
+	}
+	response, err := io.ReadAll(io.LimitReader(socket, wordResponseMax))
+	return string(response), err
+}
+
+// conditionOf interprets the result of srvr.
+func conditionOf(response string, err error) migration.Condition {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED), strings.HasPrefix(response, notServingPrefix):
+		return migration.Idle
+	case field(response, "Mode:") != "":
+		return migration.Active
+	}
+	return migration.Unknown
+}
+
+// field returns the rest of the line that starts with name.
+func field(response, name string) string {
+	for line := range strings.Lines(response) {
+		if value, found := strings.CutPrefix(line, name); found {
+			return strings.TrimSpace(value)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,131 @@
+package takeover
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
+	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute/datadir"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// source is the content of a running member's files, within one epoch.
+type source struct {
+	*datadir.Follower
+	local *zoocfg.Server
+	epoch uint64
+}
+
+var errElection = errors.New("ZooKeeper held an election")
+
+// readEpoch combines two files: a member writes the first before a new leader can truncate its log,
+// and the second afterwards.
+func readEpoch(local *zoocfg.Server) (epoch uint64, _ error) {
+	if local.Standalone {
+		return 0, nil
+	}
+	for _, name := range []string{"acceptedEpoch", "currentEpoch"} {
+		text, err := os.ReadFile(filepath.Join(local.DataDir, versionDir, name))
+		if err != nil {
+			return 0, err
+		}
+		n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
+		if err != nil {
+			return 0, fmt.Errorf("%s: %w", name, err)
+		}
+		epoch = epoch<<32 | n
+	}
+	return epoch, nil
+}
+
+// loadSource reads the files. epoch must have been read beforehand.
+func loadSource(local *zoocfg.Server, epoch uint64) (*source, error) {
+	files, err := datadir.Follow(os.DirFS(local.DataDir), os.DirFS(local.LogDir))
+	if err != nil {
+		return nil, fmt.Errorf("reading ZooKeeper's files in %s: %w", local.DataDir, err)
+	}
+	return &source{files, local, epoch}, nil
+}
+
+// poll is like Poll, but also fails after an election.
+func (s *source) poll(stopped bool) (paths []string, sessions []uint64, err error) {
+	paths, sessions, err = s.Poll(stopped)
+	switch epoch, unreadable := readEpoch(s.local); {
+	case unreadable != nil:
+		err = unreadable
+	case epoch != s.epoch && !errors.Is(err, datadir.ErrReconfigured):
+		err = errElection
+	}
+	return paths, sessions, err
+}
+
+// differences returns the paths at which a backup differs from s, in ascending order.
+func (s *source) differences(from io.Reader) (paths []string, _ error) {
+	stored, err := backup.NewReader(from)
+	if err != nil {
+		return nil, err
+	}
+	equal := map[*datadir.Node]bool{}
+	var got, want []byte
+	for r, err := range stored.Nodes() {
+		if err != nil {
+			return nil, err
+		}
+		n := s.Node(r.Path)
+		if n == nil {
+			paths = append(paths, r.Path)
+			continue
+		}
+		r.TouchMS, r.NumChildren = 0, 0
+		got, want = wire.AppendRecord(got[:0], &r), wire.AppendRecord(want[:0], new(asStored(n)))
+		equal[n] = bytes.Equal(got, want)
+	}
+	for n := range s.Nodes() {
+		if !equal[n] {
+			paths = append(paths, n.Path)
+		}
+	}
+	slices.Sort(paths)
+	return paths, nil
+}
+
+// asStored returns n with the normalizations that a cluster applies.
+func asStored(n *datadir.Node) znode.Record {
+	r := zookeeper.RecordOf(n)
+	r.Created = max(r.Created, int64(n.NumChildren))
+	if len(r.ACL) > 1 {
+		if distinct, err := r.ACL.Resolve(nil); err == nil {
+			r.ACL = distinct
+		}
+	}
+	return r
+}
+
+// unsupported is a node or session that a cluster cannot take over.
+type unsupported struct{ error }
+
+func checkNode(r znode.Record) error {
+	r.Kind = znode.Persistent // unlike an import, a take-over accepts ephemeral nodes
+	if reason := zookeeper.Unsupported(&r); reason != "" {
+		return unsupported{errors.New(zookeeper.Problem{Path: r.Path, Reason: reason}.String())}
+	}
+	return nil
+}
+
+func checkSession(id uint64, timeoutMS int32) error {
+	if timeoutMS > session.MaxTimeoutMS {
+		return unsupported{fmt.Errorf("session %v has a timeout of %d ms, and the limit is %d", session.ID(id), timeoutMS, session.MaxTimeoutMS)}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package zoocfg
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/usertext"
+)
+
+// takeOverRaftPort is the default Raft port. ZooKeeper still needs its quorum port.
+const takeOverRaftPort = "7182"
+
+// Server describes the ZooKeeper server that a configuration belongs to.
+type Server struct {
+	ID               uint64             // 1 if it is standalone
+	Ensemble         []migration.Member // by ID
+	Standalone       bool
+	DataDir, LogDir  string
+	Addr, SecureAddr string // either may be empty
+	Tick             time.Duration
+	ReadOnlyMode     bool
+	ExtendedTypes    bool     // TTL nodes are enabled
+	Blockers         []string // settings that rule out a take-over
+}
+
+// ReadServer reads the parts of file that a migration depends on.
+func ReadServer(file string, getenv func(string) string) (*Server, error) {
+	t, err := newTranslator(file, nil, getenv)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{DataDir: t.dataDir(), Tick: time.Duration(t.number("tickTime", defaultTickMS, 1<<31-1)) * time.Millisecond}
+	s.LogDir = cmp.Or(t.take("dataLogDir"), s.DataDir)
+	members := t.members()
+	var self member
+	if s.ID, self, s.Standalone = t.self(members, s.DataDir); s.Standalone {
+		s.ID, members = 1, map[uint64]member{1: {}}
+	}
+	for _, id := range slices.Sorted(maps.Keys(members)) {
+		s.Ensemble = append(s.Ensemble, migration.Member{ID: id, Voter: !members[id].observer})
+	}
+	s.Addr, s.SecureAddr = t.clientPort("clientPort", self.client), t.clientPort("secureClientPort", self.secure)
+	s.ReadOnlyMode, s.ExtendedTypes = t.boolean(readOnlyKey, false), t.boolean("extendedTypesEnabled", false)
+	for _, blocker := range []struct {
+		set  bool
+		text string
+	}{
+		{len(t.keys("group."))+len(t.keys("weight.")) > 0 || t.take("oraclePath") != "", "only majority quorums are supported; remove group.N, weight.N and oraclePath"},
+		{t.boolean("localSessionsEnabled", false), "local sessions are not logged and would expire; disable localSessionsEnabled"},
+		{strings.EqualFold(t.take("skipACL"), "yes"), "coxswain would start to enforce ACLs; disable skipACL"},
+		{t.boolean("emulate353TTLNodes", false), "TTL nodes in the 3.5.3 format are not supported; disable emulate353TTLNodes"},
+	} {
+		if blocker.set {
+			s.Blockers = append(s.Blockers, blocker.text)
+		}
+	}
+	if err := errors.Join(t.errs...); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return s, nil
+}
+
+// detectTakeOver makes a retired myid imply --take-over, so that a server that has lost its data
+// and its flags does not serve an empty tree on ZooKeeper's port.
+func (t *translator) detectTakeOver(dataDir string) {
+	if id, err := ReadMyID(dataDir); err == nil && id.RetiredBy != 0 {
+		t.set("take-over", "true")
+	}
+	t.takeOver, _ = usertext.Bool(cmp.Or(t.setting("take-over"), "false")) // the caller reports invalid values
+}
+
+func (t *translator) raftAddr(m member) string {
+	if t.takeOver {
+		return net.JoinHostPort(m.host, takeOverRaftPort)
+	}
+	return m.raftAddr()
+}
