@@ -37,8 +37,8 @@ func (l *locator) openBook(dir *dataDir, known *addresses) *addressbook.Book {
 	return l.book
 }
 
-// checkAddress refuses a start at another address than the cluster has for this server, because it may be that of a copied data directory.
-// given is the address in the configuration.
+// checkAddress rejects a configured address, given, that the cluster does not expect, because the
+// data directory may be a copy.
 func (l *locator) checkAddress(given string) error {
 	self, _ := l.book.Entry(l.cfg.ReplicaID)
 	if raftaddr.Canonical(self.Addr) != raftaddr.Canonical(given) {
@@ -68,7 +68,7 @@ func otherAddressRefusal(id uint64, known, given string) error {
 		"otherwise go back to the old address (--raft-addr, or --advertise-raft-addr)", id, known, given, id, given)}
 }
 
-// askAddresses asks all other members once where the servers are, this one among them.
+// askAddresses queries each peer once for all addresses, including this server's.
 func (l *locator) askAddresses() error {
 	var err error
 	askRunning(l.ctx, l.transport, l.cfg.question(), addrsOf(l.book.Entries()), func(id uint64, answer peerquery.Answer) {
@@ -79,10 +79,8 @@ func (l *locator) askAddresses() error {
 	return err
 }
 
-// UpdateMember notes the new raft address of a server that has been stopped, on this server and all others that run. When it is started
-// with that address, the cluster finds it there. UpdateMember needs no quorum.
-//
-// A change that would do harm is refused with a [*Refusal].
+// UpdateMember records a stopped server's new Raft address on all running members, so that it can
+// restart there. It needs no quorum, and returns a [*Refusal] if the change is unsafe.
 func (l *Log) UpdateMember(ctx context.Context, id uint64, raftAddr string) error {
 	return l.locator.move(ctx, id, raftAddr)
 }
@@ -122,7 +120,8 @@ func (l *locator) move(ctx context.Context, id uint64, raftAddr string) error {
 	return nil
 }
 
-// followers returns the addresses of the other servers that run, without the one that moves. It fails if one of them cannot follow it.
+// followers returns the addresses of the running peers, except the server being moved. It fails if
+// any of them does not support address changes.
 func (l *locator) followers(ctx context.Context, moving uint64) (map[uint64]string, error) {
 	others := addrsOf(l.book.Entries())
 	delete(others, moving)
@@ -142,7 +141,7 @@ func (l *locator) followers(ctx context.Context, moving uint64) (map[uint64]stri
 	return running, ctx.Err()
 }
 
-// checkFree refuses the address of another server.
+// checkFree rejects an address that another server uses.
 func checkFree(servers map[uint64]addressbook.Entry, id uint64, addr string) error {
 	for other, e := range servers {
 		if other != id && raftaddr.Canonical(e.Addr) == raftaddr.Canonical(addr) {
@@ -160,13 +159,13 @@ func addrsOf(servers map[uint64]addressbook.Entry) map[uint64]string {
 	return addrs
 }
 
-// MoveServers notes new raft addresses of servers, by id, in the data directory of one that does not run. When all servers of a cluster move
-// at once, each data directory needs the new addresses of all. It returns the addresses of all servers.
+// MoveServers records new Raft addresses, by ID, in a stopped server's data directory, and returns
+// all addresses. If the whole cluster moves, every directory needs every new address.
 func MoveServers(dataDirectory string, moved map[uint64]string) (map[uint64]string, error) {
 	if _, err := os.Stat(dataDirectory); err != nil {
 		return nil, err
 	}
-	if !(Config{DataDir: dataDirectory}).hasIdentity() { // openDataDir would make files in it
+	if !(Config{DataDir: dataDirectory}).hasIdentity() { // openDataDir would create files
 		return nil, &Refusal{Reason: ReasonUnknownMember, Detail: fmt.Sprintf("no server has run on data directory %s yet: "+
 			"start it with its new address", dataDirectory)}
 	}
@@ -201,8 +200,8 @@ func MoveServers(dataDirectory string, moved map[uint64]string) (map[uint64]stri
 	return addrsOf(servers), dir.writeAddresses(&addresses{RanAt: known.RanAt, Servers: servers})
 }
 
-// AdvertisedAddr returns the [Config].RaftAddr of a replica that listens on listen. advertise is the address by which an operator says
-// that others reach it, empty if that is listen. alone is set for a cluster of one, which may listen on every interface without it.
+// AdvertisedAddr returns the [Config].RaftAddr for a listen address and an optional advertised
+// address. A single-server cluster (alone) may listen on a wildcard without advertising an address.
 func AdvertisedAddr(listen, advertise string, alone bool) (string, error) {
 	addr := advertise
 	if addr == "" {

@@ -10,8 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// checkMemberAnswer says what the answer of another first member means for this replica, which has never run as far as its data
-// directory shows: why to ask again, why not to start, or neither. own is this replica's raft address.
+// checkMemberAnswer evaluates an initial member's response on first start. It returns a reason to
+// retry, a reason to abort, or neither. own is this replica's Raft address.
 func checkMemberAnswer(ctx context.Context, q peerquery.Question, own string, id uint64, addr string, a peerquery.Answer) (again string, refusal error) {
 	otherCluster := fmt.Sprintf("If this server is part of a new cluster, correct --members: server %d at %s belongs to another cluster", id, addr)
 	switch {
@@ -37,8 +37,8 @@ func checkMemberAnswer(ctx context.Context, q peerquery.Question, own string, id
 	return "", nil
 }
 
-// lostDataRefusal is for a server with an empty data directory that another server knows to have run. otherwise says what else may be
-// the case, because two clusters may have the same name.
+// lostDataRefusal rejects a server that has run before but whose data directory is empty. otherwise
+// gives an alternative explanation, since two clusters may share a name.
 func lostDataRefusal(a peerquery.Answer, replica uint64, otherwise string) error {
 	var start uint64
 	if a.Info != nil && a.Info.Past != nil {
@@ -49,8 +49,8 @@ func lostDataRefusal(a peerquery.Answer, replica uint64, otherwise string) error
 		a.Replica, replica, replica, otherwise, restoreOrReplace(replica, start))}
 }
 
-// restoreOrReplace is what to do about lost data. An older copy is no help: it lacks writes that the server has acknowledged, and its
-// vote could undo them. start is the newest start that is known, 0 if none is.
+// restoreOrReplace returns advice for lost data. An older copy is unsafe: its vote could undo
+// acknowledged writes. start is the latest known boot number, or 0.
 func restoreOrReplace(replica, start uint64) string {
 	var which string
 	if start != 0 {
@@ -67,21 +67,21 @@ func removedRefusal(replica uint64) *Refusal {
 		"coxswain members add", replica)}
 }
 
-// movedRefusal is for a server that runs where it was before it moved.
+// movedRefusal rejects a server running at its former address.
 func movedRefusal(replica uint64, at, to string) *Refusal {
 	return &Refusal{Reason: ReasonRaftAddr, Detail: fmt.Sprintf("server %d was moved from %s to %s, so the others no longer answer it here: "+
 		"start it with its new address; or, if it runs there, delete this copy of its data directory; or move it back, while it is stopped, with "+
 		"coxswain members update %d %s and the data directory of another server", replica, at, to, replica, at)}
 }
 
-// refuseOtherClusters returns the [transport.Config].Refuse of a replica that has founded a cluster alone. Until it has added a member, messages
-// come from another cluster that takes this replica for one of its own. It belonged there if its data was lost, and it must not vote there
-// without its log. Entry 1 of the log adds the founder, or the state with which the log begins has it. Servers that a [Survivor] has left
-// behind are refused for good.
+// refuseOtherClusters returns the [transport.Config].Refuse for a replica that bootstrapped alone.
+// Until it adds a member, any message comes from another cluster. The replica may be a member there
+// that lost its data, and must not vote without its log. The founder itself is added by entry 1 or
+// by the initial state. Servers that a [Survivor] removed are always rejected.
 func (l *Log) refuseOtherClusters() func(from uint64) error {
 	var grown atomic.Bool
 	return func(from uint64) error {
-		ready := l.ready.Load() // before the log is looked at
+		ready := l.ready.Load() // must precede reading the membership
 		if !grown.Load() && l.raft.shardInfo().ConfigChangeIndex > max(1, l.beginning) {
 			grown.Store(true)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/readindex"
 )
 
-// answer answers a question of another server.
+// answer handles a peer query.
 func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 	a := peerquery.Answer{Replica: l.cfg.ReplicaID, Cluster: l.cfg.Cluster, Info: l.describe(q.Replica)}
 	if q.Cluster != a.Cluster {
@@ -17,7 +17,7 @@ func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 	}
 	a.FirstStart = !l.started.Load()
 	a.WaitsToJoin = a.FirstStart && l.joins
-	// The order matters: the machine and the membership are read after they were found to be complete.
+	// Check readiness before reading the machine and the membership, so that both are complete.
 	ready := l.ready.Load()
 	a.Role = l.roster.role(q.Replica)
 	if a.Role == peerquery.RoleRemoved && l.founders == 1 && l.beginning > 0 && !l.transport.HasHeard(q.Replica) {
@@ -26,14 +26,13 @@ func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 	a.Final = a.FirstStart || ready && a.Role != peerquery.RoleUnknown || l.neverVoted()
 	past := l.history.of(q.Replica)
 	a.Info.Past = &past
-	if q.Replica != 0 { // the other question of an exchange
+	if q.Replica != 0 { // the other query of an exchange
 		a.Info.Report = l.cfg.Report()
 	}
 	a.HasRun = l.transport.HasHeard(q.Replica) || past != peerquery.Past{}
 	return a
 }
 
-// describe is what this server says about itself to a replica.
 func (l *Log) describe(asker uint64) *peerquery.Info {
 	info := *l.firstStart.info.Load()
 	info.Release, info.NewestLevel, info.Level = l.cfg.Release, l.cfg.newestLevel(), l.dir.level.Load()
@@ -56,12 +55,14 @@ func (l *Log) describe(asker uint64) *peerquery.Info {
 	return &info
 }
 
-// neverVoted reports whether this replica has a log but has never taken part in an election, in any start. It has promised nothing and
-// knows of no promise, so its answers are final. Without this rule, members that were restarted during their first start, or that begin
-// after another one has, would wait for each other. A replica that was added later does not count: the cluster has a past.
+// neverVoted reports whether this replica has a log but has never taken part in an election. It has
+// neither made nor seen a promise, so its responses are final. Otherwise members that restart or
+// start late during bootstrap would deadlock. It is false for a replica that joined an existing
+// cluster.
 func (l *Log) neverVoted() bool {
 	return l.founders > 0 && l.raft.logSatisfies(func(reader dragonboat.ReadonlyLogReader) bool {
-		// A log that was only set up holds the first members, in term 1, and no vote. One that was restored holds its beginning.
+		// A fresh log contains no vote, and only the initial members in term 1 or the restored
+		// state.
 		index, term := uint64(l.founders), uint64(1)
 		if l.beginning > 0 {
 			index = l.beginning
@@ -77,7 +78,7 @@ func (l *Log) neverVoted() bool {
 	})
 }
 
-// answerRead answers the question of package readindex.
+// answerRead handles a read index query.
 func (l *Log) answerRead() readindex.Answer {
 	return l.reads.Answer(l.durable.Term, func() (uint64, map[uint64]string) {
 		applied := l.raft.shardInfo()

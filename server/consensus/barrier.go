@@ -16,9 +16,9 @@ import (
 
 // Waiter waits at a read barrier.
 type Waiter interface {
-	// BarrierDone is called once: with nil when this replica's state has everything that was acknowledged on any server before the call of
-	// [Log.Barrier], or with [ErrClosed]. Waiters are called one at a time, in order, and must not block. If
-	// last is set, no other waiter is called after this one, which may take more time then.
+	// BarrierDone is called once: with nil when the local state includes everything acknowledged
+	// before [Log.Barrier] was called, or with [ErrClosed]. Waiters are called sequentially, in
+	// order, and must not block. If last is set, no waiter follows, so the call may take longer.
 	BarrierDone(last bool, err error)
 }
 
@@ -40,8 +40,8 @@ type barrier struct {
 	closed  bool
 	wake    chan struct{} // capacity 1: waiting is not empty, or closed
 
-	awaited atomic.Uint64 // index that the machine must reach; 0: nobody waits for one
-	reached chan struct{} // capacity 1: it may have
+	awaited atomic.Uint64 // index that the machine must reach, or 0
+	reached chan struct{} // capacity 1: awaited may have been reached
 
 	asker       *transport.ReadAsker
 	overlapping chan round     // begun, and not yet being finished
@@ -169,7 +169,8 @@ func (b *barrier) query() (answers func() map[uint64]readindex.Answer, rtt time.
 		}
 		ask, have = append(ask, leader), have+1
 	}
-	// Ask the nearest voters. Among equally near ones, start after this replica's ID to spread load.
+	// Ask the nearest voters. Among equally near ones, start after this replica's ID to spread
+	// load.
 	others := slices.SortedFunc(maps.Keys(voters), func(x, y uint64) int {
 		return cmp.Or(cmp.Compare(b.peers.rtt(x)/rttResolution, b.peers.rtt(y)/rttResolution), cmp.Compare(x-self, y-self))
 	})
@@ -203,8 +204,8 @@ func (b *barrier) confirmedIndex(r round) (index uint64, known bool) {
 	return index, known
 }
 
-// awaitIndex reports whether the machine reaches an index within a short time. It never does if only entries of Raft itself are missing, such as
-// the first one of a leader.
+// awaitIndex reports whether the machine reaches an index before a short timeout. It always times
+// out if only Raft's internal entries, such as a leader's no-op, are missing.
 func (b *barrier) awaitIndex(index uint64) bool {
 	b.awaited.Store(index)
 	if b.applied.Load() >= index {
@@ -224,8 +225,8 @@ func (b *barrier) awaitIndex(index uint64) bool {
 	return true
 }
 
-// raftReadIndex returns nil when the local state has everything that was committed at some moment during the call, or has reached the awaited
-// index. It tries until that works, and fails only with ErrClosed.
+// raftReadIndex retries until the local state includes everything committed at some point during
+// the call, or reaches the awaited index. It fails only with ErrClosed.
 func (b *barrier) raftReadIndex() error {
 	limit := b.pacer.ticks(barrierTicks)
 	for {
@@ -251,12 +252,12 @@ func (b *barrier) raftReadIndex() error {
 	}
 }
 
-// firstTimeout is the timeout of the first ReadIndex under a new leader. ReadIndex takes two rounds.
+// firstTimeout is the timeout of the first ReadIndex under a new leader. ReadIndex takes two
+// rounds.
 func (b *barrier) firstTimeout() time.Duration {
 	return barrierRetryTicks*b.cfg.Tick + 2*min(b.pacer.conditions.Load().Round(), b.pacer.electionTimeout())
 }
 
-// tryReadIndex makes one attempt.
 func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration) (bool, error) {
 	b.stats.barrierRounds.Inc()
 	var outcome chan dragonboat.RequestResult
@@ -266,7 +267,7 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration) (bool, error)
 	} else {
 		limit = retryTicks * b.cfg.Tick
 	}
-	// Dragonboat counts its timeouts in ticks of a loop that may be delayed, so this timer limits the attempt, too.
+	// Dragonboat's ticks can be delayed, so bound the attempt in real time as well.
 	late := time.NewTimer(2 * limit)
 	defer late.Stop()
 	select {

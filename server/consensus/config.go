@@ -22,94 +22,98 @@ import (
 	"github.com/coxswain-io/coxswain/server/problem"
 )
 
-// TLSFiles are PEM files for the raft port: CA signs the members' certificates, Cert is this server's, with the host of RaftAddr among its
-// SANs, and Key its private key. Every server with a certificate of this CA can take part in the cluster, so use a CA that does not sign
-// clients' certificates.
+// TLSFiles names the PEM files for the Raft port. Cert must list the host of RaftAddr in its SANs.
+// Any certificate signed by CA grants access as a peer, so CA should not sign client certificates.
 type TLSFiles = tlsfiles.Files
 
-// Config of a replica's log.
+// Config configures a [Log].
 type Config struct {
-	// DataDir holds everything that the replica must not forget. Made with mode 0700 if absent.
+	// DataDir holds the durable state. It is created with mode 0700 if needed.
 	DataDir string
-	// ReplicaID is the replica's number, from 1. It belongs to the data directory for good and must never be used again
-	// for another one.
+	// ReplicaID is a positive ID. It is fixed for a data directory and must never be reused.
 	ReplicaID uint64
-	// RaftAddr is host:port by which the other members reach this one. After a first start it changes only with
+	// RaftAddr is the host:port that peers dial. After the first start, changing it requires
 	// [Log.UpdateMember] or [MoveServers].
 	RaftAddr string
-	// ListenAddr is host:port where this replica listens, also on every interface (default RaftAddr).
+	// ListenAddr is the host:port to listen on, which may be a wildcard (default RaftAddr).
 	ListenAddr string
-	// Members are the raft addresses of the first members by replica id, the same on each, this one among them. Used at
-	// the first start only. Empty: this replica is a cluster of one.
+	// Members maps the initial members' IDs, including this replica's, to Raft addresses (default:
+	// this replica alone). It must be identical on all of them, and is used only on first start.
 	Members map[uint64]string
-	// Join is for a replica that will be added to a running cluster. Its first start waits for [Log.AddMember] on a member, and Members is not
-	// used.
+	// Join makes the first start ignore Members and wait for [Log.AddMember] on an existing member.
 	Join bool
-	// Cluster is the name of the cluster, up to 255 bytes (default "coxswain"). Members of another name are refused.
+	// Cluster is the cluster name, up to 255 bytes (default "coxswain"). All members must agree.
 	Cluster string
-	// TLS secures the raft port. Without it, only loopback addresses are allowed, unless InsecureRaft is set.
+	// TLS secures the raft port. Without it, only loopback addresses are allowed, unless
+	// InsecureRaft is set.
 	TLS TLSFiles
-	// Plaintext goes without TLS where the other member has none, and accepts connections without. So the members of a running cluster can
-	// change to TLS one by one.
+	// Plaintext also allows connections to and from peers without TLS, for a rolling migration.
 	Plaintext bool
-	// InsecureRaft allows connections from other machines without TLS. Anyone who can reach the raft port can then change everything.
+	// InsecureRaft allows connections from other machines without TLS. Anyone who can reach the
+	// raft port can then change everything.
 	InsecureRaft bool
-	// Tick is the unit of Raft's timeouts, whole milliseconds (default 20 ms): the heartbeat is 2, an election 10 to 20.
-	// It must be the same on all members.
+	// Tick is the unit of Raft timeouts, in whole milliseconds (default 20 ms). The heartbeat
+	// interval is 2 ticks and the election timeout 10 to 20. All members must agree.
 	Tick time.Duration
 	// ElectionTimeout is the minimum election timeout (default and at least: 10 ticks). The timeout
 	// in force grows with the measured round-trip and sync times. Members may differ.
 	ElectionTimeout time.Duration
-	// SnapshotEntries is the number of log entries between snapshots (default 20,000, and more if the state is large). There is a
-	// snapshot at the latest when the log since the last one has 64 MiB, or as much as that if it is larger.
+	// SnapshotEntries is the number of entries between snapshots (default 20,000, or more for a
+	// large state). A snapshot is also due when the log has grown by 64 MiB or by the previous
+	// snapshot's size, whichever is larger.
 	SnapshotEntries uint64
-	// DiskLow reports whether the disk of DataDir is nearly full. Then a snapshot is written whenever that frees disk space (default: never).
+	// DiskLow reports whether the disk of DataDir is nearly full. Then a snapshot is written
+	// whenever that frees disk space (default: never).
 	DiskLow func() bool
-	// MemoryTight reports whether memory is short enough that a snapshot should be complete soon: until then it holds all nodes that were
-	// deleted or replaced since it was begun (default: never).
+	// MemoryTight reports whether snapshots should finish quickly to free memory (default: never).
+	// A snapshot in progress retains all nodes deleted or replaced since it began.
 	MemoryTight func() bool
-	// StateBytes estimates the size of the state, and so of the next snapshot (default: 0). Called by any goroutine, but not during calls of
-	// the machine.
+	// StateBytes estimates the size of the state, and so of the next snapshot (default: 0). Called
+	// by any goroutine, but not during calls of the machine.
 	StateBytes func() uint64
-	// NewestLevel is the newest feature level that the machine knows (default 1), and Level returns the one of its state (default: 1). Level
-	// is called for each message, and must not wait for a call of the machine.
+	// NewestLevel is the highest feature level that the machine supports, and Level returns its
+	// current level (both default to 1). Level is called for every message and must not block on
+	// the machine.
 	NewestLevel uint64
 	Level       func() uint64
-	// Observes reports whether the state of the machine has a replica as an observer, which gets no vote (default: there are none). SetObserves
-	// brings that into the state, and returns when it is there. An observer may be no member, or no longer.
+	// Observes reports whether the machine marks a replica as a non-voting observer (default:
+	// none). SetObserves changes the mark and waits until that is applied. The mark can precede and
+	// outlast membership.
 	Observes    func(replica uint64) bool
 	SetObserves func(ctx context.Context, replica uint64, observes bool) error
-	// PackLevel is the feature level from which on the entries of several replicas are packed into one. 0: never.
+	// PackLevel is the lowest feature level that packs several replicas' entries into one. Zero
+	// disables packing.
 	PackLevel uint64
 	// LeaderRank returns this replica's position among the preferred leaders, from 1, or 0 (the
 	// default), and whether it is fit to take over. It must not block.
 	LeaderRank func() (rank uint, fit bool)
-	// Release is the name of this program's release, by which others can name it. May be empty.
+	// Release is the version reported to peers. It may be empty.
 	Release string
-	// Report returns what this server says about its health, for the result of [Log.MemberLevels] on another one (default: nothing). Called by
-	// any goroutine, also before Open returns.
+	// Report, if set, returns this server's health report for its peers' [Log.MemberLevels]. It may
+	// be called from any goroutine, even before Open returns.
 	Report func() []byte
-	// Dial opens connections to other members' raft ports; TLS comes on top of it (default: plain TCP with keep-alive).
+	// Dial connects to peers, beneath TLS (default: TCP with keep-alive).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Log receives log lines, also Dragonboat's. Dragonboat has one logger per process: with several logs open, its
-	// lines go to the one opened last.
+	// Log receives log messages. Dragonboat's logger is global, so its messages go to the most
+	// recently opened log.
 	Log zerolog.Logger
-	// Problems gets what is wrong with this replica and the members (default: a list of its own).
+	// Problems collects problems with this replica and its peers (default: a private list).
 	Problems *problem.List
-	// LeaderChanged is called when this replica learns of another leader; 0 means that there is none. Called in order by one goroutine; must not
-	// block. May be nil.
+	// LeaderChanged is called when this replica learns of another leader; 0 means that there is
+	// none. Called in order by one goroutine; must not block. May be nil.
 	LeaderChanged func(leader, term uint64)
-	// Fatal is called when the process must stop because the state can no longer be trusted, or because this replica was
-	// removed from the cluster. It must not return.
-	// Default: log and exit with status 1. Dragonboat itself panics when its files fail.
+	// Fatal is called when the process must stop because the state can no longer be trusted, or
+	// because this replica was removed from the cluster. It must not return. Default: log and exit
+	// with status 1. Dragonboat itself panics when its files fail.
 	Fatal func(error)
-	// Interrupt, when closed, makes Open give up waiting for other members or for being added. May be nil.
+	// Interrupt, when closed, cancels an Open that is waiting for peers or to be added. It may be
+	// nil.
 	Interrupt <-chan struct{}
-	// Waiting is called every few seconds while Open waits for other members or for being added, with what it waits for. By then the data
-	// directory is locked. It is not called after Open has returned. May be nil.
+	// Waiting, if set, is called every few seconds with what Open is waiting for. The data
+	// directory is already locked. It is not called after Open returns.
 	Waiting func(what string)
 
-	fileSystem disk.FileSystem // which holds DataDir; tests replace it
+	fileSystem disk.FileSystem // replaced in tests
 }
 
 // complete checks the configuration and fills in defaults.
@@ -213,19 +217,18 @@ func (c Config) complete() (Config, error) {
 		return refuse("server %d is not among the members: give every server the same list, with its own id in it", c.ReplicaID)
 	} else if !c.Join && raftaddr.Same(context.Background(), addr, c.RaftAddr) {
 		c.Members[c.ReplicaID] = c.RaftAddr
-	} else if !c.Join && !c.hasIdentity() { // otherwise the list is not used, and the server may have moved
+	} else if !c.Join && !c.hasIdentity() { // later starts ignore the list
 		return refuse("the members give server %d the raft address %s, but its own raft address is %s: make them equal", c.ReplicaID, addr, c.RaftAddr)
 	}
 	return c, c.checkExposure()
 }
 
-// hasIdentity reports whether a first start has been made on the data directory.
 func (c Config) hasIdentity() bool {
 	_, err := os.Lstat(filepath.Join(c.DataDir, identityName))
 	return err == nil
 }
 
-// checkExposure refuses plaintext beyond this machine.
+// checkExposure rejects plaintext on non-loopback addresses.
 func (c Config) checkExposure() error {
 	if c.TLS != (TLSFiles{}) {
 		if c.TLS.CA == "" || c.TLS.Cert == "" || c.TLS.Key == "" {
@@ -254,8 +257,8 @@ func (c Config) checkExposure() error {
 	return nil
 }
 
-// openToAll returns why everybody who reaches the raft port can change all data, and what ends that. It is empty if nobody can, or only
-// from this machine.
+// openToAll returns a warning and a remedy if other machines can modify data through the Raft port
+// without authenticating, and "" otherwise.
 func (c Config) openToAll() string {
 	ends := "leave out --raft-allow-plaintext when all servers have TLS"
 	if c.TLS == (TLSFiles{}) {
@@ -267,7 +270,6 @@ func (c Config) openToAll() string {
 	return fmt.Sprintf("everybody who reaches %s, the raft port, can change all data: %s", c.ListenAddr, ends)
 }
 
-// newestLevel is the newest feature level that this release knows.
 func (c Config) newestLevel() uint64 { return max(c.NewestLevel, 1) }
 
 // deploymentID is the number by which Dragonboat distinguishes clusters.

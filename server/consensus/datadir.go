@@ -17,15 +17,15 @@ import (
 // Names in the data directory.
 const (
 	lockName      = "lock"           // held while a process runs on the directory
-	identityName  = "identity.json"  // whose data this is
-	bootName      = "boot"           // the number of the newest start
-	bootCopyName  = "boot.copy"      // the same, written after it
-	startsName    = "starts.json"    // the numbers of the last starts
-	pastsName     = "pasts.json"     // what is known about the past of the other members
+	identityName  = "identity.json"  // cluster and replica identity
+	bootName      = "boot"           // latest boot number
+	bootCopyName  = "boot.copy"      // its copy, written second
+	startsName    = "starts.json"    // recent boot numbers
+	pastsName     = "pasts.json"     // see peerHistory
 	startingName  = "starting"       // exists until the first start is complete
 	foundingName  = "founding"       // exists while Survivor.Found replaces the log
-	addressesName = "addresses.json" // where servers are reached that have moved
-	zookeeperName = "version-2"      // the data of a ZooKeeper server
+	addressesName = "addresses.json" // addresses of moved servers
+	zookeeperName = "version-2"      // ZooKeeper's data
 )
 
 // dataDir is a locked data directory.
@@ -37,17 +37,17 @@ type dataDir struct {
 	path       string
 	fileSystem disk.FileSystem
 	lock       *os.File
-	release    string // the name of this program's release
+	release    string
 	starts     starts // set by nextBoot
 
-	gap func() uint64 // how many numbers a start leaves out, see [peerquery.Starts]; tests replace it
+	gap func() uint64 // boot numbers to skip, see [peerquery.Starts]; replaced in tests
 
 	marking  sync.Mutex
-	identity *identity     // as it is on disk, nil if there is none; guarded by marking
-	level    atomic.Uint64 // for which the directory is marked; changed under marking
+	identity *identity     // as stored, or nil; guarded by marking
+	level    atomic.Uint64 // stored feature level; written under marking
 }
 
-// openDataDir makes the directory if necessary and locks it.
+// openDataDir creates the directory if needed and locks it.
 func openDataDir(path string, files disk.FileSystem) (*dataDir, error) {
 	unwritable := func(err error) error {
 		return &Refusal{Reason: ReasonNotWritable, Detail: fmt.Sprintf("data directory %s cannot be used; make it writable by this user, or choose another one", path), Err: err}
@@ -77,8 +77,8 @@ func locked(path string) error {
 		"stop it first, or give this one a directory of its own", path)}
 }
 
-// CheckUnused returns a [*Refusal] if a process runs on a data directory. It leaves everything else about the directory to [Open], which locks
-// it for good.
+// CheckUnused returns a [*Refusal] if another process is using a data directory. Unlike [Open], it
+// checks nothing else and does not keep the lock.
 func CheckUnused(path string) error {
 	lock, err := os.Open(filepath.Join(path, lockName))
 	if err != nil {
@@ -91,12 +91,12 @@ func CheckUnused(path string) error {
 	return nil
 }
 
-// makePrivate gives an empty directory mode 0700. One with files in it stays as it is: it may be the root of a volume (lost+found), or /tmp
-// after a typing error. A volume may also belong to another user, as in Kubernetes. So the files that coxswain makes are private
-// themselves: they have mode 0600, and raft/ has 0700.
+// makePrivate sets mode 0700 on an empty directory. A non-empty directory may be a volume root
+// (lost+found) or a mistyped path such as /tmp, and a Kubernetes volume may belong to another user.
+// The contents are therefore protected individually: files have mode 0600, and raft/ 0700.
 func makePrivate(path string) {
 	if entries, err := os.ReadDir(path); err == nil && len(entries) == 0 {
-		os.Chmod(path, 0o700) // fails for a directory of another user
+		os.Chmod(path, 0o700) // fails if another user owns it
 	}
 }
 
@@ -108,7 +108,6 @@ func (d *dataDir) file(name string) string { return filepath.Join(d.path, name) 
 // raft is Dragonboat's directory.
 func (d *dataDir) raft() string { return d.file("raft") }
 
-// has reports whether a file of the data directory exists.
 func (d *dataDir) has(name string) (bool, error) {
 	_, err := os.Lstat(d.file(name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -117,7 +116,8 @@ func (d *dataDir) has(name string) (bool, error) {
 	return err == nil, err
 }
 
-// beginFirstStart marks the first start and removes what an interrupted one has left. Without an identity the replica has never run.
+// beginFirstStart writes the first-start marker and cleans up after an interrupted attempt. That is
+// safe because a replica without an identity has never run.
 func (d *dataDir) beginFirstStart() error {
 	if err := d.write(startingName, []byte("a first start is under way; this replica has not run yet\n")); err != nil {
 		return err
@@ -131,7 +131,7 @@ func (d *dataDir) beginFirstStart() error {
 	return d.sync()
 }
 
-// endFirstStart removes the mark. From now on a missing log is a lost log.
+// endFirstStart removes the marker. Afterwards a missing log means data loss.
 func (d *dataDir) endFirstStart() error {
 	if err := d.fileSystem.Remove(d.file(startingName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -13,17 +13,17 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
 
-// starts is the content of a file in the data directory.
+// starts is the format of starts.json.
 type starts struct {
-	Count  uint64           `json:"count"` // of all starts
+	Count  uint64           `json:"count"` // total boots
 	Newest peerquery.Starts `json:"newest"`
 	Sum    uint32           `json:"sum"`
 }
 
 func (s starts) checksum() uint32 { return crc32.ChecksumIEEE(fmt.Append(nil, s.Count, s.Newest)) }
 
-// readStarts returns the zero value if releases before this file have made all starts, or if it is damaged. Then older copies are not recognised
-// by earlier starts.
+// readStarts returns the zero value if the file is damaged or only older releases have run. Earlier
+// boots then cannot be used to detect a rollback.
 func (d *dataDir) readStarts() (read starts) {
 	text, err := os.ReadFile(d.file(startsName))
 	if err != nil || json.Unmarshal(text, &read) != nil || read.Sum != read.checksum() {
@@ -32,8 +32,9 @@ func (d *dataDir) readStarts() (read starts) {
 	return read
 }
 
-// nextBoot returns the number of this start, which is on disk then. A number must never be used twice, because the machine ignores entries
-// of an earlier start. If damage has made the number smaller, the copies have the right one.
+// nextBoot persists and returns a new boot number. Numbers must never repeat, because the machine
+// ignores entries from earlier boots. Redundant copies guard against corruption lowering the
+// number.
 func (d *dataDir) nextBoot(first bool) (uint64, error) {
 	var last uint64
 	text, err := os.ReadFile(d.file(bootName))
@@ -58,7 +59,7 @@ func (d *dataDir) nextBoot(first bool) (uint64, error) {
 		boot += d.gap()
 	}
 	if d.starts.Count == 0 {
-		d.starts.Count = last // which was counted without gaps
+		d.starts.Count = last // older releases left no gaps
 	}
 	d.starts.Count++
 	d.starts.Newest = d.starts.Newest.Add(last, boot)

@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// founding is the content of the file that exists while the log is replaced.
+// founding is the format of the marker file that exists while the log is being replaced.
 type founding struct {
 	Old       string `json:"old"`       // the directory of the old log
-	Beginning uint64 `json:"beginning"` // see identity: when it is there, the new log is complete
+	Beginning uint64 `json:"beginning"` // matches the identity once the new log is complete
 }
 
 // readFounding returns nil unless [Survivor.Found] was interrupted before the new log was complete.

@@ -11,27 +11,27 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
-// The versions of the data directory as a whole. identityFormat is that of a cluster of the first feature level. identityFormatMarked is
-// the same with a level above that. Releases without levels refuse to open it.
+// Data directory formats: identityFormat at feature level 1, and identityFormatMarked above it, so
+// that releases without feature levels reject the directory.
 const (
 	identityFormat       = 1
 	identityFormatMarked = 2
 )
 
-// identity says whose data is in a data directory. It is written when the replica may run for the first time, and when the directory is
-// marked for a higher feature level.
+// identity records which replica owns a data directory. It is written before the replica first runs
+// and whenever the feature level is raised.
 type identity struct {
 	Format   int               `json:"format"`
 	Cluster  string            `json:"cluster"`
 	Replica  uint64            `json:"replica"`
-	Hostname string            `json:"hostname"` // under which the log lies, see disk.AdoptHostname
+	Hostname string            `json:"hostname"` // see disk.AdoptHostname
 	RaftAddr string            `json:"raft_addr"`
-	Members  map[uint64]string `json:"members,omitempty"` // as given at the first start
+	Members  map[uint64]string `json:"members,omitempty"` // initial members
 	Joined   bool              `json:"joined,omitempty"`
-	// Beginning is the index of the state with which the log begins, see [Restore]; 0 for a log that began empty.
+	// Beginning is the index of the initial state (see [Restore]), or 0 if the log began empty.
 	Beginning uint64 `json:"beginning,omitempty"`
-	Level     uint64 `json:"level,omitempty"`   // for which it is marked; absent for the first
-	Release   string `json:"release,omitempty"` // that has marked it
+	Level     uint64 `json:"level,omitempty"`   // omitted at feature level 1
+	Release   string `json:"release,omitempty"` // the release that set Level
 }
 
 func (c Config) identity(hostname string) identity {
@@ -39,15 +39,14 @@ func (c Config) identity(hostname string) identity {
 		RaftAddr: c.RaftAddr, Members: c.Members, Joined: c.Join}
 }
 
-// writeIdentity writes the identity, with the mark of the directory.
 func (d *dataDir) writeIdentity(id identity) error {
 	d.marking.Lock()
 	defer d.marking.Unlock()
 	return d.writeMarked(id, d.level.Load())
 }
 
-// mark marks the directory for a feature level, unless it has that mark or a higher one. Before the first start is complete the identity is
-// not on disk, and comes there with the mark.
+// mark raises the directory's feature level to at least level. If no identity is stored yet, the
+// level is persisted with it later.
 func (d *dataDir) mark(level uint64) error {
 	if level <= d.level.Load() {
 		return nil
@@ -66,7 +65,7 @@ func (d *dataDir) mark(level uint64) error {
 	return nil
 }
 
-// writeMarked writes the identity with a mark. The caller holds d.marking.
+// writeMarked writes the identity with a feature level. The caller holds d.marking.
 func (d *dataDir) writeMarked(id identity, level uint64) error {
 	if level > 1 && level != id.Level {
 		id.Format, id.Level, id.Release = identityFormatMarked, level, d.release
@@ -85,7 +84,7 @@ func (d *dataDir) writeMarked(id identity, level uint64) error {
 	return nil
 }
 
-// readIdentity returns nil if the directory has none and none is missing: the replica has never run.
+// readIdentity returns nil if the replica has never run.
 func (d *dataDir) readIdentity() (*identity, error) {
 	text, err := os.ReadFile(d.file(identityName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -109,7 +108,7 @@ func (d *dataDir) readIdentity() (*identity, error) {
 	if err != nil {
 		return nil, d.identityLost(identityName, err)
 	}
-	// The version is read by itself: a later one may have changed everything else.
+	// Decode the version first, because a later format may change all other fields.
 	var version struct {
 		Format int `json:"format"`
 	}
@@ -128,14 +127,15 @@ func (d *dataDir) readIdentity() (*identity, error) {
 		(id.Format == identityFormatMarked) != (id.Level > 1) {
 		return nil, d.identityLost(identityName, errors.New("fields are missing"))
 	}
-	onDisk := *id // the caller may change its own
+	onDisk := *id // the caller may modify id
 	d.identity = &onDisk
 	d.level.Store(max(id.Level, 1))
 	return id, nil
 }
 
-// check refuses a configuration that is not for this data. Another list of members is only a warning: the list was used at the first start,
-// and the cluster may have changed since. now are the current addresses of its members.
+// check rejects a configuration that does not match the identity. A different member list is only a
+// warning, because membership may have changed since the first start. now holds the current
+// addresses.
 func (id *identity) check(c Config, now map[uint64]string) error {
 	switch {
 	case id.Level > c.newestLevel():
@@ -149,7 +149,7 @@ func (id *identity) check(c Config, now map[uint64]string) error {
 			"correct the id or choose the other directory", c.DataDir, id.Replica, c.ReplicaID)}
 	}
 	sameText := func(a, b string) bool { return raftaddr.Canonical(a) == raftaddr.Canonical(b) }
-	given := len(c.Members) > 1 // without a list the configuration has this server alone
+	given := len(c.Members) > 1 // the default list contains only this server
 	if given && !c.Join && !id.Joined && !maps.EqualFunc(id.Members, c.Members, sameText) && !maps.EqualFunc(now, c.Members, sameText) {
 		c.Log.Warn().Interface("given", c.Members).Interface("recorded", id.Members).
 			Msg("the list of members differs from the initial list and is ignored; --members applies only on first start")

@@ -13,13 +13,15 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
-// pasts is the content of a file in the data directory. The sum covers the servers as they are written, so that later releases can add fields.
+// pasts is the format of pasts.json. The checksum covers the raw JSON, so that later releases can
+// add fields.
 type pasts struct {
 	Servers json.RawMessage `json:"servers"` // a [peerquery.Past] by replica id
 	Sum     uint32          `json:"sum"`
 }
 
-// readPasts returns nothing if the file is missing or damaged. Then the log has the starts that it had.
+// readPasts returns nothing if the file is missing or damaged. The log still records the peers'
+// boots.
 func (d *dataDir) readPasts() map[uint64]peerquery.Past {
 	var read pasts
 	var servers map[uint64]peerquery.Past
@@ -41,15 +43,15 @@ func (d *dataDir) writePasts(servers map[uint64]peerquery.Past) error {
 	return d.write(pastsName, append(text, '\n'))
 }
 
-// addresses is the content of a file in the data directory. A directory has none while all servers are where they were when they became
-// members, and this one was one of the first.
+// addresses is the format of addresses.json. An initial member has no such file until a server
+// moves.
 type addresses struct {
-	// RanAt is where this server was reached when it last ran.
+	// RanAt is this server's address when it last ran.
 	RanAt   string                       `json:"ran_at"`
 	Servers map[uint64]addressbook.Entry `json:"servers"`
 }
 
-// readAddresses returns the addresses that the directory has, or those of the first members.
+// readAddresses returns the stored addresses, defaulting to the initial members.
 func (d *dataDir) readAddresses(id *identity) (*addresses, error) {
 	text, err := os.ReadFile(d.file(addressesName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -80,7 +82,7 @@ func (d *dataDir) writeAddresses(a *addresses) error {
 	return d.write(addressesName, append(text, '\n'))
 }
 
-// unmoved is what a server knows that has just become a member: the first members and itself.
+// unmoved returns a new member's address book: the initial members and itself.
 func unmoved(members map[uint64]string, self uint64, addr string) *addresses {
 	servers := addressbook.Unmoved(members)
 	servers[self] = addressbook.Entry{Name: addr, Addr: addr}

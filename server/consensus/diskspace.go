@@ -6,11 +6,12 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
-// FreeDisk is the space in bytes that an ordinary process may still use on the file system of dir: [math.MaxInt64] if that has
-// no size, like ramfs and some network file systems.
+// FreeDisk returns the bytes available to an unprivileged process in dir, or [math.MaxInt64] if the
+// file system reports no size, as ramfs and some network file systems do.
 func FreeDisk(dir string) (uint64, error) { return disk.Free(dir) }
 
-// spaceForSnapshot refuses a snapshot of another replica that does not fit on the disk. Dragonboat would end the process while it receives it.
+// spaceForSnapshot rejects an incoming snapshot that does not fit on disk, which would make
+// Dragonboat crash.
 func (c *Config) spaceForSnapshot(bytes uint64) error {
 	free, err := disk.Free(c.DataDir)
 	if err != nil || disk.LeavesSpace(bytes, bytes, free) {

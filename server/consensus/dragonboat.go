@@ -15,7 +15,7 @@ import (
 // shardID is the number of the one Raft group.
 const shardID = 1
 
-// hostConfig is Dragonboat's configuration for the process. newestSnapshot is the snapshot of which the log must know.
+// hostConfig configures the NodeHost. The log must have a record of newestSnapshot.
 func (c Config) hostConfig(t *transport.Transport, l *Log, newestSnapshot string) config.NodeHostConfig {
 	host := c.storeConfig(disk.LogDBFactory(newestSnapshot, &l.durable), l.snapshots.fail)
 	host.RaftEventListener, host.SystemEventListener = raftEvents{l}, systemEvents{l}
@@ -26,8 +26,9 @@ func (c Config) hostConfig(t *transport.Transport, l *Log, newestSnapshot string
 	return host
 }
 
-// storeConfig is the part of Dragonboat's configuration that concerns its files. The data directory records DeploymentID, the address, the
-// log store, Engine.ExecShards and LogDB.Shards, so they can never change. snapshotFailed may be nil.
+// storeConfig is the part of Dragonboat's configuration that concerns its files. The data directory
+// records DeploymentID, the address, the log store, Engine.ExecShards and LogDB.Shards, so they can
+// never change. snapshotFailed may be nil.
 func (c Config) storeConfig(store config.LogDBFactory, snapshotFailed func(error)) config.NodeHostConfig {
 	return config.NodeHostConfig{
 		DeploymentID:   c.deploymentID(),
@@ -43,7 +44,8 @@ func (c Config) storeConfig(store config.LogDBFactory, snapshotFailed func(error
 	}
 }
 
-// replicaConfig is Dragonboat's configuration for the Raft group. PreVote must be the same on all members.
+// replicaConfig is Dragonboat's configuration for the Raft group. PreVote must be the same on all
+// members.
 func (c Config) replicaConfig() config.Config {
 	return config.Config{
 		ReplicaID:               c.ReplicaID,
@@ -62,7 +64,7 @@ func (c Config) replicaConfig() config.Config {
 	}
 }
 
-// startHost opens the log. Dragonboat panics at files that it cannot read; here that is an error.
+// startHost opens the log, converting Dragonboat's panics on unreadable files to errors.
 func startHost(c Config, hc config.NodeHostConfig) (host *dragonboat.NodeHost, err error) {
 	defer recoverStart(c, &err)
 	if err := disk.PrepareLog(c.raftDir()); err != nil {
@@ -78,15 +80,16 @@ func startHost(c Config, hc config.NodeHostConfig) (host *dragonboat.NodeHost, e
 	return host, nil
 }
 
-// errHostPanicked stands for a panic of one of Dragonboat's loggers. NewNodeHost recovers from it and returns neither a host nor an error.
-// The text of the panic has been logged.
+// errHostPanicked reports a panic in a Dragonboat logger. NewNodeHost recovers and returns neither
+// a host nor an error. The panic message has been logged.
 var errHostPanicked = errors.New("opening the log failed; see the previous log line for the cause")
 
-// startReplica starts the Raft group. first are the members if this start founds the cluster. join is set for the first start of a replica
-// that joins later, joined for all its starts.
+// startReplica starts the Raft group. first lists the members when bootstrapping. For a replica
+// added later, join is set on its first start and joined on every start.
 func startReplica(c Config, host *dragonboat.NodeHost, first map[uint64]string, join, joined bool, l *Log) (err error) {
 	config := c.replicaConfig()
-	// A replica that joined started without a vote. Its log says when it got one, and as a voter it would reject the earlier part.
+	// A joined replica starts as a non-voter and replays its promotion. As a voter it would reject
+	// the earlier entries.
 	config.IsNonVoting = joined
 	if err := host.StartConcurrentReplica(first, join, l.newReplica, config); err != nil {
 		return unreadableLog(c, err)
@@ -101,9 +104,9 @@ func recoverStart(c Config, err *error) {
 	}
 }
 
-// Dragonboat makes a new slice for the newest entries whenever all of them are applied, which is after nearly every commit. It has room for 512
-// of them, its default: 45 KB for the garbage collector, because of which one write in a hundred takes twice as long. Dragonboat reads its
-// settings from the working directory only, where a server refuses them.
+// Dragonboat reallocates its in-memory entry slice after nearly every commit. The default capacity
+// of 512 produces 45 KB of garbage, which doubles the latency of 1% of writes. Dragonboat reads
+// overrides only from files in the working directory, which the server rejects.
 //
 //go:linkname newestEntriesRoom github.com/lni/dragonboat/v4/internal/raft.entrySliceSize
 var newestEntriesRoom uint64

@@ -7,11 +7,11 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/pack"
 )
 
-// entryFormat is the first byte of every entry; [pack.Format] is that of a pack of them.
+// entryFormat is the first byte of an entry. Packs start with [pack.Format].
 const entryFormat = 1
 
-// origin identifies the Submit that wrote an entry. By it a replica recognises every copy of its own submissions when it applies them.
-// Dragonboat reports only the outcome of the newest proposal.
+// origin identifies the Submit that wrote an entry, so that any applied copy completes it.
+// Dragonboat reports only the outcome of the latest proposal.
 type origin struct {
 	replica, boot, seq uint64
 }
@@ -25,7 +25,8 @@ func appendEntry(b []byte, o origin, cmd []byte) []byte {
 	return append(b, cmd...)
 }
 
-// splitEntry returns the origin and the command, which shares b's memory; false if b is not an entry.
+// splitEntry returns the origin and the command, which shares b's memory; false if b is not an
+// entry.
 func splitEntry(b []byte) (o origin, cmd []byte, ok bool) {
 	if len(b) == 0 || b[0] != entryFormat {
 		return origin{}, nil, false
@@ -41,8 +42,8 @@ func splitEntry(b []byte) (o origin, cmd []byte, ok bool) {
 	return o, b, true
 }
 
-// commands returns the commands of an entry of the log with their origins: several of a pack, one of any other. What is not an entry of this
-// version has no origin, and is a command as a whole.
+// commands returns the commands in an entry or pack, with their origins. An entry in an unknown
+// format is returned whole, without an origin.
 func commands(b []byte) iter.Seq2[origin, []byte] {
 	return func(yield func(origin, []byte) bool) {
 		if !pack.Is(b) {

@@ -13,8 +13,8 @@ import (
 type env struct {
 	// Immutable after Open.
 	cfg        Config
-	founders   int    // number of first members; 0 if this replica joined later
-	joins      bool   // this replica was not a first member
+	founders   int    // number of initial members; 0 if this replica joined later
+	joins      bool   // this replica was not an initial member
 	beginning  uint64 // see identity
 	leadership *leadership
 	pacer      *pacer

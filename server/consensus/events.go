@@ -6,7 +6,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 )
 
-// raftEvents receives changes of the leader. Dragonboat calls it in order from one goroutine.
+// raftEvents receives leader changes, in order, from one Dragonboat goroutine.
 type raftEvents struct{ log *Log }
 
 func (e raftEvents) LeaderUpdated(info raftio.LeaderInfo) {
@@ -17,7 +17,8 @@ func (e raftEvents) LeaderUpdated(info raftio.LeaderInfo) {
 	e.log.cfg.LeaderChanged(info.LeaderID, info.Term)
 }
 
-// systemEvents receives events about snapshots and the membership. Dragonboat's workers wait for each call.
+// systemEvents receives events about snapshots and the membership. Dragonboat's workers wait for
+// each call.
 type systemEvents struct{ log *Log }
 
 func (e systemEvents) SnapshotRecovered(info raftio.SnapshotInfo) {
@@ -38,7 +39,7 @@ func (e systemEvents) SendSnapshotStarted(info raftio.SnapshotInfo) {
 	e.log.cfg.Log.Info().Uint64("to", info.ReplicaID).Msg("sending a snapshot: the entries that the peer needs have been compacted")
 }
 
-// NodeDeleted says that this replica has read in the log that it was removed.
+// NodeDeleted is called when this replica applies its own removal.
 func (e systemEvents) NodeDeleted(raftio.NodeInfo) {
 	e.log.roster.noteEnd(removedRefusal(e.log.cfg.ReplicaID))
 }

@@ -26,14 +26,16 @@ type firstStart struct {
 	info atomic.Pointer[peerquery.Info] // the progress that others see; replaced, never modified
 }
 
-// checkAnswer says what came of a question to another member: why to ask it again, why to give up, or neither.
+// checkAnswer evaluates a peer's response. It returns a reason to retry, a reason to abort, or
+// neither.
 type checkAnswer func(id uint64, addr string, a peerquery.Answer, err error) (again string, giveUp error)
 
-// errEnough ends askMembers when the other members need not be asked any more.
+// errEnough stops askMembers early without an error.
 var errEnough = errors.New("enough is known")
 
-// askMembers asks every other member until check has accepted an answer of each. Until then it keeps asking also those that were
-// accepted, because they may learn a reason to give up. Every few seconds it logs which members are missing.
+// askMembers polls all peers until check has accepted a response from each. Accepted peers are
+// still polled, because they may report a reason to abort. It logs the missing members every few
+// seconds.
 func (s *firstStart) askMembers(ctx context.Context, members map[uint64]string, check checkAnswer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
@@ -42,7 +44,7 @@ func (s *firstStart) askMembers(ctx context.Context, members map[uint64]string, 
 
 	type report struct {
 		member uint64
-		state  string // why the member is still missing; empty: it is not
+		state  string // why the member is still missing, or ""
 		err    error  // why to give up
 	}
 	reports := make(chan report)
@@ -97,13 +99,11 @@ func (s *firstStart) askMembers(ctx context.Context, members map[uint64]string, 
 	return nil
 }
 
-// reportWaiting says what the first start waits for.
 func (s *firstStart) reportWaiting(what string) {
-	s.cfg.Waiting(what) // before the log says it, so that who reads it there can ask
+	s.cfg.Waiting(what) // first, so that the status is available once it is logged
 	s.cfg.Log.Info().Msg(what)
 }
 
-// describeMissing names the missing members with their addresses and the reasons.
 func describeMissing(missing, members map[uint64]string) string {
 	var parts []string
 	for _, id := range slices.Sorted(maps.Keys(missing)) {
@@ -116,8 +116,8 @@ func describeMissing(missing, members map[uint64]string) string {
 	return strings.Join(parts, ", ")
 }
 
-// foundCluster returns when this replica may run for the first time as one of several first members: no other member knows that it has
-// run before, and all have the same list of members on disk. It writes the identity, unless an earlier start did.
+// foundCluster waits until an initial member may safely start: no peer has seen it run before, and
+// all have persisted the same member list. It writes the identity if needed.
 func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -127,8 +127,8 @@ func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 		f.Stage = peerquery.StageRecorded
 	}
 	var mu sync.Mutex
-	own := map[uint64]string{f.Replica: s.cfg.RaftAddr} // the members' addresses as they give them themselves; guarded by mu
-	var reached sync.Map                                // members that have answered, by id
+	own := map[uint64]string{f.Replica: s.cfg.RaftAddr} // as advertised; guarded by mu
+	var reached sync.Map                                // IDs of members that responded
 	check := func(id uint64, addr string, a peerquery.Answer, err error) (string, error) {
 		if err != nil {
 			return reachError(err), nil
@@ -181,12 +181,13 @@ func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 	return nil
 }
 
-// publish sets the list of first members and the stage that this server's answers contain.
+// publish sets the initial member list and the stage reported to peers.
 func (s *firstStart) publish(members map[uint64]string, stage peerquery.Stage) {
 	s.info.Store(&peerquery.Info{RaftAddr: s.cfg.RaftAddr, Founders: members, Stage: stage, Beginning: s.beginning})
 }
 
-// disputed returns the refusal to start because another server has another list. This server's answers name that list from now on.
+// disputed returns the refusal for a conflicting member list, and includes that list in later
+// responses.
 func (s *firstStart) disputed(f *peerquery.Founding, other *peerquery.Dispute) error {
 	info := *s.info.Load()
 	info.Dispute = other
@@ -201,8 +202,9 @@ func (s *firstStart) disputed(f *peerquery.Founding, other *peerquery.Dispute) e
 	return &Refusal{Reason: ReasonMembers, Detail: detail}
 }
 
-// warnOthers returns err. If it is about another list, it first waits until the other members have heard of that list: they would wait for
-// this server otherwise. A member that has not answered yet may ask a moment later.
+// warnOthers returns err. For a member list conflict, it first waits until the peers have learned
+// of it, or they would wait for this server forever. A peer that has not responded may still be
+// starting.
 func (s *firstStart) warnOthers(ctx context.Context, f *peerquery.Founding, reached *sync.Map, err error) error {
 	if s.info.Load().Dispute == nil {
 		return err
@@ -218,7 +220,7 @@ func (s *firstStart) warnOthers(ctx context.Context, f *peerquery.Founding, reac
 			reached.Store(id, nil)
 			knows = a.Info == nil || a.Info.Dispute != nil || a.Info.Stage == peerquery.StageRunning || !f.Same(a.Info.Founders[f.Replica], s.cfg.RaftAddr)
 		case was:
-			knows = errors.Is(err, syscall.ECONNREFUSED) // its process has ended
+			knows = errors.Is(err, syscall.ECONNREFUSED) // it has exited
 		default:
 			knows = time.Since(begun) > disputeTimeout
 		}
@@ -230,7 +232,8 @@ func (s *firstStart) warnOthers(ctx context.Context, f *peerquery.Founding, reac
 	return err
 }
 
-// cancelOnInterrupt calls cancel when Config.Interrupt is closed, until the returned function is called.
+// cancelOnInterrupt calls cancel when Config.Interrupt is closed, until the returned function is
+// called.
 func (s *firstStart) cancelOnInterrupt(cancel func()) (release func()) {
 	released := make(chan struct{})
 	var watching sync.WaitGroup

@@ -8,8 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// awaitAddition waits until this replica has been added to a cluster. It knows no members. They send it messages as soon as it was added,
-// and it asks each sender about itself. Until then no message reaches Dragonboat.
+// awaitAddition waits until this replica is added to a cluster. It has no member list, so it
+// queries each server that sends it a message. No message reaches Dragonboat meanwhile.
 func (s *firstStart) awaitAddition() error {
 	state := "no member has called yet"
 	waiting := func() string {
@@ -39,9 +39,9 @@ func (s *firstStart) awaitAddition() error {
 	}
 }
 
-// checkCaller says what the answer of a calling replica means for this one, which waits to be added: why to wait for another, why not to
-// start, or neither. It may run only if it was added and has no vote yet. With a vote, or after it has run, it has made promises that
-// are not in its empty data directory.
+// checkCaller evaluates a sender's response, and returns a reason to keep waiting, a reason to
+// abort, or neither. Only a newly added non-voter may start: a replica that votes or has run before
+// has made promises that its empty data directory lacks.
 func checkCaller(q peerquery.Question, c transport.Caller) (again string, refusal error) {
 	a := c.Answer
 	switch {

@@ -7,23 +7,22 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 )
 
-// view is what this replica believes about the leader, with a channel that closes when that changes.
+// view is the locally known leader, with a channel that closes when it changes.
 type view struct {
 	leader  uint64 // 0: none is known
 	term    uint64
 	changed chan struct{}
 }
 
-// same reports whether both views mean the same leadership.
 func (v *view) same(w *view) bool { return v.leader == w.leader && v.term == w.term }
 
-// leadership is the newest view. It may be used by any goroutine.
+// leadership holds the latest view. It is safe for concurrent use.
 type leadership struct {
 	newest atomic.Pointer[view]
 
 	mu           sync.Mutex // held while the view changes
-	leader, term uint64     // as Raft has them; guarded by mu
-	silent       bool       // nothing comes from that leader; guarded by mu
+	leader, term uint64     // as reported by Raft; guarded by mu
+	silent       bool       // the leader has timed out; guarded by mu
 }
 
 func newLeadership() *leadership {
@@ -34,7 +33,6 @@ func newLeadership() *leadership {
 
 func (l *leadership) view() *view { return l.newest.Load() }
 
-// set notes what Raft knows.
 func (l *leadership) set(leader, term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -42,7 +40,7 @@ func (l *leadership) set(leader, term uint64) {
 	l.update()
 }
 
-// listen notes whether Raft's leader is gone. A member without a vote keeps it also then.
+// listen records whether the leader has timed out. Raft never clears a non-voter's leader.
 func (l *leadership) listen(gone func(leader uint64) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +48,7 @@ func (l *leadership) listen(gone func(leader uint64) bool) {
 	l.update()
 }
 
-// update makes a new view if something has changed. The caller holds mu.
+// update publishes a new view if it has changed. The caller holds mu.
 func (l *leadership) update() {
 	leader, term := l.leader, l.term
 	if l.silent {

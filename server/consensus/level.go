@@ -11,7 +11,6 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
 
-// levels is what this replica knows about feature levels.
 func (l *Log) levels() peerquery.Levels {
 	return peerquery.Levels{Newest: l.cfg.newestLevel(), Marked: l.dir.level.Load(), State: l.cfg.Level()}
 }
@@ -30,16 +29,15 @@ func (l *Log) admit(from, level uint64) error {
 		from, levels.State, l.cfg.Release)
 }
 
-// Founded reports whether this start has created the cluster, together with the first starts of the other members.
+// Founded reports whether this start took part in bootstrapping the cluster.
 func (l *Log) Founded() bool { return l.founded }
 
-// levelRefusal is for a server whose release does not know the feature level that another member has.
+// levelRefusal rejects a server that does not support a peer's feature level.
 func levelRefusal(newest, member uint64, of *peerquery.Info) *Refusal {
 	return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the cluster has feature level %d, and this release knows levels up to %d: "+
 		"run release %s, as server %d does, or a later one", of.Level, newest, of.Release, member)}
 }
 
-// newestLevelOf returns the newest feature level that the release of a server knows.
 func newestLevelOf(a peerquery.Answer) uint64 {
 	if a.Info == nil {
 		return 1
@@ -47,17 +45,17 @@ func newestLevelOf(a peerquery.Answer) uint64 {
 	return max(a.Info.NewestLevel, 1)
 }
 
-// MemberLevel is what a member says about its release, and its health.
+// MemberLevel describes a member's release and health.
 type MemberLevel struct {
 	ID      uint64
-	Release string // empty if the release does not say it
-	Newest  uint64 // the newest feature level that the release knows; 0 if the member does not answer
-	Err     error  // why it does not answer
+	Release string // empty if not reported
+	Newest  uint64 // the highest supported feature level; 0 if unreachable
+	Err     error  // why the member is unreachable
 	Report  []byte // see Config.Report; nil if the release has none
 }
 
-// MemberLevels asks all members that this replica knows, also those without a vote, for the newest feature level that they know. It takes
-// at most two seconds. The result is sorted by id.
+// MemberLevels queries all known members, including non-voters, for their highest supported feature
+// level. It takes at most two seconds. The result is sorted by ID.
 func (l *Log) MemberLevels(ctx context.Context) []MemberLevel {
 	members := l.raft.voters()
 	maps.Copy(members, l.roster.learners())
@@ -93,9 +91,10 @@ func (l *Log) askLevels(ctx context.Context, members map[uint64]string) []Member
 	return all
 }
 
-// PrepareLevel must be called before a command is submitted that raises the machine's feature level. It fails with a [*Refusal] unless every
-// member, also one without a vote, says that it knows the level. Then it marks the data directory, and with the next messages the other
-// members mark theirs. From now on releases that do not know the level cannot open them.
+// PrepareLevel must be called before submitting a command that raises the feature level. It returns
+// a [*Refusal] unless all members, including non-voters, support the level. It then records the
+// level in the data directory, and peers do so on the next message. Releases without that level can
+// no longer open those directories.
 func (l *Log) PrepareLevel(ctx context.Context, level uint64) error {
 	m, err := l.roster.read(ctx)
 	if err != nil {

@@ -4,38 +4,41 @@ import "time"
 
 // Sizes.
 const (
-	// CommandBytesMax bounds one command. Far above any batch that a server packs (about 1 MiB) and far below
-	// what fits into one message to a follower.
+	// CommandBytesMax bounds one command. Far above any batch that a server packs (about 1 MiB) and
+	// far below what fits into one message to a follower.
 	CommandBytesMax = 16 << 20
 
-	// snapshotBytesMin is how many bytes of log there are at least between two snapshots, unless the disk is nearly full: a
-	// start replays them in about two seconds.
+	// snapshotBytesMin is the least log growth that triggers a snapshot, unless the disk is nearly
+	// full. Replaying it takes about two seconds.
 	snapshotBytesMin = 64 << 20
 
-	// snapshotGainMin is how much disk space a snapshot must free, by estimate, when the disk is nearly full.
+	// snapshotGainMin is how much disk space a snapshot must free, by estimate, when the disk is
+	// nearly full.
 	snapshotGainMin = 1 << 20
 
 	// bandwidthMin, in bytes per second, is the slowest transfer that the first proposal of an
 	// entry allows for: 4 Mbit/s shared by four followers.
 	bandwidthMin = 125_000
 
-	// queueBytesMax bounds, in bytes, the messages queued to and from each peer, and the log entries that are not yet
-	// applied: several times what a fast network carries between two elections.
+	// queueBytesMax bounds, in bytes, the messages queued to and from each peer, and the log
+	// entries that are not yet applied: several times what a fast network carries between two
+	// elections.
 	queueBytesMax = 256 << 20
 )
 
 // Counts.
 const (
-	// startGapMax bounds how many numbers a start leaves out. So two starts on copies of a data directory have the same number only once in
-	// about a million times. Each entry of the log has the number, so it should be short.
+	// startGapMax bounds the random gap between boot numbers. Copies of a data directory collide
+	// about once in a million boots. Every entry carries the number, so it should stay small.
 	startGapMax = 1 << 20
 
-	// snapshotEntriesDefault is the number of log entries between two snapshots of a state that is not larger than
-	// snapshotBytesMin. An entry is a batch of many writes.
+	// snapshotEntriesDefault is the number of log entries between two snapshots of a state that is
+	// not larger than snapshotBytesMin. An entry is a batch of many writes.
 	snapshotEntriesDefault = 20_000
 
-	// lateEntries is how many times more entries than between two snapshots may come while one is written at leisure. Most are small then: a
-	// start replays 100,000 in a second or two.
+	// lateEntries is how many snapshot intervals' worth of entries may arrive before a snapshot
+	// stops being throttled. Such entries are mostly small: replaying 100,000 takes a second or
+	// two.
 	lateEntries = 4
 
 	// roundsPerRTT is how many overlapping barrier rounds may begin per round trip. A read waits
@@ -53,37 +56,39 @@ const (
 	// restart of five servers can cause five.
 	churnElections = 6
 
-	// compactionOverhead is how many entries before a snapshot stay in the log when one has been read; see also
+	// compactionOverhead is the number of entries retained before a loaded snapshot; see also
 	// [snapshotSchedule.overhead].
 	compactionOverhead = 5_000
 )
 
-// Times in ticks of Raft (Config.Tick, 20 ms by default: each costs every server CPU time, also an idle one).
-// Those that wait for a commit or for the leader stretch with the election timeout; see pacer.ticks.
+// Durations in ticks (Config.Tick, 20 ms by default; ticks cost CPU time even when idle). Waits for
+// a commit or a leader scale with the election timeout; see pacer.ticks.
 const (
-	electionTicks  = 10 // a follower that hears nothing for 10 to 20 ticks stands for election; less fails under load on two cores
+	electionTicks  = 10 // randomized to 10-20; less fails under load on two cores
 	heartbeatTicks = 2
-	// submitTicks is how long a proposal may take before another copy is proposed. It matters only for losses without a
-	// change of leader, such as a broken connection.
+	// submitTicks is how long a proposal may take before another copy is proposed. It matters only
+	// for losses without a change of leader, such as a broken connection.
 	submitTicks = 50
 	// handOverTicks is how long the leader may take to accept an entry that is handed over.
 	handOverTicks = 2
-	// barrierTicks is the same for a ReadIndex: two elections.
+	// barrierTicks is the ReadIndex timeout: two elections.
 	barrierTicks = 2 * electionTicks
-	// barrierRetryTicks is the first such time after a change of leader. A new leader ignores ReadIndex without notice
-	// until its first entry is committed, which takes one round trip and one fsync.
+	// barrierRetryTicks is the first ReadIndex timeout after a leader change. A new leader silently
+	// drops ReadIndex until its first commit, which takes one round trip and one fsync.
 	barrierRetryTicks = 1
-	// questionTicks is how long a barrier waits for the answers of other servers, and then for the machine, before it uses ReadIndex. A server that
-	// gets a processor answers in far less.
+	// questionTicks is how long a barrier waits for peers, and then for the machine, before falling
+	// back to ReadIndex. Peers respond much sooner unless starved of CPU.
 	questionTicks = 2
-	// rosterTicks is how often the leader checks whether new members have caught up, and every member whether there is a leader.
+	// rosterTicks is how often the leader checks whether new members have caught up, and every
+	// member whether there is a leader.
 	rosterTicks = 12
-	// leaderSilenceTicks is how long a member without a vote hears nothing of its leader before it takes it for gone. While others read, the leader
-	// leaves out some of its heartbeats to such members.
+	// leaderSilenceTicks is a non-voter's leader timeout. The leader skips some heartbeats to
+	// non-voters while reads are in progress.
 	leaderSilenceTicks = 5 * electionTicks
-	// removalCheckTicks is how long a member knows no leader before it asks the others whether it was removed. Far longer than an election.
+	// removalCheckTicks is how long a leaderless member waits before checking whether it was
+	// removed. It is far longer than an election.
 	removalCheckTicks = 100
-	// askPastTicks is how long a start waits for the members' answers. Far shorter than an election.
+	// askPastTicks bounds the rollback check at startup. It is far shorter than an election.
 	askPastTicks = 5
 	// retryTicks is the pause after Dragonboat has rejected a request although there is a leader.
 	retryTicks = 1
@@ -110,45 +115,47 @@ const (
 	// supervisor's restart delay and a monitoring interval.
 	strayReportFor = time.Minute
 
-	// monitorEvery is the time between two observations of the monitor.
+	// monitorEvery is the monitor's polling interval.
 	monitorEvery = time.Second
-	// sleepMin is the time between two observations that shows that the process was suspended.
+	// sleepMin is the gap between observations that indicates a suspended process.
 	sleepMin = 3 * monitorEvery
-	// quorumReportAfter is how long there is no leader before the loss of the quorum is logged. Far longer than an election, and longer than a
-	// connection takes to end (two seconds, see package transport), so that the log can distinguish a lost network from a lost server.
+	// quorumReportAfter is the time without a leader before quorum loss is logged. It far exceeds
+	// an election, and exceeds the transport's two-second timeout so that the message can
+	// distinguish a network failure from a server failure.
 	quorumReportAfter = 3 * time.Second
-	// startReportAfter is the same for a server that has just been started, as the others may start later.
+	// startReportAfter replaces it at startup, since peers may start later.
 	startReportAfter = 30 * time.Second
-	// electionReportAfter is the same while enough members answer: busy machines may need several elections.
+	// electionReportAfter replaces it while a majority responds: busy machines may need several
+	// elections.
 	electionReportAfter = 10 * time.Second
 	// memberReportAfter is how long a member is silent before its leader logs it.
 	memberReportAfter = 5 * time.Second
-	// syncJudgeEvery is the time over which syncs of the log are averaged, and slowSyncMin the mean from which a disk is slow: a hard disk
-	// takes 10 to 20 ms.
+	// syncJudgeEvery is the window for averaging fsync times, and slowSyncMin the threshold for a
+	// slow disk. A hard disk takes 10 to 20 ms.
 	syncJudgeEvery = 10 * time.Second
 	slowSyncMin    = 100 * time.Millisecond
 
-	// pastsSaveEvery is how often it is saved what the other members have acknowledged.
+	// pastsSaveEvery is the interval for persisting the peers' acknowledged indexes.
 	pastsSaveEvery = 10 * time.Second
 
-	// askEvery is the time between two questions to a member during a first start; it doubles up to askEveryMax.
+	// askEvery is the polling interval on first start. It doubles up to askEveryMax.
 	askEvery    = 20 * time.Millisecond
 	askEveryMax = time.Second
-	// firstStartReportAfter is how long a first start waits before a log line names the members that are missing, and
-	// firstStartReportEvery the time between two such lines.
+	// The initial delay and the interval for logging missing members on first start.
 	firstStartReportAfter = time.Second
 	firstStartReportEvery = 3 * time.Second
-	// disputeTimeout is how long a server that has found another list of members waits for servers that have not answered yet, so that they
-	// learn of the list. disputeTimeoutMax is the same for servers that run but do not ask; their disks may be busy.
+	// disputeTimeout bounds the wait for unreachable peers to learn of a member list conflict.
+	// disputeTimeoutMax applies to running peers, whose disks may be busy.
 	disputeTimeout    = 3 * time.Second
 	disputeTimeoutMax = 10 * time.Second
 
-	// snapshotPauses is how many times longer the writer of a snapshot pauses than it works, and snapshotPauseMax one pause.
+	// snapshotPauses is the snapshot writer's ratio of pause to work. snapshotPauseMax caps one
+	// pause.
 	snapshotPauses   = 5
 	snapshotPauseMax = 200 * time.Millisecond
 	// snapshotCheckEvery is how often the disk space is checked.
 	snapshotCheckEvery = time.Second
-	// snapshotRetryMax is the longest time between two attempts at a snapshot that cannot be written, or does not help.
+	// snapshotRetryMax caps the backoff after a snapshot that fails or frees no space.
 	snapshotRetryMax = 5 * time.Minute
 	// snapshotTimeout is how long Dragonboat keeps a request for a snapshot.
 	snapshotTimeout = 24 * time.Hour

@@ -52,7 +52,7 @@ type Log struct {
 	ended   error // what Close returned
 }
 
-// Boot returns the number of this start. It is higher than that of any start before on this data directory.
+// Boot returns the boot number, which increases with every start on this data directory.
 func (l *Log) Boot() uint64 { return l.boot }
 
 // Leader returns the leader as this replica knows it. known is false if it knows none.
@@ -61,7 +61,8 @@ func (l *Log) Leader() (replica, term uint64, known bool) {
 	return v.leader, v.term, v.leader != 0
 }
 
-// IsLeader reports whether this replica believes that it leads. Another may already have been elected.
+// IsLeader reports whether this replica believes that it leads. Another may already have been
+// elected.
 func (l *Log) IsLeader() bool { return l.leads() }
 
 // Status is a replica's view of the cluster at one moment.
@@ -69,20 +70,20 @@ type Status struct {
 	Replica uint64
 	Leader  uint64 // 0: none is known
 	Term    uint64
-	Applied uint64 // log index up to which the machine has been brought
+	Applied uint64 // last applied log index
 	Boot    uint64
 	Ready   bool // the log has been replayed
-	// Members are the raft addresses of the voting members by id, Joining of those who have no vote yet, and Observers of those who get none.
+	// Raft addresses, by ID, of voters, members that are catching up, and observers.
 	Members   map[uint64]string
 	Joining   map[uint64]string
 	Observers map[uint64]string
-	// OpenToAll is why everybody who reaches the raft port can change all data, and what ends that. Empty: nobody can, or only from this
-	// machine.
+	// OpenToAll warns that other machines can modify data through the Raft port, and says how to
+	// prevent it. It is empty otherwise.
 	OpenToAll string
 }
 
-// Status returns what this replica knows. Members are those in the applied part of the log. Joining and Observers are as new as the last contact
-// with the leader.
+// Status returns the local view. Members reflects the applied log; Joining and Observers reflect
+// the last contact with the leader.
 func (l *Log) Status() Status {
 	v := l.leadership.view()
 	joining, observers := l.roster.learners(), l.roster.observers()
@@ -95,7 +96,6 @@ func (l *Log) Status() Status {
 	}
 }
 
-// raiseApplied notes that the machine has been brought to a log index.
 func (l *Log) raiseApplied(index uint64) {
 	for {
 		old := l.applied.Load()
@@ -109,8 +109,9 @@ func (l *Log) raiseApplied(index uint64) {
 	}
 }
 
-// Close stops the replica and waits for all its goroutines. Waiting calls fail with [ErrClosed]. It does not hand over the leadership. The
-// machine is not used after it returns. A second call does nothing.
+// Close stops the replica and waits for all its goroutines. Waiting calls fail with [ErrClosed]. It
+// does not hand over the leadership. The machine is not used after it returns. A second call does
+// nothing.
 func (l *Log) Close() error {
 	l.close.Do(func() {
 		close(l.closing)
@@ -124,13 +125,13 @@ func (l *Log) Close() error {
 	return l.ended
 }
 
-// Submit puts cmd into the log and returns nil when this replica has applied it. Without a leader it waits for one. When the leader changes,
-// or a proposal is rejected, lost or late, it proposes another copy. So cmd may be applied several times, even after Submit has returned,
-// and the machine must give it its effect only once.
+// Submit proposes cmd and returns nil once it is applied locally. It waits for a leader, and
+// retries after a leader change or a rejected, lost or late proposal. cmd may therefore be applied
+// more than once, even after Submit returns; the machine must deduplicate it.
 //
-// It fails with ctx's error or [ErrClosed]; then the command may or may not be applied, now or later, here or elsewhere.
-// It fails with [ErrCommandTooLarge] without any effect. cmd is not retained. Any number of goroutines may submit, but
-// their order in the log is then arbitrary; one after the other keeps it.
+// After ctx's error or [ErrClosed], the command may still be applied on any replica. After
+// [ErrCommandTooLarge] it is not. cmd is not retained. Sequential calls are ordered; concurrent
+// calls are allowed but unordered.
 func (l *Log) Submit(ctx context.Context, cmd []byte) error { return l.submitter.submit(ctx, cmd) }
 
 // Barrier calls w.BarrierDone once everything that any server acknowledged before this call has
@@ -153,7 +154,8 @@ func (l *Log) Ready(ctx context.Context) error {
 // Credentials returns the TLS files of the raft port, nil if it has none.
 func (l *Log) Credentials() *tlsfiles.Credentials { return l.credentials }
 
-// ReloadTLS reads the TLS files of the raft port, also if they seem to be unchanged. Open connections stay as they are.
+// ReloadTLS rereads the Raft TLS files, even if they appear unchanged. Open connections are
+// unaffected.
 func (l *Log) ReloadTLS() error {
 	if l.credentials == nil {
 		return nil

@@ -11,20 +11,22 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
-// AddMember adds a replica to the cluster. The replica must be running, started with [Config.Join] on an empty data directory, and have
-// an id that was never used. At first it has no vote, so the cluster does not wait for it. The leader gives it its vote when it has
-// caught up, see [Status]. AddMember returns as soon as the replica is a member, also if it was added before and has no vote yet.
+// AddMember adds a running replica that was started with [Config.Join], an empty data directory and
+// an unused ID. It joins as a non-voter, so commits do not wait for it, and the leader promotes it
+// once it has caught up (see [Status]). AddMember returns as soon as it is a member, and may be
+// repeated until the promotion.
 //
-// raftAddr may be any address that leads to the replica. The cluster knows it by the one that it was given as its own.
+// raftAddr may be any address that reaches the replica; the cluster records the address it
+// advertises.
 //
-// A change that would do harm is refused with a [*Refusal]. Without a quorum AddMember waits, and fails with an error that wraps ctx's; then
-// the change may still happen, and another call finds out.
+// An unsafe change returns a [*Refusal]. Without a quorum AddMember waits, and returns an error
+// that wraps ctx's. The change may still be applied; call again to find out.
 func (l *Log) AddMember(ctx context.Context, id uint64, raftAddr string) error {
 	return l.addMember(ctx, id, raftAddr, false)
 }
 
-// AddObserver is AddMember for a replica that gets no vote, unless [Log.PromoteObserver] gives it one. Such an observer has the whole state,
-// serves clients, and is not counted for a quorum.
+// AddObserver is like AddMember, but the replica remains a non-voter until [Log.PromoteObserver].
+// Observers hold the full state and serve clients, but are part of no quorum.
 func (l *Log) AddObserver(ctx context.Context, id uint64, raftAddr string) error {
 	return l.addMember(ctx, id, raftAddr, true)
 }
@@ -59,10 +61,10 @@ func (l *Log) addMember(ctx context.Context, id uint64, raftAddr string, observe
 			if own != raftAddr {
 				l.cfg.Log.Info().Uint64("member", id).Str("given", raftAddr).Str("addr", own).Msg("using the raft address that the new member advertises")
 				raftAddr = own
-				continue // with all checks
+				continue // repeat all checks
 			}
 		}
-		if l.cfg.Observes(id) != observer { // before it is a member, as the leader gives a vote to those who are no observers
+		if l.cfg.Observes(id) != observer { // mark it first, or the leader could promote it
 			if err := l.cfg.SetObserves(ctx, id, observer); err != nil {
 				return err
 			}
@@ -79,13 +81,13 @@ func (l *Log) addMember(ctx context.Context, id uint64, raftAddr string, observe
 			l.cfg.Log.Info().Uint64("member", id).Str("addr", raftAddr).Msg(what)
 			return nil
 		}
-		// Another change came first, or the proposal or its answer was lost: read the membership again.
+		// A concurrent change won, or the proposal or response was lost. Reread the membership.
 		l.cfg.Log.Debug().Err(err).Uint64("member", id).Msg("failed to add the member; retrying")
 		l.pause(ctx)
 	}
 }
 
-// otherRoleRefusal is for a member without a vote that is added again, as an observer or not.
+// otherRoleRefusal rejects adding an existing non-voter with a different role.
 func otherRoleRefusal(id uint64, observer bool) error {
 	detail := "server %d is already an observer; run coxswain members promote %[1]d to make it a voter"
 	if observer {
@@ -94,10 +96,9 @@ func otherRoleRefusal(id uint64, observer bool) error {
 	return &Refusal{Reason: ReasonMember, Detail: fmt.Sprintf(detail, id)}
 }
 
-// PromoteObserver makes an observer a member that gets its vote, see [Log.AddMember]. It returns before that. For other members it does nothing.
-//
-// It refuses, with a [*Refusal], if there is no such member, or if it does not run or has not caught up. Without a quorum it waits, and fails with an
-// error that wraps ctx's; then the change may still happen.
+// PromoteObserver starts promoting an observer as in [Log.AddMember], and does nothing for other
+// members. It returns a [*Refusal] if the member is unknown, down or lagging. Without a quorum it
+// waits, and returns an error that wraps ctx's; the change may still be applied.
 func (l *Log) PromoteObserver(ctx context.Context, id uint64) error {
 	m, err := l.roster.read(ctx)
 	if err != nil {
@@ -124,11 +125,12 @@ func (l *Log) PromoteObserver(ctx context.Context, id uint64) error {
 	return l.cfg.SetObserves(ctx, id, false)
 }
 
-// RemoveMember removes another replica, running or not, with a vote or without. If it leads, it hands over the leadership first. Its
-// process ends, and its id can never be used again.
+// RemoveMember removes another replica, running or not, first transferring leadership away from it
+// if needed. Its process exits, and its ID can never be reused.
 //
-// RemoveMember refuses, with a [*Refusal], to remove this replica, the last one or an unknown one, and to leave a cluster without a running
-// majority. Without a quorum it waits, and fails with an error that wraps ctx's; then the change may still happen.
+// It returns a [*Refusal] for this replica, the last voter or an unknown ID, or if no running
+// majority would remain. Without a quorum it waits, and returns an error that wraps ctx's; the
+// change may still be applied.
 func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 	for proposed := false; ; proposed = true {
 		m, err := l.roster.read(ctx)
@@ -162,7 +164,7 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 	}
 }
 
-// checkNewMember refuses an id or an address that no cluster with this configuration can have.
+// checkNewMember validates an ID and address against the configuration.
 func (c *Config) checkNewMember(id uint64, addr string) error {
 	switch {
 	case id == 0:
@@ -176,8 +178,8 @@ func (c *Config) checkNewMember(id uint64, addr string) error {
 	return nil
 }
 
-// askCandidate refuses a new member that does not run or does not wait to be added: it could never take part. It returns the server's own
-// raft address.
+// askCandidate verifies that a new member is running and waiting to join, and returns its
+// advertised address.
 func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string, error) {
 	refuse := func(err error, format string, args ...any) (string, error) {
 		return "", &Refusal{Reason: ReasonUnreachable, Err: err, Detail: fmt.Sprintf(format, args...) +
@@ -207,8 +209,8 @@ func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string,
 	return own, l.cfg.checkNewMember(id, own)
 }
 
-// checkQuorumWithout refuses to remove a voting member if the others have no running majority now. The cluster would stop, and its
-// membership could not be changed any more.
+// checkQuorumWithout rejects a removal that leaves no running majority, which would halt the
+// cluster and block further membership changes.
 func (r *roster) checkQuorumWithout(ctx context.Context, m *membership, without uint64) error {
 	rest := maps.Clone(m.voters)
 	delete(rest, without)

@@ -12,12 +12,12 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
-// membership is who belongs to the cluster, at one place in the log. Immutable.
+// membership is the immutable cluster configuration at one log index.
 type membership struct {
 	voters   map[uint64]string // raft addresses
-	learners map[uint64]string // members without a vote
+	learners map[uint64]string // non-voters
 	removed  map[uint64]struct{}
-	change   uint64 // the last change; the next one must name it, and has no effect otherwise
+	change   uint64 // ID of the last change, which the next must match
 }
 
 // has reports whether the replica is a member at addr.
@@ -25,7 +25,6 @@ func (m *membership) has(id uint64, addr string) bool {
 	return m.voters[id] == addr || m.learners[id] == addr
 }
 
-// checkAdd refuses an id or an address that a new member cannot have.
 func (m *membership) checkAdd(ctx context.Context, id uint64, addr string) error {
 	if _, ok := m.removed[id]; ok {
 		return usedIDRefusal(id)
@@ -43,7 +42,7 @@ func (m *membership) checkAdd(ctx context.Context, id uint64, addr string) error
 	return nil
 }
 
-// checkRemove refuses to remove a replica that is no member, and one that must stay. self is this replica.
+// checkRemove rejects removing a non-member, the last voter or self.
 func (m *membership) checkRemove(id, self uint64) error {
 	_, votes := m.voters[id]
 	_, learns := m.learners[id]

@@ -18,30 +18,30 @@ import (
 	"github.com/coxswain-io/coxswain/server/problem"
 )
 
-// monitor logs who leads, and finds what is wrong with the cluster: that the quorum is lost, that the disk is slow, and, on the leader, that
-// a member does not answer.
+// monitor logs leader changes and reports quorum loss, a slow disk and, on the leader, unresponsive
+// members.
 type monitor struct {
 	log      zerolog.Logger
 	problems *problem.List
 	self     uint64
 
 	observed     time.Time            // time of the newest observation
-	leader, term uint64               // in it
-	since        time.Time            // when this replica began to lead, to follow, or to know no leader
+	leader, term uint64               // as last observed
+	since        time.Time            // when this replica became leader, follower or leaderless
 	led          bool                 // a leader has been known since the start
 	lost         bool                 // the quorum is lost
-	silent       map[uint64]time.Time // members that do not answer, and when they were last heard
-	synced       time.Time            // when the disk was last judged
+	silent       map[uint64]time.Time // last contact with each unresponsive member
+	synced       time.Time            // time of the last disk check
 }
 
 // observation is the state of the cluster as a replica knows it at one moment.
 type observation struct {
 	leader, term uint64            // leader 0: none is known
-	votes        bool              // this replica does
+	votes        bool              // this replica is a voter
 	others       map[uint64]string // raft addresses of the other voting members
-	observers    map[uint64]string // and of the other observers
+	observers    map[uint64]string // likewise for observers
 	heard        func(replica uint64) time.Time
-	failure      func(replica uint64) error // why there is no connection to a member, nil if there is one
+	failure      func(replica uint64) error // connection error, or nil if connected
 }
 
 func newMonitor(log zerolog.Logger, problems *problem.List, self uint64) *monitor {
@@ -49,7 +49,7 @@ func newMonitor(log zerolog.Logger, problems *problem.List, self uint64) *monito
 	return &monitor{log: log, problems: problems, self: self, observed: now, since: now, silent: map[uint64]time.Time{}, synced: now}
 }
 
-// runMonitor observes the cluster at each change of leader, and regularly.
+// runMonitor observes the cluster periodically and on each leader change.
 func (l *Log) runMonitor() {
 	m := newMonitor(l.cfg.Log, l.cfg.Problems, l.cfg.ReplicaID)
 	ticker := time.NewTicker(monitorEvery)
@@ -84,7 +84,7 @@ func (m *monitor) observe(now time.Time, s observation) {
 	if m.role(s.leader) != m.role(m.leader) {
 		m.problems.End(now, health.NoQuorum, m.self, "quorum is back")
 		m.since, m.lost = now, false
-		if s.leader != 0 { // the leader finds it again if it is still so
+		if s.leader != 0 { // the leader reports it again if it persists
 			clear(m.silent)
 			m.problems.Forget(health.MemberSilent)
 		}
@@ -119,8 +119,8 @@ func (m *monitor) role(leader uint64) role {
 	return following
 }
 
-// reportQuorum says why there is no leader, if that lasts longer than an election. Members that run are heard all that time, because they
-// stand for election or answer candidates.
+// reportQuorum diagnoses a missing leader once an election should have finished. Live members stay
+// in contact meanwhile, because they campaign or vote.
 func (m *monitor) reportQuorum(now time.Time, s observation) {
 	after := quorumReportAfter
 	if !m.led {
@@ -147,13 +147,13 @@ func (m *monitor) reportQuorum(now time.Time, s observation) {
 		m.problems.Begin(health.Problem{Code: health.NoQuorum, Server: m.self, Since: m.since, What: fmt.Sprintf(what, args...), Do: do})
 		for _, id := range silent {
 			since := m.since
-			if last, known := m.silent[id]; known { // this replica led, and noticed it then
+			if last, known := m.silent[id]; known { // detected while this replica was leader
 				since = last
 			}
 			m.problems.Follow(m.silence(id, since, s))
 		}
 	}
-	if !s.votes { // only a leader speaks to it, so it knows nothing of the others
+	if !s.votes { // a non-voter receives messages only from a leader
 		silent = nil
 		report(fmt.Sprintf("check that a majority of %s is running and can reach this server", nameServers(slices.Sorted(maps.Keys(s.others)))),
 			"no quorum: this server, which has no vote, hears from no leader; it refuses reads and writes")
@@ -177,7 +177,7 @@ func (m *monitor) reportQuorum(now time.Time, s observation) {
 	}
 }
 
-// reportFollowers says which members do not answer their leader.
+// reportFollowers reports unresponsive followers.
 func (m *monitor) reportFollowers(now time.Time, s observation) {
 	members := maps.Clone(s.others)
 	maps.Copy(members, s.observers)
@@ -206,7 +206,6 @@ func (m *monitor) reportFollowers(now time.Time, s observation) {
 	}
 }
 
-// silence is the problem of a member that has not been heard since last.
 func (m *monitor) silence(id uint64, last time.Time, s observation) health.Problem {
 	what := "server %d does not answer"
 	if _, observes := s.observers[id]; observes {
@@ -228,8 +227,7 @@ func (m *monitor) judgeElections(now time.Time, recent int) {
 	}, "leadership is stable again")
 }
 
-// judgeDisk says that the disk is slow, by how long a sync of the log has taken in the mean since the last call. Between the two limits a
-// slow disk stays slow.
+// judgeDisk reports a slow disk, with hysteresis, from the mean fsync time since the last call.
 func (m *monitor) judgeDisk(now time.Time, mean time.Duration) {
 	before := m.synced
 	m.synced = now
@@ -243,7 +241,8 @@ func (m *monitor) judgeDisk(now time.Time, mean time.Duration) {
 	}, "the disk is fast enough again")
 }
 
-// reason is why a member does not answer, without its address. Without a failure there is a connection to it.
+// reason describes a connection error without its address. A nil error means connected but
+// unresponsive.
 func reason(failure error) error {
 	if failure == nil {
 		return errors.New("connected, but received no response")
@@ -255,7 +254,7 @@ func reason(failure error) error {
 	return failure
 }
 
-// unreachable reports whether err can mean that this machine is cut off from the network, because nothing came back.
+// unreachable reports whether err is consistent with this machine being partitioned.
 func unreachable(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) && network.Timeout() ||

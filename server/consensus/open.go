@@ -15,11 +15,11 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// Open starts a replica on a data directory, and makes the directory at the first start. It returns when the newest snapshot has been
-// recovered; the log is replayed after that, see [Log.Ready]. The first start of one of several members waits until every other one has
-// answered, and with [Config.Join] until the replica has been added; see [Config.Interrupt].
+// Open starts a replica, creating its data directory if needed. It returns once the latest snapshot
+// is loaded, and replays the log afterwards; see [Log.Ready]. A first start waits for all other
+// initial members or, with [Config.Join], to be added; see [Config.Interrupt].
 //
-// If it is not safe to run, Open fails with a [*Refusal]. m must be empty.
+// Open returns a [*Refusal] if starting is unsafe. m must be empty.
 func Open(cfg Config, m Machine) (*Log, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -39,7 +39,7 @@ func Open(cfg Config, m Machine) (*Log, error) {
 		return nil, errors.Join(err, l.dir.close())
 	}
 	l.submitter.boot, l.adapter.files = l.boot, l.files
-	// The first barrier makes the log ready, also without a call from outside.
+	// Request a barrier so that the log becomes ready even if no caller does.
 	l.running.Go(l.barrier.run)
 	l.running.Go(func() { l.submitter.packer.Run(l.ctx, l.submitter.proposePack) })
 	l.running.Go(l.roster.run)
@@ -83,9 +83,9 @@ func (l *Log) connect(t *transport.Transport) {
 	l.history.transport, l.history.book, l.history.dir = t, l.book, l.dir
 }
 
-// Examine returns the raft addresses of the servers that the data directory of cfg knows, and the refusal with which [Open] would begin, as far
-// as no other server and not the log is needed for it. It changes nothing, and the replica may be running. Before the first start there are no
-// servers.
+// Examine returns the stored Raft addresses, which are empty before the first start, and runs the
+// checks of [Open] that need neither peers nor the log. It is read-only and safe while the replica
+// runs.
 func Examine(cfg Config) (servers map[uint64]string, err error) {
 	if cfg, err = cfg.complete(); err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (l *Log) open() error {
 	return nil
 }
 
-// beginStart counts the start, unless this replica must not run at the address that it was given.
+// beginStart verifies the configured address and assigns a boot number.
 func (l *Log) beginStart(id *identity, given string) (err error) {
 	if id == nil {
 		err = l.dir.beginFirstStart()
@@ -233,7 +233,7 @@ func (l *Log) start(id *identity, hostname string) (err error) {
 		}
 		return l.dir.endFirstStart()
 	}
-	// Dragonboat has no log. Only an unfinished first start may look like that.
+	// A missing log is valid only after an interrupted first start.
 	starting, err := l.dir.has(startingName)
 	if err != nil || !starting {
 		return &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("the log in %s is gone although this server has run before: %s",

@@ -26,7 +26,7 @@ type peerHistory struct {
 	failed bool       // the last save failed, and that was logged
 }
 
-// onDisk returns what is saved, which must not be changed.
+// onDisk returns the saved history, which must not be modified.
 func (h *peerHistory) onDisk() map[uint64]peerquery.Past {
 	if saved := h.saved.Load(); saved != nil {
 		return *saved
@@ -34,7 +34,6 @@ func (h *peerHistory) onDisk() map[uint64]peerquery.Past {
 	return nil
 }
 
-// of is what this replica knows about the past of another one.
 func (h *peerHistory) of(replica uint64) peerquery.Past {
 	past := h.onDisk()[replica]
 	past.Start = max(past.Start, h.machine.NewestBoot(replica))
@@ -42,8 +41,8 @@ func (h *peerHistory) of(replica uint64) peerquery.Past {
 	return past
 }
 
-// save saves what has become known about the other members. Their starts, terms and votes change rarely, and are saved at once. With each
-// write they acknowledge another entry; so that is saved from time to time, and at the end, which is last.
+// save persists the history. Boots, terms and votes change rarely and are saved immediately.
+// Indexes change with every write, so they are saved only periodically and at shutdown (last).
 func (h *peerHistory) save(last bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

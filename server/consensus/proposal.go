@@ -1,29 +1,29 @@
 package consensus
 
-// Proposal decides when a command is proposed to Raft again. It has no clock and no channels, so the log and its model (package modellog)
-// share it.
+// Proposal decides when a command is proposed to Raft again. It has no clock and no channels, so
+// the log and its model (package modellog) share it.
 //
 //	accepted ──▶ under way ── lost ───────────────▶ idle ──▶ again, as soon as a leader is known
 //	                 │ dropped                       ▲
 //	refused ─────────┴──────▶ resting ── a moment ───┘
 //
-// A new leader makes it due in any state, because the old one may have lost it. The same leader in the same term does not prove that it
-// arrived: a follower can lose its leader and find it again.
+// A new leader makes it due in any state, because the old one may have lost it. The same leader in
+// the same term does not prove that it arrived: a follower can lose its leader and find it again.
 type Proposal struct {
-	leader, term uint64 // as it was sent
+	leader, term uint64 // when it was sent
 	state        proposalState
 }
 
 type proposalState uint8
 
 const (
-	proposalIdle     proposalState = iota // Raft does not have it
-	proposalUnderWay                      // Raft has it and will report the outcome
+	proposalIdle     proposalState = iota // not submitted to Raft
+	proposalUnderWay                      // Raft will report the outcome
 	proposalResting                       // Raft rejected it although a leader was known
 )
 
-// NewProposal describes a proposal that was made while leader was known in term. accepted is whether Raft accepted it. Without a leader (0)
-// it was not made.
+// NewProposal describes a proposal that was made while leader was known in term. accepted is
+// whether Raft accepted it. Without a leader (0) it was not made.
 func NewProposal(leader, term uint64, accepted bool) Proposal {
 	p := Proposal{leader: leader, term: term}
 	switch {
@@ -35,19 +35,20 @@ func NewProposal(leader, term uint64, accepted bool) Proposal {
 	return p
 }
 
-// Dropped notes that Raft dropped it, because it knew no leader or the leader is handing over. [Proposal.Rested] must follow a moment later.
+// Dropped records that Raft dropped the proposal for lack of a leader or during a transfer. Call
+// [Proposal.Rested] after a short delay.
 func (p *Proposal) Dropped() { p.state = proposalResting }
 
-// Rested notes that a moment has passed since it was rejected or dropped.
+// Rested records that the retry delay has elapsed.
 func (p *Proposal) Rested() { p.state = proposalIdle }
 
-// Lost notes that it has taken too long.
+// Lost records that the proposal timed out.
 func (p *Proposal) Lost() { p.state = proposalIdle }
 
 // Resting reports whether [Proposal.Rested] must follow.
 func (p *Proposal) Resting() bool { return p.state == proposalResting }
 
-// Due reports whether to propose again, with the leader that is known now.
+// Due reports whether to retry, given the current leader.
 func (p *Proposal) Due(leader, term uint64) bool {
 	return leader != 0 && (p.state == proposalIdle || leader != p.leader || term != p.term)
 }

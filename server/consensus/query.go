@@ -14,8 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// askRunning queries the other servers concurrently, for at most two seconds. It calls heard, one
-// call at a time, for each that runs as a member of this cluster.
+// askRunning queries the peers concurrently for at most two seconds. It calls heard sequentially
+// for each running member of this cluster.
 func askRunning(ctx context.Context, t *transport.Transport, self peerquery.Question, addrs map[uint64]string, heard func(id uint64, answer peerquery.Answer)) {
 	var hearing sync.Mutex
 	var asking sync.WaitGroup
@@ -36,12 +36,12 @@ func askRunning(ctx context.Context, t *transport.Transport, self peerquery.Ques
 	asking.Wait()
 }
 
-// question is the one that this replica asks about itself.
+// question returns this replica's query about itself.
 func (c *Config) question() peerquery.Question {
 	return peerquery.Question{Replica: c.ReplicaID, Cluster: c.Cluster}
 }
 
-// reachError says in a few words why a server has not answered.
+// reachError summarizes why a query failed.
 func reachError(err error) string {
 	var code syscall.Errno
 	var name *net.DNSError

@@ -2,63 +2,64 @@ package consensus
 
 import "errors"
 
-// Reason says why [Open] refuses to start, or why the membership is not changed; errors.Is compares such an error with it.
+// Reason classifies a [Refusal]. Use errors.Is to test for it.
 type Reason uint8
 
-// Reasons to refuse to start. Each protects the cluster from a replica that would break its promises.
+// Reasons to refuse to start. Each protects the cluster from a replica that would break its
+// promises.
 const (
-	ReasonConfig      Reason = iota + 1 // the configuration contradicts itself
-	ReasonNotWritable                   // the data directory cannot be made or written
-	ReasonLocked                        // another process runs on the data directory
-	ReasonVersion                       // the data directory is of another format version
-	ReasonCluster                       // the data directory, or a member, belongs to another cluster
-	ReasonReplica                       // the data directory belongs to another replica, or a member is not who the list says
-	ReasonHostname                      // the host has no name that a directory can have; the log lies in one of that name
-	ReasonRaftAddr                      // the raft address has changed; the others know this replica by it
+	ReasonConfig      Reason = iota + 1 // the configuration is invalid
+	ReasonNotWritable                   // the data directory is not writable
+	ReasonLocked                        // another process is using the data directory
+	ReasonVersion                       // unsupported data directory format
+	ReasonCluster                       // the directory or a peer is from another cluster
+	ReasonReplica                       // the directory or a peer has an unexpected ID
+	ReasonHostname                      // the host name cannot name the log directory
+	ReasonRaftAddr                      // peers expect a different Raft address
 	ReasonPort                          // the raft port cannot be opened
-	ReasonInsecure                      // the raft port would be open to other machines without TLS
+	ReasonInsecure                      // the Raft port would be exposed without TLS
 	ReasonTLS                           // the TLS files cannot be used
-	ReasonIdentity                      // the files that say whose data this is are missing or damaged
+	ReasonIdentity                      // the identity files are missing or damaged
 	ReasonLog                           // the log is missing or cannot be read
 	ReasonSnapshot                      // a snapshot is damaged
 	ReasonAmnesia                       // this replica has run before and has lost its data
-	ReasonInterrupted                   // Config.Interrupt was closed while Open waited for other members
-	ReasonRemoved                       // this replica, or the one that is to be added or removed, was removed from the cluster
-	ReasonNotMember                     // this replica is not a member of the running cluster that its configuration names
+	ReasonInterrupted                   // Config.Interrupt was closed during Open
+	ReasonRemoved                       // this replica or the target was removed
+	ReasonNotMember                     // the running cluster lacks this replica
 )
 
 // Reasons not to change the membership.
 const (
-	ReasonMember        Reason = iota + 1 + ReasonNotMember // the id is a member's already, or has been
-	ReasonUnknownMember                                     // there is no such member, or it has no vote
-	ReasonLastMember                                        // no member with a vote would be left
-	ReasonSelf                                              // a server does not remove itself
-	ReasonAddress                                           // the address is not one, or belongs to another member
-	ReasonUnreachable                                       // no server that waits to be added answers at the address
-	ReasonQuorum                                            // the members that would be left could not go on
+	ReasonMember        Reason = iota + 1 + ReasonNotMember // the ID is or was in use
+	ReasonUnknownMember                                     // unknown or non-voting member
+	ReasonLastMember                                        // no voter would remain
+	ReasonSelf                                              // a server cannot remove itself
+	ReasonAddress                                           // the address is invalid or in use
+	ReasonUnreachable                                       // no joining server at the address
+	ReasonQuorum                                            // no quorum would remain
 )
 
-// ReasonMembers is another reason to refuse to start: a server was given another list of first members. It comes last because the
-// numbers above are part of the API.
+// ReasonMembers means that servers were started with different initial member lists. It is declared
+// separately because the values above are part of the API.
 const ReasonMembers = ReasonQuorum + 1
 
 // Reasons why a server cannot move to another address.
 const (
 	ReasonRunning Reason = iota + 1 + ReasonMembers // it still runs at its old address
-	ReasonRelease                                   // another server is of a release that would not find it
+	ReasonRelease                                   // a peer's release does not support moves
 )
 
 // Reasons about restored clusters.
 const (
-	ReasonInUse    = ReasonRelease + 1 + iota // the data directory to restore has the data of a server
-	ReasonRestored                            // a first member was restored from another backup, or from none
+	ReasonInUse    = ReasonRelease + 1 + iota // the target directory already contains data
+	ReasonRestored                            // an initial member was not restored from this backup
 )
 
-// ReasonLevel is why a server does not start, or is not added, if its release does not know the feature level of the cluster, and why the
-// level does not rise if a member does not know the next one.
+// ReasonLevel means that a server does not support the cluster's current or requested feature
+// level.
 const ReasonLevel = ReasonRestored + 1
 
-// ReasonBehind is why an observer gets no vote: it has not caught up.
+// ReasonBehind means that an observer cannot be promoted because it has not caught up.
 const ReasonBehind = ReasonLevel + 1
 
 var reasonNames = [...]string{
@@ -75,7 +76,7 @@ var reasonNames = [...]string{
 	ReasonAddress: "address illegal or taken", ReasonUnreachable: "new server does not answer", ReasonQuorum: "no quorum would be left",
 }
 
-// Error returns a few words for the reason.
+// Error returns a short description.
 func (r Reason) Error() string {
 	if int(r) < len(reasonNames) && reasonNames[r] != "" {
 		return reasonNames[r]
@@ -83,14 +84,14 @@ func (r Reason) Error() string {
 	return "unknown reason"
 }
 
-// Refusal is the error of [Open], of a recovery that fails later, of a server that was removed, and of changes to the
-// membership that are not made.
+// Refusal reports why [Open], a later recovery or a membership change failed, or that the server
+// was removed.
 type Refusal struct {
-	// Reason is for programs.
+	// Reason is the machine-readable cause.
 	Reason Reason
-	// Detail is for people: what happened, to which file or address, and what to do.
+	// Detail describes the failure, the affected file or address, and the remedy.
 	Detail string
-	// Err is the cause, if there is one underneath.
+	// Err is the underlying error, if any.
 	Err error
 }
 
@@ -102,7 +103,7 @@ func (e *Refusal) Error() string {
 	return e.Detail
 }
 
-// Is makes errors.Is find the reason.
+// Is reports whether the target is the refusal's Reason.
 func (e *Refusal) Is(target error) bool {
 	r, ok := target.(Reason)
 	return ok && r == e.Reason
@@ -113,8 +114,8 @@ func (e *Refusal) Unwrap() error { return e.Err }
 
 // Errors of a running [Log].
 var (
-	// ErrClosed is returned by everything that waits when the log is closed.
+	// ErrClosed is returned by pending calls when the log closes.
 	ErrClosed = errors.New("the log is closed")
-	// ErrCommandTooLarge is returned by Submit for a command of more than [CommandBytesMax] bytes, or of none.
+	// ErrCommandTooLarge is returned for a command that is empty or exceeds [CommandBytesMax].
 	ErrCommandTooLarge = errors.New("command is empty or larger than the limit of one log entry")
 )

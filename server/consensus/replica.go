@@ -12,22 +12,23 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
-// replica is the Machine as Dragonboat sees it.
+// replica adapts a Machine to Dragonboat.
 type replica struct {
 	log *Log
 	// Owned by Dragonboat's apply goroutine.
 	entries []Entry
 	mine    []uint64          // sequence numbers of this process's submissions among entries
-	starts  map[uint64]uint64 // the newest start of each other replica that has submitted an entry
+	starts  map[uint64]uint64 // latest boot of each peer that has submitted an entry
 }
 
 func (l *Log) newReplica(uint64, uint64) statemachine.IConcurrentStateMachine {
 	return &replica{log: l, starts: map[uint64]uint64{}}
 }
 
-// Update implements IConcurrentStateMachine. It never fails, because an error would end the process on every replica.
+// Update implements IConcurrentStateMachine. It never fails, because an error would crash every
+// replica.
 func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, error) {
-	runtime.Gosched() // a leader's senders have the new commit index for the others, who wait longer for it than this replica
+	runtime.Gosched() // let a leader send the commit index first; followers wait longer for it
 	l := r.log
 	var bytes uint64
 	var started bool
@@ -44,7 +45,7 @@ func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, 
 		}
 	}
 	if n := len(committed); n > 0 {
-		l.reads.Publish(committed[n-1].Index) // before anybody can see an effect
+		l.reads.Publish(committed[n-1].Index) // before any effect is visible
 	}
 	l.machine.Apply(r.entries)
 	if started {
@@ -71,7 +72,8 @@ func (r *replica) PrepareSnapshot() (any, error) {
 	return r.log.machine.Snapshot()
 }
 
-// SaveSnapshot implements IConcurrentStateMachine. Dragonboat panics on any error but the two of its own.
+// SaveSnapshot implements IConcurrentStateMachine. Dragonboat panics on any error but the two of
+// its own.
 func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapshotFileCollection, stop <-chan struct{}) error {
 	snapshot := captured.(Snapshot)
 	defer snapshot.Close()
@@ -84,12 +86,12 @@ func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapsh
 		return statemachine.ErrSnapshotStopped
 	default:
 	}
-	// The log goes on without this snapshot. The next one may succeed, for example when the disk is no longer full.
+	// Continue without this snapshot. The next may succeed, for example once disk space is freed.
 	r.log.snapshots.fail(err)
 	return statemachine.ErrSnapshotAborted
 }
 
-// RecoverFromSnapshot implements IConcurrentStateMachine. If the state cannot be recovered, the process ends.
+// RecoverFromSnapshot implements IConcurrentStateMachine. A failure is fatal.
 func (r *replica) RecoverFromSnapshot(reader io.Reader, _ []statemachine.SnapshotFile, stop <-chan struct{}) error {
 	err := r.recover(reader)
 	if err == nil {
@@ -109,7 +111,7 @@ func (r *replica) RecoverFromSnapshot(reader io.Reader, _ []statemachine.Snapsho
 	return err
 }
 
-// recover turns the panic with which Dragonboat's reader reports a wrong checksum into an error.
+// recover converts Dragonboat's panic on a checksum mismatch to an error.
 func (r *replica) recover(reader io.Reader) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -13,13 +13,14 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
 )
 
-// importName is the name of a directory in the data directory that exists while a log is made from a state.
+// importName is the temporary subdirectory used to create a log from a state.
 const importName = "import"
 
-// Beginning is the state with which the log of a new cluster begins.
+// Beginning is the initial state of a new cluster's log.
 type Beginning struct {
-	// Index and Term are the place of the state in the log. Index must differ if the state does: by it the members notice that they were
-	// restored from different backups. Both must be higher than in the log of the cluster before: a server with that log then cannot lead.
+	// Index and Term are the state's log position. Different states need different indexes, so that
+	// members detect mismatched backups. Both must exceed the old cluster's, so that a server with
+	// the old log cannot be elected.
 	Index, Term uint64
 	// Write writes the state as [Machine].Recover reads it.
 	Write func(io.Writer) error
@@ -27,9 +28,9 @@ type Beginning struct {
 	removed map[uint64]bool
 }
 
-// Restore makes a data directory for a first member of a new cluster, whose log begins with a state. [Open] then opens it like that of a
-// replica that has run before. The directory must be new or empty. Of cfg Restore uses what the directory records: DataDir, ReplicaID,
-// RaftAddr, Members, Cluster and Release, and the Level of the state.
+// Restore creates the data directory for an initial member of a new cluster with the given state,
+// ready for [Open]. The directory must be new or empty. Restore uses only DataDir, ReplicaID,
+// RaftAddr, Members, Cluster, Release and Level.
 func Restore(cfg Config, b Beginning) error {
 	cfg.InsecureRaft, cfg.Join = true, false // no port is opened here
 	cfg, err := cfg.complete()
@@ -62,8 +63,7 @@ func Restore(cfg Config, b Beginning) error {
 	return dir.recordBeginning(cfg, b)
 }
 
-// compareRestored returns when a restored replica may run for the first time: all first members have the same list of members, and a log
-// that begins with the same state.
+// compareRestored waits until all initial members confirm the same member list and initial state.
 func (l *Log) compareRestored(id *identity) error {
 	starting, err := l.dir.has(startingName)
 	if err != nil || !starting || id.Beginning == 0 {
@@ -82,7 +82,7 @@ func otherBackupRefusal(id uint64, addr string) error {
 		"restore one backup for all servers of the new cluster, into new data directories, before any of them starts", id, addr)}
 }
 
-// beginLog makes Dragonboat's directory, which is empty, with a log that begins with a state.
+// beginLog creates a log with an initial state in Dragonboat's empty directory.
 func (c Config) beginLog(dir *dataDir, b Beginning) (err error) {
 	defer recoverStart(c, &err)
 	if _, err := ownHostname(); err != nil {

@@ -31,8 +31,8 @@ type rollbackGuard struct {
 	refusal error
 }
 
-// checkAtStart asks the other members what they know about the past of this replica. It does not wait for those that do not answer at once: they
-// are asked before the first message to them.
+// checkAtStart checks this replica against its peers' records. Peers that do not respond promptly
+// are queried later, before the first message to them.
 func (g *rollbackGuard) checkAtStart() error {
 	state, last, err := g.durable.ReadEnd(shardID, g.cfg.ReplicaID)
 	if err != nil {
@@ -51,17 +51,19 @@ func (g *rollbackGuard) checkAtStart() error {
 	return cmp.Or(superseded, outdated)
 }
 
-// meet is the [transport.Config].Meet: it compares the answer of another server, and notes that messages to that server follow.
+// meet implements [transport.Config].Meet. It checks a peer's response before messages are sent to
+// it.
 func (g *rollbackGuard) meet(a peerquery.Answer) error {
 	err := g.compare(a)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.met[a.Replica] = true // also if it knew nothing yet, like a server that is being added
+	g.met[a.Replica] = true // even if it has no records yet, like a joining server
 	return err
 }
 
-// compare returns a refusal if the answer of another server shows that this data directory is an older copy. Promises are compared with the
-// log at the start, and only before the first message to that server: each message may make new ones.
+// compare returns a refusal if a peer's response reveals a rollback. Promises are compared with the
+// log as of startup, and only before the first message to that peer, since messages make new
+// promises.
 func (g *rollbackGuard) compare(a peerquery.Answer) error {
 	if a.Info == nil || a.Info.Past == nil || !g.sameCluster(a) {
 		return nil
@@ -80,8 +82,8 @@ func (g *rollbackGuard) compare(a peerquery.Answer) error {
 	return g.refusal
 }
 
-// sameCluster reports whether an answer is about this replica, and not about one with its number in another cluster of the same name, to which
-// a port belongs now, or in the one from which this cluster was restored.
+// sameCluster reports whether a response concerns this replica. The same ID may exist in a
+// same-named cluster that took over a port, or in the cluster that this one was restored from.
 func (g *rollbackGuard) sameCluster(a peerquery.Answer) bool {
 	self, _ := g.book.Entry(g.cfg.ReplicaID)
 	at := raftaddr.Canonical(a.Info.KnownAt)
@@ -89,14 +91,15 @@ func (g *rollbackGuard) sameCluster(a peerquery.Answer) bool {
 		(g.joins || len(a.Info.Founders) == 0 || a.Info.Beginning == g.beginning)
 }
 
-// checkOwnStart returns a refusal if the replicated state has a start of this replica that the data directory lacks. The other members may have
-// answered before they had read their own logs.
+// checkOwnStart returns a refusal if the replicated state records a boot that the data directory
+// lacks. Peers may have responded before replaying their logs.
 func (g *rollbackGuard) checkOwnStart() error {
 	known := peerquery.Past{Start: g.machine.NewestBoot(g.cfg.ReplicaID)}
 	return checkPast(known, "the log of the cluster shows", g.cfg, g.dir.starts.Newest, g.held)
 }
 
-// checkPast returns a refusal if a data directory lacks something that is known. source says how.
+// checkPast returns a refusal if the data directory lacks a known boot or promise. source names the
+// evidence.
 func checkPast(known peerquery.Past, source string, c Config, starts peerquery.Starts, held peerquery.Held) error {
 	var what string
 	switch promise := known.Promise; {

@@ -15,8 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// roster is the membership as this replica knows it. Dragonboat reports only that it has changed, and the new one must be read through
-// the leader.
+// roster caches the membership. Dragonboat only signals changes; the new membership must be read
+// through the leader.
 type roster struct {
 	*env
 	machine   Machine
@@ -27,10 +27,10 @@ type roster struct {
 
 	newest  atomic.Pointer[membership] // nil until it has been read for the first time
 	changed chan struct{}              // capacity 1
-	ended   chan error                 // capacity 1: why this replica must not go on
+	ended   chan error                 // capacity 1: why this replica must stop
 }
 
-// noteChange notes that the membership has changed. It does not block.
+// noteChange requests a refresh without blocking.
 func (r *roster) noteChange() {
 	select {
 	case r.changed <- struct{}{}:
@@ -38,7 +38,7 @@ func (r *roster) noteChange() {
 	}
 }
 
-// note keeps a membership that was read, unless a newer one is known.
+// note caches a membership unless it is outdated.
 func (r *roster) note(m *membership) {
 	for old := r.newest.Load(); old == nil || old.change <= m.change; old = r.newest.Load() {
 		if r.newest.CompareAndSwap(old, m) {
@@ -47,7 +47,7 @@ func (r *roster) note(m *membership) {
 	}
 }
 
-// noteEnd notes why this replica must not go on, unless it knows a reason already. It does not block.
+// noteEnd requests a stop without blocking. The first reason wins.
 func (r *roster) noteEnd(why error) {
 	select {
 	case r.ended <- why:
@@ -55,9 +55,10 @@ func (r *roster) noteEnd(why error) {
 	}
 }
 
-// run keeps the roster up to date. While this replica leads, it gives new members their vote. It also ends the process when this
-// replica was removed. Mostly the replica reads that in the log. But the last messages to a removed member may never be sent, and one that
-// was down gets none; so after a while without a leader it asks the others.
+// run refreshes the roster and, on the leader, promotes new members.
+//
+// It also exits the process if this replica is removed. The removal entry may never reach a removed
+// member, so after a period without a leader it queries the peers.
 func (r *roster) run() {
 	ticker := time.NewTicker(rosterTicks * r.cfg.Tick)
 	defer ticker.Stop()
@@ -103,9 +104,9 @@ func (r *roster) run() {
 	}
 }
 
-// listenForLeader notices on a member without a vote that its leader is gone. Raft leaves that to the voters.
+// listenForLeader detects leader loss on a non-voter. Raft does so only on voters.
 func (r *roster) listenForLeader() {
-	if !r.joins { // it has had a vote from the beginning
+	if !r.joins { // initial members are always voters
 		return
 	}
 	_, votes := r.raft.voters()[r.cfg.ReplicaID]
@@ -126,15 +127,15 @@ func (r *roster) query(ctx context.Context) (m *membership, err error) {
 	return m, err
 }
 
-// refresh has [Log.Status] show a change that was made here. If that fails run does it.
+// refresh makes a local change visible in [Log.Status]. On failure, run retries.
 func (r *roster) refresh(ctx context.Context) {
 	if m, err := r.query(ctx); err == nil {
 		r.note(m)
 	}
 }
 
-// promote gives a vote to one learner that has caught up: it is past its first start and has passed a read barrier. The machine must also
-// know that it has run. With a vote it makes promises, and if it lost its data later, the others would recognise it by that.
+// promote promotes one learner that has completed its first start and a read barrier. The machine
+// must have recorded its boot, so that peers can detect if the voter later loses its data.
 func (r *roster) promote(m *membership) {
 	for _, id := range slices.Sorted(maps.Keys(m.learners)) {
 		addr := m.learners[id]
@@ -158,8 +159,8 @@ func (r *roster) promote(m *membership) {
 	}
 }
 
-// checkStillMember asks all replicas that this one has ever known whether it was removed, runs at an address that it has left, or does not
-// know the feature level of the cluster. Then it returns an error.
+// checkStillMember queries all current and former peers. It returns an error if this replica was
+// removed, runs at a former address or does not support the cluster's feature level.
 func (r *roster) checkStillMember() error {
 	ask := r.transport.KnownReplicas()
 	maps.Copy(ask, r.raft.voters())
@@ -182,7 +183,6 @@ func (r *roster) checkStillMember() error {
 	return why
 }
 
-// role is what a replica is in the cluster, as far as this one knows.
 func (r *roster) role(replica uint64) peerquery.Role {
 	if _, ok := r.raft.voters()[replica]; ok {
 		return peerquery.RoleVoter
@@ -203,8 +203,8 @@ func (r *roster) role(replica uint64) peerquery.Role {
 	return peerquery.RoleNotMember
 }
 
-// learners returns the members without a vote, observers among them. After a start without a leader, only the observers and
-// this replica are known.
+// learners returns the non-voters, including observers. After a start without a leader, only the
+// observers and this replica are known.
 func (r *roster) learners() map[uint64]string {
 	if m := r.newest.Load(); m != nil {
 		return maps.Clone(m.learners)
@@ -221,14 +221,13 @@ func (r *roster) learners() map[uint64]string {
 	return learners
 }
 
-// observers returns the members that get no vote.
 func (r *roster) observers() map[uint64]string {
 	observers := r.learners()
 	maps.DeleteFunc(observers, func(id uint64, _ string) bool { return !r.cfg.Observes(id) })
 	return observers
 }
 
-// read reads the membership through the leader. It tries until that works.
+// read is like query, but retries.
 func (r *roster) read(ctx context.Context) (*membership, error) {
 	for {
 		m, err := r.query(ctx)
@@ -244,7 +243,6 @@ func (r *roster) read(ctx context.Context) (*membership, error) {
 	}
 }
 
-// updateBook brings the members of the address book up to date.
 func (r *roster) updateBook(m *membership) {
 	err := r.book.Change(func(entries map[uint64]addressbook.Entry) {
 		for _, members := range []map[uint64]string{m.voters, m.learners} {

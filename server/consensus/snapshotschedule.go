@@ -2,30 +2,29 @@ package consensus
 
 import "sync"
 
-// snapshotSchedule decides when a snapshot is due: when the log since the last one is as large as that one. So snapshots cost no more than
-// the log does. May be used by any goroutine.
+// snapshotSchedule triggers a snapshot when the log has grown by the previous snapshot's size, so
+// snapshots cost no more than the log. It is safe for concurrent use.
 type snapshotSchedule struct {
 	wake chan struct{} // a snapshot is due
-	// every is the number of entries between snapshots that the configuration demands, 0 if it leaves that open.
+	// every is the configured number of entries between snapshots, or 0 for automatic.
 	every uint64
 
 	mu       sync.Mutex // guards all below
 	applied  position
-	captured position // of the snapshot that is being written
-	newest   position // of the newest one that is whole
+	captured position // of the snapshot in progress
+	newest   position // of the latest complete snapshot
 	recent   []position
 	size     uint64 // of its file
-	state    uint64 // size of the state in it, as Config.StateBytes says
-	failure  error  // why the one that is being written has failed
+	state    uint64 // its Config.StateBytes
+	failure  error  // why the snapshot in progress failed
 }
 
-// position is a place in the log.
 type position struct {
 	index uint64
-	bytes uint64 // of the entries that were applied until there since the process started
+	bytes uint64 // total size of the entries applied since startup
 }
 
-// apply notes that entries with so many bytes, up to index, have been applied.
+// apply records the last index and total size of newly applied entries.
 func (s *snapshotSchedule) apply(index, bytes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +54,7 @@ func (s *snapshotSchedule) dueLocked() bool {
 	return s.applied.index-s.newest.index > s.entriesBetween() || s.applied.bytes-s.newest.bytes >= s.bytesBetween()
 }
 
-// late reports whether the log has grown so much since the snapshot that is being written was captured that it should be complete soon.
+// late reports whether the log has grown enough that the snapshot in progress should finish soon.
 func (s *snapshotSchedule) late() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,8 +70,8 @@ func (s *snapshotSchedule) entriesBetween() uint64 {
 	return snapshotEntriesDefault * (s.bytesBetween() / snapshotBytesMin)
 }
 
-// overhead is how many entries before a snapshot stay in the log: a quarter of those between two snapshots. A follower that was away for a
-// moment gets them instead of the whole snapshot.
+// overhead returns how many entries to retain before a snapshot: a quarter of the interval, so that
+// a briefly disconnected follower needs no snapshot.
 func (s *snapshotSchedule) overhead() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,21 +81,20 @@ func (s *snapshotSchedule) overhead() uint64 {
 	return max(1, min(s.entriesBetween()/4, s.applied.index-s.recent[0].index))
 }
 
-// capture notes that the state is being captured as it is now.
 func (s *snapshotSchedule) capture() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.captured, s.failure = s.applied, nil
 }
 
-// finish notes that the captured state is on disk, in a file of size bytes.
+// finish records a completed snapshot file of size bytes.
 func (s *snapshotSchedule) finish(size, state uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.newest, s.size, s.state = s.captured, size, state
 }
 
-// recover notes that the state has been taken from a snapshot.
+// recover records that a snapshot was loaded.
 func (s *snapshotSchedule) recover(index, size, state uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +102,7 @@ func (s *snapshotSchedule) recover(index, size, state uint64) {
 	s.newest, s.size, s.state = position{index, s.applied.bytes}, size, state
 }
 
-// cost estimates the size of a snapshot of a state, by the compression of the last one.
+// cost estimates a snapshot's size from the previous compression ratio.
 func (s *snapshotSchedule) cost(state uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +112,6 @@ func (s *snapshotSchedule) cost(state uint64) uint64 {
 	return uint64(float64(state) * float64(s.size) / float64(s.state))
 }
 
-// fail notes why the snapshot that is being written cannot be.
 func (s *snapshotSchedule) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +120,7 @@ func (s *snapshotSchedule) fail(err error) {
 	}
 }
 
-// takeFailure returns why the last attempt has failed, once.
+// takeFailure returns and clears the last error.
 func (s *snapshotSchedule) takeFailure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,8 +15,7 @@ type snapshotWriter struct {
 	snapshots *snapshotSchedule
 }
 
-// run writes the snapshots of this replica, one at a time: those that are due, and, while the disk is nearly full, those that free
-// disk space.
+// run writes one snapshot at a time, when it is due or would free space on a nearly full disk.
 func (w *snapshotWriter) run() {
 	ticker := time.NewTicker(snapshotCheckEvery)
 	defer ticker.Stop()
@@ -55,8 +54,8 @@ func (w *snapshotWriter) run() {
 	}
 }
 
-// urgent reports whether the snapshot that is being written must not wait for the clients: the log grows fast, disk space or
-// memory is short, or there are no clients yet.
+// urgent reports whether to skip throttling: the log is growing fast, disk space or memory is low,
+// or there are no clients yet.
 func (w *snapshotWriter) urgent() bool {
 	return w.snapshots.late() || !w.ready.Load() || w.cfg.DiskLow() || w.cfg.MemoryTight()
 }
@@ -68,7 +67,8 @@ type backoff struct {
 	cost  uint64
 }
 
-// due reports whether to try again: the delay is over, or the snapshot would be less than half as large.
+// due reports whether to try again: the delay is over, or the snapshot would be less than half as
+// large.
 func (b *backoff) due(cost uint64) bool { return !time.Now().Before(b.at) || cost < b.cost/2 }
 
 func (b *backoff) later(cost uint64) {
@@ -76,8 +76,8 @@ func (b *backoff) later(cost uint64) {
 	b.at, b.cost = time.Now().Add(b.pause), cost
 }
 
-// write writes a snapshot and reports whether the newest one is up to date. While the disk is nearly full, it keeps no entries for
-// followers.
+// write writes a snapshot and reports whether the newest one is up to date. While the disk is
+// nearly full, it keeps no entries for followers.
 func (w *snapshotWriter) write(low bool) bool {
 	overhead := w.snapshots.overhead()
 	if low {
@@ -100,7 +100,7 @@ func (w *snapshotWriter) write(low bool) bool {
 		w.cfg.Log.Debug().Uint64("index", result.SnapshotIndex()).Msg("snapshot written")
 		return true
 	}
-	// Dragonboat does not report every failure as one.
+	// Dragonboat does not report all failures.
 	if err := w.snapshots.takeFailure(); err != nil || result.Aborted() {
 		w.stats.snapshotsFailed.Inc()
 		w.cfg.Log.Error().Err(err).
@@ -110,16 +110,15 @@ func (w *snapshotWriter) write(low bool) bool {
 	return true // there is nothing new since the last one
 }
 
-// pacedWriter writes a snapshot slowly, so that clients hardly notice it: after each write it pauses for a multiple of the time that the
-// machine has worked for it. So it also gives way on a busy server.
+// pacedWriter throttles a snapshot to protect client latency. Each pause is a multiple of the time
+// taken to produce the write, so it yields more on a busy server.
 type pacedWriter struct {
 	io.Writer
 	stop   <-chan struct{}
 	hurry  func() bool // the snapshot is needed soon
-	worked time.Time   // since when the next write is being prepared
+	worked time.Time   // when work on the next write began
 }
 
-// Write implements io.Writer.
 func (p *pacedWriter) Write(b []byte) (int, error) {
 	n, err := p.Writer.Write(b)
 	if err == nil && !p.hurry() {

@@ -9,7 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
-// strayFiles change Dragonboat's constants, without a log line, if they are in the working directory.
+// strayFiles change Dragonboat's constants, without a log line, if they are in the working
+// directory.
 var strayFiles = []string{"dragonboat-soft-settings.json", "dragonboat-hard-settings.json"}
 
 func checkStrayFiles() error {
@@ -22,7 +23,7 @@ func checkStrayFiles() error {
 	return nil
 }
 
-// ownHostname returns the name of this host, in whose directory the log lies.
+// ownHostname returns the host name, which names the log directory.
 func ownHostname() (string, error) {
 	name, err := os.Hostname()
 	if err != nil || !filepath.IsLocal(name) {
@@ -31,8 +32,8 @@ func ownHostname() (string, error) {
 	return name, nil
 }
 
-// adoptLog prepares the log of a replica that has run before for a host of this name. It returns the newest snapshot, of which the log must
-// know; see [checkNewestSnapshot].
+// adoptLog moves an existing log to the current host name. It returns the latest snapshot, which
+// the log must have a record of; see [checkNewestSnapshot].
 func (c Config) adoptLog(hostname string) (newestSnapshot string, err error) {
 	if newestSnapshot, err = checkNewestSnapshot(c.raftDir()); err != nil {
 		return "", err
@@ -43,8 +44,8 @@ func (c Config) adoptLog(hostname string) (newestSnapshot string, err error) {
 	return newestSnapshot, nil
 }
 
-// checkNewestSnapshot refuses a start from a damaged snapshot. It returns the snapshot if it is complete, else "". The log store checks an
-// incomplete one if the log needs it.
+// checkNewestSnapshot refuses a start from a damaged snapshot. It returns the snapshot if it is
+// complete, else "". The log store checks an incomplete one if the log needs it.
 func checkNewestSnapshot(raftDir string) (string, error) {
 	found, err := disk.Survey(raftDir)
 	if err != nil {
@@ -65,10 +66,9 @@ func damagedSnapshot(path string, err error) error {
 		"remove the server from the cluster and add a new one with an unused ID", path), Err: err}
 }
 
-// unreadableLog is the refusal to start with a log that cannot be opened.
 func unreadableLog(c Config, err error) error {
 	if refusal := new(Refusal); errors.As(err, &refusal) {
-		return err // says already what to do
+		return err // already includes advice
 	}
 	if snapshot := new(disk.SnapshotError); errors.As(err, &snapshot) {
 		err = damagedSnapshot(snapshot.Path, snapshot.Err)

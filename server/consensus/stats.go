@@ -15,7 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 )
 
-// stats are the log's own metrics; Dragonboat keeps its own in a set of the process.
+// stats holds the log's metrics. Dragonboat's are process-wide.
 type stats struct {
 	set     *metrics.Set
 	started time.Time
@@ -52,8 +52,8 @@ func newStats(l *Log) *stats {
 	}
 }
 
-// WriteMetrics writes the metrics of this log and of Dragonboat in Prometheus's text format. Those of Dragonboat, and
-// whatever else the process has in the default set of github.com/VictoriaMetrics/metrics, are the process's.
+// WriteMetrics writes this log's metrics in the Prometheus text format, along with the process-wide
+// default set of github.com/VictoriaMetrics/metrics, which includes Dragonboat's.
 func (l *Log) WriteMetrics(w io.Writer) {
 	l.stats.set.WritePrometheus(w)
 	l.stats.barrier.Write(w, string(metric.StageDurationSeconds), `stage="barrier"`)
@@ -73,7 +73,7 @@ func writeTiming(w io.Writer, t *health.Timing) {
 	}
 }
 
-// writeLag writes how far the other members are behind. Only the leader knows that.
+// writeLag writes the followers' lag, which is available only on the leader.
 func (l *Log) writeLag(w io.Writer) {
 	if !l.IsLeader() {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// submissions are the Submits of this process that have not been applied, by sequence number.
+// submissions tracks this process's unapplied Submits by sequence number.
 type submissions struct {
 	last atomic.Uint64
 
@@ -69,7 +69,8 @@ func (s *submitter) submit(ctx context.Context, cmd []byte) error {
 	return err
 }
 
-// handOver gives an entry to the leader, which packs it with those of other replicas. It reports false if the entry must be proposed to Raft.
+// handOver gives an entry to the leader, which packs it with those of other replicas. It reports
+// false if the entry must be proposed to Raft.
 func (s *submitter) handOver(to *view, entry []byte, pipelined bool) bool {
 	leader := to.leader
 	if leader == 0 || s.cfg.PackLevel == 0 || s.cfg.Level() < s.cfg.PackLevel || !pipelined && len(entry) > pack.EntryBytesMax {
@@ -95,7 +96,8 @@ func (s *submitter) pack(from uint64, entry []byte, pipelined bool) bool {
 	return s.packer.Add(from, entry)
 }
 
-// awaitHandedOver returns true when the submission has been applied, false when it should be proposed to Raft, because it may be lost.
+// awaitHandedOver returns true when the submission has been applied, false when it should be
+// proposed to Raft, because it may be lost.
 func (s *submitter) awaitHandedOver(ctx context.Context, applied <-chan struct{}, sentIn *view, entryBytes int) (bool, error) {
 	late := time.NewTimer(s.pacer.commitTimeout(entryBytes, 0))
 	defer late.Stop()
@@ -117,7 +119,8 @@ func (s *submitter) awaitHandedOver(ctx context.Context, applied <-chan struct{}
 func (s *submitter) takeEntry(from uint64, entry []byte) bool     { return s.take(from, entry, false) }
 func (s *submitter) takePipelined(from uint64, entry []byte) bool { return s.take(from, entry, true) }
 
-// take packs an entry that another replica has handed over. If this one does not know yet that it leads, or no longer does, Dragonboat gets it.
+// take packs an entry handed over by a peer. If this replica is not the known leader, it proposes
+// the entry to Dragonboat instead.
 func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 	if by, _, ok := splitEntry(entry); !ok || by.replica != from {
 		return false
@@ -135,8 +138,8 @@ func (s *submitter) startPack(entry []byte) {
 	}
 }
 
-// proposePack proposes a pack until it has been applied or this replica leads no more. Then those who have handed over its entries propose them
-// again, and old copies must not wait here for the next time that it leads.
+// proposePack retries a pack until it is applied or leadership is lost. The senders then retry its
+// entries, and stale copies must not linger until a later term.
 func (s *submitter) proposePack(entry []byte) {
 	for sentIn := s.leadership.view(); sentIn.leader == s.cfg.ReplicaID && sentIn == s.leadership.view(); {
 		// A leader cannot lose its own proposal, so another copy would only add to the backlog.
@@ -147,8 +150,8 @@ func (s *submitter) proposePack(entry []byte) {
 	}
 }
 
-// awaitApplied returns true when the submission has been applied, false when it should be proposed again. request is nil if there was no leader,
-// or Dragonboat rejected the proposal.
+// awaitApplied returns true when the submission has been applied, false when it should be proposed
+// again. request is nil if there was no leader, or Dragonboat rejected the proposal.
 func (s *submitter) awaitApplied(ctx context.Context, applied <-chan struct{}, request *dragonboat.RequestState, sentIn *view) (bool, error) {
 	proposal := NewProposal(sentIn.leader, sentIn.term, request != nil)
 	var outcome chan dragonboat.RequestResult

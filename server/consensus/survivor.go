@@ -17,16 +17,16 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
 )
 
-// entriesBytesMax is how much of the log of a survivor is in memory at once.
+// entriesBytesMax bounds one read of a survivor's log.
 const entriesBytesMax = 16 << 20
 
-// Survivor is the data directory of a stopped replica whose cluster has lost its majority for good. [Survivor.Found] makes it that of a new
-// cluster of one. Use it with one goroutine.
+// Survivor is the data directory of a stopped replica whose cluster has permanently lost its
+// quorum. [Survivor.Found] converts it to a single-server cluster. It is not safe for concurrent
+// use.
 type Survivor struct {
 	Replica uint64
-	Others  []uint64 // the other members of the cluster, as far as the log says
-	// The last entry of the log. Of several survivors, the one with the highest term has most of what was acknowledged, and among those
-	// the one with the highest index.
+	Others  []uint64 // the other members, according to the log
+	// The last log entry. The most complete survivor has the highest term, then the highest index.
 	Index, Term uint64
 
 	cfg     Config
@@ -34,8 +34,9 @@ type Survivor struct {
 	removed map[uint64]bool // replicas that can never be members
 }
 
-// OpenSurvivor locks a data directory and brings m to the end of the log. It applies also entries of which this replica does not know
-// whether they were committed: they may have been acknowledged, and nobody is left who knows better. m must be empty. Close the result.
+// OpenSurvivor locks a data directory and applies its whole log to m, which must be empty. This
+// includes entries not known to be committed, since they may have been acknowledged. The caller
+// must close the result.
 func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survivor, err error) {
 	if _, err := os.Stat(filepath.Join(dataDirectory, identityName)); err != nil {
 		return nil, &Refusal{Reason: ReasonIdentity, Detail: fmt.Sprintf("%s is not the data directory of a server that has run", dataDirectory), Err: err}
@@ -80,7 +81,7 @@ func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survi
 	return s, nil
 }
 
-// read brings the machine to the end of the log. It adds to members, and notes who was removed.
+// read replays the log, adding to members and recording removals.
 func (s *Survivor) read(m Machine, members map[uint64]bool) (err error) {
 	defer recoverStart(s.cfg, &err)
 	defer loglines.Attach(s.cfg.Log)()
@@ -158,7 +159,7 @@ func (s *Survivor) apply(m Machine, log []raftpb.Entry, members map[uint64]bool)
 			} else {
 				members[change.ReplicaID] = true
 			}
-		case len(e.Cmd) == 0: // the first entry of a leader
+		case len(e.Cmd) == 0: // a new leader's no-op
 		default:
 			cmd := e.Cmd
 			if e.Type == raftpb.EncodedEntry {
@@ -176,8 +177,8 @@ func (s *Survivor) apply(m Machine, log []raftpb.Entry, members map[uint64]bool)
 	return nil
 }
 
-// Found makes the directory that of a cluster of one, whose log begins with b. The other members, and all that were removed before, can
-// never be members of it. The old log stays in the data directory; Found returns its path.
+// Found converts the directory to a single-server cluster with initial state b. Other current and
+// former members can never rejoin. It keeps the old log in the data directory and returns its path.
 func (s *Survivor) Found(b Beginning) (old string, err error) {
 	if b.Index <= s.Index || b.Term <= s.Term {
 		return "", fmt.Errorf("the new log would begin at entry %d of term %d, and the old one ends at %d of term %d", b.Index, b.Term, s.Index, s.Term)

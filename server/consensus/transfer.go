@@ -10,9 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
-// TransferLeadership makes another voting member the leader, a reachable one if possible. It returns when this replica knows that it no
-// longer leads, and at once if it does not lead or is the only member. It fails with ctx's error if no other member takes over in time.
-// Running Submits and barriers continue with the new leader.
+// TransferLeadership transfers leadership to another voter, preferably a reachable one, and waits
+// until this replica has stepped down or ctx is done. It does nothing on a follower or a sole
+// member. Pending Submits and barriers continue with the new leader.
 func (l *Log) TransferLeadership(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
 		v := l.leadership.view()
@@ -30,9 +30,9 @@ func (l *Log) TransferLeadership(ctx context.Context) error {
 	}
 }
 
-// TransferLeadershipTo makes a voting member the leader and returns when this replica knows that it leads. It refuses with a [*Refusal] if
-// there is no such member, and fails with an error that wraps ctx's if the member does not take over in time. Running Submits and barriers
-// continue with the new leader.
+// TransferLeadershipTo transfers leadership to a voter and waits until this replica sees the
+// change. It returns a [*Refusal] if there is no such voter, and wraps ctx's error on timeout.
+// Pending Submits and barriers continue with the new leader.
 func (l *Log) TransferLeadershipTo(ctx context.Context, to uint64) error {
 	m, err := l.roster.read(ctx)
 	if err != nil {
@@ -57,7 +57,7 @@ func (l *Log) TransferLeadershipTo(ctx context.Context, to uint64) error {
 	}
 }
 
-// takeLeadershipFrom makes another voting member the leader if the given one leads: this replica, if it has a vote.
+// takeLeadershipFrom transfers leadership away from a member, to this replica if it is a voter.
 func (l *Log) takeLeadershipFrom(ctx context.Context, m *membership, id uint64) error {
 	if l.leadership.view().leader != id {
 		return nil
@@ -91,7 +91,8 @@ func (l *Log) successors() []uint64 {
 	return append(reachable, others...)
 }
 
-// awaitTransfer returns nil when the leadership is no longer that of v, or when the leader has given up the transfer: after an election.
+// awaitTransfer returns nil when leadership differs from v, or after an election timeout, when the
+// leader abandons the transfer.
 func (e *env) awaitTransfer(ctx context.Context, v *view) error {
 	givenUp := time.NewTimer(e.pacer.electionTimeout())
 	defer givenUp.Stop()
