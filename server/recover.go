@@ -16,15 +16,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Survivor is the data directory of a stopped server whose cluster has lost its majority for good.
+// Survivor is the data directory of a stopped server whose cluster has permanently lost its quorum.
 type Survivor struct {
 	ID     uint64
 	Others []uint64 // the other servers of the cluster
-	// The last entry of the log. Of several survivors, the one with the highest term has most of what was acknowledged, and among those
-	// the one with the highest index.
+	// The last log entry. The most complete survivor has the highest term, then the highest index.
 	Term, Index uint64
 	Zxid        znode.Zxid
-	Newest      time.Time // when the newest entry was proposed; zero if the log has none since its last snapshot
+	Newest      time.Time // when the last entry was proposed; zero if none follows the snapshot
 	Nodes       int64
 	Sessions    int
 
@@ -32,7 +31,8 @@ type Survivor struct {
 	state     *state.State
 }
 
-// OpenSurvivor reads a data directory. It changes nothing that matters to a server, and locks it until [Survivor.Close].
+// OpenSurvivor reads a data directory and locks it until [Survivor.Close]. It does not affect a
+// later server start.
 func OpenSurvivor(dataDir string, log zerolog.Logger) (*Survivor, error) {
 	m := &stoppedMachine{state: state.New()}
 	directory, err := consensus.OpenSurvivor(dataDir, log, m)
@@ -52,8 +52,8 @@ func OpenSurvivor(dataDir string, log zerolog.Logger) (*Survivor, error) {
 	return s, nil
 }
 
-// Recover makes the directory that of a new cluster, in which the server is alone. Sessions and zxids are as after [Restore]. It returns the
-// path of the old log, which is kept. Call it once.
+// Recover converts the directory to a new single-server cluster, treating sessions and zxids as
+// [Restore] does. It keeps the old log and returns its path. Call it only once.
 func (s *Survivor) Recover() (oldLog string, err error) {
 	beginning, err := refound(s.state)
 	if err != nil {
@@ -64,8 +64,8 @@ func (s *Survivor) Recover() (oldLog string, err error) {
 	return s.directory.Found(beginning)
 }
 
-// Backup writes a backup of the data to w, as [Server.Backup] does, and returns its header. Only if there are no Others it surely has all that
-// was acknowledged. Call it before Recover, if at all.
+// Backup is like [Server.Backup]. The backup may lack acknowledged writes unless Others is empty.
+// It must not be called after Recover.
 func (s *Survivor) Backup(ctx context.Context, w io.Writer, release string) (backup.Header, error) {
 	snapshot := s.state.Snapshot()
 	defer snapshot.Close()
@@ -83,7 +83,7 @@ func (s *Survivor) Backup(ctx context.Context, w io.Writer, release string) (bac
 // Close unlocks the directory.
 func (s *Survivor) Close() error { return s.directory.Close() }
 
-// stoppedMachine is the state of a server that does not run. It implements consensus.Machine.
+// stoppedMachine implements consensus.Machine for a stopped server.
 type stoppedMachine struct {
 	state    *state.State
 	newestMS int64 // wall clock of the newest entry

@@ -9,13 +9,15 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
-// Restore makes the data directory of a server of a new cluster from a backup. Each first member must be restored from the same backup,
-// with the same Members, before any of them starts. They may be other ones than those of the old cluster. Of config Restore uses DataDir,
-// ID, RaftAddr or AdvertiseRaftAddr, Members and Log, which must be the same at the start of the server. Restore returns the header of the
-// backup.
+// Restore creates a data directory for a new cluster from a backup, and returns the backup's
+// header. All initial members must be restored from the same backup with the same Members before
+// any of them starts. They need not be the old cluster's members.
 //
-// The nodes are those of the backup, without ephemeral ones, because no session goes on. Zxids
-// continue above those of every earlier cluster with this data: see [state.State.Refound].
+// Restore uses DataDir, ID, RaftAddr or AdvertiseRaftAddr, Members and Log; start the server with
+// the same values.
+//
+// Sessions and ephemeral nodes are dropped. Zxids continue above those of every earlier cluster
+// with this data: see [state.State.Refound].
 func Restore(config Config, from io.Reader) (backup.Header, error) {
 	if err := config.validate(); err != nil {
 		return backup.Header{}, err
@@ -34,9 +36,8 @@ func Restore(config Config, from io.Reader) (backup.Header, error) {
 	}, beginning)
 }
 
-// refound makes st the state of a new cluster, and returns the beginning of its log.
-// The position follows from the zxid, which puts it above the log that produced st, and from the
-// digest, so that servers with different states notice it.
+// refound converts st to a new cluster's initial state. Its log position derives from the zxid, to
+// exceed the log that produced st, and from the digest, so that servers detect differing states.
 func refound(st *state.State) (consensus.Beginning, error) {
 	if err := st.Refound(); err != nil {
 		return consensus.Beginning{}, err
