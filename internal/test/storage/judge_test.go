@@ -74,7 +74,7 @@ func reason(log string) string {
 			return "refused: " + withoutNames(why)
 		}
 		var entry struct{ Level, Error, Message string }
-		if json.Unmarshal([]byte(line), &entry) == nil && entry.Error != "" && entry.Message == "cannot go on" {
+		if json.Unmarshal([]byte(line), &entry) == nil && entry.Error != "" && entry.Message == "fatal error; exiting" {
 			why, _, _ := strings.Cut(entry.Error, ": ")
 			return "ended: " + withoutNames(why)
 		}
@@ -123,7 +123,7 @@ func TestOutcomesAreJudged(t *testing.T) {
 		refusal = "coxswain: the log in /d/raft cannot be used: check the disk\n"
 		advice  = `{"level":"error","message":"fatal log error, exiting: remove this server from the cluster and add a new one: x"}` + "\n"
 		panics  = "panic: invalid commitTo index 7\n"
-		fatal   = `{"level":"error","error":"snapshot /x is damaged: check the disk","message":"cannot go on"}` + "\n"
+		fatal   = `{"level":"error","error":"snapshot /x is damaged: check the disk","message":"fatal error; exiting"}` + "\n"
 	)
 	behind := at("a", "a", "a")
 	behind[1].Zxid = 6
