@@ -42,7 +42,7 @@ func (b *builder) resumeLog(in io.Reader, growing bool) error {
 	s := newStream(in, nil)
 	if s.off = b.offset; s.off == 0 {
 		if s.int() != logMagic || s.int() != formatVersion {
-			s.fail("not a log of ZooKeeper")
+			s.fail("not a ZooKeeper transaction log")
 		}
 		s.long()
 	} else if err := seek(in, s.off); err != nil {
@@ -62,7 +62,7 @@ func (b *builder) resumeLog(in io.Reader, growing bool) error {
 			if b.padded = growing || s.zerosOnly(); b.padded {
 				return nil // the end, or the server died while it wrote this transaction, and has not acknowledged it
 			}
-			return fmt.Errorf("the transaction at byte %d has no end", at)
+			return fmt.Errorf("the transaction at byte %d has no end marker", at)
 		}
 		if int64(adler32.Checksum(record)) != sum {
 			if growing {

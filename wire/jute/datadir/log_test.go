@@ -147,16 +147,16 @@ func TestDamageIsNamed(t *testing.T) {
 		want  string
 	}{
 		"no snapshot":         {files{"log.2": log}, "no snapshot.* here"},
-		"not a snapshot":      {files{"snapshot.0": log}, "snapshot.0: at byte 4: not a snapshot of ZooKeeper"},
-		"not a log":           {files{"snapshot.0": snapshot(), "log.1": snapshot()}, "log.1: at byte 4: not a log of ZooKeeper"},
+		"not a snapshot":      {files{"snapshot.0": log}, "snapshot.0: at byte 4: not a ZooKeeper snapshot"},
+		"not a log":           {files{"snapshot.0": snapshot(), "log.1": snapshot()}, "log.1: at byte 4: not a ZooKeeper transaction log"},
 		"a changed log":       {files{"snapshot.0": snapshot(), "log.1": flipped}, "log.1: the transaction at byte 16 has a wrong checksum"},
 		"no end":              {files{"snapshot.0": snapshot(), "log.1": endless}, "log.1: the transaction at byte 16 has no end"},
 		"a lost block":        {files{"snapshot.0": snapshot(), "log.1": zeroed}, "log.1: the transaction at byte 16 has no end"},
-		"a changed snapshot":  {files{"snapshot.0": wrong}, "the checksum is"},
+		"a changed snapshot":  {files{"snapshot.0": wrong}, "does not match computed checksum"},
 		"a missing log":       {files{"snapshot.0": snapshot(), "log.1": log, "log.6": logFile(6, create("/d", 4))}, "the transactions from 0x4 to 0x5 are missing"},
 		"logs that are gone":  {files{"snapshot.0": snapshot(), "snapshot.5": wrong, "log.4": log}, "snapshot.5: "},
 		"an unknown list":     {files{"snapshot.0": snapshot(stored{path: "/a", list: 9})}, "the access control list of /a, number 9, is neither"},
-		"a node twice":        {files{"snapshot.0": snapshot(stored{path: "/a"}, stored{path: "/a"})}, "the node /a is there twice"},
+		"a node twice":        {files{"snapshot.0": snapshot(stored{path: "/a"}, stored{path: "/a"})}, "duplicate node /a"},
 		"a node without home": {files{"snapshot.0": snapshot(stored{path: "/a/b"})}, "the node /a/b comes before its parent"},
 		"a new transaction":   {files{"snapshot.0": snapshot(), "log.1": logFile(1, change{op: 99})}, "log.1: the transaction at byte 16: unknown operation: 99"},
 	} {

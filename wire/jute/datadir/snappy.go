@@ -29,7 +29,7 @@ func newSnappyReader(in io.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	if !bytes.HasPrefix(head, snappyMagic) {
-		return nil, errors.New("not a file of snappy-java")
+		return nil, errors.New("not a snappy-java file")
 	}
 	return &snappyReader{in: in}, nil
 }

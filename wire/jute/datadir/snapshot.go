@@ -24,7 +24,7 @@ var everybody = []jute.ACL{jute.OpenACL}
 func readSnapshot(in io.Reader) (*builder, error) {
 	s := newStream(in, adler32.New())
 	if s.int() != snapshotMagic || s.int() != formatVersion {
-		s.fail("not a snapshot of ZooKeeper")
+		s.fail("not a ZooKeeper snapshot")
 	}
 	s.long()
 	b := newBuilder()
@@ -41,7 +41,7 @@ func readSnapshot(in io.Reader) (*builder, error) {
 	}
 	sum := s.sum.Sum32()
 	if want := s.long(); s.err == nil && want != int64(sum) {
-		s.fail("the checksum is %x, and of the content %x", want, sum)
+		s.fail("stored checksum %x does not match computed checksum %x", want, sum)
 	}
 	if s.err == nil && b.nodes["/"] == nil {
 		s.fail("the snapshot has no root")
@@ -96,7 +96,7 @@ func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 		return
 	}
 	if b.nodes[n.Path] != nil {
-		s.fail("the node %s is there twice", n.Path)
+		s.fail("duplicate node %s", n.Path)
 		return
 	}
 	var parent *Node
