@@ -169,7 +169,7 @@ func (c *Client) Outcome(ctx context.Context, w WriteID) (Outcome, error) {
 		return Outcome{Fate: FateOpen}, nil
 	}
 	return Outcome{}, &Error{
-		Code: wire.CodeForgotten, Op: name, Detail: w.String() + " was answered; the service keeps only answers that the client has not received",
+		Code: wire.CodeForgotten, Op: name, Detail: w.String() + " was acknowledged; the service retains only results that the client has not received",
 	}
 }
 

@@ -100,7 +100,7 @@ func (l *Lock) awaitDelay(ctx context.Context, me contender, wait bool) (mine bo
 	}
 }
 
-var errDelayed = fmt.Errorf("%w: the lock-delay after the loss of a holder is not over", ErrHeld)
+var errDelayed = fmt.Errorf("%w: the previous holder's lock-delay has not elapsed", ErrHeld)
 
 // deleteMarked deletes contenders and their marks. A session's writes are applied in order. So if a contender gives up while its
 // mark is still being written, the mark exists when this is applied.

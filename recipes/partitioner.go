@@ -59,7 +59,7 @@ func NewPartitioner(c *client.Client, path string, partitions []string) *Partiti
 // [client.Client.Register] or [client.Client.AddWatch].
 func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, error) {
 	if member == "" {
-		return nil, &Error{Op: "join", Path: p.path, Err: client.ErrBadArguments, Detail: "a member needs a name that no other member has"}
+		return nil, &Error{Op: "join", Path: p.path, Err: client.ErrBadArguments, Detail: "a member needs a unique name"}
 	}
 	members := nodepath.Join(p.path, "members")
 	watch, err := p.c.AddWatch(ctx, members)

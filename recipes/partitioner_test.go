@@ -314,7 +314,7 @@ func TestPartitionsHaveAnyNames(t *testing.T) {
 
 func TestPartitionsBelongToAMemberWithAName(t *testing.T) {
 	_, err := recipes.NewPartitioner(view(t, tree(t)), workPath, []string{"a"}).Join(within(t), "")
-	if !errors.Is(err, client.ErrBadArguments) || !strings.Contains(err.Error(), "needs a name") {
+	if !errors.Is(err, client.ErrBadArguments) || !strings.Contains(err.Error(), "needs a unique name") {
 		t.Error(err)
 	}
 }

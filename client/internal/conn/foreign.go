@@ -32,7 +32,7 @@ func explainForeign(nc net.Conn, head string, err error) error {
 	case strings.HasPrefix(head, "\x15\x03"): // an alert
 		return errTLS
 	case head == "" && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
-		return fmt.Errorf("%w: is it the raft port, the port for ZooKeeper's clients, or another service? Clients connect to --client-addr", err)
+		return fmt.Errorf("%w: is it the raft port, the ZooKeeper port, or another service? Clients connect to --client-addr", err)
 	}
 	return nil
 }

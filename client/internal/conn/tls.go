@@ -98,7 +98,7 @@ func explainTLS(err error) error {
 		if unknown.Cert != nil {
 			by = fmt.Sprintf(" %q", unknown.Cert.Issuer.CommonName)
 		}
-		return &TLSError{"the server's certificate is signed by an authority" + by + " that this client does not trust: name the right file with --ca (Go: Config.TLS.RootCAs)", unknown}
+		return &TLSError{"the server's certificate is signed by an authority" + by + " that this client does not trust: set the CA with --ca (Go: Config.TLS.RootCAs)", unknown}
 	}
 	if other, ok := errors.AsType[x509.HostnameError](err); ok {
 		return &TLSError{fmt.Sprintf("the server's certificate is for %s, not for %s: connect by one of its names, or give the server another certificate",
