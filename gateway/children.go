@@ -78,7 +78,7 @@ func getChildren(r *request) error {
 func (r *request) limit() (int, error) {
 	limit, given, err := r.number("limit")
 	if err == nil && given && limit == 0 {
-		err = badRequest("limit: want a number from 1")
+		err = badRequest("limit: want a positive integer")
 	}
 	return int(min(limit, math.MaxInt32)), err
 }

@@ -190,7 +190,7 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 		{"PUT /v1/nodes/a", "x", "Authorization: Digest x", 401, "Basic"},
 		{"GET /v1/nodes/?level=new", "", "", 400, "linearizable, session or stale"},
 		{"GET /v1/nodes/?as=xml", "", "", 400, "text, json or base64"},
-		{"GET /v1/children/?limit=0", "", "", 400, "from 1"},
+		{"GET /v1/children/?limit=0", "", "", 400, "positive integer"},
 		{"GET /v1/children/", "", "", 200, `"children":[]`},
 	})
 	var metrics strings.Builder

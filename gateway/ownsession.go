@@ -102,7 +102,7 @@ func (r *request) sessionOptions() (ttl time.Duration, strict bool, err error) {
 	case !given:
 		ttl = ttlDefault
 	case ttl < ttlMin || ttl > ttlMax:
-		err = badRequest("ttl: want a time from %v to %v, not %v", ttlMin, ttlMax, ttl)
+		err = badRequest("ttl: want a duration from %v to %v, not %v", ttlMin, ttlMax, ttl)
 	}
 	return ttl, renew == renewRequests, err
 }

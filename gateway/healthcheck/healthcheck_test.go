@@ -176,7 +176,7 @@ func TestSpecs(t *testing.T) {
 		{Spec{TTL: "1ms"}, "from 1s to 1h"},
 		{Spec{TTL: "10s", Interval: "1s"}, "are for http and tcp"},
 		{Spec{TCP: "127.0.0.1:80", Interval: "often"}, "interval"},
-		{Spec{TCP: "127.0.0.1:80", Timeout: "1h"}, "timeout: want a time from 10ms to 10s"},
+		{Spec{TCP: "127.0.0.1:80", Timeout: "1h"}, "timeout: want a duration from 10ms to 10s"},
 		{Spec{TCP: strings.Repeat("a", 2000) + ":80"}, "at most 1024 bytes"},
 	} {
 		if _, err := test.spec.Plan(); err == nil || !strings.Contains(err.Error(), test.want) {

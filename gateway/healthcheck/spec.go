@@ -90,7 +90,7 @@ func duration(name, text string, least, most time.Duration) (time.Duration, erro
 		return 0, fmt.Errorf("check: %s: %w", name, err)
 	}
 	if d < least || d > most {
-		return 0, fmt.Errorf("check: %s: want a time from %v to %v, not %v", name, least, most, d)
+		return 0, fmt.Errorf("check: %s: want a duration from %v to %v, not %v", name, least, most, d)
 	}
 	return d, nil
 }
