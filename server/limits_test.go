@@ -247,7 +247,7 @@ func TestWatchesOfAllConnections(t *testing.T) {
 		{Kind: wire.SetWatches, ExistPaths: []string{"/x", "/y"}},
 	} {
 		q.ask(r)
-		if code, detail := q.refusal(); code != wire.CodeTooMany || detail != "the server has 3 watches of all its clients, and its limit is 3 (--max-watches): remove some, or use another server" {
+		if code, detail := q.refusal(); code != wire.CodeTooMany || detail != "the server has 3 watches in total, and its limit is 3 (--max-watches): remove some, or use another server" {
 			t.Errorf("%v was answered %v, %q", r.Kind, code, detail)
 		}
 	}

@@ -146,7 +146,7 @@ func (c *call) leased(cl *client.Client, a acquisition, status int) (*recipes.Cl
 		case h.Shared != a.shared:
 			return nil, fmt.Errorf("this session already holds the lock in the other mode; run unlock %s first", parse.Quote(a.path))
 		case a.term && string(h.Data) != a.value:
-			return nil, fmt.Errorf("this session leads with the value %q: unlock %s ends that", h.Data, parse.Quote(a.path))
+			return nil, fmt.Errorf("this session leads with the value %q: run unlock %s to resign", h.Data, parse.Quote(a.path))
 		default:
 			return &h, nil
 		}

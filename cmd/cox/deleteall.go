@@ -76,7 +76,7 @@ func runDeleteall(c *call) error {
 	case !ok || !errors.Is(err, client.ErrTooMany):
 		return err
 	case c.Has("atomic") || len(guard) > 0:
-		tooMany.Detail += "; without --atomic and conditions deleteall does so"
+		tooMany.Detail += "; deleteall does so unless --atomic or a condition is set"
 		return err
 	}
 	err = d.deleteInParts(path)

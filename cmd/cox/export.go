@@ -91,7 +91,7 @@ func runExport(c *call) error {
 		}
 	}
 	if len(unreadable) > 0 {
-		c.out.Note("%s left out that you may not read: %s", render.Count(int64(len(unreadable)), "node"), some(unreadable))
+		c.out.Note("%s skipped for lack of read permission: %s", render.Count(int64(len(unreadable)), "node"), some(unreadable))
 	}
 	if ephemerals > 0 {
 		c.out.Note("%s skipped: ephemeral nodes are not exported", render.Count(ephemerals, "ephemeral node"))

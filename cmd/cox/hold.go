@@ -122,7 +122,7 @@ func (c *call) otherOwner(ctx context.Context, cl *client.Client, path string) s
 		if owner == 0 {
 			return "waiting for " + path + ", which is persistent and must be removed first"
 		}
-		return fmt.Sprintf("waiting for %s, which session %s has", path, owner)
+		return fmt.Sprintf("waiting for %s, held by session %s", path, owner)
 	}
 	return ""
 }

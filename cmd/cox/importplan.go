@@ -168,7 +168,7 @@ func (p *importPlan) report() error {
 		}
 		return fmt.Errorf("%d nodes must not be changed; nothing was imported", p.conflict)
 	case p.otherKind > 0:
-		p.call.out.Note("%s there with another kind or TTL than in the file: they keep it", render.Count(p.otherKind, "node"))
+		p.call.out.Note("%s kept a kind or TTL that differs from the file", render.Count(p.otherKind, "node"))
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (p *importPlan) findKept() error {
 		keep(path)
 	}
 	if len(unreadable) > 0 && p.delete {
-		p.call.out.Note("%s not deleted that you may not read: %s", render.Count(int64(len(unreadable)), "node"), some(unreadable))
+		p.call.out.Note("%s not deleted for lack of read permission: %s", render.Count(int64(len(unreadable)), "node"), some(unreadable))
 	}
 	return err
 }

@@ -136,7 +136,7 @@ func runUnlock(c *call) error {
 		return err
 	}
 	if c.shell.mode == oneShot && c.shell.shared == nil {
-		return c.Misuse("unlock needs the session that has the lock: cox --session-file FILE (help session)")
+		return c.Misuse("unlock needs the session that holds the lock: cox --session-file FILE (help session)")
 	}
 	cl, err := c.client()
 	if err != nil {

@@ -21,7 +21,7 @@ func TestRegistrationReportsTheOwner(t *testing.T) {
 		first := start(t, cluster, strings.Fields(tt.command)...)
 		first.expects(t, tt.done)
 		second := startShell(t, cluster, "exec cox "+tt.command)
-		if want := "cox: waiting for " + tt.path + ", which session 0x"; !second.lines.Scan() ||
+		if want := "cox: waiting for " + tt.path + ", held by session 0x"; !second.lines.Scan() ||
 			!strings.HasPrefix(second.lines.Text(), want) {
 			t.Errorf("%q instead of %s", second.lines.Text(), want)
 		}

@@ -201,10 +201,10 @@ func TestSavedWrongly(t *testing.T) {
 		{"get —stat /a\n", nil, `cox: line 1: "—stat" begins with a typographic dash: write --stat`},
 		{"get \u200b/a\n", nil, `cox: line 1: an invisible character U+200B is in \u200b/a: remove it`},
 		{"create /a\u200b\n", nil, `cox: line 1: an invisible character U+200B is in /a\u200b: remove it`},
-		{"{\n  \"rate\": 100,\n  \"burst\": 20,\n}\n", []string{"config", "set", "limits", "-"}, "line 4, column 1: the comma before } is one too many"},
+		{"{\n  \"rate\": 100,\n  \"burst\": 20,\n}\n", []string{"config", "set", "limits", "-"}, "line 4, column 1: trailing comma before }"},
 		{"{“rate”: 1}", []string{"config", "set", "limits", "-"}, "line 1, column 2: “ is a typographic quote"},
 		{"{\"ä\": 'x'}", []string{"config", "set", "limits", "-"}, "line 1, column 7: strings need double quotes"},
-		{"{\"a\": [1\n\n", []string{"config", "set", "limits", "-"}, "line 1, column 9: the text ends too early"},
+		{"{\"a\": [1\n\n", []string{"config", "set", "limits", "-"}, "line 1, column 9: unexpected end of input"},
 		{"{\"a\": \"Gr\xf6\xdfe\"}", []string{"config", "set", "limits", "-"}, "line 1, byte 10: 0xF6 is not UTF-8"},
 		{"", []string{"config", "set", "limits", "-"}, "the value is empty"},
 	} {

@@ -140,7 +140,7 @@ func (c *call) setACLs(root string, list access.List) error {
 		}
 		if err != nil {
 			if done > 0 {
-				c.out.Note("%s have the new list already", render.Count(int64(done), "node"))
+				c.out.Note("%s already updated", render.Count(int64(done), "node"))
 			}
 			return err
 		}

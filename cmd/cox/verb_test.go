@@ -41,7 +41,7 @@ func TestParseRefuses(t *testing.T) {
 	tests := []struct{ line, want string }{
 		{"get", "get: PATH is missing"},
 		{"set", "set: PATH is missing"},
-		{"get /a /b", `get: too many arguments, from "/b" on`},
+		{"get /a /b", `get: too many arguments, starting at "/b"`},
 		{"sessions x", `sessions takes no arguments, got "x"`},
 		{"get -q /a", "get has no option -q"},
 		{"get --sat /a", "get has no option --sat: did you mean --stat?"},

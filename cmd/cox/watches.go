@@ -59,7 +59,7 @@ type watchEvent struct {
 // checkRoom returns an error if no other watch may be set.
 func (w *watches) checkRoom() error {
 	if len(w.list) >= watchesMax {
-		return fmt.Errorf("this shell has %d watches, which is the limit: removewatches removes some, connect all", len(w.list))
+		return fmt.Errorf("watch limit (%d) reached; remove some with removewatches, or all with connect", len(w.list))
 	}
 	return nil
 }

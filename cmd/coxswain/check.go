@@ -159,7 +159,7 @@ func certificatesOf(config server.Config) (findings []preflight.Finding) {
 	check := func(name string, files tlsfiles.Files, credentials *tlsfiles.Credentials, err error) {
 		findings = append(findings, preflight.Certificate(name, credentials, err))
 		if tlsfiles.OpenToOthers(files.Key) {
-			findings = append(findings, preflight.New(name, preflight.Warning, "every user of this machine may read %s: chmod 600 it", files.Key))
+			findings = append(findings, preflight.New(name, preflight.Warning, "%s is world-readable: chmod 600 it", files.Key))
 		}
 	}
 	if files := config.ClientTLS; files.Cert != "" {

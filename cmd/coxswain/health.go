@@ -46,7 +46,7 @@ server's user but needs no open port. If --data-dir is not set and
 			}
 			response, err := o.http.Do(request)
 			if err = o.unreachable(err); errors.As(err, new(noServerError)) {
-				return fmt.Errorf("not ready: no server answers for data directory %s: it is still starting, or it does not run", o.dir)
+				return fmt.Errorf("not ready: no response from the server for data directory %s: it is starting or not running", o.dir)
 			} else if err != nil {
 				return err
 			}

@@ -44,7 +44,7 @@ func TestHealth(t *testing.T) {
 	if status, out := runProgram(t, "health", "--data-dir", s.dir); out != "ready\n" || status != 0 {
 		t.Errorf("a server that serves: status %d, %q", status, out)
 	}
-	if status, out := runProgram(t, "health", "--data-dir", t.TempDir()); !strings.Contains(out, "not ready: no server answers") || status != 1 {
+	if status, out := runProgram(t, "health", "--data-dir", t.TempDir()); !strings.Contains(out, "not ready: no response from the server") || status != 1 {
 		t.Errorf("no server: status %d, %q", status, out)
 	}
 	if status, out := runProgram(t, "health", "now"); !strings.Contains(out, "usage") || status != 2 {

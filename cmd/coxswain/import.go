@@ -149,7 +149,7 @@ func (i *importer) left() string {
 
 func (i *importer) run(c *cli.Context) error {
 	if err := zookeeper.Ready(i.ctx, i.cluster); errors.Is(err, client.ErrNotEmpty) {
-		i.note("The cluster has nodes already: only an import that was interrupted can go on")
+		i.note("The cluster is not empty: only an interrupted import can be resumed")
 	} else if err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (i *importer) write(nodes *zookeeper.Copy) error {
 	err := nodes.Write(i.ctx, i.cluster, func(n int) { i.progress.print(func() string { return fmt.Sprintf("%d of %d nodes", n, all) }) })
 	switch {
 	case errors.Is(err, client.ErrNotEmpty):
-		return errors.New("the cluster has nodes already: import into a new one, or delete them first (cox deleteall PATH)")
+		return errors.New("the cluster already contains nodes: import into a new one, or delete them first (cox deleteall PATH)")
 	case err != nil:
 		return fmt.Errorf("%w%s", err, i.left())
 	}

@@ -41,7 +41,7 @@ func TestImportOfFiles(t *testing.T) {
 		{"a path that is none", "--from-zookeeper-dir " + zooKeeperFiles + " --skip queue", false, `want the path of a node, such as /app, not "queue"`},
 		{"all but a queue", "--from-zookeeper-dir " + zooKeeperFiles + " --skip /queue", true, "Left out: ephemeral nodes, 1 of 1 sessions"},
 		{"once more", "--from-zookeeper-dir " + zooKeeperFiles + " --skip /queue", true, "Imported 8 nodes up to zxid 0x33"},
-		{"something else into the same cluster", "--from-zookeeper-dir " + zooKeeperFiles, false, "the cluster has nodes already"},
+		{"something else into the same cluster", "--from-zookeeper-dir " + zooKeeperFiles, false, "the cluster already contains nodes"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			text, ok := runImportOf(t, append(strings.Fields(test.args), to)...)

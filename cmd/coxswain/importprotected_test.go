@@ -39,7 +39,7 @@ func TestImportOfProtectedNodes(t *testing.T) {
 		ok         bool
 		want       string
 	}{
-		{"nobody", "", false, "/private: its access control list does not allow to read it: give an identity that may with --zookeeper-auth-file"},
+		{"nobody", "", false, "/private: its ACL denies reading; pass credentials with read permission, such as the superuser's, with --zookeeper-auth-file"},
 		{"the owner there, nobody here", asOwner, false, "1 node with access control lists, which only an administrator can compare, so nothing was written; log in"},
 		{"the owner there, an administrator here", asOwner + asRoot, true, "Imported 1 node up to zxid"},
 	} {

@@ -119,7 +119,7 @@ func (i *importer) awaitEnter(source *zookeeper.Reader) error {
 		select {
 		case err := <-entered:
 			if err != nil {
-				return errors.New("standard input has ended before a line; scripts use --programs-stopped")
+				return errors.New("standard input closed before confirmation; in scripts, use --programs-stopped")
 			}
 			return nil
 		case <-time.After(time.Second):

@@ -24,7 +24,7 @@ func featureLevel(c *cli.Context, o *operator) error {
 	}
 	level, err := strconv.ParseUint(c.Args().First(), 10, 64)
 	if err != nil || level == 0 {
-		return usageError{fmt.Errorf("the feature level: want a number from 1, not %q", c.Args().First())}
+		return usageError{fmt.Errorf("invalid feature level: want a positive integer, not %q", c.Args().First())}
 	}
 	status, err := o.call(http.MethodPost, "/members/level", url.Values{"to": {strconv.FormatUint(level, 10)}})
 	if err != nil {

@@ -45,12 +45,12 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			}
 			defer survivor.Close()
 			if len(survivor.Others) == 0 {
-				return fmt.Errorf("nothing was changed: server %d on %s is the only one of its cluster, so it can be started", survivor.ID, dir)
+				return fmt.Errorf("nothing was changed: server %d on %s is its cluster's only member and can start without recovery", survivor.ID, dir)
 			}
 			describeSurvivor(os.Stdout, dir, survivor)
 			if !c.Bool("yes") {
 				if !isatty.IsTerminal(os.Stdin.Fd()) {
-					return errors.New("nothing was changed: add --yes to do it")
+					return errors.New("nothing was changed: add --yes to confirm")
 				}
 				if !confirmed(os.Stdin, os.Stdout, fmt.Sprintf("Make server %d a cluster of its own (yes or no)? ", survivor.ID)) {
 					return errors.New("nothing was changed")

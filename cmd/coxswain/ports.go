@@ -304,7 +304,7 @@ func loopback(addr string) bool {
 func warnOpenKeys(log zerolog.Logger, keys ...string) {
 	for _, key := range keys {
 		if tlsfiles.OpenToOthers(key) {
-			log.Warn().Str("key", key).Msg("every user of this machine may read this private key: chmod 600 it")
+			log.Warn().Str("key", key).Msg("this private key is world-readable: chmod 600 it")
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (s *reloader) hangup() {
 		s.log.Error().Err(err).Msg("SIGHUP: the settings cannot be used")
 		return
 	}
-	s.log.Info().Strs("changed", done.Changed).Strs("need_restart", done.Restart).Msg("SIGHUP: settings and TLS files were read again")
+	s.log.Info().Strs("changed", done.Changed).Strs("need_restart", done.Restart).Msg("SIGHUP: settings and TLS files reloaded")
 }
 
 // shown formats a value that may be empty.

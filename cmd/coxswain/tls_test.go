@@ -83,7 +83,7 @@ func TestCertificatesAreNeverOverwritten(t *testing.T) {
 		t.Fatal(text)
 	}
 	before := contents(t, dir)
-	if status, text := runText("tls", "init", dir, "--server", "2=b.example", "--server", "1=a.example"); status != 1 || !strings.Contains(text, "is not overwritten") {
+	if status, text := runText("tls", "init", dir, "--server", "2=b.example", "--server", "1=a.example"); status != 1 || !strings.Contains(text, "will not be overwritten") {
 		t.Errorf("%d %s", status, text)
 	}
 	if !maps.Equal(before, contents(t, dir)) {

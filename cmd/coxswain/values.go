@@ -48,7 +48,7 @@ func dnsUDPSize(text string) (int, error) {
 func serverID(text string) (uint64, error) {
 	id, err := usertext.Uint(text)
 	if err == nil && id == 0 {
-		err = fmt.Errorf("want a number from 1, not %q", text)
+		err = fmt.Errorf("want a positive integer, not %q", text)
 	}
 	return id, err
 }
@@ -84,7 +84,7 @@ func parseMembers(text string) (map[uint64]string, error) {
 		before, after, ok := strings.Cut(part, "=")
 		id, err := serverID(before)
 		if !ok || err != nil {
-			return nil, fmt.Errorf("%q: want NUMBER=HOST:PORT, with numbers from 1", part)
+			return nil, fmt.Errorf("%q: want NUMBER=HOST:PORT, with positive numbers", part)
 		}
 		address, err := addr.ParseMember(after)
 		if err != nil {
@@ -137,7 +137,7 @@ func slowLog(text string) (time.Duration, error) {
 func backupNumber(text string) (int, error) {
 	n, err := integer(text)
 	if err == nil && n < 1 {
-		err = fmt.Errorf("want a number from 1, not %q", text)
+		err = fmt.Errorf("want a positive integer, not %q", text)
 	}
 	return n, err
 }

@@ -61,7 +61,7 @@ func LoadAuthority(cert, key string) (*Authority, error) {
 	}
 	private, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
 	if !ok || !pair.Leaf.IsCA {
-		return nil, fmt.Errorf("%s is not an authority that coxswain has made", cert)
+		return nil, fmt.Errorf("%s is not a CA created by coxswain", cert)
 	}
 	return &Authority{Cert: pair.Leaf, key: private}, nil
 }
@@ -108,7 +108,7 @@ type NewFiles map[string][]byte
 func (f NewFiles) Write(dir string) error {
 	for name := range f {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			return errors.Join(err, fmt.Errorf("%s exists, and is not overwritten: move it away first", filepath.Join(dir, name)))
+			return errors.Join(err, fmt.Errorf("%s already exists and will not be overwritten; move it first", filepath.Join(dir, name)))
 		}
 	}
 	for name, content := range f {

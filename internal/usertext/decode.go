@@ -54,7 +54,7 @@ func decodeUTF16(b []byte, order binary.ByteOrder) (string, error) {
 	characters := utf16.Decode(units)
 	// Decode puts U+FFFD where half of a pair is missing.
 	if len(b)%2 != 0 || !slices.Equal(utf16.Encode(characters), units) {
-		return "", errors.New("the text begins as UTF-16 and has bytes that are not: save the file as UTF-8")
+		return "", errors.New("the text contains invalid UTF-16: save the file as UTF-8")
 	}
 	return strings.TrimPrefix(string(characters), "\ufeff"), nil
 }

@@ -151,7 +151,7 @@ var (
 
 // Duration parses a time with its units: 500ms, 10s, 1h30m, 5 min. Only 0 needs none. It is never negative.
 func Duration(s string) (time.Duration, error) {
-	const want = "a time with its unit, such as 500ms, 10s or 1h30m"
+	const want = "a duration with a unit, such as 500ms, 10s or 1h30m"
 	text := timePart.ReplaceAllStringFunc(strings.ToLower(trim(s)), func(part string) string {
 		p := timePart.FindStringSubmatch(part)
 		if unit, long := timeUnits[p[2]]; long {

@@ -62,7 +62,7 @@ func TestSize(t *testing.T) {
 func TestDuration(t *testing.T) {
 	reads(t, usertext.Duration, map[string]time.Duration{"10s": 10 * time.Second, "10S": 10 * time.Second, "500 ms": 500 * time.Millisecond, "1h30m": 90 * time.Minute,
 		"1h 30min": 90 * time.Minute, "5 minutes": 5 * time.Minute, "1.5s": 1500 * time.Millisecond, "010s": 10 * time.Second, "0": 0, "7µs": 7 * time.Microsecond})
-	refuses(t, usertext.Duration, "a time with its unit, such as 500ms, 10s or 1h30m", "", "10", "s", "-5s", "1:30", "1,5s", "2 weeks", "ten seconds", "9999999h", "１０s")
+	refuses(t, usertext.Duration, "a duration with a unit, such as 500ms, 10s or 1h30m", "", "10", "s", "-5s", "1:30", "1,5s", "2 weeks", "ten seconds", "9999999h", "１０s")
 }
 
 // No text is misread: what is taken for a number has its digits.

@@ -21,7 +21,7 @@ func Create(path string) (*File, error) {
 		path = real
 	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no regular file: name another one, or - for standard output", path)
+		return nil, fmt.Errorf("%s is not a regular file; choose another path, or - for standard output", path)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

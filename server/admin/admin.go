@@ -200,7 +200,7 @@ const paths = `coxswain's admin port:
 /metrics  metrics in Prometheus text format
 /status   the server and its cluster, as JSON
 /cluster  all servers and what is wrong with them, as JSON
-/console/ a page for people, in a browser
+/console/ the web console
 `
 
 func notReady(w http.ResponseWriter, why string) {

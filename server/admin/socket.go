@@ -46,7 +46,7 @@ func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, err
 		return nil, err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot remove the admin socket of an earlier start: %w", err)
+		return nil, fmt.Errorf("cannot remove the stale admin socket: %w", err)
 	}
 	listener, err := net.Listen("unix", path)
 	if err != nil {
@@ -125,7 +125,7 @@ func number(r *http.Request, name string) (uint64, error) {
 	text := r.URL.Query().Get(name)
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n == 0 {
-		return 0, badRequest{fmt.Errorf("%s=%q: want a number from 1", name, text)}
+		return 0, badRequest{fmt.Errorf("%s=%q: want a positive number", name, text)}
 	}
 	return n, nil
 }

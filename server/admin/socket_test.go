@@ -111,15 +111,15 @@ func TestTheSocketAnswersChanges(t *testing.T) {
 		{http.MethodPost, "/transfer-leader?to=1", http.StatusOK, ""},
 		{http.MethodPost, "/transfer-leader?to=2", http.StatusConflict, "not a voting member"},
 		{http.MethodPost, "/members/remove?id=1", http.StatusConflict, "last voter"},
-		{http.MethodPost, "/members/add?id=2&addr=" + nobody, http.StatusConflict, "no server answers"},
+		{http.MethodPost, "/members/add?id=2&addr=" + nobody, http.StatusConflict, "no server is reachable"},
 		{http.MethodPost, "/members/add?id=2", http.StatusConflict, "host:port"},
 		{http.MethodPost, "/members/add?id=two&addr=" + nobody, http.StatusBadRequest, "number"},
-		{http.MethodPost, "/members/add-observer?id=2&addr=" + nobody, http.StatusConflict, "no server answers"},
+		{http.MethodPost, "/members/add-observer?id=2&addr=" + nobody, http.StatusConflict, "no server is reachable"},
 		{http.MethodPost, "/members/promote?id=1", http.StatusOK, ""},
 		{http.MethodPost, "/members/promote?id=2", http.StatusConflict, "no server 2"},
 		{http.MethodPost, "/members/update?id=1&addr=" + nobody, http.StatusConflict, "stop it first"},
 		{http.MethodPost, "/members/remove", http.StatusBadRequest, "number"},
-		{http.MethodPost, "/transfer-leader?to=0", http.StatusBadRequest, "from 1"},
+		{http.MethodPost, "/transfer-leader?to=0", http.StatusBadRequest, "positive number"},
 		{http.MethodGet, "/members/remove?id=1", http.StatusMethodNotAllowed, ""},
 	} {
 		code, status, failure := request(t, c, q.method, "http://coxswain"+q.path)

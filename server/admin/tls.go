@@ -40,7 +40,7 @@ func ListenTLS(addr string, s *server.Server, config *tls.Config) (*Listener, er
 func certified(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.TLS.VerifiedChains) == 0 && !slices.Contains(openPaths, r.URL.Path) && !ofConsole(r) {
-			http.Error(w, "this path needs a client certificate that the server's --tls-client-ca has signed", http.StatusForbidden)
+			http.Error(w, "this path needs a client certificate signed by the server's --tls-client-ca", http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(w, r)

@@ -36,7 +36,7 @@ func decodeHeader(text []byte) (h Header, err error) {
 		return h, &Damaged{At: int64(len(magic)), Detail: "its header cannot be read: " + err.Error()}
 	}
 	if version.Format < 1 || version.Format > Format {
-		return h, fmt.Errorf("the backup has format %d, this release reads 1 to %d: use the release that has written it, or a later one", version.Format, Format)
+		return h, fmt.Errorf("the backup has format %d, this release reads 1 to %d: use the release that wrote it, or a later one", version.Format, Format)
 	}
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, &Damaged{At: int64(len(magic)), Detail: "its header cannot be read: " + err.Error()}

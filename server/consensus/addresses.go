@@ -188,7 +188,7 @@ func MoveServers(dataDirectory string, moved map[uint64]string) (map[uint64]stri
 			return nil, &Refusal{Reason: ReasonAddress, Detail: fmt.Sprintf("invalid raft address %q: want a host:port that peers can reach", addr)}
 		}
 		if _, ok := servers[id]; !ok {
-			return nil, &Refusal{Reason: ReasonUnknownMember, Detail: fmt.Sprintf("data directory %s knows no server %d, only %s", dataDirectory, id, formatIDs(addrsOf(servers)))}
+			return nil, &Refusal{Reason: ReasonUnknownMember, Detail: fmt.Sprintf("data directory %s has no record of server %d, only %s", dataDirectory, id, formatIDs(addrsOf(servers)))}
 		}
 		addressbook.Move(servers, id, addr)
 	}

@@ -184,7 +184,7 @@ func TestOnlyTheDataDirectoryOfAStoppedServerIsChanged(t *testing.T) {
 	refusedFor(t, err, ReasonLocked, "stop it first")
 	n.stop(t)
 	_, err = MoveServers(n.cfg.DataDir, map[uint64]string{2: free[1]})
-	refusedFor(t, err, ReasonUnknownMember, "no server 2")
+	refusedFor(t, err, ReasonUnknownMember, "no record of server 2")
 	if _, err := MoveServers(n.cfg.DataDir, free); err != nil {
 		t.Fatal(err)
 	}

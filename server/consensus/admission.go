@@ -69,7 +69,7 @@ func removedRefusal(replica uint64) *Refusal {
 
 // movedRefusal rejects a server running at its former address.
 func movedRefusal(replica uint64, at, to string) *Refusal {
-	return &Refusal{Reason: ReasonRaftAddr, Detail: fmt.Sprintf("server %d was moved from %s to %s, so the others no longer answer it here: "+
+	return &Refusal{Reason: ReasonRaftAddr, Detail: fmt.Sprintf("server %d was moved from %s to %s, so its peers reject this address: "+
 		"start it with its new address; or, if it runs there, delete this copy of its data directory; or move it back, while it is stopped, with "+
 		"coxswain members update %d %s and the data directory of another server", replica, at, to, replica, at)}
 }
@@ -96,7 +96,7 @@ func (l *Log) refuseOtherClusters() func(from uint64) error {
 		case !ready:
 			return transport.ErrUndecided
 		default:
-			return fmt.Errorf("server %d takes server %d for a member of its cluster, but server %d has founded a cluster of its own. "+
+			return fmt.Errorf("server %d considers server %d a member of its cluster, but server %d has created its own cluster. "+
 				"If it belongs to the other one, its data was lost: stop it, and %s", from, self, self, restoreOrReplace(self, 0))
 		}
 	}

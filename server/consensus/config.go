@@ -167,7 +167,7 @@ func (c Config) complete() (Config, error) {
 	if c.Fatal == nil {
 		log := c.Log
 		c.Fatal = func(err error) {
-			log.Error().Err(err).Msg("cannot go on")
+			log.Error().Err(err).Msg("fatal error; exiting")
 			os.Exit(1)
 		}
 	}
@@ -206,7 +206,7 @@ func (c Config) complete() (Config, error) {
 	for _, id := range slices.Sorted(maps.Keys(c.Members)) {
 		addr := c.Members[id]
 		if id == 0 || !raftaddr.Valid(addr) {
-			return refuse("member %d=%q: want an id from 1 and host:port", id, addr)
+			return refuse("member %d=%q: want a positive ID and host:port", id, addr)
 		}
 		if other, ok := seen[raftaddr.Canonical(addr)]; ok {
 			return refuse("members %d and %d have the same raft address %s", other, id, addr)
@@ -260,14 +260,14 @@ func (c Config) checkExposure() error {
 // openToAll returns a warning and a remedy if other machines can modify data through the Raft port
 // without authenticating, and "" otherwise.
 func (c Config) openToAll() string {
-	ends := "leave out --raft-allow-plaintext when all servers have TLS"
+	ends := "remove --raft-allow-plaintext when all servers have TLS"
 	if c.TLS == (TLSFiles{}) {
-		ends = "give TLS files (--raft-cert, --raft-key, --raft-ca), at first with --raft-allow-plaintext, to one server after the other"
+		ends = "set --raft-cert, --raft-key and --raft-ca on one server at a time, initially with --raft-allow-plaintext"
 	}
 	if raftaddr.Loopback(c.ListenAddr) || c.TLS != (TLSFiles{}) && !c.Plaintext {
 		return ""
 	}
-	return fmt.Sprintf("everybody who reaches %s, the raft port, can change all data: %s", c.ListenAddr, ends)
+	return fmt.Sprintf("anyone who can reach %s, the raft port, can change all data: %s", c.ListenAddr, ends)
 }
 
 func (c Config) newestLevel() uint64 { return max(c.NewestLevel, 1) }

@@ -116,7 +116,7 @@ func (d *dataDir) readIdentity() (*identity, error) {
 		return nil, d.identityLost(identityName, errors.Join(err, errors.New("it names no format version")))
 	}
 	if version.Format != identityFormat && version.Format != identityFormatMarked {
-		return nil, &Refusal{Reason: ReasonVersion, Detail: fmt.Sprintf("data directory %s has format version %d, this program knows versions %d and %d: "+
+		return nil, &Refusal{Reason: ReasonVersion, Detail: fmt.Sprintf("data directory %s has format version %d, this release supports versions %d and %d: "+
 			"run the version of coxswain that wrote it, or one that can convert it", d.path, version.Format, identityFormat, identityFormatMarked)}
 	}
 	id := new(identity)
@@ -139,11 +139,11 @@ func (d *dataDir) readIdentity() (*identity, error) {
 func (id *identity) check(c Config, now map[uint64]string) error {
 	switch {
 	case id.Level > c.newestLevel():
-		return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("data directory %s belongs to a cluster with feature level %d, and this release knows "+
+		return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("data directory %s belongs to a cluster with feature level %d, and this release supports "+
 			"levels up to %d: run release %s or a later one", c.DataDir, id.Level, c.newestLevel(), id.Release)}
 	case id.Cluster != c.Cluster:
 		return &Refusal{Reason: ReasonCluster, Detail: fmt.Sprintf("data directory %s belongs to cluster %q, the configuration says %q: "+
-			"correct the one or choose the other", c.DataDir, id.Cluster, c.Cluster)}
+			"correct the cluster name or choose another directory", c.DataDir, id.Cluster, c.Cluster)}
 	case id.Replica != c.ReplicaID:
 		return &Refusal{Reason: ReasonReplica, Detail: fmt.Sprintf("data directory %s belongs to server %d, the configuration says server %d: "+
 			"correct the id or choose the other directory", c.DataDir, id.Replica, c.ReplicaID)}

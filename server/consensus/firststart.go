@@ -227,7 +227,7 @@ func (s *firstStart) warnOthers(ctx context.Context, f *peerquery.Founding, reac
 		if knows {
 			return "", nil
 		}
-		return "it has not heard of the other list yet", nil
+		return "it has not received the conflicting list yet", nil
 	})
 	return err
 }

@@ -57,7 +57,7 @@ func TestAConfigurationThatContradictsItselfIsRefused(t *testing.T) {
 		"every interface":       {func(c *Config) { c.RaftAddr = "0.0.0.0:7182" }, ReasonConfig, "host:port"},
 		"two addresses":         {func(c *Config) { c.RaftAddr = "127.0.0.1:9999" }, ReasonConfig, "make them equal"},
 		"one address twice":     {func(c *Config) { c.Members = map[uint64]string{1: members[1], 2: members[1]} }, ReasonConfig, "same raft address"},
-		"member 0":              {func(c *Config) { c.Members = map[uint64]string{0: "127.0.0.1:1", 1: members[1]} }, ReasonConfig, "from 1"},
+		"member 0":              {func(c *Config) { c.Members = map[uint64]string{0: "127.0.0.1:1", 1: members[1]} }, ReasonConfig, "positive ID"},
 		"half a tick":           {func(c *Config) { c.Tick = 1500 * time.Microsecond }, ReasonConfig, "whole milliseconds"},
 		"name too long":         {func(c *Config) { c.Cluster = strings.Repeat("x", 256) }, ReasonConfig, "255"},
 		"half of TLS":           {func(c *Config) { c.TLS.CA = "ca.pem" }, ReasonTLS, "all three"},

@@ -11,9 +11,9 @@ import (
 // awaitAddition waits until this replica is added to a cluster. It has no member list, so it
 // queries each server that sends it a message. No message reaches Dragonboat meanwhile.
 func (s *firstStart) awaitAddition() error {
-	state := "no member has called yet"
+	state := "no member has made contact yet"
 	waiting := func() string {
-		return fmt.Sprintf("first start: waiting to be added to a cluster: run coxswain members add %d=%s with the data directory of a server of it (%s)",
+		return fmt.Sprintf("first start: waiting to be added to a cluster: run coxswain members add %d=%s with an existing member's data directory (%s)",
 			s.cfg.ReplicaID, s.cfg.RaftAddr, state)
 	}
 	s.reportWaiting(waiting())
@@ -46,7 +46,7 @@ func checkCaller(q peerquery.Question, c transport.Caller) (again string, refusa
 	a := c.Answer
 	switch {
 	case a.Cluster != q.Cluster:
-		return "", &Refusal{Reason: ReasonCluster, Detail: fmt.Sprintf("server %d at %s, which called this one, belongs to cluster %q, this one to %q: "+
+		return "", &Refusal{Reason: ReasonCluster, Detail: fmt.Sprintf("server %d at %s, which contacted this server, belongs to cluster %q, this one to %q: "+
 			"correct the cluster's name, or remove this server from the other cluster", c.Replica, c.Addr, a.Cluster, q.Cluster)}
 	case a.Replica != c.Replica:
 		return fmt.Sprintf("server %d advertised the address %s, which belongs to server %d", c.Replica, c.Addr, a.Replica), nil

@@ -23,9 +23,9 @@ func (l *Log) admit(from, level uint64) error {
 	case accept:
 		return l.dir.mark(mark)
 	case level > levels.Newest:
-		return fmt.Errorf("server %d has feature level %d, and this release knows levels up to %d: upgrade this server", from, level, levels.Newest)
+		return fmt.Errorf("server %d has feature level %d, and this release supports levels up to %d: upgrade this server", from, level, levels.Newest)
 	}
-	return fmt.Errorf("server %d does not state feature level %d of this cluster: if it runs an older release, start it with release %s or a later one",
+	return fmt.Errorf("server %d does not report feature level %d of this cluster: if it runs an older release, start it with release %s or a later one",
 		from, levels.State, l.cfg.Release)
 }
 
@@ -34,7 +34,7 @@ func (l *Log) Founded() bool { return l.founded }
 
 // levelRefusal rejects a server that does not support a peer's feature level.
 func levelRefusal(newest, member uint64, of *peerquery.Info) *Refusal {
-	return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the cluster has feature level %d, and this release knows levels up to %d: "+
+	return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the cluster has feature level %d, and this release supports levels up to %d: "+
 		"run release %s, as server %d does, or a later one", of.Level, newest, of.Release, member)}
 }
 
@@ -106,13 +106,13 @@ func (l *Log) PrepareLevel(ctx context.Context, level uint64) error {
 	for _, m := range l.askLevels(ctx, members) {
 		switch {
 		case m.Err != nil:
-			lacking = append(lacking, fmt.Sprintf("server %d does not answer (%v): start it, or remove it from the cluster", m.ID, m.Err))
+			lacking = append(lacking, fmt.Sprintf("server %d is unreachable (%v): start it, or remove it from the cluster", m.ID, m.Err))
 		case m.Newest < level:
-			lacking = append(lacking, fmt.Sprintf("server %d knows levels up to %d: upgrade it", m.ID, m.Newest))
+			lacking = append(lacking, fmt.Sprintf("server %d supports levels up to %d: upgrade it", m.ID, m.Newest))
 		}
 	}
 	if len(lacking) > 0 {
-		return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the feature level cannot rise to %d yet: %s", level, strings.Join(lacking, "; "))}
+		return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the feature level cannot be raised to %d yet: %s", level, strings.Join(lacking, "; "))}
 	}
 	return l.dir.mark(level)
 }

@@ -72,9 +72,9 @@ func TestALevelIsPreparedOnlyIfEveryMemberKnowsIt(t *testing.T) {
 		defer cancel()
 		return nodes[0].log.PrepareLevel(ctx, 2)
 	}
-	refusedFor(t, prepare(), ReasonLevel, "server 3 knows levels up to 1: upgrade it")
+	refusedFor(t, prepare(), ReasonLevel, "server 3 supports levels up to 1: upgrade it")
 	nodes[2].stop(t)
-	refusedFor(t, prepare(), ReasonLevel, "server 3 does not answer", "connection refused")
+	refusedFor(t, prepare(), ReasonLevel, "server 3 is unreachable", "connection refused")
 	for _, n := range nodes {
 		if level, refused := markOf(t, n); level != 0 || refused {
 			t.Errorf("the directory of server %d was marked for level %d", n.cfg.ReplicaID, level)

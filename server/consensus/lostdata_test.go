@@ -46,7 +46,7 @@ func TestALostMemberThatIsStartedAloneStaysAlone(t *testing.T) {
 	lost.start(t)
 	submit(t, lost, "its own")
 	waitFor(t, "the others' messages to be refused", func() bool {
-		return strings.Contains(lost.lines.String(), "takes server 3 for a member of its cluster")
+		return strings.Contains(lost.lines.String(), "considers server 3 a member of its cluster")
 	})
 	submit(t, nodes[0], "more of theirs")
 	submit(t, lost, "more of its own")

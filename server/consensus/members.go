@@ -183,14 +183,14 @@ func (c *Config) checkNewMember(id uint64, addr string) error {
 func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string, error) {
 	refuse := func(err error, format string, args ...any) (string, error) {
 		return "", &Refusal{Reason: ReasonUnreachable, Err: err, Detail: fmt.Sprintf(format, args...) +
-			fmt.Sprintf(": start it with an empty data directory and --id %d --raft-addr %s --join, and add it then", id, addr)}
+			fmt.Sprintf(": start it with an empty data directory and --id %d --raft-addr %s --join, then add it", id, addr)}
 	}
 	answer, err := l.transport.Ask(ctx, addr)
 	switch {
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("server %d was not added: %w", id, ctx.Err())
 	case err != nil:
-		return refuse(err, "no server answers at %s", addr)
+		return refuse(err, "no server is reachable at %s", addr)
 	case answer.Cluster != l.cfg.Cluster:
 		return refuse(nil, "the server at %s belongs to cluster %q, this one to %q", addr, answer.Cluster, l.cfg.Cluster)
 	case answer.Replica != id:
@@ -199,7 +199,7 @@ func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string,
 		return refuse(nil, "server %d at %s is not waiting to be added to a cluster", id, addr)
 	}
 	if newest := newestLevelOf(answer); !l.levels().MaySend(newest) {
-		return "", &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("server %d was not added: this cluster has feature level %d, and its release knows "+
+		return "", &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("server %d was not added: this cluster has feature level %d, and its release supports "+
 			"levels up to %d: start it with release %s or a later one", id, l.levels().Marked, newest, l.cfg.Release)}
 	}
 	own, err := l.transport.OwnAddr(ctx, addr, answer)
@@ -224,7 +224,7 @@ func (r *roster) checkQuorumWithout(ctx context.Context, m *membership, without 
 	}
 	if need := len(rest)/2 + 1; running < need {
 		return &Refusal{Reason: ReasonQuorum, Detail: fmt.Sprintf("without server %d only %d of servers %s would be running, and they need %d: "+
-			"start the others first, or remove one that does not run", without, running, formatIDs(rest), need)}
+			"start the others first, or remove a stopped server", without, running, formatIDs(rest), need)}
 	}
 	return nil
 }

@@ -327,7 +327,7 @@ func TestChangesThatWouldBeWrongAreRefused(t *testing.T) {
 		t.Errorf("refused changes changed the members: %v, joining %v", got.Members, got.Joining)
 	}
 	close(interrupt)
-	refusedFor(t, <-opened, ReasonInterrupted, "no member has called")
+	refusedFor(t, <-opened, ReasonInterrupted, "no member has made contact")
 
 	// One of three is down: to remove one of the two that run would stop the cluster.
 	nodes[2].stop(t)

@@ -81,7 +81,7 @@ func TestACopyFromBeforeALaterStartIsRefused(t *testing.T) {
 	startAll(t, nodes[:2]) // they know of the start from their log only
 	putBack(t, old, copied)
 	for range 2 { // also when it is tried again
-		refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "knows that server 3 was started since", fmt.Sprint(newest), "unused ID")
+		refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "knows that server 3 has since been started", fmt.Sprint(newest), "unused ID")
 	}
 }
 
@@ -118,7 +118,7 @@ func TestACopyThatStartsAloneEndsWhenTheOthersCome(t *testing.T) {
 	for _, n := range nodes[:2] {
 		n.start(t)
 	}
-	refusedFor(t, <-ended, ReasonAmnesia, "is an older copy", "was started since")
+	refusedFor(t, <-ended, ReasonAmnesia, "is an older copy", "has since been started")
 }
 
 // slowMachine applies nothing until it is released, like one that has a long log to read.
@@ -155,7 +155,7 @@ func TestACopyIsRefusedByAMemberThatHasNotReadItsLog(t *testing.T) {
 	}
 	defer log.Close()
 	defer close(slow.released)
-	refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "server 1 knows that server 3 was started since", fmt.Sprint(newest))
+	refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "server 1 knows that server 3 has since been started", fmt.Sprint(newest))
 }
 
 func TestAnIntactDirectoryIsNeverTakenForACopy(t *testing.T) {

@@ -73,7 +73,7 @@ var reasonNames = [...]string{
 	ReasonInUse: "data directory has data", ReasonRestored: "not the same backup",
 	ReasonLevel: "unknown feature level", ReasonBehind: "not caught up",
 	ReasonMember: "already a member", ReasonUnknownMember: "no such member", ReasonLastMember: "last member", ReasonSelf: "cannot remove itself",
-	ReasonAddress: "address illegal or taken", ReasonUnreachable: "new server does not answer", ReasonQuorum: "no quorum would be left",
+	ReasonAddress: "address illegal or taken", ReasonUnreachable: "new server unreachable", ReasonQuorum: "no quorum would be left",
 }
 
 // Error returns a short description.

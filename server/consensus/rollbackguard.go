@@ -104,7 +104,7 @@ func checkPast(known peerquery.Past, source string, c Config, starts peerquery.S
 	var what string
 	switch promise := known.Promise; {
 	case !starts.Include(known.Start):
-		what = fmt.Sprintf("was started since, with the number %d", known.Start)
+		what = fmt.Sprintf("has since been started with boot number %d", known.Start)
 	case promise.KeptBy(held):
 		return nil
 	case promise.Index > 0 || promise.Committed > held.LastIndex:
@@ -116,5 +116,5 @@ func checkPast(known peerquery.Past, source string, c Config, starts peerquery.S
 		what = fmt.Sprintf("has voted for server %d in term %d, and this log does not have that vote", promise.Vote, promise.Term)
 	}
 	return &Refusal{Reason: ReasonAmnesia, Detail: fmt.Sprintf("data directory %s is an older copy: %s that server %d %s. "+
-		"Without what it has acknowledged since, the server could undo writes: %s", c.DataDir, source, c.ReplicaID, what, restoreOrReplace(c.ReplicaID, known.Start))}
+		"Starting it could undo acknowledged writes: %s", c.DataDir, source, c.ReplicaID, what, restoreOrReplace(c.ReplicaID, known.Start))}
 }

@@ -46,7 +46,7 @@ func TestWhatIsLeftOfARemovedSnapshotIsNotDamage(t *testing.T) {
 		}
 	}
 	leave("snapshot.metadata", name+".gbsnap")
-	refusedFor(t, n.open(), ReasonLog, "does not know of the snapshot", name)
+	refusedFor(t, n.open(), ReasonLog, "has no record of snapshot", name)
 }
 
 func TestASnapshotThatTheLogNeedsMustBeThere(t *testing.T) {
@@ -169,7 +169,7 @@ func TestASnapshotThatTheMachineRejectsEndsTheProcess(t *testing.T) {
 	if !errors.As(err, &exit) || exit.ExitCode() != 1 {
 		t.Fatalf("process ended with %v:\n%s", err, out)
 	}
-	for _, w := range []string{path, "the state makes no sense", "restore the data directory", "cannot go on"} {
+	for _, w := range []string{path, "the state makes no sense", "restore the data directory", "fatal error; exiting"} {
 		if !strings.Contains(string(out), w) {
 			t.Errorf("output does not say %q:\n%s", w, out)
 		}

@@ -169,7 +169,7 @@ func TestMembersCommandLine(t *testing.T) {
 		{2, "usage: coxswain members list", []string{"list", "2", dir}},
 		{2, "ID=HOST:PORT", []string{"add", "4", dir}},
 		{2, "invalid server ID", []string{"remove", "two", dir}},
-		{2, "want a number from 1", []string{"level", "two", dir}},
+		{2, "want a positive integer", []string{"level", "two", dir}},
 		{2, "usage: coxswain members level [LEVEL]", []string{"level", "2", "3", dir}},
 		{1, "upgrade all servers first", []string{"level", "99", dir}},
 		{2, "not defined", []string{"list", "--frobnicate"}},
@@ -183,7 +183,7 @@ func TestMembersCommandLine(t *testing.T) {
 		{1, "shorter --data-dir", []string{"list", "--data-dir", "/" + strings.Repeat("x", 120)}},
 		{1, "last voter", []string{"remove", "1", dir}},
 		{1, "no server 7", []string{"remove", "7", dir}},
-		{1, "no server answers", []string{"add", "2=" + nobody[0], dir}},
+		{1, "no server is reachable", []string{"add", "2=" + nobody[0], dir}},
 		{1, "not a voting member", []string{"transfer", "2", dir}},
 	} {
 		refused(t, c.status, c.says, c.args...)

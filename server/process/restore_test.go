@@ -180,7 +180,7 @@ func TestRecoverALostMajority(t *testing.T) {
 	if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes"); err == nil || !strings.Contains(err.Error(), "is the only one of its cluster") {
+	if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes"); err == nil || !strings.Contains(err.Error(), "is its cluster's only member") {
 		t.Errorf("for the second time: %v", err)
 	}
 	if err := errors.Join(cluster.Run(2), cluster.WaitReady(ctx, 2)); err != nil {

@@ -118,7 +118,7 @@ func TestARunningClusterIsSecured(t *testing.T) {
 	s.restartAll(before, func(i int) []string {
 		return append(settings(i), "COXSWAIN_TLS_ALLOW_PLAINTEXT=yes", "COXSWAIN_RAFT_ALLOW_PLAINTEXT=yes")
 	})
-	s.openToAll("a.example:7182, the raft port", "leave out --raft-allow-plaintext")
+	s.openToAll("a.example:7182, the raft port", "remove --raft-allow-plaintext")
 	for _, place := range s.places {
 		if !s.answersPlaintext(place.Raft) {
 			t.Errorf("the raft port %s does not answer without TLS yet", place.Raft)
@@ -224,7 +224,7 @@ func TestAnOpenServerSaysSoAtEachStart(t *testing.T) {
 	}
 	defer cluster.Close()
 	says := []string{"can use the cluster without a login; to prevent this, run cox access required",
-		"everybody who reaches a.example:7182, the raft port, can change all data: give TLS files"}
+		"anyone who can reach a.example:7182, the raft port, can change all data: set --raft-cert"}
 	saidBy := func(start string) {
 		t.Helper()
 		status, err := cluster.Status(ctx, 0)

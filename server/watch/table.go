@@ -76,7 +76,7 @@ type Full struct{ Watches, Max int }
 
 // Error implements error.
 func (e *Full) Error() string {
-	return fmt.Sprintf("the server has %d watches of all its clients, and its limit is %d (--max-watches): remove some, or use another server", e.Watches, e.Max)
+	return fmt.Sprintf("the server has %d watches in total, and its limit is %d (--max-watches): remove some, or use another server", e.Watches, e.Max)
 }
 
 // room returns why a watcher cannot have that many more watches, with that many bytes of paths; nil if it can.

@@ -48,7 +48,7 @@ func TestFeatureLevel(t *testing.T) {
 	upgrade(0, today)
 	upgrade(1, today)
 	says("Server 3 must be upgraded", "level")
-	if out, err := members("level", "2"); err == nil || !strings.Contains(out, "server 3 knows levels up to 1: upgrade it") {
+	if out, err := members("level", "2"); err == nil || !strings.Contains(out, "server 3 supports levels up to 1: upgrade it") {
 		t.Errorf("with an old server the level rises: %v, %s", err, out)
 	}
 	upgrade(1, old) // the way back is open

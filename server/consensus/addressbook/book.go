@@ -167,7 +167,7 @@ func Decode(b []byte) (map[uint64]Entry, error) {
 func Check(entries map[uint64]Entry) error {
 	for id, e := range entries {
 		if !raftaddr.Valid(e.Name) || !raftaddr.Valid(e.Addr) {
-			return fmt.Errorf("server %d has the address %.100q, once %.100q", id, e.Addr, e.Name)
+			return fmt.Errorf("invalid address for server %d: %.100q (originally %.100q)", id, e.Addr, e.Name)
 		}
 	}
 	return nil

@@ -59,7 +59,7 @@ func checkKnowsSnapshot(db raftio.ILogDB, newest, home string) error {
 		}
 		name := fmt.Sprintf("snapshot-%016X%s", known.Index, snapshotSuffix)
 		if newest != "" && name < filepath.Base(newest) {
-			return fmt.Errorf("a log file is damaged: the log does not know of the snapshot %s", movedSnapshot(newest, home))
+			return fmt.Errorf("a log file is damaged: the log has no record of snapshot %s", movedSnapshot(newest, home))
 		}
 		if known.Index == 0 || known.Filepath == "" || name == filepath.Base(newest) { // the newest one has been checked
 			continue

@@ -133,7 +133,7 @@ func readSnapshotHeader(r io.Reader) (header raftpb.SnapshotHeader, err error) {
 		return header, errors.New("checksum of its header does not match")
 	}
 	if header.Version != snapshotVersion || header.ChecksumType != raftpb.CRC32IEEE {
-		return header, fmt.Errorf("it has format version %d, this program knows version %d", header.Version, snapshotVersion)
+		return header, fmt.Errorf("it has format version %d, this release supports version %d", header.Version, snapshotVersion)
 	}
 	return header, nil
 }

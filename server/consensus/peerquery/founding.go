@@ -28,7 +28,7 @@ func (f *Founding) Compare(id uint64, info *Info) (again string, other *Dispute)
 	case info == nil:
 		return "", nil
 	case len(info.Founders) == 0 && info.Stage < StageRunning:
-		return "it was started with --join, and this one with a list of members that names it", nil
+		return "it was started with --join, but is in this server's initial member list", nil
 	case len(info.Founders) == 0:
 		return "", nil // added to the running cluster later
 	case !maps.EqualFunc(f.Members, info.Founders, func(string, string) bool { return true }):

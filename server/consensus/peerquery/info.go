@@ -99,7 +99,7 @@ func DecodeInfo(b []byte) (*Info, error) {
 		i.Report = nil
 	}
 	if i.Release != ReleaseName(i.Release) {
-		return nil, fmt.Errorf("description of a server with the release %.100q", i.Release)
+		return nil, fmt.Errorf("invalid release %.100q in server description", i.Release)
 	}
 	addrs := slices.Collect(maps.Values(i.Founders))
 	if i.Dispute != nil {
@@ -110,7 +110,7 @@ func DecodeInfo(b []byte) (*Info, error) {
 	}
 	for _, addr := range append(addrs, i.RaftAddr) {
 		if !raftaddr.Valid(addr) {
-			return nil, fmt.Errorf("description of a server with the address %.100q", addr)
+			return nil, fmt.Errorf("invalid address %.100q in server description", addr)
 		}
 	}
 	return i, addressbook.Check(i.Servers)

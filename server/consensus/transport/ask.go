@@ -73,7 +73,7 @@ func (t *Transport) OwnAddr(ctx context.Context, addr string, a peerquery.Answer
 	own := a.Info.RaftAddr
 	there, err := t.Ask(ctx, own)
 	if err == nil && (there.Replica != a.Replica || there.Cluster != a.Cluster) {
-		err = fmt.Errorf("there is server %d of cluster %q", there.Replica, there.Cluster)
+		err = fmt.Errorf("found server %d of cluster %q", there.Replica, there.Cluster)
 	}
 	if err != nil {
 		return "", fmt.Errorf("the server at %s advertises raft address %s, which is unreachable from here: %w", addr, own, err)

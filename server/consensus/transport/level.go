@@ -40,7 +40,7 @@ func (t *Transport) meet(c net.Conn, target string, level uint64) (peerquery.Ans
 	t.newestLevels[answer.Replica] = newest
 	t.mu.Unlock()
 	if level > 1 && newest < level {
-		return answer, fmt.Errorf("it runs a release that does not know feature level %d of this cluster: upgrade it", level)
+		return answer, fmt.Errorf("it runs a release that does not support feature level %d of this cluster: upgrade it", level)
 	}
 	for range 2 { // the second answer and its Info: after them the peer sends nothing
 		if answer.Info == nil {

@@ -75,7 +75,7 @@ func TestMessagesGoOnlyToServersThatKnowTheLevel(t *testing.T) {
 				p := conn.(*messageLink)
 				waitFor(t, "the data lane to disconnect", func() bool { p.data.mu.Lock(); defer p.data.mu.Unlock(); return p.data.conn == nil })
 				p.control.sendKeepAlive()
-				if err := from.Failure(addr); err == nil || !strings.Contains(err.Error(), "does not know feature level 2") {
+				if err := from.Failure(addr); err == nil || !strings.Contains(err.Error(), "does not support feature level 2") {
 					t.Errorf("why there is no connection: %v", err)
 				}
 				if _, err := from.GetSnapshotConnection(t.Context(), addr); err == nil {

@@ -66,7 +66,7 @@ func (f *File) checkFields(n *Node, value []byte) error {
 	}
 	if name := lostField(value, names); name != "" {
 		if !f.options.DropFields {
-			return fmt.Errorf("%q has the field %q, which a node cannot store; --drop-fields imports it without", n.Path, name)
+			return fmt.Errorf("%q has the field %q, which a node cannot store; --drop-fields discards it", n.Path, name)
 		}
 		f.Stripped++
 	}

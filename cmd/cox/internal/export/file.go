@@ -89,7 +89,7 @@ func (f *File) load(e entry) (Node, error) {
 	}
 	n, err := f.decode(value)
 	if err == nil && n.Path != e.path {
-		err = errors.New("it is another node now")
+		err = errors.New("a different node is at this position")
 	}
 	if err != nil {
 		return Node{}, fmt.Errorf("the file changed while being read: %s: %w", f.source.position(e.at), err)
@@ -194,7 +194,7 @@ func (f *File) readHeader(line []byte) error {
 		Version int `json:"coxswain_export"`
 	}
 	if json.Unmarshal(line, &any) == nil && any.Version > shared.Version {
-		return fmt.Errorf("the export has format %d, this cox reads up to %d: use the version that has written it", any.Version, shared.Version)
+		return fmt.Errorf("the export has format %d, this cox reads up to %d: use the version that wrote it", any.Version, shared.Version)
 	}
 	if err := decodeStrictly(line, &h); err != nil {
 		return err

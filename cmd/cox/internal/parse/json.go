@@ -35,7 +35,7 @@ func JSONMistake(text string, err error) (at int, mistake string, ok bool) {
 	case !ok:
 		return 0, "", false
 	case strings.HasPrefix(syntax.Error(), "unexpected end"):
-		return len(strings.TrimRight(text, " \t\r\n")), "the text ends too early: a quote or a bracket is not closed", true
+		return len(strings.TrimRight(text, " \t\r\n")), "unexpected end of input: a quote or a bracket is not closed", true
 	}
 	at = int(syntax.Offset) - 1 // Offset is after the wrong byte
 	return at, jsonMistake(text, at, syntax), true
@@ -64,7 +64,7 @@ func jsonMistake(text string, at int, syntax *json.SyntaxError) string {
 	case unicode.IsDigit(r) && strings.HasSuffix(before, "0"):
 		return "numbers cannot have leading zeros"
 	case (r == '}' || r == ']') && strings.HasSuffix(before, ","):
-		return fmt.Sprintf("the comma before %c is one too many", r)
+		return fmt.Sprintf("trailing comma before %c", r)
 	case r == '#' || r == '/':
 		return "JSON has no comments"
 	case r >= utf8.RuneSelf:

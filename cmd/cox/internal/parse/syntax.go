@@ -248,5 +248,5 @@ func (s *Syntax) countArgs(args []string) error {
 	} else if s.Program {
 		hint = "put -- before a program to run, and quote what contains spaces"
 	}
-	return s.Misuse("%s: too many arguments, from %q on: %s", s.Name, extra, hint)
+	return s.Misuse("%s: too many arguments, starting at %q: %s", s.Name, extra, hint)
 }

@@ -95,7 +95,7 @@ func Split(line string) ([]Word, error) {
 func checkPasted(text string, command bool) error {
 	first, _ := utf8.DecodeRuneInString(text)
 	if strings.ContainsRune(typographicQuotes, first) {
-		return fmt.Errorf("%c is a typographic quote: type \" or ', or quote it itself: \"%c…\"", first, first)
+		return fmt.Errorf("%c is a typographic quote: type \" or ', or enclose it in quotes: \"%c…\"", first, first)
 	}
 	i := strings.IndexFunc(text, usertext.Invisible)
 	if i == 0 || i > 0 && (command || first == '/' || first == '-') {

@@ -36,7 +36,7 @@ func Directory(dir string) []Finding {
 	if info, err := os.Stat(at); err != nil {
 		return []Finding{New("data directory", Problem, "%v", err)}
 	} else if !info.IsDir() {
-		return []Finding{New("data directory", Problem, "%s is no directory", at)}
+		return []Finding{New("data directory", Problem, "%s is not a directory", at)}
 	}
 	median, slowest, err := syncTimes(at)
 	if err != nil {
@@ -85,7 +85,7 @@ func Space(free, watermark uint64) Finding {
 	case free < watermark:
 		return New("disk space", Problem, "%s: make room", text)
 	case free < 2*watermark:
-		return New("disk space", Warning, "%s: make room soon", text)
+		return New("disk space", Warning, "%s: free disk space soon", text)
 	}
 	return New("disk space", OK, "%s", text)
 }

@@ -19,9 +19,9 @@ func Port(ctx context.Context, flag, addr string) Finding {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return New(flag, Problem, "another program listens on %s: end it, or choose another port", addr)
+		return New(flag, Problem, "another program listens on %s: stop it, or choose another port", addr)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return New(flag, Problem, "%s is no address of this machine: use one of its own, or 0.0.0.0", addr)
+		return New(flag, Problem, "%s is not an address of this machine: use one of its own, or 0.0.0.0", addr)
 	case err != nil:
 		return New(flag, Problem, "%v", err)
 	}
@@ -45,7 +45,7 @@ func Members(ctx context.Context, members map[uint64]string, self uint64) []Find
 				err = c.Close()
 			}
 			if err != nil {
-				findings[i] = New("members", Warning, "server %d: %v: does it run, and is this its raft address?", id, err)
+				findings[i] = New("members", Warning, "server %d: %v: is it running, and is this its raft address?", id, err)
 				return
 			}
 			findings[i] = New("members", OK, "server %d accepts connections at %s", id, members[id])

@@ -86,9 +86,9 @@ func (c *connection) open(credentials string) error {
 	}
 	switch r, err := jute.DecodeConnectResponse(body); {
 	case err != nil:
-		return fmt.Errorf("this is no ZooKeeper server: %w", err)
+		return fmt.Errorf("not a ZooKeeper server: %w", err)
 	case r.SessionID == 0:
-		return errors.New("the server has opened no session")
+		return errors.New("the server did not open a session")
 	default:
 		c.session, c.password = r.SessionID, bytes.Clone(r.Password)
 	}
@@ -171,7 +171,7 @@ func (c *connection) receive() (of call, code jute.Code, rest []byte, err error)
 			continue
 		}
 		if of, c.inFlight = c.inFlight[0], c.inFlight[1:]; of.xid != header.Xid {
-			return of, 0, nil, fmt.Errorf("the ZooKeeper server has answered request %d, and not the oldest, %d", header.Xid, of.xid)
+			return of, 0, nil, fmt.Errorf("the ZooKeeper server responded to request %d, expected %d", header.Xid, of.xid)
 		}
 		c.zxid = max(c.zxid, header.Zxid)
 		return of, header.Code, rest, nil

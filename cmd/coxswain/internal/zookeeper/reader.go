@@ -215,7 +215,7 @@ func takeParts(of []call, code jute.Code, answer *jute.Response, take taker) err
 		return code
 	}
 	if answer.NumParts() != len(of) {
-		return fmt.Errorf("%d answers to %d reads", answer.NumParts(), len(of))
+		return fmt.Errorf("%d responses to %d reads", answer.NumParts(), len(of))
 	}
 	for i, part := range answer.Parts() {
 		if err := take(of[i].op, of[i].path, part.Code, part); err != nil {
@@ -233,7 +233,7 @@ func (r *Reader) take(op jute.Op, path string, code jute.Code, answer *jute.Resp
 		delete(r.ephemerals, path)
 		delete(r.unreadable, path)
 	case code == jute.CodeNoAuth:
-		r.unreadable[path] = "its access control list does not allow to read it: give an identity that may with --zookeeper-auth-file, such as the super user's"
+		r.unreadable[path] = "its ACL denies reading; pass credentials with read permission, such as the superuser's, with --zookeeper-auth-file"
 	case code != jute.CodeOK:
 		return code
 	case op == jute.OpGetACL:
@@ -290,7 +290,7 @@ func (r *Reader) takeACL(path string, acl []jute.ACL) {
 	}
 	n.ACL = known
 	if slices.ContainsFunc(known, func(e access.Entry) bool { return e.ID.Scheme == access.Digest && strings.HasSuffix(e.ID.Name, ":x") }) {
-		r.unreadable[path] = "ZooKeeper hides hashes of its access control list: give an identity that may administer it with --zookeeper-auth-file, such as the super user's"
+		r.unreadable[path] = "ZooKeeper hides the hashes in its ACL; pass credentials with admin permission, such as the superuser's, with --zookeeper-auth-file"
 	}
 }
 

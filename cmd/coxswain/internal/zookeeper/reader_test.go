@@ -180,7 +180,7 @@ func testHiddenNodes(t *testing.T, addr string) {
 			t.Fatal(err)
 		}
 		problems, count := nodes.Problems(10)
-		if count != want || count > 0 && !strings.Contains(problems[0].String(), "/mine: its access control list does not allow") {
+		if count != want || count > 0 && !strings.Contains(problems[0].String(), "/mine: its ACL denies reading") {
 			t.Errorf("%q: %v", credentials, problems)
 		}
 		r.Close()
