@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/session"
 )
 
@@ -83,6 +84,21 @@ func TestOrderRestartsInRestoredCluster(t *testing.T) {
 		}
 		if err := s.Refound(); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func TestDuplicateAttachKeepsLogin(t *testing.T) {
+	for _, level := range []Level{LevelPipelined - 1, LevelPipelined} {
+		v := newVisiting(t)
+		v.step(func(b *Batch) { b.Raise(LevelZooKeeper, level, goldenCluster) })
+		attach := func(b *Batch) { b.Attach(v.id, session.Secret{1}, 2, &access.Identity{}) }
+		v.step(attach)
+		v.step(func(b *Batch) { b.Identify(v.id, 2, 1, &access.Identity{Super: true}) })
+		before := v.s.Digest()
+		v.step(attach)
+		if kept := v.s.Digest() == before; kept != (level == LevelPipelined) {
+			t.Errorf("level %d: login kept = %t", level, kept)
 		}
 	}
 }
