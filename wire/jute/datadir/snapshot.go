@@ -92,7 +92,7 @@ func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 	if path == "" {
 		n.Path = "/"
 	} else if path[0] != '/' {
-		s.fail("a node has the path %q", path)
+		s.fail("invalid node path %q", path)
 		return
 	}
 	if b.nodes[n.Path] != nil {

@@ -103,7 +103,7 @@ func (s *stream) count() int {
 func (s *stream) value(buf []byte) []byte {
 	n := int(s.int())
 	if n < -1 || n > valueMax {
-		s.fail("a length of %d bytes", n)
+		s.fail("invalid length of %d bytes", n)
 	}
 	if s.err != nil || n == -1 {
 		return nil
