@@ -113,7 +113,7 @@ func (d *dataDir) readIdentity() (*identity, error) {
 		Format int `json:"format"`
 	}
 	if err := json.Unmarshal(text, &version); err != nil || version.Format <= 0 {
-		return nil, d.identityLost(identityName, errors.Join(err, errors.New("it names no format version")))
+		return nil, d.identityLost(identityName, errors.Join(err, errors.New("the format version is missing")))
 	}
 	if version.Format != identityFormat && version.Format != identityFormatMarked {
 		return nil, &Refusal{Reason: ReasonVersion, Detail: fmt.Sprintf("data directory %s has format version %d, this release supports versions %d and %d: "+

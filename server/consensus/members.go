@@ -223,7 +223,7 @@ func (r *roster) checkQuorumWithout(ctx context.Context, m *membership, without 
 		return fmt.Errorf("server %d was not removed: %w", without, ctx.Err())
 	}
 	if need := len(rest)/2 + 1; running < need {
-		return &Refusal{Reason: ReasonQuorum, Detail: fmt.Sprintf("without server %d only %d of servers %s would be running, and they need %d: "+
+		return &Refusal{Reason: ReasonQuorum, Detail: fmt.Sprintf("without server %d only %d of servers %s would be running, and a quorum needs %d: "+
 			"start the others first, or remove a stopped server", without, running, formatIDs(rest), need)}
 	}
 	return nil

@@ -331,7 +331,7 @@ func TestChangesThatWouldBeWrongAreRefused(t *testing.T) {
 
 	// One of three is down: to remove one of the two that run would stop the cluster.
 	nodes[2].stop(t)
-	refusedFor(t, by.log.RemoveMember(ctx, 2), ReasonQuorum, "1 of servers 1, 3", "need 2")
+	refusedFor(t, by.log.RemoveMember(ctx, 2), ReasonQuorum, "1 of servers 1, 3", "needs 2")
 	// Two of three are down: nothing can be changed, and the caller learns why.
 	nodes[1].stop(t)
 	short, cancelShort := context.WithTimeout(t.Context(), 25*testTick)

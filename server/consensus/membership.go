@@ -55,7 +55,7 @@ func (m *membership) checkRemove(id, self uint64) error {
 	case votes && len(m.voters) == 1:
 		return &Refusal{Reason: ReasonLastMember, Detail: fmt.Sprintf("server %d is the last voter and cannot be removed", id)}
 	case id == self:
-		return &Refusal{Reason: ReasonSelf, Detail: fmt.Sprintf("server %d cannot remove itself: ask another server", id)}
+		return &Refusal{Reason: ReasonSelf, Detail: fmt.Sprintf("server %d cannot remove itself: run the command on another server", id)}
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (l *Log) TransferLeadershipTo(ctx context.Context, to uint64) error {
 		return err
 	}
 	if _, votes := m.voters[to]; !votes {
-		return &Refusal{Reason: ReasonUnknownMember, Detail: fmt.Sprintf("server %d cannot lead: it is not a voting member; those are %s", to, formatIDs(m.voters))}
+		return &Refusal{Reason: ReasonUnknownMember, Detail: fmt.Sprintf("server %d cannot lead: it is not a voting member; the voters are %s", to, formatIDs(m.voters))}
 	}
 	for {
 		v := l.leadership.view()

@@ -21,7 +21,7 @@ func (t *Transport) accept() {
 			if t.context.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			t.cfg.Log.Warn().Err(err).Dur("pause", pause).Msg("raft port cannot accept connections for now")
+			t.cfg.Log.Warn().Err(err).Dur("pause", pause).Msg("raft port temporarily cannot accept connections")
 			t.wait(pause)
 			pause = min(2*pause, acceptPauseMax)
 			continue
