@@ -124,7 +124,7 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		return f
 	case errors.Is(e, client.ErrUnimplemented):
 		f.Message = e.Error()
-		f.Hint = "the cluster has an older release or feature level: coxswain members level shows and raises it, on a machine where a server runs"
+		f.Hint = "the cluster's release or feature level is too old; run coxswain members level on a server's machine"
 		return f
 	case e.Path == "" && withoutPath[e.Op]:
 		f.Message = e.Error()

@@ -51,7 +51,7 @@ func TestDescribe(t *testing.T) {
 func TestUnimplementedOperationSuggestsRaisingTheLevel(t *testing.T) {
 	t.Parallel()
 	status, _, stderr := cox(servertest.Start(t, 1), "", "txn", "then", "incr /x")
-	if status != exitFailed || !strings.Contains(stderr, "the cluster has an older release or feature level: coxswain members level ") {
+	if status != exitFailed || !strings.Contains(stderr, "the cluster's release or feature level is too old; run coxswain members level ") {
 		t.Errorf("exit status %d, %s", status, stderr)
 	}
 }

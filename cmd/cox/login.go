@@ -23,7 +23,7 @@ single command or when starting the shell.
 
 func runLogin(c *call) error {
 	if c.Args[0] == "digest" { // addauth digest bob:PASSWORD
-		return c.Misuse("login USER asks for the password of a user of the cluster; nodes with digest entries are for administrators")
+		return c.Misuse("login USER asks for the password of a cluster user; nodes with digest ACLs require an administrator")
 	}
 	if len(c.Args) > 1 {
 		return c.Misuse("login USER asks for the password: on a command line others could see it")

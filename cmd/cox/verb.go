@@ -86,7 +86,7 @@ var foreignCommands = map[string]string{
 	"ps":    "sessions lists the clients", "cons": "sessions lists the clients",
 	"dir": "ls lists a node's children", "keys": "ls -R lists all nodes",
 
-	"auth": "login opens a session as a user; access required makes the cluster ask for one", "passwd": "user password NAME changes a password",
+	"auth": "login opens a session as a user; access required makes logins mandatory", "passwd": "user password NAME changes a password",
 
 	"edit": "get prints a node's data and set replaces it; the console has an editor",
 	"cd":   noDirectory, "pwd": noDirectory,
@@ -102,7 +102,7 @@ var foreignCommands = map[string]string{
 	"restore": "coxswain restore makes a new cluster from a backup; import reads what export printed",
 	"compact": automatic, "compaction": automatic, "defrag": automatic,
 
-	"release": "unlock releases what lock --lease took", "resign": "unlock /elections/NAME ends what elect --lease began",
+	"release": "unlock releases what lock --lease took", "resign": "unlock /elections/NAME resigns after elect --lease",
 
 	"kv": seeKeys, "lease": parse.InsteadOfLease, "ttl": parse.InsteadOfLease, "services": seeServices, "catalog": seeServices,
 

@@ -29,7 +29,7 @@ func run(bin string) int {
 		return failed(err)
 	}
 	if serverListens() {
-		fmt.Fprintf(os.Stderr, "a server runs on %s already: opening the shell on it\n", clientAddr)
+		fmt.Fprintf(os.Stderr, "a server is already running on %s: opening the shell on it\n", clientAddr)
 		return shell(bin, nil)
 	}
 	logName := filepath.Join(dataDir, "server.log")
@@ -74,7 +74,7 @@ func run(bin string) int {
 		return failed(err)
 	}
 	if err := <-ended; err != nil {
-		return failed(fmt.Errorf("the server ended with %w: see %s", err, logName))
+		return failed(fmt.Errorf("the server exited with %w: see %s", err, logName))
 	}
 	return status
 }

@@ -90,7 +90,7 @@ func parseYAML(text string) (map[string]yaml.Node, error) {
 	documents := yaml.NewDecoder(strings.NewReader(text))
 	err := documents.Decode(&settings)
 	if err == nil && documents.Decode(new(yaml.Node)) != io.EOF {
-		return nil, errors.New("there is a second document, after ---: put all settings into one")
+		return nil, errors.New("unexpected second document after ---; put all settings into one")
 	}
 	if err == nil || errors.Is(err, io.EOF) {
 		return settings, nil

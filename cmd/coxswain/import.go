@@ -227,7 +227,7 @@ func (i *importer) write(nodes *zookeeper.Copy) error {
 	if err != nil {
 		return fmt.Errorf("all nodes were written, but not compared: %w", err)
 	}
-	return i.report(differences, count, "not the same in the cluster as in ZooKeeper")
+	return i.report(differences, count, "different in the cluster and in ZooKeeper")
 }
 
 // report names the first nodes of count with a problem, and returns an error if there are any.

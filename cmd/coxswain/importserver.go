@@ -151,6 +151,6 @@ func (i *importer) checkSource(source *zookeeper.Reader, nodes *zookeeper.Copy) 
 		if o.deleted > 0 {
 			i.note("%s deleted in ZooKeeper since it was read, such as containers without children, and still in the cluster", nodesText(int64(o.deleted)))
 		}
-		return i.report(o.first, o.count, "changed in ZooKeeper while the nodes were written; is there a program that was not stopped?")
+		return i.report(o.first, o.count, "changed in ZooKeeper while the nodes were written; is a client still running?")
 	}
 }
