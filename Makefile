@@ -13,6 +13,7 @@ NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
 AXE = axe-core@4.14.1
 RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
+JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript@5.9.3 @types/node@20.19.43
 
 # The compiler is about 15% faster with fewer garbage collections.
 BUILD = GOGC=400 $(GO) build -ldflags='-s -w'
@@ -66,12 +67,20 @@ lint: ## gofmt, go vet and staticcheck; build the client for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
-lint-scripts: ## lint and type-check shell, Java and Python sources
+PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py')
+# JavaScript files opt in with a @ts-check comment.
+JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
+
+lint-scripts: ## lint and type-check shell, Java, Python and JavaScript sources
 	shellcheck .ci/run deploy/licenses deploy/release deploy/debian/p*
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	[ -x bin/python/bin/mypy ] || { python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY); }
-	bin/python/bin/ruff check --no-cache $$(git ls-files '*/interop/*.py')
-	bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $$(git ls-files '*/interop/*.py')
+	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES)
+	bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $(PYTHON_SOURCES)
+	[ -x bin/_js/node_modules/.bin/tsc ] || npm install --silent --ignore-scripts --no-audit --prefix bin/_js $(JS_TOOLS)
+	NODE_PATH=bin/_js/node_modules bin/_js/node_modules/.bin/eslint $(JS_SOURCES)
+	bin/_js/node_modules/.bin/tsc --noEmit --allowJs --strict --skipLibCheck --target es2024 --module preserve \
+		--typeRoots bin/_js/node_modules/@types --types node $(JS_SOURCES)
 
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = znode session wire server/state server/watch client/internal/session

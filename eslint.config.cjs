@@ -1,0 +1,2 @@
+// make lint-scripts installs the tools under bin/ and sets NODE_PATH. tsc reports undefined names.
+module.exports = [require("@eslint/js").configs.recommended, {rules: {"no-undef": "off"}}];
