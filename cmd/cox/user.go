@@ -234,7 +234,7 @@ func (c *call) addUser(name string, roles []string) error {
 	}
 	return c.changeUser(name, "Added user "+name, func(users admin.Users) error {
 		if _, err := users.Get(c.ctx, name); err == nil {
-			return fmt.Errorf("there is a user %s already: user role and user password change it", name)
+			return fmt.Errorf("user %s already exists; change it with user role or user password", name)
 		} else if !errors.Is(err, client.ErrNoNode) {
 			return err
 		}

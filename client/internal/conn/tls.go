@@ -119,7 +119,7 @@ func explainTLS(err error) error {
 	}
 	switch alert := remote.Err.Error(); alert {
 	case alertCertificateRequired.Error():
-		return &TLSError{"the server requires a client certificate: give one with --cert and --key (Go: Config.TLS.Certificates)", remote.Err}
+		return &TLSError{"the server requires a client certificate: set it with --cert and --key (Go: Config.TLS.Certificates)", remote.Err}
 	case alertBadCertificate.Error(), alertCertificateExpired.Error(), alertUnknownCA.Error():
 		return &TLSError{"the server rejects this client's certificate (" + strings.TrimPrefix(alert, "tls: ") +
 			"): it must be unexpired and signed by the server's --tls-client-ca", remote.Err}
