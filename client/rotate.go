@@ -19,8 +19,8 @@ const (
 // is valid for lifetime, at most 90 days. An empty name selects the token that c logged in with; a
 // token can only rotate itself.
 //
-// The previous secret stays valid for grace, but not past its original expiry. Rotating with it
-// again invalidates the new secret, so a lost result can be recovered.
+// Only members of a namespace can extend a token; for others it keeps its expiry. The previous
+// secret stays valid for grace, but not past its original expiry, and cannot rotate again.
 //
 // It can fail with [ErrNoAuth], [ErrBadArguments], or [ErrUnimplemented] below feature level 8.
 func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace time.Duration) (Secret, error) {

@@ -206,12 +206,8 @@ func (s *State) endSession(id session.ID, why wire.Code, detail string) {
 }
 
 func (s *State) open(number uint64, o session.Open, who access.Identity) {
-	if full := s.sessionLimit(who.User, ""); full != "" {
-		s.effects = append(s.effects, Effect{
-			Kind: Opened, Code: wire.CodeTooMany, Detail: full, Server: s.header.Server, Boot: s.header.Boot, Zxid: s.zxid,
-		})
-		return
-	}
+	full := s.sessionLimit(who.User, "")
+	o.OverLimit = full != ""
 	txn := s.txn(0)
 	if s.migration.Phase == migration.Serving {
 		for s.sessions.Used(session.ID(txn.Zxid)) { // by ZooKeeper, whose IDs are not zxids
@@ -234,13 +230,20 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 		info, _ := s.sessions.Get(id)
 		e.Session, e.Attempt, e.TimeoutMS = id, info.Attempt, info.TimeoutMS
 	}
+	if code == wire.CodeTooMany {
+		e.Detail = full
+	}
 	e.Zxid = s.zxid
 	s.effects = append(s.effects, e)
 }
 
 func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, who access.Identity) {
 	code := wire.CodeSessionExpired // as for a wrong password
-	before, _ := s.sessions.Get(id)
+	before, exists := s.sessions.Get(id)
+	if full := s.sessionLimit(who.User, s.UserOf(id)); full != "" && exists && s.MayUse(id, who) { // adopting an anonymous session
+		s.effects = append(s.effects, Effect{Kind: Attached, Code: wire.CodeTooMany, Detail: full, Session: id, Zxid: s.zxid})
+		return
+	}
 	if !s.serves() {
 		code = wire.CodeBusy
 	} else if s.MayUse(id, who) {

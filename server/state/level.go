@@ -49,7 +49,7 @@ var changes = [LevelNewest + 1]string{
 	LevelIdempotency: "writes can carry idempotency keys, revoking a credential also stops its writes in flight, " +
 		"ACLs can name SASL principals, a grant can create its own path, and a full cluster accepts writes that add no data",
 
-	LevelMigration: "teams can have namespaces, users can rotate and thereby extend their own tokens, " +
+	LevelMigration: "teams can have namespaces, users can rotate their own tokens, " +
 		"writes are pipelined; " +
 		"the cluster can take over from a running ZooKeeper, and hand back",
 }

@@ -31,6 +31,10 @@ func (s *State) NamespaceOf(id session.ID) string {
 	return home.Name
 }
 
+// LastWrite returns the write that [State.Step] decoded most recently, whether or not it succeeded.
+// It is valid until the next Step.
+func (s *State) LastWrite() *wire.Request { return &s.request }
+
 // SessionsIn returns the number of sessions that are charged to a namespace.
 func (s *State) SessionsIn(n access.Namespace) (sessions int64) {
 	for _, user := range s.callers.table.Members(n) {
@@ -52,11 +56,12 @@ func (s *State) sessionLimit(user, previous string) string {
 }
 
 // endOverLimit applies the session limit to a ZooKeeper client, which logs in after opening its
-// session, and reports whether it ended the session. A reattached session is exempt: it logs in
-// again on each connection, and must not lose its place.
+// session, and reports whether it ended the session. A reattached session logs in again and must not
+// lose its place, so it is admitted up to twice the limit.
 func (s *State) endOverLimit(id session.ID, seq session.Seq, user string) bool {
 	full := s.sessionLimit(user, s.UserOf(id))
-	if info, _ := s.sessions.Get(id); full == "" || info.Attempt > 1 {
+	home, _ := s.callers.table.Home(user)
+	if info, _ := s.sessions.Get(id); full == "" || info.Attempt > 1 && s.SessionsIn(home)/2 < home.Sessions {
 		return false
 	}
 	s.recordBrief(id, seq, outcome{code: wire.CodeThrottled})

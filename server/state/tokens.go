@@ -30,11 +30,18 @@ func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
 	if failed != nil {
 		return failed
 	}
+	end := s.header.TimeMS + r.LifetimeMS
+	if _, member := s.callers.table.Home(user.Name); !member {
+		end = min(end, old.EndMS) // outside namespaces, an administrator's expiry is final
+	}
+	if old.EndMS <= s.header.TimeMS {
+		return &znode.Error{Code: znode.CodeNoAuth, Detail: "the token has expired; an administrator can issue a new one"}
+	}
 	user.Tokens = slices.DeleteFunc(slices.Clone(user.Tokens), func(t access.Token) bool { return t.Name == old.Name })
 	if old.EndMS = min(old.EndMS, s.header.TimeMS+r.GraceMS); old.EndMS > s.header.TimeMS {
 		user.Tokens = append(user.Tokens, old)
 	}
-	user.Tokens = append(user.Tokens, access.Token{Name: old.Name, Hash: r.Hash, EndMS: s.header.TimeMS + r.LifetimeMS})
+	user.Tokens = append(user.Tokens, access.Token{Name: old.Name, Hash: r.Hash, EndMS: end})
 
 	ops := []znode.Op{{Kind: znode.OpSet, Path: nodepath.Join(access.UserRoot, user.Name), Data: []byte(user.String())}}
 	if failed := s.checkAccess(ops); failed != nil {
@@ -48,10 +55,13 @@ func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
 	return failed
 }
 
-// tokenToRotate returns the token that was used to log in, or else the newest with the given name.
+// tokenToRotate returns the newest secret of the token that was used to log in, or else of the
+// named one. A replaced secret may have leaked, so it cannot rotate.
 func tokenToRotate(user access.UserRecord, credential, name string) (named access.Token, _ *znode.Error) {
-	for _, t := range user.Tokens {
+	for i, t := range user.Tokens {
 		switch own := t.Credential() == credential; {
+		case own && slices.ContainsFunc(user.Tokens[i+1:], func(later access.Token) bool { return later.Name == t.Name }):
+			return t, &znode.Error{Code: znode.CodeNoAuth, Detail: fmt.Sprintf("token %s was already rotated; use its new secret", t.Name)}
 		case own && (name == "" || name == t.Name):
 			return t, nil
 		case own:
