@@ -228,6 +228,10 @@ func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) 
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
 	writer, release, err := c.clients.acquire(ctx, k.who)
+	if errors.Is(err, client.ErrTooMany) {
+		// At a session limit, renewing the instance's session is better than leaving it passing.
+		writer, release, err = k.shared, func() {}, nil
+	}
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
-// namespaceParam belongs to every route that is not public.
+// namespaceParam belongs to every route, so that clients can always send it. Public routes ignore it.
 var namespaceParam = param{"namespace", "resolve all paths and names in this namespace", stringSchema}
 
 var namespaceRoutes = []route{{
@@ -21,7 +21,7 @@ var namespaceRoutes = []route{{
 
 // enterNamespace roots the request's client in the namespace that the query names, if any.
 func (r *request) enterNamespace() error {
-	if !r.query.Has(namespaceParam.name) {
+	if r.route.public || !r.query.Has(namespaceParam.name) {
 		return nil
 	}
 	name := r.query.Get(namespaceParam.name)

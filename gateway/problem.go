@@ -120,6 +120,9 @@ func (r *request) classify(err error) *problem {
 			}
 		}
 	}
+	if _, dialing := errors.AsType[*client.DialError](err); dialing && errors.Is(err, client.ErrTooMany) { // a session limit
+		return &problem{Status: http.StatusTooManyRequests, Code: wire.CodeTooMany.Name(), Detail: err.Error(), retryAfter: 1}
+	}
 	if wait, ok := errors.AsType[*client.WaitError](err); ok && outcome(wait) != "" {
 		return unanswered(wait) // its chain may contain the errors of connection attempts
 	}

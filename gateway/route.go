@@ -46,9 +46,7 @@ func routes() []route {
 		clusterRoutes, accessRoutes, explainRoutes, sessionRoutes, changeRoutes,
 		watchRoutes, serviceRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes)
 	for i := range all {
-		if !all[i].public {
-			all[i].params = append(slices.Clip(all[i].params), namespaceParam)
-		}
+		all[i].params = append(slices.Clip(all[i].params), namespaceParam)
 	}
 	return all
 }

@@ -56,7 +56,7 @@ func getSessions(r *request) error {
 		if err != nil {
 			return err
 		}
-		if r.namespace != "" && s.Namespace != r.namespace {
+		if r.namespace != "" && s.Namespace != r.namespace && (s.User == "" || s.User != r.caller.user) {
 			continue
 		}
 		if len(answer.Sessions) == limit {

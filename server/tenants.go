@@ -54,7 +54,9 @@ func (c *conn) watchGroup() *watch.Group {
 	if m.account == nil {
 		return nil
 	}
-	m.account.Watches.Max = m.namespace.Watches
+	if m.account.Watches.Max = m.namespace.Watches; c.restoring {
+		m.account.Watches.Max = 0
+	}
 	return &m.account.Watches
 }
 

@@ -60,6 +60,16 @@ func (w connWatches) with(f func(*watch.Table[*conn])) {
 	w.c.inWatches = false
 }
 
+// restore is like with, but lifts the namespace limit for a session that has just reattached.
+// Otherwise a failover could drop watches that lock waiters depend on.
+func (w connWatches) restore(f func(*watch.Table[*conn])) {
+	c := w.c
+	info, _ := c.replica.locked().Sessions().Get(c.id)
+	c.restoring = c.hello.SessionID != 0 && int64(c.now()-c.helloAt) < info.TimeoutMS
+	w.with(f)
+	c.restoring = false
+}
+
 func (w connWatches) Add(kind wire.WatchKind, path string) (err error) {
 	w.with(func(t *watch.Table[*conn]) { err = t.Add(w.c, kind, path) })
 	return w.countRejection(err)
@@ -81,7 +91,7 @@ func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
 }
 
 func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) (err error) {
-	w.with(func(t *watch.Table[*conn]) {
+	w.restore(func(t *watch.Table[*conn]) {
 		err = t.CatchUp(w.c, since, list, w.c.replica.locked().stat, func(c *conn, n watch.Notification) {
 			if c.filterEvent(&n) {
 				deliver(n)
@@ -93,7 +103,7 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 
 func (w connWatches) Begin(specs []wire.WatchSpec) (err error) {
 	var replay *watch.Replay[*conn]
-	w.with(func(t *watch.Table[*conn]) { replay, err = t.Begin(w.c, specs) })
+	w.restore(func(t *watch.Table[*conn]) { replay, err = t.Begin(w.c, specs) })
 	if err == nil {
 		w.c.replay = replay
 	}

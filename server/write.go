@@ -9,10 +9,12 @@ import (
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // shed returns why a write of the given size must be rejected under overload or a rate limit, or
@@ -25,10 +27,23 @@ func (c *conn) shed(req *wire.Request, size int) string {
 		c.counters.Inc(metric.Refused.With("requests"))
 		return reason
 	}
-	if m := c.member.Load(); m.namespace.WriteRate > 0 {
+	if m := c.member.Load(); m.namespace.WriteRate > 0 && !c.renewsLease(req) {
 		return m.account.Throttle(measure.Now(), m.namespace.WriteRate, operations(req))
 	}
 	return ""
+}
+
+// renewsLease reports whether req only restarts the TTL of a node, which is a lease's heartbeat.
+func (c *conn) renewsLease(req *wire.Request) (renews bool) {
+	if req.Kind == wire.Set && len(req.Ops) == 1 {
+		c.replica.read(func(st *store) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			n := st.Tree().Get(req.Ops[0].Path)
+			renews = n != nil && n.Kind() == znode.TTL && visible.Node(c.access(), n) && bytes.Equal(n.Data(), req.Ops[0].Data)
+		})
+	}
+	return renews
 }
 
 func operations(req *wire.Request) int { return max(len(req.Ops), len(req.Else)) }
@@ -122,18 +137,20 @@ func (c *conn) propose(w *proposal) bool {
 	})
 }
 
-// observeLoad reports an applied command to the scheduler if it is a write. A session's last write
-// does not count, because there is no one left to protect.
+// observeLoad reports an applied write, or the end of a session, to the scheduler.
 func (r *replica) observeLoad(effects []state.Effect) {
-	if len(effects) == 0 || effects[len(effects)-1].Kind != state.Replied {
+	if len(effects) == 0 {
 		return
 	}
-	changes, size := effects[0].Changes, 0
-	for i := range changes {
-		if n := changes[i].New; n != nil {
-			size += len(n.Data())
+	switch last := &effects[len(effects)-1]; last.Kind {
+	case state.Ended:
+		r.scheduler.Contention.Forget(last.Session)
+	case state.Replied:
+		req, size := r.st.LastWrite(), 0 // failed writes load the log too
+		for i := range req.Ops {
+			size += len(req.Ops[i].Data)
 		}
+		cost := tenant.Cost(max(operations(req), len(effects[0].Changes)), size)
+		r.scheduler.Contention.Observe(time.Duration(r.st.appliedAt)*time.Millisecond, last.Session, cost, r.st.NamespaceOf)
 	}
-	now := time.Duration(r.st.appliedAt) * time.Millisecond
-	r.scheduler.Contention.Observe(now, effects[len(effects)-1].Session, tenant.Cost(len(changes), size), r.st.NamespaceOf)
 }

@@ -46,7 +46,7 @@ func runSessions(c *call) error {
 			_ = c.out.Flush() // of what was listed so far; the command returns err
 			return err
 		}
-		if c.shell.namespace != "" && e.Namespace != c.shell.namespace {
+		if c.shell.namespace != "" && e.Namespace != c.shell.namespace && e.ID != own {
 			continue
 		}
 		if first {

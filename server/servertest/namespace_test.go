@@ -20,11 +20,13 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // wantError fails unless err matches want, which may be nil, and contains all texts.
@@ -159,11 +161,12 @@ func TestNamespaceLimits(t *testing.T) {
 	limit := func(f func(*admin.NamespaceSpec)) { wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", f), nil) }
 	hold, err := recipes.NewLock(pay, "/locks/a").Acquire(ctx)
 	wantError(t, err, nil)
+	created(t, pay, "/lease", "holder", client.TTL(time.Hour))
 	limit(func(s *admin.NamespaceSpec) { s.WriteRate, s.Sessions = 1, 2 })
 	// The bucket stays overdrawn for 1,000 s.
 	wantError(t, errorOf(pay.Multi(ctx, slices.Repeat([]client.Op{client.SetOp("/", nil)}, 1000)...)), nil)
 	wantError(t, errorOf(pay.Set(ctx, "/", nil)), client.ErrThrottled, "namespace pay", "write-rate limit (1 ")
-	wantError(t, cmp.Or(pay.Ping(ctx), hold.Release(ctx)), nil)
+	wantError(t, cmp.Or(pay.Ping(ctx), hold.Release(ctx), errorOf(pay.Set(ctx, "/lease", []byte("holder")))), nil)
 	created(t, cluster.Client(t, as("ads")), "/namespaces/ads/x", "")
 
 	viewer := cluster.Client(t, as("viewer"))
@@ -197,6 +200,36 @@ func TestNamespaceLimits(t *testing.T) {
 		if !strings.Contains(metrics, "coxswain_namespace_"+want+"\n") {
 			t.Errorf("the metrics lack %s", want)
 		}
+	}
+}
+
+func TestWatchesSurviveReconnectOverLimit(t *testing.T) {
+	cluster, root, pay := withNamespaces(t, 1)
+	ctx := t.Context()
+	var once *client.Watch
+	persistent, err := pay.AddWatch(ctx, "/")
+	wantError(t, cmp.Or(err, errorOf(pay.Get(ctx, "/", client.WithWatch(&once)))), nil)
+	wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", func(s *admin.NamespaceSpec) { s.Watches, s.Sessions = 1, 1 }), nil)
+	cluster.CutClients(0)
+	wantError(t, errorOf(pay.Set(ctx, "/", nil)), nil)
+	if a, b := <-once.C(), <-persistent.C(); a.Type != client.EventDataChanged || b.Type != client.EventDataChanged {
+		t.Errorf("events after the reconnect: %+v, %+v", a, b)
+	}
+}
+
+func TestZooKeeperSessionLimit(t *testing.T) {
+	cluster, root, _ := withNamespaces(t, 1, func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+	wantError(t, admin.NamespacesOf(root).Change(t.Context(), "pay", func(s *admin.NamespaceSpec) { s.Sessions = 2 }), nil)
+	admitted := func(c *juteclient.Client) bool {
+		wantError(t, errorOf(c.Connect(cluster.Server(0).ZooKeeperAddr())), nil)
+		defer c.Cut()
+		_, loginErr := c.Do(jute.Request{Op: jute.OpAuth, Scheme: "digest", Data: []byte("pay:pay:token")})
+		response, err := c.Do(jute.Request{Op: jute.OpExists, Path: "/namespaces/pay"})
+		return cmp.Or(loginErr, err) == nil && response.Code == jute.CodeOK
+	}
+	first, second := &juteclient.Client{Timeout: time.Minute}, new(juteclient.Client)
+	if got := []bool{admitted(first), admitted(second), admitted(first)}; !slices.Equal(got, []bool{true, false, true}) {
+		t.Errorf("first, excess and resumed session admitted: %v", got)
 	}
 }
 
@@ -295,15 +328,26 @@ func TestRotateToken(t *testing.T) {
 	wantError(t, errorOf(cluster.Client(t).RotateToken(ctx, "t", time.Hour, 0)), client.ErrNoAuth)
 	wantError(t, errorOf(pay.RotateToken(ctx, "other", time.Hour, 0)), client.ErrNoAuth)
 	wantError(t, errorOf(pay.RotateToken(ctx, "", 2*client.TokenLifetimeDefault, 0)), client.ErrBadArguments)
-	lost, err := pay.RotateToken(ctx, "", time.Hour, time.Hour)
-	wantError(t, cmp.Or(err, logIn(lost), logIn(client.NewSecret("pay:token"))), nil)
-	second, err := pay.RotateToken(ctx, "", time.Hour, 0)
+	with := func(token client.Secret) *client.Client {
+		return cluster.Client(t, func(c *client.Config) { c.Token = token })
+	}
+	first, err := pay.RotateToken(ctx, "", time.Hour, time.Hour)
+	wantError(t, cmp.Or(err, logIn(first), logIn(client.NewSecret("pay:token"))), nil)
+	wantError(t, errorOf(pay.RotateToken(ctx, "", time.Hour, 0)), client.ErrNoAuth, "already rotated")
+	second, err := with(first).RotateToken(ctx, "", 2*time.Hour, 0)
 	wantError(t, cmp.Or(err, logIn(second)), nil)
-	wantError(t, logIn(lost), client.ErrAuthFailed)
+	wantError(t, logIn(first), client.ErrAuthFailed)
 	wantError(t, logIn(client.NewSecret("pay:token")), client.ErrAuthFailed)
 
-	third, err := cluster.Client(t, func(c *client.Config) { c.Token = second }).RotateToken(ctx, "t", time.Hour, time.Hour)
-	wantError(t, cmp.Or(err, admin.UsersOf(root).DeleteToken(ctx, "pay", "t")), nil)
+	wantError(t, admin.UsersOf(root).Put(ctx, "pay"), nil)
+	third, err := with(second).RotateToken(ctx, "t", 100*time.Hour, time.Hour)
+	wantError(t, err, nil)
+	user, err := admin.UsersOf(root).Get(ctx, "pay")
+	wantError(t, err, nil)
+	if left := time.Until(time.UnixMilli(user.Tokens[1].EndMS)); left < time.Hour || left > 2*time.Hour {
+		t.Errorf("the token lasts %v; only the rotation as a member should have extended it", left)
+	}
+	wantError(t, admin.UsersOf(root).DeleteToken(ctx, "pay", "t"), nil)
 	wantError(t, logIn(second), client.ErrAuthFailed)
 	wantError(t, logIn(third), client.ErrAuthFailed)
 }

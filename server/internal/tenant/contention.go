@@ -1,6 +1,7 @@
 package tenant
 
 import (
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +13,7 @@ const (
 	halfLife = 500 * time.Millisecond
 
 	// activeFor is how long a tenant is protected after its last write.
-	activeFor = 3 * time.Second
+	activeFor = time.Second
 
 	// A tenant becomes light when the busiest has lightRatio times its load, and stays light down
 	// to evenRatio. The gap is needed because scheduling itself lowers the ratio.
@@ -23,25 +24,22 @@ const (
 // Contention detects when a light writer shares the log with a much busier one. It observes applied
 // writes, so servers also notice each other's clients. The zero value is ready to use.
 type Contention struct {
-	light atomic.Int32 // number of light tenants
+	light atomic.Int32 // number of light sessions and namespaces
 
-	// Owned by the caller of Observe.
-	tenants   map[tenantKey]*activity
-	bySession map[session.ID]*activity // a cache, cleared on each decay
-	busiest   int
-	decayed   time.Duration
-}
-
-// tenantKey identifies a namespace, or a session that has none.
-type tenantKey struct {
-	namespace string
-	session   session.ID
+	// Owned by the caller of Observe and Forget.
+	sessions       map[session.ID]*activity
+	namespaces     map[string]*activity
+	busiestSession int // in any namespace
+	busiestTenant  int // a namespace, or a session that has none
+	decayed        time.Duration
 }
 
 type activity struct {
 	load  int
 	last  time.Duration
 	light bool
+
+	namespace *activity // of a session; may be nil
 }
 
 // Present reports whether there is contention. It is safe for concurrent use.
@@ -49,39 +47,57 @@ func (c *Contention) Present() bool { return c.light.Load() > 0 }
 
 // Observe records an applied write of the given [Cost].
 func (c *Contention) Observe(now time.Duration, id session.ID, cost int, namespaceOf func(session.ID) string) {
-	if c.tenants == nil {
-		c.tenants, c.bySession = map[tenantKey]*activity{}, map[session.ID]*activity{}
-	}
 	if now-c.decayed >= halfLife {
 		c.decay(now)
 	}
-	a := c.bySession[id]
+	a := c.sessions[id]
 	if a == nil {
-		key := tenantKey{namespace: namespaceOf(id)}
-		if key.namespace == "" {
-			key.session = id
-		}
-		if a = c.tenants[key]; a == nil {
-			a = new(activity)
-			c.tenants[key] = a
-		}
-		c.bySession[id] = a
+		a = c.track(id, namespaceOf(id))
 	}
+	if a.namespace == nil {
+		c.charge(a, now, cost, &c.busiestTenant)
+		return
+	}
+	c.charge(a.namespace, now, cost, &c.busiestTenant)
+	c.charge(a, now, cost, &c.busiestSession) // so that teammates are protected too
+}
+
+// Forget stops protecting a session that has ended.
+func (c *Contention) Forget(id session.ID) {
+	if a := c.sessions[id]; a != nil {
+		c.setLight(a, false)
+		delete(c.sessions, id)
+	}
+}
+
+func (c *Contention) track(id session.ID, namespace string) *activity {
+	if c.sessions == nil {
+		c.sessions, c.namespaces = map[session.ID]*activity{}, map[string]*activity{}
+	}
+	if namespace != "" && c.namespaces[namespace] == nil {
+		c.namespaces[namespace] = new(activity)
+	}
+	c.sessions[id] = &activity{namespace: c.namespaces[namespace]}
+	return c.sessions[id]
+}
+
+func (c *Contention) charge(a *activity, now time.Duration, cost int, busiest *int) {
 	a.load, a.last = a.load+cost, now
-	c.busiest = max(c.busiest, a.load)
-	c.setLight(a, a.load*lightRatio <= c.busiest || a.light && a.load*evenRatio < c.busiest)
+	*busiest = max(*busiest, a.load)
+	c.setLight(a, a.load*lightRatio <= *busiest || a.light && a.load*evenRatio < *busiest)
 }
 
 func (c *Contention) decay(now time.Duration) {
 	halvings := (now - c.decayed) / halfLife
-	c.busiest, c.decayed = c.busiest>>halvings, now
-	clear(c.bySession)
-	for key, a := range c.tenants {
-		if a.load >>= halvings; now-a.last > activeFor {
-			c.setLight(a, false)
-			delete(c.tenants, key)
-		}
+	c.busiestSession, c.busiestTenant, c.decayed = c.busiestSession>>halvings, c.busiestTenant>>halvings, now
+	age := func(a *activity) (idle bool) {
+		a.load >>= halvings
+		idle = now-a.last > activeFor
+		c.setLight(a, a.light && !idle)
+		return idle
 	}
+	maps.DeleteFunc(c.sessions, func(_ session.ID, a *activity) bool { return age(a) })
+	maps.DeleteFunc(c.namespaces, func(_ string, a *activity) bool { return age(a) })
 }
 
 func (c *Contention) setLight(a *activity, light bool) {

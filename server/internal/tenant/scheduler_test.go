@@ -126,7 +126,8 @@ func TestContention(t *testing.T) {
 	}{
 		"lone writer":     {[]int{1000}, false},
 		"similar writers": {[]int{1000, 500, 700}, false},
-		"one namespace":   {[]int{3: 1000, 4: 1}, false},
+		"one namespace":   {[]int{3: 1000, 4: 400}, false},
+		"light teammate":  {[]int{3: 1000, 4: 1}, true},
 		"light writer":    {[]int{1000, 1}, true},
 		"light namespace": {[]int{0: 1000, 3: 1, 4: 1}, true},
 	} {
@@ -139,7 +140,7 @@ func TestContention(t *testing.T) {
 		if c.Present() != test.want {
 			t.Errorf("%s: contention = %v", name, c.Present())
 		}
-		if c.Observe(time.Minute, 0, 1, namespaceOf); c.Present() || len(c.tenants) != 1 {
+		if c.Observe(time.Minute, 0, 1, namespaceOf); c.Present() || len(c.sessions)+len(c.namespaces) != 1 {
 			t.Errorf("%s: idle tenants were not forgotten", name)
 		}
 	}
