@@ -9,6 +9,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
+// pipelineAfter is how long nearby commits must be slow before they overlap. CPU contention
+// inflates the measurements for moments, and overlapping would add to it.
+const pipelineAfter = 4 * time.Second
+
 // pacer tracks elections and derives the timeouts of this replica from them and from the measured
 // conditions. It is safe for concurrent use.
 type pacer struct {
@@ -24,6 +28,7 @@ type pacer struct {
 	suspect      uint64      // the leader that this replica last timed out on, or 0
 	suspectedAt  time.Time   // when it did
 	elections    []time.Time // when terms began, within churnWindow
+	fastAt       time.Time   // when commits were last too fast to overlap
 }
 
 func newPacer(self uint64, electionMin time.Duration) *pacer {
@@ -78,6 +83,11 @@ func (p *pacer) update(now time.Time, c timing.Conditions, survived func(uint64,
 	p.conditions.Store(&c)
 	var w Window
 	w.Entries, w.Interval, w.Near = c.Window()
+	if w.Entries < 2 {
+		p.fastAt = now
+	} else if w.Near && now.Sub(p.fastAt) < pipelineAfter {
+		w.Entries = 1
+	}
 	p.window.Store(&w)
 	return timeout
 }

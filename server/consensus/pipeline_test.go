@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 	"github.com/coxswain-io/coxswain/server/consensus/pack"
 )
 
@@ -64,5 +66,23 @@ func TestPipelineOutlivesLeader(t *testing.T) {
 	pipelineAll(t, rest[0], []string{"a", "b"})
 	if got := sameLedgers(t, rest); !slices.Contains(got, "a") || !slices.Contains(got, "b") {
 		t.Errorf("applied %q", got)
+	}
+}
+
+func TestWindowIgnoresBriefSlowdown(t *testing.T) {
+	p, began := newPacer(1, time.Second), time.Now()
+	for _, step := range []struct {
+		at, rtt time.Duration
+		open    bool
+	}{
+		{0, time.Millisecond, false},
+		{time.Second, 4 * time.Millisecond, false},
+		{2 * time.Second, 80 * time.Millisecond, true},
+		{pipelineAfter, 4 * time.Millisecond, true},
+	} {
+		p.update(began.Add(step.at), timing.Conditions{Leader: 1, Voters: 3, Peers: []timing.Peer{{ID: 2, BaseRTT: step.rtt}}}, nil)
+		if w := p.window.Load(); w.Entries > 1 != step.open {
+			t.Errorf("at %v with an RTT of %v: %+v", step.at, step.rtt, w)
+		}
 	}
 }
