@@ -184,6 +184,14 @@
 # settings take precedence
 #zookeeper-config: ""
 
+# run beside the ZooKeeper of --zookeeper-config and replace it without losing
+# sessions; see coxswain help zookeeper
+#take-over: false
+
+# give new ZooKeeper sessions the predictable passwords that ZooKeeper uses, so
+# that they survive a hand-back
+#keep-way-back: false
+
 # shortest session timeout for ZooKeeper clients, a TIME of at least 1s
 #zookeeper-min-session-timeout: 4s
 

@@ -44,7 +44,7 @@ var Codes = []Code{
 
 // Critical reports whether the problem cannot wait: requests of clients fail, or records of them may get lost.
 func (c Code) Critical() bool {
-	return slices.Contains([]Code{NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, AuditLogFailing}, c)
+	return slices.Contains([]Code{NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationLostWrites, AuditLogFailing}, c)
 }
 
 // Problem is something that is wrong with a server.

@@ -179,8 +179,8 @@ func (s *Server) register(ctx context.Context) error {
 }
 
 // IsReady reports whether the server is serving clients. It is false before [Server.Ready] returns,
-// without a leader, while the log is stalled or a required audit log is not writable, and after
-// [Server.Drain].
+// without a leader, while the log is stalled or a required audit log is not writable, while a
+// ZooKeeper migration holds clients off, and after [Server.Drain].
 func (s *Server) IsReady() bool { return s.monitor.ready() }
 
 // Proposals returns how many log entries this server has made since startup, including the open

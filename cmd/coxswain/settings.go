@@ -188,5 +188,5 @@ func loadOptions(given map[string]string) (*options, error) {
 	}
 	o.setStorePasswords(passwords)
 	o.OtherFiles = gateway.FilesPerConnection * httpConnections(o)
-	return o, nil
+	return o, o.checkTakeOver()
 }

@@ -6,7 +6,8 @@ import {client, contended, deadlockTitle, deadlockWaits, readLocks} from "./lock
 import {address, bytes, count, sentence, since, user} from "./text.js";
 
 // Codes of problems for which requests of clients fail.
-const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "memory-full", "writes-refused", "audit-log-failing"];
+const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "memory-full", "writes-refused", "audit-log-failing",
+	"migration-paused", "migration-lost-writes"];
 
 const problemsShown = 20, locksShown = 5;
 

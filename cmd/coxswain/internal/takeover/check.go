@@ -58,16 +58,17 @@ func (c *checker) failed(subject string, err error) bool {
 func Check(ctx context.Context, local *zoocfg.Server, config *server.Config) []preflight.Finding {
 	c := &checker{local: local, config: config}
 	c.ensemble()
-	mode := ""
+	srvr := ""
 	if config != nil {
-		mode = c.member(ctx)
+		srvr = c.member(ctx)
 	}
 	epoch, err := readEpoch(local)
 	c.failed("files", err)
 	if files, err := loadSource(local, epoch); !c.failed("files", err) {
 		c.failed("files", files.VerifyDigest())
+		c.freshness(files, srvr)
 		c.nodes(files)
-		c.sessions(files.Sessions(), mode)
+		c.sessions(files.Sessions(), field(srvr, "Mode:"))
 	}
 	return c.findings
 }
@@ -90,14 +91,15 @@ func (c *checker) ensemble() {
 	c.failed("myid", checkMyIDWritable(c.local.DataDir))
 }
 
-// member checks the running ZooKeeper and returns its mode.
-func (c *checker) member(ctx context.Context) (mode string) {
+// member checks the running ZooKeeper and returns its response to srvr.
+func (c *checker) member(ctx context.Context) string {
 	agent, err := NewAgent(c.local, c.config, zerolog.Nop())
 	if c.failed("ZooKeeper", err) {
 		return ""
 	}
 	srvr, err := agent.prober.word(ctx, "srvr")
-	if mode = field(srvr, "Mode:"); mode == "" {
+	mode := field(srvr, "Mode:")
+	if mode == "" {
 		if !c.failed("ZooKeeper", err) {
 			c.add("ZooKeeper", preflight.Problem, "not serving: %.80q", srvr)
 		}
@@ -115,7 +117,15 @@ func (c *checker) member(ctx context.Context) (mode string) {
 	default:
 		c.add("watches", preflight.OK, "%d on this member", watches)
 	}
-	return mode
+	return srvr
+}
+
+// freshness compares the files with the zxid that ZooKeeper reported before they were read. The
+// first zxid of an epoch belongs to no transaction.
+func (c *checker) freshness(files *source, srvr string) {
+	if zxid, err := strconv.ParseUint(field(srvr, "Zxid:"), 0, 64); err == nil && uint32(zxid) > 0 && znode.Zxid(zxid) > files.Zxid() {
+		c.add("files", preflight.Warning, "they end at %v, but ZooKeeper is at %#x; unless its disk lags, dataDir or dataLogDir is wrong", files.Zxid(), zxid)
+	}
 }
 
 func (c *checker) nodes(files *source) {

@@ -97,6 +97,12 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 		return err
 	}
 	f.id = v.Follower
+	if !v.Member(v.Source).Retired && v.Phase != migration.Armed {
+		// Wait out an election, and detect incompatible passwords before any member is stopped.
+		if _, err := f.mark(ctx); err != nil {
+			return err
+		}
+	}
 	if f.source == nil || f.source.epoch != epoch {
 		f.say("Reading %s", f.Local.DataDir)
 		if f.source, err = loadSource(f.Local, epoch); err != nil {
@@ -209,11 +215,19 @@ func (q *changeQueue) fill(part *migration.Command) (err error) {
 	return err
 }
 
+// mark opens and closes a ZooKeeper session, and returns its ID.
+func (f *follower) mark(ctx context.Context) (id uint64, _ error) {
+	if err := f.request(ctx, ControlPath+"marker", []byte{}, into(&id)); err != nil {
+		return 0, fmt.Errorf("opening a ZooKeeper session: %w", err)
+	}
+	return id, nil
+}
+
 // arm proves that the files are live and contain everything that was committed without the source.
 func (f *follower) arm(ctx context.Context, v *view) error {
-	var marker uint64
-	if err := f.request(ctx, ControlPath+"marker", []byte{}, into(&marker)); err != nil {
-		return fmt.Errorf("opening a ZooKeeper session: %w", err)
+	marker, err := f.mark(ctx)
+	if err != nil {
+		return err
 	}
 	sessions, err := f.catchUp(ctx, v, false)
 	if err != nil {
