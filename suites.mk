@@ -100,7 +100,18 @@ zookeeper-suites: build ## run ZooKeeper clients' own suites, AGAINST=coxswain o
 zookeeper-apps: ## run Kafka, Solr and HBase through a leader kill and a rolling restart (needs Maven and a KDC)
 	$(GO) test -vet=off -tags interop -count=1 -timeout 30m -v -run TestApp ./internal/test/dropin
 
+.PHONY: migration-demo migration-test migration-bench
+migration-demo: ## replace three ZooKeepers under running clients and hand back (needs zookeeper, libcurator-recipes-java, python3-kazoo, a JDK)
+	@$(GO) test -vet=off -tags interop -count=1 -v -run TestInteropMigration ./internal/test/dropin
+
+migration-test: ## run the migration model, 20 switches, kills in every phase, and Kafka (needs root and Maven)
+	$(GO) test -vet=off -count=1 -v ./internal/migration -run TestModel -schedules 100000
+	$(GO) test -vet=off -tags interop -count=1 -timeout 60m -v -run TestMigration ./internal/test/dropin
+
 ##@ Benchmarks
+
+migration-bench: ## measure a switch and a hand-back of 1,000,000 nodes beside a ZooKeeper election
+	$(GO) test -vet=off -tags interop -timeout 30m -run '^$$' -bench Migration -benchtime 3x ./internal/test/dropin
 
 bench: build ## measure three servers on loopback
 	@bin/coxbench --local 3

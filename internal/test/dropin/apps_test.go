@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -60,34 +61,7 @@ func TestAppHBase(t *testing.T) {
 // input line, a driver creates a topic, collection or table, writes to it, checks the data of all
 // rounds, and prints "verified".
 func (l *lab) runApp(name string, flags ...string) {
-	l.run("mvn", "-q", "-B", "-f", l.testdata("pom.xml"), "-P", strings.ToLower(name),
-		"org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath", "-Dmdep.outputFile="+l.file("classpath"))
-	classpath, err := os.ReadFile(l.file("classpath"))
-	l.ok(err)
-	l.run("javac", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none", "-cp", string(classpath), "-d", ".", l.testdata("apps/"+name+"Driver.java"))
-	app := l.java(append(flags, "-Djava.io.tmpdir="+l.dir, "-cp", ".:"+string(classpath), name+"Driver")...)
-	log, err := os.Create(l.file("app.log"))
-	l.ok(err)
-	defer log.Close()
-	app.Stderr = log
-	input, err := app.StdinPipe()
-	l.ok(err)
-	output, err := app.StdoutPipe()
-	l.ok(err)
-	l.start(app)
-	lines := bufio.NewScanner(output)
-	round := func(after string) {
-		fmt.Fprintln(input)
-		for lines.Scan() {
-			if lines.Text() == "verified" {
-				l.Logf("%s works after %s", name, after)
-				return
-			}
-			fmt.Fprintln(log, lines.Text())
-		}
-		text, _ := os.ReadFile(log.Name())
-		l.Fatalf("%s failed after %s:\n%s", name, after, text[max(0, len(text)-8000):])
-	}
+	round := l.startApp(name, flags...)
 	restart := func(i int) {
 		l.ok(l.cluster.Run(i))
 		l.ok(l.cluster.WaitReady(l.ctx, i))
@@ -104,4 +78,46 @@ func (l *lab) runApp(name string, flags ...string) {
 		restart(i)
 	}
 	round("a rolling restart")
+}
+
+// mavenClasspath resolves a profile of testdata/pom.xml.
+func (l *lab) mavenClasspath(profile string) string {
+	l.run("mvn", "-q", "-B", "-f", l.testdata("pom.xml"), "-P", profile,
+		"org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath", "-Dmdep.outputFile="+l.file("classpath"))
+	classpath, err := os.ReadFile(l.file("classpath"))
+	l.ok(err)
+	return string(classpath)
+}
+
+func (l *lab) startApp(name string, flags ...string) (round func(after string)) {
+	classpath := l.mavenClasspath(strings.ToLower(name))
+	l.run("javac", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none", "-cp", classpath, "-d", ".", l.testdata("apps/"+name+"Driver.java"))
+	app := l.java(append(flags, "-Djava.io.tmpdir="+l.dir, "-cp", ".:"+classpath, name+"Driver")...)
+	return l.drive(name, app)
+}
+
+// drive starts app. Each round sends it a line and waits for one that starts with "verified".
+func (l *lab) drive(name string, app *exec.Cmd) (round func(after string)) {
+	log, err := os.Create(l.file(name + ".log"))
+	l.ok(err)
+	defer log.Close()
+	app.Stderr = log
+	input, err := app.StdinPipe()
+	l.ok(err)
+	output, err := app.StdoutPipe()
+	l.ok(err)
+	l.start(app)
+	lines := bufio.NewScanner(output)
+	return func(after string) {
+		fmt.Fprintln(input)
+		for lines.Scan() {
+			if strings.HasPrefix(lines.Text(), "verified") {
+				fmt.Fprintf(l.Output(), "%s after %s: %s\n", name, after, lines.Text())
+				return
+			}
+			fmt.Fprintln(log, lines.Text())
+		}
+		text, _ := os.ReadFile(log.Name())
+		l.Fatalf("%s failed after %s:\n%s", name, after, text[max(0, len(text)-8000):])
+	}
 }

@@ -45,17 +45,17 @@ func TestMain(m *testing.M) {
 
 // lab is a test's directory and processes. Everything listens on loopback.
 type lab struct {
-	*testing.T
+	testing.TB
 	ctx           context.Context
 	dir           string
 	cluster       *process.Cluster
 	plain, secure []string // ZooKeeper addresses
 }
 
-func newLab(t *testing.T) *lab {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+func newLab(t testing.TB) *lab {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	t.Cleanup(cancel)
-	l := &lab{T: t, ctx: ctx, dir: t.TempDir()}
+	l := &lab{TB: t, ctx: ctx, dir: t.TempDir()}
 	host, err := os.Hostname()
 	l.ok(err)
 	l.write("hosts", "127.0.0.1 localhost %s\n", host)

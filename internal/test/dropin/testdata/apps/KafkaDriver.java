@@ -1,6 +1,7 @@
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -21,9 +22,39 @@ import org.apache.kafka.common.utils.Utils;
 
 /** Runs a Kafka broker and its clients. See runApp for the protocol. */
 final class KafkaDriver {
+  private static final AtomicLong streamed = new AtomicLong();
+  private static final AtomicLong slowestMs = new AtomicLong();
+
+  private interface Task {
+    void run() throws Exception;
+  }
+
   public static void main(String[] args) {
+    haltAfter(KafkaDriver::run);
+  }
+
+  /** Produces and consumes numbered records, also between rounds. */
+  private static void stream(Map<String, Object> config) throws Exception {
+    var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+    var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
+    consumer.assign(List.of(new TopicPartition("stream", 0)));
+    consumer.seekToBeginning(consumer.assignment());
+    for (; ; Thread.sleep(50)) {
+      long began = System.nanoTime();
+      producer.send(new ProducerRecord<>("stream", streamed.toString())).get();
+      var records = consumer.poll(Duration.ofMinutes(1));
+      if (records.count() != 1 || !records.iterator().next().value().equals(streamed.toString())) {
+        throw new AssertionError("lost or duplicated record " + streamed);
+      }
+      if (streamed.getAndIncrement() > 0) {
+        slowestMs.accumulateAndGet((System.nanoTime() - began) / 1_000_000, Math::max);
+      }
+    }
+  }
+
+  private static void haltAfter(Task task) {
     try {
-      run();
+      task.run();
     } catch (Throwable e) {
       e.printStackTrace();
     }
@@ -37,6 +68,8 @@ final class KafkaDriver {
     var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
     var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
     var rule = new AccessControlEntry("User:app", "*", AclOperation.READ, AclPermissionType.ALLOW);
+    admin.createTopics(List.of(new NewTopic("stream", 1, (short) 1))).all().get();
+    new Thread(() -> haltAfter(() -> stream(config))).start();
     for (int round = 0; System.in.read() >= 0; round++) {
       String topic = "round" + round;
       admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1))).all().get();
@@ -53,7 +86,10 @@ final class KafkaDriver {
           throw new AssertionError("lost the record of round " + i);
         }
       }
-      System.out.println("verified");
+      for (long before = streamed.get(); streamed.get() == before; ) {
+        Thread.sleep(10);
+      }
+      System.out.printf("verified; %s records streamed, slowest %d ms%n", streamed, slowestMs.getAndSet(0));
     }
   }
 }
