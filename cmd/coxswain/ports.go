@@ -15,7 +15,6 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/supervisor"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/takeover"
 	"github.com/coxswain-io/coxswain/console"
 	"github.com/coxswain-io/coxswain/gateway"
@@ -58,7 +57,7 @@ type adminPorts struct {
 
 // waiting reports what a first start is waiting for. The data directory must be locked.
 func (p *adminPorts) waiting(what string) {
-	notify(p.log, supervisor.Status(what))
+	notify(p.log, "STATUS="+what)
 	if p.port != nil {
 		p.port.Waiting(what)
 	}

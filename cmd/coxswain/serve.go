@@ -8,14 +8,15 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/supervisor"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/tracing"
 	"github.com/coxswain-io/coxswain/internal/buildinfo"
 	"github.com/coxswain-io/coxswain/server"
@@ -133,7 +134,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	if err != nil {
 		return err
 	}
-	notify(log, supervisor.Status("starting"))
+	notify(log, "STATUS=starting")
 	config.Waiting = ports.waiting
 	limitHeap(config.MemoryLimit)
 	config.Log, config.Interrupt, config.NewestLevel = &log, starting.Done(), true
@@ -192,8 +193,10 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 	waiting := time.NewTicker(5 * time.Second)
 	defer waiting.Stop()
 	var alive <-chan time.Time
-	if every := supervisor.AliveEvery(); every > 0 {
-		ticker := time.NewTicker(every)
+	if timeout, err := daemon.SdWatchdogEnabled(false); err != nil {
+		log.Warn().Err(err).Msg("ignoring the systemd watchdog")
+	} else if timeout > 0 {
+		ticker := time.NewTicker(timeout / 2)
 		defer ticker.Stop()
 		alive = ticker.C
 	}
@@ -201,7 +204,7 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 		select {
 		case <-alive:
 			s.Status() // does not return if the server is stuck
-			notify(log, supervisor.Alive)
+			notify(log, daemon.SdNotifyWatchdog)
 		case err := <-ready:
 			if err != nil {
 				return err
@@ -224,7 +227,7 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 			if st.OpenToAll != "" {
 				log.Warn().Msg(st.OpenToAll)
 			}
-			notify(log, supervisor.Ready, supervisor.Status("serving clients at "+s.ClientAddr()))
+			notify(log, daemon.SdNotifyReady, "STATUS=serving clients at "+s.ClientAddr())
 			waiting.Stop()
 			ready = nil
 		case <-waiting.C:
@@ -240,7 +243,7 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 			current.hangup()
 		case sig := <-stop:
 			log.Info().Stringer("signal", sig).Msg("draining: clients connect to other servers")
-			notify(log, supervisor.Stopping, supervisor.Status("moving clients to other servers"))
+			notify(log, daemon.SdNotifyStopping, "STATUS=moving clients to other servers")
 			drain, cancel := context.WithTimeout(context.Background(), drainMax)
 			defer cancel()
 			go func() {
@@ -265,7 +268,7 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 
 // notify sends notifications to systemd, if the server is its unit.
 func notify(log zerolog.Logger, lines ...string) {
-	if err := supervisor.Notify(lines...); err != nil {
+	if _, err := daemon.SdNotify(false, strings.Join(lines, "\n")+"\n"); err != nil {
 		log.Warn().Err(err).Msg("failed to notify systemd")
 	}
 }
