@@ -95,8 +95,8 @@ func TestALockMovesAndASessionIsEnded(t *testing.T) {
 	p.shows("This session has ended.")
 }
 
+// Not parallel: a failing service changes the overview.
 func TestFailingServicesComeFirst(t *testing.T) {
-	t.Parallel()
 	registry := recipes.NewRegistry(connect(t, "services"), "/services")
 	for _, id := range []string{"a", "b"} {
 		instance, err := registry.Register(t.Context(), recipes.Service{Name: "shop", ID: id, Address: "10.0.0.1:80"})
@@ -109,7 +109,8 @@ func TestFailingServicesComeFirst(t *testing.T) {
 	}
 	p := open(t, "#/services")
 	p.shows("1 of 2 failing")
-	p.until(`document.querySelector("tbody tr").innerText.includes("critical: no database")`)
+	p.click("shop")
+	p.until(`document.querySelector("tbody tr")?.innerText.includes("critical: no database")`)
 }
 
 // Who may not change a node sees no buttons for it.
@@ -233,13 +234,14 @@ func TestAccessibility(t *testing.T) {
 	if _, err := recipes.NewLock(c, "/locks/checked").Acquire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	create(t, c, "/config/checked", `{"a":1}`)
 	id := c.Session().ID.String()
 	p := open(t, "")
 	if _, err := chromedp.Call(p.ctx, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true}); err != nil { // axe is no script of the page
 		t.Fatal(err)
 	}
 	p.do(chromedp.Reload())
-	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/sessions", "#/sessions/" + id, "#/services", "#/nodes/none"} {
+	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/sessions", "#/sessions/" + id, "#/services", "#/config", "#/config/checked", "#/nodes/none"} {
 		p.visit(address)
 		p.until(`document.querySelector("h1") && !document.body.innerText.includes("Reading…")`)
 		found, err := chromedp.Run(p.ctx, chromedp.Evaluate[[]string](`if (!window.axe) { `+string(axe)+` }
@@ -282,7 +284,11 @@ func TestLoginFormOnSecuredCluster(t *testing.T) {
 	p.shows("/locks/kazoo")
 	p.clickOn("td a.path")
 	p.shows("1f__lock__", "holds", "waits", "not visible to you")
-	// Other tests share the browser's cookies.
-	_, err = chromedp.Run(p.ctx, chromedp.Evaluate[bool](`fetch("logout", {method: "POST"}).then((r) => r.ok)`, chromedp.EvalAwaitPromise))
-	must(err)
+	p.logOut()
+}
+
+// logOut drops the login cookie, which all tabs share.
+func (p *tab) logOut() {
+	_, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`fetch("logout", {method: "POST"}).then((r) => r.ok)`, chromedp.EvalAwaitPromise))
+	must(p.T, err)
 }
