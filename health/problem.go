@@ -33,18 +33,19 @@ const (
 	LeaderUnstable       Code = "leader-unstable"        // elections are frequent
 	RemovedMemberRunning Code = "removed-member-running" // a server that was left out of a recovery still runs
 	MigrationLostWrites  Code = "migration-lost-writes"  // a client saw ZooKeeper writes that were not taken over
+	MigrationSplit       Code = "migration-split"        // ZooKeeper serves clients after the take-over
 	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
 )
 
 // Codes are all kinds of problems, the gravest first.
 var Codes = []Code{
-	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
+	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, ConnectionsFull, HTTPFull, UnsafeLockMix,
 }
 
 // Critical reports whether the problem cannot wait: requests of clients fail, or records of them may get lost.
 func (c Code) Critical() bool {
-	return slices.Contains([]Code{NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationLostWrites, AuditLogFailing}, c)
+	return slices.Contains([]Code{NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, AuditLogFailing}, c)
 }
 
 // Problem is something that is wrong with a server.

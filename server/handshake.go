@@ -107,7 +107,7 @@ func (c *conn) reportHealth() {
 
 // welcomeStale completes the handshake of a sessionless client, which needs no quorum.
 func (c *conn) welcomeStale() bool {
-	if !c.identify(forStaleReads) || !c.checkUserLimits(c.who().User, false) {
+	if !c.checkSessionAllowed() || !c.identify(forStaleReads) || !c.checkUserLimits(c.who().User, false) {
 		return false
 	}
 	if c.replica.zxid() == 0 && c.freshness.ageMS() == wire.AgeUnknown {

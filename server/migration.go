@@ -19,9 +19,13 @@ const standbyDetail = "the cluster is not serving clients because of a ZooKeeper
 func (s *Server) Migration() migration.State { return s.replica.migration() }
 
 // CurrentMigration is like Migration, but linearizable. A final phase needs no quorum.
-func (s *Server) CurrentMigration() (migration.State, error) {
-	if !s.Migration().Phase.Final() && !s.freshness.awaitCurrent() {
-		return migration.State{}, fmt.Errorf("%w: %s", wire.CodeNoQuorum, s.freshness.noQuorum())
+func (s *Server) CurrentMigration(ctx context.Context) (migration.State, error) {
+	for !s.Migration().Phase.Final() && !s.freshness.awaitCurrent() {
+		select {
+		case <-ctx.Done():
+			return migration.State{}, fmt.Errorf("%w: %s", wire.CodeNoQuorum, s.freshness.noQuorum())
+		case <-time.After(periodicEvery):
+		}
 	}
 	return s.Migration(), nil
 }
@@ -138,8 +142,27 @@ func (r *replica) migrationHealth() *health.Migration {
 
 func (m *monitor) checkMigration(now time.Time) {
 	st := m.replica.migration()
-	paused := st.Phase == migration.Frozen || st.Phase.BeforeSwitch() && st.Member(st.Source).Condition == migration.Fenced
+	paused := st.Phase == migration.Frozen || st.Phase.BeforeSwitch() && st.Member(st.Source).Condition == migration.Fenced ||
+		st.Phase == migration.Armed && st.Member(st.Source).Dead
 	m.problems.Set(now, paused, health.Problem{
 		Code: health.MigrationPaused, Server: uint64(m.me), What: "neither ZooKeeper nor coxswain is serving clients", Do: st.NextStep(),
 	}, "the migration has moved on")
+	active := st.Names(func(m migration.Member) bool { return m.Condition == migration.Active && !m.Dead })
+	m.problems.Set(now, st.Phase == migration.Serving && active != "", health.Problem{
+		Code: health.MigrationSplit, Server: uint64(m.me), What: "ZooKeeper is serving outdated data again, on " + active,
+		Do: "retire and stop it at once; its writes do not reach this cluster",
+	}, "ZooKeeper has stopped serving")
+}
+
+// freezeGrace suspends session expiry during a freeze and, if the hand-back is aborted, for as long
+// again, because clients back off for about as long as an outage has lasted.
+type freezeGrace struct{ left session.Mono }
+
+func (g *freezeGrace) check(phase migration.Phase, elapsed session.Mono) bool {
+	if phase == migration.Frozen {
+		g.left = min(g.left+elapsed, session.MaxTimeoutMS)
+	} else {
+		g.left = max(g.left-elapsed, 0)
+	}
+	return g.left > 0
 }

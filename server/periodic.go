@@ -27,6 +27,7 @@ type housekeeper struct {
 func (h *housekeeper) run(ctx context.Context) {
 	var advanced, reaped, measured, checked, probed session.Mono
 	var still standstill
+	var grace freezeGrace
 	paused := false // see standstill
 	h.freshness.probe(h.now())
 	repeat(ctx, h.config.Clock, periodicEvery, func(time.Time) {
@@ -41,8 +42,9 @@ func (h *housekeeper) run(ctx context.Context) {
 		}
 		if elapsed := now - checked; due(&checked, now, advanceEvery) {
 			h.replica.read(func(st *store) { paused = still.check(st.reattached, st.Sessions().Detached(), elapsed) })
+			paused = grace.check(h.replica.migration().Phase, elapsed) || paused
 		}
-		if paused || h.replica.standby() {
+		if paused {
 			h.lease.refresh(now)
 		}
 		h.expireSilent(now)

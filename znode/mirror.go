@@ -5,16 +5,20 @@ import (
 	"slices"
 )
 
-// Mirror updates a copy of another service's tree in one transaction. It removes the deleted
-// subtrees, if present, and then stores nodes like [Tree.Import], except that they may be ephemeral
-// or already exist. A node that was recreated loses its children. Mirror reports no changes, so
-// nothing may be watching the tree.
-func (t *Tree) Mirror(txn Txn, deleted []string, nodes []Record) *Error {
+// Prune removes subtrees, if present, from a tree that [Tree.Mirror] maintains.
+func (t *Tree) Prune(deleted []string) {
 	for _, path := range deleted {
 		if n := t.Get(path); n != nil && path != "/" {
 			t.dropSubtree(n)
 		}
 	}
+	t.keep()
+}
+
+// Mirror updates a copy of another service's tree in one transaction. It is like [Tree.Import],
+// except that nodes may be ephemeral or already exist. A node that was recreated loses its children.
+// Mirror reports no changes, so nothing may be watching the tree.
+func (t *Tree) Mirror(txn Txn, nodes []Record) *Error {
 	for _, r := range nodes {
 		if err := t.mirrorNode(txn, r); err != nil {
 			t.rollBack()

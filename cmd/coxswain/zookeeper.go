@@ -100,7 +100,7 @@ func migrationCommand(name, usage, description string, run func(*cli.Context, *t
 		progress := newProgress(os.Stderr)
 		defer progress.end()
 		err = run(c, &takeover.Operator{
-			Local: local, Do: socket.do,
+			Local: local, Do: socket.do, Reread: func() (*zoocfg.Server, error) { return localZooKeeper(c) },
 			Progress: func(text string) { progress.print(func() string { return text }) },
 			Print: func(line string) {
 				progress.end()

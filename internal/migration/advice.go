@@ -36,6 +36,8 @@ func (s *State) nextStepToSwitch() string {
 		return "make sure that ZooKeeper and coxswain serve --take-over both run on " + unverified
 	case s.Phase == Waiting:
 		return "run coxswain zookeeper follow beside the ZooKeeper leader"
+	case source.Dead:
+		return "the source is lost: run coxswain zookeeper abort"
 	case source.Condition == Fenced && s.Phase != Armed:
 		return "the source stopped while the take-over was not armed: run coxswain zookeeper abort"
 	case source.Condition == Fenced && !s.all(Member.Silent):

@@ -11,7 +11,7 @@ type Op uint8
 // The operations, with the fields of [Command] that they use besides ID and Version.
 const (
 	Begin       Op = iota + 1 // reserve a new cluster for a take-over: Members
-	Report                    // Member, Condition
+	Report                    // Member, Condition, Number (the reporting server)
 	Follow                    // replace the follower and drop the copied sessions: Member, Epoch
 	Copy                      // Follower, Number (from 0), and Zxid to Sessions
 	Arm                       // Follower

@@ -24,7 +24,7 @@
 //   - [Release] waits a lease for any server that has not confirmed the freeze.
 //
 // The model test runs the protocol against crashes, elections and a careless operator, and shows
-// what breaks without each rule. It assumes that [DeclareDead] is truthful, and that no ZooKeeper
-// stalls between reading myid and binding its port for as long as it takes to fence that member and
-// then stop its server.
+// what breaks without each rule. It assumes that [DeclareDead] is truthful, that the ensemble is
+// not reconfigured, that nothing else restores myid while a server is down, and that no ZooKeeper
+// stalls between reading myid and binding its port until its member is fenced and its server stops.
 package migration

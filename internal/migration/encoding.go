@@ -10,7 +10,7 @@ import (
 const ListMax = wire.ImportNodesMax
 
 // Array lengths. A new field requires a feature level.
-const commandFields, stateFields, memberFields, sessionFields = 14, 13, 8, 2
+const commandFields, stateFields, memberFields, sessionFields = 14, 14, 9, 2
 
 // AppendTo appends c as one value.
 func (c *Command) AppendTo(b []byte) []byte {
@@ -46,7 +46,7 @@ func DecodeCommand(d *wire.Decoder) *Command {
 
 // AppendTo appends s as one value.
 func (s *State) AppendTo(b []byte) []byte {
-	b = wire.AppendString(wire.AppendArray(b, stateFields), string(s.Phase))
+	b = wire.AppendBool(wire.AppendString(wire.AppendArray(b, stateFields), string(s.Phase)), s.Complete)
 	b = appendUints(b, s.ID, s.Version, s.Source, s.Epoch, s.Follower, s.Parts, uint64(s.Zxid), uint64(s.FirstZxid), s.Freezes)
 	return appendList(wire.AppendInt(wire.AppendInt(b, s.CaughtUpMS), s.StoppedMS), s.Members, appendMember)
 }
@@ -55,14 +55,15 @@ func (s *State) AppendTo(b []byte) []byte {
 func DecodeState(d *wire.Decoder) State {
 	d.Array(stateFields, stateFields)
 	return State{
-		Phase: Phase(d.String()), ID: d.Uint(), Version: d.Uint(), Source: d.Uint(), Epoch: d.Uint(), Follower: d.Uint(), Parts: d.Uint(),
+		Phase: Phase(d.String()), Complete: d.Bool(),
+		ID: d.Uint(), Version: d.Uint(), Source: d.Uint(), Epoch: d.Uint(), Follower: d.Uint(), Parts: d.Uint(),
 		Zxid: znode.Zxid(d.Uint()), FirstZxid: znode.Zxid(d.Uint()), Freezes: d.Uint(), CaughtUpMS: d.Int(), StoppedMS: d.Int(),
 		Members: decodeList(d, decodeMember),
 	}
 }
 
 func appendMember(b []byte, m Member) []byte {
-	b = wire.AppendString(appendUints(wire.AppendArray(b, memberFields), m.ID, m.Ready), string(m.Condition))
+	b = wire.AppendString(appendUints(wire.AppendArray(b, memberFields), m.ID, m.Server, m.Ready), string(m.Condition))
 	for _, flag := range []bool{m.Voter, m.Verified, m.Retired, m.Dead, m.Staged} {
 		b = wire.AppendBool(b, flag)
 	}
@@ -72,7 +73,7 @@ func appendMember(b []byte, m Member) []byte {
 func decodeMember(d *wire.Decoder) Member {
 	d.Array(memberFields, memberFields)
 	return Member{
-		ID: d.Uint(), Ready: d.Uint(), Condition: Condition(d.String()),
+		ID: d.Uint(), Server: d.Uint(), Ready: d.Uint(), Condition: Condition(d.String()),
 		Voter: d.Bool(), Verified: d.Bool(), Retired: d.Bool(), Dead: d.Bool(), Staged: d.Bool(),
 	}
 }

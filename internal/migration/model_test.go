@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 var schedules = flag.Uint64("schedules", 500, "number of model schedules")
@@ -320,7 +322,10 @@ func (w *world) follow(m *machine) {
 	opening := m.view.check(&c, w.rules) == nil
 	if !opening || w.obeys("read the log to its end") {
 		f.copied = f.copied.plus(m.log[min(len(f.copied), len(m.log)):]...)
-		if !w.submit(m, Command{Op: Copy, Follower: f.id, Number: f.parts, CaughtUpMS: 1}, f.copied) {
+		if f.id%16 == 0 && w.state.Phase == Armed {
+			f.copied = nil // the log directory has been unmounted
+		}
+		if !w.submit(m, Command{Op: Copy, Follower: f.id, Number: f.parts, Zxid: znode.Zxid(len(f.copied)), CaughtUpMS: 1}, f.copied) {
 			m.follower = nil
 			return
 		}
@@ -449,6 +454,7 @@ func TestModelIsSafe(t *testing.T) {
 func TestModelNeedsEachRule(t *testing.T) {
 	// The search for each counterexample starts at the seed where one was last found.
 	firstSeeds := map[string]uint64{
+		"armed copy only grows":            0,
 		"current version":                  743,
 		"before the switch":                11,
 		"one follower":                     1894,

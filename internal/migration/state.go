@@ -49,6 +49,7 @@ type Member struct {
 	ID        uint64
 	Voter     bool
 	Condition Condition
+	Server    uint64 // that reported it, or 0
 	// Verified is set once it was Active, which proves that its server watches the right port.
 	Verified bool
 	Retired  bool   // the operator may stop it
@@ -79,9 +80,10 @@ type State struct {
 	Epoch      uint64     // changes with each election that the source takes part in
 	Follower   uint64     // ID of the latest Follow command
 	Parts      uint64     // Copy commands since then
+	Complete   bool       // the last of them completed the copy
 	Zxid       znode.Zxid // the last ZooKeeper transaction copied
 	CaughtUpMS int64      // Unix time at which the log contained nothing newer
-	StoppedMS  int64      // Unix time at which the source was fenced
+	StoppedMS  int64      // Unix time at which the source stopped serving
 
 	FirstZxid znode.Zxid // the cluster's zxid when it took over
 	Freezes   uint64
@@ -142,15 +144,17 @@ func (s State) Next(c *Command, nowMS int64) State {
 			s.Members = append(s.Members, Member{ID: m.ID, Voter: m.Voter})
 		}
 	case Report:
-		s.report(&s.Members[s.index(c.Member)], c.Condition, nowMS)
+		m := &s.Members[s.index(c.Member)]
+		m.Server = c.Number
+		s.report(m, c.Condition, nowMS)
 	case Follow:
 		if s.Phase != Armed || s.Source != c.Member || s.Epoch != c.Epoch {
 			s.Phase = Copying
 		}
-		s.Source, s.Epoch, s.Follower, s.Parts = c.Member, c.Epoch, c.ID, 0
+		s.Source, s.Epoch, s.Follower, s.Parts, s.Complete = c.Member, c.Epoch, c.ID, 0, false
 	case Copy:
 		s.Parts++
-		if c.CaughtUpMS != 0 {
+		if s.Complete = c.CaughtUpMS != 0; s.Complete {
 			s.Zxid, s.CaughtUpMS = c.Zxid, c.CaughtUpMS
 			if s.Phase == Copying {
 				s.Phase = Following
@@ -186,8 +190,10 @@ func (s State) Next(c *Command, nowMS int64) State {
 }
 
 func (s *State) report(m *Member, observed Condition, nowMS int64) {
-	if m.ID == s.Source && observed == Fenced && s.Phase.BeforeSwitch() {
+	if m.ID == s.Source && m.Condition == Active {
 		s.StoppedMS = nowMS
+	}
+	if m.ID == s.Source && observed == Fenced && s.Phase.BeforeSwitch() {
 		for i := range s.Members {
 			if other := &s.Members[i]; other.Condition == Idle {
 				other.Condition = Unknown // it may have rejoined the source since that report
@@ -203,13 +209,17 @@ func (s *State) report(m *Member, observed Condition, nowMS int64) {
 }
 
 // Restored returns the state of a cluster that is restored from s. Restoring closes all sessions,
-// so an unfinished take-over is aborted and staged snapshots are outdated.
+// and the original cluster may have gone on to a later phase.
 func (s State) Restored() State {
 	switch {
 	case s.Phase.BeforeSwitch():
-		return s.Next(&Command{Op: Abort}, 0)
+		s = s.Next(&Command{Op: Abort}, 0)
+		s.ID++ // ZooKeeper's files may be outdated, so abort must not restore myid
 	case s.Phase == Frozen:
-		return s.Next(&Command{Op: Freeze}, 0)
+		s = s.Next(&Command{Op: Freeze}, 0)
+		for i := range s.Members {
+			s.Members[i].Condition = Unknown // ZooKeeper may be running again
+		}
 	}
 	return s
 }

@@ -57,7 +57,8 @@ func (s *State) migrateData(c *migration.Command) error {
 
 // copyPart may apply some of c before it fails. That blocks later parts until the next Follow.
 func (s *State) copyPart(c *migration.Command) error {
-	full := s.sessions.LowDisk() || s.capacity > 0 && s.tree.Footprint() > s.capacity
+	s.tree.Prune(c.Deleted) // even if the cluster is full
+	full := len(c.Nodes) > 0 && (s.sessions.LowDisk() || s.capacity > 0 && s.tree.Footprint() > s.capacity)
 	switch {
 	case c.Zxid > zxidMax:
 		return fmt.Errorf("zxid %v is too high", c.Zxid)
@@ -66,11 +67,10 @@ func (s *State) copyPart(c *migration.Command) error {
 	}
 	txn := s.txn(0)
 	txn.Zxid, txn.Caller = max(s.zxid, c.Zxid), nil
-	if failed := s.tree.Mirror(txn, c.Deleted, c.Nodes); failed != nil {
+	if failed := s.tree.Mirror(txn, c.Nodes); failed != nil {
 		return failed
 	}
 	s.zxid = txn.Zxid
-	s.effects = append(s.effects, Effect{Kind: Imported, Zxid: s.zxid})
 	for _, copied := range c.Sessions {
 		if copied.TimeoutMS == 0 || copied.ID == 0 {
 			s.sessions.Close(copied.ID)

@@ -106,7 +106,7 @@ func TestMigrationExtendsDeadlinesByTheOutage(t *testing.T) {
 func TestMigrationSkipsAdoptedSessionIDs(t *testing.T) {
 	r := aboutToSwitch(t)
 	taken := session.ID(clockZxid(0, 0) + 1)
-	r.migrate(migration.Command{Op: migration.Copy, Sessions: []migration.Session{{ID: taken, TimeoutMS: 1}}}, migration.Command{Op: migration.Open})
+	r.migrate(migration.Command{Op: migration.Copy, Zxid: 9, CaughtUpMS: 2, Sessions: []migration.Session{{ID: taken, TimeoutMS: 1}}}, migration.Command{Op: migration.Open})
 	if id := r.open(adoptedTimeoutMS); id != taken+1 {
 		t.Errorf("opened session %v, want %v", id, taken+1)
 	}
@@ -116,6 +116,14 @@ func TestMigrationIsAbortedByARestore(t *testing.T) {
 	r := aboutToSwitch(t)
 	if err := r.s.Refound(); err != nil || r.s.Migration().Phase != migration.Aborted {
 		t.Errorf("phase %s, error %v", r.s.Migration().Phase, err)
+	}
+}
+
+func TestMigrationRestoredWhileFrozenCannotThawBlindly(t *testing.T) {
+	r := aboutToSwitch(t)
+	r.migrate(migration.Command{Op: migration.Open}, migration.Command{Op: migration.Freeze})
+	if err := r.s.Refound(); err != nil || r.s.migration.Allows(migration.Thaw, 0) {
+		t.Errorf("the cluster could serve beside a restarted ZooKeeper (%v)", err)
 	}
 }
 

@@ -77,8 +77,11 @@ func newEnsemble(t testing.TB, shape layout) *ensemble {
 	if e.secured {
 		portKey, config = "secureClientPort", config+e.writeCredentials()
 	}
+	if e.secured || len(e.machines) == 1 { // see "Handing back" in docs/migration.md
+		config += "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n"
+	}
 	if e.nodes == 0 {
-		config += "snapCount=200\n" // so that logs roll while they are followed
+		config += "snapCount=500\n" // so that logs roll while they are followed
 	}
 	for _, m := range e.machines {
 		host, port, _ := net.SplitHostPort(m.addr)
@@ -144,7 +147,7 @@ func (e *ensemble) writeCredentials() string {
 	e.tls.RootCAs.AddCert(pair.Leaf)
 	e.write("digest.jaas", "Server { %s user_app=%q; };\nClient { %[1]s username=app password=%[2]q; };",
 		"org.apache.zookeeper.server.auth.DigestLoginModule required", password)
-	return "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\nssl.keyStore.location=store.pem\nssl.trustStore.location=cert.pem\n" +
+	return "ssl.keyStore.location=store.pem\nssl.trustStore.location=cert.pem\n" +
 		"authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\njava.security.auth.login.config=digest.jaas\n"
 }
 
@@ -238,7 +241,7 @@ func (l *lab) await(what string, done func() bool) {
 	l.Helper()
 	ctx, cancel := context.WithTimeout(l.ctx, 3*time.Minute)
 	defer cancel()
-	for poll := time.Tick(50 * time.Millisecond); !done(); <-poll {
+	for poll := time.Tick(100 * time.Millisecond); !done(); <-poll {
 		if ctx.Err() != nil {
 			l.Fatalf("timed out waiting for %s", what)
 		}

@@ -92,7 +92,7 @@ func (e *ensemble) startGoClient() (verify func(after string)) {
 	var acked atomic.Int64
 	tasks.Go(func() { stolen.Store(zk.NewLock(rival, "/go-lock", openACL).Lock() == nil) })
 	tasks.Go(func() {
-		for pace := time.Tick(20 * time.Millisecond); e.ctx.Err() == nil; <-pace {
+		for pace := time.Tick(50 * time.Millisecond); e.ctx.Err() == nil; <-pace {
 			if ensure(holder, fmt.Sprint("/go/", acked.Load()), 0) == nil {
 				acked.Add(1)
 			}

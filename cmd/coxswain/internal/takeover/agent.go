@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,9 @@ import (
 const (
 	// urgentEvery is the polling interval for whatever clients may be waiting on.
 	urgentEvery = 20 * time.Millisecond
-	// routineEvery is the interval of other polls, and of heartbeats.
+	// pollEvery is the interval at other times during a migration.
+	pollEvery = 100 * time.Millisecond
+	// routineEvery is the interval of probes, heartbeats and retries.
 	routineEvery = 500 * time.Millisecond
 	// commitTimeout bounds the wait for a quorum. It spans many elections.
 	commitTimeout = 8 * time.Second
@@ -31,6 +34,7 @@ const (
 // Agent watches the ZooKeeper member beside a server, and takes over its client ports.
 type Agent struct {
 	local  *zoocfg.Server
+	server uint64
 	prober *prober
 	ports  map[string]*port
 	log    zerolog.Logger
@@ -49,7 +53,7 @@ func NewAgent(local *zoocfg.Server, config *server.Config, log zerolog.Logger) (
 	if config.ZooKeeperAddr != local.Addr || config.ZooKeeper.SecureAddr != local.SecureAddr {
 		return nil, errors.New("a take-over uses ZooKeeper's own client addresses; remove --zookeeper-addr and --zookeeper-secure-addr")
 	}
-	a = &Agent{local: local, ports: map[string]*port{}, log: log}
+	a = &Agent{local: local, server: cmp.Or(config.ID, 1), ports: map[string]*port{}, log: log}
 	for _, addr := range []string{local.Addr, local.SecureAddr} {
 		if addr == "" {
 			continue
@@ -81,10 +85,8 @@ func (a *Agent) Begin(ctx context.Context, s *server.Server) error {
 		switch {
 		case st.Phase == migration.None && used:
 			return errors.New("--take-over, which a retired myid implies, requires a new cluster; use an empty --data-dir, or pass --take-over=false")
-		case len(a.local.Blockers) > 0 && (st.Phase == migration.None || st.Phase.BeforeSwitch()):
-			return errors.New(strings.Join(a.local.Blockers, "\n"))
-		case st.Phase.BeforeSwitch() && !st.SameEnsemble(a.local.Ensemble):
-			return errOtherEnsemble
+		case len(a.local.Blockers) > 0 && st.Phase == migration.None:
+			return checkConfig(a.local, &st)
 		case st.Phase != migration.None:
 			a.begun.Store(true)
 			return nil
@@ -104,13 +106,29 @@ func (a *Agent) Begin(ctx context.Context, s *server.Server) error {
 
 var errOtherEnsemble = errors.New("zoo.cfg lists other members than when the take-over began; correct it, or run coxswain zookeeper abort")
 
+// checkConfig fails if a member's configuration rules out the take-over in st.
+func checkConfig(local *zoocfg.Server, st *migration.State) error {
+	switch {
+	case len(local.Blockers) > 0:
+		return errors.New(strings.Join(local.Blockers, "\n"))
+	case !st.SameEnsemble(local.Ensemble):
+		return errOtherEnsemble
+	}
+	return nil
+}
+
+// state returns phase None while the server may still be replaying earlier phases.
+func (a *Agent) state(s *server.Server) migration.State {
+	if begun, st := a.begun.Load(), s.Migration(); begun || st.Phase.Final() {
+		return st
+	}
+	return migration.State{}
+}
+
 // Run binds and releases the ports and reports the member's condition, until ctx is done.
 func (a *Agent) Run(ctx context.Context, s *server.Server) {
 	for interval := time.Duration(0); pause(ctx, interval) == nil; {
-		var st migration.State
-		if a.begun.Load() { // until then, the server may be replaying earlier phases
-			st = s.Migration()
-		}
+		st := a.state(s)
 		if st.Phase != a.phase {
 			a.phase = st.Phase
 			a.log.Info().Str("phase", string(st.Phase)).Str("next", st.NextStep()).Msg("ZooKeeper migration")
@@ -122,17 +140,19 @@ func (a *Agent) Run(ctx context.Context, s *server.Server) {
 			a.warning = err.Error()
 			a.log.Warn().Err(err).Msg("cannot watch the ZooKeeper member")
 		}
-		if interval = urgentEvery; st.Phase == migration.Serving && a.holdsPorts.Load() || st.Phase.Final() && !a.holdsPorts.Load() {
+		if interval = pollInterval(&st); st.Phase == migration.Serving && a.holdsPorts.Load() || st.Phase.Final() && !a.holdsPorts.Load() {
 			interval = routineEvery
 		}
 	}
 }
 
 func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State) error {
+	self := st.Member(a.local.ID)
 	myid, unreadable := zoocfg.ReadMyID(a.local.DataDir)
 	switch {
-	case myid.RetiredBy != 0 || st.Phase == migration.Serving:
-		// Binding any earlier would keep a member that merely restarts from coming back.
+	case myid.RetiredBy != 0 || st.Phase == migration.Serving && !self.Retired:
+		// Binding any earlier would keep a member that merely restarts from coming back. A retired
+		// member with a valid myid may have been handed back after this cluster's backup.
 		if err := a.bindPorts(); err != nil && !errors.Is(err, syscall.EADDRINUSE) {
 			return err
 		}
@@ -145,15 +165,35 @@ func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State)
 	if !st.Allows(migration.Report, a.local.ID) {
 		return unreadable
 	}
-	self := st.Member(a.local.ID)
 	observed := a.observe(ctx, st, self.Retired && myid.RetiredBy == st.ID)
 	if observed == nil || *observed == self.Condition && !(self.Dead && self.RevivedBy(*observed)) {
 		return unreadable
 	}
+	if *observed == migration.Active && !self.Verified {
+		if err := errors.Join(checkConfig(a.local, st), a.checkPortsTaken()); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	a.probedAt = time.Time{} // if the report is outdated, observe again at once
-	return s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Report, Version: st.Version, Member: self.ID, Condition: *observed})
+	return s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Report, Version: st.Version, Member: self.ID, Number: a.server, Condition: *observed})
+}
+
+// checkPortsTaken verifies that binding fails while ZooKeeper runs, since a successful bind later
+// counts as proof that it has stopped.
+func (a *Agent) checkPortsTaken() error {
+	for addr, p := range a.ports {
+		listener, err := net.Listen("tcp", p.addr.String())
+		if err == nil {
+			listener.Close()
+			return fmt.Errorf("ZooKeeper responds but does not listen on %s; run coxswain in its network namespace", addr)
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (a *Agent) bindPorts() error {
@@ -183,6 +223,13 @@ func (a *Agent) observe(ctx context.Context, st *migration.State, retired bool) 
 		observed = migration.Unknown // it starts serving reads after a delay
 	}
 	return &observed
+}
+
+func pollInterval(st *migration.State) time.Duration {
+	if st.Phase != migration.Serving && st.Member(st.Source).Retired {
+		return urgentEvery
+	}
+	return pollEvery
 }
 
 func newID() uint64 { return 1 + rand.Uint64N(1<<63) }

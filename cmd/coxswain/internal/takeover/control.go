@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path/filepath"
 
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/server"
@@ -22,7 +23,8 @@ const ControlPath = "/migration/"
 // view is the migration as one agent sees it.
 type view struct {
 	migration.State
-	DataDir    string // of its ZooKeeper member
+	Local      zoocfg.Server // with absolute paths
+	MyID       string        // the file's content, or why it is unreadable
 	HoldsPorts bool
 	Servers    int // in the cluster
 }
@@ -35,7 +37,7 @@ func (a *Agent) Handler(s *server.Server) http.Handler {
 			ctx, cancel := context.WithTimeout(r.Context(), commitTimeout)
 			defer cancel()
 			var result any
-			err := a.unavailable()
+			err := a.unavailable(s)
 			if err == nil {
 				result, err = serve(ctx, http.MaxBytesReader(w, r.Body, consensus.CommandBytesMax))
 			}
@@ -46,16 +48,7 @@ func (a *Agent) Handler(s *server.Server) http.Handler {
 			_ = json.NewEncoder(w).Encode(result) // fails only if the client has disconnected
 		})
 	}
-	handle(http.MethodGet, "state", func(context.Context, io.Reader) (any, error) {
-		st, err := s.CurrentMigration()
-		if err != nil {
-			return nil, err
-		}
-		dir, err := filepath.Abs(a.local.DataDir)
-		status := s.Status()
-		servers := len(status.Members) + len(status.Joining) + len(status.Observers)
-		return view{State: st, Servers: servers, DataDir: dir, HoldsPorts: a.holdsPorts.Load()}, err
-	})
+	handle(http.MethodGet, "state", func(ctx context.Context, _ io.Reader) (any, error) { return a.view(ctx, s) })
 	handle(http.MethodPost, "command", func(ctx context.Context, body io.Reader) (any, error) { return commit(ctx, s, body) })
 	handle(http.MethodPost, "marker", func(ctx context.Context, _ io.Reader) (any, error) {
 		socket, err := a.prober.dial(ctx)
@@ -68,14 +61,31 @@ func (a *Agent) Handler(s *server.Server) http.Handler {
 	return mux
 }
 
-func (a *Agent) unavailable() error {
+func (a *Agent) unavailable(s *server.Server) error {
 	switch {
 	case a == nil:
 		return errors.New("this server was not started with --take-over")
-	case !a.begun.Load():
+	case a.state(s).Phase == migration.None:
 		return errors.New("the server is starting, or waiting for a quorum")
 	}
 	return nil
+}
+
+func (a *Agent) view(ctx context.Context, s *server.Server) (v view, err error) {
+	if v.State, err = s.CurrentMigration(ctx); err != nil {
+		return v, err
+	}
+	status := s.Status()
+	v.Local, v.HoldsPorts, v.Servers = *a.local, a.holdsPorts.Load(), len(status.Members)+len(status.Joining)+len(status.Observers)
+	if myid, err := zoocfg.ReadMyID(a.local.DataDir); err != nil {
+		v.MyID = err.Error()
+	} else {
+		v.MyID = myid.String()
+	}
+	if v.Local.DataDir, err = filepath.Abs(a.local.DataDir); err == nil {
+		v.Local.LogDir, err = filepath.Abs(a.local.LogDir)
+	}
+	return v, err
 }
 
 // commit applies an encoded command. The refusal is empty if it succeeded.

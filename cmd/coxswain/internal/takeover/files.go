@@ -61,8 +61,8 @@ func inherit(f *os.File, model string, mask fs.FileMode) error {
 	return f.Chmod(info.Mode() & mask)
 }
 
-// replaceFile writes a file atomically and durably.
-func replaceFile(path string, write func(io.Writer) error) error {
+// replaceFile writes a file atomically and durably, with permissions within mask.
+func replaceFile(path string, mask fs.FileMode, write func(io.Writer) error) error {
 	model := path
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		model = filepath.Dir(path)
@@ -72,7 +72,7 @@ func replaceFile(path string, write func(io.Writer) error) error {
 		return err
 	}
 	defer f.Discard()
-	if err := errors.Join(inherit(f.File, model, 0o666), write(f)); err != nil {
+	if err := errors.Join(inherit(f.File, model, mask), write(f)); err != nil {
 		return err
 	}
 	return f.Finish()
@@ -82,7 +82,7 @@ func writeMyID(dataDir string, id zoocfg.MyID) error {
 	if id == (zoocfg.MyID{Absent: true}) {
 		return errors.Join(os.Remove(zoocfg.MyIDFile(dataDir)), syncDir(dataDir))
 	}
-	return replaceFile(zoocfg.MyIDFile(dataDir), func(w io.Writer) error {
+	return replaceFile(zoocfg.MyIDFile(dataDir), 0o666, func(w io.Writer) error {
 		_, err := fmt.Fprintln(w, id)
 		return err
 	})

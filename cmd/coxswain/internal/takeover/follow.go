@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,11 +52,28 @@ func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
 		o.sayNext(v)
 		return v.Phase == migration.Serving, nil
 	})
-	if errors.As(err, new(unsupported)) {
-		disarmed := o.withView(ctx, func(v *view) error { return o.commit(ctx, v, migration.Command{Op: migration.Disarm, Follower: f.id}) })
-		return errors.Join(err, disarmed, errors.New("do not stop ZooKeeper: fix this and run follow again, or run coxswain zookeeper abort"))
+	if err == nil || f.id == 0 || ctx.Err() != nil {
+		return err
 	}
-	return err
+	return errors.Join(err, o.withView(ctx, func(v *view) error { return f.disarm(ctx, v) }))
+}
+
+// disarm tells the operator not to stop the source. Once it has stopped, disarming would only rule
+// out another attempt.
+func (f *follower) disarm(ctx context.Context, v *view) error {
+	if !v.Phase.BeforeSwitch() || v.Follower != f.id || v.Member(v.Source).Gone() {
+		return nil
+	}
+	return cmp.Or(f.commit(ctx, v, migration.Command{Op: migration.Disarm, Follower: f.id}),
+		errors.New("do not stop ZooKeeper: fix this and run follow again, or run coxswain zookeeper abort"))
+}
+
+// advance commits Arm or Open, unless the ensemble has changed.
+func (f *follower) advance(ctx context.Context, v *view, op migration.Op) error {
+	if err := f.checkConfig(v); err != nil {
+		return err
+	}
+	return f.commit(ctx, v, migration.Command{Op: op, Follower: f.id})
 }
 
 // step makes every observation after v was read, as the protocol requires.
@@ -74,7 +92,7 @@ func (f *follower) step(ctx context.Context, v *view) error {
 	}
 	switch {
 	case final:
-		return f.commit(ctx, v, migration.Command{Op: migration.Open, Follower: f.id})
+		return f.advance(ctx, v, migration.Open)
 	case v.Member(v.Source).Condition == migration.Fenced && v.Phase != migration.Armed:
 		return errors.New(v.NextStep())
 	case v.Allows(migration.Arm, f.Local.ID):
@@ -85,8 +103,8 @@ func (f *follower) step(ctx context.Context, v *view) error {
 
 // resync becomes the follower and sends whatever the cluster lacks.
 func (f *follower) resync(ctx context.Context, v *view) error {
-	if !v.SameEnsemble(f.Local.Ensemble) {
-		return errOtherEnsemble
+	if err := f.checkConfig(v); err != nil {
+		return err
 	}
 	epoch, err := readEpoch(f.Local)
 	if err != nil {
@@ -120,11 +138,8 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 
 func (f *follower) readFailed(err error) error {
 	f.source, f.synced = nil, false
-	switch f.failures++; {
-	case errors.Is(err, datadir.ErrReconfigured):
-		return unsupported{err}
-	case f.failures >= readTriesMax:
-		return fmt.Errorf("%w\nfix this and run follow again, or run coxswain zookeeper abort", err)
+	if f.failures++; f.failures >= readTriesMax || errors.Is(err, datadir.ErrReconfigured) {
+		return err
 	}
 	return unavailable{err}
 }
@@ -241,7 +256,7 @@ func (f *follower) arm(ctx context.Context, v *view) error {
 			return err
 		}
 	}
-	return f.commit(ctx, v, migration.Command{Op: migration.Arm, Follower: f.id})
+	return f.advance(ctx, v, migration.Arm)
 }
 
 func (f *follower) verify(ctx context.Context) error {

@@ -100,6 +100,10 @@ func (h *handBack) preview(ctx context.Context, v *view) error {
 	for _, line := range l.warnings() {
 		h.say("%s", line)
 	}
+	if h.Local.Standalone && !h.Local.Netty {
+		h.say("A starting standalone ZooKeeper 3.8 can leave connections hanging until their sessions expire; to avoid that, set " +
+			"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory")
+	}
 	err = h.blockers(v, st, l)
 	if v.Phase == migration.Serving {
 		err = errors.Join(err, v.Check(&migration.Command{Op: migration.Freeze, Version: v.Version}))

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/health"
@@ -18,6 +19,8 @@ import (
 // Operator runs a migration command beside one ZooKeeper member.
 type Operator struct {
 	Local *zoocfg.Server
+	// Reread reads Local again.
+	Reread func() (*zoocfg.Server, error)
 	// Do sends a request to the local server's admin socket, and fails unless the status is 200.
 	Do func(*http.Request) (*http.Response, error)
 	// Print shows a line, and Progress a transient status.
@@ -76,8 +79,9 @@ func (o *Operator) view(ctx context.Context) (*view, error) {
 	if err := o.request(ctx, ControlPath+"state", nil, into(v)); err != nil {
 		return nil, err
 	}
-	if !sameDir(v.DataDir, o.Local.DataDir) {
-		return nil, fmt.Errorf("the server runs beside the ZooKeeper in %q, not %q; check zoo.cfg and --data-dir", v.DataDir, o.Local.DataDir)
+	if z := &v.Local; !sameDir(z.DataDir, o.Local.DataDir) || !sameDir(z.LogDir, o.Local.LogDir) || z.Addr != o.Local.Addr || z.SecureAddr != o.Local.SecureAddr {
+		return nil, fmt.Errorf("the server runs beside the ZooKeeper at %s with data in %q and logs in %q; check zoo.cfg and --data-dir",
+			cmp.Or(z.Addr, z.SecureAddr), z.DataDir, z.LogDir)
 	}
 	return v, nil
 }
@@ -113,13 +117,12 @@ func (o *Operator) withView(ctx context.Context, f func(*view) error) error {
 // outlasts restarts and elections.
 func (o *Operator) repeat(ctx context.Context, step func(*view) (done bool, err error)) error {
 	for reached := false; ; {
-		done := false
+		done, interval := false, routineEvery
 		v, err := o.view(ctx)
 		if err == nil {
-			reached = true
+			reached, interval = true, pollInterval(&v.State)
 			done, err = step(v)
 		}
-		interval := urgentEvery
 		switch {
 		case err == nil && done, err != nil && !(reached && transient(err)):
 			return err
@@ -133,11 +136,23 @@ func (o *Operator) repeat(ctx context.Context, step func(*view) (done bool, err 
 	}
 }
 
-// unreachable returns the number of servers that do not respond.
-func (o *Operator) unreachable(ctx context.Context) (int, error) {
+// unreachable returns a test for members whose server does not respond, or has never reported.
+func (o *Operator) unreachable(ctx context.Context) (func(migration.Member) bool, error) {
 	var cluster health.Cluster
 	err := o.request(ctx, "/cluster", nil, into(&cluster))
-	return count(cluster.Servers, func(s health.Server) bool { return !s.Answers }), err
+	return func(m migration.Member) bool {
+		return !slices.ContainsFunc(cluster.Servers, func(s health.Server) bool { return s.ID == m.Server && s.Answers })
+	}, err
+}
+
+// checkConfig rereads the configuration, because a rolling restart can change the ensemble without
+// leaving a trace in the log.
+func (o *Operator) checkConfig(v *view) error {
+	local, err := o.Reread()
+	if err != nil {
+		return err
+	}
+	return checkConfig(local, &v.State)
 }
 
 func count[T any](list []T, match func(T) bool) (n int) {

@@ -14,7 +14,7 @@ const (
 	// lagMax is the longest time between two complete copies that counts as keeping up.
 	lagMax = 2 * time.Second
 	// followerWait is how long retire waits for evidence of that.
-	followerWait = 15 * time.Second
+	followerWait = 30 * time.Second
 )
 
 // Retire keeps the local member from restarting. It succeeds only if the member can be stopped now.
@@ -33,7 +33,7 @@ func (o *Operator) Retire(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := checkMyIDWritable(o.Local.DataDir); err != nil {
+		if err := errors.Join(checkMyIDWritable(o.Local.DataDir), o.checkServerReads(ctx, myid)); err != nil {
 			return err
 		}
 		if v.Phase.BeforeSwitch() && v.Member(v.Source).Condition != migration.Fenced {
@@ -48,19 +48,31 @@ func (o *Operator) Retire(ctx context.Context) error {
 		if err := writeMyID(o.Local.DataDir, myid); err != nil {
 			return err
 		}
+		if err := o.checkServerReads(ctx, myid); err != nil {
+			return err
+		}
 		o.say("ZooKeeper member %d is retired and cannot restart. Next: stop it", o.Local.ID)
 		return nil
 	})
 }
 
+// checkServerReads fails unless the server sees myid, without which it would not take the ports.
+func (o *Operator) checkServerReads(ctx context.Context, myid zoocfg.MyID) error {
+	v, err := o.view(ctx)
+	if err == nil && v.MyID != myid.String() {
+		err = fmt.Errorf("the server cannot read myid (%q); give its user access, and do not stop this member yet", v.MyID)
+	}
+	return err
+}
+
 // checkParticipants fails unless everything that the switch depends on is running.
 func (o *Operator) checkParticipants(ctx context.Context, v *view) error {
 	unreachable, err := o.unreachable(ctx)
-	if err != nil {
+	if err := errors.Join(err, o.checkConfig(v)); err != nil {
 		return err
 	}
-	if unreachable > count(v.Members, func(m migration.Member) bool { return m.Dead }) {
-		return errors.New("a coxswain server is unreachable (see cox status); start it, or use retire --dead if its machine is lost")
+	if missing := v.Names(func(m migration.Member) bool { return !m.Dead && unreachable(m) }); missing != "" {
+		return fmt.Errorf("coxswain is unreachable on %s; start it, or use retire --dead if the machine is lost", missing)
 	}
 	previous, deadline := v.CaughtUpMS, time.Now().Add(followerWait)
 	return o.repeat(ctx, func(now *view) (bool, error) {
@@ -79,7 +91,7 @@ func (o *Operator) DeclareDead(ctx context.Context, member uint64) error {
 		if err != nil {
 			return err
 		}
-		if m := v.Member(member); unreachable == 0 && m.Verified && !m.Dead {
+		if m := v.Member(member); !unreachable(m) && m.Verified && !m.Dead {
 			return fmt.Errorf("the machine of member %d is running; run coxswain zookeeper retire there", member)
 		}
 		if err := o.commit(ctx, v, migration.Command{Op: migration.DeclareDead, Member: member}); err != nil {

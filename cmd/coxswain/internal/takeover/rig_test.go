@@ -36,7 +36,7 @@ type rig struct {
 	local   *zoocfg.Server
 	config  server.Config
 	server  *server.Server
-	control http.Handler
+	control *httptest.Server
 	tasks   sync.WaitGroup
 
 	zooKeeper net.Listener
@@ -77,7 +77,8 @@ func newRig(t *testing.T, keepWayBack bool) *rig {
 	r.ok(agent.Begin(ctx, r.server))
 	mux := admin.ControlHandler(r.server)
 	mux.Handle(ControlPath, agent.Handler(r.server))
-	r.control = mux
+	r.control = httptest.NewServer(mux)
+	t.Cleanup(r.control.Close)
 	return r
 }
 
@@ -149,18 +150,20 @@ func (r *rig) create(path string, ephemeral bool) {
 func (r *rig) remove(path string) { r.commit(holder, jute.OpDelete, jute.AppendString(nil, path)) }
 
 func (r *rig) operator() *Operator {
-	o := &Operator{Local: r.local, Progress: func(string) {}}
+	o := &Operator{Local: r.local, Progress: func(string) {}, Reread: func() (*zoocfg.Server, error) { return r.local, nil }}
 	o.Print = func(line string) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.printed += line + "\n"
 	}
 	o.Do = func(request *http.Request) (*http.Response, error) {
-		response := httptest.NewRecorder()
-		if r.control.ServeHTTP(response, request); response.Code != http.StatusOK {
-			return nil, errors.New(response.Body.String())
+		request.URL.Host = r.control.Listener.Addr().String()
+		response, err := r.control.Client().Do(request)
+		if err != nil || response.StatusCode == http.StatusOK {
+			return response, err
 		}
-		return response.Result(), nil
+		text, err := io.ReadAll(response.Body)
+		return nil, errors.Join(errors.New(string(text)), err, response.Body.Close())
 	}
 	return o
 }

@@ -112,20 +112,17 @@ func asStored(n *datadir.Node) znode.Record {
 	return r
 }
 
-// unsupported is a node or session that a cluster cannot take over.
-type unsupported struct{ error }
-
 func checkNode(r znode.Record) error {
 	r.Kind = znode.Persistent // unlike an import, a take-over accepts ephemeral nodes
 	if reason := zookeeper.Unsupported(&r); reason != "" {
-		return unsupported{errors.New(zookeeper.Problem{Path: r.Path, Reason: reason}.String())}
+		return errors.New(zookeeper.Problem{Path: r.Path, Reason: reason}.String())
 	}
 	return nil
 }
 
 func checkSession(id uint64, timeoutMS int32) error {
 	if timeoutMS > session.MaxTimeoutMS {
-		return unsupported{fmt.Errorf("session %v has a timeout of %d ms, and the limit is %d", session.ID(id), timeoutMS, session.MaxTimeoutMS)}
+		return fmt.Errorf("session %v has a timeout of %d ms, and the limit is %d", session.ID(id), timeoutMS, session.MaxTimeoutMS)
 	}
 	return nil
 }

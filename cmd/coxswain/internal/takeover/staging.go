@@ -74,7 +74,7 @@ func (s staging) write(st *state.State) error {
 	}
 	// The next epoch is above every zxid that a client has seen.
 	name := fmt.Sprintf("snapshot.%x", (uint64(st.Zxid())>>32+1)<<32)
-	return replaceFile(filepath.Join(s.dir(), name), func(w io.Writer) error { return writeSnapshot(w, st) })
+	return replaceFile(filepath.Join(s.dir(), name), 0o660, func(w io.Writer) error { return writeSnapshot(w, st) })
 }
 
 func makeDirLike(path, model string) error {
@@ -85,7 +85,7 @@ func makeDirLike(path, model string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(inherit(dir, model, os.ModePerm), dir.Close(), syncDir(filepath.Dir(path)))
+	return errors.Join(inherit(dir, model, os.ModePerm|os.ModeSetgid), dir.Close(), syncDir(filepath.Dir(path)))
 }
 
 // install makes the staged snapshot the member's only data, unless it has already done so.

@@ -40,11 +40,11 @@ func (r *rig) connect(id uint64, seen znode.Zxid) (*juteclient.Client, error) {
 }
 
 // nativeHandshake returns the error of a handshake on the native port.
-func (r *rig) nativeHandshake(id session.ID) error {
+func (r *rig) nativeHandshake(version wire.Version, id session.ID) error {
 	socket, err := net.Dial("tcp", r.config.ClientAddr)
 	r.ok(err)
 	defer socket.Close()
-	hello := wire.Hello{Version: wire.ProtocolVersion, SessionID: id, Password: session.ZooKeeperPassword(id), TimeoutMS: 4000, Attempt: 2}
+	hello := wire.Hello{Version: version, SessionID: id, Password: session.ZooKeeperPassword(id), TimeoutMS: 4000, Attempt: 2}
 	_, err = socket.Write(wire.AppendHello(nil, &hello))
 	r.ok(err)
 	body, err := wire.NewFrameReader(socket, wire.FrameMax).Next()
@@ -52,6 +52,12 @@ func (r *rig) nativeHandshake(id session.ID) error {
 	welcome, err := wire.DecodeWelcome(body)
 	r.ok(err)
 	return fmt.Errorf("%w: %s", welcome.Code, welcome.Detail)
+}
+
+func (r *rig) wantStandby() {
+	r.Helper()
+	r.fails(r.nativeHandshake(wire.ProtocolVersion, 0), "migration")
+	r.fails(r.nativeHandshake(wire.StaleVersion, 0), "migration")
 }
 
 func (r *rig) wantZooKeeperStartable() {
@@ -62,17 +68,17 @@ func (r *rig) wantZooKeeperStartable() {
 	listener, err := net.Listen("tcp", r.local.Addr)
 	r.ok(err)
 	r.ok(listener.Close())
-	r.fails(r.nativeHandshake(0), "migration")
+	r.wantStandby()
 }
 
 func TestRoundTripKeepsSessionsAndWrites(t *testing.T) {
 	r := newRig(t, true)
 	r.fails(r.operator().Retire(r.ctx), "the copy is incomplete")
 	r.fails(r.operator().HandBack(r.ctx, HandBackOptions{}), "has not taken over")
-	r.fails(r.nativeHandshake(0), "migration")
+	r.wantStandby()
 	r.takeOver()
 	r.fails(r.operator().Abort(r.ctx), "has taken over")
-	r.fails(r.nativeHandshake(holder), "only on a ZooKeeper port")
+	r.fails(r.nativeHandshake(wire.ProtocolVersion, holder), "only on a ZooKeeper port")
 	r.ok(errors.Join(r.operator().Retire(r.ctx), r.operator().Follow(r.ctx, false)))
 
 	resumed, err := r.connect(holder, 2)
@@ -159,14 +165,35 @@ func TestUnsupportedNodeDisarms(t *testing.T) {
 func TestFollowerRejectsFilesThatAreNotLive(t *testing.T) {
 	r := newRig(t, false)
 	o := r.operator()
-	o.Local = new(*r.local)
-	o.Local.LogDir = t.TempDir()
-	r.ok(os.CopyFS(o.Local.LogDir, os.DirFS(r.local.LogDir)))
+	moved := filepath.Join(t.TempDir(), "live")
+	r.ok(errors.Join(os.Rename(r.local.LogDir, moved), os.CopyFS(r.local.LogDir, os.DirFS(moved))))
 	r.fails(o.Follow(r.ctx, false), "missing from the log")
-	o.Local.DataDir = o.Local.LogDir
+	o.Local = new(*r.local)
+	o.Local.LogDir = moved
 	r.fails(o.Follow(r.ctx, false), "runs beside")
 	r.ok(writeMyID(r.local.DataDir, zoocfg.MyID{RetiredBy: r.server.Migration().ID + 1}))
 	r.fails(r.operator().Abort(r.ctx), "another cluster")
+}
+
+func TestSwitchWaitsForIntactFilesAndEnsemble(t *testing.T) {
+	r := newRig(t, false)
+	followed, o := r.follow(), r.operator()
+	r.ok(o.Retire(r.ctx))
+	r.ok(o.withView(r.ctx, func(v *view) error { return o.commit(r.ctx, v, migration.Command{Op: migration.Follow, Member: 1}) }))
+	r.fails(<-followed, "replaced")
+	r.ok(r.zooKeeper.Close())
+	r.await(func(v *view) bool { return v.Member(1).Gone() })
+
+	intact, err := os.ReadFile(r.log.Name())
+	r.ok(errors.Join(err, r.log.Truncate(0)))
+	r.fails(o.Follow(r.ctx, false), "lack transactions")
+	r.ok(os.WriteFile(r.log.Name(), intact, 0o600))
+	o.Reread = func() (*zoocfg.Server, error) { return &zoocfg.Server{Ensemble: make([]migration.Member, 3)}, nil }
+	r.fails(o.Follow(r.ctx, false), "other members")
+	r.wantStandby()
+	r.ok(r.operator().Follow(r.ctx, false))
+	_, err = r.connect(holder, 0)
+	r.ok(err)
 }
 
 func TestClientThatSawALostWriteIsRejected(t *testing.T) {

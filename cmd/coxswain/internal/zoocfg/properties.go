@@ -77,9 +77,22 @@ func systemProperties(flags string) map[string]string {
 	return values
 }
 
-// checkScripts rejects security properties that are set only in the shell scripts that zkServer.sh
-// sources from dir. Their values cannot be known without running them.
+// checkScripts rejects security properties that are set only in shell scripts. Their values cannot
+// be known without running them.
 func (t *translator) checkScripts(dir string) {
+	t.scanScripts(dir, func(script, key, value string) {
+		switch {
+		case key == jaasKey && t.given["zookeeper-jaas-file"] != "":
+		case protects(key, value):
+			t.fail(key, "set in %s, which is not executed; export it in SERVER_JVMFLAGS or add it to zoo.cfg", script)
+		default:
+			t.warn("ignored key %q in %s", key, script)
+		}
+	})
+}
+
+// scanScripts visits the properties that appear only in the scripts that zkServer.sh sources.
+func (t *translator) scanScripts(dir string, visit func(script, key, value string)) {
 	for _, name := range []string{"java.env", "zookeeper-env.sh", "environment"} {
 		text, err := readText(filepath.Join(dir, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -90,13 +103,8 @@ func (t *translator) checkScripts(dir string) {
 				continue
 			}
 			for key, value := range systemProperties(line) {
-				if _, set := t.values[key]; set || key == jaasKey && t.given["zookeeper-jaas-file"] != "" {
-					continue
-				}
-				if protects(key, value) {
-					t.fail(key, "set in %s, which is not executed; export it in SERVER_JVMFLAGS or add it to zoo.cfg", name)
-				} else {
-					t.warn("ignored key %q in %s", key, name)
+				if _, set := t.values[key]; !set {
+					visit(name, key, value)
 				}
 			}
 		}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +27,7 @@ type Server struct {
 	DataDir, LogDir  string
 	Addr, SecureAddr string // either may be empty
 	Tick             time.Duration
+	Netty            bool // instead of the default NIO server
 	ReadOnlyMode     bool
 	ExtendedTypes    bool     // TTL nodes are enabled
 	Blockers         []string // settings that rule out a take-over
@@ -36,7 +39,8 @@ func ReadServer(file string, getenv func(string) string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{DataDir: t.dataDir(), Tick: time.Duration(t.number("tickTime", defaultTickMS, 1<<31-1)) * time.Millisecond}
+	t.scanScripts(filepath.Dir(file), func(_, key, value string) { t.values[key] = value })
+	s := &Server{DataDir: t.dataDir(), Tick: time.Duration(t.number("tickTime", defaultTickMS, math.MaxInt32)) * time.Millisecond}
 	s.LogDir = cmp.Or(t.take("dataLogDir"), s.DataDir)
 	members := t.members()
 	var self member
@@ -48,13 +52,14 @@ func ReadServer(file string, getenv func(string) string) (*Server, error) {
 	}
 	s.Addr, s.SecureAddr = t.clientPort("clientPort", self.client), t.clientPort("secureClientPort", self.secure)
 	s.ReadOnlyMode, s.ExtendedTypes = t.boolean(readOnlyKey, false), t.boolean("extendedTypesEnabled", false)
+	s.Netty = strings.HasSuffix(t.take("serverCnxnFactory"), ".NettyServerCnxnFactory")
 	for _, blocker := range []struct {
 		set  bool
 		text string
 	}{
 		{len(t.keys("group."))+len(t.keys("weight.")) > 0 || t.take("oraclePath") != "", "only majority quorums are supported; remove group.N, weight.N and oraclePath"},
 		{t.boolean("localSessionsEnabled", false), "local sessions are not logged and would expire; disable localSessionsEnabled"},
-		{strings.EqualFold(t.take("skipACL"), "yes"), "coxswain would start to enforce ACLs; disable skipACL"},
+		{!slices.Contains([]string{"", "no", "false"}, t.take("skipACL")), "coxswain would start to enforce ACLs; disable skipACL"},
 		{t.boolean("emulate353TTLNodes", false), "TTL nodes in the 3.5.3 format are not supported; disable emulate353TTLNodes"},
 	} {
 		if blocker.set {

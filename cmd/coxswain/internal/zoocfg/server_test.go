@@ -29,6 +29,9 @@ func TestRetiredMemberImpliesTakeOver(t *testing.T) {
 	if err := errors.Join(os.WriteFile(file, []byte(config), 0o600), os.WriteFile(MyIDFile(dir), []byte(myid), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.WriteFile(filepath.Join(dir, "java.env"), []byte(`JVMFLAGS="-Dreadonlymode.enabled=true"`), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	c, err := Load(file, nil, noEnv)
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +41,7 @@ func TestRetiredMemberImpliesTakeOver(t *testing.T) {
 			t.Errorf("--%s is %q, want %q", name, got, want)
 		}
 	}
-	if s, err := ReadServer(file, noEnv); err != nil || s.ID != 0 || s.Ensemble[2].Voter || len(s.Blockers) != 2 {
+	if s, err := ReadServer(file, noEnv); err != nil || s.ID != 0 || !s.ReadOnlyMode || s.Ensemble[2].Voter || len(s.Blockers) != 2 {
 		t.Errorf("got %+v, %v", s, err)
 	}
 }
