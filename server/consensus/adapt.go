@@ -18,6 +18,7 @@ import (
 type adapter struct {
 	*env
 	files     *disk.RaftFS
+	durable   *disk.DurableIndex
 	transport *transport.Transport
 	peers     *peers
 	roster    *roster
@@ -46,6 +47,7 @@ func (a *adapter) run() {
 			offset = stagger(self, v.leader, voters)
 		}
 		a.raft.timer.set(uint64(timeout/a.cfg.Tick), offset)
+		a.durable.SaveInBackground(c.SyncInBackground() || a.cfg.backgroundSync)
 
 		rank, _ := a.cfg.LeaderRank()
 		if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {

@@ -113,7 +113,8 @@ type Config struct {
 	// directory is already locked. It is not called after Open returns.
 	Waiting func(what string)
 
-	fileSystem disk.FileSystem // replaced in tests
+	fileSystem     disk.FileSystem // replaced in tests
+	backgroundSync bool            // regardless of the measurements; for tests
 }
 
 // complete checks the configuration and fills in defaults.

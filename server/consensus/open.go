@@ -61,7 +61,7 @@ func newLog(cfg Config, m Machine) *Log {
 	l.submitter.packer.Start = l.submitter.startPack
 	l.barrier = barrier{env: e, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}
 	l.roster = roster{env: e, machine: m, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
-	l.adapter = adapter{env: e, peers: &l.peers, roster: &l.roster}
+	l.adapter = adapter{env: e, durable: &l.durable, peers: &l.peers, roster: &l.roster}
 	l.locator = locator{env: e}
 	l.firstStart = firstStart{env: e}
 	l.guard = rollbackGuard{env: e, machine: m, durable: &l.durable, stop: l.roster.noteEnd, met: map[uint64]bool{}}
@@ -176,7 +176,7 @@ func (l *Log) open() error {
 		Listener: listener, Credentials: creds, Plaintext: l.cfg.Plaintext, Insecure: l.cfg.InsecureRaft, Shard: shardID,
 		Replica: l.cfg.ReplicaID, Cluster: l.cfg.Cluster, Members: members, Book: l.book, Joins: l.joins,
 		Dial: l.cfg.Dial, Answer: l.answer, Level: l.dir.level.Load, Admit: l.admit, Meet: l.guard.meet, SpaceFor: l.cfg.spaceForSnapshot, DurableIndex: l.durable.Load,
-		Reads: &l.reads, ReadIndex: l.answerRead, TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
+		AwaitDurable: l.durable.Await, Reads: &l.reads, ReadIndex: l.answerRead, TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
 		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat,
 		Log: l.cfg.Log, Metrics: l.stats.set,
 	}

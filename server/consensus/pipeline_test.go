@@ -86,3 +86,20 @@ func TestWindowIgnoresBriefSlowdown(t *testing.T) {
 		}
 	}
 }
+
+// With one of three servers down, both others must have synced a command before either applies it.
+func TestBackgroundSyncAcknowledgesOnlyDurableWrites(t *testing.T) {
+	t.Parallel()
+	nodes, hosts := newSlowCluster(t, 3, steadyElection, func(c *Config) { c.backgroundSync = true })
+	nodes[2].stop(t)
+	for slow := range 2 {
+		hosts[slow].sync.Store(int64(100 * time.Millisecond))
+		for i, n := range nodes[:2] {
+			submit(t, n, fmt.Sprint(slow, i))
+			if applied, durable := n.log.applied.Load(), nodes[slow].log.durable.Load(); durable < applied {
+				t.Errorf("node %d applied entry %d, which is not durable on node %d", i, applied, slow)
+			}
+		}
+		hosts[slow].sync.Store(0)
+	}
+}

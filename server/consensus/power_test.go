@@ -38,9 +38,16 @@ func TestPowerLossOfOneServer(t *testing.T) {
 }
 
 // Three servers write while the leadership goes round.
-func TestPowerLossWhileTheLeaderChanges(t *testing.T) {
+func TestPowerLossWhileTheLeaderChanges(t *testing.T) { powerLossWhileTheLeaderChanges(t, false) }
+
+func TestPowerLossWithBackgroundSync(t *testing.T) { powerLossWhileTheLeaderChanges(t, true) }
+
+func powerLossWhileTheLeaderChanges(t *testing.T, backgroundSync bool) {
 	t.Parallel()
 	o := newOutage(t, 3)
+	for i := range o.configs {
+		o.configs[i].backgroundSync = backgroundSync
+	}
 	o.run(t, "changing", func(logs []*Log, write func(int, string) bool) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var writers, changes sync.WaitGroup

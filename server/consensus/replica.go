@@ -25,8 +25,8 @@ func (l *Log) newReplica(uint64, uint64) statemachine.IConcurrentStateMachine {
 	return &replica{log: l, starts: map[uint64]uint64{}}
 }
 
-// Update implements IConcurrentStateMachine. It never fails, because an error would crash every
-// replica.
+// Update implements IConcurrentStateMachine. An error ends the process, so only a failure of the
+// local disk causes one.
 func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, error) {
 	runtime.Gosched() // let a leader send the commit index first; followers wait longer for it
 	l := r.log
@@ -45,6 +45,9 @@ func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, 
 		}
 	}
 	if n := len(committed); n > 0 {
+		if err := l.durable.Await(committed[n-1].Index); err != nil {
+			return nil, err
+		}
 		l.reads.Publish(committed[n-1].Index) // before any effect is visible
 	}
 	l.machine.Apply(r.entries)

@@ -27,12 +27,15 @@ type slowHost struct {
 }
 
 // newSlowCluster starts n replicas, and returns them and their hosts with the leader first.
-func newSlowCluster(t *testing.T, n int, electionTimeout time.Duration) ([]*node, []*slowHost) {
+func newSlowCluster(t *testing.T, n int, electionTimeout time.Duration, changes ...func(*Config)) ([]*node, []*slowHost) {
 	t.Helper()
 	var hosts []*slowHost
 	nodes := newCluster(t, n, func(c *Config) {
 		h := &slowHost{FileSystem: disk.NewOSFS()}
 		c.fileSystem, c.Dial, c.Tick, c.ElectionTimeout = h, h.dial, tickDefault, electionTimeout
+		for _, change := range changes {
+			change(c)
+		}
 		hosts = append(hosts, h)
 	})
 	i := leaderOf(t, nodes).cfg.ReplicaID - 1

@@ -15,6 +15,21 @@ type DurableIndex struct {
 	index atomic.Uint64
 	term  atomic.Uint64
 	db    raftio.ILogDB // that keeps it up to date
+
+	background *backgroundLogDB
+}
+
+// SaveInBackground sets whether Raft may continue while appended entries are synced. The log store
+// must have been made. The caller must use Await before it acts on an entry.
+func (d *DurableIndex) SaveInBackground(on bool) { d.background.enabled.Store(on) }
+
+// Await waits until the entries up to index that Raft has saved are on disk. After an error they
+// may never be.
+func (d *DurableIndex) Await(index uint64) error {
+	if d.background == nil {
+		return nil
+	}
+	return d.background.await(index)
 }
 
 // Load returns the index.

@@ -41,7 +41,8 @@ func (f logDBFactory) Create(host config.NodeHostConfig, busy config.LogDBCallba
 		return nil, errors.Join(err, db.Close())
 	}
 	f.index.db = newCommitSkippingLogDB(boundedReadLogDB{db}, home)
-	return durableIndexLogDB{f.index.db, f.index}, nil
+	f.index.background = newBackgroundLogDB(durableIndexLogDB{f.index.db, f.index})
+	return f.index.background, nil
 }
 
 // checkKnowsSnapshot refuses a log that does not know of the newest snapshot, or whose own snapshot is damaged. A snapshot that

@@ -36,6 +36,11 @@ func (l *messageLink) Close() { l.close() }
 // SendMessageBatch implements IConnection. It retains the entries in batch, which are immutable.
 // Messages are lost while there is no connection; it fails only during shutdown.
 func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
+	if l.t.cfg.AwaitDurable != nil {
+		if err := l.t.cfg.AwaitDurable(promisedIndex(batch.Requests)); err != nil {
+			return err
+		}
+	}
 	if l.t.cfg.DurableIndex != nil {
 		limitCommit(batch.Requests, l.t.cfg.DurableIndex())
 	}
@@ -66,6 +71,19 @@ func (l *messageLink) pause(batch raftpb.MessageBatch, follower uint64) {
 	batch.SourceAddress = ""
 	batch.Requests = []raftpb.Message{{Type: raftpb.Unreachable, ShardID: l.t.cfg.Shard, From: follower, To: l.t.cfg.Replica}}
 	l.t.messages(batch)
+}
+
+// promisedIndex returns the highest index that messages acknowledge or declare committed.
+func promisedIndex(messages []raftpb.Message) (index uint64) {
+	for i := range messages {
+		switch m := &messages[i]; m.Type {
+		case raftpb.ReplicateResp:
+			index = max(index, m.LogIndex)
+		case raftpb.Replicate, raftpb.Heartbeat:
+			index = max(index, m.Commit)
+		}
+	}
+	return index
 }
 
 // limitCommit lowers the commit index of messages to the last entry that this replica has on disk.

@@ -64,6 +64,8 @@ type Config struct {
 	SpaceFor func(snapshotBytes uint64) error
 	// DurableIndex is the index of the last entry on this replica's disk. Nil: messages promise what Dragonboat says.
 	DurableIndex func() uint64
+	// AwaitDurable waits until the saved entries up to index are on disk. Nil: saving is synchronous.
+	AwaitDurable func(index uint64) error
 	// Reads gets what package readindex must remember of messages that leave. Nil: nobody uses it.
 	Reads *readindex.Record
 	// ReadIndex answers the question of package readindex. Nil: this replica confirms no reads of others.

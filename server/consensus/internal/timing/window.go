@@ -9,6 +9,9 @@ const (
 	// pipelineMin is the shortest commit that is worth overlapping. Faster commits are dominated
 	// by CPU time, which batching saves.
 	pipelineMin = 3 * time.Millisecond
+	// backgroundSyncMax is the sync time from which Raft blocks during syncs again. The detection
+	// of slow and hung disks relies on that.
+	backgroundSyncMax = 50 * time.Millisecond
 	// nearRTTMax separates zones from regions.
 	nearRTTMax = 5 * time.Millisecond
 	// entriesPerCommit is how many entries a server may send in the time of one commit. A write
@@ -32,10 +35,15 @@ func (c Conditions) quorumRTT() time.Duration {
 	return rtts[needed-1]
 }
 
+// SyncInBackground reports whether Raft should keep handling messages while the log is synced.
+func (c Conditions) SyncInBackground() bool {
+	return c.Voters > 1 && c.Sync >= pipelineMin && c.Sync < backgroundSyncMax
+}
+
 // DiskBound reports whether a leader should commit one group of entries at a time. Raft handles no
-// acknowledgement during a sync, so starting another sync to save less than a round trip would
+// acknowledgement during a slow sync, so starting another to save less than a round trip would
 // delay the previous entries by more than that.
-func (c Conditions) DiskBound() bool { return c.Sync >= pipelineMin && c.Sync > c.quorumRTT() }
+func (c Conditions) DiskBound() bool { return c.Sync >= backgroundSyncMax && c.Sync > c.quorumRTT() }
 
 // Window returns how many entries this server may have in flight and the interval between them.
 // near reports whether commits are limited by disks and CPUs rather than by distance.

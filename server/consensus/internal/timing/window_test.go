@@ -15,7 +15,7 @@ func TestWindowFollowsConditions(t *testing.T) {
 	}{
 		"loopback":         {1, ms / 4, ms / 10, ms / 10, 1, true, false},
 		"zones":            {1, ms, 2 * ms, 2 * ms, 12, true, false},
-		"zones, slow disk": {2, 5 * ms, 2 * ms, 2 * ms, 36, true, true},
+		"zones, slow disk": {2, 5 * ms, 2 * ms, 2 * ms, 36, true, false},
 		"distant minority": {1, ms, 2 * ms, 80 * ms, 12, true, false},
 		"distant leader":   {3, ms, 2 * ms, 80 * ms, 96, false, false},
 		"throttled disk":   {1, 400 * ms, 80 * ms, 80 * ms, 96, true, true},
