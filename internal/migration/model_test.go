@@ -53,7 +53,7 @@ type modelFollower struct {
 // message is a command in flight, which may be delayed, lost or duplicated.
 type message struct {
 	Command
-	data history
+	base, data history // of a Copy, which really carries only their difference
 }
 
 type world struct {
@@ -225,11 +225,12 @@ func (w *world) submit(from *machine, c Command, data history) bool {
 	if !from.up {
 		return false
 	}
+	sent := message{c, w.data, data}
 	fate := w.IntN(16)
 	if fate < 2 {
-		w.inFlight = append(w.inFlight, message{c, data})
+		w.inFlight = append(w.inFlight, sent)
 	}
-	if fate == 0 || !w.apply(message{c, data}) {
+	if fate == 0 || !w.apply(sent) {
 		return false
 	}
 	from.view = w.state
@@ -258,6 +259,7 @@ func (w *world) apply(m message) bool {
 			}
 		}
 	case Copy:
+		w.require(slices.Equal(w.data, m.base), "a difference was applied to the wrong copy")
 		w.data = m.data
 	case Retire:
 		if before.Phase == Following && !before.Member(before.Source).Retired {
@@ -454,18 +456,18 @@ func TestModelIsSafe(t *testing.T) {
 func TestModelNeedsEachRule(t *testing.T) {
 	// The search for each counterexample starts at the seed where one was last found.
 	firstSeeds := map[string]uint64{
-		"armed copy only grows":            0,
+		"armed copy only grows":            66,
 		"current version":                  743,
 		"before the switch":                11,
-		"one follower":                     1894,
-		"parts in order":                   136,
+		"one follower":                     1908,
+		"parts in order":                   137,
 		"retire the source last":           0,
 		"keep a quorum":                    2,
 		"every quorum includes the source": 803,
 		"open when armed":                  1797,
 		"source fenced":                    26,
 		"others silent":                    42,
-		"all fenced":                       262,
+		"all fenced":                       326,
 		"same freeze":                      740,
 		"all staged":                       4358,
 		"no writes unless serving":         0,

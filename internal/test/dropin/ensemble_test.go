@@ -67,7 +67,7 @@ type job struct {
 }
 
 func newEnsemble(t testing.TB, shape layout) *ensemble {
-	e := &ensemble{lab: newLab(t), layout: shape, classpath: zooKeeperJar + ":/usr/share/java/slf4j-simple.jar"}
+	e := &ensemble{lab: newLab(t), layout: shape, classpath: zooKeeperJar + ":/usr/share/java/slf4j-simple.jar:/usr/share/java/netty-codec.jar"}
 	if e.maven {
 		e.classpath = e.mavenClasspath("zookeeper")
 	}

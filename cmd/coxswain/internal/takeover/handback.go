@@ -101,8 +101,8 @@ func (h *handBack) preview(ctx context.Context, v *view) error {
 		h.say("%s", line)
 	}
 	if h.Local.Standalone && !h.Local.Netty {
-		h.say("A starting standalone ZooKeeper 3.8 can leave connections hanging until their sessions expire; to avoid that, set " +
-			"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory")
+		h.say("A starting standalone ZooKeeper 3.8 can leave connections hanging until their sessions expire; " +
+			"block its client port until it serves, or see the migration manual")
 	}
 	err = h.blockers(v, st, l)
 	if v.Phase == migration.Serving {
