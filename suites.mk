@@ -15,6 +15,7 @@ SUITES ?=
 RUNS ?= 10000
 SEED ?= 0
 FOR ?= 10m
+FSYNC ?= 0
 HOURS ?= 1
 DISKS ?= 50
 CASES ?= 500
@@ -36,13 +37,13 @@ simulate: ## check the histories of RUNS=10000 simulated clusters, starting at S
 		-args -simulation.runs $(RUNS) -simulation.seed $(SEED) -simulation.operations 500
 
 chaos: ## run servers in namespaces under random faults, FOR=10m; SEED=n repeats a run (root)
-	$(GO) test ./internal/test/chaos -run 'TestChaos$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
+	$(GO) test ./internal/test/chaos -run 'TestChaos$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
 
 chaos-mixed: ## the same on a secured cluster, with every protocol and membership changes
-	$(GO) test ./internal/test/chaos -run 'TestMixedProtocols$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
+	$(GO) test ./internal/test/chaos -run 'TestMixedProtocols$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
 
 soak: ## run chaos for HOURS=1
-	$(GO) test ./internal/test/chaos -run 'TestChaos$$' -v -timeout 0 -args -chaos.for $(HOURS)h -chaos.seed $(SEED)
+	$(GO) test ./internal/test/chaos -run 'TestChaos$$' -v -timeout 0 -args -chaos.for $(HOURS)h -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
 
 kills: ## kill the leader ROUNDS=50 times under load
 	$(GO) test ./server/process -run TestKillLeader -v -timeout 30m -args -kill.rounds $(ROUNDS)

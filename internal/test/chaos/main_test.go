@@ -10,14 +10,22 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/chaos"
 	"github.com/coxswain-io/coxswain/internal/test/overlay"
 )
 
 // directory is for what outlives one test: binaries.
 var directory string
 
+var fsync = flag.Duration("chaos.fsync", 0, "time added to every fsync for the whole run (root)")
+
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if *fsync > 0 {
+		if err := chaos.DelaySyncs(*fsync); err != nil {
+			panic(err)
+		}
+	}
 	os.Exit(func() int {
 		var err error
 		if directory, err = os.MkdirTemp("", "coxchaos"); err != nil {
