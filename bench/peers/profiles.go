@@ -144,10 +144,12 @@ func (c *comparison) measureProfile(ctx context.Context, cluster load.Cluster, r
 const profileMethod = `
 ## Zones and regions
 
+Measured on %[5]s: %[6]s.
+
 Servers run in network namespaces with delayed IP packets, and keep their data in memory with a delay
 added to each fsync. Clients have no delay to their server. Every server receives Poisson arrivals:
 50 writes and 50 linearizable reads per second of 100 B, or 10 writes of 100 KB. The 64 writers are
-a closed loop, spread over all servers. Open loops are measured for %d × %s and closed loops for
+a closed loop, spread over all servers. Open loops are measured for %[1]d × %[2]s and closed loops for
 %d × %[2]s, in %[4]d interleaved rounds after warm-up.
 
 Times are p50 / p99 in ms, as medians of the rounds. The ratio is the median of coxswain's figure
@@ -190,7 +192,7 @@ func profileReport(j *journal) string {
 	if b.Len() == 0 {
 		return ""
 	}
-	return fmt.Sprintf(profileMethod, openLoopStretch, j.setting.Duration, closedLoopStretch, j.setting.Rounds) + b.String()
+	return fmt.Sprintf(profileMethod, openLoopStretch, j.setting.Duration, closedLoopStretch, j.setting.Rounds, j.setting.Date, j.setting.Machine) + b.String()
 }
 
 func numberOrDash(v float64) string {

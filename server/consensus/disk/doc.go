@@ -22,7 +22,8 @@
 //
 // # What holds
 //
-//   - Entries, terms and votes are on disk before Raft answers. At most one record is not synced.
+//   - Entries, terms and votes are on disk before a message or Apply relies on them, even if they
+//     are saved in the background (see backgroundLogDB). At most one record is not synced.
 //   - After a crash the log has every record that was synced. A torn last record is cut off.
 //   - A start refuses: a broken record with whole ones after it, a manifest that misses log files, a log that does not know of the newest
 //     snapshot, a damaged snapshot. A damaged record in a log file that was closed is found by tan when it reads it.
