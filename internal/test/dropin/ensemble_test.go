@@ -71,8 +71,9 @@ func newEnsemble(t testing.TB, shape layout) *ensemble {
 	if e.maven {
 		e.classpath = e.mavenClasspath("zookeeper")
 	}
-	config := "tickTime=2000\ninitLimit=100\nsyncLimit=30\nmaxSessionTimeout=300000\nmaxClientCnxns=0\nadmin.enableServer=false\n" +
+	config := "tickTime=2000\nsyncLimit=30\nmaxSessionTimeout=300000\nmaxClientCnxns=0\nadmin.enableServer=false\n" +
 		"4lw.commands.whitelist=mntr\nextendedTypesEnabled=true\n" + e.placeMachines()
+	config += fmt.Sprintf("initLimit=%d\n", 15+e.nodes/50_000) // a member that loses an election late waits this long
 	portKey := "clientPort"
 	if e.secured {
 		portKey, config = "secureClientPort", config+e.writeCredentials()

@@ -39,7 +39,7 @@ func (e *ensemble) newMove(source *machine) *move {
 	}
 	for _, m := range e.machines {
 		if m.id > e.voters {
-			e.run(*binary, "members", "add", "--data-dir", source.path("coxswain"), "--observer", fmt.Sprint(m.id), m.raftAddr)
+			e.run(*binary, "members", "add", "--data-dir", source.path("coxswain"), "--observer", fmt.Sprint(m.id, "=", m.raftAddr))
 		}
 		m.awaitPhase(migration.Waiting)
 	}
