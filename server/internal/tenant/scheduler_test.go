@@ -157,3 +157,14 @@ func TestThrottleAllowsBurstPlusRate(t *testing.T) {
 		t.Errorf("%d writes passed in 10 s at 50 per second, want 550", passed)
 	}
 }
+
+// BenchmarkUncontendedWrite measures what scheduling adds to each write of a lone tenant.
+func BenchmarkUncontendedWrite(b *testing.B) {
+	s, c := NewScheduler(nil), new(Client)
+	for i := 0; b.Loop(); i++ {
+		s.Contention.Observe(time.Duration(i)*10*time.Microsecond, session.ID(i%64), 1, func(session.ID) string { return "a" })
+		if s.Applies(c) {
+			b.Fatal("equal writers were scheduled")
+		}
+	}
+}
