@@ -149,13 +149,15 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 		delete(untested, pattern)
 	}
 	cover("POST", "/v1/sessions")
+	s.expect(t, 403, "POST /v1/token", "") // TestNamespaceMember validates a successful rotation
+	cover("POST", "/v1/token")
 	var streams []*events
 	for _, path := range []string{"/v1/watch/a?data=true", "/v1/changes?paths=/a", "/v1/elections/e?follow=true"} {
 		streams = append(streams, s.follow(t, path))
 		cover("GET", path)
 	}
 	for _, line := range []string{
-		"GET /", "GET /v1/openapi.json", "GET /v1/cluster", "GET /v1/whoami",
+		"GET /", "GET /v1/openapi.json", "GET /v1/cluster", "GET /v1/whoami", "GET /v1/namespaces", "GET /v1/usage",
 		"PUT /v1/nodes/a x", "POST /v1/nodes/a/b?kind=ttl&ttl=1h", "GET /v1/nodes/a/b?as=text", "GET /v1/children/a",
 		"GET /v1/tree/a?data=true", "GET /v1/may/a", `PUT /v1/acl/a {"acl":["world:anyone:cdrwa"]}`, "GET /v1/acl/a",
 		`POST /v1/transactions {"then":[{"incr":{"path":"/n"}},{"get":{"path":"/a"}}]}`, "DELETE /v1/nodes/a/b",

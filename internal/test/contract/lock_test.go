@@ -45,13 +45,13 @@ func TestLockExcludesAndFences(t *testing.T) {
 }
 
 func TestLockHolderIsVisibleToOtherUsers(t *testing.T) {
-	eachProtocol(t, []string{Administrator}, func(s *scenario, p Protocol) {
-		hold, err := s.dial(p, s.options(0)).Lock(s.ctx, s.lock, long)
+	eachProtocol(t, testUsers(), func(s *scenario, p Protocol) {
+		holder := s.options(0)
+		holder.Token = deployment.Tokens[Administrator]
+		hold, err := s.dial(p, holder).Lock(s.ctx, s.lock, long)
 		s.ok("lock", err)
-		for _, s.user = range testUsers() {
-			for _, viewer := range Protocols {
-				s.wantHolder(s.dial(viewer, s.options(1)), hold)
-			}
+		for _, viewer := range Protocols {
+			s.wantHolder(s.dial(viewer, s.options(1)), hold)
 		}
 	})
 }
