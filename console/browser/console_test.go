@@ -81,7 +81,9 @@ func TestALockMovesAndASessionIsEnded(t *testing.T) {
 		got <- err
 	}()
 	p := open(t, "")
-	p.shows("All is well", "Longest waits", "/locks/report", "stuck-worker")
+	// The headline is the second one while another test's tree is too large to search.
+	p.until(`/All is well|No problems found/.test(document.querySelector("h1")?.innerText)`)
+	p.shows("Longest waits", "/locks/report", "stuck-worker")
 	p.click("/locks/report")
 	p.until(`document.querySelector("tr.holds")?.innerText.includes("stuck-worker") && document.querySelectorAll("tbody tr").length === 2`)
 	p.clickOn("tr.holds button")
