@@ -189,7 +189,7 @@ func (o *operator) awaitVote(status server.Status, id string) error {
 	return o.done(status, "server %s votes now", id)
 }
 
-// awaitObserver waits until an observer serves clients.
+// awaitObserver waits until an observer serves clients or, during a migration, has caught up.
 func (o *operator) awaitObserver(id uint64) error {
 	again := time.NewTicker(voteEvery)
 	defer again.Stop()
@@ -198,7 +198,10 @@ func (o *operator) awaitObserver(id uint64) error {
 		if err := o.request(http.MethodGet, "/cluster", nil, &cluster); err != nil && o.ctx.Err() == nil {
 			return err
 		}
-		if slices.ContainsFunc(cluster.Servers, func(s health.Server) bool { return s.ID == id && s.Report != nil && s.Report.Ready }) {
+		standby := cluster.Migration != nil && !cluster.Migration.Serving
+		if slices.ContainsFunc(cluster.Servers, func(s health.Server) bool {
+			return s.ID == id && s.Report != nil && (s.Report.Ready || standby && s.Behind == 0)
+		}) {
 			status, err := o.call(http.MethodGet, "/status", nil)
 			if err != nil {
 				return err
