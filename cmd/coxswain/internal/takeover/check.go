@@ -18,14 +18,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// The estimates are rounded up from the measurements in docs/performance.md.
+// The estimates are extrapolated from the measurements in docs/performance.md.
 const (
 	switchPause     = time.Second // including the exit of the JVM
-	pausePerSession = 250 * time.Microsecond
+	pausePerSession = time.Millisecond
 	reconnectDelay  = 2 * time.Second // the longest that Java's client sleeps between attempts
 
 	handBackBase    = 5 * time.Second // for starting the JVMs and an election
-	handBackPerNode = 25 * time.Microsecond
+	handBackPerNode = 80 * time.Microsecond
 	handBackPerMiB  = 20 * time.Millisecond
 
 	nodeMemoryBytes = 250 // in a server, besides path and data

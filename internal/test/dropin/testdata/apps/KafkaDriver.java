@@ -63,7 +63,9 @@ final class KafkaDriver {
 
   private static void run() throws Exception {
     new Thread(() -> kafka.Kafka.main(new String[] {"kafka.properties"})).start();
-    var config = Map.of("bootstrap.servers", Utils.loadProps("kafka.properties").get("listeners"));
+    var config = Map.<String, Object>of(
+        "bootstrap.servers", Utils.loadProps("kafka.properties").get("listeners"),
+        "default.api.timeout.ms", 600_000); // includes the start of the broker
     var admin = Admin.create(config);
     var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
     var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
