@@ -10,13 +10,16 @@ type Open struct {
 	Boot      Boot
 	Number    uint64 // number of the Open in this boot of the server, from 1: an Open that is applied again has no effect
 	Name      string // given by the client, for operators; any bytes, cut to NameBytesMax
-	OverLimit bool   // the caller's own session limit is reached
 }
 
 // Open opens session id and attaches it to o.Server by attempt 1. id must never have been used before. Errors, with which no session
 // is opened: [CodeNoLease] (the server has no live lease of that boot), [CodeLateAttempt] (this Open, or a later one of the same boot,
-// was applied before) and [CodeTooMany] (there are SessionsMax sessions, or o.OverLimit).
-func (t *Table) Open(id ID, o Open) Code {
+// was applied before) and [CodeTooMany] (there are SessionsMax sessions).
+func (t *Table) Open(id ID, o Open) Code { return t.OpenLimited(id, o, false) }
+
+// OpenLimited is like [Table.Open], but also fails with [CodeTooMany] if overLimit is set. The
+// rejection consumes o.Number, so that a duplicate cannot succeed later.
+func (t *Table) OpenLimited(id ID, o Open, overLimit bool) Code {
 	h := t.servers[o.Server]
 	switch {
 	case h == nil || h.boot != o.Boot:
@@ -30,7 +33,7 @@ func (t *Table) Open(id ID, o Open) Code {
 	switch {
 	case !h.live:
 		return CodeNoLease
-	case len(t.sessions) >= SessionsMax, o.OverLimit:
+	case len(t.sessions) >= SessionsMax, overLimit:
 		return CodeTooMany
 	}
 	e := &entry{

@@ -207,7 +207,6 @@ func (s *State) endSession(id session.ID, why wire.Code, detail string) {
 
 func (s *State) open(number uint64, o session.Open, who access.Identity) {
 	full := s.sessionLimit(who.User, "")
-	o.OverLimit = full != ""
 	txn := s.txn(0)
 	if s.migration.Phase == migration.Serving {
 		for s.sessions.Used(session.ID(txn.Zxid)) { // by ZooKeeper, whose IDs are not zxids
@@ -221,7 +220,7 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 	o.Server, o.Boot, o.Number = s.header.Server, s.header.Boot, number
 	code := wire.CodeBusy
 	if s.serves() {
-		code = wire.Code(s.sessions.Open(id, o))
+		code = wire.Code(s.sessions.OpenLimited(id, o, full != ""))
 	}
 	e := Effect{Kind: Opened, Code: code, Server: s.header.Server, Boot: s.header.Boot}
 	if code == wire.CodeOK {
