@@ -112,7 +112,7 @@ func TestImportOfAQuietServer(t *testing.T) {
 	for range 3 {
 		p.do(newNode("/queue/job-", sequential))
 	}
-	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--servers", free[2]); ok || !strings.Contains(text, "scripts use --programs-stopped: nothing was written") {
+	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--servers", free[2]); ok || !strings.Contains(text, "in scripts, use --programs-stopped: nothing was written") {
 		t.Errorf("without anybody to press Enter: %v, %s", ok, text)
 	}
 	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--programs-stopped", "--servers", free[2]); !ok || !strings.Contains(text, "Imported 4 nodes") {

@@ -83,7 +83,7 @@ func Space(free, watermark uint64) Finding {
 	text := fmt.Sprintf("%d MiB are free, and the cluster refuses writes below %d MiB (--disk-watermark)", free/mib, watermark/mib)
 	switch {
 	case free < watermark:
-		return New("disk space", Problem, "%s: make room", text)
+		return New("disk space", Problem, "%s: free disk space", text)
 	case free < 2*watermark:
 		return New("disk space", Warning, "%s: free disk space soon", text)
 	}
