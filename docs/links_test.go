@@ -132,7 +132,7 @@ func helpTexts(t *testing.T) string {
 	var all strings.Builder
 	all.WriteString("coxswain_export\n")                                                   // the first field in a file of cox export
 	all.WriteString("--rm --detach --wait --from-file --server-side --retry --max-time\n") // of docker, kubectl and curl
-	all.WriteString("--for\n")                                                             // of kubectl wait
+	all.WriteString("--for --now\n")                                                       // of kubectl wait and systemctl
 	help := func(program string, args ...string) string {
 		out, err := exec.Command(programs+"/"+program, args...).CombinedOutput()
 		if err != nil {
@@ -142,10 +142,12 @@ func helpTexts(t *testing.T) string {
 		return string(out)
 	}
 	help("coxswain", "help")
-	for _, command := range []string{"serve", "health", "check", "config", "reload", "members", "backup", "restore", "import", "tls", "version"} {
+	for _, command := range []string{"serve", "health", "check", "config", "reload", "members", "backup", "restore", "import", "zookeeper", "tls", "version"} {
 		help("coxswain", "help", command)
 	}
 	help("coxswain", "members", "recover", "--help")
+	help("coxswain", "zookeeper", "retire", "--help")
+	help("coxswain", "zookeeper", "hand-back", "--help")
 	help("bench", "--help")
 	help("cox", "help")
 	for line := range strings.Lines(help("cox", "help", "all")) {
