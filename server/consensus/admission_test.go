@@ -13,6 +13,7 @@ import (
 func TestWhenAnAnswerIsFinal(t *testing.T) {
 	machine := newLedger()
 	l := newLog(Config{ReplicaID: 1, Cluster: "c", Report: func() []byte { return nil }}, machine)
+	l.cfg.LeaderRank = func() (rank uint, fit bool) { return }
 	l.dir = new(dataDir)
 	removed := map[uint64]struct{}{5: {}}
 	members := map[uint64]string{1: "a:1", 4: "d:1"}

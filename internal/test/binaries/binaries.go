@@ -1,4 +1,3 @@
-// Package binaries builds this module's commands for tests.
 package binaries
 
 import (

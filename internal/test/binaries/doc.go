@@ -1,0 +1,2 @@
+// Package binaries builds this module's commands for tests.
+package binaries
