@@ -89,11 +89,18 @@ func (c *Contention) charge(a *activity, now time.Duration, cost int, busiest *i
 
 func (c *Contention) decay(now time.Duration) {
 	halvings := (now - c.decayed) / halfLife
-	c.busiestSession, c.busiestTenant, c.decayed = c.busiestSession>>halvings, c.busiestTenant>>halvings, now
+	c.busiestSession, c.busiestTenant, c.decayed = 0, 0, now
 	age := func(a *activity) (idle bool) {
 		a.load >>= halvings
 		idle = now-a.last > activeFor
 		c.setLight(a, a.light && !idle)
+		switch {
+		case idle: // its load is forgotten with it, or it would contend with its own past
+		case a.namespace != nil:
+			c.busiestSession = max(c.busiestSession, a.load)
+		default:
+			c.busiestTenant = max(c.busiestTenant, a.load)
+		}
 		return idle
 	}
 	maps.DeleteFunc(c.sessions, func(_ session.ID, a *activity) bool { return age(a) })

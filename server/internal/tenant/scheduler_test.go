@@ -168,3 +168,14 @@ func BenchmarkUncontendedWrite(b *testing.B) {
 		}
 	}
 }
+
+func TestContentionIgnoresLoneTenantAfterPause(t *testing.T) {
+	for _, namespace := range []string{"", "ads"} {
+		var c Contention
+		namespaceOf := func(session.ID) string { return namespace }
+		c.Observe(0, 1, 1000, namespaceOf)
+		if c.Observe(activeFor+halfLife, 1, 1, namespaceOf); c.Present() {
+			t.Errorf("a lone tenant of namespace %q contends with itself", namespace)
+		}
+	}
+}
