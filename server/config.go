@@ -137,6 +137,8 @@ type Config struct {
 	Clock Clock
 	// DialRaft dials other servers, beneath TLS (default TCP). See package servertest.
 	DialRaft func(ctx context.Context, network, addr string) (net.Conn, error)
+	// ListenRaft opens the Raft port, beneath TLS (default net.Listen).
+	ListenRaft func(network, addr string) (net.Listener, error)
 	// Listen opens the client ports (default net.Listen).
 	Listen func(network, addr string) (net.Listener, error)
 	// OpenLog opens the replicated log (default consensus.Open). The log may apply entries to m
@@ -259,7 +261,7 @@ func (c *Config) ofLog() consensus.Config {
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
 		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries,
 		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), Release: c.release(),
-		Interrupt: c.Interrupt, Dial: c.DialRaft, Log: *c.Log,
+		Interrupt: c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
 	}
 }
 

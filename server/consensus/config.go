@@ -95,6 +95,8 @@ type Config struct {
 	Report func() []byte
 	// Dial connects to peers, beneath TLS (default: TCP with keep-alive).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Listen opens the Raft port, beneath TLS (default: net.Listen).
+	Listen func(network, addr string) (net.Listener, error)
 	// Log receives log messages. Dragonboat's logger is global, so its messages go to the most
 	// recently opened log.
 	Log zerolog.Logger
@@ -126,6 +128,9 @@ func (c Config) complete() (Config, error) {
 	c.Cluster = cmp.Or(c.Cluster, "coxswain")
 	c.Tick = cmp.Or(c.Tick, tickDefault)
 	c.Release = peerquery.ReleaseName(c.Release)
+	if c.Listen == nil {
+		c.Listen = net.Listen
+	}
 	if c.Level == nil {
 		c.Level = func() uint64 { return 1 }
 	}

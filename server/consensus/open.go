@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
@@ -158,7 +157,7 @@ func (l *Log) open() error {
 		l.credentials = creds
 		l.stats.set.NewGauge(string(metric.TLSCertificateNotAfterSeconds.With("port", "raft")), func() float64 { return float64(creds.NotAfter().Unix()) })
 	}
-	listener, err := net.Listen("tcp", l.cfg.ListenAddr)
+	listener, err := l.cfg.Listen("tcp", l.cfg.ListenAddr)
 	if err != nil {
 		return &Refusal{Reason: ReasonPort, Detail: fmt.Sprintf("raft port %s cannot be opened: "+
 			"stop the program that uses it, or correct the address, which must be one of this host", l.cfg.ListenAddr), Err: err}

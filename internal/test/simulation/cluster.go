@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/modellog"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
@@ -22,7 +22,7 @@ import (
 // at a time: the nemesis, and who waits for it.
 type cluster struct {
 	model *modellog.Cluster
-	net   *network
+	net   *memnet.Network
 	trace *trace
 	truth *truth
 	nodes []*node
@@ -49,8 +49,10 @@ var calm = modellog.Rates{Delay: 2 * time.Millisecond, Election: 200 * time.Mill
 func newCluster(rng *rand.Rand, n int, tr *trace) (*cluster, error) {
 	c := &cluster{
 		model: modellog.New(rand.New(rand.NewPCG(rng.Uint64(), 1)), n, calm),
-		net:   newNetwork(rand.New(rand.NewPCG(rng.Uint64(), 2)), tr), trace: tr, truth: newTruth(),
+		net:   memnet.New(memnet.Config{Rand: rand.New(rand.NewPCG(rng.Uint64(), 2)), Window: windowBytes, Arrived: tr.bytes}),
+		trace: tr, truth: newTruth(),
 	}
+	c.net.SetDelay(wireDelay)
 	c.truth.expires, c.truth.broken = c.noneBelieves, c.violated
 	for i := range n {
 		c.nodes = append(c.nodes, &node{id: uint64(i + 1), clock: newClock()})
@@ -72,7 +74,10 @@ func (c *cluster) addresses() []string {
 	return all
 }
 
-func (n *node) addr() string     { return fmt.Sprintf("server-%d:7181", n.id) }
+func clientHost(i int) string { return fmt.Sprintf("client-%d", i) }
+
+func (n *node) host() string     { return fmt.Sprintf("server-%d", n.id) }
+func (n *node) addr() string     { return n.host() + ":7181" }
 func (n *node) raftAddr() string { return fmt.Sprintf("127.0.0.1:%d", 7280+n.id) }
 
 // start starts a server that is down. It serves when the log says so, nobody waits for that.
@@ -85,7 +90,7 @@ func (c *cluster) start(n *node) error {
 		DataDir: os.TempDir(), // nothing is written there: its free space is measured
 		ID:      n.id, ClientAddr: n.addr(), RaftAddr: n.raftAddr(), Members: members,
 		DiskWatermark: 1, Clock: n.clock,
-		Listen: func(_, at string) (net.Listener, error) { return c.net.listen(n.id, at), nil },
+		Listen: c.net.Host(n.host()).Listen,
 		OpenLog: func(cfg consensus.Config, m consensus.Machine) (server.Log, error) {
 			l, err := c.model.Open(cfg, &witness{Machine: m, node: n, truth: c.truth, trace: c.trace})
 			if err != nil {
@@ -108,7 +113,7 @@ func (c *cluster) start(n *node) error {
 func (c *cluster) crash(n *node) {
 	c.trace.note("crash", n.id)
 	c.model.Crash(n.id)
-	c.net.cut(func(_ int, server uint64) bool { return server == n.id })
+	c.net.Cut(func(p memnet.Path) bool { return p.To == n.host() })
 	c.stop(n)
 }
 
@@ -131,15 +136,8 @@ func (c *cluster) drain(n *node) {
 // dial opens a session of client i, which the truth then watches over.
 func (c *cluster) dial(ctx context.Context, i int, cfg client.Config) (*client.Client, error) {
 	cfg.Servers = c.addresses()
-	cfg.Name = fmt.Sprintf("client-%d", i)
-	cfg.DialContext = func(ctx context.Context, _, at string) (net.Conn, error) {
-		for _, n := range c.nodes {
-			if n.addr() == at {
-				return c.net.dial(ctx, i, n.id, at)
-			}
-		}
-		return nil, fmt.Errorf("there is no server at %s", at)
-	}
+	cfg.Name = clientHost(i)
+	cfg.DialContext = c.net.Host(cfg.Name).Dial
 	cl, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err
@@ -190,5 +188,5 @@ func (c *cluster) close() {
 		}
 	}
 	c.model.Close()
-	c.net.close()
+	c.net.Close()
 }

@@ -1,6 +1,10 @@
 package simulation
 
-import "time"
+import (
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/memnet"
+)
 
 // fault is a kind of fault.
 type fault int
@@ -101,8 +105,8 @@ func (m *nemesis) inflict(kind fault) {
 		m.c.model.SetRates(bad)
 		m.later(lasts, func() { m.c.model.SetRates(calm) })
 	case slowWire:
-		m.c.net.setDelay(wireDelayBad)
-		m.later(lasts, func() { m.c.net.setDelay(wireDelay) })
+		m.c.net.SetDelay(wireDelayBad)
+		m.later(lasts, func() { m.c.net.SetDelay(wireDelay) })
 	case drift:
 		n.clock.setRate(1 + driftMax*(2*m.rng.Float64()-1))
 	case leap:
@@ -160,11 +164,11 @@ func (m *nemesis) reset(n *node) {
 	client := m.client()
 	switch m.rng.IntN(3) {
 	case 0:
-		m.c.net.cut(func(int, uint64) bool { return true })
+		m.c.net.Cut(func(memnet.Path) bool { return true })
 	case 1:
-		m.c.net.cut(func(_ int, server uint64) bool { return server == n.id })
+		m.c.net.Cut(func(p memnet.Path) bool { return p.To == n.host() })
 	default:
-		m.c.net.cut(func(i int, _ uint64) bool { return i == client })
+		m.c.net.Cut(func(p memnet.Path) bool { return p.From == clientHost(client) })
 	}
 }
 

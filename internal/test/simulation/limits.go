@@ -13,8 +13,6 @@ const (
 	wireDelay = time.Millisecond
 	// wireDelayBad is the mean while the network is slow: about as long as an election.
 	wireDelayBad = 100 * time.Millisecond
-	// redialEvery is how often a connection is tried whose partner cannot be reached.
-	redialEvery = 200 * time.Millisecond
 	// windowBytes is what the buffers of both sides and the way between them hold, in one direction. Small, so that full ones
 	// occur.
 	windowBytes = 64 << 10

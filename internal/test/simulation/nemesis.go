@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/memnet"
 )
 
 // nemesis breaks things at random and mends them again, one thing after another in one goroutine, several broken at a time.
@@ -15,7 +17,7 @@ type nemesis struct {
 
 	repairs []repair
 	blocks  map[[2]uint64]int // of the log's messages: how many faults block them
-	stalls  map[path]int
+	stalls  map[memnet.Path]int
 	counts  [faultKinds]int
 	err     error // a server could not be started
 
@@ -30,7 +32,7 @@ type repair struct {
 }
 
 func newNemesis(rng *rand.Rand, c *cluster, clients int) *nemesis {
-	return &nemesis{c: c, rng: rng, clients: clients, blocks: map[[2]uint64]int{}, stalls: map[path]int{}}
+	return &nemesis{c: c, rng: rng, clients: clients, blocks: map[[2]uint64]int{}, stalls: map[memnet.Path]int{}}
 }
 
 // run makes faults until ctx ends, and then mends everything.
@@ -66,7 +68,7 @@ func (m *nemesis) heal() {
 	m.c.trace.note("heal")
 	m.c.model.Heal()
 	m.c.model.SetRates(calm)
-	m.c.net.setDelay(wireDelay)
+	m.c.net.SetDelay(wireDelay)
 	for _, n := range m.c.nodes {
 		n.clock.setRate(1)
 		n.lag.Store(0)
@@ -133,39 +135,39 @@ func (m *nemesis) block(lasts time.Duration, pairs ...[2]uint64) {
 }
 
 // stall keeps bytes of clients from arriving for a while.
-func (m *nemesis) stall(lasts time.Duration, paths ...path) {
+func (m *nemesis) stall(lasts time.Duration, paths ...memnet.Path) {
 	m.hold(paths)
 	m.later(lasts, func() { m.letGo(paths) })
 }
 
-func (m *nemesis) hold(paths []path) {
+func (m *nemesis) hold(paths []memnet.Path) {
 	for _, p := range paths {
 		m.stalls[p]++
-		m.c.net.stall(p)
+		m.c.net.Stall(p)
 	}
 }
 
-func (m *nemesis) letGo(paths []path) {
+func (m *nemesis) letGo(paths []memnet.Path) {
 	for _, p := range paths {
 		if m.stalls[p]--; m.stalls[p] == 0 {
-			m.c.net.release(p)
+			m.c.net.Release(p)
 		}
 	}
 }
 
 // paths returns both directions, or one, between clients and servers; 0 and -1 mean all.
-func (m *nemesis) paths(client int, server uint64, up, down bool) []path {
-	var all []path
+func (m *nemesis) paths(client int, server uint64, up, down bool) []memnet.Path {
+	var all []memnet.Path
 	for i := range m.clients {
 		for _, n := range m.c.nodes {
 			if client >= 0 && i != client || server != 0 && n.id != server {
 				continue
 			}
 			if up {
-				all = append(all, path{i, n.id, true})
+				all = append(all, memnet.Path{From: clientHost(i), To: n.host()})
 			}
 			if down {
-				all = append(all, path{i, n.id, false})
+				all = append(all, memnet.Path{From: n.host(), To: clientHost(i)})
 			}
 		}
 	}
