@@ -16,7 +16,13 @@ import (
 var start = time.Now()
 
 // Now returns the time since the process started. It takes half as long as [time.Now].
-func Now() time.Duration { return time.Since(start) }
+func Now() time.Duration {
+	if d := time.Since(start); d >= 0 {
+		return d
+	}
+	// The clock of a testing/synctest bubble starts in 2000. Rate limits need a positive time.
+	return time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC))
+}
 
 // Requests are the answered requests of a server and what took their time. The zero value is ready for use by any goroutine.
 type Requests struct {

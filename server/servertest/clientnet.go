@@ -1,6 +1,7 @@
 package servertest
 
 import (
+	"context"
 	"net"
 	"slices"
 	"sync"
@@ -11,6 +12,8 @@ import (
 
 // clientNet simulates the network between clients and servers, with one front per server.
 type clientNet struct {
+	host host
+
 	mu      sync.Mutex
 	changed chan struct{} // closed at the next change of the fields below
 	fronts  []*front
@@ -40,8 +43,16 @@ type drop struct {
 	done    chan struct{}    // closed when the reply was dropped
 }
 
-func newClientNet() *clientNet {
-	return &clientNet{changed: make(chan struct{}), held: map[client.SessionID]bool{}}
+func newClientNet(h host) *clientNet {
+	return &clientNet{host: h, changed: make(chan struct{}), held: map[client.SessionID]bool{}}
+}
+
+// dialer returns nil for real sockets, so that clients keep their default, which resolves names.
+func (n *clientNet) dialer() func(ctx context.Context, network, addr string) (net.Conn, error) {
+	if n.host == (machine{}) {
+		return nil
+	}
+	return n.host.Dial
 }
 
 func (n *clientNet) addFront(addr string) {
@@ -59,7 +70,7 @@ func (n *clientNet) change(f func()) {
 
 // open accepts connections for the server at backend.
 func (f *front) open(backend string) error {
-	listener, err := net.Listen("tcp", f.addr)
+	listener, err := f.net.host.Listen("tcp", f.addr)
 	if err != nil {
 		return err
 	}
@@ -123,7 +134,7 @@ func (f *front) admit(socket net.Conn) {
 	f.net.mu.Lock()
 	backend := f.backend
 	f.net.mu.Unlock()
-	upstream, err := net.Dial("tcp", backend)
+	upstream, err := f.net.host.Dial(context.Background(), "tcp", backend)
 	if err != nil {
 		socket.Close()
 		return

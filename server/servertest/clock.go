@@ -1,9 +1,11 @@
 package servertest
 
 import (
+	"context"
 	"sync"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/session"
 )
@@ -126,6 +128,13 @@ func (c *Cluster) healthy() map[int]*server.Server {
 	return healthy
 }
 
+// awaitBriefly waits until done returns true, but at most settleTimeout.
+func awaitBriefly(done func() bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	defer cancel()
+	_ = poll.Wait(ctx, done) // the clock advances anyway
+}
+
 // settle waits until the healthy servers agree on a healthy leader and have applied all their
 // proposals.
 func (c *Cluster) settle() {
@@ -134,7 +143,7 @@ func (c *Cluster) settle() {
 	for i, s := range healthy {
 		made[i], _ = s.Proposals()
 	}
-	until(settleTimeout, func() bool {
+	awaitBriefly(func() bool {
 		leader := 0
 		for i, s := range healthy {
 			l := int(s.Status().Leader)
@@ -157,7 +166,7 @@ func (c *Cluster) converge() {
 			newest = st
 		}
 	}
-	until(settleTimeout, func() bool {
+	awaitBriefly(func() bool {
 		for _, s := range healthy {
 			if st := s.Status(); st.Zxid < newest.Zxid || st.ClockMS < newest.ClockMS {
 				return false

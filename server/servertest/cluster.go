@@ -2,6 +2,7 @@ package servertest
 
 import (
 	"context"
+	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,6 +13,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server"
 )
@@ -29,9 +33,20 @@ type Cluster struct {
 	servers []*server.Server // nil if stopped
 }
 
-// tickAlone is the tick interval of a single-server cluster, which cannot lose leadership however
-// slowly it runs.
-const tickAlone = 20 * time.Millisecond
+// A host opens sockets, real or in memory.
+type host interface {
+	Listen(network, addr string) (net.Listener, error)
+	Dial(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// machine is the host of real sockets.
+type machine struct{}
+
+func (machine) Listen(network, addr string) (net.Listener, error) { return net.Listen(network, addr) }
+
+func (machine) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, addr)
+}
 
 // An Option modifies each server's configuration before the server starts.
 type Option func(*server.Config)
@@ -45,27 +60,44 @@ func WithNewestLevel() Option { return func(c *server.Config) { c.NewestLevel = 
 // the test ends.
 func Start(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, servers: make([]*server.Server, n), between: newServerNet(n), clients: newClientNet()}
-	dir := t.TempDir()
-	log := zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.WarnLevel)
-	members := map[uint64]string{}
-	unit := tick
-	if n == 1 {
-		unit = tickAlone
-	}
 	addrs, err := ports.Free(2 * n)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, addr := range addrs {
-		if i%2 == 0 {
-			c.configs = append(c.configs, server.Config{
-				DataDir: filepath.Join(dir, strconv.Itoa(i/2+1)), ID: uint64(i/2 + 1), ClientAddr: addr, Tick: unit, Log: &log, Members: members,
-			})
-			continue
-		}
-		c.configs[i/2].RaftAddr = addr
-		members[uint64(i/2+1)] = addr
+	return startAt(t, addrs, newServerNet(n, nil), newClientNet(machine{}), options)
+}
+
+// StartVirtual is like [Start] for a test that runs in a [testing/synctest] bubble. The cluster uses
+// the bubble's clock and an in-memory network, so waiting for a timeout takes almost no real time.
+// Connect with [Cluster.Client] or [Cluster.DialContext].
+func StartVirtual(t testing.TB, n int, options ...Option) *Cluster {
+	t.Helper()
+	var addrs []string
+	for i := range n {
+		addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(7181+10*i), "127.0.0.1:"+strconv.Itoa(7182+10*i))
+	}
+	memory := memnet.New(memnet.Config{})
+	between, clients := newServerNet(n, memory), newClientNet(memory.Host("clients"))
+	virtual := func(c *server.Config) {
+		c.Clock, c.Listen, c.ListenRaft = bubble.Clock{Start: time.Now()}, clients.host.Listen, between.host(int(c.ID)-1).Listen
+	}
+	return startAt(t, addrs, between, clients, append([]Option{virtual}, options...))
+}
+
+// startAt starts a cluster. addrs holds each server's client address followed by its Raft address.
+func startAt(t testing.TB, addrs []string, between *serverNet, clients *clientNet, options []Option) *Cluster {
+	t.Helper()
+	n := len(addrs) / 2
+	c := &Cluster{t: t, servers: make([]*server.Server, n), between: between, clients: clients}
+	dir := t.TempDir()
+	log := zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.WarnLevel)
+	members := map[uint64]string{}
+	for i := range n {
+		id := uint64(i + 1)
+		members[id] = addrs[2*i+1]
+		c.configs = append(c.configs, server.Config{
+			DataDir: filepath.Join(dir, strconv.Itoa(i+1)), ID: id, ClientAddr: addrs[2*i], RaftAddr: members[id], Log: &log, Members: members,
+		})
 	}
 	for i := range c.configs {
 		for _, o := range options {
@@ -126,11 +158,17 @@ func (c *Cluster) Addrs() []string {
 	return addrs
 }
 
+// DialContext connects to an address of the cluster. A client of a cluster started with
+// [StartVirtual] needs it as [client.Config].DialContext.
+func (c *Cluster) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
+	return c.clients.host.Dial(ctx, network, addr)
+}
+
 // Client returns a client connected to the cluster. The change functions, if any, modify its
 // configuration before it dials. The client is closed when t ends.
 func (c *Cluster) Client(t testing.TB, change ...func(*client.Config)) *client.Client {
 	t.Helper()
-	config := client.Config{Servers: c.Addrs(), Name: t.Name()}
+	config := client.Config{Servers: c.Addrs(), Name: t.Name(), DialContext: c.clients.dialer()}
 	for _, f := range change {
 		f(&config)
 	}
@@ -264,24 +302,6 @@ func (c *Cluster) reachesMajority(i int) bool {
 // wait polls ask until it reports true, and fails the test after readyTimeout.
 func wait[T any](t testing.TB, ask func() (T, bool)) (answer T) {
 	t.Helper()
-	if !until(readyTimeout, func() (ok bool) { answer, ok = ask(); return ok }) {
-		t.Fatalf("the cluster has not reached the expected state within %v", readyTimeout)
-	}
+	poll.Within(t, readyTimeout, "the expected cluster state", func() (ok bool) { answer, ok = ask(); return ok })
 	return answer
-}
-
-// until calls ask until it returns true. It returns false if that takes longer than limit.
-func until(limit time.Duration, ask func() bool) bool {
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	ticker := time.NewTicker(lookEvery)
-	defer ticker.Stop()
-	for !ask() {
-		select {
-		case <-ticker.C:
-		case <-deadline.C:
-			return false
-		}
-	}
-	return true
 }

@@ -48,8 +48,8 @@
 // # Invariants
 //
 //   - Start returns once all servers are ready.
-//   - Servers store their data in the test's temporary directory and communicate over loopback. A
-//     restarted server keeps its data.
+//   - Servers store their data in the test's temporary directory and communicate over loopback, or
+//     in memory if started with StartVirtual. A restarted server keeps its data.
 //   - Data stalled by a fault is neither modified nor reordered. It is delivered when the fault is
 //     lifted, unless the connection has been closed.
 //   - A fault is in effect by the time its method returns, although data already in kernel buffers
@@ -59,8 +59,23 @@
 //
 // # Time
 //
-// By default a cluster runs in real time, so testing an expiry takes the full timeout. With
-// [WithManualClock] the test controls the clock; see [Cluster.Advance].
+// By default a cluster runs in real time, so testing an expiry takes the full timeout.
+// [StartVirtual] runs it in a [testing/synctest] bubble instead, where time jumps ahead whenever all
+// goroutines wait. Servers, clients and the code under test share that clock, so an expiry takes
+// milliseconds and a busy machine causes no timeouts.
+//
+//	synctest.Test(t, func(t *testing.T) {
+//		cluster := servertest.StartVirtual(t, 3)
+//		worker := cluster.Client(t)
+//		startWorker(t, worker) // the code under test
+//		cluster.HoldSession(worker.Session().ID)
+//		time.Sleep(2 * worker.Session().Timeout) // the session expires and its ephemeral nodes are deleted
+//		…
+//	})
+//
+// A goroutine that waits for a real socket or a process stops the bubble's clock. For code that must
+// do so, use [Start] with [WithManualClock], which controls only the servers' clock; see
+// [Cluster.Advance].
 //
 // # Concurrency
 //

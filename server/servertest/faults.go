@@ -161,7 +161,7 @@ func (c *Cluster) ExpireSession(id client.SessionID) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
-	operator, err := client.Dial(ctx, client.Config{Servers: c.Addrs(), Name: "servertest"})
+	operator, err := client.Dial(ctx, client.Config{Servers: c.Addrs(), Name: "servertest", DialContext: c.DialContext})
 	if err != nil {
 		c.t.Fatal(err)
 	}

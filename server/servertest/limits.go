@@ -10,9 +10,6 @@ const (
 	// closeTimeout is how long a client may take to close its session at the end of a test.
 	closeTimeout = 10 * time.Second
 
-	// lookEvery is the polling interval used when waiting for a condition.
-	lookEvery = time.Millisecond
-
 	// drainTimeout is how long a server may take to drain.
 	drainTimeout = 20 * time.Second
 

@@ -5,15 +5,22 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/memnet"
 )
 
 // serverNet simulates the network between the servers' Raft ports. A fault stalls a connection
 // without losing data, like TCP under packet loss. The connection resumes when the fault is lifted,
 // unless either end has closed it.
 type serverNet struct {
+	// memory is nil for real sockets, which are stalled by links. In a bubble it stalls connections
+	// itself: a link blocks writes, and a server that writes under a mutex would stop the clock.
+	memory *memnet.Network
+
 	mu      sync.Mutex
 	changed chan struct{}  // closed at the next change of the fields below
 	index   map[string]int // of the server with that raft address
@@ -27,11 +34,19 @@ type serverNet struct {
 // way is a direction between two servers.
 type way struct{ from, to int }
 
-func newServerNet(n int) *serverNet {
+func newServerNet(n int, memory *memnet.Network) *serverNet {
 	return &serverNet{
-		changed: make(chan struct{}), index: map[string]int{}, group: make([]int, n), blocked: map[way]bool{},
+		memory: memory, changed: make(chan struct{}), index: map[string]int{}, group: make([]int, n), blocked: map[way]bool{},
 		paused: make([]bool, n), dead: make([]bool, n), links: map[*link]struct{}{},
 	}
+}
+
+// host returns the host of server i.
+func (n *serverNet) host(i int) host {
+	if n.memory == nil {
+		return machine{}
+	}
+	return n.memory.Host(strconv.Itoa(i))
 }
 
 // change runs f with mu held and wakes all goroutines waiting on changed.
@@ -39,6 +54,15 @@ func (n *serverNet) change(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
+	for from := 0; n.memory != nil && from < len(n.group); from++ {
+		for to := range n.group {
+			if p := (memnet.Path{From: strconv.Itoa(from), To: strconv.Itoa(to)}); n.open(way{from, to}) {
+				n.memory.Release(p)
+			} else {
+				n.memory.Stall(p)
+			}
+		}
+	}
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
@@ -99,13 +123,13 @@ func (n *serverNet) dialFrom(from int) func(ctx context.Context, network, addr s
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		to, known := n.index[addr]
 		if !known {
-			return new(net.Dialer).DialContext(ctx, network, addr)
+			return n.host(from).Dial(ctx, network, addr)
 		}
 		w := way{from, to}
 		if err := n.await(ctx, w, time.Time{}, nil); err != nil {
 			return nil, fmt.Errorf("dial %s: %w", addr, err)
 		}
-		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		conn, err := n.host(from).Dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -114,6 +138,9 @@ func (n *serverNet) dialFrom(from int) func(ctx context.Context, network, addr s
 		if n.dead[from] || n.dead[to] {
 			conn.Close()
 			return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
+		}
+		if n.memory != nil {
+			return conn, nil
 		}
 		l := &link{Conn: conn, net: n, way: w, closed: make(chan struct{})}
 		n.links[l] = struct{}{}
@@ -126,6 +153,9 @@ func (n *serverNet) kill(i int) {
 	var cut []*link
 	n.change(func() {
 		n.dead[i] = true
+		if name := strconv.Itoa(i); n.memory != nil {
+			n.memory.Cut(func(p memnet.Path) bool { return p.From == name || p.To == name })
+		}
 		for l := range n.links {
 			if l.way.from == i || l.way.to == i {
 				cut = append(cut, l)
