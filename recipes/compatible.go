@@ -38,6 +38,7 @@ func ParseLibrary(name string) (Library, error) {
 // CompatibleWith makes the lock's holders and waiters visible to a ZooKeeper library. Each
 // contender creates a second ephemeral node, named as the library expects, in the same transaction.
 // After [WriteHold.Downgrade] the library still sees a writer, and it ignores [LockDelay].
+// For [Kazoo], a missing path is created as a persistent node rather than a container.
 func CompatibleWith(library Library) LockOption {
 	return func(s *lockSettings) { s.library = library }
 }

@@ -83,11 +83,15 @@ func createContenders(ctx context.Context, commit CommitFunc, lines []string, pr
 			prefixes = append(prefixes, alias)
 		}
 	}
+	parents := client.ContainerParents()
+	if library == Kazoo { // each kazoo Lock creates the path only once, and fails if it disappears
+		parents = client.Parents()
+	}
 	perLine := len(prefixes) + 1
 	ops := make([]client.Op, 0, perLine*len(lines))
 	for _, line := range lines {
 		for _, prefix := range prefixes {
-			ops = append(ops, client.CreateOp(nodepath.Join(line, prefix), data, client.Ephemeral(), client.Sequential(), client.ContainerParents()))
+			ops = append(ops, client.CreateOp(nodepath.Join(line, prefix), data, client.Ephemeral(), client.Sequential(), parents))
 		}
 		ops = append(ops, client.GetOp(line))
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
-	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -77,6 +76,7 @@ func (r *replica) applyEntry(entry []byte) {
 			r.st.history.AppendACLs(r.st.Zxid(), nodes, int64(r.st.appliedAt))
 		}
 		r.observeLoad(effects)
+		r.containers.Observe(r.st.State, effects)
 		for j := range effects {
 			r.deliver(&effects[j], w)
 		}
@@ -109,6 +109,9 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 	case state.Opened, state.Attached:
 		if e.Code == wire.CodeOK {
 			r.moved(e, w.conn)
+		}
+		if e.Code == wire.CodeOK && e.Kind == state.Attached {
+			r.relogins.Attached(r.st.State, e, r.st.appliedAt)
 		}
 		switch {
 		case w.conn != nil && w.hello:
@@ -189,7 +192,7 @@ func (r *replica) closeRevoked() {
 	if r.st.Level() < state.LevelAccess {
 		return
 	}
-	for _, revoked := range r.auth.revoked(&login.Cluster{Required: r.st.Access().Required(), User: r.st.Access().User}) {
+	for _, revoked := range r.auth.revoked(r.st.users()) {
 		revoked.conn.goodbye(state.RefusalOf(revoked.reason))
 		r.touch(revoked.conn)
 	}

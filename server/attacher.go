@@ -34,9 +34,9 @@ func (a *attacher) propose(c *conn) bool {
 			if !c.policy.derivesPasswords {
 				secret = native.SecretOf(h.Password)
 			}
-			b.Commands.Open(a.opens.Add(1), secret, h.TimeoutMS, h.Name, c.identity)
+			b.Commands.Open(a.opens.Add(1), secret, h.TimeoutMS, h.Name, c.principal.Identity())
 		} else {
-			b.Commands.Attach(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.identity)
+			b.Commands.Attach(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.principal.Identity())
 		}
 		b.Await(&c.writer, waiter{conn: c, hello: true})
 	})

@@ -82,7 +82,9 @@ func (a *auditor) loginFailed(id session.ID, from net.Addr, user string, code wi
 
 // applied records the result of a write.
 func (a *auditor) applied(w *audit.Write, e *state.Effect) {
-	if e.Reply == nil {
+	if e.Replayed {
+		a.file.Replayed(w, e.Reply)
+	} else if e.Reply == nil {
 		a.file.AnsweredBriefly(w, e.Code, e.Zxid, e.Results, e.Failed)
 	} else {
 		a.file.Answered(w, e.Reply)

@@ -9,10 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/clientport"
+	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -53,14 +52,13 @@ type reporter interface {
 // writer goroutine sends: see [sender].
 type conn struct {
 	*backend
-	socket      net.Conn
-	protocol    protocol
-	policy      portPolicy
-	latency     *latency       // nil unless the protocol reports it
-	fixedCaller *access.Caller // the permissions of a [Server.ConnectReader]; otherwise nil
-	writer      proposer.Writer
-	scheduled   tenant.Client
-	member      atomic.Pointer[membership] // never nil; stored by the reader
+	socket    net.Conn
+	protocol  protocol
+	policy    portPolicy
+	latency   *latency            // nil unless the protocol reports it
+	principal principal.Principal // after the handshake, its identity is guarded by mu
+	writer    proposer.Writer
+	scheduled tenant.Client
 
 	welcomed chan struct{} // closed when the handshake has been applied
 	wake     chan struct{} // capacity 1: the writer has work
@@ -77,20 +75,18 @@ type conn struct {
 	request           *wire.Request
 	arrived           time.Duration // of request, by [measure.Now]
 	trace             *wire.Trace   // of request; may be nil
-	audited           *audit.Client // nil without an audit log
 	writeDeferred     bool          // the latest write is waiting to share an entry
 	readingInput      bool          // see panic.go
 	credentialOmitted bool          // the replicated identity does not say which token logged in
 
 	sendingOutput bool // owned by the writer; see panic.go
 
-	// Set by the reader before it proposes the handshake. Afterwards only hello.Attempt and
-	// identity change, under mu.
+	// Set by the reader before it proposes the handshake. Afterwards only hello.Attempt changes,
+	// under mu.
 	hello                wire.Hello
 	helloAt              session.Mono
-	identity             *access.Identity // nil below [state.LevelAccess]
-	serverAssignsAttempt bool             // the client does not number its attach attempts
-	stale                bool             // the client reads without a session
+	serverAssignsAttempt bool // the client does not number its attach attempts
+	stale                bool // the client reads without a session
 
 	mu              sync.Mutex
 	capacity        sync.Cond // signaled when out or queue shrinks
@@ -104,14 +100,12 @@ type conn struct {
 	barrier         barrierState
 	replay          *watch.Replay[*conn] // of a partly served AddWatches
 	withheld        []wire.Event         // hidden events whose one-shot watches must be rearmed
-	caller          *access.Caller       // cached by access
-	callerVersion   uint64
-	stalled         bool // queued reads are waiting for resume
-	closing         bool // out is final; the writer sends it and closes the socket
-	established     bool // the handshake succeeded
-	sawAllWrites    bool // each applied write got a response, and none applies after a reattach
-	watchExempt     bool // see [connWatches.exemptIf]
-	inWatches       bool // see panic.go
+	stalled         bool                 // queued reads are waiting for resume
+	closing         bool                 // out is final; the writer sends it and closes the socket
+	established     bool                 // the handshake succeeded
+	sawAllWrites    bool                 // each applied write got a response, and none applies after a reattach
+	watchExempt     bool                 // see [connWatches.exemptIf]
+	inWatches       bool                 // see panic.go
 }
 
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {
@@ -120,7 +114,6 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
 	c.policy.plaintext = b.config.ClientPlaintext
-	c.member.Store(new(membership))
 	c.protocol = newProtocol(c)
 	c.writer = proposer.Writer{Closed: c.done.Load, Blocked: func(blocked bool) {
 		if c.batchFull.Store(blocked); blocked {

@@ -20,6 +20,19 @@
 //   - resources tracks disk space and memory, and freshness the staleness of the state.
 //   - housekeeper renews the lease and expires sessions; monitor runs the health checks.
 //
+// # Files
+//
+//   - Wiring: server, config, env, listen, inprocess, limits.
+//   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
+//   - Connections: conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
+//     send, watches, events; protocol, with native and zookeeper*.
+//   - Identity: identity, loginpolicy, authenticator, openaccess, audit, tenants. Package principal
+//     holds the identity, permissions and namespace of a connection.
+//   - Timers and health: housekeeper, lease, resources, monitor, status, metrics.
+//   - Operations: backup, restore, survivor, migration.
+//
+// # Locks
+//
 // The lock order is replica.mu (the state lock), then conn.mu, then the lock of one other
 // component. The lease's lock may also be taken under the proposer's.
 //

@@ -63,7 +63,7 @@ func (c *conn) handshake() bool {
 		}
 		return false
 	}
-	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.who().User, c.hello.SessionID == 0) {
+	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0) {
 		return false
 	}
 	if c.hello.SessionID != 0 && c.hello.Attempt == 0 {
@@ -76,7 +76,7 @@ func (c *conn) handshake() bool {
 	if c.done.Load() {
 		return false
 	}
-	c.beginAudit(c.who())
+	c.beginAudit(c.principal.Who())
 	_ = c.socket.SetReadDeadline(time.Time{}) // the session timeout takes over
 	c.frames.SetLimit(wire.FrameMax)
 	return !c.done.Load() // a concurrent close may have set the deadline just cleared
@@ -107,14 +107,14 @@ func (c *conn) reportHealth() {
 
 // welcomeStale completes the handshake of a sessionless client, which needs no quorum.
 func (c *conn) welcomeStale() bool {
-	if !c.checkSessionAllowed() || !c.identify(forStaleReads) || !c.checkUserLimits(c.who().User, false) {
+	if !c.checkSessionAllowed() || !c.identify(forStaleReads) || !c.checkUserLimits(c.principal.Who().User, false) {
 		return false
 	}
 	if c.replica.zxid() == 0 && c.freshness.ageMS() == wire.AgeUnknown {
 		c.disconnect(wire.CodeNoQuorum, "this server has no data yet; try another server")
 		return false
 	}
-	c.beginAudit(c.who())
+	c.beginAudit(c.principal.Who())
 	c.frames.SetLimit(wire.FrameMax)
 	c.hello.TimeoutMS = min(max(c.hello.TimeoutMS, session.MinTimeoutMS), session.MaxTimeoutMS)
 	c.mu.Lock()
@@ -173,12 +173,12 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		c.goodbyeLocked(e.Code, cmp.Or(e.Detail, attachFailure(e)))
 		return
 	}
-	if e.Previous == e.Attempt && st.Level() >= state.LevelPipelined && !st.ActsAs(e.Session, c.who()) {
+	if e.Previous == e.Attempt && st.Level() >= state.LevelPipelined && !st.ActsAs(e.Session, c.principal.Who()) {
 		// Apply took the attach for a duplicate, and kept the previous connection's login.
 		c.goodbyeLocked(wire.CodeLateAttempt, "another login has used this attempt number; use a higher one")
 		return
 	}
-	if c.who().User == "" && st.Access().Required() && !traits.authAfterAttach && c.fixedCaller == nil {
+	if c.principal.Who().User == "" && st.Access().Required() && !traits.authAfterAttach && c.principal.Fixed == nil {
 		c.goodbyeLocked(wire.CodeBusy, "the cluster now requires a login; reconnect")
 		return
 	}

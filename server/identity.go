@@ -2,21 +2,23 @@ package server
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/principal"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
 // identify authenticates the Hello. On failure it closes the connection and returns false.
 func (c *conn) identify(purpose loginPurpose) bool {
 	switch {
-	case c.fixedCaller != nil && purpose != forSession:
+	case c.principal.Fixed != nil && purpose != forSession:
 		return true
-	case c.fixedCaller != nil, c.protocol.traits().authAfterAttach:
+	case c.principal.Fixed != nil, c.protocol.traits().authAfterAttach:
 		purpose = c.optionalLogin()
 	}
 	who, err := c.logIn(login.Attempt{User: c.hello.User, Secret: c.hello.Secret}, purpose)
@@ -25,7 +27,10 @@ func (c *conn) identify(purpose loginPurpose) bool {
 		c.disconnect(state.RefusalOf(err))
 		return false
 	}
-	c.identity = who
+	if who != nil && c.principal.Fixed != nil {
+		who.Super = c.principal.Fixed.Super
+	}
+	c.principal.SetIdentity(who)
 	return true
 }
 
@@ -35,13 +40,13 @@ func (c *conn) logIn(attempt login.Attempt, purpose loginPurpose) (*access.Ident
 	attempt.Certificate = c.certificate()
 	l, err := c.logins.logIn(c.hello.SessionID, c.socket.RemoteAddr(), attempt, purpose)
 	if err == nil && !anonymous(attempt) {
-		err = c.logins.track(c, l)
+		l, err = c.logins.track(c, l)
 	}
 	if err != nil || l.unverified != nil {
 		return nil, err
 	}
 	who := l.Identity
-	who.IDs, who.Super = c.usableIDs(who.IDs), who.Super || c.policy.isSuper(who.IDs)
+	who.IDs, who.Super = principal.UsableIDs(who.IDs, c.replica.level()), who.Super || c.policy.isSuper(who.IDs)
 	if who.User != "" || attempt.Principal != "" {
 		c.counters.Inc(metric.Logins.With("ok"))
 	}
@@ -59,19 +64,13 @@ func (c *conn) optionalLogin() loginPurpose {
 	return forOptionalLogin
 }
 
-// usableIDs drops the identities that ACLs cannot contain at the cluster's feature level.
-func (c *conn) usableIDs(ids []access.ID) []access.ID {
-	strict := c.replica.level() >= state.LevelStrict
-	return slices.DeleteFunc(slices.Clone(ids), func(id access.ID) bool { return !id.Valid(strict) })
-}
-
 // checkUserLimits charges c, and a new session if opensSession is set, to user. At a limit it
 // closes the connection and returns false.
 func (c *conn) checkUserLimits(user string, opensSession bool) bool {
 	if user == "" {
 		return true
 	}
-	c.member.Store(c.tenants.membershipOf(user))
+	c.charge(user)
 	if limit := c.limits.Load().SessionsPerUserMax; limit > 0 && opensSession {
 		var n int
 		c.replica.read(func(st *store) { n = st.SessionsOf(user) })
@@ -88,35 +87,49 @@ func (c *conn) checkUserLimits(user string, opensSession bool) bool {
 	return r == nil
 }
 
+// reportRevoked keeps the session's next connection from carrying on without a login.
+func (c *conn) reportRevoked() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.id != 0 && c.protocol.traits().authAfterAttach {
+		c.replica.relogins.Revoked(c.id, c.attempt, c.principal.Who())
+	}
+}
+
 // beginAudit audits the client's login and all its later writes.
 func (c *conn) beginAudit(who access.Identity) {
 	id, _ := c.session()
-	c.audited = c.audit.loggedIn(id, c.socket.RemoteAddr(), who)
+	c.principal.Audit = c.audit.loggedIn(id, c.socket.RemoteAddr(), who)
+}
+
+// charge charges c's requests to user's home namespace. The caller holds no lock.
+func (c *conn) charge(user string) {
+	c.replica.read(func(st *store) { c.principal.Charge(user, st.State, &c.tenants.Accounts) })
+}
+
+// refreshMembership picks up changed roles and limits. Only the reader calls it.
+func (c *conn) refreshMembership() {
+	if m := c.principal.Membership(); m.Outdated(c.replica.published.accessVersion.Load()) {
+		c.charge(m.User)
+	}
+}
+
+// watchGroup implements [watch.Table].GroupOf.
+func (c *conn) watchGroup() *watch.Group { return c.principal.Membership().WatchGroup(c.watchExempt) }
+
+// countSessionLimit counts e if it rejects c's session at the namespace limit.
+func (c *conn) countSessionLimit(e *state.Effect) {
+	if e.Code == wire.CodeTooMany && e.Detail != "" {
+		c.principal.Membership().Account.Refused(tenant.Sessions)
+	}
 }
 
 // access returns the client's permissions. The caller holds the state lock and c.mu.
-func (c *conn) access() *access.Caller {
-	if c.fixedCaller != nil {
-		return c.fixedCaller
-	}
-	if version := c.replica.locked().AccessVersion(); c.callerVersion != version {
-		c.caller, c.callerVersion = c.replica.locked().CallerOf(c.who()), version
-	}
-	return c.caller
-}
+func (c *conn) access() *access.Caller { return c.principal.Access(c.replica.locked().State) }
 
-// who returns the client's identity, which is zero if it connected below [state.LevelAccess].
-func (c *conn) who() access.Identity {
-	if c.identity == nil {
-		return access.Identity{}
-	}
-	return *c.identity
-}
-
-// lacksLogin reports whether requiring logins locks the client out. The caller holds the state
-// lock.
+// lacksLogin reports whether the client is locked out. The caller holds the state lock.
 func (c *conn) lacksLogin() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.fixedCaller == nil && c.access().User == "" && !c.access().Administrator()
+	return c.principal.LacksLogin(c.replica.locked().State)
 }

@@ -20,8 +20,16 @@ func (s *Server) Connect(from net.Addr, certificate *x509.Certificate) (net.Conn
 // the DNS server. It can read path and its descendants without a login, regardless of their ACLs.
 // It can also read the namespace records and that path in each namespace, but nothing else.
 func (s *Server) ConnectReader(path string) (net.Conn, error) {
-	return s.connect(&net.UnixAddr{Name: "this server", Net: "unix"}, nil, access.NamespacesReader(path))
+	return s.connect(thisServer, nil, access.NamespacesReader(path))
 }
+
+// ConnectAdministrator opens an in-process connection with every permission, for a component that
+// must clean up after a client that has lost its own.
+func (s *Server) ConnectAdministrator() (net.Conn, error) {
+	return s.connect(thisServer, nil, new(access.Table).StrictCaller(access.Identity{Super: true}))
+}
+
+var thisServer = &net.UnixAddr{Name: "this server", Net: "unix"}
 
 func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *access.Caller) (net.Conn, error) {
 	client, socket, err := clientport.Connect(from, certificate)
@@ -29,7 +37,7 @@ func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *a
 		return nil, err
 	}
 	c := newConn(&s.backend, socket, newNativeConn)
-	c.fixedCaller = caller
+	c.principal.Fixed = caller
 	// Close drains before it waits, so no task can start after the wait has begun.
 	if !s.conns.unlessDraining(func() { s.tasks.Go(func() { c.admit()() }) }) {
 		_, _ = client.Close(), socket.Close()

@@ -135,7 +135,7 @@ func TestCertificatesLogIn(t *testing.T) {
 		if w.Code != wire.CodeOK {
 			continue
 		}
-		who := s.conns.bound(w.SessionID).identity
+		who := s.conns.bound(w.SessionID).principal.Identity()
 		if who.User != c.is || who.Super || len(who.IDs) != 2 || who.IDs[1] != (access.ID{Scheme: access.X509, Name: "CN=" + c.certificate}) {
 			t.Errorf("%+v: %+v", c, who)
 		}

@@ -86,7 +86,7 @@ func (m *meter) finishApply(committed time.Duration) {
 		m.requests.Queue.Add(o.Queue)
 		m.requests.Add(w.kind, w.code, o.Took)
 		w.conn.latency.add(o.Took)
-		w.conn.member.Load().account.Served(o.Took)
+		w.conn.principal.Membership().Account.Served(o.Took)
 		if w.trace != nil || m.isSlow(o.Took) {
 			o.Session, _ = w.conn.session()
 			m.describe(w.conn, &w.subject, w.code, o)
@@ -103,7 +103,7 @@ func (m *meter) served(c *conn, r *subject, code wire.Code) {
 	took := measure.Now() - r.arrived
 	m.requests.Add(r.kind, code, took)
 	c.latency.add(took)
-	c.member.Load().account.Served(took)
+	c.principal.Membership().Account.Served(took)
 	if r.trace != nil || m.isSlow(took) {
 		m.describe(c, r, code, measure.Operation{Session: c.id, Took: took})
 	}
@@ -129,8 +129,8 @@ func (m *meter) describe(c *conn, r *subject, code wire.Code, o measure.Operatio
 
 // attribute names the client in o.
 func (c *conn) attribute(o *measure.Operation) {
-	m := c.member.Load()
-	o.Client, o.User, o.Namespace = c.socket.RemoteAddr().String(), m.user, m.namespace.Name
+	m := c.principal.Membership()
+	o.Client, o.User, o.Namespace = c.socket.RemoteAddr().String(), m.User, m.Namespace.Name
 }
 
 // sent records how long a client took to accept output.

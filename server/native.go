@@ -171,7 +171,7 @@ func (c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code w
 		c.out = wire.AppendAge(c.out, c.freshness.ageMS())
 	}
 	c.out, code, complete = c.responder.Respond(c.out, native.View{
-		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.identity,
+		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
 		Capacity: outHighBytes - len(c.out),
 	}, req)
 	return code, complete

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/internal/principal"
+	"github.com/coxswain-io/coxswain/server/internal/reaper"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -32,11 +34,18 @@ func (st *store) stat(path string) (znode.Stat, bool) {
 	return znode.Stat{}, false
 }
 
+// users returns the user database for callers that hold the state lock.
+func (st *store) users() *login.Cluster {
+	return &login.Cluster{Required: st.Access().Required(), User: st.Access().User}
+}
+
 // replica owns the replicated state. It implements consensus.Machine.
 type replica struct {
 	*env
 	applyTargets
 	lockMixes  mixDetector
+	relogins   principal.Relogins
+	containers reaper.Containers
 	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 
 	registered chan struct{} // closed when the state has recorded this boot

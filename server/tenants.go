@@ -21,52 +21,6 @@ type tenants struct {
 	requests *measure.Requests
 }
 
-// membership is an immutable record of whom a connection's requests are charged to.
-type membership struct {
-	user      string
-	namespace access.Namespace // zero if the user has no home
-	account   *tenant.Account  // nil if the user has no home
-	version   uint64           // see [state.State.AccessVersion]
-}
-
-// membershipOf resolves a user's home namespace. The caller holds no lock.
-func (t *tenants) membershipOf(user string) *membership {
-	m := &membership{user: user}
-	t.replica.read(func(st *store) {
-		m.version = st.AccessVersion()
-		if home, ok := st.Access().Home(user); ok {
-			m.namespace, m.account = home, t.Of(home.Name)
-		}
-	})
-	return m
-}
-
-// refreshMembership picks up changed roles and limits. Only the reader calls it.
-func (c *conn) refreshMembership() {
-	if m := c.member.Load(); m.user != "" && m.version != c.replica.published.accessVersion.Load() {
-		c.member.Store(c.tenants.membershipOf(m.user))
-	}
-}
-
-// watchGroup implements [watch.Table].GroupOf.
-func (c *conn) watchGroup() *watch.Group {
-	m := c.member.Load()
-	if m.account == nil {
-		return nil
-	}
-	if m.account.Watches.Max = m.namespace.Watches; c.watchExempt {
-		m.account.Watches.Max = 0
-	}
-	return &m.account.Watches
-}
-
-// countSessionLimit counts e if it rejects c's session at the namespace limit.
-func (c *conn) countSessionLimit(e *state.Effect) {
-	if e.Code == wire.CodeTooMany && e.Detail != "" {
-		c.member.Load().account.Refused(tenant.Sessions)
-	}
-}
-
 // Describe returns the limits and usage of n. The caller holds the state lock.
 func (t *tenants) Describe(st *state.State, n access.Namespace) wire.NamespaceEntry {
 	quota, account := st.Tree().Quota(access.NamespacePath(n.Name)), t.Of(n.Name)

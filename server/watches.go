@@ -84,7 +84,7 @@ func (w connWatches) Add(kind wire.WatchKind, path string) (err error) {
 // guardsOwnNode reports whether a session with a watch limit owns the ephemeral node at path. A
 // holder that cannot watch its node has to give up its lock. The node quota bounds these watches.
 func (w connWatches) guardsOwnNode(path string) bool {
-	if w.c.member.Load().namespace.Watches == 0 {
+	if w.c.principal.Membership().Namespace.Watches == 0 {
 		return false
 	}
 	n := w.c.replica.locked().Tree().Get(path)
@@ -149,7 +149,7 @@ func (w connWatches) countRejection(err error) error {
 	case *watch.Full:
 		w.c.counters.Inc(metric.Refused.With("watches"))
 	case *watch.GroupFull:
-		w.c.member.Load().account.Refused(tenant.Watches)
+		w.c.principal.Membership().Account.Refused(tenant.Watches)
 	}
 	return err
 }

@@ -18,9 +18,18 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// shed returns why a write of the given size must be rejected under overload or a rate limit, or
-// "". Releases are exempt because they free locks and memory.
+// shed is like throttle, and audits a rejection.
 func (c *conn) shed(req *wire.Request, size int) string {
+	reason := c.throttle(req, size)
+	if reason != "" && c.principal.Audit != nil {
+		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, req), wire.CodeThrottled, 0, nil, &znode.Error{})
+	}
+	return reason
+}
+
+// throttle returns why a write of the given size must be rejected under overload or a rate limit,
+// or "". Releases are exempt because they free locks and memory.
+func (c *conn) throttle(req *wire.Request, size int) string {
 	if tenant.Releases(req, size) {
 		return ""
 	}
@@ -28,12 +37,12 @@ func (c *conn) shed(req *wire.Request, size int) string {
 		c.counters.Inc(metric.Refused.With("requests"))
 		return reason
 	}
-	m := c.member.Load()
-	if key := req.Idempotency.Key; key != "" && c.exceedsKeyShare(m.user, key) {
-		return fmt.Sprintf("user %q has too many recent idempotency keys", m.user)
+	m := c.principal.Membership()
+	if key := req.Idempotency.Key; key != "" && c.exceedsKeyShare(m.User, key) {
+		return fmt.Sprintf("user %q has too many recent idempotency keys", m.User)
 	}
-	if m.namespace.WriteRate > 0 && !c.renewsLease(req) {
-		return m.account.Throttle(measure.Now(), m.namespace.WriteRate, operations(req))
+	if m.Namespace.WriteRate > 0 && !c.renewsLease(req) {
+		return m.Account.Throttle(measure.Now(), m.Namespace.WriteRate, operations(req))
 	}
 	return ""
 }
@@ -97,8 +106,8 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	p.scheduled = c.scheduler.Applies(&c.scheduled)
 	c.queue.push(p)
 	c.mu.Unlock()
-	if c.audited != nil && p.rejection == nil && p.identity == nil {
-		w.audit = audit.WriteOf(c.audited, c.request)
+	if c.principal.Audit != nil && p.rejection == nil && p.identity == nil {
+		w.audit = audit.WriteOf(c.principal.Audit, c.request)
 	}
 	if p.scheduled { // entries are frequent under contention, so deferring gains nothing
 		c.schedule(w)
@@ -121,7 +130,7 @@ func (c *conn) canQueueWrite() bool {
 func (c *conn) schedule(w proposal) {
 	w.body = bytes.Clone(w.body)
 	held := c.scheduler.Submit(&c.scheduled, tenant.Write{
-		Namespace: c.member.Load().namespace.Name,
+		Namespace: c.principal.Membership().Namespace.Name,
 		Cost:      tenant.Cost(operations(c.request), len(w.body)+w.cost),
 		Release:   tenant.Releases(c.request, len(w.body)),
 		Propose:   func() { c.propose(&w) },

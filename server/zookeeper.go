@@ -28,7 +28,7 @@ type zookeeperConn struct {
 	lastZxid    znode.Zxid      // from the connect request
 	proven      access.Identity // includes authentication requests in flight
 	exchange    *sasl.Exchange  // nil unless a SASL login is in progress
-	principal   string          // the SASL identity, for the audit log
+	saslName    string          // the SASL identity, for the audit log
 	rejected    bool            // a final error is queued
 	knowsConfig bool            // the client has read or watched /zookeeper/config
 
@@ -61,6 +61,10 @@ func (c *zookeeperConn) readHello(body []byte, err error) bool {
 	c.lingers.Store(true)
 	c.lastZxid, c.hello.LastZxid = c.hello.LastZxid, 0 // checked in appendWelcome
 	if !c.checkMigration() {
+		return false
+	}
+	if c.replica.relogins.LockedOut(c.hello.SessionID) {
+		c.disconnect(wire.CodeAuthFailed, lostLoginDetail)
 		return false
 	}
 	c.hello.Name = "client of ZooKeeper at " + c.socket.RemoteAddr().String()
@@ -103,7 +107,7 @@ func (c *zookeeperConn) appendWelcome(w *wire.Welcome) {
 	} else if c.hello.SessionID != 0 {
 		c.view.Seen = c.port.cursors.resume(c.id, c.replacedAttempt, w.Zxid)
 	}
-	c.proven = c.who()
+	c.proven = c.principal.Who()
 	c.out = c.client.AppendConnected(c.out, w)
 }
 
@@ -203,7 +207,7 @@ func (c *zookeeperConn) appendRejection(xid wire.Xid, r *rejection, form respons
 
 func (c *zookeeperConn) appendWriteResult(p *pending, e *state.Effect) {
 	if p.identity != nil && e.Code == wire.CodeOK {
-		c.identity, c.callerVersion = p.identity, 0
+		c.principal.SetIdentity(p.identity)
 	}
 	c.append(c.client.Wrote(c.out, p.xid, p.form.zookeeper, e))
 }
@@ -214,7 +218,7 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 		c.closeLocked()
 		return wire.CodeOK, true
 	}
-	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.who(), outHighBytes-mark
+	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), outHighBytes-mark
 	complete = c.append(c.client.Answer(c.out, v, req, form.zookeeper))
 	c.advanceCursor()
 	v.State = nil // an idle connection must not retain a replaced state

@@ -12,7 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sasl"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/reaper"
 	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // ZooKeeperConfig configures the ZooKeeper ports. Only TakeOver affects other protocols.
@@ -20,6 +22,10 @@ type ZooKeeperConfig struct {
 	// SessionTimeoutMin and SessionTimeoutMax bound the timeouts of new sessions (default 4 s, as
 	// in ZooKeeper's sample configuration, and 10 minutes).
 	SessionTimeoutMin, SessionTimeoutMax time.Duration
+	// ContainerGrace is how long a container that ZooKeeper clients use outlives its last child
+	// (default 1 minute). ContainerUnused is how long such a container may wait for its first child
+	// (default unlimited; at least 5 minutes). The leader's values apply.
+	ContainerGrace, ContainerUnused time.Duration
 	// ReadOnly serves stale reads without a quorum to clients that request read-only mode.
 	ReadOnly bool
 	// TakeOver rejects sessions of all protocols until the cluster has taken over from ZooKeeper.
@@ -70,8 +76,13 @@ var modernCiphers = []uint16{
 func (z *ZooKeeperConfig) validate(clientTLS consensus.TLSFiles) error {
 	z.SessionTimeoutMin = cmp.Or(z.SessionTimeoutMin, 4*time.Second)
 	z.SessionTimeoutMax = cmp.Or(z.SessionTimeoutMax, sessionTimeoutMax)
+	z.ContainerGrace = cmp.Or(z.ContainerGrace, time.Minute)
 	z.TLS.Key = cmp.Or(z.TLS.Key, z.TLS.Cert)
 	switch {
+	case z.ContainerGrace < 0:
+		return errors.New("--zookeeper-container-grace must be positive")
+	case z.ContainerUnused != 0 && z.ContainerUnused.Milliseconds() < znode.ContainerUnusedMS:
+		return errors.New("--zookeeper-container-unused must be at least 5m, or 0 to keep unused containers")
 	case !slices.IsSorted([]time.Duration{sessionTimeoutMin, z.SessionTimeoutMin, z.SessionTimeoutMax, sessionTimeoutMax}):
 		return fmt.Errorf("want %v <= --zookeeper-min-session-timeout (%v) <= --zookeeper-max-session-timeout (%v) <= %v",
 			sessionTimeoutMin, z.SessionTimeoutMin, z.SessionTimeoutMax, sessionTimeoutMax)
@@ -122,6 +133,14 @@ func (z *ZooKeeperConfig) tlsConfig(credentials *tlsfiles.Credentials, auth tls.
 		}
 		return current, err
 	}}
+}
+
+func (c *Config) containerTiming() reaper.Timing {
+	z := &c.ZooKeeper
+	return reaper.Timing{
+		GraceMS: z.ContainerGrace.Milliseconds(), UnusedMS: z.ContainerUnused.Milliseconds(),
+		ZooKeeperPort: c.ZooKeeperAddr != "" || z.SecureAddr != "",
+	}
 }
 
 // zooKeeperPlaintext reports whether ZooKeeperAddr accepts plaintext even if it has TLS.

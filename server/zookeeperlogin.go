@@ -9,11 +9,14 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/sasl"
+	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/wire"
 )
+
+const lostLoginDetail = "the session's credentials are no longer valid, and the client did not log in again"
 
 // identitiesMax keeps a connection's identity within the 64 fields that log entries allow.
 const identitiesMax = 60
@@ -30,7 +33,11 @@ func (c *zookeeperConn) lacksRequiredLogin() bool {
 func (c *zookeeperConn) addAuth(a zookeeper.Action) bool {
 	name, secret, _ := strings.Cut(string(a.Credentials), ":")
 	return c.extendIdentity(a, zookeeper.DigestIDs(a.Credentials), func() (*access.Identity, error) {
-		return c.logInDigest(name, wire.Secret(secret))
+		who, err := c.logInDigest(name, wire.Secret(secret))
+		if id, _ := c.session(); who == nil && err == nil && name != "" {
+			c.replica.relogins.Failed(id, name)
+		}
+		return who, err
 	})
 }
 
@@ -75,13 +82,18 @@ func (c *zookeeperConn) continueSASL(a zookeeper.Action) bool {
 	case errors.Is(err, sasl.ErrUnavailable):
 		return c.abortLogin(wire.CodeBusy, err.Error())
 	case err != nil:
+		session, _ := c.session()
+		c.replica.relogins.Failed(session, "")
 		return c.rejectLogin(a, err.Error())
 	case name == "":
 		return c.acknowledgeLocally(a)
 	case !id.Valid(true):
 		return c.rejectLogin(a, fmt.Sprintf("SASL name %.64q cannot be used in an ACL", name))
 	}
-	c.exchange, c.principal = nil, id.String()
+	if digest := c.exchange.Password(); digest != nil {
+		c.logins.auth.trackSASL(c.conn, digest)
+	}
+	c.exchange, c.saslName = nil, id.String()
 	return c.extendIdentity(a, []access.ID{id}, func() (*access.Identity, error) {
 		return c.logIn(login.Attempt{Principal: name}, c.optionalLogin())
 	})
@@ -90,7 +102,7 @@ func (c *zookeeperConn) continueSASL(a zookeeper.Action) bool {
 // extendIdentity adds ids to the client's identity, along with the user that logIn returns, if any.
 func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logIn func() (*access.Identity, error)) bool {
 	who := c.proven
-	for _, id := range c.usableIDs(ids) {
+	for _, id := range principal.UsableIDs(ids, c.replica.level()) {
 		if !slices.Contains(who.IDs, id) {
 			who.IDs = append(slices.Clip(who.IDs), id)
 		}
@@ -112,13 +124,13 @@ func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logI
 	}
 	who.Super = who.Super || c.policy.isSuper(who.IDs)
 	if audited := who; user != nil || who.Super != c.proven.Super {
-		audited.User = cmp.Or(audited.User, c.principal)
+		audited.User = cmp.Or(audited.User, c.saslName)
 		c.beginAudit(audited)
 	}
 	c.proven = who
 	if c.stale {
 		c.mu.Lock()
-		c.identity, c.callerVersion = &who, 0
+		c.principal.SetIdentity(&who)
 		c.mu.Unlock()
 		return c.acknowledgeLocally(a)
 	}
@@ -143,7 +155,11 @@ func (c *zookeeperConn) abortLogin(code wire.Code, cause string) bool {
 
 func (c *zookeeperConn) rejectLogin(a zookeeper.Action, cause string) bool {
 	id, _ := c.session()
-	c.audit.loginFailed(id, c.socket.RemoteAddr(), "", wire.CodeAuthFailed)
+	var claimed string
+	if c.exchange != nil {
+		claimed = c.exchange.Claimed()
+	}
+	c.audit.loginFailed(id, c.socket.RemoteAddr(), claimed, wire.CodeAuthFailed)
 	return c.rejectAndClose(a, wire.CodeAuthFailed, cause)
 }
 

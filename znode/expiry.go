@@ -87,13 +87,20 @@ type Expiry struct {
 // were created or set, and TTL nodes without children that were not set for their TTL.
 // The size of the tree does not matter.
 func (t *Tree) Expired(clockMS int64, limit int) []Expiry {
+	return t.ExpiredFunc(clockMS, limit, func(Expiry, Kind) bool { return true })
+}
+
+// ExpiredFunc is like Expired, but skips the nodes for which include returns false.
+func (t *Tree) ExpiredFunc(clockMS int64, limit int, include func(Expiry, Kind) bool) []Expiry {
 	var due []Expiry
 	t.deadlines.set.Scan(func(d deadline) bool {
 		if len(due) >= limit || d.lastMS >= clockMS {
 			return false
 		}
 		n := d.at.node
-		due = append(due, Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.created})
+		if e := (Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.created}); include(e, n.Kind()) {
+			due = append(due, e)
+		}
 		return true
 	})
 	slices.SortFunc(due, func(a, b Expiry) int {

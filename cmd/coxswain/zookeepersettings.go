@@ -31,6 +31,10 @@ func (o *options) zooKeeperSettings() []setting {
 			"shortest session timeout for ZooKeeper clients, a `TIME` of at least 1s"),
 		fixed("zookeeper-max-session-timeout", &z.SessionTimeoutMax, usertext.Duration, "10m",
 			"longest session timeout for ZooKeeper clients, a `TIME` of at most 10m"),
+		fixed("zookeeper-container-grace", &z.ContainerGrace, usertext.Duration, "1m",
+			"keep the containers of ZooKeeper clients for this `TIME` after their last child is deleted"),
+		fixed("zookeeper-container-unused", &z.ContainerUnused, usertext.Duration, "0s",
+			"delete ZooKeeper clients' containers that get no child within this `TIME`, at least 5m; 0s keeps them"),
 		boolean("zookeeper-read-only", &z.ReadOnly,
 			"without a quorum, serve stale reads to ZooKeeper clients that request read-only mode"),
 

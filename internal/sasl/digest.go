@@ -24,6 +24,7 @@ const (
 type digestExchange struct {
 	passwords map[string]string
 	nonce     string
+	user      string // as claimed by the client
 }
 
 func (e *digestExchange) step(token []byte) (challenge []byte, name string, err error) {
@@ -44,6 +45,7 @@ func (e *digestExchange) step(token []byte) (challenge []byte, name string, err 
 		return nil, "", errors.New("DIGEST-MD5: the response is not for " + digestURI)
 	}
 	user := d["username"]
+	e.user = user
 	password, known := e.passwords[user]
 	// Java hashes Latin-1 where possible, as the RFC requires. kazoo always hashes UTF-8.
 	for _, login := range [][2]string{{latin1(user), latin1(password)}, {user, password}} {

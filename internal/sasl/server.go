@@ -1,11 +1,13 @@
 package sasl
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/sasl/kerberos"
 	"github.com/coxswain-io/coxswain/internal/usertext"
@@ -16,6 +18,9 @@ const tokenBytesMax = 64 << 10
 
 // ErrUnavailable means that the server could not check the credentials. The client should retry.
 var ErrUnavailable = errors.New("SASL is unavailable")
+
+// errNoLogins marks a complete JAAS section whose last user was removed.
+var errNoLogins = errors.New("no logins")
 
 // Server authenticates clients and is safe for concurrent use. It rereads the JAAS file and keytab
 // for each login, so passwords and keys can be rotated without a restart.
@@ -67,7 +72,11 @@ func parseSecrets(data []byte, section string) (*secrets, error) {
 		}
 	}
 	if s.keytab == nil && len(s.passwords) == 0 {
-		return nil, fmt.Errorf("no section %q with user_NAME options or a Krb5LoginModule", section)
+		err := fmt.Errorf("no section %q with user_NAME options or a Krb5LoginModule", section)
+		if len(sections[section]) > 0 {
+			err = fmt.Errorf("%w: %w", errNoLogins, err)
+		}
+		return nil, err
 	}
 	return s, nil
 }
@@ -102,6 +111,7 @@ type Exchange struct {
 	from     netip.Addr
 	step     func(token []byte) (challenge []byte, name string, err error)
 	finished bool
+	digest   *digestExchange // nil for Kerberos
 }
 
 // Begin starts an exchange with the client at from.
@@ -124,6 +134,41 @@ func (e *Exchange) Step(token []byte) (challenge []byte, name string, err error)
 	return e.step(token)
 }
 
+// Claimed returns the unverified user name that a DIGEST-MD5 client sent, or "".
+func (e *Exchange) Claimed() string {
+	if e.digest == nil {
+		return ""
+	}
+	return e.digest.user
+}
+
+// Password identifies the entry of the JAAS file that a client logged in with.
+type Password struct {
+	user string
+	sum  [sha256.Size]byte
+}
+
+// Password returns the entry that a successful exchange used, or nil for Kerberos.
+func (e *Exchange) Password() *Password {
+	if e.digest == nil {
+		return nil
+	}
+	return &Password{e.digest.user, sha256.Sum256([]byte(e.digest.passwords[e.digest.user]))}
+}
+
+// Revocations returns a function that reports whether an entry was changed or removed. It reads the
+// JAAS file at most once. An invalid file revokes nothing, because it may be half written.
+func (s *Server) Revocations() func(*Password) bool {
+	load := sync.OnceValues(s.load)
+	return func(p *Password) bool {
+		current, err := load()
+		if err != nil {
+			return errors.Is(err, errNoLogins)
+		}
+		return sha256.Sum256([]byte(current.passwords[p.user])) != p.sum
+	}
+}
+
 func (e *Exchange) selectMechanism(first []byte) error {
 	secrets, err := e.server.load()
 	switch {
@@ -132,7 +177,8 @@ func (e *Exchange) selectMechanism(first []byte) error {
 	case len(first) == 0 && len(secrets.passwords) == 0:
 		return errors.New("the client uses DIGEST-MD5, but the JAAS file has no user_NAME options")
 	case len(first) == 0:
-		e.step = (&digestExchange{passwords: secrets.passwords}).step
+		e.digest = &digestExchange{passwords: secrets.passwords}
+		e.step = e.digest.step
 		return nil
 	case secrets.keytab == nil:
 		return errors.New("the client does not use DIGEST-MD5, and the JAAS file has no Krb5LoginModule")

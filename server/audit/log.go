@@ -76,8 +76,13 @@ func (l *Log) Close() error {
 func (l *Log) Login(c *Client, result wire.Code) { l.add(record{client: c, result: result}, 100) }
 
 // Answered notes the outcome of a write, which is not changed afterwards.
-func (l *Log) Answered(w *Write, outcome []byte) {
-	l.add(record{client: w.client, write: w, outcome: outcome}, 100+100*(len(w.ops)+len(w.otherwise))+len(outcome))
+func (l *Log) Answered(w *Write, outcome []byte) { l.addWrite(w, outcome, false) }
+
+// Replayed is like Answered for a retry that changed nothing and got the outcome of the original.
+func (l *Log) Replayed(w *Write, outcome []byte) { l.addWrite(w, outcome, true) }
+
+func (l *Log) addWrite(w *Write, outcome []byte, replayed bool) {
+	l.add(record{client: w.client, write: w, outcome: outcome, replayed: replayed}, 100+100*(len(w.ops)+len(w.otherwise))+len(outcome))
 }
 
 // AnsweredBriefly is Answered for a write whose outcome has values instead of an encoded reply: see state.Effect.

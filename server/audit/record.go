@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+	"unicode"
+	"unicode/utf16"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -53,12 +56,13 @@ func operationsOf(ops []znode.Op) []operation {
 
 // record is what a line, or several, are made of: a login, or a write with its outcome.
 type record struct {
-	time    time.Time
-	client  *Client
-	result  wire.Code
-	write   *Write // nil for a login
-	outcome []byte
-	lost    int // or this many records that were lost
+	time     time.Time
+	client   *Client
+	result   wire.Code
+	write    *Write // nil for a login
+	outcome  []byte
+	replayed bool
+	lost     int // or this many records that were lost
 }
 
 // line is one line of the file.
@@ -74,12 +78,13 @@ type line struct {
 	Target    string `json:"target,omitempty"` // the session that was killed
 	ACL       string `json:"acl,omitempty"`    // that the node has from now on
 	Result    string `json:"result"`
-	Zxid      uint64 `json:"zxid,omitempty"` // of the change
+	Zxid      uint64 `json:"zxid,omitempty"`     // of the change
+	Replayed  bool   `json:"replayed,omitempty"` // a retry that changed nothing
 }
 
 // appendTo appends the lines of r.
 func (r *record) appendTo(b *bytes.Buffer) {
-	l := line{Time: r.time.UTC().Format("2006-01-02T15:04:05.000000Z"), User: r.client.User, Super: r.client.Super, Address: r.client.Address, Result: r.result.Name()}
+	l := line{Time: r.time.UTC().Format("2006-01-02T15:04:05.000000Z"), User: r.client.User, Super: r.client.Super, Address: r.client.Address, Result: r.result.Name(), Replayed: r.replayed}
 	if r.client.Session != 0 {
 		l.Session = r.client.Session.String()
 	}
@@ -122,6 +127,9 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte) {
 		return
 	}
 	l.Operation = w.kind.String()
+	if w.kind == wire.RotateToken && l.User != "" {
+		l.Path = nodepath.Join(access.UserRoot, l.User)
+	}
 	if w.target != 0 {
 		l.Target = w.target.String()
 	}
@@ -157,8 +165,26 @@ func (w *Write) carriedOut(reply wire.ServerFrame) (ops []operation, paths []str
 	return ops, paths
 }
 
+// appendTo escapes all characters that could control a terminal or reorder the text around them.
 func (l *line) appendTo(b *bytes.Buffer) {
+	start := b.Len()
 	e := json.NewEncoder(b)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(l) // neither strings and numbers nor a buffer fail
+	if !bytes.ContainsFunc(b.Bytes()[start:], invisible) {
+		return
+	}
+	text := string(b.Bytes()[start:])
+	b.Truncate(start)
+	for _, r := range text {
+		if !invisible(r) {
+			b.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(b, `\u%04x`, unit)
+		}
+	}
 }
+
+func invisible(r rune) bool { return r >= unicode.MaxASCII && unicode.In(r, unicode.Cc, unicode.Cf) }

@@ -254,6 +254,9 @@ func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, 
 	if code == wire.CodeOK {
 		info, _ := s.sessions.Get(id)
 		e.TimeoutMS, e.Last, e.Previous = info.TimeoutMS, info.Last, before.Attempt
+		if k := s.callers.known[id]; k != nil {
+			e.Replaced = &k.identity
+		}
 		if before.Attempt != a || s.level < LevelPipelined { // a duplicate must not undo a later login
 			s.identify(id, who)
 		}

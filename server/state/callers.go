@@ -122,6 +122,11 @@ func (s *State) UserOf(id session.ID) string {
 	return ""
 }
 
+// IdentityOf returns the identity of a session's latest connection. Its IDs must not be modified.
+func (s *State) IdentityOf(id session.ID) access.Identity {
+	return cmp.Or(s.callers.known[id], &s.callers.nobody).identity
+}
+
 // ActsAs reports whether a session's writes are judged by the given identity.
 func (s *State) ActsAs(id session.ID, who access.Identity) bool {
 	k := cmp.Or(s.callers.known[id], &s.callers.nobody)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -14,13 +15,14 @@ const (
 	// Changed: the tree changed. Zxid, Changes. It precedes the same command's Replied or Ended, so
 	// that no client sees new data before its event.
 	Changed EffectKind = iota + 1
-	// Replied: a write completed. Session, Reply; or, for [Batch.WriteBrief], Session, Zxid, Code,
+	// Replied: a write completed. Session, Reply, Replayed; or,
+	// for [Batch.WriteBrief], Session, Zxid, Code,
 	// and Results or Failed.
 	Replied
 	// Opened: an Open succeeded or failed. Session, Server, Boot, Attempt, TimeoutMS, Zxid, Code.
 	Opened
 	// Attached: an Attach succeeded or failed. Session, Server, Boot, Attempt, Previous, TimeoutMS,
-	// Last, Zxid, Code.
+	// Last, Zxid, Code, Replaced.
 	Attached
 	// Ended: a session ended and its ephemeral nodes were deleted. Session, Zxid, Code and Detail
 	// (the reason; OK and empty if its client closed it). Session need not be the writer; see
@@ -55,6 +57,7 @@ const (
 // [State.Step]. Reply is immutable and may be retained.
 type Effect struct {
 	Kind      EffectKind
+	Replayed  bool // Reply was recorded for an earlier write with the same number or key
 	Code      wire.Code
 	Zxid      znode.Zxid
 	Changes   []znode.Change
@@ -62,7 +65,8 @@ type Effect struct {
 	Server    session.Server
 	Boot      session.Boot
 	Attempt   session.Attempt
-	Previous  session.Attempt // the attachment that Attempt replaces
+	Previous  session.Attempt  // the attachment that Attempt replaces
+	Replaced  *access.Identity // of that attachment, if it had one; immutable
 	TimeoutMS int64
 	Last      session.Seq
 	Number    uint64

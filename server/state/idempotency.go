@@ -61,7 +61,7 @@ func createsEphemeral(op znode.Op) bool {
 }
 
 // applyKeyed applies an admitted write unless its key is already recorded, and returns the reply.
-func (s *State) applyKeyed(id session.ID, req *wire.Request) []byte {
+func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed bool) {
 	r := &keyRecord{
 		keyID:   keyID{s.caller(id).User, fingerprintOf([]byte(req.Idempotency.Key))},
 		request: requestFingerprint(id, req),
@@ -69,11 +69,11 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) []byte {
 	}
 	switch first := s.keys.records[r.keyID]; {
 	case first != nil && first.request == r.request:
-		return first.reply
+		return first.reply, true
 	case first != nil:
-		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: "use a new key for each request"})
+		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: "use a new key for each request"}), false
 	case s.keys.bytes >= keyBytesMax || s.keys.userBytes[r.user] >= userKeyBytesMax:
-		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"})
+		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"}), false
 	}
 	before := s.zxid
 	o := s.carryOut(id, req)
@@ -86,7 +86,7 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) []byte {
 		r.reply = reply
 		s.keys.add(r)
 	}
-	return reply
+	return reply, false
 }
 
 // ExceedsKeyShare reports whether recording a new idempotency key would take more than user's share

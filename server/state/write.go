@@ -39,7 +39,9 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 		return
 	}
 	if refusal == wire.CodeOK && req.Idempotency.Key != "" {
-		s.record(id, req.Seq, s.applyKeyed(id, req))
+		reply, replayed := s.applyKeyed(id, req)
+		s.record(id, req.Seq, reply)
+		s.effects[len(s.effects)-1].Replayed = replayed
 		return
 	}
 	o := outcome{code: refusal}
@@ -73,7 +75,7 @@ func (s *State) admit(id session.ID, seq, ack session.Seq, brief bool) bool {
 	case brief:
 		s.repliedBriefly(id, outcome{code: wire.Code(code)})
 	case verdict == session.Replay:
-		s.replied(id, reply)
+		s.effects = append(s.effects, Effect{Kind: Replied, Session: id, Reply: reply, Replayed: true})
 	default:
 		e := &znode.Error{}
 		if info, ok := s.sessions.Get(id); ok {

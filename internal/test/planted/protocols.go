@@ -56,7 +56,7 @@ var protocolBugs = []Bug{
 	{
 		Name:   "revoked-token-stays-connected",
 		Breaks: "revocation affects open connections: logins are checked only once",
-		Edits:  []overlay.Replacement{edit("server/auth.go", "	a.logins[c] = l\n", "")},
+		Edits:  []overlay.Replacement{edit("server/authenticator.go", "	a.logins[c] = l\n", "")},
 		Suite:  contract(`revoked token (wrote|read|received)|waiting for the watch to end`),
 	},
 }

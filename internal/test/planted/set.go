@@ -208,7 +208,7 @@ var coreBugs = []Bug{
 	{
 		Name:   "abandoned-for-ever",
 		Breaks: "a session without a client ends: its server finds it silent, and asks the others to end it only if there are more",
-		Edits: []overlay.Replacement{edit("server/periodic.go",
+		Edits: []overlay.Replacement{edit("server/housekeeper.go",
 			"	if len(expiries) > 0 {\n", "	if len(expiries) > 1 {\n")},
 		Suite: simulated(`P4: .* after all clients have gone`),
 	},

@@ -17,6 +17,8 @@ import (
 const (
 	jaasKey     = "java.security.auth.login.config"
 	readOnlyKey = "readonlymode.enabled"
+
+	containerPrefix = "znode.container."
 )
 
 // readText reads UTF-8 or UTF-16, and falls back to Java's ISO 8859-1.
@@ -70,7 +72,7 @@ var systemProperty = regexp.MustCompile(`(?:^|[\s"'=])-D([\w.-]+)=("[^"]*"|'[^']
 func systemProperties(flags string) map[string]string {
 	values := map[string]string{}
 	for _, m := range systemProperty.FindAllStringSubmatch(flags, -1) {
-		if key, ok := strings.CutPrefix(m[1], "zookeeper."); ok || key == jaasKey || key == readOnlyKey {
+		if key, ok := strings.CutPrefix(m[1], "zookeeper."); ok || key == jaasKey || key == readOnlyKey || strings.HasPrefix(key, containerPrefix) {
 			values[key] = strings.Trim(m[2], `"'`)
 		}
 	}

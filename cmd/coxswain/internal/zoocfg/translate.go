@@ -15,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // ZooKeeper's defaults.
@@ -233,6 +234,12 @@ func (t *translator) limits() {
 	t.set("max-connections-per-address", strconv.Itoa(t.number("maxClientCnxns", defaultConnectionsPerAddress, math.MaxInt32)))
 	if n := t.number("maxCnxns", 0, math.MaxInt32); n > 0 {
 		t.set("max-connections", strconv.Itoa(n))
+	}
+	if ms := t.number(containerPrefix+"checkIntervalMs", 0, math.MaxInt32); ms > 0 {
+		t.set("zookeeper-container-grace", strconv.Itoa(ms)+"ms")
+	}
+	if ms := t.number(containerPrefix+"maxNeverUsedIntervalMs", 0, math.MaxInt32); ms > 0 {
+		t.set("zookeeper-container-unused", strconv.Itoa(max(ms, znode.ContainerUnusedMS))+"ms")
 	}
 	t.enable("zookeeper-read-only", readOnlyKey)
 }

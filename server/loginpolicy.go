@@ -124,8 +124,11 @@ func (p *loginPolicy) mayBeUser(name string) bool {
 	return users.Required || p.auth.door.Knows(name, users.User)
 }
 
-func (p *loginPolicy) track(c *conn, l *trackedLogin) error {
-	return p.auth.track(c, l, p.replica.users())
+// track adds l to the logins of c, and returns the login that is now in force.
+func (p *loginPolicy) track(c *conn, l *trackedLogin) (*trackedLogin, error) {
+	users := p.replica.users()
+	l = p.auth.preferred(c, l, users)
+	return l, p.auth.track(c, l, users)
 }
 
 func (p *loginPolicy) forget(c *conn) { p.auth.forget(c) }
@@ -134,10 +137,11 @@ func (p *loginPolicy) forget(c *conn) { p.auth.forget(c) }
 func (p *loginPolicy) close() { p.auth.door.Close() }
 
 // closeExpired closes connections whose credentials lapse without a log entry, until ctx is
-// canceled. It has its own goroutine because reading the super user file may block.
+// canceled. It has its own goroutine because reading their files may block.
 func (p *loginPolicy) closeExpired(ctx context.Context) {
 	repeat(ctx, machineClock{}, loginExpiryEvery, func(time.Time) {
-		for _, r := range p.auth.expired(p.replica.users()) {
+		for _, r := range append(p.auth.expired(p.replica.users()), p.auth.changedSASL(p.config.ZooKeeper.sasl)...) {
+			r.conn.reportRevoked()
 			r.conn.disconnect(state.RefusalOf(r.reason))
 		}
 	})

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -48,6 +50,7 @@ func (h *housekeeper) run(ctx context.Context) {
 			h.lease.refresh(now)
 		}
 		h.expireSilent(now)
+		h.expireLoggedOut(now)
 		var next proposer.Periodic
 		if h.lease.beatDue(now, h.resources.blocksWrites()) {
 			next |= proposer.Beat
@@ -111,6 +114,22 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 	}
 }
 
+// expireLoggedOut disconnects and then expires the sessions that have lost their credentials.
+func (h *housekeeper) expireLoggedOut(now session.Mono) {
+	var lapses []principal.Lapse
+	h.replica.read(func(st *store) {
+		lapses = h.replica.relogins.Check(st.State, h.me, now, func(who access.Identity) bool { return h.logins.auth.valid(who, st.users()) })
+	})
+	for _, l := range lapses {
+		if c := h.conns.bound(l.ID); c != nil {
+			c.disconnect(wire.CodeAuthFailed, lostLoginDetail)
+		}
+		if l.Expired {
+			h.proposer.Add(func(b *batch) { b.Commands.Expire(l.ID, l.Attempt) })
+		}
+	}
+}
+
 // finishBatch encodes the periodic commands of a sealed batch.
 func (h *housekeeper) finishBatch(b *batch) {
 	b.Commands.SetCapacity(h.resources.capacity())
@@ -129,7 +148,7 @@ func (h *housekeeper) finishBatch(b *batch) {
 	if b.Periodic&proposer.Reap != 0 {
 		// A node that changes before the command is applied survives.
 		h.replica.read(func(st *store) {
-			for _, e := range st.Tree().Expired(int64(st.Sessions().Clock()), reapMax) {
+			for _, e := range h.replica.containers.Expired(st.State, h.config.containerTiming(), h.now(), reapMax) {
 				b.Commands.Reap(e)
 			}
 		})

@@ -3,9 +3,11 @@ package server
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/sasl"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -17,6 +19,7 @@ type authenticator struct {
 
 	mu     sync.Mutex
 	logins map[*conn]*trackedLogin
+	sasl   map[*conn]*sasl.Password // of DIGEST-MD5 logins
 }
 
 // trackedLogin is the immutable outcome of a login.
@@ -40,10 +43,12 @@ type revocation struct {
 	reason error
 }
 
+var errSASLChanged = &wire.Refusal{Code: wire.CodeAuthFailed, Detail: "the SASL password was changed or removed"}
+
 var errLoginsEnabled = &wire.Refusal{Code: wire.CodeBusy, Detail: "the cluster now verifies logins; reconnect"}
 
 func newAuthenticator(config login.Config) *authenticator {
-	return &authenticator{door: login.NewDoor(config), logins: map[*conn]*trackedLogin{}}
+	return &authenticator{door: login.NewDoor(config), logins: map[*conn]*trackedLogin{}, sasl: map[*conn]*sasl.Password{}}
 }
 
 // authenticate checks an attempt against users, which is nil below [state.LevelAccess]. It may
@@ -86,10 +91,43 @@ func (a *authenticator) track(c *conn, l *trackedLogin, users *login.Cluster) er
 	return a.verify(l, users)
 }
 
+// preferred returns the login that c should use after it has also logged in with l. ZooKeeper
+// clients resend all their credentials in any order, and an old token must not displace its
+// successor.
+func (a *authenticator) preferred(c *conn, l *trackedLogin, users *login.Cluster) *trackedLogin {
+	a.mu.Lock()
+	current := a.logins[c]
+	a.mu.Unlock()
+	if current == nil || users == nil || current.User != l.User || a.verify(current, users) != nil {
+		return l
+	}
+	record, _ := users.User(l.User)
+	position := func(l *trackedLogin) int {
+		return slices.IndexFunc(record.Tokens, func(t access.Token) bool { return t.Credential() == l.Credential })
+	}
+	if i := position(l); i >= 0 && i < position(current) {
+		return current
+	}
+	return l
+}
+
+func (a *authenticator) trackSASL(c *conn, password *sasl.Password) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.sasl[c] = password
+}
+
+// valid reports whether the user and credential of a replicated identity are still valid.
+func (a *authenticator) valid(who access.Identity, users *login.Cluster) bool {
+	who.Super = who.Super && who.Credential == "" // only the super user has no record
+	return a.door.Verify(&login.Proof{Identity: who}, *users) == nil
+}
+
 func (a *authenticator) forget(c *conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.logins, c)
+	delete(a.sasl, c)
 }
 
 // revoked returns the connections whose login is no longer valid. It does no I/O.
@@ -101,6 +139,20 @@ func (a *authenticator) revoked(users *login.Cluster) []revocation {
 func (a *authenticator) expired(users *login.Cluster) []revocation {
 	verifySuper := a.door.SuperUserVerifier()
 	return a.failing(func(l *trackedLogin) error { return cmp.Or(verifySuper(&l.Proof), a.verify(l, users)) })
+}
+
+// changedSASL returns the connections whose password is no longer in the JAAS file.
+func (a *authenticator) changedSASL(server *sasl.Server) (changed []revocation) {
+	a.mu.Lock()
+	passwords := maps.Clone(a.sasl)
+	a.mu.Unlock()
+	revoked := server.Revocations()
+	for c, password := range passwords {
+		if revoked(password) {
+			changed = append(changed, revocation{c, errSASLChanged})
+		}
+	}
+	return changed
 }
 
 func (a *authenticator) failing(check func(*trackedLogin) error) (failed []revocation) {

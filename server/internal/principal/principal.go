@@ -1,0 +1,91 @@
+package principal
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/server/watch"
+)
+
+// Principal is the client of one connection. The zero value is anonymous. Membership is safe for
+// concurrent use; the connection serializes the other methods.
+type Principal struct {
+	Fixed *access.Caller // the permissions of an in-process component; otherwise nil
+	Audit *audit.Client  // nil without an audit log
+
+	identity *access.Identity
+	caller   *access.Caller // the identity's permissions as of version
+	version  uint64
+	member   atomic.Pointer[Membership]
+}
+
+// Membership is an immutable record of whom requests are charged to.
+type Membership struct {
+	User      string
+	Namespace access.Namespace // zero if the user has no home
+	Account   *tenant.Account  // nil if the user has no home
+
+	version uint64 // see [state.State.AccessVersion]
+}
+
+var noMembership Membership
+
+// Identity returns nil if the client connected below [state.LevelAccess].
+func (p *Principal) Identity() *access.Identity { return p.identity }
+
+// Who is like Identity, but returns the zero value instead of nil.
+func (p *Principal) Who() access.Identity { return *cmp.Or(p.identity, &access.Identity{}) }
+
+// SetIdentity replaces the identity. who must not be modified afterwards.
+func (p *Principal) SetIdentity(who *access.Identity) { p.identity, p.version = who, 0 }
+
+// Access returns the client's permissions in st.
+func (p *Principal) Access(st *state.State) *access.Caller {
+	if p.Fixed != nil {
+		return p.Fixed
+	}
+	if version := st.AccessVersion(); p.version != version {
+		p.caller, p.version = st.CallerOf(p.Who()), version
+	}
+	return p.caller
+}
+
+// LacksLogin reports whether the client is locked out because st requires logins.
+func (p *Principal) LacksLogin(st *state.State) bool { return p.Access(st).LacksLogin() }
+
+// Membership never returns nil.
+func (p *Principal) Membership() *Membership { return cmp.Or(p.member.Load(), &noMembership) }
+
+// Charge charges future requests to user's home namespace.
+func (p *Principal) Charge(user string, st *state.State, accounts *tenant.Accounts) {
+	m := &Membership{User: user, version: st.AccessVersion()}
+	if home, ok := st.Access().Home(user); ok {
+		m.Namespace, m.Account = home, accounts.Of(home.Name)
+	}
+	p.member.Store(m)
+}
+
+// Outdated reports whether the user's roles or limits may differ at the given access version.
+func (m *Membership) Outdated(version uint64) bool { return m.User != "" && m.version != version }
+
+// WatchGroup returns the group that new watches are charged to, or nil. If exempt is set, the
+// group has no limit until the next call. The caller holds the watch table's lock.
+func (m *Membership) WatchGroup(exempt bool) *watch.Group {
+	if m.Account == nil {
+		return nil
+	}
+	if m.Account.Watches.Max = m.Namespace.Watches; exempt {
+		m.Account.Watches.Max = 0
+	}
+	return &m.Account.Watches
+}
+
+// UsableIDs returns the identities that ACLs can contain at a feature level.
+func UsableIDs(ids []access.ID, level state.Level) []access.ID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id access.ID) bool { return !id.Valid(level >= state.LevelStrict) })
+}

@@ -1,0 +1,132 @@
+package reaper
+
+import (
+	"maps"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Timing applies to the containers that ZooKeeper clients use.
+type Timing struct {
+	GraceMS  int64 // after the last child is deleted
+	UnusedMS int64 // without a first child; 0 is unlimited
+
+	// ZooKeeperPort extends the timing to containers from a snapshot, whose users are unknown.
+	ZooKeeperPort bool
+}
+
+// use is the most demanding kind of client that has used a container.
+type use uint8
+
+const (
+	native    use = iota
+	zooKeeper     // a ZooKeeper client created it, or an ephemeral node in it
+	kazoo         // a kazoo Lock queued in it, and fails for good if it disappears
+)
+
+// Containers tracks the users of containers. The zero value is ready for use. Observe and Restored
+// require the exclusive state lock, and Expired the shared lock.
+type Containers struct {
+	uses     map[string]use // by path; omitted if native
+	restored znode.Zxid     // containers up to this czxid were not seen being created
+
+	mu      sync.Mutex
+	waiting map[znode.Expiry]waiting
+	scans   uint64
+}
+
+type waiting struct {
+	since session.Mono // when a scan first found the container expired
+	scan  uint64       // the latest scan that did
+}
+
+// Observe inspects the effects of the command that was just applied to st.
+func (c *Containers) Observe(st *state.State, effects []state.Effect) {
+	for i := range effects {
+		switch e := &effects[i]; e.Kind {
+		case state.Imported:
+			c.Restored(st)
+		case state.Changed:
+			foreign := effects[len(effects)-1].Kind == state.Replied && st.LastWrite().ZooKeeper
+			for j := range e.Changes {
+				c.changed(st.Tree(), &e.Changes[j], foreign)
+			}
+		}
+	}
+}
+
+func (c *Containers) changed(tree *znode.Tree, change *znode.Change, foreign bool) {
+	switch {
+	case change.New == nil:
+		delete(c.uses, change.Path)
+	case !foreign || change.Old != nil:
+	case change.New.Kind() == znode.Container:
+		c.mark(tree.Get(change.Path), zooKeeper)
+	case change.New.Kind() == znode.Ephemeral:
+		u := zooKeeper
+		if contender, _ := layout.ParseContender(nodepath.Name(change.Path)); contender.Library == layout.Kazoo {
+			u = kazoo
+		}
+		c.mark(tree.Get(nodepath.Parent(change.Path)), u)
+	}
+}
+
+func (c *Containers) mark(n *znode.Node, u use) {
+	if n == nil || n.Kind() != znode.Container {
+		return
+	}
+	if c.uses == nil {
+		c.uses = map[string]use{}
+	}
+	c.uses[n.Path()] = max(c.uses[n.Path()], u)
+}
+
+// Restored records that st has nodes whose creation was not observed.
+func (c *Containers) Restored(st *state.State) {
+	c.restored = st.Zxid()
+	maps.DeleteFunc(c.uses, func(path string, _ use) bool {
+		n := st.Tree().Get(path)
+		return n == nil || n.Kind() != znode.Container
+	})
+}
+
+// Expired returns up to limit containers and TTL nodes that should be deleted now. The delays start
+// when a call first finds a container expired, so a new leader restarts them.
+func (c *Containers) Expired(st *state.State, t Timing, now session.Mono, limit int) []znode.Expiry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.scans++; c.waiting == nil {
+		c.waiting = map[znode.Expiry]waiting{}
+	}
+	due := st.Tree().ExpiredFunc(int64(st.Sessions().Clock()), limit, func(e znode.Expiry, kind znode.Kind) bool {
+		u, delayMS := c.uses[e.Path], t.GraceMS
+		switch {
+		case kind != znode.Container, u == native && (e.Czxid > c.restored || !t.ZooKeeperPort):
+			return true
+		case u == kazoo, e.Created == 0 && t.UnusedMS == 0:
+			return false
+		case e.Created == 0:
+			delayMS = t.UnusedMS - znode.ContainerUnusedMS
+		}
+		w, seen := c.waiting[e]
+		if !seen {
+			w.since = now
+		}
+		c.waiting[e] = waiting{w.since, c.scans}
+		return int64(now-w.since) >= delayMS
+	})
+	// A scan that stopped at the limit has not visited the rest, whose delays must keep running.
+	maps.DeleteFunc(c.waiting, func(e znode.Expiry, w waiting) bool {
+		if w.scan == c.scans {
+			return false
+		}
+		n := st.Tree().Get(e.Path)
+		return len(due) < limit || n == nil || n.Stat().Czxid != e.Czxid || n.Created() != e.Created
+	})
+	return due
+}
