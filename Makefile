@@ -1,8 +1,11 @@
 # "make help" lists the targets. The everyday targets need only Go.
 GO ?= go
-# The slowest packages start first, so that no core idles at the end.
-LONG = cmd/cox recipes server/consensus server/servertest client server
-PACKAGES ?= $(addprefix ./,$(LONG)) ./server/process ./...
+# The two test tiers. Each lists its slowest packages first, so that no core idles at the end.
+E2E = $(addprefix ./,internal/test/chaos server/process deploy internal/test/upgrade \
+	internal/test/storms internal/test/contract docs internal/test/storage internal/test/golden)
+SLOW = $(addprefix ./,cmd/cox recipes server/consensus server/servertest client server)
+ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
+IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E),$(ALL))
 # Binaries and tests share these flags, so that each package is compiled once. Linking without
 # symbols saves seconds for each server that a test builds.
 export CGO_ENABLED = 0
@@ -17,15 +20,18 @@ RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
 JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript@5.9.3 @types/node@20.19.43
 
-# The compiler is about 15% faster with fewer garbage collections.
-BUILD = GOGC=400 $(GO) build -ldflags='-s -w'
+# The compiler is about 15% faster with fewer garbage collections. -toolexec keeps the setting from
+# the tests and, unlike -exec, leaves the test cache on.
+TOOLEXEC = -toolexec='env GOGC=400'
+BUILD = $(GO) build $(TOOLEXEC) -ldflags='-s -w'
+TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
 .PHONY: help run demo test build binaries install clean ci lint lint-scripts race test-core test-long
-.PHONY: test-system test-deploy-files interop console-test upgrade compatible precompile release tag
+.PHONY: test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile precompile-e2e release tag
 
 help:
-	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 ##@ Everyday
 
@@ -35,10 +41,12 @@ run: binaries ## start a server on loopback and open the shell (make run < FILE 
 demo: binaries ## tour a three-server cluster and kill its leader under load
 	@bin/coxdemo tour
 
-test: ## run the short tests of PACKAGES=./...
+test: ## run the short unit and in-process tests, or those of PACKAGES=./znode
 	@echo "one line per package; the first build takes a few minutes" >&2
-	@# Tests mostly wait, so run more packages than there are cores.
-	GOGC=400 $(GO) test -short -vet=off -p 6 -exec 'env -u GOGC' $(PACKAGES)
+	@$(TEST) -short -p 4 $(or $(PACKAGES),$(IN_PROCESS))
+
+test-e2e: ## run the tests that drive the binaries; some need root or the git history
+	$(TEST) -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
 
 build: binaries ## build all binaries into bin/
 	@$(BUILD) -o bin/coxbench ./bench
@@ -85,49 +93,52 @@ lint-scripts: ## lint and type-check shell, Java, Python and JavaScript sources
 		--typeRoots bin/_js/node_modules/@types --types node $(JS_SOURCES)
 
 # These packages have single-threaded models that take ten times as long under the race detector.
-CORE = znode session wire server/state server/watch client/internal/session
-# These packages have tests that need root and network namespaces.
-SYSTEM = server/process internal/test/chaos deploy
-# These packages only drive binaries, which are built without the race detector.
-BINARY = docs internal/test/upgrade internal/test/golden
-OTHERS = $$($(GO) list ./... | grep -vE '/$(subst $() ,$$|/,$(CORE) $(SYSTEM) $(BINARY))$$')
-# The compiler is faster without debug information.
-RACE_BUILD = -race -gcflags=all=-dwarf=false
-RACE = $(RACE_BUILD) -p 4 -exec 'env -u GOGC CGO_ENABLED=0' -vet=off -timeout 40m
-race test-system: export CGO_ENABLED = 1
-race test-system: export GOGC = 400
-race test-system: export CGO_CFLAGS = -O0
+CORE = $(addprefix ./,znode session wire server/state server/watch client/internal/session)
+# The compiler is faster without debug information, and gcc without optimization.
+RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
+RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false
 
-# CI compiles for later targets while earlier ones wait for their clusters.
-COMPILE = GOGC=400 $(GO) list -export -test -deps -f '{{""}}'
-precompile:
-	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(COMPILE) $(RACE_BUILD) $(addprefix ./,$(LONG))
-	cd deploy/validate && $(COMPILE) ./...
-	$(COMPILE) $(DETERMINISTIC) ./internal/test/simulation
+race: ## run the full in-process tests, and the contract suite's servers, under the race detector (needs gcc)
+	@$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
+	$(RACE_GO) test $(RACE) -vet=off -short $(CORE)
+	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
+	$(BUILD) -o bin/race/ ./cmd/cox
+	@# The suite kills its servers, so their exit status cannot report a race.
+	rm -f bin/race/report.*
+	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
+	@! grep -rh --include='report.*' '' bin/race
 
-race: ## run the full tests under the race detector (needs gcc)
-	$(GO) test $(RACE) $(addprefix ./,$(LONG)) $(OTHERS)
-	$(GO) test $(RACE) -short $(addprefix ./,$(CORE))
+test-long: ## run the full tests of both tiers, or of PACKAGES, without the race detector
+	$(TEST) -timeout 20m $(or $(PACKAGES),./...)
 
-test-system: ## the same for the tests that need root and namespaces
-	$(GO) test $(RACE) $(addprefix ./,$(SYSTEM))
+test-core: PACKAGES = $(CORE)
+test-core: test-long ## the same for the models of the deterministic core
+
+test-system: PACKAGES = ./internal/test/chaos ./server/process ./deploy
+test-system: test-e2e ## run the part of test-e2e that needs root and namespaces
+
+test-peers: ## run the short tests of bench/peers
+	cd bench/peers && $(TEST) -short ./...
 
 test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and Prometheus
-	cd deploy/validate && $(GO) test -vet=off ./...
+	cd deploy/validate && $(TEST) ./...
 
-test-core: ## run the full models of the deterministic core
-	$(GO) test -vet=off -timeout 20m $(addprefix ./,$(CORE))
-
-test-long: ## run the full tests of PACKAGES=./... without the race detector (not in CI)
-	$(GO) test -vet=off -timeout 20m $(PACKAGES)
-	cd bench/peers && $(GO) test -short -vet=off ./...
+# CI fills the build cache for later targets while earlier ones wait for their clusters.
+COMPILE = -export -deps -f '{{""}}'
+precompile-e2e:
+	$(GO) list $(TOOLEXEC) $(COMPILE) -overlay "$$($(GO) run ./internal/test/overlay/make wallclock)" ./cmd/coxswain
+precompile:
+	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(IN_PROCESS)
+	cd deploy/validate && $(GO) list $(TOOLEXEC) $(COMPILE) -test ./...
+	cd bench/peers && $(GO) list $(TOOLEXEC) $(COMPILE) -test ./...
+	$(GO) list $(TOOLEXEC) $(COMPILE) -test $(DETERMINISTIC) ./internal/test/simulation
 
 interop: ## test against other projects' programs; .ci/run lists the Debian packages
-	$(GO) test -vet=off -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 console-test: ## test the console in a browser (needs chromium and npm)
 	@mkdir -p bin && { [ -f bin/axe.min.js ] || { npm pack --silent --pack-destination bin $(AXE) >/dev/null && tar -xzf bin/axe-core-*.tgz -C bin --strip-components 1 package/axe.min.js; }; }
-	cd console/browser && AXE=$(CURDIR)/bin/axe.min.js $(GO) test -vet=off -count=1 -parallel 4 .
+	cd console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
 
 upgrade: ## upgrade a running cluster from each release, and back (needs the git history)
 	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required
@@ -139,11 +150,13 @@ HARMLESS = -e 'Config.TLS: changed from .*consensus.TLSFiles to .*tlsfiles.Files
 FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/servertest|server/process
 
 compatible: ## check every importable package against the releases (needs the git history)
-	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && \
-	$(GO) run $(APIDIFF) -m -w "$$dir/new" $$module && for release in 7b3f4b7 92e22f8; do \
+	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
+	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
+	$$apidiff -m -w "$$dir/new" $$module && for release in 7b3f4b7 92e22f8 921a926; do \
 		mkdir "$$dir/$$release" && git archive $$release | tar -x -C "$$dir/$$release" && \
-		(cd "$$dir/$$release" && $(GO) run $(APIDIFF) -m -w api $$module && $(GO) run $(APIDIFF) -m -incompatible api ../new >changes) || exit 1; \
-	done && ! { grep -E '^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]' "$$dir/7b3f4b7/changes"; cat "$$dir/92e22f8/changes"; } | grep -v $(HARMLESS)
+		(cd "$$dir/$$release" && $$apidiff -m -w api $$module && $$apidiff -m -incompatible api ../new >changes) || exit 1; \
+	done && ! { grep -E '^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]' "$$dir/7b3f4b7/changes"; \
+		cat "$$dir/92e22f8/changes" "$$dir/921a926/changes"; } | grep -v $(HARMLESS)
 
 ##@ Releases
 

@@ -27,6 +27,7 @@ func TestModuleCanBePacked(t *testing.T) {
 	}
 	var files []zip.File
 	for name := range strings.SplitSeq(strings.TrimSuffix(string(out), "\x00"), "\x00") {
+		_, _ = os.Stat(filepath.Dir(name))        // so that a new file invalidates the cached result
 		if _, err := os.Lstat(name); err == nil { // else deleted, and not committed yet
 			files = append(files, moduleFile(name))
 		}

@@ -1,12 +1,18 @@
 package deploy_test
 
 import (
+	"errors"
 	"os/exec"
 	"regexp"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 )
 
 func TestLicensesCoverLinkedModules(t *testing.T) {
+	if err := errors.Join(binaries.Track("licenses"), binaries.TrackSources("cmd/coxswain", "cmd/cox")); err != nil {
+		t.Fatal(err)
+	}
 	out, err := exec.CommandContext(t.Context(), "./licenses").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out[max(0, len(out)-500):])

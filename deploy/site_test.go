@@ -5,7 +5,6 @@ package deploy_test
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,8 +43,8 @@ func TestMain(m *testing.M) {
 }
 
 var build = sync.OnceValue(func() error {
-	// The cache of go test counts the directories that are listed here, and so the sources of the programs.
-	if err := filepath.WalkDir("../cmd", func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+	// The tests run in a child process, whose reads the test cache does not see.
+	if err := binaries.Track(".", "../docs/install.md"); err != nil {
 		return err
 	}
 	return binaries.Build(built, "cmd/coxswain", "cmd/cox")
@@ -58,7 +57,7 @@ func atSite(t *testing.T, needs ...string) bool {
 		return true
 	}
 	if testing.Short() {
-		t.Skip("-short: needs root and namespaces; run make test-system")
+		t.Skip("-short: needs root and namespaces; run make test-e2e")
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("namespaces need root")

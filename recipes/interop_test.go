@@ -12,6 +12,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -29,6 +30,9 @@ func startZooKeeperPort(t *testing.T) (*client.Client, string) {
 type driver func(t *testing.T, command ...any) bool
 
 func startDriver(t *testing.T, program string, args ...string) driver {
+	if err := binaries.Track("testdata/interop"); err != nil {
+		t.Fatal(err)
+	}
 	cmd := exec.CommandContext(within(t), program, args...)
 	cmd.Stderr = t.Output()
 	in, inErr := cmd.StdinPipe()

@@ -51,9 +51,8 @@ func run(m *testing.M) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	if err := binaries.Build(dir, "cmd/coxswain"); err != nil {
-		return 1, err
-	}
+	binary = filepath.Join(binaries.Prebuild("cmd/coxswain"), "coxswain")
+	defer binaries.Remove()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	places, err := process.Loopback(1)
@@ -64,7 +63,6 @@ func run(m *testing.M) (code int, err error) {
 	if err := os.WriteFile(superUser, []byte("root:secret\n"), 0o600); err != nil {
 		return 1, err
 	}
-	binary = filepath.Join(dir, "coxswain")
 	cluster, err := process.StartAt(ctx, binary, dir, places, "--super-user-file", superUser)
 	if err != nil {
 		return 1, err
@@ -136,6 +134,7 @@ type tab struct {
 // open opens a page of the console in a new tab. An error in its scripts, or a breach of its policy, fails the test.
 func open(t *testing.T, address string) *tab {
 	t.Helper()
+	binaries.Use(t)
 	opened, closeTab := chromedp.NewContext(browser)
 	ctx, cancel := context.WithTimeout(opened, patience)
 	t.Cleanup(func() { cancel(); closeTab() })

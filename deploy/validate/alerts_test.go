@@ -60,7 +60,7 @@ func (s sample) Copy() chunks.Sample           { return s }
 
 func newPrometheus(t *testing.T, targets []string) *prometheus {
 	t.Helper()
-	groups, errs := rulefmt.ParseFile("../alerts.yml", false, model.UTF8Validation, parser.NewParser(parser.Options{}), slog.Default())
+	groups, errs := rulefmt.ParseFile(deployed(t, "alerts.yml"), false, model.UTF8Validation, parser.NewParser(parser.Options{}), slog.Default())
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -195,7 +195,7 @@ func (p *prometheus) firing(t *testing.T) (alerts []string) {
 // checkDashboard evaluates what the panels of the dashboard show. All but that of the problems show something while all is well.
 func checkDashboard(t *testing.T, p *prometheus) {
 	t.Helper()
-	text, err := os.ReadFile("../grafana.json")
+	text, err := os.ReadFile(deployed(t, "grafana.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"io/fs"
 	"math/big"
 	"net"
 	"net/http"
@@ -39,6 +40,16 @@ type cluster struct {
 
 func startCluster(t *testing.T) *cluster {
 	c := &cluster{t: t, dir: t.TempDir()}
+	// Listing the sources makes the cached result depend on them.
+	err := fs.WalkDir(os.DirFS(deployed(t, "..")), ".", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && (path == ".git" || path == "bin") {
+			return fs.SkipDir
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	build := exec.Command("go", "build", "-o", c.dir, "./cmd/coxswain", "./cmd/cox")
 	build.Dir = "../.."
 	if out, err := build.CombinedOutput(); err != nil {

@@ -26,7 +26,7 @@ import (
 )
 
 func TestDockerfile(t *testing.T) {
-	file, err := os.Open("../Dockerfile")
+	file, err := os.Open(deployed(t, "Dockerfile"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestDockerfile(t *testing.T) {
 }
 
 func TestCompose(t *testing.T) {
-	options, err := cli.NewProjectOptions([]string{"../compose.yaml"}, cli.WithProfiles([]string{"*"}), cli.WithInterpolation(true))
+	options, err := cli.NewProjectOptions([]string{deployed(t, "compose.yaml")}, cli.WithProfiles([]string{"*"}), cli.WithInterpolation(true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestCompose(t *testing.T) {
 
 // TestKubernetes: the types know every field, and the objects refer to each other.
 func TestKubernetes(t *testing.T) {
-	file, err := os.ReadFile("../kubernetes.yaml")
+	file, err := os.ReadFile(deployed(t, "kubernetes.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestUnit(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("systemd is not installed")
 	}
-	unit, err := os.ReadFile("../coxswain.service")
+	unit, err := os.ReadFile(deployed(t, "coxswain.service"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,4 +180,19 @@ func TestUnit(t *testing.T) {
 	if err != nil {
 		t.Errorf("systemd-analyze security: %v\n%s", err, out)
 	}
+}
+
+// deployed returns the path of a file relative to deploy/. go test caches a result regardless of
+// files outside this module, unless their path begins with the module's directory.
+func deployed(t *testing.T, name string) string {
+	t.Helper()
+	dir, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := dir + "/../" + name
+	if _, err := os.Stat(path); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

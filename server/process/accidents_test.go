@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -28,7 +29,7 @@ func TestNothingIsLostInOneAccidentAfterTheOther(t *testing.T) {
 		return process.Place{Client: client, Raft: raft, Admin: fmt.Sprintf("127.0.0.1:%d", port), Through: []string{
 			"unshare", "--uts", "sh", "-c", `echo "$0" >/proc/sys/kernel/hostname && exec "$@"`, fmt.Sprintf("container-%d", starts)}}
 	}
-	cluster, err := process.StartAt(ctx, binary, t.TempDir(), []process.Place{
+	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), []process.Place{
 		at("127.0.0.1:6001", "a.example:6101"), at("127.0.0.1:6002", "b.example:6102"), at("127.0.0.1:6003", "c.example:6103"),
 	}, "--insecure-raft")
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -16,32 +15,19 @@ import (
 
 var rounds = flag.Int("kill.rounds", 3, "how often TestKillLeader kills the leader")
 
-// binary is coxswain, built once for all tests of the package.
-var binary string
-
 func TestMain(m *testing.M) {
 	if spec := os.Getenv(floodVariable); spec != "" {
 		flood(spec)
 		return
 	}
-	flag.Parse()
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "coxswain")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		binary = filepath.Join(dir, "coxswain")
-		if err := binaries.Build(dir, "cmd/coxswain"); err != nil {
-			panic(err)
-		}
-		return m.Run()
-	}())
+	binaries.Prebuild("cmd/coxswain")
+	defer binaries.Remove()
+	m.Run()
 }
 
 func start(t *testing.T, n int, flags ...string) *process.Cluster {
 	t.Helper()
-	c, err := process.Start(t.Context(), binary, t.TempDir(), n, flags...)
+	c, err := process.Start(t.Context(), binaries.Path(t, "coxswain"), t.TempDir(), n, flags...)
 	if err != nil {
 		t.Fatal(err)
 	}

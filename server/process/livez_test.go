@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -23,7 +24,7 @@ func TestAServerThatWaitsIsAlive(t *testing.T) {
 	defer cancel()
 	started := make(chan error, 1)
 	go func() {
-		cluster, err := process.StartAt(ctx, binary, t.TempDir(), places)
+		cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), places)
 		if err == nil {
 			err = cluster.Close()
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/process"
 )
@@ -22,7 +23,7 @@ func members(t *testing.T, args ...string) (stdout, stderr string, status int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
 	var out, errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, binary, append([]string{"members"}, args...)...)
+	cmd := exec.CommandContext(ctx, binaries.Path(t, "coxswain"), append([]string{"members"}, args...)...)
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
 	var exit *exec.ExitError

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server/process"
 )
@@ -80,7 +81,7 @@ func TestAServerStaysBelowItsLimitOfMemory(t *testing.T) {
 	places, dir := loopback(t, 1), t.TempDir()
 	run := func(limit int) *process.Cluster {
 		t.Helper()
-		cluster, err := process.StartAt(ctx, binary, dir, places, "--memory-limit", strconv.Itoa(limit))
+		cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), dir, places, "--memory-limit", strconv.Itoa(limit))
 		if err != nil {
 			t.Fatal(err)
 		}

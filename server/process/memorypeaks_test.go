@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/process"
 	"github.com/coxswain-io/coxswain/wire"
@@ -39,7 +40,7 @@ func TestMemoryLimitHoldsInEveryPhase(t *testing.T) {
 	must(err)
 	places := loopback(t, 3)
 	places[0].Through = []string{"env", "COXSWAIN_HTTP_ADDR=" + web[0]}
-	cluster, err := process.StartAt(ctx, binary, t.TempDir(), places, "--memory-limit", strconv.Itoa(limit))
+	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), places, "--memory-limit", strconv.Itoa(limit))
 	must(err)
 	defer func() { must(cluster.Close()) }()
 	c, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs()[:2], SessionTimeout: time.Minute})

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/server/process"
 )
@@ -35,7 +36,7 @@ func enterNamespace(t *testing.T) bool {
 		return true
 	}
 	if testing.Short() {
-		t.Skip("-short: needs root and namespaces; run make test-system")
+		t.Skip("-short: needs root and namespaces; run make test-e2e")
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("a network namespace needs root")
@@ -64,7 +65,7 @@ func TestAnotherMachineNeedsTLS(t *testing.T) {
 	}
 	cluster := start(t, 1)
 	refused(t, 1, "without TLS", "add", "2=192.0.2.1:7182", "--data-dir", cluster.DataDir(0))
-	serve := exec.CommandContext(t.Context(), binary, "serve", "--data-dir", t.TempDir(), "--client-addr", "127.0.0.1:0", "--admin-addr", "off", "--raft-addr", "192.0.2.1:7999")
+	serve := exec.CommandContext(t.Context(), binaries.Path(t, "coxswain"), "serve", "--data-dir", t.TempDir(), "--client-addr", "127.0.0.1:0", "--admin-addr", "off", "--raft-addr", "192.0.2.1:7999")
 	out, err := serve.CombinedOutput()
 	if status := serve.ProcessState.ExitCode(); status != 1 || !strings.Contains(string(out), "TLS") {
 		t.Errorf("a raft port beyond loopback: %v, exit status %d: %s", err, status, out)
@@ -90,7 +91,7 @@ func TestMoveServersToOtherHosts(t *testing.T) {
 			Through: []string{"env", "COXSWAIN_RAFT_CA=" + files.CA, "COXSWAIN_RAFT_CERT=" + files.Cert, "COXSWAIN_RAFT_KEY=" + files.Key},
 		}
 	}
-	cluster, err := process.StartAt(ctx, binary, t.TempDir(), []process.Place{at("a.example", "0.0.0.0"), at("b.example", "0.0.0.0"), at("c.example", "0.0.0.0")})
+	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), []process.Place{at("a.example", "0.0.0.0"), at("b.example", "0.0.0.0"), at("c.example", "0.0.0.0")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,8 +28,8 @@ import (
 func BenchmarkNoisyNeighbour(b *testing.B) {
 	dir := b.TempDir()
 	super := filepath.Join(dir, "super")
-	require(b, cmp.Or(binaries.Build(dir, "cmd/coxswain"), os.WriteFile(super, []byte("root:secret"), 0o600)))
-	cluster, err := process.Start(b.Context(), filepath.Join(dir, "coxswain"), dir, 3, "--super-user-file", super)
+	require(b, os.WriteFile(super, []byte("root:secret"), 0o600))
+	cluster, err := process.Start(b.Context(), binaries.Path(b, "coxswain"), dir, 3, "--super-user-file", super)
 	require(b, err)
 	defer cluster.Close()
 	leader, err := cluster.Leader(b.Context())

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -15,7 +16,7 @@ func TestPreferredLeaderReturnsAfterRestart(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	cluster, err := process.Start(ctx, binary, t.TempDir(), 3, "--preferred-leaders", "3,2")
+	cluster, err := process.Start(ctx, binaries.Path(t, "coxswain"), t.TempDir(), 3, "--preferred-leaders", "3,2")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -85,7 +86,7 @@ func TestABackupUnderLoadBecomesANewCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	restored, err := process.StartAt(ctx, binary, restoreAll(t, places, file, file, file), places)
+	restored, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), restoreAll(t, places, file, file, file), places)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func TestServersRestoredFromDifferentBackupsAreRefused(t *testing.T) {
 		}
 	}
 	places := loopback(t, 2)
-	restored, err := process.StartAt(ctx, binary, restoreAll(t, places, backups...), places)
+	restored, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), restoreAll(t, places, backups...), places)
 	if err == nil {
 		t.Fatal("both run", restored.Close())
 	}

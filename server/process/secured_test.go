@@ -22,6 +22,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -43,7 +44,7 @@ func startNamed(t *testing.T, ctx context.Context, settings func(s *securing, i 
 		s.places = append(s.places, process.Place{Client: host + ":7181", Raft: host + ":7182", Admin: fmt.Sprintf("127.0.0.1:%d", 7000+i),
 			Through: append([]string{"env"}, settings(s, i)...)})
 	}
-	cluster, err := process.StartAt(ctx, binary, t.TempDir(), s.places)
+	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), s.places)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func (s *securing) check(errs ...error) {
 
 func (s *securing) coxswain(args ...string) {
 	s.Helper()
-	if out, err := exec.CommandContext(s.ctx, binary, args...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(s.ctx, binaries.Path(s.T, "coxswain"), args...).CombinedOutput(); err != nil {
 		s.Fatalf("coxswain %s: %v: %s", strings.Join(args, " "), err, out)
 	}
 }
@@ -218,7 +219,7 @@ func TestAnOpenServerSaysSoAtEachStart(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cluster, err := process.StartAt(ctx, binary, t.TempDir(), []process.Place{{Client: "0.0.0.0:7181", Raft: "a.example:7182", Admin: "127.0.0.1:7183"}}, "--insecure-raft")
+	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), []process.Place{{Client: "0.0.0.0:7181", Raft: "a.example:7182", Admin: "127.0.0.1:7183"}}, "--insecure-raft")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -27,7 +28,7 @@ func TestDifferentListsAreRefused(t *testing.T) {
 	places[0], places[1] = given(old, places[0]), given(old, places[1])
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cluster, err := process.StartAt(ctx, binary, t.TempDir(), places)
+	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), places)
 	if err == nil {
 		t.Fatal(errors.Join(errors.New("servers with different lists of members have begun"), cluster.Close()))
 	}
@@ -46,7 +47,7 @@ func TestSpellingsOfOneAddress(t *testing.T) {
 	places[1] = given("1="+spelled(places[0].Raft)+",2="+spelled(places[1].Raft)+",3="+spelled(places[2].Raft), places[1])
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	cluster, err := process.StartAt(ctx, binary, t.TempDir(), places)
+	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), places)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ const (
 	// overfullValue is the size of the nodes that fill such disks.
 	overfullValue = 900_000
 	// overfullWait is for filling them, and for deleting what does.
-	overfullWait = 6 * time.Minute
+	overfullWait = 2 * time.Minute
 )
 
 const (

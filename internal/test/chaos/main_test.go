@@ -2,9 +2,7 @@ package chaos_test
 
 import (
 	"flag"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -56,10 +54,9 @@ var clocked = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	binary := filepath.Join(directory, "coxswain-clocked")
-	build := exec.Command("go", "build", "-o", binary, "-overlay", replaced, "github.com/coxswain-io/coxswain/cmd/coxswain")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
+	dir := filepath.Join(directory, "clocked")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return "", err
 	}
-	return binary, nil
+	return filepath.Join(dir, "coxswain"), binaries.BuildWith(dir, []string{"-overlay", replaced}, "cmd/coxswain")
 })

@@ -39,7 +39,7 @@ func links(t *testing.T, pid int) map[string]bool {
 // Otherwise they would go on with them after the outage, at the pace of the kernel's retransmissions: as long after it as it took.
 func TestDeadLinksAreGivenUp(t *testing.T) {
 	if testing.Short() {
-		t.Skip("-short: needs root and namespaces; run make test-system")
+		t.Skip("-short: needs root and namespaces; run make test-e2e")
 	}
 	n, err := chaos.OpenNetwork(3, 1)
 	if err != nil {

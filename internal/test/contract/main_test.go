@@ -47,10 +47,8 @@ func runWithCluster(m *testing.M) error {
 	}
 	defer os.RemoveAll(dir)
 	if *binDir == "" {
-		*binDir = dir
-		if err := binaries.Build(dir, "cmd/coxswain", "cmd/cox"); err != nil {
-			return err
-		}
+		*binDir = binaries.Prebuild("cmd/coxswain", "cmd/cox")
+		defer binaries.Remove()
 	}
 	places, err := process.Loopback(3)
 	if err != nil {
@@ -87,6 +85,7 @@ type scenario struct {
 }
 
 func newScenario(t *testing.T, user string) *scenario {
+	binaries.Use(t)
 	ctx, cancel := context.WithTimeout(t.Context(), long)
 	t.Cleanup(cancel)
 	name := "/" + rand.Text()

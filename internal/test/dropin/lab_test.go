@@ -30,15 +30,8 @@ const (
 
 func TestMain(m *testing.M) {
 	if flag.Parse(); *binary == "" {
-		dir, err := os.MkdirTemp("", "dropin")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		*binary = filepath.Join(dir, "coxswain")
-		if err := binaries.Build(dir, "cmd/coxswain"); err != nil {
-			panic(err)
-		}
+		*binary = filepath.Join(binaries.Prebuild("cmd/coxswain"), "coxswain")
+		defer binaries.Remove()
 	}
 	m.Run()
 }
@@ -53,6 +46,7 @@ type lab struct {
 }
 
 func newLab(t testing.TB) *lab {
+	binaries.Use(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	t.Cleanup(cancel)
 	l := &lab{TB: t, ctx: ctx, dir: t.TempDir()}

@@ -23,14 +23,8 @@ var binDir string
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if binDir = *record; binDir == "" {
-		var err error
-		if binDir, err = os.MkdirTemp("", "golden"); err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(binDir)
-		if err := binaries.Build(binDir, "cmd/coxswain", "cmd/cox"); err != nil {
-			panic(err)
-		}
+		binDir = binaries.Prebuild("cmd/coxswain", "cmd/cox")
+		defer binaries.Remove()
 	}
 	m.Run()
 }
@@ -45,6 +39,7 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
+	binaries.Use(t)
 	s := &site{T: t, dir: t.TempDir(), variables: map[string]string{}}
 	addrs, err := ports.Free(4)
 	s.must(err)

@@ -9,13 +9,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/overlay"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/process"
@@ -29,9 +29,7 @@ var (
 // startLimit is how long a server may take to refuse or to serve: the end of a test that hangs.
 const startLimit = time.Minute
 
-// binary is coxswain with a snapshot each few entries, built once for all tests of the package.
-var binary string
-
+// TestMain builds a coxswain that takes a snapshot every few entries.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if testing.Short() {
@@ -53,11 +51,8 @@ func TestMain(m *testing.M) {
 		if err != nil {
 			panic(err)
 		}
-		binary = filepath.Join(dir, "coxswain")
-		build := exec.Command("go", "build", "-overlay", changed, "-o", binary, "github.com/coxswain-io/coxswain/cmd/coxswain")
-		if out, err := build.CombinedOutput(); err != nil {
-			panic(string(out))
-		}
+		binaries.PrebuildWith([]string{"-overlay", changed}, "cmd/coxswain")
+		defer binaries.Remove()
 		return m.Run()
 	}())
 }
@@ -77,7 +72,7 @@ func newPatient(t *testing.T, servers int, rng *rand.Rand) *patient {
 	}
 	p := &patient{dir: t.TempDir(), rng: rng}
 	var err error
-	if p.Cluster, err = process.Start(t.Context(), binary, p.dir, servers); err != nil {
+	if p.Cluster, err = process.Start(t.Context(), binaries.Path(t, "coxswain"), p.dir, servers); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

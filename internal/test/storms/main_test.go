@@ -25,23 +25,10 @@ const barFactor = 5
 // patience is how long anything may take that must happen: the end of a test that hangs.
 const patience = 2 * time.Minute
 
-// program is coxswain, built once for all tests.
-var program string
-
 func TestMain(m *testing.M) {
-	flag.Parse()
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "storms")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		program = filepath.Join(dir, "coxswain")
-		if err := binaries.Build(dir, "cmd/coxswain"); err != nil {
-			panic(err)
-		}
-		return m.Run()
-	}())
+	binaries.Prebuild("cmd/coxswain")
+	defer binaries.Remove()
+	m.Run()
 }
 
 // size is small in the ordinary run.
@@ -60,14 +47,14 @@ type cluster struct {
 
 // start starts n servers.
 func start(t *testing.T, n int, flags ...string) *cluster {
-	return startProgram(t, program, n, flags...)
+	return startProgram(t, binaries.Path(t, "coxswain"), n, flags...)
 }
 
 // startLimited starts n servers that may have so many open files.
 func startLimited(t *testing.T, files, n int, flags ...string) *cluster {
 	t.Helper()
 	script := filepath.Join(t.TempDir(), "limited")
-	text := fmt.Sprintf("#!/bin/sh\nulimit -n %d\nexec %s \"$@\"\n", files, program)
+	text := fmt.Sprintf("#!/bin/sh\nulimit -n %d\nexec %s \"$@\"\n", files, binaries.Path(t, "coxswain"))
 	if err := os.WriteFile(script, []byte(text), 0o700); err != nil {
 		t.Fatal(err)
 	}
