@@ -56,7 +56,11 @@ func (h Host) Listen(network, address string) (net.Listener, error) {
 func (h Host) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	n := h.net
 	n.mu.Lock()
-	wait := n.drawDelay() + n.drawDelay()
+	peer := h.name
+	if l := n.listeners[address]; l != nil {
+		peer = l.host.name
+	}
+	wait := n.drawDelay(n.route(Path{h.name, peer})) + n.drawDelay(n.route(Path{peer, h.name}))
 	n.mu.Unlock()
 	for ; ; wait = redialEvery {
 		err := ctx.Err()

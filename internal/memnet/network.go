@@ -42,8 +42,9 @@ type Path struct{ From, To string }
 // A route is the state of a path, shared by all connections that use it.
 type route struct {
 	stalled   bool
-	bandwidth int       // bytes per second; 0 is unlimited
-	busyUntil time.Time // when the segments queued for transmission will have left
+	delay     time.Duration // replaces the network's, unless zero
+	bandwidth int           // bytes per second; 0 is unlimited
+	busyUntil time.Time     // when the segments queued for transmission will have left
 }
 
 // A link is a connection.
@@ -65,6 +66,13 @@ func (n *Network) SetDelay(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = d
+}
+
+// SetPathDelay is like [Network.SetDelay] for one path. Zero restores the network's delay.
+func (n *Network) SetPathDelay(p Path, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.route(p).delay = d
 }
 
 // SetBandwidth limits p to the given rate, which its connections share equally. Zero removes the
@@ -131,11 +139,12 @@ func (n *Network) route(p Path) *route {
 	return n.routes[p]
 }
 
-func (n *Network) drawDelay() time.Duration {
-	if n.cfg.Rand == nil || n.delay == 0 {
-		return n.delay
+func (n *Network) drawDelay(r *route) time.Duration {
+	mean := cmp.Or(r.delay, n.delay)
+	if n.cfg.Rand == nil || mean == 0 {
+		return mean
 	}
-	return time.Duration(1 + min(n.cfg.Rand.ExpFloat64(), 8)*float64(n.delay))
+	return time.Duration(1 + min(n.cfg.Rand.ExpFloat64(), 8)*float64(mean))
 }
 
 // after calls f with mu held once d has passed.

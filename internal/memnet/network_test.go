@@ -183,3 +183,17 @@ func TestBandwidthIsSharedInOneDirection(t *testing.T) {
 		bulk.Wait()
 	})
 }
+
+func TestPathDelayAppliesToOneDirection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, begun := New(Config{}), time.Now()
+		n.SetDelay(time.Millisecond)
+		n.SetPathDelay(up, time.Second)
+		client, server := connect(t, n)
+		_, _ = client.Write([]byte("ping"))
+		_, _ = io.CopyN(server, server, 4)
+		if _, err := client.Read(make([]byte, 4)); err != nil || time.Since(begun) != 2002*time.Millisecond {
+			t.Errorf("two round trips took %v: %v", time.Since(begun), err)
+		}
+	})
+}

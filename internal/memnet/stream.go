@@ -80,7 +80,7 @@ func (s *stream) transmit() {
 
 // launch puts c in flight. If an earlier chunk is due later, c arrives with it.
 func (s *stream) launch(c chunk) {
-	delay := s.net.drawDelay()
+	delay := s.net.drawDelay(s.route)
 	c.due = time.Now().Add(delay)
 	s.inFlight = append(s.inFlight, c)
 	if delay == 0 {

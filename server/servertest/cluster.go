@@ -77,6 +77,7 @@ func StartVirtual(t testing.TB, n int, options ...Option) *Cluster {
 		addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(7181+10*i), "127.0.0.1:"+strconv.Itoa(7182+10*i))
 	}
 	memory := memnet.New(memnet.Config{})
+	memory.SetPathDelay(memnet.Path{From: "clients", To: "clients"}, virtualDelay)
 	between, clients := newServerNet(n, memory), newClientNet(memory.Host("clients"))
 	virtual := func(c *server.Config) {
 		c.Clock, c.Listen, c.ListenRaft = bubble.Clock{Start: time.Now()}, clients.host.Listen, between.host(int(c.ID)-1).Listen

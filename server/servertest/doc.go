@@ -62,7 +62,7 @@
 // By default a cluster runs in real time, so testing an expiry takes the full timeout.
 // [StartVirtual] runs it in a [testing/synctest] bubble instead, where time jumps ahead whenever all
 // goroutines wait. Servers, clients and the code under test share that clock, so an expiry takes
-// milliseconds and a busy machine causes no timeouts.
+// milliseconds and a busy machine causes no timeouts. A request takes 1 ms of virtual time.
 //
 //	synctest.Test(t, func(t *testing.T) {
 //		cluster := servertest.StartVirtual(t, 3)

@@ -10,6 +10,10 @@ const (
 	// closeTimeout is how long a client may take to close its session at the end of a test.
 	closeTimeout = 10 * time.Second
 
+	// virtualDelay is the latency on each side of the client proxy in virtual time. Without it, a
+	// loop of requests would never let the clock advance.
+	virtualDelay = 250 * time.Microsecond
+
 	// drainTimeout is how long a server may take to drain.
 	drainTimeout = 20 * time.Second
 
