@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -86,7 +88,7 @@ func TestBarrierIsLiftedForThoseWhoWaited(t *testing.T) {
 	b, c := recipes.NewBarrier(view(t, root), "/b"), view(t, root)
 	raise(t, b)
 	waited := background(func() error { return b.Wait(within(t)) })
-	eventually(t, "who waited has gone", func() bool { // the first time it may not wait yet
+	poll.Eventually(t, "who waited has gone", func() bool { // the first time it may not wait yet
 		if _, err := c.Multi(within(t), client.DeleteOp("/b"), client.CreateOp("/b", nil)); err != nil {
 			t.Fatal(err)
 		}
@@ -116,45 +118,47 @@ func TestBarrierWithSomethingBelowItIsNotLifted(t *testing.T) {
 
 // The question whether the barrier is up may be under way when the session ends. It is asked again in the next.
 func TestBarrierAsksAgainInTheNextSession(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c, other := cluster.Client(t, renewing), cluster.Client(t)
-	raise(t, recipes.NewBarrier(other, "/b"))
-	id := c.Session().ID
-	cluster.HoldSession(id)
-	waits := background(func() error { return recipes.NewBarrier(c, "/b").Wait(within(t)) })
-	cluster.ExpireSession(id)
-	cluster.ReleaseSession(id)
-	eventually(t, "renewed", func() bool { return c.Session().Renewals == 1 })
-	lift(t, recipes.NewBarrier(other, "/b"))
-	must(t, outcome(t, "waiting", waits))
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c, other := cluster.Client(t, renewing), cluster.Client(t)
+		raise(t, recipes.NewBarrier(other, "/b"))
+		id := c.Session().ID
+		cluster.HoldSession(id)
+		waits := background(func() error { return recipes.NewBarrier(c, "/b").Wait(within(t)) })
+		cluster.ExpireSession(id)
+		cluster.ReleaseSession(id)
+		poll.Eventually(t, "renewed", func() bool { return c.Session().Renewals == 1 })
+		lift(t, recipes.NewBarrier(other, "/b"))
+		must(t, outcome(t, "waiting", waits))
+	})
 }
 
 // TestBarrierUnderFaults: the barrier is not the session's, and so is not the waiting for it.
 func TestBarrierUnderFaults(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	b := recipes.NewBarrier(cluster.Client(t), "/b")
-	raiser := cluster.Client(t)
-	raise(t, recipes.NewBarrier(raiser, "/b"))
-	mortal, immortal := cluster.Client(t), cluster.Client(t, renewing)
-	of := func(c *client.Client) <-chan error {
-		return background(func() error { return recipes.NewBarrier(c, "/b").Wait(within(t)) })
-	}
-	dies, renewed, moved := of(mortal), of(immortal), of(cluster.Client(t))
-	cluster.ExpireSession(raiser.Session().ID)
-	cluster.ExpireSession(mortal.Session().ID)
-	cluster.ExpireSession(immortal.Session().ID)
-	if err := outcome(t, "the one whose session has ended", dies); !errors.Is(err, client.ErrSessionExpired) {
-		t.Error(err)
-	}
-	cluster.Kill((cluster.Leader()))
-	lift(t, b)
-	for _, w := range []<-chan error{renewed, moved} {
-		if err := outcome(t, "waiting", w); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		b := recipes.NewBarrier(cluster.Client(t), "/b")
+		raiser := cluster.Client(t)
+		raise(t, recipes.NewBarrier(raiser, "/b"))
+		mortal, immortal := cluster.Client(t), cluster.Client(t, renewing)
+		of := func(c *client.Client) <-chan error {
+			return background(func() error { return recipes.NewBarrier(c, "/b").Wait(within(t)) })
+		}
+		dies, renewed, moved := of(mortal), of(immortal), of(cluster.Client(t))
+		cluster.ExpireSession(raiser.Session().ID)
+		cluster.ExpireSession(mortal.Session().ID)
+		cluster.ExpireSession(immortal.Session().ID)
+		if err := outcome(t, "the one whose session has ended", dies); !errors.Is(err, client.ErrSessionExpired) {
 			t.Error(err)
 		}
-	}
+		cluster.Kill((cluster.Leader()))
+		lift(t, b)
+		for _, w := range []<-chan error{renewed, moved} {
+			if err := outcome(t, "waiting", w); err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 // TestBarrierWaitEndsWithItsContext: whatever the cause is, also one that would make a wait go on if the service had said it.

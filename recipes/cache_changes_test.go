@@ -62,48 +62,50 @@ func (p picture) matches(t testing.TB, v recipes.View) {
 
 // TestCacheChangesLeadFromViewToView: what is told, applied to what was there, gives what is there, whatever the changes are.
 func TestCacheChangesLeadFromViewToView(t *testing.T) {
-	root := tree(t)
-	c, writer := view(t, root), view(t, root)
-	_, _, err := writer.Create(within(t), "/t", nil, client.Parents())
-	must(t, err)
-	random := rand.New(rand.NewPCG(1, 2))
-	for range 50 {
-		must(t, scribble(t.Context(), writer, random, "/t"))
-	}
-	cache := cached(t, c, "/t")
-	changes := cache.Changes()
-	defer changes.Close()
-	var p picture
-	for round := range 30 {
-		for range random.IntN(20) {
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		c, writer := view(t, root), view(t, root)
+		_, _, err := writer.Create(within(t), "/t", nil, client.Parents())
+		must(t, err)
+		random := rand.New(rand.NewPCG(1, 2))
+		for range 50 {
 			must(t, scribble(t.Context(), writer, random, "/t"))
 		}
-		// The end of the round is a node that is set by nobody else.
-		var zxid client.Zxid
-		_, _, err := writer.Create(within(t), "/t/round", nil, client.WithZxid(&zxid))
-		must(t, err)
-		must(t, cache.Wait(within(t), zxid))
-		v, _ := cache.View()
-		if !exact(t, writer, "/t", v) {
-			t.Error("the truth is not known")
+		cache := cached(t, c, "/t")
+		changes := cache.Changes()
+		defer changes.Close()
+		var p picture
+		for round := range 30 {
+			for range random.IntN(20) {
+				must(t, scribble(t.Context(), writer, random, "/t"))
+			}
+			// The end of the round is a node that is set by nobody else.
+			var zxid client.Zxid
+			_, _, err := writer.Create(within(t), "/t/round", nil, client.WithZxid(&zxid))
+			must(t, err)
+			must(t, cache.Wait(within(t), zxid))
+			v, _ := cache.View()
+			if !exact(t, writer, "/t", v) {
+				t.Error("the truth is not known")
+			}
+			for last := client.Zxid(0); ; {
+				ch := next(t, changes)
+				if ch.Zxid < last {
+					t.Errorf("a change of %d came after one of %d", ch.Zxid, last)
+				}
+				if last = ch.Zxid; (ch.Type == recipes.Reset) != (p == nil) {
+					t.Errorf("round %d: %v", round, ch.Type)
+				}
+				p.take(t, ch)
+				if ch.New.Path == "/t/round" {
+					break
+				}
+			}
+			p.matches(t, v)
+			must(t, writer.Delete(within(t), "/t/round"))
+			p.take(t, next(t, changes))
 		}
-		for last := client.Zxid(0); ; {
-			ch := next(t, changes)
-			if ch.Zxid < last {
-				t.Errorf("a change of %d came after one of %d", ch.Zxid, last)
-			}
-			if last = ch.Zxid; (ch.Type == recipes.Reset) != (p == nil) {
-				t.Errorf("round %d: %v", round, ch.Type)
-			}
-			p.take(t, ch)
-			if ch.New.Path == "/t/round" {
-				break
-			}
-		}
-		p.matches(t, v)
-		must(t, writer.Delete(within(t), "/t/round"))
-		p.take(t, next(t, changes))
-	}
+	})
 }
 
 // next takes one change.
@@ -161,46 +163,48 @@ func scribble(ctx context.Context, c *client.Client, random *rand.Rand, top stri
 }
 
 func TestCacheChangesBeginAnewForWhoDoesNotTakeThem(t *testing.T) {
-	root := tree(t)
-	c := view(t, root)
-	_, _, err := c.Create(within(t), "/t", nil, client.Parents())
-	must(t, err)
-	cache := cached(t, c, "/t")
-	slow, quick := cache.Changes(), cache.Changes()
-	defer slow.Close()
-	defer quick.Close()
-	var behind, ahead picture
-	ahead.take(t, next(t, quick))
-	const transactions, width = 60, 100 // more than wait for one reader
-	var zxid client.Zxid
-	for i := range transactions {
-		ops := make([]client.Op, width)
-		for j := range ops {
-			ops[j] = client.CreateOp(fmt.Sprintf("/t/%d-%d", i, j), nil, client.WithZxid(&zxid))
-		}
-		_, err := c.Multi(within(t), ops...)
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		c := view(t, root)
+		_, _, err := c.Create(within(t), "/t", nil, client.Parents())
 		must(t, err)
-		for range width {
-			if ch := next(t, quick); ch.Type != recipes.Created {
-				t.Fatalf("a quick reader is told %v", ch.Type)
-			} else {
-				ahead.take(t, ch)
+		cache := cached(t, c, "/t")
+		slow, quick := cache.Changes(), cache.Changes()
+		defer slow.Close()
+		defer quick.Close()
+		var behind, ahead picture
+		ahead.take(t, next(t, quick))
+		const transactions, width = 60, 100 // more than wait for one reader
+		var zxid client.Zxid
+		for i := range transactions {
+			ops := make([]client.Op, width)
+			for j := range ops {
+				ops[j] = client.CreateOp(fmt.Sprintf("/t/%d-%d", i, j), nil, client.WithZxid(&zxid))
+			}
+			_, err := c.Multi(within(t), ops...)
+			must(t, err)
+			for range width {
+				if ch := next(t, quick); ch.Type != recipes.Created {
+					t.Fatalf("a quick reader is told %v", ch.Type)
+				} else {
+					ahead.take(t, ch)
+				}
 			}
 		}
-	}
-	must(t, cache.Wait(within(t), zxid))
-	v, _ := cache.View()
-	resets := 0
-	for len(behind) < v.Len() {
-		ch := next(t, slow)
-		if ch.Type == recipes.Reset {
-			resets++
+		must(t, cache.Wait(within(t), zxid))
+		v, _ := cache.View()
+		resets := 0
+		for len(behind) < v.Len() {
+			ch := next(t, slow)
+			if ch.Type == recipes.Reset {
+				resets++
+			}
+			behind.take(t, ch)
 		}
-		behind.take(t, ch)
-	}
-	ahead.matches(t, v)
-	behind.matches(t, v)
-	if resets != 2 {
-		t.Errorf("%d resets, the first one included", resets)
-	}
+		ahead.matches(t, v)
+		behind.matches(t, v)
+		if resets != 2 {
+			t.Errorf("%d resets, the first one included", resets)
+		}
+	})
 }

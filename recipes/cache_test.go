@@ -170,90 +170,94 @@ func TestCacheOfTheWholeTreeAndOfNothing(t *testing.T) {
 // TestCacheShowsWholeTransactions: two nodes that are only ever set together are equal in every view, and the third, which
 // counts children in its data, has as many.
 func TestCacheShowsWholeTransactions(t *testing.T) {
-	root := tree(t)
-	c, writer := view(t, root), view(t, root)
-	_, _, err := writer.Create(within(t), "/t/b", nil, client.Parents())
-	must(t, err)
-	_, _, err = writer.Create(within(t), "/t/a", nil)
-	must(t, err)
-	cache := cached(t, c, "/t")
-	const n = 300
-	var writing sync.WaitGroup
-	defer writing.Wait()
-	writing.Go(func() {
-		for i := range n {
-			data := fmt.Append(nil, i+1)
-			if _, err := writer.Multi(within(t), client.SetOp("/t/a", data), client.CreateOp("/t/a/", nil, client.Sequential()),
-				client.SetOp("/t/b", data)); err != nil {
-				t.Error(err)
-				return
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		c, writer := view(t, root), view(t, root)
+		_, _, err := writer.Create(within(t), "/t/b", nil, client.Parents())
+		must(t, err)
+		_, _, err = writer.Create(within(t), "/t/a", nil)
+		must(t, err)
+		cache := cached(t, c, "/t")
+		const n = 300
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		writing.Go(func() {
+			for i := range n {
+				data := fmt.Append(nil, i+1)
+				if _, err := writer.Multi(within(t), client.SetOp("/t/a", data), client.CreateOp("/t/a/", nil, client.Sequential()),
+					client.SetOp("/t/b", data)); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+		views := 0
+		for last, stop := client.Zxid(0), within(t); ; views++ {
+			v, changed := cache.View()
+			a, _ := v.Get("/t/a")
+			b, _ := v.Get("/t/b")
+			if children := len(slices.Collect(v.Children("/t/a"))); string(a.Data) != string(b.Data) || a.Stat.Version != int64(children) ||
+				a.Stat.NumChildren != int64(children) || v.Zxid() <= last {
+				t.Fatalf("as of %d, after %d: %q and %q, %d children, %+v", v.Zxid(), last, a.Data, b.Data, children, a.Stat)
+			}
+			last = v.Zxid()
+			if a.Stat.Version == n {
+				break
+			}
+			select {
+			case <-changed:
+			case <-stop.Done():
+				t.Fatal("no more changes")
 			}
 		}
+		t.Logf("%d views of %d transactions", views, n)
 	})
-	views := 0
-	for last, stop := client.Zxid(0), within(t); ; views++ {
-		v, changed := cache.View()
-		a, _ := v.Get("/t/a")
-		b, _ := v.Get("/t/b")
-		if children := len(slices.Collect(v.Children("/t/a"))); string(a.Data) != string(b.Data) || a.Stat.Version != int64(children) ||
-			a.Stat.NumChildren != int64(children) || v.Zxid() <= last {
-			t.Fatalf("as of %d, after %d: %q and %q, %d children, %+v", v.Zxid(), last, a.Data, b.Data, children, a.Stat)
-		}
-		last = v.Zxid()
-		if a.Stat.Version == n {
-			break
-		}
-		select {
-		case <-changed:
-		case <-stop.Done():
-			t.Fatal("no more changes")
-		}
-	}
-	t.Logf("%d views of %d transactions", views, n)
 }
 
 // TestCacheIsFilledWhileTheTreeChanges: a tree of several pages is listed while it changes all the time. The first view, and
 // those behind it, are exact.
 func TestCacheIsFilledWhileTheTreeChanges(t *testing.T) {
-	root := tree(t)
-	c, writer, judge := view(t, root), view(t, root), view(t, root)
-	const n = 300
-	for i := range n {
-		_, _, err := writer.Create(within(t), fmt.Sprintf("/t/%03d", i), make([]byte, 4<<10), client.Parents())
-		must(t, err)
-	}
-	stop, writing := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(writing)
-		random := rand.New(rand.NewPCG(3, 4))
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-			}
-			one, other := fmt.Sprintf("/t/%03d", random.IntN(n)), fmt.Sprintf("/t/%03d", random.IntN(n))
-			_, err := writer.Multi(t.Context(), client.SetOp(one, []byte("set")), client.DeleteOp(other), client.CreateOp(other, nil),
-				client.CreateOp(one+"/below", nil))
-			if err != nil && !errors.Is(err, client.ErrNodeExists) && !errors.Is(err, client.ErrNotEmpty) {
-				t.Error(err)
-				return
-			}
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		c, writer, judge := view(t, root), view(t, root), view(t, root)
+		const n = 300
+		for i := range n {
+			_, _, err := writer.Create(within(t), fmt.Sprintf("/t/%03d", i), make([]byte, 4<<10), client.Parents())
+			must(t, err)
 		}
-	}()
-	for range 5 {
-		cache := cached(t, c, "/t")
-		for range 3 {
-			v, changed := cache.View()
-			if !exact(t, judge, "/t", v) {
-				t.Error("the truth is not known")
+		stop, writing := make(chan struct{}), make(chan struct{})
+		go func() {
+			defer close(writing)
+			random := rand.New(rand.NewPCG(3, 4))
+			for {
+				select {
+				case <-stop:
+					return
+				default:
+				}
+				one, other := fmt.Sprintf("/t/%03d", random.IntN(n)), fmt.Sprintf("/t/%03d", random.IntN(n))
+				_, err := writer.Multi(t.Context(), client.SetOp(one, []byte("set")), client.DeleteOp(other), client.CreateOp(other, nil),
+					client.CreateOp(one+"/below", nil))
+				if err != nil && !errors.Is(err, client.ErrNodeExists) && !errors.Is(err, client.ErrNotEmpty) {
+					t.Error(err)
+					return
+				}
 			}
-			done(t, "another change", changed)
+		}()
+		for range 5 {
+			cache := cached(t, c, "/t")
+			for range 3 {
+				v, changed := cache.View()
+				if !exact(t, judge, "/t", v) {
+					t.Error("the truth is not known")
+				}
+				done(t, "another change", changed)
+			}
+			cache.Close()
 		}
-		cache.Close()
-	}
-	close(stop)
-	<-writing
+		close(stop)
+		<-writing
+	})
 }
 
 func TestCacheWaitsForATransactionElsewhere(t *testing.T) {

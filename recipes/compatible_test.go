@@ -10,6 +10,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	problems "github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -24,7 +26,7 @@ func createSequential(t *testing.T, c *client.Client, prefix string) string {
 
 func awaitWaiter(t *testing.T, c *client.Client, path string) {
 	t.Helper()
-	eventually(t, "one holder and one waiter", func() bool {
+	poll.Eventually(t, "one holder and one waiter", func() bool {
 		e, err := recipes.Explain(t.Context(), c, path)
 		return err == nil && len(e.Holders()) == 1 && len(e.Waiters()) == 1
 	})
@@ -70,60 +72,63 @@ func acquireBehindForeign(t *testing.T, c *client.Client, path, kind string, lib
 }
 
 func TestLocksWaitForForeignContenders(t *testing.T) {
-	t.Parallel()
-	c := dial(t)
-	for prefix, library := range map[string]recipes.Library{
-		"_c_1-lock-": recipes.Curator, "_c_1-latch-": recipes.CuratorLatch, "_c_1-__WRIT__": recipes.CuratorRW, "1f__lock__": recipes.Kazoo,
-	} {
-		for _, kind := range []string{"lock", "read", "election"} {
-			path := tree(t)
-			foreign := createSequential(t, c, path+"/"+prefix)
-			h := acquireBehindForeign(t, c, path, kind, library, func() { must(t, c.Delete(within(t), foreign)) })
-			if kind == "lock" { // a resumed hold must find its alias
-				var err error
-				h, err = recipes.NewLock(c, path).Resume(within(t), h.Path())
-				must(t, err)
-			}
-			must(t, h.Release(within(t)))
-			if names, _, _ := c.Children(within(t), path); len(names) > 0 {
-				t.Errorf("%s with %s leaves %v", kind, library, names)
+	onVirtualServer(t, func(t *testing.T) {
+		c := dial(t)
+		for prefix, library := range map[string]recipes.Library{
+			"_c_1-lock-": recipes.Curator, "_c_1-latch-": recipes.CuratorLatch, "_c_1-__WRIT__": recipes.CuratorRW, "1f__lock__": recipes.Kazoo,
+		} {
+			for _, kind := range []string{"lock", "read", "election"} {
+				path := tree(t)
+				foreign := createSequential(t, c, path+"/"+prefix)
+				h := acquireBehindForeign(t, c, path, kind, library, func() { must(t, c.Delete(within(t), foreign)) })
+				if kind == "lock" { // a resumed hold must find its alias
+					var err error
+					h, err = recipes.NewLock(c, path).Resume(within(t), h.Path())
+					must(t, err)
+				}
+				must(t, h.Release(within(t)))
+				if names, _, _ := c.Children(within(t), path); len(names) > 0 {
+					t.Errorf("%s with %s leaves %v", kind, library, names)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestUnsafeLockMixIsReported(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c, ctx := cluster.Client(t), within(t)
-	for _, tt := range []struct {
-		path, foreign string
-		library, want recipes.Library
-	}{
-		{"/unsafe", "1f__lock__", "", recipes.Kazoo},
-		{"/native", "_c_1-lock-", "", ""},
-		{"/compatible", "_c_1-__WRIT__", recipes.CuratorRW, ""},
-	} {
-		_, err := recipes.NewLock(c, tt.path, recipes.CompatibleWith(tt.library)).Acquire(ctx)
-		must(t, err)
-		createSequential(t, c, tt.path+"/"+tt.foreign)
-		if e, err := recipes.Explain(ctx, c, tt.path); err != nil || e.IgnoredBy != tt.want {
-			t.Errorf("%s is ignored by %q, want %q: %v", tt.path, e.IgnoredBy, tt.want, err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c, ctx := cluster.Client(t), within(t)
+		for _, tt := range []struct {
+			path, foreign string
+			library, want recipes.Library
+		}{
+			{"/unsafe", "1f__lock__", "", recipes.Kazoo},
+			{"/native", "_c_1-lock-", "", ""},
+			{"/compatible", "_c_1-__WRIT__", recipes.CuratorRW, ""},
+		} {
+			_, err := recipes.NewLock(c, tt.path, recipes.CompatibleWith(tt.library)).Acquire(ctx)
+			must(t, err)
+			createSequential(t, c, tt.path+"/"+tt.foreign)
+			if e, err := recipes.Explain(ctx, c, tt.path); err != nil || e.IgnoredBy != tt.want {
+				t.Errorf("%s is ignored by %q, want %q: %v", tt.path, e.IgnoredBy, tt.want, err)
+			}
 		}
-	}
-	eventually(t, "the problem", func() bool {
-		status, err := client.Health(ctx, client.Config{Servers: cluster.Addrs()})
-		return err == nil && slices.ContainsFunc(status.Problems, func(p problems.Problem) bool {
-			return p.Code == problems.UnsafeLockMix && strings.Contains(p.What, "kazoo")
+		poll.Eventually(t, "the problem", func() bool {
+			status, err := client.Health(ctx, client.Config{Servers: cluster.Addrs(), DialContext: cluster.DialContext})
+			return err == nil && slices.ContainsFunc(status.Problems, func(p problems.Problem) bool {
+				return p.Code == problems.UnsafeLockMix && strings.Contains(p.What, "kazoo")
+			})
 		})
 	})
 }
 
 func TestSemaphoreRejectsForeignSemaphore(t *testing.T) {
-	t.Parallel()
-	c, path := dial(t), tree(t)
-	createSequential(t, c, path+"/leases/_c_1-lease-")
-	if _, err := recipes.NewSemaphore(c, path, 1).Acquire(within(t), 1); !errors.Is(err, client.ErrBadArguments) {
-		t.Error(err)
-	}
+	onVirtualServer(t, func(t *testing.T) {
+		c, path := dial(t), tree(t)
+		createSequential(t, c, path+"/leases/_c_1-lease-")
+		if _, err := recipes.NewSemaphore(c, path, 1).Acquire(within(t), 1); !errors.Is(err, client.ErrBadArguments) {
+			t.Error(err)
+		}
+	})
 }

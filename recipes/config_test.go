@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -62,32 +63,34 @@ func TestConfigHasVersionsFromOne(t *testing.T) {
 }
 
 func TestConfigRefusesWhatIsNotGood(t *testing.T) {
-	cf, c := configs(t)
-	if _, err := cf.Set(within(t), limits{}); !errors.Is(err, recipes.ErrInvalid) || !strings.Contains(err.Error(), "not positive") {
-		t.Errorf("set: %v", err)
-	}
-	if _, there, err := c.Exists(within(t), "/c"); there || err != nil {
-		t.Errorf("something was written: %v, %v", there, err)
-	}
-	if _, err := cf.Set(within(t), limits{1}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := cf.Update(within(t), func(l limits) (limits, error) { return limits{l.Rate - 1}, nil }); !errors.Is(err, recipes.ErrInvalid) {
-		t.Errorf("update: %v", err)
-	}
-	if _, err := cf.Update(within(t), func(limits) (limits, error) { return limits{7}, errNotNow }); !errors.Is(err, errNotNow) {
-		t.Errorf("update that fails: %v", err)
-	}
-	large := recipes.NewConfig[string](c, "/large")
-	if _, err := large.Set(within(t), strings.Repeat("x", 1<<20)); !errors.Is(err, client.ErrTooLarge) {
-		t.Errorf("too large: %v", err)
-	}
-	if v, err := large.Set(within(t), strings.Repeat("x", 1<<20-300)); err != nil || v.Version != 1 {
-		t.Errorf("as large as can be: version %d, %v", v.Version, err)
-	}
-	if v, err := cf.Get(within(t)); err != nil || v.Version != 1 || v.Value.Rate != 1 {
-		t.Errorf("%+v, %v", v, err)
-	}
+	onVirtualServer(t, func(t *testing.T) {
+		cf, c := configs(t)
+		if _, err := cf.Set(within(t), limits{}); !errors.Is(err, recipes.ErrInvalid) || !strings.Contains(err.Error(), "not positive") {
+			t.Errorf("set: %v", err)
+		}
+		if _, there, err := c.Exists(within(t), "/c"); there || err != nil {
+			t.Errorf("something was written: %v, %v", there, err)
+		}
+		if _, err := cf.Set(within(t), limits{1}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := cf.Update(within(t), func(l limits) (limits, error) { return limits{l.Rate - 1}, nil }); !errors.Is(err, recipes.ErrInvalid) {
+			t.Errorf("update: %v", err)
+		}
+		if _, err := cf.Update(within(t), func(limits) (limits, error) { return limits{7}, errNotNow }); !errors.Is(err, errNotNow) {
+			t.Errorf("update that fails: %v", err)
+		}
+		large := recipes.NewConfig[string](c, "/large")
+		if _, err := large.Set(within(t), strings.Repeat("x", 1<<20)); !errors.Is(err, client.ErrTooLarge) {
+			t.Errorf("too large: %v", err)
+		}
+		if v, err := large.Set(within(t), strings.Repeat("x", 1<<20-300)); err != nil || v.Version != 1 {
+			t.Errorf("as large as can be: version %d, %v", v.Version, err)
+		}
+		if v, err := cf.Get(within(t)); err != nil || v.Version != 1 || v.Value.Rate != 1 {
+			t.Errorf("%+v, %v", v, err)
+		}
+	})
 }
 
 func TestConfigRollbackGoesForward(t *testing.T) {
@@ -293,29 +296,30 @@ func TestConfigFindsAStrangersValue(t *testing.T) {
 }
 
 func TestConfigCallsEndWithTheirContext(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	cf := recipes.NewConfig[limits](c, "/c")
-	if _, err := cf.Set(within(t), limits{1}); err != nil {
-		t.Fatal(err)
-	}
-	cluster.Pause(0)
-	defer cluster.Resume(0)
-	ctx, cancel := context.WithCancelCause(t.Context())
-	errs := make(chan error)
-	go func() {
-		_, err := cf.Set(ctx, limits{2})
-		errs <- err
-	}()
-	go func() {
-		_, err := cf.Watch(ctx)
-		errs <- err
-	}()
-	cancel(errNotNow)
-	for range 2 {
-		if err := <-errs; !errors.Is(err, errNotNow) {
-			t.Error(err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		cf := recipes.NewConfig[limits](c, "/c")
+		if _, err := cf.Set(within(t), limits{1}); err != nil {
+			t.Fatal(err)
 		}
-	}
+		cluster.Pause(0)
+		defer cluster.Resume(0)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		errs := make(chan error)
+		go func() {
+			_, err := cf.Set(ctx, limits{2})
+			errs <- err
+		}()
+		go func() {
+			_, err := cf.Watch(ctx)
+			errs <- err
+		}()
+		cancel(errNotNow)
+		for range 2 {
+			if err := <-errs; !errors.Is(err, errNotNow) {
+				t.Error(err)
+			}
+		}
+	})
 }

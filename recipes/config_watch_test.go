@@ -1,7 +1,6 @@
 package recipes_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -94,102 +94,105 @@ func TestConfigWatchStaysWithTheLastGoodValue(t *testing.T) {
 }
 
 func TestConfigWatchGoesOnThroughFaults(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	follower := cluster.Client(t, func(c *client.Config) { c.Renew = true })
-	final := cluster.Client(t)
-	cf := recipes.NewConfig(cluster.Client(t), "/c", recipes.WithValidation(positive))
-	w, err := recipes.NewConfig(follower, "/c", recipes.WithValidation(positive)).Watch(within(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	ends, err := recipes.NewConfig(final, "/c", recipes.WithValidation(positive)).Watch(within(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ends.Close()
-	for i, fault := range []func(){
-		func() {},
-		func() { cluster.CutClients(int(follower.Session().Server) - 1) },
-		func() { cluster.ExpireSession(follower.Session().ID) },
-		func() { cluster.ExpireSession(final.Session().ID) },
-		func() { leader := cluster.Leader(); cluster.Kill(leader) },
-	} {
-		fault()
-		if _, err := cf.Set(within(t), limits{i + 1}); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		follower := cluster.Client(t, func(c *client.Config) { c.Renew = true })
+		final := cluster.Client(t)
+		cf := recipes.NewConfig(cluster.Client(t), "/c", recipes.WithValidation(positive))
+		w, err := recipes.NewConfig(follower, "/c", recipes.WithValidation(positive)).Watch(within(t))
+		if err != nil {
 			t.Fatal(err)
 		}
-		follow(t, w, rate(i+1))
-	}
-	if done(t, "the end", ends.Done()); !errors.Is(ends.Err(), client.ErrSessionExpired) {
-		t.Error(ends.Err())
-	}
-	v, changed := ends.Value()
-	select {
-	case <-changed:
-		t.Error("something changes after the end")
-	default:
-	}
-	if v.Value.Rate < 3 {
-		t.Errorf("%+v is left", v)
-	}
+		defer w.Close()
+		ends, err := recipes.NewConfig(final, "/c", recipes.WithValidation(positive)).Watch(within(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ends.Close()
+		for i, fault := range []func(){
+			func() {},
+			func() { cluster.CutClients(int(follower.Session().Server) - 1) },
+			func() { cluster.ExpireSession(follower.Session().ID) },
+			func() { cluster.ExpireSession(final.Session().ID) },
+			func() { leader := cluster.Leader(); cluster.Kill(leader) },
+		} {
+			fault()
+			if _, err := cf.Set(within(t), limits{i + 1}); err != nil {
+				t.Fatal(err)
+			}
+			follow(t, w, rate(i+1))
+		}
+		if done(t, "the end", ends.Done()); !errors.Is(ends.Err(), client.ErrSessionExpired) {
+			t.Error(ends.Err())
+		}
+		v, changed := ends.Value()
+		select {
+		case <-changed:
+			t.Error("something changes after the end")
+		default:
+		}
+		if v.Value.Rate < 3 {
+			t.Errorf("%+v is left", v)
+		}
+	})
 }
 
 // TestConfigWatchBeginsWithWhatWasSet asks a server that has yet to hear of it.
 func TestConfigWatchBeginsWithWhatWasSet(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	behind := (cluster.Leader() + 1) % 3
-	at := func(server int) func(*client.Config) {
-		return func(c *client.Config) { c.Servers = []string{cluster.Addrs()[server]} }
-	}
-	cf := recipes.NewConfig[limits](cluster.Client(t, at(cluster.Leader())), "/c")
-	away := recipes.NewConfig[limits](cluster.Client(t, at(behind)), "/c")
-	cluster.Partition([]int{(behind + 1) % 3, (behind + 2) % 3}, []int{behind})
-	if _, err := cf.Set(within(t), limits{1}); err != nil {
-		t.Fatal(err)
-	}
-	heal := time.AfterFunc(100*time.Millisecond, cluster.Heal)
-	defer heal.Stop()
-	w, err := away.Watch(within(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	if v, _ := w.Value(); v.Value.Rate != 1 {
-		t.Errorf("it begins with %+v", v)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		behind := (cluster.Leader() + 1) % 3
+		at := func(server int) func(*client.Config) {
+			return func(c *client.Config) { c.Servers = []string{cluster.Addrs()[server]} }
+		}
+		cf := recipes.NewConfig[limits](cluster.Client(t, at(cluster.Leader())), "/c")
+		away := recipes.NewConfig[limits](cluster.Client(t, at(behind)), "/c")
+		cluster.Partition([]int{(behind + 1) % 3, (behind + 2) % 3}, []int{behind})
+		if _, err := cf.Set(within(t), limits{1}); err != nil {
+			t.Fatal(err)
+		}
+		heal := time.AfterFunc(100*time.Millisecond, cluster.Heal)
+		defer heal.Stop()
+		w, err := away.Watch(within(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.Close()
+		if v, _ := w.Value(); v.Value.Rate != 1 {
+			t.Errorf("it begins with %+v", v)
+		}
+	})
 }
 
 // TestConfigWatchReadsAgainInTheNextSession ends a session when the event of a change has come and the read that it causes has not
 // arrived.
 func TestConfigWatchReadsAgainInTheNextSession(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	v := &valve{held: make(chan struct{}, 1)}
-	follower := cluster.Client(t, func(c *client.Config) { c.Renew, c.DialContext = true, v.dial })
-	cf := recipes.NewConfig(cluster.Client(t), "/c", recipes.WithValidation(positive))
-	w, err := recipes.NewConfig(follower, "/c", recipes.WithValidation(positive)).Watch(within(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	v.mu.Lock()
-	v.shut = true
-	v.mu.Unlock()
-	if _, err := cf.Set(within(t), limits{1}); err != nil {
-		t.Fatal(err)
-	}
-	done(t, "the read", v.held)
-	cluster.ExpireSession(follower.Session().ID)
-	v.mu.Lock()
-	v.shut = false
-	v.mu.Unlock()
-	follow(t, w, rate(1))
-	if n := follower.Session().Renewals; n != 1 {
-		t.Errorf("%d renewals", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		v := &valve{held: make(chan struct{}, 1)}
+		follower := cluster.Client(t, renewing, wrapConns(v.wrap))
+		cf := recipes.NewConfig(cluster.Client(t), "/c", recipes.WithValidation(positive))
+		w, err := recipes.NewConfig(follower, "/c", recipes.WithValidation(positive)).Watch(within(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.Close()
+		v.mu.Lock()
+		v.shut = true
+		v.mu.Unlock()
+		if _, err := cf.Set(within(t), limits{1}); err != nil {
+			t.Fatal(err)
+		}
+		done(t, "the read", v.held)
+		cluster.ExpireSession(follower.Session().ID)
+		v.mu.Lock()
+		v.shut = false
+		v.mu.Unlock()
+		follow(t, w, rate(1))
+		if n := follower.Session().Renewals; n != 1 {
+			t.Errorf("%d renewals", n)
+		}
+	})
 }
 
 // valve drops what clients send while it is shut, and tells that there was something.
@@ -199,10 +202,7 @@ type valve struct {
 	held chan struct{}
 }
 
-func (v *valve) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-	return &valved{conn, v}, err
-}
+func (v *valve) wrap(conn net.Conn) net.Conn { return &valved{conn, v} }
 
 type valved struct {
 	net.Conn

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -27,59 +28,65 @@ func newest(t *testing.T, cluster *servertest.Cluster) {
 
 // Many processes add to one number, and connections break while they do.
 func TestCounterOfManyProcesses(t *testing.T) {
-	cluster := servertest.Start(t, 3)
-	newest(t, cluster)
-	counters := make([]*recipes.Counter, 30)
-	for i := range counters {
-		counters[i] = recipes.NewCounter(cluster.Client(t), "/a/n")
-	}
-	over := make(chan []sum)
-	go func() { over <- addUp(t, counters, 2, 5) }()
-	for i := range 3 {
-		cluster.CutClients(i)
-	}
-	last := oneAfterTheOther(t, <-over)
-	node, err := cluster.Client(t).Get(within(t), "/a/n")
-	if string(node.Data) != strconv.FormatInt(last, 10) || err != nil {
-		t.Errorf("%s, not %d: %v", node.Data, last, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3)
+		newest(t, cluster)
+		counters := make([]*recipes.Counter, 30)
+		for i := range counters {
+			counters[i] = recipes.NewCounter(cluster.Client(t), "/a/n")
+		}
+		over := make(chan []sum)
+		go func() { over <- addUp(t, counters, 2, 5) }()
+		for i := range 3 {
+			cluster.CutClients(i)
+		}
+		last := oneAfterTheOther(t, <-over)
+		node, err := cluster.Client(t).Get(within(t), "/a/n")
+		if string(node.Data) != strconv.FormatInt(last, 10) || err != nil {
+			t.Errorf("%s, not %d: %v", node.Data, last, err)
+		}
+	})
 }
 
 // The feature level rises while processes add: those that notice it late compare the number, while others already increment it.
 func TestCounterWhileTheLevelRises(t *testing.T) {
-	cluster := servertest.Start(t, 1)
-	early, late := make([]*recipes.Counter, 3), make([]*recipes.Counter, 3)
-	for i := range early {
-		early[i], late[i] = recipes.NewCounter(cluster.Client(t), "/n"), recipes.NewCounter(cluster.Client(t), "/n")
-	}
-	first := oneAfterTheOther(t, addUp(t, early, 1, 5))
-	newest(t, cluster)
-	last := oneAfterTheOther(t, append(addUp(t, append(early, late...), 2, 8), sum{0, first}))
-	if now, err := early[0].Get(within(t)); now != last || err != nil {
-		t.Errorf("%d, not %d: %v", now, last, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
+		early, late := make([]*recipes.Counter, 3), make([]*recipes.Counter, 3)
+		for i := range early {
+			early[i], late[i] = recipes.NewCounter(cluster.Client(t), "/n"), recipes.NewCounter(cluster.Client(t), "/n")
+		}
+		first := oneAfterTheOther(t, addUp(t, early, 1, 5))
+		newest(t, cluster)
+		last := oneAfterTheOther(t, append(addUp(t, append(early, late...), 2, 8), sum{0, first}))
+		if now, err := early[0].Get(within(t)); now != last || err != nil {
+			t.Errorf("%d, not %d: %v", now, last, err)
+		}
+	})
 }
 
 func TestCounterAddsAndSubtractsAtTheLimit(t *testing.T) {
-	cluster := servertest.Start(t, 1)
-	newest(t, cluster)
-	n := recipes.NewCounter(cluster.Client(t), "/n")
-	if err := n.Set(within(t), math.MaxInt64-1); err != nil {
-		t.Fatal(err)
-	}
-	var all sync.WaitGroup
-	for _, delta := range []int64{1, -1, 1, -1, 1, -1, 1, -1} {
-		all.Go(func() {
-			for range 20 {
-				sum, err := n.Add(within(t), delta)
-				if err != nil && !errors.Is(err, recipes.ErrOverflow) || err == nil && sum < 0 {
-					t.Errorf("adding %d: %d, %v", delta, sum, err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
+		newest(t, cluster)
+		n := recipes.NewCounter(cluster.Client(t), "/n")
+		if err := n.Set(within(t), math.MaxInt64-1); err != nil {
+			t.Fatal(err)
+		}
+		var all sync.WaitGroup
+		for _, delta := range []int64{1, -1, 1, -1, 1, -1, 1, -1} {
+			all.Go(func() {
+				for range 20 {
+					sum, err := n.Add(within(t), delta)
+					if err != nil && !errors.Is(err, recipes.ErrOverflow) || err == nil && sum < 0 {
+						t.Errorf("adding %d: %d, %v", delta, sum, err)
+					}
 				}
-			}
-		})
-	}
-	all.Wait()
-	if _, err := n.Add(within(t), math.MaxInt64); !errors.Is(err, recipes.ErrOverflow) {
-		t.Errorf("far beyond the limit: %v", err)
-	}
+			})
+		}
+		all.Wait()
+		if _, err := n.Add(within(t), math.MaxInt64); !errors.Is(err, recipes.ErrOverflow) {
+			t.Errorf("far beyond the limit: %v", err)
+		}
+	})
 }

@@ -15,6 +15,8 @@ import (
 	"weak"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -62,45 +64,48 @@ func addUp(t *testing.T, counters []*recipes.Counter, callers, each int) (sums [
 }
 
 func TestCounterAddsOneAfterTheOther(t *testing.T) {
-	path := tree(t)
-	counters := make([]*recipes.Counter, 4)
-	for i := range counters {
-		counters[i] = recipes.NewCounter(dial(t), path+"/a/b")
-	}
-	last := oneAfterTheOther(t, addUp(t, counters, 8, 20))
-	if now, err := counters[0].Get(within(t)); now != last || err != nil {
-		t.Errorf("%d, not %d: %v", now, last, err)
-	}
+	onVirtualServer(t, func(t *testing.T) {
+		path := tree(t)
+		counters := make([]*recipes.Counter, 4)
+		for i := range counters {
+			counters[i] = recipes.NewCounter(dial(t), path+"/a/b")
+		}
+		last := oneAfterTheOther(t, addUp(t, counters, 8, 20))
+		if now, err := counters[0].Get(within(t)); now != last || err != nil {
+			t.Errorf("%d, not %d: %v", now, last, err)
+		}
+	})
 }
 
 func TestCounterAddsOnceWhateverBreaks(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	counters := make([]*recipes.Counter, 3)
-	clients := make([]*client.Client, len(counters))
-	for i := range counters {
-		clients[i] = cluster.Client(t)
-		counters[i] = recipes.NewCounter(clients[i], "/n")
-	}
-	var lost []<-chan struct{}
-	for _, c := range clients {
-		lost = append(lost, cluster.DropReply(c.Session().ID), cluster.DropReply(c.Session().ID))
-	}
-	over := make(chan []sum)
-	go func() { over <- addUp(t, counters, 2, 40) }()
-	for _, l := range lost {
-		done(t, "a lost reply", l)
-	}
-	leader := cluster.Leader()
-	cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
-	cluster.CutClients((leader + 1) % 3)
-	eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
-	cluster.Heal()
-	sums := <-over
-	last := oneAfterTheOther(t, sums)
-	if now, err := counters[0].Get(within(t)); now != last || err != nil {
-		t.Errorf("%d, not %d: %v", now, last, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		counters := make([]*recipes.Counter, 3)
+		clients := make([]*client.Client, len(counters))
+		for i := range counters {
+			clients[i] = cluster.Client(t)
+			counters[i] = recipes.NewCounter(clients[i], "/n")
+		}
+		var lost []<-chan struct{}
+		for _, c := range clients {
+			lost = append(lost, cluster.DropReply(c.Session().ID), cluster.DropReply(c.Session().ID))
+		}
+		over := make(chan []sum)
+		go func() { over <- addUp(t, counters, 2, 40) }()
+		for _, l := range lost {
+			done(t, "a lost reply", l)
+		}
+		leader := cluster.Leader()
+		cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
+		cluster.CutClients((leader + 1) % 3)
+		poll.Eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
+		cluster.Heal()
+		sums := <-over
+		last := oneAfterTheOther(t, sums)
+		if now, err := counters[0].Get(within(t)); now != last || err != nil {
+			t.Errorf("%d, not %d: %v", now, last, err)
+		}
+	})
 }
 
 func TestCounterRefusesWhatDoesNotFit(t *testing.T) {
@@ -167,60 +172,62 @@ func TestCounterComparesWithWhatIsThere(t *testing.T) {
 }
 
 func TestCounterOfCallersWhoGiveUp(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	n := recipes.NewCounter(c, "/n")
-	if _, err := n.Add(within(t), 1); err != nil {
-		t.Fatal(err)
-	}
-	cluster.HoldSession(c.Session().ID)
-	ctx, cancel := context.WithCancel(t.Context())
-	var all sync.WaitGroup
-	for range 10 {
-		all.Go(func() {
-			if _, err := n.Add(ctx, 1); !errors.Is(err, context.Canceled) {
-				t.Error(err)
-			}
-		})
-	}
-	cancel()
-	all.Wait() // nobody waits for the service
-	cluster.ReleaseSession(c.Session().ID)
-	now, err := n.Add(within(t), 100)
-	if now < 101 || now > 111 || err != nil {
-		t.Errorf("%d %v", now, err)
-	}
-	cluster.ExpireSession(c.Session().ID)
-	if _, err := n.Add(within(t), 1); !errors.Is(err, client.ErrSessionExpired) {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		n := recipes.NewCounter(c, "/n")
+		if _, err := n.Add(within(t), 1); err != nil {
+			t.Fatal(err)
+		}
+		cluster.HoldSession(c.Session().ID)
+		ctx, cancel := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		for range 10 {
+			all.Go(func() {
+				if _, err := n.Add(ctx, 1); !errors.Is(err, context.Canceled) {
+					t.Error(err)
+				}
+			})
+		}
+		cancel()
+		all.Wait() // nobody waits for the service
+		cluster.ReleaseSession(c.Session().ID)
+		now, err := n.Add(within(t), 100)
+		if now < 101 || now > 111 || err != nil {
+			t.Errorf("%d %v", now, err)
+		}
+		cluster.ExpireSession(c.Session().ID)
+		if _, err := n.Add(within(t), 1); !errors.Is(err, client.ErrSessionExpired) {
+			t.Error(err)
+		}
+	})
 }
 
 // What ends a caller's waiting says nothing about his part, even if it would as the answer to a call.
 func TestCounterDoesNotTakeTheCauseOfAnEndForAnAnswer(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c, other := cluster.Client(t), cluster.Client(t)
-	n := recipes.NewCounter(c, "/n")
-	_, err := n.Add(within(t), 1)
-	must(t, err)
-	_, none := other.Get(within(t), "/none")
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, late := other.Get(ended, "/none")
-	cluster.HoldSession(c.Session().ID)
-	for _, cause := range []error{client.ErrClosed, none, late, recipes.ErrLost} {
-		ctx, cancel := context.WithCancelCause(t.Context())
-		adds := background(func() error { _, err := n.Add(ctx, 1); return err })
-		cancel(cause)
-		err := outcome(t, "adding", adds)
-		if client.NotApplied(err) || client.Retryable(err) || client.Unknown(err) || !errors.Is(err, context.Canceled) {
-			t.Errorf("%v: not applied %v, retryable %v, unknown %v",
-				err, client.NotApplied(err), client.Retryable(err), client.Unknown(err))
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c, other := cluster.Client(t), cluster.Client(t)
+		n := recipes.NewCounter(c, "/n")
+		_, err := n.Add(within(t), 1)
+		must(t, err)
+		_, none := other.Get(within(t), "/none")
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, late := other.Get(ended, "/none")
+		cluster.HoldSession(c.Session().ID)
+		for _, cause := range []error{client.ErrClosed, none, late, recipes.ErrLost} {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			adds := background(func() error { _, err := n.Add(ctx, 1); return err })
+			cancel(cause)
+			err := outcome(t, "adding", adds)
+			if client.NotApplied(err) || client.Retryable(err) || client.Unknown(err) || !errors.Is(err, context.Canceled) {
+				t.Errorf("%v: not applied %v, retryable %v, unknown %v",
+					err, client.NotApplied(err), client.Retryable(err), client.Unknown(err))
+			}
 		}
-	}
-	cluster.ReleaseSession(c.Session().ID)
+		cluster.ReleaseSession(c.Session().ID)
+	})
 }
 
 // givenUp makes calls one after the other that are given up, and returns a function that says how many are still remembered.
@@ -246,88 +253,93 @@ func givenUp(t *testing.T, call func(context.Context)) (left func() int) {
 }
 
 func TestCounterForgetsCallersWhoGiveUp(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	n := recipes.NewCounter(c, "/n")
-	_, err := n.Add(within(t), 1)
-	must(t, err)
-	cluster.HoldSession(c.Session().ID)
-	left := givenUp(t, func(ctx context.Context) { _, _ = n.Add(ctx, 1) })
-	eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
-	cluster.ReleaseSession(c.Session().ID)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		n := recipes.NewCounter(c, "/n")
+		_, err := n.Add(within(t), 1)
+		must(t, err)
+		cluster.HoldSession(c.Session().ID)
+		left := givenUp(t, func(ctx context.Context) { _, _ = n.Add(ctx, 1) })
+		poll.Eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
+		cluster.ReleaseSession(c.Session().ID)
+	})
 }
 
 func TestCounterGivesEachProcessItsTurn(t *testing.T) {
-	const processes, most, least = 8, 60, 6
-	path := tree(t)
-	var counts [processes]atomic.Int64
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var all sync.WaitGroup
-	for i := range processes {
-		n := recipes.NewCounter(dial(t), path)
-		all.Go(func() {
-			for ctx.Err() == nil {
-				if _, err := n.Add(within(t), 1); err != nil {
-					t.Error(err)
-					return
+	onVirtualServer(t, func(t *testing.T) {
+		const processes, most, least = 8, 60, 6
+		path := tree(t)
+		var counts [processes]atomic.Int64
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var all sync.WaitGroup
+		for i := range processes {
+			n := recipes.NewCounter(dial(t), path)
+			all.Go(func() {
+				for ctx.Err() == nil {
+					if _, err := n.Add(within(t), 1); err != nil {
+						t.Error(err)
+						return
+					}
+					if counts[i].Add(1) == most {
+						stop()
+					}
 				}
-				if counts[i].Add(1) == most {
-					stop()
-				}
-			}
-		})
-	}
-	all.Wait()
-	for i := range processes {
-		if n := counts[i].Load(); n < least {
-			t.Errorf("one added %d times while another did %d times", n, most)
+			})
 		}
-	}
+		all.Wait()
+		for i := range processes {
+			if n := counts[i].Load(); n < least {
+				t.Errorf("one added %d times while another did %d times", n, most)
+			}
+		}
+	})
 }
 
 // The line is a courtesy: neither does somebody in it who stands still hold up the others, nor does it matter who deletes what
 // in it.
 func TestCounterDoesNotDependOnItsLine(t *testing.T) {
-	c, stranger := dial(t), dial(t)
-	path := tree(t)
-	n := recipes.NewCounter(c, path)
-	if err := n.Set(within(t), 0); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := stranger.Create(within(t), path+"/turns/turn-", nil,
-		client.Ephemeral(), client.Sequential(), client.ContainerParents()); err != nil {
-		t.Fatal(err)
-	}
-	if sum, err := n.Add(within(t), 1); sum != 1 || err != nil {
-		t.Errorf("%d %v", sum, err)
-	}
-	if names, _, err := c.Children(within(t), path+"/turns"); len(names) != 1 || err != nil {
-		t.Errorf("left behind: %v %v", names, err)
-	}
-
-	ctx, stop := context.WithCancel(t.Context())
-	deleted := make(chan struct{})
-	go func() {
-		defer close(deleted)
-		for ctx.Err() == nil {
-			if _, err := stranger.DeleteTree(within(t), path+"/turns"); err != nil && !errors.Is(err, client.ErrNoNode) {
-				t.Error(err)
-			}
+	onVirtualServer(t, func(t *testing.T) {
+		c, stranger := dial(t), dial(t)
+		path := tree(t)
+		n := recipes.NewCounter(c, path)
+		if err := n.Set(within(t), 0); err != nil {
+			t.Fatal(err)
 		}
-	}()
-	counters := make([]*recipes.Counter, 4)
-	for i := range counters {
-		counters[i] = recipes.NewCounter(dial(t), path)
-	}
-	if err := n.Set(within(t), 0); err != nil {
-		t.Fatal(err)
-	}
-	last := oneAfterTheOther(t, addUp(t, counters, 1, 20))
-	stop()
-	<-deleted
-	if now, err := n.Get(within(t)); now != last || err != nil {
-		t.Errorf("%d, not %d: %v", now, last, err)
-	}
+		if _, _, err := stranger.Create(within(t), path+"/turns/turn-", nil,
+			client.Ephemeral(), client.Sequential(), client.ContainerParents()); err != nil {
+			t.Fatal(err)
+		}
+		if sum, err := n.Add(within(t), 1); sum != 1 || err != nil {
+			t.Errorf("%d %v", sum, err)
+		}
+		if names, _, err := c.Children(within(t), path+"/turns"); len(names) != 1 || err != nil {
+			t.Errorf("left behind: %v %v", names, err)
+		}
+
+		ctx, stop := context.WithCancel(t.Context())
+		deleted := make(chan struct{})
+		go func() {
+			defer close(deleted)
+			for ctx.Err() == nil {
+				if _, err := stranger.DeleteTree(within(t), path+"/turns"); err != nil && !errors.Is(err, client.ErrNoNode) {
+					t.Error(err)
+				}
+			}
+		}()
+		counters := make([]*recipes.Counter, 4)
+		for i := range counters {
+			counters[i] = recipes.NewCounter(dial(t), path)
+		}
+		if err := n.Set(within(t), 0); err != nil {
+			t.Fatal(err)
+		}
+		last := oneAfterTheOther(t, addUp(t, counters, 1, 20))
+		stop()
+		<-deleted
+		if now, err := n.Get(within(t)); now != last || err != nil {
+			t.Errorf("%d, not %d: %v", now, last, err)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -51,38 +52,40 @@ func (a *attendances) left(t *testing.T, generation client.Zxid) {
 
 // TestDoubleBarrierModel: more members than fit, who enter, give up, leave and just go, in random interleavings.
 func TestDoubleBarrierModel(t *testing.T) {
-	for _, n := range []int{1, 2, 3} {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			root := tree(t)
-			a := &attendances{n: n, inside: map[client.Zxid]int{}, came: map[client.Zxid]int{}}
-			ctx, cancel := context.WithCancel(within(t))
-			defer cancel()
-			var members, busy sync.WaitGroup
-			for range 2*n + 1 {
-				c := view(t, root)
-				b := recipes.NewDoubleBarrier(c, "/b", n)
-				busy.Add(1)
-				members.Go(func() {
-					for round := 0; ctx.Err() == nil; round++ {
-						if round == 12 {
-							busy.Done()
+	onVirtualServer(t, func(t *testing.T) {
+		for _, n := range []int{1, 2, 3} {
+			bubble.Step(t, fmt.Sprint(n), func(t *testing.T) {
+				root := tree(t)
+				a := &attendances{n: n, inside: map[client.Zxid]int{}, came: map[client.Zxid]int{}}
+				ctx, cancel := context.WithCancel(within(t))
+				defer cancel()
+				var members, busy sync.WaitGroup
+				for range 2*n + 1 {
+					c := view(t, root)
+					b := recipes.NewDoubleBarrier(c, "/b", n)
+					busy.Add(1)
+					members.Go(func() {
+						for round := 0; ctx.Err() == nil; round++ {
+							if round == 12 {
+								busy.Done()
+							}
+							attendOnce(t, ctx, a, b)
 						}
-						attendOnce(t, ctx, a, b)
-					}
-				})
-			}
-			ended := make(chan struct{})
-			go func() { busy.Wait(); cancel(); members.Wait(); close(ended) }()
-			done(t, "twelve rounds of everybody", ended)
-			c := view(t, root)
-			if n := waitingAt(t, c, "/b"); n != 0 {
-				t.Errorf("%d are left in line", n)
-			}
-			if names, _, err := c.Children(within(t), "/b/in"); err == nil && len(names) > 0 {
-				t.Errorf("%v are left inside", names)
-			}
-		})
-	}
+					})
+				}
+				ended := make(chan struct{})
+				go func() { busy.Wait(); cancel(); members.Wait(); close(ended) }()
+				done(t, "twelve rounds of everybody", ended)
+				c := view(t, root)
+				if n := waitingAt(t, c, "/b"); n != 0 {
+					t.Errorf("%d are left in line", n)
+				}
+				if names, _, err := c.Children(within(t), "/b/in"); err == nil && len(names) > 0 {
+					t.Errorf("%v are left inside", names)
+				}
+			})
+		}
+	})
 }
 
 // attendOnce is one round of a member. It goes on without ctx once it is inside.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -51,65 +53,67 @@ func waitingAt(t testing.TB, c *client.Client, path string) int {
 }
 
 func TestDoubleBarrierBeginsAndEndsTogether(t *testing.T) {
-	root := tree(t)
-	watcher := view(t, root)
-	var entries []<-chan attempt
-	for i := range 3 {
-		b := recipes.NewDoubleBarrier(view(t, root), "/b", 3)
-		entries = append(entries, attending(within(t), b))
-		if i == 2 {
-			break
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		watcher := view(t, root)
+		var entries []<-chan attempt
+		for i := range 3 {
+			b := recipes.NewDoubleBarrier(view(t, root), "/b", 3)
+			entries = append(entries, attending(within(t), b))
+			if i == 2 {
+				break
+			}
+			poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == i+1 })
+			for _, e := range entries {
+				select {
+				case e := <-e:
+					t.Fatalf("%d of 3 are there, and one is in: %v", i+1, e.err)
+				default:
+				}
+			}
 		}
-		eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == i+1 })
+		var in []*recipes.Attendance
 		for _, e := range entries {
+			a := attended(t, e)
+			in = append(in, a)
+			if a.Fence() != in[0].Fence() {
+				t.Errorf("generation %v, that of another member is %v", a.Fence(), in[0].Fence())
+			}
+			if err := a.Err(); err != nil {
+				t.Error(err)
+			}
+		}
+		left := make([]<-chan error, 0, 3)
+		for _, a := range in[:2] {
+			left = append(left, background(func() error { return a.Leave(within(t)) }))
+		}
+		poll.Eventually(t, "leaving", func() bool {
+			names, _, err := watcher.Children(within(t), "/b/in")
+			return err == nil && len(names) == 1
+		})
+		for _, l := range left {
 			select {
-			case e := <-e:
-				t.Fatalf("%d of 3 are there, and one is in: %v", i+1, e.err)
+			case err := <-l:
+				t.Fatalf("one is inside, and another one has left: %v", err)
 			default:
 			}
 		}
-	}
-	var in []*recipes.Attendance
-	for _, e := range entries {
-		a := attended(t, e)
-		in = append(in, a)
-		if a.Fence() != in[0].Fence() {
-			t.Errorf("generation %v, that of another member is %v", a.Fence(), in[0].Fence())
-		}
-		if err := a.Err(); err != nil {
+		if _, err := in[2].Commit(within(t), client.CreateOp("/result", nil)); err != nil {
 			t.Error(err)
 		}
-	}
-	left := make([]<-chan error, 0, 3)
-	for _, a := range in[:2] {
-		left = append(left, background(func() error { return a.Leave(within(t)) }))
-	}
-	eventually(t, "leaving", func() bool {
-		names, _, err := watcher.Children(within(t), "/b/in")
-		return err == nil && len(names) == 1
-	})
-	for _, l := range left {
-		select {
-		case err := <-l:
-			t.Fatalf("one is inside, and another one has left: %v", err)
-		default:
+		left = append(left, background(func() error { return in[2].Leave(within(t)) }))
+		for _, l := range left {
+			if err := outcome(t, "leaving", l); err != nil {
+				t.Error(err)
+			}
 		}
-	}
-	if _, err := in[2].Commit(within(t), client.CreateOp("/result", nil)); err != nil {
-		t.Error(err)
-	}
-	left = append(left, background(func() error { return in[2].Leave(within(t)) }))
-	for _, l := range left {
-		if err := outcome(t, "leaving", l); err != nil {
-			t.Error(err)
+		if err := in[0].Leave(within(t)); err != nil {
+			t.Errorf("once more: %v", err)
 		}
-	}
-	if err := in[0].Leave(within(t)); err != nil {
-		t.Errorf("once more: %v", err)
-	}
-	eventually(t, "nothing is left", func() bool {
-		_, there, err := watcher.Exists(within(t), "/b")
-		return err == nil && !there
+		poll.Eventually(t, "nothing is left", func() bool {
+			_, there, err := watcher.Exists(within(t), "/b")
+			return err == nil && !there
+		})
 	})
 }
 
@@ -142,9 +146,9 @@ func TestDoubleBarrierOneTooManyWaits(t *testing.T) {
 	x, y := attending(within(t), b), attending(within(t), b)
 	first, second := attended(t, x), attended(t, y)
 	z, u := attending(within(t), b), attending(within(t), b)
-	eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 2 })
+	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 2 })
 	left := background(func() error { return first.Leave(within(t)) })
-	eventually(t, "leaving", func() bool {
+	poll.Eventually(t, "leaving", func() bool {
 		names, _, err := watcher.Children(within(t), "/b/in")
 		return err == nil && len(names) == 1
 	})
@@ -179,7 +183,7 @@ func TestDoubleBarrierDoesNotCountWhoGivesUp(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	why := errors.New("impatient")
 	gone := attending(ctx, b)
-	eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
+	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
 	cancel(why)
 	if e := <-gone; !errors.Is(e.err, why) {
 		t.Error(e.err)
@@ -188,7 +192,7 @@ func TestDoubleBarrierDoesNotCountWhoGivesUp(t *testing.T) {
 		t.Errorf("%d are still in line", n)
 	}
 	x := attending(within(t), b)
-	eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
+	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
 	select {
 	case e := <-x:
 		t.Fatalf("alone inside: %v", e.err)
@@ -216,7 +220,7 @@ func TestDoubleBarrierCountsItsMembersOnly(t *testing.T) {
 	}
 	b := recipes.NewDoubleBarrier(view(t, root), "/b", 2)
 	x := attending(within(t), b)
-	eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 4 })
+	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 4 })
 	select {
 	case e := <-x:
 		t.Fatalf("alone inside: %v", e.err)
@@ -230,108 +234,109 @@ func TestDoubleBarrierCountsItsMembersOnly(t *testing.T) {
 
 // TestDoubleBarrierUnderFaults: members that die, hang, are deleted, or lose their server.
 func TestDoubleBarrierUnderFaults(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	watcher := cluster.Client(t)
-	eventuallyInLine := func(path string, n int) {
-		eventually(t, "in line", func() bool { return waitingAt(t, watcher, path) == n })
-	}
-	pair := func(path string, change ...func(*client.Config)) (*client.Client, *recipes.Attendance, *recipes.Attendance) {
-		c := cluster.Client(t, change...)
-		x := attending(within(t), recipes.NewDoubleBarrier(c, path, 2))
-		y := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), path, 2))
-		return c, attended(t, x), attended(t, y)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		watcher := cluster.Client(t)
+		eventuallyInLine := func(path string, n int) {
+			poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, path) == n })
+		}
+		pair := func(path string, change ...func(*client.Config)) (*client.Client, *recipes.Attendance, *recipes.Attendance) {
+			c := cluster.Client(t, change...)
+			x := attending(within(t), recipes.NewDoubleBarrier(c, path, 2))
+			y := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), path, 2))
+			return c, attended(t, x), attended(t, y)
+		}
 
-	t.Run("a member dies while it waits", func(t *testing.T) {
-		c := cluster.Client(t)
-		dying := attending(within(t), recipes.NewDoubleBarrier(c, "/waits", 2))
-		eventuallyInLine("/waits", 1)
-		cluster.ExpireSession(c.Session().ID)
-		if e := <-dying; !errors.Is(e.err, client.ErrSessionExpired) {
-			t.Error(e.err)
-		}
-		_, x, y := pair("/waits")
-		if x.Fence() != y.Fence() {
-			t.Error("two generations")
-		}
-	})
+		bubble.Step(t, "a member dies while it waits", func(t *testing.T) {
+			c := cluster.Client(t)
+			dying := attending(within(t), recipes.NewDoubleBarrier(c, "/waits", 2))
+			eventuallyInLine("/waits", 1)
+			cluster.ExpireSession(c.Session().ID)
+			if e := <-dying; !errors.Is(e.err, client.ErrSessionExpired) {
+				t.Error(e.err)
+			}
+			_, x, y := pair("/waits")
+			if x.Fence() != y.Fence() {
+				t.Error("two generations")
+			}
+		})
 
-	t.Run("a member dies inside", func(t *testing.T) {
-		c, dying, lives := pair("/inside")
-		left := background(func() error { return lives.Leave(within(t)) })
-		cluster.ExpireSession(c.Session().ID)
-		done(t, "the dead one's context", dying.Context().Done())
-		if err := outcome(t, "leaving", left); err != nil {
-			t.Error(err)
-		}
-		if err := dying.Leave(within(t)); !errors.Is(err, client.ErrSessionExpired) {
-			t.Error(err)
-		}
-	})
-
-	t.Run("a member is paused inside, and comes back as another session", func(t *testing.T) {
-		c, paused, lives := pair("/paused", shortSession, renewing)
-		id := c.Session().ID
-		cluster.HoldSession(id)
-		if err := lives.Leave(within(t)); err != nil {
-			t.Error(err)
-		}
-		if paused.Err() == nil {
-			t.Error("all have left, and one believes to be inside")
-		}
-		cluster.ReleaseSession(id)
-		if err := paused.Leave(within(t)); err != nil {
-			t.Error(err)
-		}
-	})
-
-	t.Run("a member waits through the end of its session, with another one following", func(t *testing.T) {
-		c := cluster.Client(t, renewing)
-		old := attending(within(t), recipes.NewDoubleBarrier(c, "/renewed", 2))
-		eventuallyInLine("/renewed", 1)
-		cluster.ExpireSession(c.Session().ID)
-		if e := <-old; !errors.Is(e.err, client.ErrSessionExpired) {
-			t.Error(e.err)
-		}
-	})
-
-	t.Run("somebody deletes a member's node", func(t *testing.T) {
-		waits := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), "/deleted", 2))
-		eventuallyInLine("/deleted", 1)
-		if _, err := watcher.DeleteTree(within(t), "/deleted"); err != nil {
-			t.Fatal(err)
-		}
-		if e := <-waits; !errors.Is(e.err, recipes.ErrLost) {
-			t.Error(e.err)
-		}
-		_, x, y := pair("/deleted")
-		if _, err := watcher.DeleteTree(within(t), "/deleted"); err != nil {
-			t.Fatal(err)
-		}
-		for _, a := range []*recipes.Attendance{x, y} {
-			done(t, "the context", a.Context().Done())
-			if err := cause(a.Hold); !errors.Is(err, recipes.ErrLost) {
+		bubble.Step(t, "a member dies inside", func(t *testing.T) {
+			c, dying, lives := pair("/inside")
+			left := background(func() error { return lives.Leave(within(t)) })
+			cluster.ExpireSession(c.Session().ID)
+			done(t, "the dead one's context", dying.Context().Done())
+			if err := outcome(t, "leaving", left); err != nil {
 				t.Error(err)
 			}
-			if err := a.Leave(within(t)); err != nil {
+			if err := dying.Leave(within(t)); !errors.Is(err, client.ErrSessionExpired) {
 				t.Error(err)
 			}
-		}
-	})
+		})
 
-	t.Run("the leader dies while members wait", func(t *testing.T) {
-		x := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), "/leader", 2))
-		eventuallyInLine("/leader", 1)
-		cluster.Kill(cluster.Leader())
-		y := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), "/leader", 2))
-		ax, ay := attended(t, x), attended(t, y)
-		left := background(func() error { return ax.Leave(within(t)) })
-		if err := ay.Leave(within(t)); err != nil {
-			t.Error(err)
-		}
-		if err := outcome(t, "leaving", left); err != nil {
-			t.Error(err)
-		}
+		bubble.Step(t, "a member is paused inside, and comes back as another session", func(t *testing.T) {
+			c, paused, lives := pair("/paused", shortSession, renewing)
+			id := c.Session().ID
+			cluster.HoldSession(id)
+			if err := lives.Leave(within(t)); err != nil {
+				t.Error(err)
+			}
+			if paused.Err() == nil {
+				t.Error("all have left, and one believes to be inside")
+			}
+			cluster.ReleaseSession(id)
+			if err := paused.Leave(within(t)); err != nil {
+				t.Error(err)
+			}
+		})
+
+		bubble.Step(t, "a member waits through the end of its session, with another one following", func(t *testing.T) {
+			c := cluster.Client(t, renewing)
+			old := attending(within(t), recipes.NewDoubleBarrier(c, "/renewed", 2))
+			eventuallyInLine("/renewed", 1)
+			cluster.ExpireSession(c.Session().ID)
+			if e := <-old; !errors.Is(e.err, client.ErrSessionExpired) {
+				t.Error(e.err)
+			}
+		})
+
+		bubble.Step(t, "somebody deletes a member's node", func(t *testing.T) {
+			waits := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), "/deleted", 2))
+			eventuallyInLine("/deleted", 1)
+			if _, err := watcher.DeleteTree(within(t), "/deleted"); err != nil {
+				t.Fatal(err)
+			}
+			if e := <-waits; !errors.Is(e.err, recipes.ErrLost) {
+				t.Error(e.err)
+			}
+			_, x, y := pair("/deleted")
+			if _, err := watcher.DeleteTree(within(t), "/deleted"); err != nil {
+				t.Fatal(err)
+			}
+			for _, a := range []*recipes.Attendance{x, y} {
+				done(t, "the context", a.Context().Done())
+				if err := cause(a.Hold); !errors.Is(err, recipes.ErrLost) {
+					t.Error(err)
+				}
+				if err := a.Leave(within(t)); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+
+		bubble.Step(t, "the leader dies while members wait", func(t *testing.T) {
+			x := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), "/leader", 2))
+			eventuallyInLine("/leader", 1)
+			cluster.Kill(cluster.Leader())
+			y := attending(within(t), recipes.NewDoubleBarrier(cluster.Client(t), "/leader", 2))
+			ax, ay := attended(t, x), attended(t, y)
+			left := background(func() error { return ax.Leave(within(t)) })
+			if err := ay.Leave(within(t)); err != nil {
+				t.Error(err)
+			}
+			if err := outcome(t, "leaving", left); err != nil {
+				t.Error(err)
+			}
+		})
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -115,40 +116,42 @@ func TestObservationTellsATransactionAsOne(t *testing.T) {
 // TestObservationIsTheHistory compares what is told with who led as of every single transaction, and so does another
 // observer that is replaced again and again by one that goes on behind it.
 func TestObservationIsTheHistory(t *testing.T) {
-	root := tree(t)
-	c := view(t, root)
-	_, _, err := c.Create(t.Context(), "/", nil)
-	must(t, err)
-	e := recipes.NewElection(c, "/e")
-	o := observe(t, e)
-	first := told(t, o, 0, "")
-	last := shuffle(t, c, rand.New(rand.NewPCG(1, 0)))
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		c := view(t, root)
+		_, _, err := c.Create(t.Context(), "/", nil)
+		must(t, err)
+		e := recipes.NewElection(c, "/e")
+		o := observe(t, e)
+		first := told(t, o, 0, "")
+		last := shuffle(t, c, rand.New(rand.NewPCG(1, 0)))
 
-	var want []string
-	for at, before := first.At, ""; at <= last; at++ {
-		if now := oldest(t, c, at); now != before {
-			want, before = append(want, now), now
+		var want []string
+		for at, before := first.At, ""; at <= last; at++ {
+			if now := oldest(t, c, at); now != before {
+				want, before = append(want, now), now
+			}
 		}
-	}
-	var got, resumed []string
-	for len(got) < len(want) {
-		term := nextTerm(t, o)
-		got = append(got, nameOf(term))
-	}
-	for after := first; len(resumed) < len(want); {
-		replaced := observe(t, e, recipes.ObserveAfter(after))
-		for range min(3, len(want)-len(resumed)) {
-			after = nextTerm(t, replaced)
-			resumed = append(resumed, nameOf(after))
+		var got, resumed []string
+		for len(got) < len(want) {
+			term := nextTerm(t, o)
+			got = append(got, nameOf(term))
 		}
-		replaced.Close()
-	}
-	if !slices.Equal(got, want) || !slices.Equal(resumed, want) {
-		t.Errorf("told\n%v\nresumed\n%v\nwas\n%v", got, resumed, want)
-	}
-	if len(want) < 50 {
-		t.Errorf("only %d terms and values", len(want))
-	}
+		for after := first; len(resumed) < len(want); {
+			replaced := observe(t, e, recipes.ObserveAfter(after))
+			for range min(3, len(want)-len(resumed)) {
+				after = nextTerm(t, replaced)
+				resumed = append(resumed, nameOf(after))
+			}
+			replaced.Close()
+		}
+		if !slices.Equal(got, want) || !slices.Equal(resumed, want) {
+			t.Errorf("told\n%v\nresumed\n%v\nwas\n%v", got, resumed, want)
+		}
+		if len(want) < 50 {
+			t.Errorf("only %d terms and values", len(want))
+		}
+	})
 }
 
 func nameOf(term recipes.Term) string {
@@ -208,35 +211,37 @@ func shuffle(t *testing.T, c *client.Client, random *rand.Rand) client.Zxid {
 
 // TestObserverThatDoesNotRead is told in the end who leads, and that something is missing.
 func TestObserverThatDoesNotRead(t *testing.T) {
-	root := tree(t)
-	e := recipes.NewElection(view(t, root), "/e")
-	o := observe(t, recipes.NewElection(view(t, root), "/e"))
-	l, err := e.Campaign(t.Context(), nil)
-	must(t, err)
-	large := bytes.Repeat([]byte("x"), 256<<10)
-	for i := range 48 {
-		large[0] = byte(i)
-		must(t, l.Proclaim(within(t), large))
-	}
-	values, missed := 0, 0
-	for last := -1; last < 47; values++ {
-		term := nextTerm(t, o)
-		if term.Missed {
-			missed++
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		e := recipes.NewElection(view(t, root), "/e")
+		o := observe(t, recipes.NewElection(view(t, root), "/e"))
+		l, err := e.Campaign(t.Context(), nil)
+		must(t, err)
+		large := bytes.Repeat([]byte("x"), 256<<10)
+		for i := range 48 {
+			large[0] = byte(i)
+			must(t, l.Proclaim(within(t), large))
 		}
-		if term.Zxid == l.Term() && len(term.Value) > 0 {
-			if got := int(term.Value[0]); got <= last || got > last+1 && !term.Missed {
-				t.Fatalf("value %d after %d, missed: %v", got, last, term.Missed)
-			} else {
-				last = got
+		values, missed := 0, 0
+		for last := -1; last < 47; values++ {
+			term := nextTerm(t, o)
+			if term.Missed {
+				missed++
+			}
+			if term.Zxid == l.Term() && len(term.Value) > 0 {
+				if got := int(term.Value[0]); got <= last || got > last+1 && !term.Missed {
+					t.Fatalf("value %d after %d, missed: %v", got, last, term.Missed)
+				} else {
+					last = got
+				}
 			}
 		}
-	}
-	if missed == 0 {
-		t.Errorf("all of %d values were told: this test is too small", values)
-	}
-	must(t, l.Resign(within(t)))
-	told(t, o, 0, "")
+		if missed == 0 {
+			t.Errorf("all of %d values were told: this test is too small", values)
+		}
+		must(t, l.Resign(within(t)))
+		told(t, o, 0, "")
+	})
 }
 
 // TestObserverThatMissesAPartOfATransaction: what is missing begins between the ends of a leader and of the candidate behind
@@ -268,34 +273,35 @@ func TestObserverThatMissesAPartOfATransaction(t *testing.T) {
 
 // TestObserveAfterWhatAServerHasYetToHear waits for it, also if the client's reads mostly do not.
 func TestObserveAfterWhatAServerHasYetToHear(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	behind := (cluster.Leader() + 1) % 3
-	at := func(server int) func(*client.Config) {
-		return func(c *client.Config) { c.Servers, c.Level = []string{cluster.Addrs()[server]}, client.Session }
-	}
-	near, away := cluster.Client(t, at(cluster.Leader())), cluster.Client(t, at(behind))
-	l, err := recipes.NewElection(near, "/e").Campaign(within(t), []byte("a"))
-	must(t, err)
-	cluster.Partition([]int{(behind + 1) % 3, (behind + 2) % 3}, []int{behind})
-	must(t, l.Proclaim(within(t), []byte("b")))
-	last, _, err := recipes.NewElection(near, "/e").Leader(within(t))
-	must(t, err)
-	begun := make(chan error)
-	go func() {
-		o, err := recipes.NewElection(away, "/e").Observe(within(t), recipes.ObserveAfter(last))
-		if err == nil {
-			o.Close()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		behind := (cluster.Leader() + 1) % 3
+		at := func(server int) func(*client.Config) {
+			return func(c *client.Config) { c.Servers, c.Level = []string{cluster.Addrs()[server]}, client.Session }
 		}
-		begun <- err
-	}()
-	select {
-	case err := <-begun:
-		t.Fatalf("not waited for: %v", err)
-	case <-time.After(100 * time.Millisecond):
-	}
-	cluster.Heal()
-	must(t, <-begun)
+		near, away := cluster.Client(t, at(cluster.Leader())), cluster.Client(t, at(behind))
+		l, err := recipes.NewElection(near, "/e").Campaign(within(t), []byte("a"))
+		must(t, err)
+		cluster.Partition([]int{(behind + 1) % 3, (behind + 2) % 3}, []int{behind})
+		must(t, l.Proclaim(within(t), []byte("b")))
+		last, _, err := recipes.NewElection(near, "/e").Leader(within(t))
+		must(t, err)
+		begun := make(chan error)
+		go func() {
+			o, err := recipes.NewElection(away, "/e").Observe(within(t), recipes.ObserveAfter(last))
+			if err == nil {
+				o.Close()
+			}
+			begun <- err
+		}()
+		select {
+		case err := <-begun:
+			t.Fatalf("not waited for: %v", err)
+		case <-time.After(100 * time.Millisecond):
+		}
+		cluster.Heal()
+		must(t, <-begun)
+	})
 }
 
 func TestObservationThatBeginsAtAnyTime(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -48,28 +50,29 @@ const (
 // every term and every value once, in order. See [electionRecord.judge] for what is checked. A failure names its seed;
 // -elections.seed SEED makes the same faults happen again, at about the same moments.
 func TestElections(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel(), func(c *server.Config) {
-		log := c.Log.Level(zerolog.ErrorLevel) // elections are no news here
-		c.Log = &log
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) {
+			log := c.Log.Level(zerolog.ErrorLevel) // elections are no news here
+			c.Log = &log
+		})
+		began := time.Now()
+		r := &electionRun{t: t, cluster: cluster, random: rand.New(rand.NewPCG(*electionsSeed, 0)), stranger: cluster.Client(t, renewing)}
+		r.over, r.end = context.WithCancel(t.Context())
+		_, _, err := r.stranger.Create(within(t), ledgerPath, nil)
+		must(t, err)
+		r.observe()
+		r.campaign()
+		for (r.record.leaders() < *elections || len(r.done) < *elections/4) && !t.Failed() {
+			r.fault()
+		}
+		r.finish()
+		if wrong := r.record.judge(); len(wrong) > 0 {
+			wrong = wrong[:min(len(wrong), 20)]
+			faults := r.done[max(0, len(r.done)-20):]
+			t.Fatalf("seed %d:\n%s\nlast faults:\n%s", *electionsSeed, strings.Join(wrong, "\n"), strings.Join(faults, "\n"))
+		}
+		t.Logf("%v: %v, %d faults", time.Since(began).Round(time.Millisecond), &r.record, len(r.done))
 	})
-	began := time.Now()
-	r := &electionRun{t: t, cluster: cluster, random: rand.New(rand.NewPCG(*electionsSeed, 0)), stranger: cluster.Client(t, renewing)}
-	r.over, r.end = context.WithCancel(t.Context())
-	_, _, err := r.stranger.Create(within(t), ledgerPath, nil)
-	must(t, err)
-	r.observe()
-	r.campaign()
-	for (r.record.leaders() < *elections || len(r.done) < *elections/4) && !t.Failed() {
-		r.fault()
-	}
-	r.finish()
-	if wrong := r.record.judge(); len(wrong) > 0 {
-		wrong = wrong[:min(len(wrong), 20)]
-		faults := r.done[max(0, len(r.done)-20):]
-		t.Fatalf("seed %d:\n%s\nlast faults:\n%s", *electionsSeed, strings.Join(wrong, "\n"), strings.Join(faults, "\n"))
-	}
-	t.Logf("%v: %v, %d faults", time.Since(began).Round(time.Millisecond), &r.record, len(r.done))
 }
 
 // electionRun is one run: a cluster, candidates, observers, and what they do.
@@ -103,7 +106,7 @@ func (r *electionRun) campaign() {
 // session, and opens another when it has ended.
 func (r *electionRun) candidate(ctx context.Context, i int, random *rand.Rand) {
 	for ctx.Err() == nil {
-		config := client.Config{Servers: r.cluster.Addrs(), Name: fmt.Sprint("candidate ", i), SessionTimeout: time.Second, Renew: i%2 == 0}
+		config := client.Config{Servers: r.cluster.Addrs(), DialContext: r.cluster.DialContext, Name: fmt.Sprint("candidate ", i), SessionTimeout: time.Second, Renew: i%2 == 0}
 		c, err := client.Dial(ctx, config)
 		if err != nil {
 			if ctx.Err() == nil {
@@ -205,7 +208,7 @@ func (r *electionRun) finish() {
 	t.Helper()
 	r.stop()
 	r.campaigns.Wait()
-	eventually(t, "an empty line", func() bool {
+	poll.Eventually(t, "an empty line", func() bool {
 		names, _, err := r.stranger.Children(within(t), electionPath)
 		return len(names) == 0 && (err == nil || errors.Is(err, client.ErrNoNode))
 	})

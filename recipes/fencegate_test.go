@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -19,8 +20,10 @@ var (
 
 // gates runs a test with each kind of gate, which begins without having seen anything.
 func gates(t *testing.T, f func(t *testing.T, g recipes.FenceGate)) {
-	t.Run("memory", func(t *testing.T) { f(t, recipes.NewMemoryGate(0)) })
-	t.Run("znode", func(t *testing.T) { f(t, recipes.NewZnodeGate(view(t, tree(t)), "/gate")) })
+	bubble.Run(t, "memory", func(t *testing.T) { f(t, recipes.NewMemoryGate(0)) })
+	t.Run("znode", func(t *testing.T) {
+		onVirtualServer(t, func(t *testing.T) { f(t, recipes.NewZnodeGate(view(t, tree(t)), "/gate")) })
+	})
 }
 
 func TestFenceGateRefusesWhatIsOlder(t *testing.T) {
@@ -223,23 +226,24 @@ func TestZnodeGateThatSomebodyWritesTo(t *testing.T) {
 
 // TestFenceGateStopsAHolderThatWasPaused is what gates are for.
 func TestFenceGateStopsAHolderThatWasPaused(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	slow, other := cluster.Client(t, shortSession), cluster.Client(t)
-	g := recipes.NewMemoryGate(0)
-	old := acquire(t, recipes.NewLock(slow, "/l"))
-	if err := g.Admit(within(t), "r", old.Fence()); err != nil {
-		t.Fatal(err)
-	}
-	cluster.HoldSession(slow.Session().ID)
-	next := acquire(t, recipes.NewLock(other, "/l"))
-	if err := g.Admit(within(t), "r", next.Fence()); err != nil {
-		t.Fatal(err)
-	}
-	cluster.ReleaseSession(slow.Session().ID)
-	if err := g.Admit(within(t), "r", old.Fence()); !errors.Is(err, recipes.ErrFenced) {
-		t.Errorf("the paused holder has not looked at its context, and acts: %v", err)
-	}
-	release(t, old)
-	release(t, next)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		slow, other := cluster.Client(t, shortSession), cluster.Client(t)
+		g := recipes.NewMemoryGate(0)
+		old := acquire(t, recipes.NewLock(slow, "/l"))
+		if err := g.Admit(within(t), "r", old.Fence()); err != nil {
+			t.Fatal(err)
+		}
+		cluster.HoldSession(slow.Session().ID)
+		next := acquire(t, recipes.NewLock(other, "/l"))
+		if err := g.Admit(within(t), "r", next.Fence()); err != nil {
+			t.Fatal(err)
+		}
+		cluster.ReleaseSession(slow.Session().ID)
+		if err := g.Admit(within(t), "r", old.Fence()); !errors.Is(err, recipes.ErrFenced) {
+			t.Errorf("the paused holder has not looked at its context, and acts: %v", err)
+		}
+		release(t, old)
+		release(t, next)
+	})
 }

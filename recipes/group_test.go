@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -87,7 +89,7 @@ func TestGroupIsWhoHasJoined(t *testing.T) {
 	// Who is deleted is told so and does not come back by himself.
 	must(t, observer.Delete(within(t), "/g/one"))
 	membersAre(t, members, unnamed.Name()+"=w")
-	eventually(t, "lost", func() bool {
+	poll.Eventually(t, "lost", func() bool {
 		state, _ := one.State()
 		return state == client.RegistrationLost && errors.Is(one.Err(), client.ErrNoNode)
 	})
@@ -110,58 +112,61 @@ func TestGroupRefusesNames(t *testing.T) {
 }
 
 func TestGroupNameBelongsToOneMember(t *testing.T) {
-	root := tree(t)
-	a, b := view(t, root), view(t, root)
-	first := joined(t, a, "name", "a")
-	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	var why *recipes.Error
-	_, err := recipes.NewGroup(b, "/g").Join(short, "name", []byte("b"))
-	if !errors.Is(err, context.DeadlineExceeded) || !errors.As(err, &why) {
-		t.Errorf("the name is taken: %v", err)
-	}
-	second := make(chan *recipes.Membership)
-	go func() {
-		m, err := recipes.NewGroup(b, "/g").Join(within(t), "name", []byte("b"))
-		if err != nil {
-			t.Error(err)
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		a, b := view(t, root), view(t, root)
+		first := joined(t, a, "name", "a")
+		short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		var why *recipes.Error
+		_, err := recipes.NewGroup(b, "/g").Join(short, "name", []byte("b"))
+		if !errors.Is(err, context.DeadlineExceeded) || !errors.As(err, &why) {
+			t.Errorf("the name is taken: %v", err)
 		}
-		second <- m
-	}()
-	must(t, first.Leave(within(t)))
-	<-second
-	members, err := recipes.NewGroup(a, "/g").Members(within(t))
-	if err != nil || len(members) != 1 || string(members[0].Metadata) != "b" {
-		t.Errorf("%+v, %v", members, err)
-	}
+		second := make(chan *recipes.Membership)
+		go func() {
+			m, err := recipes.NewGroup(b, "/g").Join(within(t), "name", []byte("b"))
+			if err != nil {
+				t.Error(err)
+			}
+			second <- m
+		}()
+		must(t, first.Leave(within(t)))
+		<-second
+		members, err := recipes.NewGroup(a, "/g").Members(within(t))
+		if err != nil || len(members) != 1 || string(members[0].Metadata) != "b" {
+			t.Errorf("%+v, %v", members, err)
+		}
+	})
 }
 
 // TestGroupMembersComeAndGoWithTheirSessions: a member whose session has ended is gone; with Renew it comes back, with its newest
 // metadata, and shows by Joined that it is another one.
 func TestGroupMembersComeAndGoWithTheirSessions(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	mortal, observer := cluster.Client(t), cluster.Client(t)
-	lasting := cluster.Client(t, func(c *client.Config) { c.Renew = true })
-	members, err := recipes.NewGroup(observer, "/g").Watch(within(t))
-	must(t, err)
-	defer members.Close()
-	dies := joined(t, mortal, "mortal", "1")
-	stays := joined(t, lasting, "lasting", "1")
-	must(t, stays.Set(within(t), []byte("2")))
-	before := membersAre(t, members, "lasting=2 mortal=1")
-	cluster.ExpireSession(mortal.Session().ID)
-	cluster.ExpireSession(lasting.Session().ID)
-	var after []recipes.Member
-	eventually(t, "back", func() bool {
-		after = membersAre(t, members, "lasting=2")
-		return after[0].Joined > before[0].Joined
-	})
-	if after[0].Session == before[0].Session {
-		t.Errorf("before %+v, after %+v", before[0], after[0])
-	}
-	eventually(t, "the end", func() bool {
-		state, _ := dies.State()
-		return state == client.RegistrationLost && errors.Is(dies.Err(), client.ErrSessionExpired)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		mortal, observer := cluster.Client(t), cluster.Client(t)
+		lasting := cluster.Client(t, func(c *client.Config) { c.Renew = true })
+		members, err := recipes.NewGroup(observer, "/g").Watch(within(t))
+		must(t, err)
+		defer members.Close()
+		dies := joined(t, mortal, "mortal", "1")
+		stays := joined(t, lasting, "lasting", "1")
+		must(t, stays.Set(within(t), []byte("2")))
+		before := membersAre(t, members, "lasting=2 mortal=1")
+		cluster.ExpireSession(mortal.Session().ID)
+		cluster.ExpireSession(lasting.Session().ID)
+		var after []recipes.Member
+		poll.Eventually(t, "back", func() bool {
+			after = membersAre(t, members, "lasting=2")
+			return after[0].Joined > before[0].Joined
+		})
+		if after[0].Session == before[0].Session {
+			t.Errorf("before %+v, after %+v", before[0], after[0])
+		}
+		poll.Eventually(t, "the end", func() bool {
+			state, _ := dies.State()
+			return state == client.RegistrationLost && errors.Is(dies.Err(), client.ErrSessionExpired)
+		})
 	})
 }

@@ -39,13 +39,15 @@ func TestAHoldThatWasWaitedForEndsWithItsNode(t *testing.T) {
 
 // Who has left a session to another process finds that its locks are no longer his.
 func TestAHoldHasEndedWhenItsSessionWasLeft(t *testing.T) {
-	path := tree(t)
-	for i := range 100 {
-		c := dial(t)
-		h := acquire(t, recipes.NewLock(c, fmt.Sprint(path, i)))
-		c.Detach()
-		if h.Context().Err() == nil {
-			t.Fatalf("client %d: it is alive", i)
+	onVirtualServer(t, func(t *testing.T) {
+		path := tree(t)
+		for i := range 100 {
+			c := dial(t)
+			h := acquire(t, recipes.NewLock(c, fmt.Sprint(path, i)))
+			c.Detach()
+			if h.Context().Err() == nil {
+				t.Fatalf("client %d: it is alive", i)
+			}
 		}
-	}
+	})
 }

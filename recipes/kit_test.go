@@ -3,9 +3,11 @@ package recipes_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,17 +15,21 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// The tests that need no faults, and the examples, share one server in this process; each has a tree of its own on it. Those
-// that need faults start a cluster with servertest.
+// Examples, benchmarks and tests that never wait for a timer share one real-time server, on which
+// each has its own tree. The other tests run on virtual time: through onVirtualServer, or on their
+// own cluster if they inject faults.
 
 var (
 	sharedAddr string
 	scratch    string // a directory, gone after the tests
 	trees      atomic.Int64
+	virtual    sync.Map // *testing.T to its *servertest.Cluster
 )
 
 func TestMain(m *testing.M) { os.Exit(runTests(m)) }
@@ -59,10 +65,40 @@ func runTests(m *testing.M) (status int) {
 	return status
 }
 
-// dial opens a client of the shared server, with a session of its own, that sees the whole tree.
+// onVirtualServer runs f in a bubble, with a server of its own in place of the shared one.
+func onVirtualServer(t *testing.T, f func(*testing.T)) {
+	bubble.Test(t, func(t *testing.T) {
+		virtual.Store(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()))
+		defer virtual.Delete(t)
+		f(t)
+	})
+}
+
+// wrapConns makes a client pass each new connection through wrap.
+func wrapConns(wrap func(net.Conn) net.Conn) func(*client.Config) {
+	return func(c *client.Config) {
+		dial := c.DialContext
+		if dial == nil {
+			dial = new(net.Dialer).DialContext
+		}
+		c.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return wrap(conn), nil
+		}
+	}
+}
+
+// dial opens a client of the test's server, with a session of its own, that sees the whole tree.
 func dial(t testing.TB, change ...func(*client.Config)) *client.Client {
 	t.Helper()
 	config := client.Config{Servers: []string{sharedAddr}, Name: t.Name()}
+	if own, ok := virtual.Load(t); ok {
+		cluster := own.(*servertest.Cluster)
+		config.Servers, config.DialContext = cluster.Addrs(), cluster.DialContext
+	}
 	for _, f := range change {
 		f(&config)
 	}
@@ -138,19 +174,5 @@ func done(t testing.TB, what string, c <-chan struct{}) {
 	case <-c:
 	case <-time.After(patience):
 		t.Fatalf("%s: not within %v", what, patience)
-	}
-}
-
-// eventually waits until a condition holds for which there is no signal.
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.After(patience); !condition(); {
-		select {
-		case <-tick.C:
-		case <-end:
-			t.Fatalf("%s: not within %v", what, patience)
-		}
 	}
 }

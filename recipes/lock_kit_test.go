@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -47,7 +48,7 @@ func queueUp(t testing.TB, ctx context.Context, watcher *client.Client, path str
 			h, err := l.Acquire(ctx)
 			grants <- grant{i, h, err}
 		})
-		eventually(t, "in line", func() bool { return countContenders(t, watcher, path) == before+i+1 })
+		poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) == before+i+1 })
 	}
 	return grants
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -78,43 +79,45 @@ func TestTryAcquireDoesNotWait(t *testing.T) {
 
 // TestTryAcquireIsHadByOne: those who try at the same time do not all give way to each other for ever, and never two have it.
 func TestTryAcquireIsHadByOne(t *testing.T) {
-	root := tree(t)
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	holders, had := 0, 0
-	for range 4 {
-		l := recipes.NewLock(view(t, root), "/l")
-		all.Go(func() {
-			for range 40 {
-				h, err := l.TryAcquire(within(t))
-				if errors.Is(err, recipes.ErrHeld) {
-					continue
-				} else if err != nil {
-					t.Error(err)
-					return
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		var all sync.WaitGroup
+		var mu sync.Mutex
+		holders, had := 0, 0
+		for range 4 {
+			l := recipes.NewLock(view(t, root), "/l")
+			all.Go(func() {
+				for range 40 {
+					h, err := l.TryAcquire(within(t))
+					if errors.Is(err, recipes.ErrHeld) {
+						continue
+					} else if err != nil {
+						t.Error(err)
+						return
+					}
+					mu.Lock()
+					if holders++; holders > 1 {
+						t.Error("two have it")
+					}
+					had++
+					mu.Unlock()
+					mu.Lock()
+					holders--
+					mu.Unlock()
+					if err := h.Release(within(t)); err != nil {
+						t.Error(err)
+					}
 				}
-				mu.Lock()
-				if holders++; holders > 1 {
-					t.Error("two have it")
-				}
-				had++
-				mu.Unlock()
-				mu.Lock()
-				holders--
-				mu.Unlock()
-				if err := h.Release(within(t)); err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	all.Wait()
-	if had == 0 {
-		t.Error("nobody ever had it")
-	}
-	if n := countContenders(t, view(t, root), "/l"); n != 0 {
-		t.Errorf("%d nodes are left", n)
-	}
+			})
+		}
+		all.Wait()
+		if had == 0 {
+			t.Error("nobody ever had it")
+		}
+		if n := countContenders(t, view(t, root), "/l"); n != 0 {
+			t.Errorf("%d nodes are left", n)
+		}
+	})
 }
 
 func TestWaitForALockEndsWithItsContext(t *testing.T) {
@@ -136,19 +139,21 @@ func TestWaitForALockEndsWithItsContext(t *testing.T) {
 
 // TestCancelledWaitsLeaveNothing: whenever the context ends, before, during and after the request is sent.
 func TestCancelledWaitsLeaveNothing(t *testing.T) {
-	root := tree(t)
-	watcher := view(t, root)
-	h := acquire(t, recipes.NewLock(view(t, root), "/l"))
-	c := view(t, root)
-	for i := range 300 {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i*13%3000)*time.Microsecond)
-		if _, err := recipes.NewLock(c, "/l").Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatal(err)
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		watcher := view(t, root)
+		h := acquire(t, recipes.NewLock(view(t, root), "/l"))
+		c := view(t, root)
+		for i := range 300 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i*13%3000)*time.Microsecond)
+			if _, err := recipes.NewLock(c, "/l").Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				t.Fatal(err)
+			}
+			cancel()
 		}
-		cancel()
-	}
-	eventually(t, "only the holder is in line", func() bool { return countContenders(t, watcher, "/l") == 1 })
-	release(t, h)
+		poll.Eventually(t, "only the holder is in line", func() bool { return countContenders(t, watcher, "/l") == 1 })
+		release(t, h)
+	})
 }
 
 func TestMultiLockIsAllOrNone(t *testing.T) {

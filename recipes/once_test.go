@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -133,39 +135,42 @@ func TestOnceRemembersNoFailure(t *testing.T) {
 }
 
 func TestOnceTellsADeadlineFromACancellation(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	_, _, err := recipes.NewOnce(view(t, tree(t)), "/once", time.Minute).Do(ctx, "k", func(ctx context.Context, _ *recipes.Hold) ([]byte, []client.Op, error) {
-		<-ctx.Done()
-		return nil, nil, ctx.Err()
+	onVirtualServer(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		_, _, err := recipes.NewOnce(view(t, tree(t)), "/once", time.Minute).Do(ctx, "k", func(ctx context.Context, _ *recipes.Hold) ([]byte, []client.Op, error) {
+			<-ctx.Done()
+			return nil, nil, ctx.Err()
+		})
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
 	})
-	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
-	}
 }
 
 func TestOnceForgetsAfterItsTime(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), servertest.WithManualClock())
-	once := recipes.NewOnce(cluster.Client(t), "/once", time.Minute)
-	run := func() bool {
-		_, ran, err := once.Do(within(t), "k", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) { return nil, nil, nil })
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), servertest.WithManualClock())
+		once := recipes.NewOnce(cluster.Client(t), "/once", time.Minute)
+		run := func() bool {
+			_, ran, err := once.Do(within(t), "k", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) { return nil, nil, nil })
+			if err != nil {
+				t.Fatal(err)
+			}
+			return ran
 		}
-		return ran
-	}
-	if !run() || run() {
-		t.Error("not once")
-	}
-	cluster.Advance(58 * time.Second)
-	if run() {
-		t.Error("forgotten early")
-	}
-	cluster.Advance(5 * time.Second)
-	if !run() {
-		t.Error("remembered for too long")
-	}
+		if !run() || run() {
+			t.Error("not once")
+		}
+		cluster.Advance(58 * time.Second)
+		if run() {
+			t.Error("forgotten early")
+		}
+		cluster.Advance(5 * time.Second)
+		if !run() {
+			t.Error("remembered for too long")
+		}
+	})
 }
 
 // stuck begins a step that goes on when resume is closed, and returns when it runs. The channel gets what Do returns.
@@ -184,75 +189,77 @@ func stuck(t *testing.T, once *recipes.Once, resume chan struct{}, ops []client.
 }
 
 func TestOnceRunsAgainIfTheFirstWasCutOff(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	next := cluster.Client(t)
-	for _, ending := range []struct {
-		name string
-		end  func(t *testing.T, c *client.Client, root string)
-		want error
-	}{
-		{"session expired", func(t *testing.T, c *client.Client, root string) {
-			cluster.ExpireSession(c.Session().ID)
-		}, client.ErrSessionExpired},
-		{"paused past its timeout", func(t *testing.T, c *client.Client, root string) {
-			id := c.Session().ID
-			cluster.HoldSession(id)
-			cluster.ExpireSession(id)
-			cluster.ReleaseSession(id)
-			eventually(t, "the next session", func() bool { return c.Session().ID != id && c.Session().ID != 0 })
-		}, recipes.ErrLost},
-		{"lock deleted by a stranger", func(t *testing.T, c *client.Client, root string) {
-			if _, err := next.DeleteTree(within(t), root+"/once/locks/key-k"); err != nil {
-				t.Fatal(err)
-			}
-		}, recipes.ErrLost},
-	} {
-		t.Run(ending.name, func(t *testing.T) {
-			root := tree(t)
-			c := cluster.Client(t, func(c *client.Config) { c.Renew = ending.want == recipes.ErrLost })
-			resume := make(chan struct{})
-			first := stuck(t, recipes.NewOnce(c, root+"/once", time.Hour), resume, mark(root+"/effects"))
-			ending.end(t, c, root)
-			result, ran, err := recipes.NewOnce(next, root+"/once", time.Hour).Do(within(t), "k",
-				func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) {
-					return []byte("again"), mark(root + "/effects"), nil
-				})
-			if string(result) != "again" || !ran || err != nil {
-				t.Errorf("%q %v %v", result, ran, err)
-			}
-			close(resume)
-			if err := <-first; !errors.Is(err, ending.want) {
-				t.Errorf("the first: %v", err)
-			}
-			if n := marks(t, next, root+"/effects"); n != 1 {
-				t.Errorf("%d effects", n)
-			}
-			if c.Session().ID == 0 {
-				return
-			}
-			result, ran, err = recipes.NewOnce(c, root+"/once", time.Hour).Do(within(t), "k", nil)
-			if ending.want == recipes.ErrLost && (string(result) != "again" || ran || err != nil) {
-				t.Errorf("asked again: %q %v %v", result, ran, err)
-			}
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		next := cluster.Client(t)
+		for _, ending := range []struct {
+			name string
+			end  func(t *testing.T, c *client.Client, root string)
+			want error
+		}{
+			{"session expired", func(t *testing.T, c *client.Client, root string) {
+				cluster.ExpireSession(c.Session().ID)
+			}, client.ErrSessionExpired},
+			{"paused past its timeout", func(t *testing.T, c *client.Client, root string) {
+				id := c.Session().ID
+				cluster.HoldSession(id)
+				cluster.ExpireSession(id)
+				cluster.ReleaseSession(id)
+				poll.Eventually(t, "the next session", func() bool { return c.Session().ID != id && c.Session().ID != 0 })
+			}, recipes.ErrLost},
+			{"lock deleted by a stranger", func(t *testing.T, c *client.Client, root string) {
+				if _, err := next.DeleteTree(within(t), root+"/once/locks/key-k"); err != nil {
+					t.Fatal(err)
+				}
+			}, recipes.ErrLost},
+		} {
+			bubble.Step(t, ending.name, func(t *testing.T) {
+				root := tree(t)
+				c := cluster.Client(t, func(c *client.Config) { c.Renew = ending.want == recipes.ErrLost })
+				resume := make(chan struct{})
+				first := stuck(t, recipes.NewOnce(c, root+"/once", time.Hour), resume, mark(root+"/effects"))
+				ending.end(t, c, root)
+				result, ran, err := recipes.NewOnce(next, root+"/once", time.Hour).Do(within(t), "k",
+					func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) {
+						return []byte("again"), mark(root + "/effects"), nil
+					})
+				if string(result) != "again" || !ran || err != nil {
+					t.Errorf("%q %v %v", result, ran, err)
+				}
+				close(resume)
+				if err := <-first; !errors.Is(err, ending.want) {
+					t.Errorf("the first: %v", err)
+				}
+				if n := marks(t, next, root+"/effects"); n != 1 {
+					t.Errorf("%d effects", n)
+				}
+				if c.Session().ID == 0 {
+					return
+				}
+				result, ran, err = recipes.NewOnce(c, root+"/once", time.Hour).Do(within(t), "k", nil)
+				if ending.want == recipes.ErrLost && (string(result) != "again" || ran || err != nil) {
+					t.Errorf("asked again: %q %v %v", result, ran, err)
+				}
+			})
+		}
+	})
 }
 
 // The result is written and its answer is lost: it is the answer that is sent again, and not the step that is run again.
 func TestOnceWhateverBreaks(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	once := recipes.NewOnce(c, "/once", time.Hour)
-	result, ran, err := once.Do(within(t), "k", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) {
-		cluster.DropReply(c.Session().ID)
-		leader := cluster.Leader()
-		cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
-		return []byte("x"), mark("/effects"), nil
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		once := recipes.NewOnce(c, "/once", time.Hour)
+		result, ran, err := once.Do(within(t), "k", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) {
+			cluster.DropReply(c.Session().ID)
+			leader := cluster.Leader()
+			cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
+			return []byte("x"), mark("/effects"), nil
+		})
+		cluster.Heal()
+		if string(result) != "x" || !ran || err != nil || marks(t, c, "/effects") != 1 {
+			t.Errorf("%q %v %v", result, ran, err)
+		}
 	})
-	cluster.Heal()
-	if string(result) != "x" || !ran || err != nil || marks(t, c, "/effects") != 1 {
-		t.Errorf("%q %v %v", result, ran, err)
-	}
 }

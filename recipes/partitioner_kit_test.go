@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -84,7 +85,7 @@ func (l *ledger) fences() map[string]client.Zxid {
 // settled waits until n partitions are owned, each of the members has some, and nobody else any.
 func (l *ledger) settled(n int, members ...string) {
 	l.t.Helper()
-	eventually(l.t, fmt.Sprintf("%v own %d partitions", members, n), func() bool {
+	poll.Eventually(l.t, fmt.Sprintf("%v own %d partitions", members, n), func() bool {
 		sum, all := 0, l.owned()
 		for _, member := range members {
 			sum += len(all[member])

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -73,7 +75,7 @@ func TestPartitionIsHandedOverByItsOwner(t *testing.T) {
 
 	watcher := view(t, root)
 	var revoked *recipes.Partition
-	eventually(t, "one is revoked", func() bool {
+	poll.Eventually(t, "one is revoked", func() bool {
 		for _, p := range all {
 			select {
 			case <-p.Revoked():
@@ -84,7 +86,7 @@ func TestPartitionIsHandedOverByItsOwner(t *testing.T) {
 		return revoked != nil
 	})
 	line := workPath + "/locks/" + "p-orders%2F" + revoked.Name[len("orders/"):]
-	eventually(t, "the next one is in line", func() bool { return countContenders(t, watcher, line) == 2 })
+	poll.Eventually(t, "the next one is in line", func() bool { return countContenders(t, watcher, line) == 2 })
 	if err := revoked.Err(); err != nil {
 		t.Errorf("it is still owned: %v", err)
 	}
@@ -113,7 +115,7 @@ func TestPartitionsThatAreNotTakenGoBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	watcher := view(t, root)
-	eventually(t, "all are locked", func() bool {
+	poll.Eventually(t, "all are locked", func() bool {
 		names, _, err := watcher.Children(within(t), workPath+"/locks")
 		return err == nil && len(names) == 8
 	})
@@ -244,23 +246,25 @@ func TestPartitionsEnd(t *testing.T) {
 
 // Who finds the channel closed finds the reason as well.
 func TestPartitionsSayWhyTheyEndAsSoonAsTheirChannelIsClosed(t *testing.T) {
-	c := view(t, tree(t))
-	for range 100 {
-		own, err := recipes.NewPartitioner(c, workPath, nil).Join(within(t), "m")
-		must(t, err)
-		leaves := background(func() error { return own.Close(within(t)) })
-		for open := true; open; { // looking all the time: to be woken takes longer than the moment
-			select {
-			case _, open = <-own.C():
-			default:
-				runtime.Gosched()
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		for range 100 {
+			own, err := recipes.NewPartitioner(c, workPath, nil).Join(within(t), "m")
+			must(t, err)
+			leaves := background(func() error { return own.Close(within(t)) })
+			for open := true; open; { // looking all the time: to be woken takes longer than the moment
+				select {
+				case _, open = <-own.C():
+				default:
+					runtime.Gosched()
+				}
 			}
+			if err := own.Err(); !errors.Is(err, client.ErrClosed) {
+				t.Fatalf("got %v", err)
+			}
+			must(t, outcome(t, "leaving", leaves))
 		}
-		if err := own.Err(); !errors.Is(err, client.ErrClosed) {
-			t.Fatalf("got %v", err)
-		}
-		must(t, outcome(t, "leaving", leaves))
-	}
+	})
 }
 
 // Who leaves is waited for, as long as there is time, and loses nothing that he is working on.
@@ -321,85 +325,87 @@ func TestPartitionsBelongToAMemberWithAName(t *testing.T) {
 
 // The name of a member whose session has ended may be another process's when it comes back: then it owns nothing.
 func TestPartitionsOfAMemberWhoseNameIsTaken(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	comesBack, stays, watcher := cluster.Client(t, renewing), cluster.Client(t), cluster.Client(t)
-	first, err := recipes.NewPartitioner(comesBack, workPath, []string{"p"}).Join(within(t), "m")
-	must(t, err)
-	lost := <-first.C()
-	id := comesBack.Session().ID
-	cluster.HoldSession(id)
-	cluster.ExpireSession(id)
-	second, err := recipes.NewPartitioner(stays, workPath, []string{"p"}).Join(within(t), "m")
-	must(t, err)
-	p := <-second.C()
-	cluster.ReleaseSession(id)
-	eventually(t, "renewed", func() bool { return comesBack.Session().Renewals == 1 })
-	must(t, lost.Release(within(t)))
-	_, _, err = watcher.Create(within(t), workPath+"/members/other", nil) // somebody comes and goes: everybody looks
-	must(t, err)
-	must(t, watcher.Delete(within(t), workPath+"/members/other"))
-	must(t, p.Release(within(t)))
-	again := <-second.C()
-	if n := countContenders(t, watcher, workPath+"/locks/p-p"); n != 1 {
-		t.Errorf("%d want what one should own", n)
-	}
-	must(t, watcher.KillSession(within(t), stays.Session().ID)) // now its name is free again
-	done(t, "the context", again.Context().Done())
-	select {
-	case own := <-first.C():
-		must(t, own.Release(within(t)))
-	case <-within(t).Done():
-		t.Error("the first is a member again, and owns nothing")
-	}
-	must(t, watcher.Delete(within(t), workPath+"/members/m"))
-	for own := range first.C() {
-		must(t, own.Release(within(t)))
-	}
-	eventually(t, "nothing is watched", func() bool { return cluster.Server(0).Status().Watches == 0 })
-	quit(t, first)
-	abandon(t, second)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		comesBack, stays, watcher := cluster.Client(t, renewing), cluster.Client(t), cluster.Client(t)
+		first, err := recipes.NewPartitioner(comesBack, workPath, []string{"p"}).Join(within(t), "m")
+		must(t, err)
+		lost := <-first.C()
+		id := comesBack.Session().ID
+		cluster.HoldSession(id)
+		cluster.ExpireSession(id)
+		second, err := recipes.NewPartitioner(stays, workPath, []string{"p"}).Join(within(t), "m")
+		must(t, err)
+		p := <-second.C()
+		cluster.ReleaseSession(id)
+		poll.Eventually(t, "renewed", func() bool { return comesBack.Session().Renewals == 1 })
+		must(t, lost.Release(within(t)))
+		_, _, err = watcher.Create(within(t), workPath+"/members/other", nil) // somebody comes and goes: everybody looks
+		must(t, err)
+		must(t, watcher.Delete(within(t), workPath+"/members/other"))
+		must(t, p.Release(within(t)))
+		again := <-second.C()
+		if n := countContenders(t, watcher, workPath+"/locks/p-p"); n != 1 {
+			t.Errorf("%d want what one should own", n)
+		}
+		must(t, watcher.KillSession(within(t), stays.Session().ID)) // now its name is free again
+		done(t, "the context", again.Context().Done())
+		select {
+		case own := <-first.C():
+			must(t, own.Release(within(t)))
+		case <-within(t).Done():
+			t.Error("the first is a member again, and owns nothing")
+		}
+		must(t, watcher.Delete(within(t), workPath+"/members/m"))
+		for own := range first.C() {
+			must(t, own.Release(within(t)))
+		}
+		poll.Eventually(t, "nothing is watched", func() bool { return cluster.Server(0).Status().Watches == 0 })
+		quit(t, first)
+		abandon(t, second)
+	})
 }
 
 // TestPartitionerUnderFaults: members die, hang, are cut off and come back. At no moment are there two live contexts for one
 // partition, as the ledger checks, and in the end each is owned.
 func TestPartitionerUnderFaults(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	l := newLedger(t)
-	const n = 16
-	members := []string{"a", "b", "c"}
-	clients := map[string]*client.Client{}
-	for _, m := range members {
-		clients[m] = cluster.Client(t, shortSession, renewing)
-		works(l, clients[m], m, orders(n))
-	}
-	l.settled(n, members...)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		l := newLedger(t)
+		const n = 16
+		members := []string{"a", "b", "c"}
+		clients := map[string]*client.Client{}
+		for _, m := range members {
+			clients[m] = cluster.Client(t, shortSession, renewing)
+			works(l, clients[m], m, orders(n))
+		}
+		l.settled(n, members...)
 
-	l.kill("a")
-	cluster.ExpireSession(clients["a"].Session().ID) // comes back as another session
-	eventually(t, "renewed", func() bool { return clients["a"].Session().Renewals == 1 })
-	l.settled(n, members...)
-	l.kill("")
+		l.kill("a")
+		cluster.ExpireSession(clients["a"].Session().ID) // comes back as another session
+		poll.Eventually(t, "renewed", func() bool { return clients["a"].Session().Renewals == 1 })
+		l.settled(n, members...)
+		l.kill("")
 
-	id := clients["b"].Session().ID
-	cluster.HoldSession(id)
-	l.settled(n, "a", "c")
-	cluster.ReleaseSession(id)
-	l.settled(n, members...)
+		id := clients["b"].Session().ID
+		cluster.HoldSession(id)
+		l.settled(n, "a", "c")
+		cluster.ReleaseSession(id)
+		l.settled(n, members...)
 
-	for i := range cluster.Len() {
-		cluster.CutClients(i)
-	}
-	leader := cluster.Leader()
-	cluster.Kill(leader)
-	l.settled(n, members...)
-	cluster.Run(leader)
+		for i := range cluster.Len() {
+			cluster.CutClients(i)
+		}
+		leader := cluster.Leader()
+		cluster.Kill(leader)
+		l.settled(n, members...)
+		cluster.Run(leader)
 
-	leader = cluster.Leader()
-	cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3}) // its clients move to the others
-	works(l, cluster.Client(t), "d", orders(n))
-	l.settled(n, "a", "b", "c", "d")
-	cluster.Heal()
-	l.settled(n, "a", "b", "c", "d")
+		leader = cluster.Leader()
+		cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3}) // its clients move to the others
+		works(l, cluster.Client(t), "d", orders(n))
+		l.settled(n, "a", "b", "c", "d")
+		cluster.Heal()
+		l.settled(n, "a", "b", "c", "d")
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -81,28 +82,25 @@ func (c countingConn) Read(p []byte) (int, error) {
 }
 
 func TestQueueTakesFromALongQueueAsCheaplyAsFromAShortOne(t *testing.T) {
-	const items = 1900
-	var read atomic.Int64
-	c := view(t, tree(t), func(c *client.Config) {
-		c.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-			return countingConn{conn, &read}, err
+	onVirtualServer(t, func(t *testing.T) {
+		const items = 1900
+		var read atomic.Int64
+		c := view(t, tree(t), wrapConns(func(conn net.Conn) net.Conn { return countingConn{conn, &read} }))
+		q := recipes.NewQueue(c, "/q")
+		for range 2 {
+			if _, err := c.Multi(within(t), slices.Repeat([]client.Op{q.PutOp(nil)}, items/2)...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		read.Store(0)
+		ack(t, take(t, q, ""))
+		if n := read.Load(); n > 8<<10 {
+			t.Errorf("taking one of %d items has read %d bytes", items, n)
+		}
+		for range 100 { // others are working on all those before
+			take(t, q, "")
 		}
 	})
-	q := recipes.NewQueue(c, "/q")
-	for range 2 {
-		if _, err := c.Multi(within(t), slices.Repeat([]client.Op{q.PutOp(nil)}, items/2)...); err != nil {
-			t.Fatal(err)
-		}
-	}
-	read.Store(0)
-	ack(t, take(t, q, ""))
-	if n := read.Load(); n > 8<<10 {
-		t.Errorf("taking one of %d items has read %d bytes", items, n)
-	}
-	for range 100 { // others are working on all those before
-		take(t, q, "")
-	}
 }
 
 func TestQueueGivesAnItemToOneUntilItIsGivenBack(t *testing.T) {
@@ -201,7 +199,7 @@ func TestQueueTakeWaits(t *testing.T) {
 			d, err := q.Take(c)
 			deliveries <- taken{i, d, err}
 		})
-		eventually(t, "in line", func() bool { return countContenders(t, watcher, "/q/consumers") == i+1 })
+		poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, "/q/consumers") == i+1 })
 	}
 	put(t, producer, "a")
 	first := <-deliveries
@@ -218,104 +216,107 @@ func TestQueueTakeWaits(t *testing.T) {
 		t.Fatalf("%d, %v", last.who, last.err)
 	}
 	ack(t, last.d)
-	eventually(t, "nobody is in line", func() bool { return countContenders(t, watcher, "/q/consumers") == 0 })
+	poll.Eventually(t, "nobody is in line", func() bool { return countContenders(t, watcher, "/q/consumers") == 0 })
 }
 
 // TestQueueLosesNothingAndDoesNothingTwice: producers and consumers whose sessions die at random; what an item causes, in the
 // transaction of its acknowledgement, happens once, and in the end the queue is empty.
 func TestQueueLosesNothingAndDoesNothingTwice(t *testing.T) {
-	root := tree(t)
-	const producers, consumers, items = 2, 4, 40
-	admin := dial(t)
-	var all, producing sync.WaitGroup
-	for p := range producers {
-		q := recipes.NewQueue(view(t, root), "/q")
-		producing.Go(func() {
-			for i := range items {
-				if _, err := q.Put(within(t), fmt.Appendf(nil, "%d-%d", p, i), recipes.Priority(i%3)); err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	finished, finish := context.WithCancel(t.Context())
-	defer finish()
-	var mu sync.Mutex
-	redelivered := 0
-	for i := range consumers {
-		random := rand.New(rand.NewPCG(uint64(i), 1))
-		c := view(t, root, renewing)
-		all.Go(func() {
-			q := recipes.NewQueue(c, "/q")
-			for finished.Err() == nil {
-				d, err := q.Take(finished)
-				if err != nil {
-					if finished.Err() == nil && !errors.Is(err, client.ErrSessionExpired) {
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		const producers, consumers, items = 2, 4, 40
+		admin := dial(t)
+		var all, producing sync.WaitGroup
+		for p := range producers {
+			q := recipes.NewQueue(view(t, root), "/q")
+			producing.Go(func() {
+				for i := range items {
+					if _, err := q.Put(within(t), fmt.Appendf(nil, "%d-%d", p, i), recipes.Priority(i%3)); err != nil {
 						t.Error(err)
 					}
-					continue
 				}
-				mu.Lock()
-				if d.Attempt() > 1 {
-					redelivered++
-				}
-				mu.Unlock()
-				switch random.IntN(8) {
-				case 0:
-					if err := admin.KillSession(within(t), c.Session().ID); err != nil && !errors.Is(err, client.ErrNoSession) {
+			})
+		}
+		finished, finish := context.WithCancel(t.Context())
+		defer finish()
+		var mu sync.Mutex
+		redelivered := 0
+		for i := range consumers {
+			random := rand.New(rand.NewPCG(uint64(i), 1))
+			c := view(t, root, renewing)
+			all.Go(func() {
+				q := recipes.NewQueue(c, "/q")
+				for finished.Err() == nil {
+					d, err := q.Take(finished)
+					if err != nil {
+						if finished.Err() == nil && !errors.Is(err, client.ErrSessionExpired) {
+							t.Error(err)
+						}
+						continue
+					}
+					mu.Lock()
+					if d.Attempt() > 1 {
+						redelivered++
+					}
+					mu.Unlock()
+					switch random.IntN(8) {
+					case 0:
+						if err := admin.KillSession(within(t), c.Session().ID); err != nil && !errors.Is(err, client.ErrNoSession) {
+							t.Error(err)
+						}
+					case 1:
+						if err := d.Release(within(t)); err != nil {
+							t.Error(err)
+						}
+						continue
+					}
+					_, err = d.Ack(within(t), client.CreateOp("/done/"+string(d.Data()), nil, client.Parents()))
+					if err != nil && !errors.Is(err, recipes.ErrLost) && !errors.Is(err, client.ErrSessionExpired) {
 						t.Error(err)
 					}
-				case 1:
 					if err := d.Release(within(t)); err != nil {
 						t.Error(err)
 					}
-					continue
 				}
-				_, err = d.Ack(within(t), client.CreateOp("/done/"+string(d.Data()), nil, client.Parents()))
-				if err != nil && !errors.Is(err, recipes.ErrLost) && !errors.Is(err, client.ErrSessionExpired) {
-					t.Error(err)
-				}
-				if err := d.Release(within(t)); err != nil {
-					t.Error(err)
-				}
+			})
+		}
+		producing.Wait()
+		q := recipes.NewQueue(view(t, root), "/q")
+		for end := time.Now().Add(60 * time.Second); ; {
+			n, err := q.Len(within(t))
+			if err != nil {
+				t.Fatal(err)
 			}
-		})
-	}
-	producing.Wait()
-	q := recipes.NewQueue(view(t, root), "/q")
-	for end := time.Now().Add(60 * time.Second); ; {
-		n, err := q.Len(within(t))
-		if err != nil {
-			t.Fatal(err)
+			if n == 0 {
+				break
+			}
+			if time.Now().After(end) {
+				t.Fatalf("%d items are left", n)
+			}
 		}
-		if n == 0 {
-			break
+		finish()
+		all.Wait()
+		if n := countContenders(t, view(t, root), "/done"); n != producers*items {
+			t.Errorf("%d items have had their effect, want %d", n, producers*items)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("%d items are left", n)
+		if redelivered == 0 {
+			t.Error("no item was delivered twice: this test tests little")
 		}
-	}
-	finish()
-	all.Wait()
-	if n := countContenders(t, view(t, root), "/done"); n != producers*items {
-		t.Errorf("%d items have had their effect, want %d", n, producers*items)
-	}
-	if redelivered == 0 {
-		t.Error("no item was delivered twice: this test tests little")
-	}
+	})
 }
 
 func TestQueueSkipsDeadIdleConsumers(t *testing.T) {
-	t.Parallel()
-	c, path, ctx := dial(t), tree(t), within(t)
-	createSequential(t, c, path+"/consumers/take-")
-	createSequential(t, c, path+"/consumers/take-")
-	q, taken := recipes.NewQueue(c, path), make(chan error, 1)
-	go func() { taken <- errorOf(q.Take(ctx)) }()
-	eventually(t, "the consumer waits", func() bool {
-		stat, _, _ := c.Exists(ctx, path+"/consumers")
-		return stat.NumChildren == 3
+	onVirtualServer(t, func(t *testing.T) {
+		c, path, ctx := dial(t), tree(t), within(t)
+		createSequential(t, c, path+"/consumers/take-")
+		createSequential(t, c, path+"/consumers/take-")
+		q, taken := recipes.NewQueue(c, path), make(chan error, 1)
+		go func() { taken <- errorOf(q.Take(ctx)) }()
+		poll.Eventually(t, "the consumer waits", func() bool {
+			stat, _, _ := c.Exists(ctx, path+"/consumers")
+			return stat.NumChildren == 3
+		})
+		must(t, errorOf(q.Put(ctx, nil)))
+		must(t, <-taken)
 	})
-	must(t, errorOf(q.Put(ctx, nil)))
-	must(t, <-taken)
 }

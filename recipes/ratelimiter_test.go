@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -17,68 +19,72 @@ import (
 const seldom = 1.0 / 3600
 
 func TestRateLimiterKeepsAllBelowTheRate(t *testing.T) {
-	const rate, burst = 200, 10
-	path := tree(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var taken atomic.Int64
-	var all sync.WaitGroup
-	begin := time.Now()
-	for range 3 {
-		l := recipes.NewRateLimiter(dial(t), path, rate, burst)
-		for n := 1; n <= 3; n++ {
-			all.Go(func() {
-				for {
-					if err := l.Wait(ctx, n); errors.Is(err, context.Canceled) {
-						return
-					} else if err != nil {
-						t.Error(err)
-						return
+	onVirtualServer(t, func(t *testing.T) {
+		const rate, burst = 200, 10
+		path := tree(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var taken atomic.Int64
+		var all sync.WaitGroup
+		begin := time.Now()
+		for range 3 {
+			l := recipes.NewRateLimiter(dial(t), path, rate, burst)
+			for n := 1; n <= 3; n++ {
+				all.Go(func() {
+					for {
+						if err := l.Wait(ctx, n); errors.Is(err, context.Canceled) {
+							return
+						} else if err != nil {
+							t.Error(err)
+							return
+						}
+						taken.Add(int64(n))
 					}
-					taken.Add(int64(n))
-				}
-			})
+				})
+			}
 		}
-	}
-	eventually(t, "enough", func() bool { return taken.Load() > 150 })
-	cancel()
-	all.Wait()
-	passed := time.Since(begin).Seconds()
-	if most := burst + rate*passed; float64(taken.Load()) > most {
-		t.Errorf("%d tokens in %.3f s, more than %.1f", taken.Load(), passed, most)
-	}
-	t.Logf("%.0f %% of the rate", 100*(float64(taken.Load())-burst)/passed/rate)
+		poll.Eventually(t, "enough", func() bool { return taken.Load() > 150 })
+		cancel()
+		all.Wait()
+		passed := time.Since(begin).Seconds()
+		if most := burst + rate*passed; float64(taken.Load()) > most {
+			t.Errorf("%d tokens in %.3f s, more than %.1f", taken.Load(), passed, most)
+		}
+		t.Logf("%.0f %% of the rate", 100*(float64(taken.Load())-burst)/passed/rate)
+	})
 }
 
 func TestRateLimiterAllowsTheBurstAndNoMore(t *testing.T) {
-	path := tree(t)
-	limiters := []*recipes.RateLimiter{recipes.NewRateLimiter(dial(t), path, seldom, 20), recipes.NewRateLimiter(dial(t), path, seldom, 20)}
-	var yes atomic.Int64
-	var all sync.WaitGroup
-	for _, l := range limiters {
-		for range 30 {
-			all.Go(func() {
-				if ok, err := l.Allow(within(t), 1); err != nil {
-					t.Error(err)
-				} else if ok {
-					yes.Add(1)
-				}
-			})
+	onVirtualServer(t, func(t *testing.T) {
+		path := tree(t)
+		limiters := []*recipes.RateLimiter{recipes.NewRateLimiter(dial(t), path, seldom, 20), recipes.NewRateLimiter(dial(t), path, seldom, 20)}
+		var yes atomic.Int64
+		var all sync.WaitGroup
+		for _, l := range limiters {
+			for range 30 {
+				all.Go(func() {
+					if ok, err := l.Allow(within(t), 1); err != nil {
+						t.Error(err)
+					} else if ok {
+						yes.Add(1)
+					}
+				})
+			}
 		}
-	}
-	all.Wait()
-	if yes.Load() != 20 {
-		t.Errorf("%d of 20", yes.Load())
-	}
-	if ok, err := limiters[0].Allow(within(t), 0); !ok || err != nil {
-		t.Errorf("none: %v %v", ok, err)
-	}
-	late, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	begin := time.Now()
-	if err := limiters[0].Wait(late, 1); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) > 30*time.Second {
-		t.Errorf("in vain: %v after %v", err, time.Since(begin))
-	}
+		all.Wait()
+		if yes.Load() != 20 {
+			t.Errorf("%d of 20", yes.Load())
+		}
+		if ok, err := limiters[0].Allow(within(t), 0); !ok || err != nil {
+			t.Errorf("none: %v %v", ok, err)
+		}
+		late, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		begin := time.Now()
+		if err := limiters[0].Wait(late, 1); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) > 30*time.Second {
+			t.Errorf("in vain: %v after %v", err, time.Since(begin))
+		}
+	})
 }
 
 func TestRateLimiterHasTheLimitOfTheNode(t *testing.T) {
@@ -148,7 +154,7 @@ func TestRateLimiterServesAProcessInOrder(t *testing.T) {
 	first, giveUp := context.WithCancel(t.Context())
 	gone, next := make(chan error), make(chan error)
 	go func() { gone <- l.Wait(first, 10) }()
-	eventually(t, "somebody who waits", func() bool { // takes one token or two before
+	poll.Eventually(t, "somebody who waits", func() bool { // takes one token or two before
 		ok, err := l.Allow(within(t), 1)
 		return !ok && err == nil
 	})
@@ -170,100 +176,107 @@ func TestRateLimiterServesAProcessInOrder(t *testing.T) {
 
 // Tokens that nobody waits for any more are there for the next caller at once.
 func TestRateLimiterGivesTheNextCallerWhatWasWaitedFor(t *testing.T) {
-	c := dial(t)
-	for _, each := range []struct {
-		name string
-		end  func(l *recipes.RateLimiter, giveUp func(), waits <-chan error) error
-	}{
-		{"the one who waits gives up", func(_ *recipes.RateLimiter, giveUp func(), waits <-chan error) error {
-			giveUp()
-			if err := outcome(t, "waiting", waits); !errors.Is(err, context.Canceled) {
-				return err
-			}
-			return nil
-		}},
-		{"he asks for more than the new burst", func(l *recipes.RateLimiter, _ func(), _ <-chan error) error {
-			return l.SetLimit(within(t), seldom, 9)
-		}},
-	} {
-		t.Run(each.name, func(t *testing.T) {
-			for range 50 {
-				l := recipes.NewRateLimiter(c, tree(t), seldom, 10)
-				must(t, l.Wait(within(t), 1))
-				ctx, giveUp := context.WithCancel(t.Context())
-				waits := background(func() error { return l.Wait(ctx, 10) })
-				eventually(t, "somebody who waits", func() bool {
-					ok, err := l.Allow(within(t), 1)
-					return !ok && err == nil
-				})
-				must(t, each.end(l, giveUp, waits))
-				if ok, err := l.Allow(within(t), 1); !ok || err != nil {
-					t.Fatal(ok, err)
-				}
+	onVirtualServer(t, func(t *testing.T) {
+		c := dial(t)
+		for _, each := range []struct {
+			name string
+			end  func(l *recipes.RateLimiter, giveUp func(), waits <-chan error) error
+		}{
+			{"the one who waits gives up", func(_ *recipes.RateLimiter, giveUp func(), waits <-chan error) error {
 				giveUp()
-			}
-		})
-	}
+				if err := outcome(t, "waiting", waits); !errors.Is(err, context.Canceled) {
+					return err
+				}
+				return nil
+			}},
+			{"he asks for more than the new burst", func(l *recipes.RateLimiter, _ func(), _ <-chan error) error {
+				return l.SetLimit(within(t), seldom, 9)
+			}},
+		} {
+			bubble.Step(t, each.name, func(t *testing.T) {
+				for range 50 {
+					l := recipes.NewRateLimiter(c, tree(t), seldom, 10)
+					must(t, l.Wait(within(t), 1))
+					ctx, giveUp := context.WithCancel(t.Context())
+					waits := background(func() error { return l.Wait(ctx, 10) })
+					poll.Eventually(t, "somebody who waits", func() bool {
+						ok, err := l.Allow(within(t), 1)
+						return !ok && err == nil
+					})
+					must(t, each.end(l, giveUp, waits))
+					if ok, err := l.Allow(within(t), 1); !ok || err != nil {
+						t.Fatal(ok, err)
+					}
+					giveUp()
+				}
+			})
+		}
+	})
 }
 
 func TestRateLimiterForgetsCallersWhoGiveUp(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	l := recipes.NewRateLimiter(c, "/l", 1e6, 1000)
-	must(t, l.Wait(within(t), 1))
-	cluster.HoldSession(c.Session().ID)
-	left := givenUp(t, func(ctx context.Context) { _ = l.Wait(ctx, 1) })
-	eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
-	cluster.ReleaseSession(c.Session().ID)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		l := recipes.NewRateLimiter(c, "/l", 1e6, 1000)
+		must(t, l.Wait(within(t), 1))
+		cluster.HoldSession(c.Session().ID)
+		left := givenUp(t, func(ctx context.Context) { _ = l.Wait(ctx, 1) })
+		poll.Eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
+		cluster.ReleaseSession(c.Session().ID)
+	})
 }
 
 // Who waits for tokens, and not for the service, is told at once as well that the client is closed.
 func TestRateLimiterEndsWithItsClient(t *testing.T) {
-	c := dial(t)
-	l := recipes.NewRateLimiter(c, tree(t), seldom, 1)
-	must(t, l.Wait(within(t), 1))
-	waits := background(func() error { return l.Wait(t.Context(), 1) })
-	for range 3 { // it has looked by then
-		_, err := l.Allow(within(t), 1)
-		must(t, err)
-	}
-	begin := time.Now()
-	must(t, c.Close(within(t)))
-	if err := outcome(t, "waiting", waits); !errors.Is(err, client.ErrClosed) || time.Since(begin) > 5*time.Second {
-		t.Errorf("%v after %v", err, time.Since(begin))
-	}
+	onVirtualServer(t, func(t *testing.T) {
+		c := dial(t)
+		l := recipes.NewRateLimiter(c, tree(t), seldom, 1)
+		must(t, l.Wait(within(t), 1))
+		waits := background(func() error { return l.Wait(t.Context(), 1) })
+		for range 3 { // it has looked by then
+			_, err := l.Allow(within(t), 1)
+			must(t, err)
+		}
+		begin := time.Now()
+		must(t, c.Close(within(t)))
+		if err := outcome(t, "waiting", waits); !errors.Is(err, client.ErrClosed) || time.Since(begin) > 5*time.Second {
+			t.Errorf("%v after %v", err, time.Since(begin))
+		}
+	})
 }
 
 func TestRateLimiterEndsWithItsSession(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	l := recipes.NewRateLimiter(c, "/l", 100, 1)
-	if err := l.Wait(within(t), 1); err != nil {
-		t.Fatal(err)
-	}
-	cluster.HoldSession(c.Session().ID)
-	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if err := l.Wait(short, 1); !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
-	}
-	cluster.ExpireSession(c.Session().ID)
-	cluster.ReleaseSession(c.Session().ID)
-	if err := l.Wait(within(t), 1); !errors.Is(err, client.ErrSessionExpired) {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		l := recipes.NewRateLimiter(c, "/l", 100, 1)
+		if err := l.Wait(within(t), 1); err != nil {
+			t.Fatal(err)
+		}
+		cluster.HoldSession(c.Session().ID)
+		short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if err := l.Wait(short, 1); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+		cluster.ExpireSession(c.Session().ID)
+		cluster.ReleaseSession(c.Session().ID)
+		if err := l.Wait(within(t), 1); !errors.Is(err, client.ErrSessionExpired) {
+			t.Error(err)
+		}
+	})
 }
 
 func TestRateLimiterRefillsForShortLivedProcesses(t *testing.T) {
-	t.Parallel()
-	c, path := dial(t), tree(t)
-	for range 3 {
-		eventually(t, "a token for a new limiter", func() bool {
-			ok, err := recipes.NewRateLimiter(c, path, 10, 1).Allow(t.Context(), 1)
-			must(t, err)
-			return ok
-		})
-	}
+	onVirtualServer(t, func(t *testing.T) {
+		c, path := dial(t), tree(t)
+		for range 3 {
+			poll.Eventually(t, "a token for a new limiter", func() bool {
+				ok, err := recipes.NewRateLimiter(c, path, 10, 1).Allow(t.Context(), 1)
+				must(t, err)
+				return ok
+			})
+		}
+	})
 }

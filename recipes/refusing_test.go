@@ -2,14 +2,12 @@ package recipes_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"io"
 	"net"
 	"sync"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -64,25 +62,24 @@ func (r *refusing) Read(p []byte) (int, error) {
 
 // A watch of a value repeats reads that the service refuses.
 func TestValueWatchSurvivesRefusedReads(t *testing.T) {
-	path := tree(t)
-	var conn *refusing
-	c := dial(t, func(cfg *client.Config) {
-		cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			nc, err := new(net.Dialer).DialContext(ctx, network, addr)
+	onVirtualServer(t, func(t *testing.T) {
+		path := tree(t)
+		var conn *refusing
+		c := dial(t, wrapConns(func(nc net.Conn) net.Conn {
 			conn = &refusing{Conn: nc, frames: wire.NewFrameReader(nc, wire.ReplyFrameMax), gets: map[wire.Xid]bool{}}
-			return conn, err
+			return conn
+		}))
+		w, err := recipes.NewValue[int](c, path).Watch(within(t))
+		must(t, err)
+		defer w.Close()
+		conn.mu.Lock()
+		conn.refuse = 2
+		conn.mu.Unlock()
+		_, err = recipes.NewValue[int](dial(t), path).Set(within(t), 7)
+		must(t, err)
+		shows(t, w, func(s recipes.ValueState[int]) bool { return s.Value == 7 })
+		if conn.refuse > 0 {
+			t.Error("no read was refused")
 		}
 	})
-	w, err := recipes.NewValue[int](c, path).Watch(within(t))
-	must(t, err)
-	defer w.Close()
-	conn.mu.Lock()
-	conn.refuse = 2
-	conn.mu.Unlock()
-	_, err = recipes.NewValue[int](dial(t), path).Set(within(t), 7)
-	must(t, err)
-	shows(t, w, func(s recipes.ValueState[int]) bool { return s.Value == 7 })
-	if conn.refuse > 0 {
-		t.Error("no read was refused")
-	}
 }

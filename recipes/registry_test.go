@@ -13,6 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -43,7 +45,7 @@ func health(t *testing.T, r *recipes.Registry, id string) string {
 
 func sees(t *testing.T, r *recipes.Registry, id, want string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s is %q", id, want), func() bool { return health(t, r, id) == want })
+	poll.Eventually(t, fmt.Sprintf("%s is %q", id, want), func() bool { return health(t, r, id) == want })
 }
 
 func TestRegistryTellsWhoIsThere(t *testing.T) {
@@ -114,24 +116,26 @@ func TestRegistryRefusesWhatIsNoServiceName(t *testing.T) {
 }
 
 func TestInstanceIsCriticalWithoutSignsOfLife(t *testing.T) {
-	root := tree(t)
-	r, other := recipes.NewRegistry(view(t, root), "/s"), recipes.NewRegistry(view(t, root), "/s")
-	i := register(t, r, "a", recipes.WithTTL(50*time.Millisecond))
-	sees(t, other, "a", "critical: no sign of life for 50ms")
-	if h, note := i.Health(); h != recipes.HealthCritical || note == "" {
-		t.Errorf("%s %s", h, note)
-	}
-	eventually(t, "passing", func() bool {
-		i.Pass()
-		return health(t, other, "a") == "passing"
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		r, other := recipes.NewRegistry(view(t, root), "/s"), recipes.NewRegistry(view(t, root), "/s")
+		i := register(t, r, "a", recipes.WithTTL(50*time.Millisecond))
+		sees(t, other, "a", "critical: no sign of life for 50ms")
+		if h, note := i.Health(); h != recipes.HealthCritical || note == "" {
+			t.Errorf("%s %s", h, note)
+		}
+		poll.Eventually(t, "passing", func() bool {
+			i.Pass()
+			return health(t, other, "a") == "passing"
+		})
+		i.Fail("the disk is full")
+		sees(t, other, "a", "critical: the disk is full")
+		i.Fail("the disk is on fire")
+		sees(t, other, "a", "critical: the disk is on fire")
+		if err := i.Close(within(t)); err != nil {
+			t.Error(err)
+		}
 	})
-	i.Fail("the disk is full")
-	sees(t, other, "a", "critical: the disk is full")
-	i.Fail("the disk is on fire")
-	sees(t, other, "a", "critical: the disk is on fire")
-	if err := i.Close(within(t)); err != nil {
-		t.Error(err)
-	}
 }
 
 func TestSignsOfLifeAreNotWritten(t *testing.T) {
@@ -155,20 +159,22 @@ func TestSignsOfLifeAreNotWritten(t *testing.T) {
 
 // TestInstanceIsCriticalWhateverTheNote: what does not fit would leave it passing for all others.
 func TestInstanceIsCriticalWhateverTheNote(t *testing.T) {
-	r := recipes.NewRegistry(view(t, tree(t)), "/s")
-	large := func(n int) recipes.Service {
-		return recipes.Service{Name: "web", ID: "a", Address: "a:1", Metadata: map[string]string{"m": strings.Repeat("x", n)}}
-	}
-	if _, err := r.Register(within(t), large(1<<20-200)); !errors.Is(err, client.ErrTooLarge) {
-		t.Errorf("no room for a note: %v", err)
-	}
-	i, err := r.Register(within(t), large(1<<20-8<<10-200))
-	must(t, err)
-	for letter, want := range map[string]int{"x": 1024, "ß": 512, "€": 341, "\x00": 1024} {
-		i.Fail(strings.Repeat(letter, 1<<20))
-		sees(t, r, "a", "critical: "+strings.Repeat(letter, want))
-	}
-	must(t, i.Close(within(t)))
+	onVirtualServer(t, func(t *testing.T) {
+		r := recipes.NewRegistry(view(t, tree(t)), "/s")
+		large := func(n int) recipes.Service {
+			return recipes.Service{Name: "web", ID: "a", Address: "a:1", Metadata: map[string]string{"m": strings.Repeat("x", n)}}
+		}
+		if _, err := r.Register(within(t), large(1<<20-200)); !errors.Is(err, client.ErrTooLarge) {
+			t.Errorf("no room for a note: %v", err)
+		}
+		i, err := r.Register(within(t), large(1<<20-8<<10-200))
+		must(t, err)
+		for letter, want := range map[string]int{"x": 1024, "ß": 512, "€": 341, "\x00": 1024} {
+			i.Fail(strings.Repeat(letter, 1<<20))
+			sees(t, r, "a", "critical: "+strings.Repeat(letter, want))
+		}
+		must(t, i.Close(within(t)))
+	})
 }
 
 // TestRegistryHasAnIDOnce: the second instance would be the node of the first.
@@ -187,7 +193,7 @@ func TestRegistryHasAnIDOnce(t *testing.T) {
 	must(t, first.Close(within(t)))
 	must(t, register(t, r, "a").Err())
 	must(t, c.Delete(within(t), "/s/web/a"))
-	eventually(t, "registered again after it was lost", func() bool {
+	poll.Eventually(t, "registered again after it was lost", func() bool {
 		_, err := r.Register(within(t), again)
 		if err != nil && !errors.Is(err, client.ErrNodeExists) {
 			t.Fatal(err)
@@ -197,29 +203,31 @@ func TestRegistryHasAnIDOnce(t *testing.T) {
 }
 
 func TestInstanceEndsWhenCriticalForTooLong(t *testing.T) {
-	root := tree(t)
-	r, other := recipes.NewRegistry(view(t, root), "/s"), recipes.NewRegistry(view(t, root), "/s")
-	i := register(t, r, "a", recipes.DeregisterAfter(50*time.Millisecond))
-	if i.Fail("broken"); i.Err() != nil {
-		t.Error(i.Err())
-	}
-	for {
-		state, changed := i.State()
-		if state.Final() {
-			break
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		r, other := recipes.NewRegistry(view(t, root), "/s"), recipes.NewRegistry(view(t, root), "/s")
+		i := register(t, r, "a", recipes.DeregisterAfter(50*time.Millisecond))
+		if i.Fail("broken"); i.Err() != nil {
+			t.Error(i.Err())
 		}
-		done(t, "the end", changed)
-	}
-	if err := i.Err(); !errors.Is(err, recipes.ErrUnhealthy) || !strings.Contains(err.Error(), "broken") {
-		t.Error(err)
-	}
-	if got := health(t, other, "a"); got != "" {
-		t.Error(got)
-	}
-	i.Pass() // too late
-	if err := i.Close(within(t)); err != nil {
-		t.Error(err)
-	}
+		for {
+			state, changed := i.State()
+			if state.Final() {
+				break
+			}
+			done(t, "the end", changed)
+		}
+		if err := i.Err(); !errors.Is(err, recipes.ErrUnhealthy) || !strings.Contains(err.Error(), "broken") {
+			t.Error(err)
+		}
+		if got := health(t, other, "a"); got != "" {
+			t.Error(got)
+		}
+		i.Pass() // too late
+		if err := i.Close(within(t)); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestInstanceThatSomebodyDeletes(t *testing.T) {
@@ -228,7 +236,7 @@ func TestInstanceThatSomebodyDeletes(t *testing.T) {
 	if err := c.Delete(within(t), "/s/web/a"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
+	poll.Eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
 	if err := i.Err(); !errors.Is(err, client.ErrNoNode) {
 		t.Error(err)
 	}
@@ -239,118 +247,123 @@ func TestInstanceThatSomebodyDeletes(t *testing.T) {
 }
 
 func TestRegisterWaitsForThePreviousInstance(t *testing.T) {
-	root := tree(t)
-	old := recipes.NewRegistry(view(t, root), "/s")
-	c := view(t, root)
-	next := recipes.NewRegistry(c, "/s")
-	i := register(t, old, "a")
-	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	if _, err := next.Register(short, recipes.Service{Name: "web", ID: "a", Address: "a:1"}); !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
-	}
-	came := make(chan *recipes.Instance)
-	go func() {
-		j, err := next.Register(within(t), recipes.Service{Name: "web", ID: "a", Address: "a:2"})
-		if err != nil {
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		old := recipes.NewRegistry(view(t, root), "/s")
+		c := view(t, root)
+		next := recipes.NewRegistry(c, "/s")
+		i := register(t, old, "a")
+		short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		if _, err := next.Register(short, recipes.Service{Name: "web", ID: "a", Address: "a:1"}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
-		came <- j
-	}()
-	if err := i.Close(within(t)); err != nil {
-		t.Error(err)
-	}
-	j := <-came
-	all, err := next.Lookup(within(t), "web")
-	if err != nil || len(all) != 1 || all[0].Address != "a:2" || all[0].Session != c.Session().ID {
-		t.Errorf("%+v, %v", all, err)
-	}
-	if err := j.Close(within(t)); err != nil {
-		t.Error(err)
-	}
+		came := make(chan *recipes.Instance)
+		go func() {
+			j, err := next.Register(within(t), recipes.Service{Name: "web", ID: "a", Address: "a:2"})
+			if err != nil {
+				t.Error(err)
+			}
+			came <- j
+		}()
+		if err := i.Close(within(t)); err != nil {
+			t.Error(err)
+		}
+		j := <-came
+		all, err := next.Lookup(within(t), "web")
+		if err != nil || len(all) != 1 || all[0].Address != "a:2" || all[0].Session != c.Session().ID {
+			t.Errorf("%+v, %v", all, err)
+		}
+		if err := j.Close(within(t)); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestInstanceThroughTheEndOfItsSession(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	change := func(c *client.Config) { c.Renew, c.SessionTimeout = true, time.Second }
-	c := cluster.Client(t, change)
-	other := recipes.NewRegistry(cluster.Client(t), "/s")
-	i := register(t, recipes.NewRegistry(c, "/s"), "a")
-	d, err := other.Watch(within(t), "web")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer d.Close()
-	until := func(what string, condition func([]recipes.ServiceInstance) bool) {
-		t.Helper()
-		for {
-			all, changed := d.Instances()
-			if condition(all) {
-				return
-			}
-			done(t, what, changed)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		change := func(c *client.Config) { c.Renew, c.SessionTimeout = true, time.Second }
+		c := cluster.Client(t, change)
+		other := recipes.NewRegistry(cluster.Client(t), "/s")
+		i := register(t, recipes.NewRegistry(c, "/s"), "a")
+		d, err := other.Watch(within(t), "web")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer d.Close()
+		until := func(what string, condition func([]recipes.ServiceInstance) bool) {
+			t.Helper()
+			for {
+				all, changed := d.Instances()
+				if condition(all) {
+					return
+				}
+				done(t, what, changed)
+			}
+		}
 
-	// Expired: it comes back with the health that it has then.
-	before := c.Session().ID
-	i.Fail("busy")
-	cluster.ExpireSession(before)
-	until("the instance of the next session", func(all []recipes.ServiceInstance) bool {
-		return len(all) == 1 && all[0].Session != before && all[0].Note == "busy"
+		// Expired: it comes back with the health that it has then.
+		before := c.Session().ID
+		i.Fail("busy")
+		cluster.ExpireSession(before)
+		until("the instance of the next session", func(all []recipes.ServiceInstance) bool {
+			return len(all) == 1 && all[0].Session != before && all[0].Note == "busy"
+		})
+
+		// The whole process hangs: nobody sees it, however well it thinks it is.
+		before = c.Session().ID
+		cluster.HoldSession(before)
+		i.Pass()
+		until("the end of an instance that hangs", func(all []recipes.ServiceInstance) bool { return len(all) == 0 })
+		cluster.ReleaseSession(before)
+		until("its return", func(all []recipes.ServiceInstance) bool {
+			return len(all) == 1 && all[0].Session != before && all[0].Health == recipes.HealthPassing
+		})
+
+		// Its server is cut off, and the leader dies.
+		cluster.Kill(cluster.Leader())
+		i.Fail("late")
+		until("the change", func(all []recipes.ServiceInstance) bool { return len(all) == 1 && all[0].Note == "late" })
+		if err := i.Close(within(t)); err != nil {
+			t.Error(err)
+		}
+		until("the end", func(all []recipes.ServiceInstance) bool { return len(all) == 0 })
 	})
-
-	// The whole process hangs: nobody sees it, however well it thinks it is.
-	before = c.Session().ID
-	cluster.HoldSession(before)
-	i.Pass()
-	until("the end of an instance that hangs", func(all []recipes.ServiceInstance) bool { return len(all) == 0 })
-	cluster.ReleaseSession(before)
-	until("its return", func(all []recipes.ServiceInstance) bool {
-		return len(all) == 1 && all[0].Session != before && all[0].Health == recipes.HealthPassing
-	})
-
-	// Its server is cut off, and the leader dies.
-	cluster.Kill(cluster.Leader())
-	i.Fail("late")
-	until("the change", func(all []recipes.ServiceInstance) bool { return len(all) == 1 && all[0].Note == "late" })
-	if err := i.Close(within(t)); err != nil {
-		t.Error(err)
-	}
-	until("the end", func(all []recipes.ServiceInstance) bool { return len(all) == 0 })
 }
 
 func TestInstanceEndsWithItsClient(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	i := register(t, recipes.NewRegistry(c, "/s"), "a", recipes.WithTTL(time.Minute))
-	cluster.ExpireSession(c.Session().ID)
-	eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
-	if err := i.Err(); !errors.Is(err, client.ErrSessionExpired) {
-		t.Error(err)
-	}
-	if err := i.Close(within(t)); err != nil {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		i := register(t, recipes.NewRegistry(c, "/s"), "a", recipes.WithTTL(time.Minute))
+		cluster.ExpireSession(c.Session().ID)
+		poll.Eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
+		if err := i.Err(); !errors.Is(err, client.ErrSessionExpired) {
+			t.Error(err)
+		}
+		if err := i.Close(within(t)); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestInstanceTurnsCriticalAtAQuota(t *testing.T) {
-	t.Parallel()
-	_, c := startWithRoot(t)
-	ctx, registry := within(t), recipes.NewRegistry(c, "/s")
-	instance, err := registry.Register(ctx, recipes.Service{Name: "web", Address: "127.0.0.1:1"})
-	must(t, err)
-	defer instance.Close(ctx)
-	record, err := registry.Record("web", "second", c.Session().ID)
-	must(t, err)
-	_, _, err = record.Put(ctx, recipes.InstanceSpec{Address: "127.0.0.1:2", Health: recipes.HealthPassing}, c.Multi)
-	must(t, cmp.Or(err, admin.ChangeQuota(ctx, c, "/s", func(q *access.Quota) { q.Bytes.Hard = 1 })))
-	instance.Fail("no database")
-	must(t, record.SetHealth(ctx, recipes.HealthCritical, "no database", c.Multi))
-	eventually(t, "both instances are critical", func() bool {
-		found, _ := registry.Lookup(ctx, "web")
-		return len(found) == 2 && found[0].Health == recipes.HealthCritical
+	bubble.Test(t, func(t *testing.T) {
+		_, c := startWithRoot(t)
+		ctx, registry := within(t), recipes.NewRegistry(c, "/s")
+		instance, err := registry.Register(ctx, recipes.Service{Name: "web", Address: "127.0.0.1:1"})
+		must(t, err)
+		defer instance.Close(ctx)
+		record, err := registry.Record("web", "second", c.Session().ID)
+		must(t, err)
+		_, _, err = record.Put(ctx, recipes.InstanceSpec{Address: "127.0.0.1:2", Health: recipes.HealthPassing}, c.Multi)
+		must(t, cmp.Or(err, admin.ChangeQuota(ctx, c, "/s", func(q *access.Quota) { q.Bytes.Hard = 1 })))
+		instance.Fail("no database")
+		must(t, record.SetHealth(ctx, recipes.HealthCritical, "no database", c.Multi))
+		poll.Eventually(t, "both instances are critical", func() bool {
+			found, _ := registry.Lookup(ctx, "web")
+			return len(found) == 2 && found[0].Health == recipes.HealthCritical
+		})
 	})
 }

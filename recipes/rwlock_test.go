@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -24,7 +25,7 @@ func waitFor(t testing.TB, watcher *client.Client, path string, ask func(context
 		h, err := ask(ctx)
 		grants <- grant{hold: h, err: err}
 	})
-	eventually(t, "in line", func() bool { return countContenders(t, watcher, path) > before })
+	poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) > before })
 	return grants
 }
 
@@ -186,85 +187,89 @@ func TestReadersAfterADowngrade(t *testing.T) {
 
 // With a lock-delay, readers wait as well when a writer was lost; after a reader, or a downgraded writer, nobody does.
 func TestLockDelayOfReadersAndWriters(t *testing.T) {
-	path, watcher := tree(t), dial(t)
-	mine := func() (*client.Client, *recipes.RWLock) {
-		c := dial(t)
-		return c, recipes.NewRWLock(c, path, recipes.LockDelay(300*time.Millisecond))
-	}
-	for _, downgrade := range []bool{true, false} {
-		lost, l := mine()
-		w := writing(t, l)
-		if downgrade {
-			if err := w.Downgrade(within(t)); err != nil {
+	onVirtualServer(t, func(t *testing.T) {
+		path, watcher := tree(t), dial(t)
+		mine := func() (*client.Client, *recipes.RWLock) {
+			c := dial(t)
+			return c, recipes.NewRWLock(c, path, recipes.LockDelay(300*time.Millisecond))
+		}
+		for _, downgrade := range []bool{true, false} {
+			lost, l := mine()
+			w := writing(t, l)
+			if downgrade {
+				if err := w.Downgrade(within(t)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := watcher.KillSession(within(t), lost.Session().ID); err != nil {
 				t.Fatal(err)
 			}
+			_, l = mine()
+			h, err := l.TryRead(within(t))
+			if downgrade && err != nil || !downgrade && !errors.Is(err, recipes.ErrHeld) {
+				t.Fatalf("downgraded: %v, try: %v", downgrade, err)
+			}
+			if downgrade {
+				release(t, h)
+				continue
+			}
+			release(t, reading(t, l))
+			release(t, writing(t, l).Hold)
 		}
-		if err := watcher.KillSession(within(t), lost.Session().ID); err != nil {
-			t.Fatal(err)
-		}
-		_, l = mine()
-		h, err := l.TryRead(within(t))
-		if downgrade && err != nil || !downgrade && !errors.Is(err, recipes.ErrHeld) {
-			t.Fatalf("downgraded: %v, try: %v", downgrade, err)
-		}
-		if downgrade {
-			release(t, h)
-			continue
-		}
-		release(t, reading(t, l))
-		release(t, writing(t, l).Hold)
-	}
+	})
 }
 
 // TestRWLockModel: several processes do at random what can be done with a lock. After each grant the tree must say that it was
 // right: whoever has the lock to write is first in line, and whoever reads has only those ahead who read. And nobody waits for
 // ever.
 func TestRWLockModel(t *testing.T) {
-	path, watcher := tree(t), dial(t)
-	const processes, rounds = 6, 25
-	var all sync.WaitGroup
-	for p := range processes {
-		c := dial(t)
-		all.Go(func() {
-			random, l := rand.New(rand.NewPCG(uint64(p), 4)), recipes.NewRWLock(c, path, recipes.WithLabel([]byte("shared\n")))
-			for range rounds {
-				ctx, cancel := context.WithCancel(within(t))
-				if random.IntN(4) == 0 {
-					looks := random.IntN(8) // some are granted by then
-					all.Go(func() {
-						for range looks {
-							_, _, _ = c.Exists(ctx, path)
-						}
-						cancel()
-					})
-				}
-				var h *recipes.Hold
-				if random.IntN(2) == 0 {
-					if h, _ = l.Read(ctx); h != nil {
-						allowed(t, c, path, h, false)
+	onVirtualServer(t, func(t *testing.T) {
+		path, watcher := tree(t), dial(t)
+		const processes, rounds = 6, 25
+		var all sync.WaitGroup
+		for p := range processes {
+			c := dial(t)
+			all.Go(func() {
+				random, l := rand.New(rand.NewPCG(uint64(p), 4)), recipes.NewRWLock(c, path, recipes.WithLabel([]byte("shared\n")))
+				for range rounds {
+					ctx, cancel := context.WithCancel(within(t))
+					if random.IntN(4) == 0 {
+						looks := random.IntN(8) // some are granted by then
+						all.Go(func() {
+							for range looks {
+								_, _, _ = c.Exists(ctx, path)
+							}
+							cancel()
+						})
 					}
-				} else if w, _ := l.Write(ctx); w != nil {
-					h = w.Hold
-					allowed(t, c, path, h, true)
+					var h *recipes.Hold
 					if random.IntN(2) == 0 {
-						if err := w.Downgrade(within(t)); err != nil {
-							t.Errorf("downgrade: %v", err)
+						if h, _ = l.Read(ctx); h != nil {
+							allowed(t, c, path, h, false)
+						}
+					} else if w, _ := l.Write(ctx); w != nil {
+						h = w.Hold
+						allowed(t, c, path, h, true)
+						if random.IntN(2) == 0 {
+							if err := w.Downgrade(within(t)); err != nil {
+								t.Errorf("downgrade: %v", err)
+							}
 						}
 					}
-				}
-				if h == nil && !errors.Is(context.Cause(ctx), context.Canceled) {
-					t.Error("not granted")
-				} else if h != nil {
-					if err := h.Release(within(t)); err != nil {
-						t.Errorf("release: %v", err)
+					if h == nil && !errors.Is(context.Cause(ctx), context.Canceled) {
+						t.Error("not granted")
+					} else if h != nil {
+						if err := h.Release(within(t)); err != nil {
+							t.Errorf("release: %v", err)
+						}
 					}
+					cancel()
 				}
-				cancel()
-			}
-		})
-	}
-	all.Wait()
-	eventually(t, "nothing is left", func() bool { return countContenders(t, watcher, path) == 0 })
+			})
+		}
+		all.Wait()
+		poll.Eventually(t, "nothing is left", func() bool { return countContenders(t, watcher, path) == 0 })
+	})
 }
 
 // allowed checks that a line says that h may have been granted.

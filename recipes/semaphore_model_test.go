@@ -75,74 +75,76 @@ func (m *semaphoreModel) out() (sum int) {
 
 // TestSemaphoreModel: processes ask for permits, give up, release, die, and change the number of permits, at random.
 func TestSemaphoreModel(t *testing.T) {
-	path, watcher := tree(t), dial(t)
-	history, err := watcher.AddWatch(within(t), path, client.Recursive(), client.WithNode())
-	if err != nil {
-		t.Fatal(err)
-	}
-	const processes, rounds, limitMax = 6, 25, 5
-	boss := recipes.NewSemaphore(watcher, path, 0)
-	if err := boss.SetPermits(within(t), 3); err != nil {
-		t.Fatal(err)
-	}
-	var all sync.WaitGroup
-	for p := range processes {
-		random := rand.New(rand.NewPCG(uint64(p), 5))
-		renew := func(c *client.Config) { c.Renew = true }
-		c := dial(t, renew)
-		all.Go(func() {
-			s := recipes.NewSemaphore(c, path, 0)
-			for range rounds {
-				act := random.IntN(10)
-				ctx, cancel := context.WithCancel(within(t))
-				if act < 2 {
-					looks := random.IntN(10) // some are granted by then
-					all.Go(func() {
-						for range looks {
-							_, _, _ = c.Exists(ctx, path)
-						}
-						cancel()
-					})
-				}
-				h, err := s.Acquire(ctx, 1+random.IntN(3))
-				switch {
-				case err != nil && !errors.Is(err, client.ErrTooMany) && !errors.Is(err, context.Canceled):
-					t.Error(err)
-				case act == 2:
-					if err := boss.SetPermits(within(t), 1+random.IntN(limitMax)); err != nil {
-						t.Error(err)
-					}
-				case act == 3: // it dies, and another process begins
-					if err := watcher.KillSession(within(t), c.Session().ID); err != nil && !errors.Is(err, client.ErrNoSession) {
-						t.Error(err)
-					}
-					if _, _, err := c.Exists(within(t), path); err != nil && !errors.Is(err, client.ErrSessionExpired) {
-						t.Error(err)
-					}
-				}
-				if h != nil {
-					if err := h.Release(within(t)); err != nil {
-						t.Error(err)
-					}
-				}
-				cancel()
-			}
-		})
-	}
-	all.Wait()
-	if _, _, err := watcher.Create(within(t), path+"/end", nil); err != nil {
-		t.Fatal(err)
-	}
-	m := semaphoreModel{t: t, path: path, permits: map[string]int{}}
-	for e := range history.C() {
-		if m.see(e); e.Path == path+"/end" {
-			history.Close()
+	onVirtualServer(t, func(t *testing.T) {
+		path, watcher := tree(t), dial(t)
+		history, err := watcher.AddWatch(within(t), path, client.Recursive(), client.WithNode())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if m.out() > 0 || len(m.queue) > 0 {
-		t.Errorf("%v and %v are left", m.permits, m.queue)
-	}
-	if m.grants < processes*rounds/3 {
-		t.Errorf("only %d grants", m.grants)
-	}
+		const processes, rounds, limitMax = 6, 25, 5
+		boss := recipes.NewSemaphore(watcher, path, 0)
+		if err := boss.SetPermits(within(t), 3); err != nil {
+			t.Fatal(err)
+		}
+		var all sync.WaitGroup
+		for p := range processes {
+			random := rand.New(rand.NewPCG(uint64(p), 5))
+			renew := func(c *client.Config) { c.Renew = true }
+			c := dial(t, renew)
+			all.Go(func() {
+				s := recipes.NewSemaphore(c, path, 0)
+				for range rounds {
+					act := random.IntN(10)
+					ctx, cancel := context.WithCancel(within(t))
+					if act < 2 {
+						looks := random.IntN(10) // some are granted by then
+						all.Go(func() {
+							for range looks {
+								_, _, _ = c.Exists(ctx, path)
+							}
+							cancel()
+						})
+					}
+					h, err := s.Acquire(ctx, 1+random.IntN(3))
+					switch {
+					case err != nil && !errors.Is(err, client.ErrTooMany) && !errors.Is(err, context.Canceled):
+						t.Error(err)
+					case act == 2:
+						if err := boss.SetPermits(within(t), 1+random.IntN(limitMax)); err != nil {
+							t.Error(err)
+						}
+					case act == 3: // it dies, and another process begins
+						if err := watcher.KillSession(within(t), c.Session().ID); err != nil && !errors.Is(err, client.ErrNoSession) {
+							t.Error(err)
+						}
+						if _, _, err := c.Exists(within(t), path); err != nil && !errors.Is(err, client.ErrSessionExpired) {
+							t.Error(err)
+						}
+					}
+					if h != nil {
+						if err := h.Release(within(t)); err != nil {
+							t.Error(err)
+						}
+					}
+					cancel()
+				}
+			})
+		}
+		all.Wait()
+		if _, _, err := watcher.Create(within(t), path+"/end", nil); err != nil {
+			t.Fatal(err)
+		}
+		m := semaphoreModel{t: t, path: path, permits: map[string]int{}}
+		for e := range history.C() {
+			if m.see(e); e.Path == path+"/end" {
+				history.Close()
+			}
+		}
+		if m.out() > 0 || len(m.queue) > 0 {
+			t.Errorf("%v and %v are left", m.permits, m.queue)
+		}
+		if m.grants < processes*rounds/3 {
+			t.Errorf("only %d grants", m.grants)
+		}
+	})
 }

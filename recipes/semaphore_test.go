@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -29,39 +30,41 @@ func forPermits(s *recipes.Semaphore, n int) func(context.Context) (*recipes.Hol
 }
 
 func TestSemaphoreGrantsInTheOrderOfAsking(t *testing.T) {
-	path, watcher := tree(t), dial(t)
-	s := func() *recipes.Semaphore { return recipes.NewSemaphore(dial(t), path, 3) }
-	first, second := permits(t, s(), 2), permits(t, s(), 1)
-	many := waitFor(t, watcher, path+"/queue", forPermits(s(), 3))
-	few := waitFor(t, watcher, path+"/queue", forPermits(s(), 1))
-	for _, n := range []int{1, 3} {
-		if _, err := s().TryAcquire(within(t), n); !errors.Is(err, recipes.ErrHeld) {
-			t.Errorf("try %d: %v", n, err)
+	onVirtualServer(t, func(t *testing.T) {
+		path, watcher := tree(t), dial(t)
+		s := func() *recipes.Semaphore { return recipes.NewSemaphore(dial(t), path, 3) }
+		first, second := permits(t, s(), 2), permits(t, s(), 1)
+		many := waitFor(t, watcher, path+"/queue", forPermits(s(), 3))
+		few := waitFor(t, watcher, path+"/queue", forPermits(s(), 1))
+		for _, n := range []int{1, 3} {
+			if _, err := s().TryAcquire(within(t), n); !errors.Is(err, recipes.ErrHeld) {
+				t.Errorf("try %d: %v", n, err)
+			}
 		}
-	}
-	release(t, first)
-	stillWaits(t, "the one who wants all permits", many)
-	stillWaits(t, "the one behind, who could have one,", few) // is not let past, so that nobody waits for ever
-	release(t, second)
-	all := granted(t, many).hold
-	stillWaits(t, "the one behind", few)
-	if all.Fence() <= second.Fence() || second.Fence() <= first.Fence() {
-		t.Errorf("fences %v, %v, %v", first.Fence(), second.Fence(), all.Fence())
-	}
-	if _, err := all.Commit(within(t), client.CreateOp(path+"-written", nil)); err != nil {
-		t.Error(err)
-	}
-	release(t, all)
-	last := granted(t, few).hold
-	h, err := s().TryAcquire(within(t), 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s().TryAcquire(within(t), 1); !errors.Is(err, recipes.ErrHeld) {
-		t.Errorf("try with all out: %v", err)
-	}
-	release(t, last)
-	release(t, h)
+		release(t, first)
+		stillWaits(t, "the one who wants all permits", many)
+		stillWaits(t, "the one behind, who could have one,", few) // is not let past, so that nobody waits for ever
+		release(t, second)
+		all := granted(t, many).hold
+		stillWaits(t, "the one behind", few)
+		if all.Fence() <= second.Fence() || second.Fence() <= first.Fence() {
+			t.Errorf("fences %v, %v, %v", first.Fence(), second.Fence(), all.Fence())
+		}
+		if _, err := all.Commit(within(t), client.CreateOp(path+"-written", nil)); err != nil {
+			t.Error(err)
+		}
+		release(t, all)
+		last := granted(t, few).hold
+		h, err := s().TryAcquire(within(t), 2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s().TryAcquire(within(t), 1); !errors.Is(err, recipes.ErrHeld) {
+			t.Errorf("try with all out: %v", err)
+		}
+		release(t, last)
+		release(t, h)
+	})
 }
 
 // The number of permits is the service's, and who was told another one is told so.
@@ -211,22 +214,24 @@ func TestSemaphoreTakesItsOwnNumbersOnly(t *testing.T) {
 
 // Who leaves the number to the service and comes while it is being set has it, or is told that there is none yet.
 func TestSemaphoreWithoutANumberWhileItIsSet(t *testing.T) {
-	setter, c := dial(t), dial(t)
-	for range 100 {
-		path := tree(t)
-		set := make(chan error, 1)
-		go func() { set <- recipes.NewSemaphore(setter, path, 0).SetPermits(within(t), 5) }()
-		h, err := recipes.NewSemaphore(c, path, 0).Acquire(within(t), 1)
-		if e, ok := errors.AsType[*recipes.PermitsError](err); err != nil && (!ok || *e != recipes.PermitsError{}) {
-			t.Error(err)
+	onVirtualServer(t, func(t *testing.T) {
+		setter, c := dial(t), dial(t)
+		for range 100 {
+			path := tree(t)
+			set := make(chan error, 1)
+			go func() { set <- recipes.NewSemaphore(setter, path, 0).SetPermits(within(t), 5) }()
+			h, err := recipes.NewSemaphore(c, path, 0).Acquire(within(t), 1)
+			if e, ok := errors.AsType[*recipes.PermitsError](err); err != nil && (!ok || *e != recipes.PermitsError{}) {
+				t.Error(err)
+			}
+			if err == nil {
+				release(t, h)
+			}
+			if err := <-set; err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err == nil {
-			release(t, h)
-		}
-		if err := <-set; err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 func TestSemaphoreOfManyPermits(t *testing.T) {
@@ -240,31 +245,33 @@ func TestSemaphoreOfManyPermits(t *testing.T) {
 
 // Whoever gives up, be it in the middle of the grant, has no permits and no place afterwards.
 func TestSemaphoreGivenUpAtAnyMoment(t *testing.T) {
-	path, watcher := tree(t), dial(t)
-	if err := recipes.NewSemaphore(watcher, path, 3).SetPermits(within(t), 3); err != nil {
-		t.Fatal(err)
-	}
-	var all sync.WaitGroup
-	for p := range 6 {
-		c, random := dial(t), rand.New(rand.NewPCG(uint64(p), 6))
-		all.Go(func() {
-			for range 50 {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(4000))*time.Microsecond)
-				h, err := recipes.NewSemaphore(c, path, 3).Acquire(ctx, 1+random.IntN(2))
-				cancel()
-				if err == nil {
-					err = h.Release(within(t))
-				} else if errors.Is(err, context.DeadlineExceeded) {
-					err = nil
+	onVirtualServer(t, func(t *testing.T) {
+		path, watcher := tree(t), dial(t)
+		if err := recipes.NewSemaphore(watcher, path, 3).SetPermits(within(t), 3); err != nil {
+			t.Fatal(err)
+		}
+		var all sync.WaitGroup
+		for p := range 6 {
+			c, random := dial(t), rand.New(rand.NewPCG(uint64(p), 6))
+			all.Go(func() {
+				for range 50 {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(4000))*time.Microsecond)
+					h, err := recipes.NewSemaphore(c, path, 3).Acquire(ctx, 1+random.IntN(2))
+					cancel()
+					if err == nil {
+						err = h.Release(within(t))
+					} else if errors.Is(err, context.DeadlineExceeded) {
+						err = nil
+					}
+					if err != nil {
+						t.Error(err)
+					}
 				}
-				if err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	all.Wait()
-	for _, name := range []string{"/permits", "/queue"} {
-		eventually(t, name+" is empty", func() bool { return countContenders(t, watcher, path+name) == 0 })
-	}
+			})
+		}
+		all.Wait()
+		for _, name := range []string{"/permits", "/queue"} {
+			poll.Eventually(t, name+" is empty", func() bool { return countContenders(t, watcher, path+name) == 0 })
+		}
+	})
 }

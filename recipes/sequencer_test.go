@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -57,41 +59,44 @@ func drawNumbers(t *testing.T, sequencers []*recipes.Sequencer, each int) {
 }
 
 func TestSequencerGivesOutEachNumberOnce(t *testing.T) {
-	path := tree(t)
-	sequencers := make([]*recipes.Sequencer, 4)
-	for i := range sequencers {
-		sequencers[i] = recipes.NewSequencer(dial(t), path+"/a")
-	}
-	drawNumbers(t, sequencers, 30)
+	onVirtualServer(t, func(t *testing.T) {
+		path := tree(t)
+		sequencers := make([]*recipes.Sequencer, 4)
+		for i := range sequencers {
+			sequencers[i] = recipes.NewSequencer(dial(t), path+"/a")
+		}
+		drawNumbers(t, sequencers, 30)
+	})
 }
 
 func TestSequencerGivesOutEachNumberOnceWhateverBreaks(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	sequencers := make([]*recipes.Sequencer, 3)
-	clients := make([]*client.Client, len(sequencers))
-	for i := range sequencers {
-		clients[i] = cluster.Client(t)
-		sequencers[i] = recipes.NewSequencer(clients[i], "/n")
-	}
-	var lost []<-chan struct{}
-	for _, c := range clients {
-		lost = append(lost, cluster.DropReply(c.Session().ID), cluster.DropReply(c.Session().ID))
-	}
-	over := make(chan struct{})
-	go func() {
-		defer close(over)
-		drawNumbers(t, sequencers, 60)
-	}()
-	for _, l := range lost {
-		done(t, "a lost reply", l)
-	}
-	leader := cluster.Leader()
-	cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
-	cluster.CutClients((leader + 1) % 3)
-	eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
-	cluster.Heal()
-	<-over
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		sequencers := make([]*recipes.Sequencer, 3)
+		clients := make([]*client.Client, len(sequencers))
+		for i := range sequencers {
+			clients[i] = cluster.Client(t)
+			sequencers[i] = recipes.NewSequencer(clients[i], "/n")
+		}
+		var lost []<-chan struct{}
+		for _, c := range clients {
+			lost = append(lost, cluster.DropReply(c.Session().ID), cluster.DropReply(c.Session().ID))
+		}
+		over := make(chan struct{})
+		go func() {
+			defer close(over)
+			drawNumbers(t, sequencers, 60)
+		}()
+		for _, l := range lost {
+			done(t, "a lost reply", l)
+		}
+		leader := cluster.Leader()
+		cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
+		cluster.CutClients((leader + 1) % 3)
+		poll.Eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
+		cluster.Heal()
+		<-over
+	})
 }
 
 func TestSequencerRefuses(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -160,34 +162,36 @@ func TestTwoPhaseAbortsWhenAsked(t *testing.T) {
 
 // TestTwoPhaseDecidesOnce: who commits and who aborts at the same moment are told the same.
 func TestTwoPhaseDecidesOnce(t *testing.T) {
-	root := tree(t)
-	tps := []*recipes.TwoPhase{recipes.NewTwoPhase(view(t, root), twoPhasePath), recipes.NewTwoPhase(view(t, root), twoPhasePath)}
-	committed := 0
-	const rounds = 100
-	for round := range rounds {
-		id := fmt.Sprint(round)
-		begun(t, tps[0], id)
-		voted(t, tps[0], id, "north", true)
-		voted(t, tps[0], id, "south", true)
-		told := make(chan recipes.Decision, 2)
-		both := []<-chan error{
-			background(func() error { d, err := tps[0].Decide(within(t), id); told <- d; return err }),
-			background(func() error { d, err := tps[1].Abort(within(t), id); told <- d; return err }),
-		}
-		for _, w := range both {
-			if err := outcome(t, "deciding", w); err != nil {
-				t.Fatal(err)
+	onVirtualServer(t, func(t *testing.T) {
+		root := tree(t)
+		tps := []*recipes.TwoPhase{recipes.NewTwoPhase(view(t, root), twoPhasePath), recipes.NewTwoPhase(view(t, root), twoPhasePath)}
+		committed := 0
+		const rounds = 100
+		for round := range rounds {
+			id := fmt.Sprint(round)
+			begun(t, tps[0], id)
+			voted(t, tps[0], id, "north", true)
+			voted(t, tps[0], id, "south", true)
+			told := make(chan recipes.Decision, 2)
+			both := []<-chan error{
+				background(func() error { d, err := tps[0].Decide(within(t), id); told <- d; return err }),
+				background(func() error { d, err := tps[1].Abort(within(t), id); told <- d; return err }),
+			}
+			for _, w := range both {
+				if err := outcome(t, "deciding", w); err != nil {
+					t.Fatal(err)
+				}
+			}
+			d, err := tps[0].Await(within(t), id)
+			if a, b := <-told, <-told; err != nil || a != d || b != d || d == recipes.Undecided {
+				t.Fatalf("%s, %s, and %s: %v", a, b, d, err)
+			}
+			if d == recipes.Committed {
+				committed++
 			}
 		}
-		d, err := tps[0].Await(within(t), id)
-		if a, b := <-told, <-told; err != nil || a != d || b != d || d == recipes.Undecided {
-			t.Fatalf("%s, %s, and %s: %v", a, b, d, err)
-		}
-		if d == recipes.Committed {
-			committed++
-		}
-	}
-	t.Logf("%d of %d committed", committed, rounds)
+		t.Logf("%d of %d committed", committed, rounds)
+	})
 }
 
 func TestTwoPhaseRefuses(t *testing.T) {
@@ -223,111 +227,115 @@ func TestTwoPhaseRefuses(t *testing.T) {
 }
 
 func TestTwoPhaseOfAsManyAsThereMayBe(t *testing.T) {
-	c := view(t, tree(t))
-	tp := recipes.NewTwoPhase(c, twoPhasePath)
-	all := make([]string, 990)
-	for i := range all {
-		all[i] = fmt.Sprint(i)
-	}
-	if err := tp.Begin(within(t), "1", all, []byte("x")); err != nil {
-		t.Fatal(err)
-	}
-	each := func(f func(string) error) {
-		results := make(chan error, len(all))
-		for _, p := range all {
-			go func() { results <- f(p) }()
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		tp := recipes.NewTwoPhase(c, twoPhasePath)
+		all := make([]string, 990)
+		for i := range all {
+			all[i] = fmt.Sprint(i)
 		}
-		for range all {
-			if err := <-results; err != nil {
-				t.Fatal(err)
+		if err := tp.Begin(within(t), "1", all, []byte("x")); err != nil {
+			t.Fatal(err)
+		}
+		each := func(f func(string) error) {
+			results := make(chan error, len(all))
+			for _, p := range all {
+				go func() { results <- f(p) }()
+			}
+			for range all {
+				if err := <-results; err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	each(func(p string) error { return tp.Vote(within(t), "1", p, true) })
-	if d, err := tp.Decide(within(t), "1"); d != recipes.Committed || err != nil {
-		t.Fatalf("%v, %v", d, err)
-	}
-	each(func(p string) error { return tp.Done(within(t), "1", p) }) // all at once: one of them is the last
-	empty(t, c, twoPhasePath)
+		each(func(p string) error { return tp.Vote(within(t), "1", p, true) })
+		if d, err := tp.Decide(within(t), "1"); d != recipes.Committed || err != nil {
+			t.Fatalf("%v, %v", d, err)
+		}
+		each(func(p string) error { return tp.Done(within(t), "1", p) }) // all at once: one of them is the last
+		empty(t, c, twoPhasePath)
+	})
 }
 
 // TestTwoPhaseUnderFaults: nothing belongs to a session, so it goes on where it was.
 func TestTwoPhaseUnderFaults(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	coordinator, immortal := cluster.Client(t), cluster.Client(t, renewing)
-	begun(t, recipes.NewTwoPhase(coordinator, twoPhasePath), "1")
-	dies := background(func() error {
-		_, err := recipes.NewTwoPhase(coordinator, twoPhasePath).Decide(within(t), "1")
-		return err
-	})
-	decision := func(c *client.Client, f func(*recipes.TwoPhase) (recipes.Decision, error)) <-chan error {
-		return background(func() error {
-			if d, err := f(recipes.NewTwoPhase(c, twoPhasePath)); d != recipes.Committed {
-				return fmt.Errorf("%q: %w", d, err)
-			}
-			return nil
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		coordinator, immortal := cluster.Client(t), cluster.Client(t, renewing)
+		begun(t, recipes.NewTwoPhase(coordinator, twoPhasePath), "1")
+		dies := background(func() error {
+			_, err := recipes.NewTwoPhase(coordinator, twoPhasePath).Decide(within(t), "1")
+			return err
 		})
-	}
-	decide := func(tp *recipes.TwoPhase) (recipes.Decision, error) { return tp.Decide(within(t), "1") }
-	await := func(tp *recipes.TwoPhase) (recipes.Decision, error) { return tp.Await(within(t), "1") }
-	recovers, awaits := decision(immortal, decide), decision(cluster.Client(t), await)
-	renewed := decision(immortal, await)
-	cluster.ExpireSession(coordinator.Session().ID)
-	if err := outcome(t, "the coordinator, whose session has ended", dies); !errors.Is(err, client.ErrSessionExpired) {
-		t.Error(err)
-	}
-	cluster.ExpireSession(immortal.Session().ID)
-	participant := cluster.Client(t)
-	tp := recipes.NewTwoPhase(participant, twoPhasePath)
-	lost := cluster.DropReply(participant.Session().ID)
-	voted(t, tp, "1", "north", true) // is carried out once, and answered the second time
-	done(t, "a lost reply", lost)
-	cluster.Kill(cluster.Leader())
-	voted(t, tp, "1", "south", true)
-	for _, w := range []<-chan error{recovers, awaits, renewed} {
-		if err := outcome(t, "the decision", w); err != nil {
+		decision := func(c *client.Client, f func(*recipes.TwoPhase) (recipes.Decision, error)) <-chan error {
+			return background(func() error {
+				if d, err := f(recipes.NewTwoPhase(c, twoPhasePath)); d != recipes.Committed {
+					return fmt.Errorf("%q: %w", d, err)
+				}
+				return nil
+			})
+		}
+		decide := func(tp *recipes.TwoPhase) (recipes.Decision, error) { return tp.Decide(within(t), "1") }
+		await := func(tp *recipes.TwoPhase) (recipes.Decision, error) { return tp.Await(within(t), "1") }
+		recovers, awaits := decision(immortal, decide), decision(cluster.Client(t), await)
+		renewed := decision(immortal, await)
+		cluster.ExpireSession(coordinator.Session().ID)
+		if err := outcome(t, "the coordinator, whose session has ended", dies); !errors.Is(err, client.ErrSessionExpired) {
 			t.Error(err)
 		}
-	}
+		cluster.ExpireSession(immortal.Session().ID)
+		participant := cluster.Client(t)
+		tp := recipes.NewTwoPhase(participant, twoPhasePath)
+		lost := cluster.DropReply(participant.Session().ID)
+		voted(t, tp, "1", "north", true) // is carried out once, and answered the second time
+		done(t, "a lost reply", lost)
+		cluster.Kill(cluster.Leader())
+		voted(t, tp, "1", "south", true)
+		for _, w := range []<-chan error{recovers, awaits, renewed} {
+			if err := outcome(t, "the decision", w); err != nil {
+				t.Error(err)
+			}
+		}
 
-	begun(t, tp, "2")
-	deleted := background(func() error { _, err := tp.Await(within(t), "2"); return err })
-	deciding := background(func() error { _, err := tp.Decide(within(t), "2"); return err })
-	eventually(t, "begun", func() bool { p, err := tp.Pending(within(t), "north"); return err == nil && len(p) == 2 })
-	if _, err := participant.DeleteTree(within(t), twoPhasePath); err != nil {
-		t.Fatal(err)
-	}
-	for _, w := range []<-chan error{deleted, deciding} {
-		if err := outcome(t, "what somebody has deleted", w); !errors.Is(err, client.ErrNoNode) {
-			t.Error(err)
+		begun(t, tp, "2")
+		deleted := background(func() error { _, err := tp.Await(within(t), "2"); return err })
+		deciding := background(func() error { _, err := tp.Decide(within(t), "2"); return err })
+		poll.Eventually(t, "begun", func() bool { p, err := tp.Pending(within(t), "north"); return err == nil && len(p) == 2 })
+		if _, err := participant.DeleteTree(within(t), twoPhasePath); err != nil {
+			t.Fatal(err)
 		}
-	}
+		for _, w := range []<-chan error{deleted, deciding} {
+			if err := outcome(t, "what somebody has deleted", w); !errors.Is(err, client.ErrNoNode) {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 // What is under way when a session ends is done again in the next one.
 func TestTwoPhaseGoesOnInTheNextSession(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c, other := cluster.Client(t, renewing), recipes.NewTwoPhase(cluster.Client(t), twoPhasePath)
-	tp := recipes.NewTwoPhase(c, twoPhasePath)
-	for _, id := range []string{"1", "2", "3"} {
-		begun(t, other, id)
-	}
-	id := c.Session().ID
-	cluster.HoldSession(id)
-	awaits := background(func() error { _, err := tp.Await(within(t), "1"); return err })
-	decides := background(func() error { _, err := tp.Decide(within(t), "2"); return err })
-	aborts := background(func() error { _, err := tp.Abort(within(t), "3"); return err })
-	cluster.ExpireSession(id)
-	cluster.ReleaseSession(id)
-	must(t, outcome(t, "aborting", aborts))
-	for _, id := range []string{"1", "2"} {
-		_, err := other.Abort(within(t), id)
-		must(t, err)
-	}
-	must(t, outcome(t, "awaiting", awaits))
-	must(t, outcome(t, "deciding", decides))
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c, other := cluster.Client(t, renewing), recipes.NewTwoPhase(cluster.Client(t), twoPhasePath)
+		tp := recipes.NewTwoPhase(c, twoPhasePath)
+		for _, id := range []string{"1", "2", "3"} {
+			begun(t, other, id)
+		}
+		id := c.Session().ID
+		cluster.HoldSession(id)
+		awaits := background(func() error { _, err := tp.Await(within(t), "1"); return err })
+		decides := background(func() error { _, err := tp.Decide(within(t), "2"); return err })
+		aborts := background(func() error { _, err := tp.Abort(within(t), "3"); return err })
+		cluster.ExpireSession(id)
+		cluster.ReleaseSession(id)
+		must(t, outcome(t, "aborting", aborts))
+		for _, id := range []string{"1", "2"} {
+			_, err := other.Abort(within(t), id)
+			must(t, err)
+		}
+		must(t, outcome(t, "awaiting", awaits))
+		must(t, outcome(t, "deciding", decides))
+	})
 }
 
 // A node of somebody else is no transaction, and one that was spoiled is not passed over by those who take part in it.

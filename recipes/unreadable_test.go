@@ -11,6 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -20,81 +22,84 @@ import (
 func startWithRoot(t *testing.T) (*servertest.Cluster, *client.Client) {
 	super := filepath.Join(t.TempDir(), "super")
 	must(t, os.WriteFile(super, []byte("root:rootpass\n"), 0o600))
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
 	return cluster, cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("rootpass") })
 }
 
 func errorOf[T any](_ T, err error) error { return err }
 
 func TestUnreadableIsNotAbsent(t *testing.T) {
-	t.Parallel()
-	cluster, root := startWithRoot(t)
-	c, ctx := cluster.Client(t), within(t)
-	for _, prefix := range []string{"/sem/permits/permit-", "/e/candidate-", "/l/lock-", "/g/m-", "/s/web/i-", "/q/items/500-", "/c/v-", "/c/v-", "/tx/t-"} {
-		must(t, errorOf(root.SetACL(ctx, createSequential(t, root, prefix), access.Creator())))
-	}
-	_, _, leader := recipes.NewElection(c, "/e").Leader(ctx)
-	for name, err := range map[string]error{
-		"Leader":         leader,
-		"Observe":        errorOf(recipes.NewElection(c, "/e").Observe(ctx)),
-		"Semaphore":      errorOf(recipes.NewSemaphore(c, "/sem", 1).Acquire(ctx, 1)),
-		"Lock":           errorOf(recipes.NewLock(c, "/l").Acquire(ctx)),
-		"Enter":          errorOf(recipes.NewLock(c, "/l").Enter(ctx, true, c.Multi)),
-		"Read":           errorOf(recipes.NewRWLock(c, "/l").Read(ctx)),
-		"Explain":        errorOf(recipes.Explain(ctx, c, "/sem")),
-		"Members":        errorOf(recipes.NewGroup(c, "/g").Members(ctx)),
-		"Group.Watch":    errorOf(recipes.NewGroup(c, "/g").Watch(ctx)),
-		"Lookup":         errorOf(recipes.NewRegistry(c, "/s").Lookup(ctx, "web")),
-		"LookupAll":      errorOf(recipes.NewRegistry(c, "/s").LookupAll(ctx)),
-		"Registry.Watch": errorOf(recipes.NewRegistry(c, "/s").Watch(ctx, "web")),
-		"TryTake":        errorOf(recipes.NewQueue(c, "/q").TryTake(ctx)),
-		"History":        errorOf(recipes.NewConfig[int](c, "/c").History(ctx)),
-		"Pending":        errorOf(recipes.NewTwoPhase(c, "/tx").Pending(ctx, "me")),
-	} {
-		if !errors.Is(err, client.ErrNoAuth) {
-			t.Errorf("%s: %v", name, err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		c, ctx := cluster.Client(t), within(t)
+		for _, prefix := range []string{"/sem/permits/permit-", "/e/candidate-", "/l/lock-", "/g/m-", "/s/web/i-", "/q/items/500-", "/c/v-", "/c/v-", "/tx/t-"} {
+			must(t, errorOf(root.SetACL(ctx, createSequential(t, root, prefix), access.Creator())))
 		}
-	}
-	if all, err := recipes.ExplainTree(ctx, c, "/l"); len(all) != 1 || all[0].Purpose != recipes.PurposeUnreadable {
-		t.Errorf("ExplainTree: %+v, %v", all, err)
-	}
+		_, _, leader := recipes.NewElection(c, "/e").Leader(ctx)
+		for name, err := range map[string]error{
+			"Leader":         leader,
+			"Observe":        errorOf(recipes.NewElection(c, "/e").Observe(ctx)),
+			"Semaphore":      errorOf(recipes.NewSemaphore(c, "/sem", 1).Acquire(ctx, 1)),
+			"Lock":           errorOf(recipes.NewLock(c, "/l").Acquire(ctx)),
+			"Enter":          errorOf(recipes.NewLock(c, "/l").Enter(ctx, true, c.Multi)),
+			"Read":           errorOf(recipes.NewRWLock(c, "/l").Read(ctx)),
+			"Explain":        errorOf(recipes.Explain(ctx, c, "/sem")),
+			"Members":        errorOf(recipes.NewGroup(c, "/g").Members(ctx)),
+			"Group.Watch":    errorOf(recipes.NewGroup(c, "/g").Watch(ctx)),
+			"Lookup":         errorOf(recipes.NewRegistry(c, "/s").Lookup(ctx, "web")),
+			"LookupAll":      errorOf(recipes.NewRegistry(c, "/s").LookupAll(ctx)),
+			"Registry.Watch": errorOf(recipes.NewRegistry(c, "/s").Watch(ctx, "web")),
+			"TryTake":        errorOf(recipes.NewQueue(c, "/q").TryTake(ctx)),
+			"History":        errorOf(recipes.NewConfig[int](c, "/c").History(ctx)),
+			"Pending":        errorOf(recipes.NewTwoPhase(c, "/tx").Pending(ctx, "me")),
+		} {
+			if !errors.Is(err, client.ErrNoAuth) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		if all, err := recipes.ExplainTree(ctx, c, "/l"); len(all) != 1 || all[0].Purpose != recipes.PurposeUnreadable {
+			t.Errorf("ExplainTree: %+v, %v", all, err)
+		}
+	})
 }
 
 func TestExplainDoesNotReportHiddenSessionAsEnded(t *testing.T) {
-	t.Parallel()
-	cluster, root := startWithRoot(t)
-	ctx := within(t)
-	must(t, admin.RolesOf(root).Put(ctx, "readers", access.Grant{Perms: access.Read, Pattern: "/"}))
-	must(t, admin.UsersOf(root).Put(ctx, "bob", "readers"))
-	token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
-	must(t, cmp.Or(err, admin.Require(ctx, root, true)))
-	createSequential(t, root, "/l/lock-")
-	for _, level := range []client.Level{client.Linearizable, client.Stale} {
-		all, err := recipes.ExplainTree(ctx, cluster.Client(t, func(c *client.Config) { c.Token, c.Level = token, level }), "/")
-		if len(all) != 1 || len(all[0].Claims) != 1 || all[0].Claims[0].Ended || !all[0].Claims[0].Hidden {
-			t.Errorf("level %v: %+v, %v", level, all, err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		ctx := within(t)
+		must(t, admin.RolesOf(root).Put(ctx, "readers", access.Grant{Perms: access.Read, Pattern: "/"}))
+		must(t, admin.UsersOf(root).Put(ctx, "bob", "readers"))
+		token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
+		must(t, cmp.Or(err, admin.Require(ctx, root, true)))
+		createSequential(t, root, "/l/lock-")
+		for _, level := range []client.Level{client.Linearizable, client.Stale} {
+			all, err := recipes.ExplainTree(ctx, cluster.Client(t, func(c *client.Config) { c.Token, c.Level = token, level }), "/")
+			if len(all) != 1 || len(all[0].Claims) != 1 || all[0].Claims[0].Ended || !all[0].Claims[0].Hidden {
+				t.Errorf("level %v: %+v, %v", level, all, err)
+			}
 		}
-	}
+	})
 }
 
 func TestWatchersFailWhenANodeIsHidden(t *testing.T) {
-	t.Parallel()
-	cluster, root := startWithRoot(t)
-	c, ctx := cluster.Client(t), within(t)
-	must(t, errorOf(c.Multi(ctx, client.CreateOp("/e", nil))))
-	terms := observe(t, recipes.NewElection(c, "/e"))
-	members, err := recipes.NewGroup(c, "/e").Watch(ctx)
-	must(t, err)
-	defer members.Close()
-	createSequential(t, root.Protected(access.Creator()), "/e/candidate-")
-	createSequential(t, c, "/e/candidate-")
-	for term := range client.Until(ctx, terms.C()) {
-		if term.Zxid != 0 {
-			t.Errorf("the waiter %s is reported as leader", term.Path)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		c, ctx := cluster.Client(t), within(t)
+		must(t, errorOf(c.Multi(ctx, client.CreateOp("/e", nil))))
+		terms := observe(t, recipes.NewElection(c, "/e"))
+		members, err := recipes.NewGroup(c, "/e").Watch(ctx)
+		must(t, err)
+		defer members.Close()
+		createSequential(t, root.Protected(access.Creator()), "/e/candidate-")
+		createSequential(t, c, "/e/candidate-")
+		for term := range client.Until(ctx, terms.C()) {
+			if term.Zxid != 0 {
+				t.Errorf("the waiter %s is reported as leader", term.Path)
+			}
 		}
-	}
-	if !errors.Is(terms.Err(), client.ErrNoAuth) {
-		t.Error(terms.Err())
-	}
-	eventually(t, "the group watch fails", func() bool { return errors.Is(members.Err(), client.ErrNoAuth) })
+		if !errors.Is(terms.Err(), client.ErrNoAuth) {
+			t.Error(terms.Err())
+		}
+		poll.Eventually(t, "the group watch fails", func() bool { return errors.Is(members.Err(), client.ErrNoAuth) })
+	})
 }

@@ -85,85 +85,89 @@ func TestValueIsOnlyReplacedIfItIsStillTheOneThatWasRead(t *testing.T) {
 }
 
 func TestValueUpdateLosesNoChange(t *testing.T) {
-	const clients, each = 6, 20
-	path := tree(t)
-	var all sync.WaitGroup
-	for range clients {
-		v := recipes.NewValue[settings](dial(t), path)
-		all.Go(func() {
-			for range each {
-				if _, _, err := v.Update(within(t), func(s settings) (settings, error) {
-					s.Term++
-					return s, nil
-				}); err != nil {
-					t.Error(err)
+	onVirtualServer(t, func(t *testing.T) {
+		const clients, each = 6, 20
+		path := tree(t)
+		var all sync.WaitGroup
+		for range clients {
+			v := recipes.NewValue[settings](dial(t), path)
+			all.Go(func() {
+				for range each {
+					if _, _, err := v.Update(within(t), func(s settings) (settings, error) {
+						s.Term++
+						return s, nil
+					}); err != nil {
+						t.Error(err)
+					}
 				}
-			}
-		})
-	}
-	all.Wait()
-	v := recipes.NewValue[settings](dial(t), path)
-	if got, _, err := v.Get(within(t)); got.Term != clients*each || err != nil {
-		t.Errorf("%v %v", got, err)
-	}
+			})
+		}
+		all.Wait()
+		v := recipes.NewValue[settings](dial(t), path)
+		if got, _, err := v.Get(within(t)); got.Term != clients*each || err != nil {
+			t.Errorf("%v %v", got, err)
+		}
 
-	no := errors.New("no")
-	before, version, _ := v.Get(within(t))
-	if _, _, err := v.Update(within(t), func(s settings) (settings, error) { return settings{}, no }); !errors.Is(err, no) {
-		t.Errorf("refused: %v", err)
-	}
-	over, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, _, err := v.Update(over, func(s settings) (settings, error) { return settings{}, nil }); !errors.Is(err, context.Canceled) {
-		t.Errorf("given up: %v", err)
-	}
-	if after, now, err := v.Get(within(t)); after != before || now != version || err != nil {
-		t.Errorf("%v at %v became %v at %v: %v", before, version, after, now, err)
-	}
+		no := errors.New("no")
+		before, version, _ := v.Get(within(t))
+		if _, _, err := v.Update(within(t), func(s settings) (settings, error) { return settings{}, no }); !errors.Is(err, no) {
+			t.Errorf("refused: %v", err)
+		}
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, _, err := v.Update(over, func(s settings) (settings, error) { return settings{}, nil }); !errors.Is(err, context.Canceled) {
+			t.Errorf("given up: %v", err)
+		}
+		if after, now, err := v.Get(within(t)); after != before || now != version || err != nil {
+			t.Errorf("%v at %v became %v at %v: %v", before, version, after, now, err)
+		}
+	})
 }
 
 // Each version is followed by one other at most, whoever writes, deletes and makes anew.
 func TestValueVersionsAreOneChain(t *testing.T) {
-	const clients, steps = 5, 40
-	path := tree(t)
-	var mu sync.Mutex
-	followed := map[client.Zxid]client.Zxid{}
-	var all sync.WaitGroup
-	for i := range clients {
-		c := dial(t)
-		v := recipes.NewValue[int](c, path)
-		random := rand.New(rand.NewPCG(4, uint64(i)))
-		all.Go(func() {
-			_, version, err := v.Get(within(t))
-			for range steps {
-				switch random.IntN(8) {
-				case 0:
-					if err := c.Delete(within(t), path); err != nil && !errors.Is(err, client.ErrNoNode) {
+	onVirtualServer(t, func(t *testing.T) {
+		const clients, steps = 5, 40
+		path := tree(t)
+		var mu sync.Mutex
+		followed := map[client.Zxid]client.Zxid{}
+		var all sync.WaitGroup
+		for i := range clients {
+			c := dial(t)
+			v := recipes.NewValue[int](c, path)
+			random := rand.New(rand.NewPCG(4, uint64(i)))
+			all.Go(func() {
+				_, version, err := v.Get(within(t))
+				for range steps {
+					switch random.IntN(8) {
+					case 0:
+						if err := c.Delete(within(t), path); err != nil && !errors.Is(err, client.ErrNoNode) {
+							t.Error(err)
+						}
+					case 1:
+						version, err = v.Set(within(t), random.IntN(3))
+					case 2:
+						_, version, err = v.Get(within(t))
+					default:
+						old, swapped := version, false
+						version, swapped, err = v.CompareAndSet(within(t), old, random.IntN(3))
+						mu.Lock()
+						if other, twice := followed[old]; swapped && old != 0 && twice {
+							t.Errorf("%v was replaced by %v and %v", old, other, version)
+						}
+						if swapped {
+							followed[old] = version
+						}
+						mu.Unlock()
+					}
+					if err != nil {
 						t.Error(err)
 					}
-				case 1:
-					version, err = v.Set(within(t), random.IntN(3))
-				case 2:
-					_, version, err = v.Get(within(t))
-				default:
-					old, swapped := version, false
-					version, swapped, err = v.CompareAndSet(within(t), old, random.IntN(3))
-					mu.Lock()
-					if other, twice := followed[old]; swapped && old != 0 && twice {
-						t.Errorf("%v was replaced by %v and %v", old, other, version)
-					}
-					if swapped {
-						followed[old] = version
-					}
-					mu.Unlock()
 				}
-				if err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	all.Wait()
+			})
+		}
+		all.Wait()
+	})
 }
 
 func TestValueOfAStranger(t *testing.T) {
