@@ -11,51 +11,55 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
 // TestTheSilentMakeRoom: connections on which nothing is said keep nobody out, however many they are; the oldest goes first,
 // and is told. Those that have a session stay, and when all places are theirs the next one is refused.
 func TestTheSilentMakeRoom(t *testing.T) {
-	const places = 10
-	s := startOne(t, func(c *Config) { c.ConnectionsMax = places })
-	var silent []*peer
-	for range 3 * places {
-		silent = append(silent, connect(t, s))
-	}
-	for i, p := range silent[:2*places] {
-		if w := turnedAway(p); w.Code != wire.CodeBusy || w.Detail == "" {
-			t.Fatalf("silent connection %d was told %s %q, want Busy and why", i, w.Code.Name(), w.Detail)
+	bubble.Test(t, func(t *testing.T) {
+		const places = 10
+		s := startOne(t, func(c *Config) { c.ConnectionsMax = places })
+		var silent []*peer
+		for range 3 * places {
+			silent = append(silent, connect(t, s))
 		}
-	}
-	var honest []*peer
-	for range places {
-		p := open(t, s)
-		p.ask(wire.Request{Kind: wire.Ping})
-		honest = append(honest, p)
-	}
-	for _, p := range silent[2*places:] {
-		if w := turnedAway(p); w.Code != wire.CodeBusy {
-			t.Fatalf("told %s, want Busy", w.Code.Name())
+		for i, p := range silent[:2*places] {
+			if w := turnedAway(p); w.Code != wire.CodeBusy || w.Detail == "" {
+				t.Fatalf("silent connection %d was told %s %q, want Busy and why", i, w.Code.Name(), w.Detail)
+			}
 		}
-	}
-	for _, p := range honest {
-		p.want("1 OK")
-	}
-	eventually(t, "those that made room are forgotten", func() bool { return s.conns.count() == places })
-	if w := turnedAway(connect(t, s)); w.Code != wire.CodeBusy {
-		t.Errorf("one too many was told %s, want Busy", w.Code.Name())
-	}
-	if got, want := s.counters[metric.HandshakesOusted].Load(), uint64(3*places); got != want {
-		t.Errorf("%d were evicted, want %d", got, want)
-	}
-	if s.conns.mu.Lock(); s.conns.evicted != 0 || s.conns.awaitingHello.Len() != 0 {
-		t.Errorf("%d evicted and %d silent ones are left", s.conns.evicted, s.conns.awaitingHello.Len())
-	}
-	s.conns.mu.Unlock()
-	honest[0].socket.Close()
-	eventually(t, "a place is free", func() bool { return s.conns.count() < places })
-	open(t, s)
+		var honest []*peer
+		for range places {
+			p := open(t, s)
+			p.ask(wire.Request{Kind: wire.Ping})
+			honest = append(honest, p)
+		}
+		for _, p := range silent[2*places:] {
+			if w := turnedAway(p); w.Code != wire.CodeBusy {
+				t.Fatalf("told %s, want Busy", w.Code.Name())
+			}
+		}
+		for _, p := range honest {
+			p.want("1 OK")
+		}
+		poll.Eventually(t, "those that made room are forgotten", func() bool { return s.conns.count() == places })
+		if w := turnedAway(connect(t, s)); w.Code != wire.CodeBusy {
+			t.Errorf("one too many was told %s, want Busy", w.Code.Name())
+		}
+		if got, want := s.counters[metric.HandshakesOusted].Load(), uint64(3*places); got != want {
+			t.Errorf("%d were evicted, want %d", got, want)
+		}
+		if s.conns.mu.Lock(); s.conns.evicted != 0 || s.conns.awaitingHello.Len() != 0 {
+			t.Errorf("%d evicted and %d silent ones are left", s.conns.evicted, s.conns.awaitingHello.Len())
+		}
+		s.conns.mu.Unlock()
+		honest[0].socket.Close()
+		poll.Eventually(t, "a place is free", func() bool { return s.conns.count() < places })
+		open(t, s)
+	})
 }
 
 // turnedAway reads the answer to a Hello that was not sent.
@@ -74,26 +78,28 @@ func turnedAway(p *peer) wire.Welcome {
 
 // TestAHandshakeInDripsIsCut: whoever sends a byte now and then has no more time for it than others.
 func TestAHandshakeInDripsIsCut(t *testing.T) {
-	s := startOne(t)
-	p := connect(t, s)
-	hello := wire.AppendHello(nil, &wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: sessionMS, Attempt: 1})
-	start, drip, gone := time.Now(), time.NewTicker(helloTimeout/10), make(chan error, 1)
-	defer drip.Stop()
-	go func() {
-		_, err := p.socket.Read(make([]byte, 1))
-		gone <- err
-	}()
-	for i := 0; ; i++ {
-		select {
-		case <-drip.C:
-			_, _ = p.socket.Write(hello[i : i+1]) // fails when it is cut
-		case err := <-gone:
-			if took := time.Since(start); err == nil || took < helloTimeout*9/10 {
-				t.Errorf("after %v: %v, want the end after %v", took, err, helloTimeout)
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		p := connect(t, s)
+		hello := wire.AppendHello(nil, &wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: sessionMS, Attempt: 1})
+		start, drip, gone := time.Now(), time.NewTicker(helloTimeout/10), make(chan error, 1)
+		defer drip.Stop()
+		go func() {
+			_, err := p.socket.Read(make([]byte, 1))
+			gone <- err
+		}()
+		for i := 0; ; i++ {
+			select {
+			case <-drip.C:
+				_, _ = p.socket.Write(hello[i : i+1]) // fails when it is cut
+			case err := <-gone:
+				if took := time.Since(start); err == nil || took < helloTimeout*9/10 {
+					t.Errorf("after %v: %v, want the end after %v", took, err, helloTimeout)
+				}
+				return
 			}
-			return
 		}
-	}
+	})
 }
 
 // TestConnectionsLeaveDescriptorsForTheLog: however many are configured; and where there are too few, the server says so

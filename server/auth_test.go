@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -31,76 +32,88 @@ func setTo(path, data string) wire.Request {
 }
 
 func TestRevocationClosesOnlyAffectedConnections(t *testing.T) {
-	s := startWithUsers(t, withZooKeeper)
-	createAll(t, s, userCI, tokenRecord("old", "new"))
-	old, _ := loginAs(t, s, "ci", "old")
-	kept, _ := loginAs(t, s, "ci", "new")
-	stale := connect(t, s)
-	stale.hello(wire.Hello{Version: wire.StaleVersion, TimeoutMS: sessionMS, User: "ci", Secret: "old"})
-	zk := openJute(t, s)
-	authenticate(t, zk, "ci:old")
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithUsers(t, withZooKeeper)
+		createAll(t, s, userCI, tokenRecord("old", "new"))
+		old, _ := loginAs(t, s, "ci", "old")
+		kept, _ := loginAs(t, s, "ci", "new")
+		stale := connect(t, s)
+		stale.hello(wire.Hello{Version: wire.StaleVersion, TimeoutMS: sessionMS, User: "ci", Secret: "old"})
+		zk := openJute(t, s)
+		authenticate(t, zk, "ci:old")
 
-	// The second write arrives with the revocation, so it is already in flight when that applies.
-	revoke, late := setTo(userCI, tokenRecord("new")), create("/late")
-	revoke.Xid, revoke.Seq, late.Xid, late.Seq = 1, 1, 2, 2
-	old.send(wire.AppendRequest(wire.AppendRequest(nil, &revoke), &late))
-	old.want("1 OK", "goodbye AuthFailed", "closed")
-	stale.want("goodbye AuthFailed", "closed")
-	if _, err := zk.Do(jute.Request{Op: jute.OpExists, Path: "/"}); err == nil {
-		t.Error("the ZooKeeper connection survived the revocation")
-	}
-	kept.ask(create("/late"))
-	kept.want("1 OK")
+		// The second write arrives with the revocation, so it is already in flight when that applies.
+		revoke, late := setTo(userCI, tokenRecord("new")), create("/late")
+		revoke.Xid, revoke.Seq, late.Xid, late.Seq = 1, 1, 2, 2
+		old.send(wire.AppendRequest(wire.AppendRequest(nil, &revoke), &late))
+		old.want("1 OK", "goodbye AuthFailed", "closed")
+		stale.want("goodbye AuthFailed", "closed")
+		if _, err := zk.Do(jute.Request{Op: jute.OpExists, Path: "/"}); err == nil {
+			t.Error("the ZooKeeper connection survived the revocation")
+		}
+		kept.ask(create("/late"))
+		kept.want("1 OK")
+	})
 }
 
 func TestSuperUserFileChangeClosesConnections(t *testing.T) {
-	s := startWithUsers(t)
-	root, _ := loginAs(t, s, "root", "first")
-	if err := os.WriteFile(s.config.SuperUserFile, []byte("root:second"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	root.want("goodbye AuthFailed", "closed")
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithUsers(t)
+		root, _ := loginAs(t, s, "root", "first")
+		if err := os.WriteFile(s.config.SuperUserFile, []byte("root:second"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		root.want("goodbye AuthFailed", "closed")
+	})
 }
 
 func TestIgnoredLoginReconnectsWhenLevelRises(t *testing.T) {
-	s := startWithUsers(t, atFirstLevel)
-	root, _ := loginAs(t, s, "root", "first")
-	early, _ := loginAs(t, s, "not-created-yet", "secret")
-	if err := s.RaiseLevel(t.Context(), uint64(state.LevelNewest)); err != nil {
-		t.Fatal(err)
-	}
-	root.want("goodbye Busy", "closed")
-	early.done(create("/still-connected"))
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithUsers(t, atFirstLevel)
+		root, _ := loginAs(t, s, "root", "first")
+		early, _ := loginAs(t, s, "not-created-yet", "secret")
+		if err := s.RaiseLevel(t.Context(), uint64(state.LevelNewest)); err != nil {
+			t.Fatal(err)
+		}
+		root.want("goodbye Busy", "closed")
+		early.done(create("/still-connected"))
+	})
 }
 
 func TestZooKeeperLoginUnderOverloadDisconnects(t *testing.T) {
-	s := startWithUsers(t, withZooKeeper)
-	createAll(t, s, userCI, "")
-	zk := openJute(t, s)
-	s.logins.auth.door.Close() // every password check now reports Busy
-	if reply, err := zk.Do(jute.Request{Op: jute.OpAuth, Scheme: "digest", Data: []byte("ci:secret")}); err == nil {
-		t.Errorf("addauth got %+v, want a closed connection", reply)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithUsers(t, withZooKeeper)
+		createAll(t, s, userCI, "")
+		zk := openJute(t, s)
+		s.logins.auth.door.Close() // every password check now reports Busy
+		if reply, err := zk.Do(jute.Request{Op: jute.OpAuth, Scheme: "digest", Data: []byte("ci:secret")}); err == nil {
+			t.Errorf("addauth got %+v, want a closed connection", reply)
+		}
+	})
 }
 
 func TestZooKeeperLoginLeaksNothing(t *testing.T) {
-	s := startWithUsers(t, withZooKeeper)
-	createAll(t, s, access.Root, access.Required)
-	zk := openJute(t, s)
-	for _, op := range []jute.Op{jute.OpExists, jute.OpGetChildren, jute.OpDelete, jute.OpSetData, jute.OpCreate} {
-		do(t, zk, jute.Request{Op: op, Path: "/absent/node", ACL: openToAll}, jute.CodeNoAuth)
-	}
-	authenticate(t, zk, "root:first")
-	do(t, zk, jute.Request{Op: jute.OpCreate, Path: "/own", ACL: []jute.ACL{{Perms: 31, Scheme: "auth"}}}, jute.CodeOK)
-	if list := do(t, zk, jute.Request{Op: jute.OpGetACL, Path: "/own"}, jute.CodeOK).ACL; len(list) != 1 || list[0].Scheme != access.User {
-		t.Errorf("ACL = %+v, want only the user", list)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithUsers(t, withZooKeeper)
+		createAll(t, s, access.Root, access.Required)
+		zk := openJute(t, s)
+		for _, op := range []jute.Op{jute.OpExists, jute.OpGetChildren, jute.OpDelete, jute.OpSetData, jute.OpCreate} {
+			do(t, zk, jute.Request{Op: op, Path: "/absent/node", ACL: openToAll}, jute.CodeNoAuth)
+		}
+		authenticate(t, zk, "root:first")
+		do(t, zk, jute.Request{Op: jute.OpCreate, Path: "/own", ACL: []jute.ACL{{Perms: 31, Scheme: "auth"}}}, jute.CodeOK)
+		if list := do(t, zk, jute.Request{Op: jute.OpGetACL, Path: "/own"}, jute.CodeOK).ACL; len(list) != 1 || list[0].Scheme != access.User {
+			t.Errorf("ACL = %+v, want only the user", list)
+		}
+	})
 }
 
 func TestOpenAccessWarningIncludesHTTP(t *testing.T) {
-	const addr = "[::]:7184"
-	s := startOne(t, func(c *Config) { c.HTTPAddr = addr })
-	if got := s.Status().OpenToAll; !strings.Contains(got, addr) {
-		t.Errorf("OpenToAll = %q", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		const addr = "[::]:7184"
+		s := startOne(t, func(c *Config) { c.HTTPAddr = addr })
+		if got := s.Status().OpenToAll; !strings.Contains(got, addr) {
+			t.Errorf("OpenToAll = %q", got)
+		}
+	})
 }

@@ -8,7 +8,7 @@ import (
 
 // BenchmarkAnswer decodes and answers a read, without the socket.
 func BenchmarkAnswer(b *testing.B) {
-	s := startOne(b)
+	s := startOne(b, overTCP(b))
 	p := open(b, s)
 	p.ask(create("/a"))
 	p.want("1 OK")

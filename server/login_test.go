@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/wire"
@@ -51,95 +52,101 @@ func createAll(t *testing.T, s *Server, nodes ...string) {
 
 // The super user makes the first users. Once a login is required, everybody else is turned away, and told what to do.
 func TestUsersLogIn(t *testing.T) {
-	s := startWithUsers(t)
-	if _, w := loginAs(t, s, "", ""); w.Code != wire.CodeOK {
-		t.Errorf("nobody in an open cluster: %v %s", w.Code, w.Detail)
-	}
-	const secret = "$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$vk+JgWgZGbXHtEqPQPhzXbD+QxxkJR5Fq2AXLhDyYaY"
-	createAll(t, s, access.UserRoot+"/alice", "password "+secret)
-	for _, required := range []bool{false, true} {
-		for _, c := range []struct {
-			user   string
-			secret wire.Secret
-			code   wire.Code
-			says   string
-		}{
-			{"alice", "secret", wire.CodeOK, ""},
-			{"root", "first", wire.CodeOK, ""},
-			{"alice", "wrong", wire.CodeAuthFailed, "unknown, or the password or token is wrong"},
-			{"bob", "secret", wire.CodeAuthFailed, "unknown, or the password or token is wrong"},
-		} {
-			if _, w := loginAs(t, s, c.user, c.secret); w.Code != c.code || !strings.Contains(w.Detail, c.says) {
-				t.Errorf("%s, login required %v: %v %s", c.user, required, w.Code, w.Detail)
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithUsers(t)
+		if _, w := loginAs(t, s, "", ""); w.Code != wire.CodeOK {
+			t.Errorf("nobody in an open cluster: %v %s", w.Code, w.Detail)
+		}
+		const secret = "$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$vk+JgWgZGbXHtEqPQPhzXbD+QxxkJR5Fq2AXLhDyYaY"
+		createAll(t, s, access.UserRoot+"/alice", "password "+secret)
+		for _, required := range []bool{false, true} {
+			for _, c := range []struct {
+				user   string
+				secret wire.Secret
+				code   wire.Code
+				says   string
+			}{
+				{"alice", "secret", wire.CodeOK, ""},
+				{"root", "first", wire.CodeOK, ""},
+				{"alice", "wrong", wire.CodeAuthFailed, "unknown, or the password or token is wrong"},
+				{"bob", "secret", wire.CodeAuthFailed, "unknown, or the password or token is wrong"},
+			} {
+				if _, w := loginAs(t, s, c.user, c.secret); w.Code != c.code || !strings.Contains(w.Detail, c.says) {
+					t.Errorf("%s, login required %v: %v %s", c.user, required, w.Code, w.Detail)
+				}
+			}
+			if !required {
+				p, _ := loginAs(t, s, "root", "first")
+				require := set(access.Root)
+				require.Ops[0].Data = []byte(access.Required)
+				p.done(require)
 			}
 		}
-		if !required {
-			p, _ := loginAs(t, s, "root", "first")
-			require := set(access.Root)
-			require.Ops[0].Data = []byte(access.Required)
-			p.done(require)
+		if _, w := loginAs(t, s, "", ""); w.Code != wire.CodeAuthFailed || !strings.Contains(w.Detail, "requires a login") {
+			t.Errorf("nobody: %v %s", w.Code, w.Detail)
 		}
-	}
-	if _, w := loginAs(t, s, "", ""); w.Code != wire.CodeAuthFailed || !strings.Contains(w.Detail, "requires a login") {
-		t.Errorf("nobody: %v %s", w.Code, w.Detail)
-	}
+	})
 }
 
 // The clients of a deleted user are logged out. They would have what the next user of that name may do.
 func TestADeletedUserIsLoggedOut(t *testing.T) {
-	s := startWithUsers(t)
-	const secret = "password $argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$vk+JgWgZGbXHtEqPQPhzXbD+QxxkJR5Fq2AXLhDyYaY"
-	createAll(t, s, access.UserRoot+"/alice", secret, access.UserRoot+"/bob", secret)
-	alice, _ := loginAs(t, s, "alice", "secret")
-	bob, _ := loginAs(t, s, "bob", "secret")
-	root, _ := loginAs(t, s, "root", "first")
-	root.done(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: access.UserRoot + "/alice"}}})
-	createAll(t, s, access.UserRoot+"/alice", secret+"\nrole admin")
-	alice.want("goodbye AuthFailed", "closed")
-	bob.ask(get("/", wire.Session, false))
-	bob.want("1 OK")
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithUsers(t)
+		const secret = "password $argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$vk+JgWgZGbXHtEqPQPhzXbD+QxxkJR5Fq2AXLhDyYaY"
+		createAll(t, s, access.UserRoot+"/alice", secret, access.UserRoot+"/bob", secret)
+		alice, _ := loginAs(t, s, "alice", "secret")
+		bob, _ := loginAs(t, s, "bob", "secret")
+		root, _ := loginAs(t, s, "root", "first")
+		root.done(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: access.UserRoot + "/alice"}}})
+		createAll(t, s, access.UserRoot+"/alice", secret+"\nrole admin")
+		alice.want("goodbye AuthFailed", "closed")
+		bob.ask(get("/", wire.Session, false))
+		bob.want("1 OK")
+	})
 }
 
 // A client certificate logs in as the user whom its common name names, and never as the super user.
 func TestCertificatesLogIn(t *testing.T) {
-	authority := certificates.NewAuthority(t, "clients and servers")
-	s := startWithUsers(t, func(c *Config) {
-		c.ClientTLS = consensus.TLSFiles(authority.Issue(t, t.TempDir(), "127.0.0.1"))
-		c.ClientPlaintext = true
+	bubble.Test(t, func(t *testing.T) {
+		authority := certificates.NewAuthority(t, "clients and servers")
+		s := startWithUsers(t, func(c *Config) {
+			c.ClientTLS = consensus.TLSFiles(authority.Issue(t, t.TempDir(), "127.0.0.1"))
+			c.ClientPlaintext = true
+		})
+		createAll(t, s, access.UserRoot+"/alice", "")
+		for _, c := range []struct {
+			certificate, user string
+			code              wire.Code
+			is                string
+		}{
+			{"alice", "", wire.CodeOK, "alice"},
+			{"alice", "alice", wire.CodeOK, "alice"},
+			{"alice", "bob", wire.CodeAuthFailed, ""},
+			{"bob", "", wire.CodeOK, ""},
+			{"root", "", wire.CodeOK, ""},
+			{"root", "root", wire.CodeAuthFailed, ""},
+		} {
+			files := authority.IssueClient(t, t.TempDir(), c.certificate)
+			cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := connect(t, s)
+			p.socket = tls.Client(p.socket, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{cert}}) // this test is about the client's
+			p.frames = wire.NewFrameReader(p.socket, wire.FrameMax)
+			w := p.hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1, User: c.user})
+			if w.Code != c.code {
+				t.Errorf("%+v: %v %s", c, w.Code, w.Detail)
+			}
+			if w.Code != wire.CodeOK {
+				continue
+			}
+			who := s.conns.bound(w.SessionID).principal.Identity()
+			if who.User != c.is || who.Super || len(who.IDs) != 2 || who.IDs[1] != (access.ID{Scheme: access.X509, Name: "CN=" + c.certificate}) {
+				t.Errorf("%+v: %+v", c, who)
+			}
+		}
 	})
-	createAll(t, s, access.UserRoot+"/alice", "")
-	for _, c := range []struct {
-		certificate, user string
-		code              wire.Code
-		is                string
-	}{
-		{"alice", "", wire.CodeOK, "alice"},
-		{"alice", "alice", wire.CodeOK, "alice"},
-		{"alice", "bob", wire.CodeAuthFailed, ""},
-		{"bob", "", wire.CodeOK, ""},
-		{"root", "", wire.CodeOK, ""},
-		{"root", "root", wire.CodeAuthFailed, ""},
-	} {
-		files := authority.IssueClient(t, t.TempDir(), c.certificate)
-		cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := connect(t, s)
-		p.socket = tls.Client(p.socket, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{cert}}) // this test is about the client's
-		p.frames = wire.NewFrameReader(p.socket, wire.FrameMax)
-		w := p.hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1, User: c.user})
-		if w.Code != c.code {
-			t.Errorf("%+v: %v %s", c, w.Code, w.Detail)
-		}
-		if w.Code != wire.CodeOK {
-			continue
-		}
-		who := s.conns.bound(w.SessionID).principal.Identity()
-		if who.User != c.is || who.Super || len(who.IDs) != 2 || who.IDs[1] != (access.ID{Scheme: access.X509, Name: "CN=" + c.certificate}) {
-			t.Errorf("%+v: %+v", c, who)
-		}
-	}
 }
 
 // publicListener listens on loopback. While public is set, it says that every machine reaches it.
@@ -158,44 +165,49 @@ func (l publicListener) Addr() net.Addr {
 // A cluster that everybody can use says so, with the command that ends it. When it is given, the log tells how many clients are left
 // outside.
 func TestAnOpenClusterSaysSo(t *testing.T) {
-	var public atomic.Bool
-	var log logged
-	s := startWithUsers(t, func(c *Config) {
-		logger := zerolog.New(&log)
-		c.Log = &logger
-		c.Listen = func(network, addr string) (net.Listener, error) {
-			l, err := net.Listen(network, addr)
-			return publicListener{l, &public}, err
+	bubble.Test(t, func(t *testing.T) {
+		var public atomic.Bool
+		var log logged
+		s := startWithUsers(t, func(c *Config) {
+			logger := zerolog.New(&log)
+			c.Log = &logger
+			listen := c.Listen
+			c.Listen = func(network, addr string) (net.Listener, error) {
+				l, err := listen(network, addr)
+				return publicListener{l, &public}, err
+			}
+		})
+		says := func(want string) {
+			t.Helper()
+			public.Store(true)
+			got := s.Status().OpenToAll
+			public.Store(false)
+			if want == "" && got != "" || !strings.Contains(got, want) {
+				t.Errorf("the status has %q, want %q", got, want)
+			}
 		}
+		says("cox access required")
+		if got := s.Status().OpenToAll; got != "" {
+			t.Errorf("on loopback: %s", got)
+		}
+		stranger := open(t, s)
+		open(t, s)
+		createAll(t, s, access.Root, access.Required)
+		stranger.ask(get("/", wire.Session, false))
+		stranger.want("1 NoAuth /")
+		if log.count(`"clients":2`) != 1 {
+			t.Error("the log does not say that 2 clients are connected without a login")
+		}
+		says("")
 	})
-	says := func(want string) {
-		t.Helper()
-		public.Store(true)
-		got := s.Status().OpenToAll
-		public.Store(false)
-		if want == "" && got != "" || !strings.Contains(got, want) {
-			t.Errorf("the status has %q, want %q", got, want)
-		}
-	}
-	says("cox access required")
-	if got := s.Status().OpenToAll; got != "" {
-		t.Errorf("on loopback: %s", got)
-	}
-	stranger := open(t, s)
-	open(t, s)
-	createAll(t, s, access.Root, access.Required)
-	stranger.ask(get("/", wire.Session, false))
-	stranger.want("1 NoAuth /")
-	if log.count(`"clients":2`) != 1 {
-		t.Error("the log does not say that 2 clients are connected without a login")
-	}
-	says("")
 }
 
 // Before the feature level of access control nothing changes: whoever connects is served.
 func TestLoginsBeforeAccessControl(t *testing.T) {
-	s := startOne(t, atFirstLevel, func(c *Config) { c.SuperUserFile = filepath.Join(t.TempDir(), "absent") })
-	if _, w := loginAs(t, s, "nobody", "wrong"); w.Code != wire.CodeOK {
-		t.Errorf("%v %s", w.Code, w.Detail)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, atFirstLevel, func(c *Config) { c.SuperUserFile = filepath.Join(t.TempDir(), "absent") })
+		if _, w := loginAs(t, s, "nobody", "wrong"); w.Code != wire.CodeOK {
+			t.Errorf("%v %s", w.Code, w.Detail)
+		}
+	})
 }

@@ -7,21 +7,26 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 func TestObserversNeedTheirFeatureLevel(t *testing.T) {
-	s := startOne(t, atFirstLevel)
-	err := s.AddObserver(t.Context(), 2, "127.0.0.1:1")
-	if !errors.Is(err, consensus.ReasonLevel) || !strings.Contains(err.Error(), "coxswain members level 6") {
-		t.Errorf("at the first level: %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, atFirstLevel)
+		err := s.AddObserver(t.Context(), 2, "127.0.0.1:1")
+		if !errors.Is(err, consensus.ReasonLevel) || !strings.Contains(err.Error(), "coxswain members level 6") {
+			t.Errorf("at the first level: %v", err)
+		}
+	})
 }
 
 func TestAServerThatIsBehindGetsNoVote(t *testing.T) {
-	s := startOne(t)
-	s.problems.Begin(health.Problem{Code: health.MemberBehind, Server: 2, Since: time.Now(), What: "server 2 is behind by 7 entries", Do: "wait"})
-	if err := s.PromoteObserver(t.Context(), 2); err == nil || !strings.Contains(err.Error(), "server 2 cannot be promoted yet: server 2 is behind by 7 entries") {
-		t.Errorf("got %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		s.problems.Begin(health.Problem{Code: health.MemberBehind, Server: 2, Since: time.Now(), What: "server 2 is behind by 7 entries", Do: "wait"})
+		if err := s.PromoteObserver(t.Context(), 2); err == nil || !strings.Contains(err.Error(), "server 2 cannot be promoted yet: server 2 is behind by 7 entries") {
+			t.Errorf("got %v", err)
+		}
+	})
 }

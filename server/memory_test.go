@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -15,42 +17,48 @@ func withSmallMemory(c *Config) {
 }
 
 func TestMemoryLimitBoundsHistory(t *testing.T) {
-	s := startOne(t, withSmallMemory, inNoHurry)
-	p := open(t, s)
-	for range 12 {
-		p.done(setTo("/", strings.Repeat("x", znode.MaxDataBytes)))
-	}
-	s.replica.mu.RLock()
-	defer s.replica.mu.RUnlock()
-	if n := s.replica.st.history.Bytes(); n == 0 || n > overload.MemoryLimitMin/historyShareMax {
-		t.Errorf("the history holds %d bytes", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p := open(t, s)
+		for range 12 {
+			p.done(setTo("/", strings.Repeat("x", znode.MaxDataBytes)))
+		}
+		s.replica.mu.RLock()
+		defer s.replica.mu.RUnlock()
+		if n := s.replica.st.history.Bytes(); n == 0 || n > overload.MemoryLimitMin/historyShareMax {
+			t.Errorf("the history holds %d bytes", n)
+		}
+	})
 }
 
 func TestMemoryLimitFreesTreeBeforeSnapshot(t *testing.T) {
-	s := startOne(t, withSmallMemory, inNoHurry)
-	p := open(t, s)
-	for i := range 5 {
-		p.done(create(fmt.Sprint("/", i), make([]byte, znode.MaxDataBytes)...))
-	}
-	s.replica.freeTree()
-	p.want("goodbye NoQuorum", "closed")
-	if n := s.Status().Znodes; n != 0 {
-		t.Errorf("%d nodes are still in memory", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p := open(t, s)
+		for i := range 5 {
+			p.done(create(fmt.Sprint("/", i), make([]byte, znode.MaxDataBytes)...))
+		}
+		s.replica.freeTree()
+		p.want("goodbye NoQuorum", "closed")
+		if n := s.Status().Znodes; n != 0 {
+			t.Errorf("%d nodes are still in memory", n)
+		}
+	})
 }
 
 func TestFullObserverStopsOnlyItsOwnWrites(t *testing.T) {
-	s := startOne(t, func(c *Config) { c.freeDisk = func(string) (uint64, error) { return 1, nil } })
-	if err := s.setObserves(t.Context(), 1, true); err != nil {
-		t.Fatal(err)
-	}
-	p := open(t, s)
-	eventually(t, "the cluster accepts writes", func() bool {
-		s.replica.mu.RLock()
-		defer s.replica.mu.RUnlock()
-		return !s.replica.st.Sessions().LowDisk()
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, func(c *Config) { c.freeDisk = func(string) (uint64, error) { return 1, nil } })
+		if err := s.setObserves(t.Context(), 1, true); err != nil {
+			t.Fatal(err)
+		}
+		p := open(t, s)
+		poll.Eventually(t, "the cluster accepts writes", func() bool {
+			s.replica.mu.RLock()
+			defer s.replica.mu.RUnlock()
+			return !s.replica.st.Sessions().LowDisk()
+		})
+		p.ask(create("/a"))
+		p.want("1 NoSpace /a")
 	})
-	p.ask(create("/a"))
-	p.want("1 NoSpace /a")
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,6 +18,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -91,7 +91,9 @@ var constant = map[string]string{
 }
 
 // TestMetrics: every metric that is described is written, and moves when a cluster is used.
+// It runs in real time, because a sync or a round trip takes no virtual time.
 func TestMetrics(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	tls := consensus.TLSFiles(certificates.NewAuthority(t, "clients").Issue(t, dir, "127.0.0.1"))
 	super, backups := filepath.Join(dir, "super"), filepath.Join(dir, "backups")
@@ -100,7 +102,7 @@ func TestMetrics(t *testing.T) {
 	}
 	c := servertest.Start(t, 3, func(c *server.Config) {
 		c.ClientTLS, c.ClientPlaintext, c.SuperUserFile, c.ZooKeeperAddr = tls, true, super, "127.0.0.1:0"
-		c.BackupDir, c.BackupEvery, c.SnapshotEntries = backups, 10*time.Millisecond, 20
+		c.BackupDir, c.BackupEvery, c.SnapshotEntries = backups, 100*time.Millisecond, 20
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -129,11 +131,11 @@ func TestMetrics(t *testing.T) {
 	watch, err := kv.AddWatch(ctx, "/app", client.Recursive(), client.Since(created.Czxid))
 	must(err)
 	<-watch.C()
-	_, err = client.Dial(ctx, client.Config{Servers: c.Addrs(), User: "root", Password: client.NewSecret("wrong")})
+	_, err = client.Dial(ctx, client.Config{Servers: c.Addrs(), DialContext: c.DialContext, User: "root", Password: client.NewSecret("wrong")})
 	if !errors.Is(err, client.ErrAuthFailed) {
 		t.Errorf("a wrong password: %v", err)
 	}
-	var old juteclient.Client
+	old := juteclient.Client{Dial: c.DialContext}
 	_, err = old.Connect(c.Server(leader).ZooKeeperAddr())
 	must(err)
 	defer old.Cut()
@@ -144,7 +146,7 @@ func TestMetrics(t *testing.T) {
 	for _, to := range []struct{ addr, text string }{
 		{c.Server(leader).ClientAddr(), "\x16\x03\x01\x00\x02no"}, {c.Server(leader).Status().Members["1"], "GET / HTTP/1.1\r\n\r\n"},
 	} {
-		socket, err := net.Dial("tcp", to.addr)
+		socket, err := c.DialContext(ctx, "tcp", to.addr)
 		must(err)
 		_, err = io.WriteString(socket, to.text)
 		must(err)
@@ -172,7 +174,7 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("one watch too many: %v", err)
 	}
 	var after map[string]string
-	await(t, "the servers notice that they are short of disk space", func() bool {
+	poll.Eventually(t, "the servers notice that they are short of disk space", func() bool {
 		after = scrape(t, c)
 		return strings.Contains(after["coxswain_low_disk"], " 1")
 	})
@@ -190,20 +192,6 @@ func TestMetrics(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		if !known[name] {
 			t.Errorf("%s is not described", name)
-		}
-	}
-}
-
-// await waits until is returns true.
-func await(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	late := time.After(30 * time.Second)
-	for !is() {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-late:
-			t.Errorf("not within 30 s: %s", what)
-			return
 		}
 	}
 }

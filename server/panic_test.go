@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -51,67 +53,70 @@ func (l *trapListener) Accept() (net.Conn, error) {
 // TestAPanicEndsOneConnection: in taking in what a client has sent, in answering it, in sending to it. The client is told if it
 // can be, another one notices nothing, and nothing is left behind of the one that ended.
 func TestAPanicEndsOneConnection(t *testing.T) {
-	traps := new(trapListener)
-	s := startOne(t, func(c *Config) {
-		c.Listen = func(network, addr string) (l net.Listener, err error) {
-			traps.Listener, err = net.Listen(network, addr)
-			return traps, err
+	bubble.Test(t, func(t *testing.T) {
+		traps := new(trapListener)
+		s := startOne(t, func(c *Config) {
+			listen := c.Listen
+			c.Listen = func(network, addr string) (l net.Listener, err error) {
+				traps.Listener, err = listen(network, addr)
+				return traps, err
+			}
+		})
+		other := open(t, s)
+		other.ask(create("/a"))
+		other.want("1 OK")
+		answer := func(p *peer, exclusive bool) {
+			p.ask(wire.Request{Kind: wire.Ping})
+			p.want("1 OK")
+			c := s.conns.bound(p.welcome.SessionID)
+			if exclusive {
+				s.replica.mu.Lock()
+				defer s.replica.mu.Unlock()
+			} else {
+				s.replica.mu.RLock()
+				defer s.replica.mu.RUnlock()
+			}
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if _, complete := c.respond(2, nil, responseForm{}); !complete {
+				t.Error("more is to come after a panic")
+			}
+			c.wakeWriter()
+		}
+		for i, test := range []struct {
+			name   string
+			panics func(p *peer)
+			told   []string
+		}{
+			{"taking in", func(p *peer) {
+				traps.reading.Store(true)
+				p.ask(get("/a", wire.Session, false))
+			}, []string{"goodbye RuntimeInconsistency", "closed"}},
+			{"answering", func(p *peer) { answer(p, false) },
+				[]string{"2 RuntimeInconsistency", "goodbye RuntimeInconsistency", "closed"}},
+			{"answering in front of a write", func(p *peer) { answer(p, true) },
+				[]string{"2 RuntimeInconsistency", "goodbye RuntimeInconsistency", "closed"}},
+			{"sending", func(p *peer) {
+				traps.writing.Store(true)
+				p.ask(get("/a", wire.Session, false))
+			}, []string{"closed"}},
+		} {
+			bubble.Step(t, test.name, func(t *testing.T) {
+				p := open(t, s)
+				p.t = t
+				test.panics(p)
+				p.want(test.told...)
+				poll.Eventually(t, "it is forgotten", func() bool { return s.conns.count() == 1 })
+				if n := s.counters[metric.ConnectionPanics].Load(); n != uint64(i+1) {
+					t.Errorf("%d panics counted, want %d", n, i+1)
+				}
+				other.t = t
+				other.ask(set("/a"))
+				other.ask(get("/a", wire.Linearizable, false))
+				other.want(fmt.Sprintf("%d OK", other.xid-1), fmt.Sprintf("%d OK", other.xid))
+			})
 		}
 	})
-	other := open(t, s)
-	other.ask(create("/a"))
-	other.want("1 OK")
-	answer := func(p *peer, exclusive bool) {
-		p.ask(wire.Request{Kind: wire.Ping})
-		p.want("1 OK")
-		c := s.conns.bound(p.welcome.SessionID)
-		if exclusive {
-			s.replica.mu.Lock()
-			defer s.replica.mu.Unlock()
-		} else {
-			s.replica.mu.RLock()
-			defer s.replica.mu.RUnlock()
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if _, complete := c.respond(2, nil, responseForm{}); !complete {
-			t.Error("more is to come after a panic")
-		}
-		c.wakeWriter()
-	}
-	for i, test := range []struct {
-		name   string
-		panics func(p *peer)
-		told   []string
-	}{
-		{"taking in", func(p *peer) {
-			traps.reading.Store(true)
-			p.ask(get("/a", wire.Session, false))
-		}, []string{"goodbye RuntimeInconsistency", "closed"}},
-		{"answering", func(p *peer) { answer(p, false) },
-			[]string{"2 RuntimeInconsistency", "goodbye RuntimeInconsistency", "closed"}},
-		{"answering in front of a write", func(p *peer) { answer(p, true) },
-			[]string{"2 RuntimeInconsistency", "goodbye RuntimeInconsistency", "closed"}},
-		{"sending", func(p *peer) {
-			traps.writing.Store(true)
-			p.ask(get("/a", wire.Session, false))
-		}, []string{"closed"}},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			p := open(t, s)
-			p.t = t
-			test.panics(p)
-			p.want(test.told...)
-			eventually(t, "it is forgotten", func() bool { return s.conns.count() == 1 })
-			if n := s.counters[metric.ConnectionPanics].Load(); n != uint64(i+1) {
-				t.Errorf("%d panics counted, want %d", n, i+1)
-			}
-			other.t = t
-			other.ask(set("/a"))
-			other.ask(get("/a", wire.Linearizable, false))
-			other.want(fmt.Sprintf("%d OK", other.xid-1), fmt.Sprintf("%d OK", other.xid))
-		})
-	}
 }
 
 // TestAPanicInWhatIsSharedEndsTheProcess: one in Apply, and one that may have left the watches of all half changed.

@@ -23,13 +23,24 @@ type peer struct {
 	seq     session.Seq
 }
 
-func connect(t testing.TB, s *Server) *peer {
+// dial connects to addr on the network of s, and closes the connection when the test ends.
+func dial(t testing.TB, s *Server, addr string) net.Conn {
 	t.Helper()
-	socket, err := net.Dial("tcp", s.ClientAddr())
+	connect := s.config.DialRaft
+	if connect == nil {
+		connect = new(net.Dialer).DialContext
+	}
+	socket, err := connect(t.Context(), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { socket.Close() })
+	return socket
+}
+
+func connect(t testing.TB, s *Server) *peer {
+	t.Helper()
+	socket := dial(t, s, s.ClientAddr())
 	if err := socket.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -71,44 +73,46 @@ func startSlow(t *testing.T, change ...func(*Config)) (*Server, *handClock, *slo
 // TestWritesTakeNoRoomFromTime: while clients write so much that each log entry is full, the cluster clock goes on, the lease is
 // renewed, what is due is reaped, and whoever comes is served.
 func TestWritesTakeNoRoomFromTime(t *testing.T) {
-	s, clock, slow := startSlow(t)
-	p := open(t, s)
-	p.ask(wire.Request{Kind: wire.Create, Ops: []znode.Op{{Kind: znode.OpCreate, Path: "/container", Mode: znode.ModeContainer}}})
-	p.ask(create("/container/child"))
-	p.ask(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: "/container/child"}}})
-	p.ask(create("/a"))
-	p.want("1 OK", "2 OK", "3 OK", "4 OK")
-	// Replies precede the end of their entry, which must not be mistaken for the next one below.
-	eventually(t, "no entry is in flight", func() bool { made, applied := s.Proposals(); return made == applied })
-	before := s.Status()
+	bubble.Test(t, func(t *testing.T) {
+		s, clock, slow := startSlow(t)
+		p := open(t, s)
+		p.ask(wire.Request{Kind: wire.Create, Ops: []znode.Op{{Kind: znode.OpCreate, Path: "/container", Mode: znode.ModeContainer}}})
+		p.ask(create("/container/child"))
+		p.ask(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: "/container/child"}}})
+		p.ask(create("/a"))
+		p.want("1 OK", "2 OK", "3 OK", "4 OK")
+		// Replies precede the end of their entry, which must not be mistaken for the next one below.
+		poll.Eventually(t, "no entry is in flight", func() bool { made, applied := s.Proposals(); return made == applied })
+		before := s.Status()
 
-	<-slow.gate
-	p.ask(create("/b"))
-	eventually(t, "an entry is on its way", func() bool { made, applied := s.Proposals(); b := openBatch(s); return made > applied && b.Empty() })
-	large := make([]byte, proposer.BatchBytesMax-1024)
-	p.ask(create("/c", large...))
-	p.ask(wire.Request{Kind: wire.Multi, Ops: []znode.Op{
-		{Kind: znode.OpSet, Path: "/a", Data: large}, {Kind: znode.OpSet, Path: "/b", Data: large},
-	}})
-	eventually(t, "the next entry is full", func() bool { b := openBatch(s); return b.Commands.Bytes() > 2*proposer.BatchBytesMax })
-	clock.pass(session.MaxStepMS * time.Millisecond)
-	late := connect(t, s)
-	late.send(wire.AppendHello(nil, &wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: sessionMS, Attempt: 1}))
-	eventually(t, "a Hello waits with the writes", func() bool {
-		return slices.ContainsFunc(openBatch(s).Waiters, func(w waiter) bool { return w.hello })
+		<-slow.gate
+		p.ask(create("/b"))
+		poll.Eventually(t, "an entry is on its way", func() bool { made, applied := s.Proposals(); b := openBatch(s); return made > applied && b.Empty() })
+		large := make([]byte, proposer.BatchBytesMax-1024)
+		p.ask(create("/c", large...))
+		p.ask(wire.Request{Kind: wire.Multi, Ops: []znode.Op{
+			{Kind: znode.OpSet, Path: "/a", Data: large}, {Kind: znode.OpSet, Path: "/b", Data: large},
+		}})
+		poll.Eventually(t, "the next entry is full", func() bool { b := openBatch(s); return b.Commands.Bytes() > 2*proposer.BatchBytesMax })
+		clock.pass(session.MaxStepMS * time.Millisecond)
+		late := connect(t, s)
+		late.send(wire.AppendHello(nil, &wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: sessionMS, Attempt: 1}))
+		poll.Eventually(t, "a Hello waits with the writes", func() bool {
+			return slices.ContainsFunc(openBatch(s).Waiters, func(w waiter) bool { return w.hello })
+		})
+		slow.gate <- struct{}{}
+
+		p.want("5 OK", "6 OK", "7 OK")
+		if w := turnedAway(late); w.Code != wire.CodeOK {
+			t.Errorf("who came meanwhile was told %s: %s", w.Code.Name(), w.Detail)
+		}
+		after := s.Status()
+		if after.ClockMS != before.ClockMS+session.MaxStepMS {
+			t.Errorf("the cluster clock went from %d to %d ms in a second", before.ClockMS, after.ClockMS)
+		}
+		p.ask(wire.Request{Kind: wire.Exists, Path: "/container"})
+		p.want("8 NoNode /container")
 	})
-	slow.gate <- struct{}{}
-
-	p.want("5 OK", "6 OK", "7 OK")
-	if w := turnedAway(late); w.Code != wire.CodeOK {
-		t.Errorf("who came meanwhile was told %s: %s", w.Code.Name(), w.Detail)
-	}
-	after := s.Status()
-	if after.ClockMS != before.ClockMS+session.MaxStepMS {
-		t.Errorf("the cluster clock went from %d to %d ms in a second", before.ClockMS, after.ClockMS)
-	}
-	p.ask(wire.Request{Kind: wire.Exists, Path: "/container"})
-	p.want("8 NoNode /container")
 }
 
 // barrierless is a log without a leader, as a read barrier sees it.
@@ -127,8 +131,8 @@ func (l *barrierless) Barrier(w consensus.Waiter) {
 
 // TestClientsWhoComeAgainWithoutAQuorumCostLittle: the log keeps what they have asked for until it goes on.
 func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
-	t.Run("what a Hello keeps", func(t *testing.T) {
-		t.Parallel()
+	t.Parallel()
+	bubble.Run(t, "what a Hello keeps", func(t *testing.T) {
 		s, _, slow := startSlow(t)
 		<-slow.gate
 		for range 2 { // the first may be on its way, the second is in the open batch
@@ -136,7 +140,7 @@ func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
 				t.Errorf("told %s", w.Code.Name())
 			}
 		}
-		eventually(t, "both connections have ended", func() bool { return s.conns.count() == 0 })
+		poll.Eventually(t, "both connections have ended", func() bool { return s.conns.count() == 0 })
 		b := openBatch(s)
 		if len(b.Waiters) == 0 {
 			t.Fatal("no Hello waits")
@@ -148,8 +152,7 @@ func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
 		}
 		slow.gate <- struct{}{}
 	})
-	t.Run("how many wait for this server to catch up", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "how many wait for this server to catch up", func(t *testing.T) {
 		var log *barrierless
 		s := startOne(t, func(c *Config) {
 			c.ConnectionsMax = 1
@@ -163,7 +166,7 @@ func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
 			if w := connect(t, s).hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1, LastZxid: 1 << 40}); w.Code != wire.CodeNoQuorum {
 				t.Errorf("told %s", w.Code.Name())
 			}
-			eventually(t, "the connection has ended", func() bool { return s.conns.count() == 0 })
+			poll.Eventually(t, "the connection has ended", func() bool { return s.conns.count() == 0 })
 		}
 		if n := log.waiting.Load(); n != 1 {
 			t.Errorf("%d wait, at most one may", n)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -99,93 +101,97 @@ func TestFlushDoesNotWait(t *testing.T) {
 // TestLargeAnswersComeInTurn: a client that asks for more at once than a connection holds gets all of it, in turn, with the
 // event of a change between the answers that do not show it and those that do.
 func TestLargeAnswersComeInTurn(t *testing.T) {
-	s := startOne(t, inNoHurry)
-	p := openBig(t, s)
-	p.ask(get("/big", wire.Session, true))
-	p.want("2 OK")
-	const reads = 40
-	var all []wire.Request
-	for range reads {
-		all = append(all, get("/big", wire.Session, false))
-	}
-	all = append(all, set("/big"))
-	all = append(all, all[:reads]...)
-	p.pipeline(0, all...)
-	notified := false // the client has the event
-	for i := 0; i < len(all); {
-		body, err := p.frames.Next()
-		if err != nil {
-			t.Fatalf("answer %d: %v", i, err)
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		p := openBig(t, s)
+		p.ask(get("/big", wire.Session, true))
+		p.want("2 OK")
+		const reads = 40
+		var all []wire.Request
+		for range reads {
+			all = append(all, get("/big", wire.Session, false))
 		}
-		f, err := wire.DecodeServerFrame(body)
-		if err != nil {
-			t.Fatal(err)
+		all = append(all, set("/big"))
+		all = append(all, all[:reads]...)
+		p.pipeline(0, all...)
+		notified := false // the client has the event
+		for i := 0; i < len(all); {
+			body, err := p.frames.Next()
+			if err != nil {
+				t.Fatalf("answer %d: %v", i, err)
+			}
+			f, err := wire.DecodeServerFrame(body)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if f.Kind == wire.EventFrame {
+				notified = true
+				continue
+			}
+			if f.Xid != wire.Xid(i+3) || f.Code != wire.CodeOK {
+				t.Fatalf("answer %d is %v to request %d", i, f.Code, f.Xid)
+			}
+			changed := len(f.Result) < znode.MaxDataBytes // the change leaves no data
+			if changed != notified || i >= reads && !changed {
+				t.Fatalf("answer %d: it shows the change: %t; the event has come: %t", i, changed, notified)
+			}
+			i++
 		}
-		if f.Kind == wire.EventFrame {
-			notified = true
-			continue
-		}
-		if f.Xid != wire.Xid(i+3) || f.Code != wire.CodeOK {
-			t.Fatalf("answer %d is %v to request %d", i, f.Code, f.Xid)
-		}
-		changed := len(f.Result) < znode.MaxDataBytes // the change leaves no data
-		if changed != notified || i >= reads && !changed {
-			t.Fatalf("answer %d: it shows the change: %t; the event has come: %t", i, changed, notified)
-		}
-		i++
-	}
+	})
 }
 
 // TestLongListsAreWhole: answers that share buffers with those of other connections are right, alone and behind others.
 func TestLongListsAreWhole(t *testing.T) {
-	s := startOne(t)
-	var asking sync.WaitGroup
-	for _, dir := range []string{"/a", "/b"} {
-		p := open(t, s)
-		p.frames = wire.NewFrameReader(p.socket, wire.ReplyFrameMax)
-		p.ask(create(dir))
-		p.want("1 OK")
-		children := wire.Request{Kind: wire.Multi}
-		for i := range longListEntries {
-			children.Ops = append(children.Ops, znode.Op{Kind: znode.OpCreate, Path: fmt.Sprintf("%s/of%s-%04d", dir, dir[1:], i)})
-		}
-		p.ask(children)
-		p.want("2 OK")
-		asking.Go(func() {
-			const rounds = 50
-			list := wire.Request{Kind: wire.Children, Path: dir, Level: wire.Session}
-			for range rounds {
-				p.pipeline(2, get(dir, wire.Session, false), list, get(dir, wire.Session, false), list)
-				for i := range 4 {
-					body, err := p.frames.Next()
-					if err != nil {
-						t.Error(err)
-						return
-					}
-					f, err := wire.DecodeServerFrame(body)
-					if err != nil || f.Code != wire.CodeOK {
-						t.Errorf("%v, %v", f.Code, err)
-						return
-					}
-					if i%2 == 0 {
-						continue
-					}
-					names, more, _, err := wire.DecodeChildNames(f.Result)
-					if err != nil || more || len(names) != longListEntries {
-						t.Errorf("%d names, more: %v, %v", len(names), more, err)
-						return
-					}
-					for n, name := range names {
-						if want := fmt.Sprintf("of%s-%04d", dir[1:], n); name != want {
-							t.Errorf("%q in place of %q", name, want)
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		var asking sync.WaitGroup
+		for _, dir := range []string{"/a", "/b"} {
+			p := open(t, s)
+			p.frames = wire.NewFrameReader(p.socket, wire.ReplyFrameMax)
+			p.ask(create(dir))
+			p.want("1 OK")
+			children := wire.Request{Kind: wire.Multi}
+			for i := range longListEntries {
+				children.Ops = append(children.Ops, znode.Op{Kind: znode.OpCreate, Path: fmt.Sprintf("%s/of%s-%04d", dir, dir[1:], i)})
+			}
+			p.ask(children)
+			p.want("2 OK")
+			asking.Go(func() {
+				const rounds = 50
+				list := wire.Request{Kind: wire.Children, Path: dir, Level: wire.Session}
+				for range rounds {
+					p.pipeline(2, get(dir, wire.Session, false), list, get(dir, wire.Session, false), list)
+					for i := range 4 {
+						body, err := p.frames.Next()
+						if err != nil {
+							t.Error(err)
 							return
+						}
+						f, err := wire.DecodeServerFrame(body)
+						if err != nil || f.Code != wire.CodeOK {
+							t.Errorf("%v, %v", f.Code, err)
+							return
+						}
+						if i%2 == 0 {
+							continue
+						}
+						names, more, _, err := wire.DecodeChildNames(f.Result)
+						if err != nil || more || len(names) != longListEntries {
+							t.Errorf("%d names, more: %v, %v", len(names), more, err)
+							return
+						}
+						for n, name := range names {
+							if want := fmt.Sprintf("of%s-%04d", dir[1:], n); name != want {
+								t.Errorf("%q in place of %q", name, want)
+								return
+							}
 						}
 					}
 				}
-			}
-		})
-	}
-	asking.Wait()
+			})
+		}
+		asking.Wait()
+	})
 }
 
 // socketPair returns two ends of a TCP connection, which the test closes.
@@ -208,56 +214,60 @@ func socketPair(t *testing.T) (server, client net.Conn) {
 
 // TestAnswersDoNotWaitForWhatIsToCome: what was asked is answered while the rest of the next request is still on its way.
 func TestAnswersDoNotWaitForWhatIsToCome(t *testing.T) {
-	p := open(t, startOne(t))
-	p.done(create("/a"))
-	noNumber := wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: "/a"}}}
-	for name, asked := range map[string][]wire.Request{
-		"session reads":      {get("/a", wire.Session, false), get("/a", wire.Session, false)},
-		"linearizable reads": {get("/a", wire.Linearizable, false), get("/a", wire.Linearizable, false)},
-		"a read in turn":     {get("/a", wire.Linearizable, false), get("/a", wire.Session, false)},
-		"a ping":             {{Kind: wire.Ping}},
-		"a refusal":          {noNumber},
-		"a refusal in turn":  {get("/a", wire.Linearizable, false), noNumber},
-	} {
-		t.Run(name, func(t *testing.T) {
-			p.t = t
-			var all []byte
-			for i := range asked {
+	bubble.Test(t, func(t *testing.T) {
+		p := open(t, startOne(t))
+		p.done(create("/a"))
+		noNumber := wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: "/a"}}}
+		for name, asked := range map[string][]wire.Request{
+			"session reads":      {get("/a", wire.Session, false), get("/a", wire.Session, false)},
+			"linearizable reads": {get("/a", wire.Linearizable, false), get("/a", wire.Linearizable, false)},
+			"a read in turn":     {get("/a", wire.Linearizable, false), get("/a", wire.Session, false)},
+			"a ping":             {{Kind: wire.Ping}},
+			"a refusal":          {noNumber},
+			"a refusal in turn":  {get("/a", wire.Linearizable, false), noNumber},
+		} {
+			bubble.Step(t, name, func(t *testing.T) {
+				p.t = t
+				var all []byte
+				for i := range asked {
+					p.xid++
+					asked[i].Xid = p.xid
+					all = wire.AppendRequest(all, &asked[i])
+				}
 				p.xid++
-				asked[i].Xid = p.xid
-				all = wire.AppendRequest(all, &asked[i])
-			}
-			p.xid++
-			last := get("/a", wire.Session, false)
-			last.Xid = p.xid
-			whole := len(all)
-			all = wire.AppendRequest(all, &last)
-			p.send(all[:whole+5])
-			for range asked {
-				p.frame()
-			}
-			p.send(all[whole+5:])
-			p.want(fmt.Sprintf("%d OK", p.xid))
-		})
-	}
+				last := get("/a", wire.Session, false)
+				last.Xid = p.xid
+				whole := len(all)
+				all = wire.AppendRequest(all, &last)
+				p.send(all[:whole+5])
+				for range asked {
+					p.frame()
+				}
+				p.send(all[whole+5:])
+				p.want(fmt.Sprintf("%d OK", p.xid))
+			})
+		}
+	})
 }
 
 // TestAnswersDoNotWaitForTheLog: what stands in front of a write that finds no room in the open batch is sent while it waits.
 func TestAnswersDoNotWaitForTheLog(t *testing.T) {
-	s := startOne(t)
-	p, q := open(t, s), open(t, s)
-	s.replica.mu.Lock() // nothing is applied, as without a quorum
-	q.ask(create("/b", make([]byte, znode.MaxDataBytes)...))
-	q.ask(create("/c", make([]byte, znode.MaxDataBytes)...))
-	q.ask(create("/d", make([]byte, znode.MaxDataBytes)...))
-	eventually(t, "the open batch is full", func() bool {
-		b := openBatch(s)
-		return b.Commands.Bytes() >= proposer.BatchBytesMax
+	bubble.Test(t, func(t *testing.T) {
+		s, stall, resume := startGated(t)
+		p, q := open(t, s), open(t, s)
+		stall()
+		q.ask(create("/b", make([]byte, znode.MaxDataBytes)...))
+		q.ask(create("/c", make([]byte, znode.MaxDataBytes)...))
+		q.ask(create("/d", make([]byte, znode.MaxDataBytes)...))
+		poll.Eventually(t, "the open batch is full", func() bool {
+			b := openBatch(s)
+			return b.Commands.Bytes() >= proposer.BatchBytesMax
+		})
+		p.pipeline(0, wire.Request{Kind: wire.Ping}, set("/"))
+		p.want("1 OK")
+		resume()
+		p.want("2 OK")
 	})
-	p.pipeline(0, wire.Request{Kind: wire.Ping}, set("/"))
-	p.want("1 OK")
-	s.replica.mu.Unlock()
-	p.want("2 OK")
 }
 
 // TestGoodbyeInTheMiddleOfAFlush: what a flush has taken goes out first, all of it, also if the goodbye has woken the writer

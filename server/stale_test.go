@@ -3,6 +3,7 @@ package server
 import (
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -19,35 +20,38 @@ func openStale(t testing.TB, s *Server) *peer {
 }
 
 func TestWithoutASessionAClientCanOnlyRead(t *testing.T) {
-	s := startOne(t)
-	writer := open(t, s)
-	writer.ask(create("/a"))
-	writer.want("1 OK")
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		writer := open(t, s)
+		writer.ask(create("/a"))
+		writer.want("1 OK")
 
-	p := openStale(t, s)
-	p.ask(get("/a", wire.Session, false))                                // 1
-	p.ask(get("/none", wire.Session, false))                             // 2
-	p.ask(wire.Request{Kind: wire.List, Path: "/", Level: wire.Session}) // 3
-	p.ask(wire.Request{Kind: wire.Ping})                                 // 4
-	p.want("age", "1 OK", "age", "2 NoNode /none", "age", "3 OK", "4 OK")
-	p.ask(create("/b"))                                                                                                 // 5
-	p.ask(wire.Request{Kind: wire.CloseSession})                                                                        // 6
-	p.ask(get("/a", wire.Session, true))                                                                                // 7
-	p.ask(get("/a", wire.Linearizable, false))                                                                          // 8
-	p.ask(wire.Request{Kind: wire.Get, Path: "/a", Level: wire.AtLeast, AtLeast: 1})                                    // 9
-	p.ask(wire.Request{Kind: wire.Sync})                                                                                // 10
-	p.ask(wire.Request{Kind: wire.SetWatches, DataPaths: []string{"/a"}})                                               // 11
-	p.ask(wire.Request{Kind: wire.AddWatches, WatchList: []wire.WatchSpec{{ID: 1, Mode: wire.Persistent, Path: "/a"}}}) // 12
-	p.ask(wire.Request{Kind: wire.Ephemerals, Path: "/", Level: wire.Session})                                          // 13
-	p.want("5 BadArguments", "6 BadArguments", "7 BadArguments", "8 BadArguments", "9 BadArguments", "10 BadArguments", "11 BadArguments",
-		"12 BadArguments", "13 BadArguments")
-	p.ask(get("/a", wire.Session, false)) // 14: the connection goes on
-	p.want("age", "14 OK")
+		p := openStale(t, s)
+		p.ask(get("/a", wire.Session, false))                                // 1
+		p.ask(get("/none", wire.Session, false))                             // 2
+		p.ask(wire.Request{Kind: wire.List, Path: "/", Level: wire.Session}) // 3
+		p.ask(wire.Request{Kind: wire.Ping})                                 // 4
+		p.want("age", "1 OK", "age", "2 NoNode /none", "age", "3 OK", "4 OK")
+		p.ask(create("/b"))                                                                                                 // 5
+		p.ask(wire.Request{Kind: wire.CloseSession})                                                                        // 6
+		p.ask(get("/a", wire.Session, true))                                                                                // 7
+		p.ask(get("/a", wire.Linearizable, false))                                                                          // 8
+		p.ask(wire.Request{Kind: wire.Get, Path: "/a", Level: wire.AtLeast, AtLeast: 1})                                    // 9
+		p.ask(wire.Request{Kind: wire.Sync})                                                                                // 10
+		p.ask(wire.Request{Kind: wire.SetWatches, DataPaths: []string{"/a"}})                                               // 11
+		p.ask(wire.Request{Kind: wire.AddWatches, WatchList: []wire.WatchSpec{{ID: 1, Mode: wire.Persistent, Path: "/a"}}}) // 12
+		p.ask(wire.Request{Kind: wire.Ephemerals, Path: "/", Level: wire.Session})                                          // 13
+		p.want("5 BadArguments", "6 BadArguments", "7 BadArguments", "8 BadArguments", "9 BadArguments", "10 BadArguments", "11 BadArguments",
+			"12 BadArguments", "13 BadArguments")
+		p.ask(get("/a", wire.Session, false)) // 14: the connection goes on
+		p.want("age", "14 OK")
+	})
 }
 
 func TestStaleReadsAreTimedFromTheirArrival(t *testing.T) {
+	t.Parallel()
 	reported := make(chan measure.Operation, 1)
-	s := startOne(t, func(c *Config) { c.Traced = func(o measure.Operation) { reported <- o } })
+	s := startOne(t, overTCP(t), func(c *Config) { c.Traced = func(o measure.Operation) { reported <- o } })
 	p := openStale(t, s)
 	sent, read := measure.Now(), get("/", wire.Session, false)
 	p.send(wire.AppendTracedRequest(nil, read.Kind, 1, 0, 0, wire.AppendRequestBody(nil, &read), wire.Trace{ID: [16]byte{1}, Flags: 1}))
@@ -59,34 +63,38 @@ func TestStaleReadsAreTimedFromTheirArrival(t *testing.T) {
 
 // Long replies wait until the client has read those before them, as on other connections.
 func TestStaleReadsOfMuchDataAreAllAnswered(t *testing.T) {
-	s := startOne(t, inNoHurry)
-	writer := open(t, s)
-	writer.ask(create("/big", make([]byte, wire.DataMax)...))
-	writer.want("1 OK")
-	p := openStale(t, s)
-	const reads = 40
-	go func() {
-		for range reads {
-			p.ask(get("/big", wire.Session, false))
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		writer := open(t, s)
+		writer.ask(create("/big", make([]byte, wire.DataMax)...))
+		writer.want("1 OK")
+		p := openStale(t, s)
+		const reads = 40
+		go func() {
+			for range reads {
+				p.ask(get("/big", wire.Session, false))
+			}
+		}()
+		for i := range reads {
+			if age, reply := p.next(), p.next(); age != "age" || reply == "closed" {
+				t.Fatalf("reply %d: %s, %s", i+1, age, reply)
+			}
 		}
-	}()
-	for i := range reads {
-		if age, reply := p.next(), p.next(); age != "age" || reply == "closed" {
-			t.Fatalf("reply %d: %s, %s", i+1, age, reply)
-		}
-	}
+	})
 }
 
 // A server that is loading a snapshot has no nodes for a moment. It must not say that there are none.
 func TestAServerWithoutItsNodesAnswersNoStaleReads(t *testing.T) {
-	s := startOne(t)
-	p := openStale(t, s)
-	s.replica.mu.Lock()
-	s.replica.st.emptied = true
-	s.replica.mu.Unlock()
-	p.ask(get("/a", wire.Session, false))
-	p.want("goodbye NoQuorum", "closed")
-	s.replica.mu.Lock()
-	s.replica.st.emptied = false
-	s.replica.mu.Unlock()
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		p := openStale(t, s)
+		s.replica.mu.Lock()
+		s.replica.st.emptied = true
+		s.replica.mu.Unlock()
+		p.ask(get("/a", wire.Session, false))
+		p.want("goodbye NoQuorum", "closed")
+		s.replica.mu.Lock()
+		s.replica.st.emptied = false
+		s.replica.mu.Unlock()
+	})
 }

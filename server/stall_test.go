@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/session"
 )
@@ -28,7 +30,7 @@ func stallChecker(t *testing.T, s *Server, code health.Code) func(stalled bool) 
 	m := &monitor{backend: &b}
 	return func(stalled bool) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("%s is %t", code, stalled), func() bool {
+		poll.Eventually(t, fmt.Sprintf("%s is %t", code, stalled), func() bool {
 			m.checkStalls(time.Now())
 			_, reported := m.problems.Has(code, uint64(m.me))
 			return reported == stalled && m.ready() != stalled
@@ -37,31 +39,35 @@ func stallChecker(t *testing.T, s *Server, code health.Code) func(stalled bool) 
 }
 
 func TestStalledDiskDisconnectsClients(t *testing.T) {
-	log := new(stallingLog)
-	s := startOne(t, func(c *Config) {
-		c.OpenLog = func(cfg consensus.Config, m consensus.Machine) (_ Log, err error) {
-			log.Log, err = consensus.Open(cfg, m)
-			return log, err
-		}
+	bubble.Test(t, func(t *testing.T) {
+		log := new(stallingLog)
+		s := startOne(t, func(c *Config) {
+			c.OpenLog = func(cfg consensus.Config, m consensus.Machine) (_ Log, err error) {
+				log.Log, err = consensus.Open(cfg, m)
+				return log, err
+			}
+		})
+		p, await := open(t, s), stallChecker(t, s, health.DiskStalled)
+		log.stalled.Store(true)
+		p.want("goodbye NoLease", "closed")
+		await(true)
+		log.stalled.Store(false)
+		await(false)
+		open(t, s).done(create("/a"))
 	})
-	p, await := open(t, s), stallChecker(t, s, health.DiskStalled)
-	log.stalled.Store(true)
-	p.want("goodbye NoLease", "closed")
-	await(true)
-	log.stalled.Store(false)
-	await(false)
-	open(t, s).done(create("/a"))
 }
 
 func TestStalledCommitsClearReadiness(t *testing.T) {
-	s, _, slow := startSlow(t)
-	p, await := open(t, s), stallChecker(t, s, health.CommitsStalled)
-	<-slow.gate
-	p.ask(create("/a"))
-	await(true)
-	slow.gate <- struct{}{}
-	p.want("1 OK")
-	await(false)
+	bubble.Test(t, func(t *testing.T) {
+		s, _, slow := startSlow(t)
+		p, await := open(t, s), stallChecker(t, s, health.CommitsStalled)
+		<-slow.gate
+		p.ask(create("/a"))
+		await(true)
+		slow.gate <- struct{}{}
+		p.want("1 OK")
+		await(false)
+	})
 }
 
 // sluggishLog reports slow commits.

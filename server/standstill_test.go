@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -79,29 +80,30 @@ func TestAllComeBackInTheirTurn(t *testing.T) {
 // TestNoSessionExpiresWhileItsServerIsBusyWithOthers: a server starts anew and takes five times as long as the sessions' timeout to
 // attach them all. None expires before it is its turn.
 func TestNoSessionExpiresWhileItsServerIsBusyWithOthers(t *testing.T) {
-	const sessions, perLook, timeoutMS = 300, 15, 2_000
-	dir, clock := t.TempDir(), newHandClock()
-	raftAddr := freeAddr(t)
-	manual := func(c *Config) { c.Clock, c.RaftAddr = clock, raftAddr }
-	first := startIn(t, dir, manual)
-	var opened []wire.Welcome
-	for range sessions {
-		p := connect(t, first)
-		opened = append(opened, p.hello(wire.Hello{TimeoutMS: timeoutMS, Attempt: 1}))
-		p.socket.Close()
-	}
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	second := startIn(t, dir, manual)
-	for i, w := range opened {
-		if i%perLook == 0 {
-			clock.pass(lookMS * time.Millisecond)
+	bubble.Test(t, func(t *testing.T) {
+		const sessions, perLook, timeoutMS = 300, 15, 2_000
+		dir, clock := t.TempDir(), newHandClock()
+		manual := func(c *Config) { c.Clock = clock }
+		first := startIn(t, dir, manual)
+		var opened []wire.Welcome
+		for range sessions {
+			p := connect(t, first)
+			opened = append(opened, p.hello(wire.Hello{TimeoutMS: timeoutMS, Attempt: 1}))
+			p.socket.Close()
 		}
-		p := connect(t, second)
-		if w := p.hello(wire.Hello{SessionID: w.SessionID, Password: w.Password, Attempt: 2}); w.Code != wire.CodeOK {
-			t.Fatalf("session %d of %d, %d ms after the start: %s: %s", i+1, sessions, i/perLook*lookMS, w.Code.Name(), w.Detail)
+		if err := first.Close(); err != nil {
+			t.Fatal(err)
 		}
-		p.socket.Close()
-	}
+		second := startIn(t, dir, manual)
+		for i, w := range opened {
+			if i%perLook == 0 {
+				clock.pass(lookMS * time.Millisecond)
+			}
+			p := connect(t, second)
+			if w := p.hello(wire.Hello{SessionID: w.SessionID, Password: w.Password, Attempt: 2}); w.Code != wire.CodeOK {
+				t.Fatalf("session %d of %d, %d ms after the start: %s: %s", i+1, sessions, i/perLook*lookMS, w.Code.Name(), w.Detail)
+			}
+			p.socket.Close()
+		}
+	})
 }

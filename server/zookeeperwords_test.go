@@ -2,20 +2,17 @@ package server
 
 import (
 	"io"
-	"net"
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // word returns the answer to a four-letter word.
 func word(t *testing.T, s *Server, word string) string {
 	t.Helper()
-	socket, err := net.Dial("tcp", s.ZooKeeperAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
+	socket := dial(t, s, s.ZooKeeperAddr())
 	defer socket.Close()
 	if _, err := io.WriteString(socket, word); err != nil {
 		t.Fatal(err)
@@ -28,25 +25,27 @@ func word(t *testing.T, s *Server, word string) string {
 }
 
 func TestWordsTellWhatTheServerDoes(t *testing.T) {
-	s := startZooKeeper(t, func(c *Config) { c.ZooKeeperWords = []string{"*"} })
-	c := openJute(t, s)
-	do(t, c, jute.Request{Op: jute.OpCreate, Path: "/e", Mode: 1, ACL: openToAll}, jute.CodeOK)
-	do(t, c, jute.Request{Op: jute.OpExists, Path: "/e", Watch: true}, jute.CodeOK)
-	for w, lines := range map[string][]string{
-		"srvr": {", built on 01/01/1970 00:00 UTC", "Connections: ", "Mode: standalone", "Node count: 5"},
-		"stat": {" /127.0.0.1:", "Mode: standalone"},
-		"cons": {"(queued=0,recved=2,sent=2,sid=0x", ",to=10000,"},
-		"mntr": {"zk_server_state\tstandalone", "zk_ephemerals_count\t1", "zk_watch_count\t1", "zk_znode_count\t5"},
-		"wchs": {"1 connections watching 1 paths"},
-		"conf": {"minSessionTimeout=4000", "tickTime=2000", "serverId=1"},
-		"envi": {"zookeeper.version=3.9.5-"},
-		"dirs": {"datadir_size: "},
-	} {
-		answer := word(t, s, w)
-		for _, line := range lines {
-			if !strings.Contains(answer, line) {
-				t.Errorf("%s has no %q:\n%s", w, line, answer)
+	bubble.Test(t, func(t *testing.T) {
+		s := startZooKeeper(t, func(c *Config) { c.ZooKeeperWords = []string{"*"} })
+		c := openJute(t, s)
+		do(t, c, jute.Request{Op: jute.OpCreate, Path: "/e", Mode: 1, ACL: openToAll}, jute.CodeOK)
+		do(t, c, jute.Request{Op: jute.OpExists, Path: "/e", Watch: true}, jute.CodeOK)
+		for w, lines := range map[string][]string{
+			"srvr": {", built on 01/01/1970 00:00 UTC", "Connections: ", "Mode: standalone", "Node count: 5"},
+			"stat": {" /127.0.0.1:", "Mode: standalone"},
+			"cons": {"(queued=0,recved=2,sent=2,sid=0x", ",to=10000,"},
+			"mntr": {"zk_server_state\tstandalone", "zk_ephemerals_count\t1", "zk_watch_count\t1", "zk_znode_count\t5"},
+			"wchs": {"1 connections watching 1 paths"},
+			"conf": {"minSessionTimeout=4000", "tickTime=2000", "serverId=1"},
+			"envi": {"zookeeper.version=3.9.5-"},
+			"dirs": {"datadir_size: "},
+		} {
+			answer := word(t, s, w)
+			for _, line := range lines {
+				if !strings.Contains(answer, line) {
+					t.Errorf("%s has no %q:\n%s", w, line, answer)
+				}
 			}
 		}
-	}
+	})
 }

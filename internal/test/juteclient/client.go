@@ -2,6 +2,7 @@ package juteclient
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"time"
@@ -22,6 +23,9 @@ type Client struct {
 	ReadOnly bool          // request read-only mode
 	LastZxid znode.Zxid    // the newest that an answer had
 
+	// Dial opens connections (default TCP).
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
 	// Notified has the notifications that came before the newest answer.
 	Notified []jute.Notification
 
@@ -40,7 +44,11 @@ type Reply struct {
 // Connect attaches the session of c to the server at addr, or opens one if c has none, and returns what the server has answered. The
 // previous connection stays open: see Cut.
 func (c *Client) Connect(addr string) (jute.ConnectResponse, error) {
-	socket, err := net.Dial("tcp", addr)
+	dial := c.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	socket, err := dial(context.Background(), "tcp", addr)
 	if err != nil {
 		return jute.ConnectResponse{}, err
 	}
