@@ -47,7 +47,7 @@ func TestSmoke(t *testing.T) {
 	if err := cluster.WaitReady(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
-	cox("durable\n", "get", "/smoke")
+	cox("durable", "get", "/smoke")
 }
 
 // TestBuildRecordsSources reads the log from which go test computes its cache key.
