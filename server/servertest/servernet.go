@@ -100,6 +100,8 @@ func (n *serverNet) await(ctx context.Context, w way, by time.Time, closed <-cha
 			return syscall.ECONNREFUSED
 		case open:
 			return nil
+		case n.memory != nil: // the transport dials under a mutex, and waiting for one stops virtual time
+			return syscall.EHOSTUNREACH
 		}
 		if deadline == nil && !by.IsZero() {
 			timer := time.NewTimer(time.Until(by))
