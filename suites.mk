@@ -52,7 +52,7 @@ watches: ## check WATCHES=100000 watches while leaders are killed and connection
 	$(GO) test ./server/process -run 'TestWatch|TestGap' -v -timeout 30m -args -watches.count $(WATCHES)
 
 schedules: ## run SCHEDULES=1000 random fault schedules
-	$(GO) test ./server/servertest -run 'TestSchedules$$' -v -timeout 60m -args -schedules $(SCHEDULES)
+	$(GO) test ./internal/test/workload -run 'TestSchedules$$' -v -timeout 60m -args -schedules $(SCHEDULES)
 
 reconnects: ## reconnect one client RECONNECTS=10000 times and check for leaks
 	$(GO) test ./server/servertest -run 'TestReconnects$$' -v -timeout 60m -args -reconnects $(RECONNECTS)

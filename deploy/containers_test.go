@@ -24,6 +24,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
 // image is what the Dockerfile says of it.
@@ -132,18 +133,9 @@ func (c *container) stop(t *testing.T) {
 // until waits until a probe succeeds.
 func until(ctx context.Context, t *testing.T, probe func() error) {
 	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := probe()
-		if err == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatal(err)
-		}
+	var err error
+	if poll.Wait(ctx, func() bool { err = probe(); return err == nil }) != nil {
+		t.Fatal(err)
 	}
 }
 

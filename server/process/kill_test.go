@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -125,17 +126,8 @@ func writers(t *testing.T, ctx context.Context, c *client.Client, cluster *proce
 // acknowledged waits until the writers have been acknowledged n writes.
 func acknowledged(t *testing.T, ctx context.Context, w *process.Writers, n int64) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for {
-		if w.Acknowledged() >= n {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("only %d writes were acknowledged: %v", w.Acknowledged(), w.Stop(context.WithoutCancel(ctx)))
-		case <-tick.C:
-		}
+	if poll.Wait(ctx, func() bool { return w.Acknowledged() >= n }) != nil {
+		t.Fatalf("only %d writes were acknowledged: %v", w.Acknowledged(), w.Stop(context.WithoutCancel(ctx)))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/process"
 )
@@ -55,14 +56,8 @@ func refused(t *testing.T, want int, says string, args ...string) {
 // logSays waits until server i's log says something.
 func logSays(t *testing.T, ctx context.Context, cluster *process.Cluster, i int, what string) {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !strings.Contains(cluster.LogTail(i), what) {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("server %d does not say %q: %s", i+1, what, cluster.LogTail(i))
-		}
+	if poll.Wait(ctx, func() bool { return strings.Contains(cluster.LogTail(i), what) }) != nil {
+		t.Fatalf("server %d does not say %q: %s", i+1, what, cluster.LogTail(i))
 	}
 }
 

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,7 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -28,17 +26,9 @@ const (
 // residentMax returns the most resident memory that server i has had since its start.
 func residentMax(t *testing.T, cluster *process.Cluster, i int) uint64 {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cluster.PID(i)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, peak, _ := strings.Cut(string(status), "VmHWM:")
-	peak, _, _ = strings.Cut(peak, "\n")
-	size, err := usertext.Size(strings.TrimSpace(peak))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return size
+	peak, err := resident.PeakBytes(cluster.PID(i))
+	require(t, err)
+	return uint64(peak)
 }
 
 // fill creates nodes below root until the cluster refuses more, or there are most, and returns how many it has created.

@@ -63,7 +63,7 @@ func BenchmarkNoisyNeighbour(b *testing.B) {
 	}
 }
 
-func require(b *testing.B, err error) {
+func require(b testing.TB, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)

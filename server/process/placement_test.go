@@ -2,10 +2,12 @@ package process_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -23,12 +25,11 @@ func TestPreferredLeaderReturnsAfterRestart(t *testing.T) {
 	defer cluster.Close()
 	awaitLeader := func(want int, err error) {
 		t.Helper()
-		for got := -1; err == nil && got != want; got, err = cluster.Leader(ctx) {
-			time.Sleep(50 * time.Millisecond) // the polling interval
-		}
-		if err != nil {
-			t.Fatalf("waiting for server %d to lead: %v", want+1, err)
-		}
+		require(t, err)
+		poll.Until(ctx, t, fmt.Sprintf("server %d to lead", want+1), func() bool {
+			got, err := cluster.Leader(ctx)
+			return err == nil && got == want
+		})
 	}
 	awaitLeader(1, cluster.Kill(2))
 	awaitLeader(2, cluster.Run(2))

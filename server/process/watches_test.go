@@ -4,101 +4,112 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"math"
 	"math/rand/v2"
+	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/tap"
+	"github.com/coxswain-io/coxswain/internal/test/workload"
+	"github.com/coxswain-io/coxswain/server/process"
 )
 
 var (
 	watchesCount = flag.Int("watches.count", 5_000, "how many watches TestWatches sets")
-	watchesSeed  = flag.Uint64("watches.seed", 0, "of the tests of watches; 0: any")
+	watchesSeed  = flag.Uint64("watches.seed", 1, "seed of its first round")
 )
 
-func seed() uint64 {
-	if *watchesSeed != 0 {
-		return *watchesSeed
-	}
-	return rand.Uint64()
-}
-
-// beforeFirstSnapshot is a number of changes that fit into fewer log entries than servers keep before they take a snapshot,
-// 20,000, with all that is not a change.
+// beforeFirstSnapshot is a number of operations that take fewer log entries than the 20,000 after
+// which a server takes a snapshot.
 const beforeFirstSnapshot = 15_000
 
-// TestWatches sets watches of all kinds while leaders are killed, servers pause, connections break in every way, sessions die,
-// and trees change in many ways. What each of them tells is compared with all that has happened: nothing may be missed, told
-// twice, out of order, behind a reply that shows it, or for nothing (W-9, W-13).
+// TestWatches sets watches of all kinds while leaders are killed, servers pause, sessions end and
+// connections break inside frames. No event may be missing, repeated, out of order or invented, or
+// follow a response that shows its change.
 func TestWatches(t *testing.T) {
 	count := *watchesCount
 	if testing.Short() {
 		count = min(count, 1_000)
 	}
-	trial := &trial{
-		cluster: start(t, 3), root: "/watches", watches: count, seed: seed(), bug: none, faults: true,
-		areas: 4, observers: 5, watchers: min(60+count/500, 200), streams: 8, pause: 8 * time.Millisecond,
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute+time.Duration(count)*20*time.Millisecond)
-	defer cancel()
-	t.Logf("seed %d", trial.seed)
-	v, err := trial.run(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	trial.report(t, v)
-	if len(v.violations) > 0 {
-		t.Errorf("%d violations", len(v.violations))
-	}
-	// The history of a server that was killed begins with its newest snapshot, of which a long run takes some: a watch that
-	// comes to it from before that is told a gap, whose bounds are checked like everything else. Without one there is none.
-	if v.gaps > 0 && v.changes < beforeFirstSnapshot {
-		t.Errorf("%d gaps, although no server can have taken a snapshot", v.gaps)
-	}
-}
-
-// TestWatchCheckerIsNotBlind plants four wrongs between the server and its clients, each of which the checker must find and
-// call by its name. Without them it finds nothing.
-func TestWatchCheckerIsNotBlind(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the checker's own test runs where all tests run in their normal size")
-	}
 	cluster := start(t, 3)
-	for bug, finds := range map[bug][]fault{
-		none:    nil,
-		swallow: {missed},
-		double:  {doubled},
-		swap:    {disordered},
-		hold:    {late},
-	} {
-		t.Run(string(bug), func(t *testing.T) {
-			trial := &trial{
-				cluster: cluster, root: "/" + string(bug), watches: 600, seed: seed(), bug: bug,
-				areas: 3, observers: 3, watchers: 60, streams: 4, pause: 4 * time.Millisecond,
+	watches, operations := 0, 0
+	for seed := *watchesSeed; watches < count; seed++ {
+		monitor := tap.NewMonitor(seed, 300)
+		h, err := watchUnderFaults(t.Context(), cluster, seed, monitor)
+		report := history.CheckHistory(h, 5*time.Second)
+		t.Logf("-watches.seed %d: %d watches, %v; %v", seed, len(h.Streams), monitor, report)
+		if err := errors.Join(err, monitor.Err(), report.Err()); err != nil {
+			t.Fatal(err)
+		}
+		watches, operations = watches+len(h.Streams), operations+len(h.Operations)
+		for _, s := range h.Streams {
+			// A restarted server's history begins at its snapshot. Nothing else justifies a gap here.
+			if operations < beforeFirstSnapshot && slices.ContainsFunc(s.Told, func(e history.Told) bool { return e.Event.Type == client.EventGap }) {
+				t.Errorf("%v has a gap before the first snapshot", &s)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			v, err := trial.run(ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
-			trial.report(t, v)
-			if bug == none && (len(v.violations) > 0 || v.bugs > 0) || bug != none && v.bugs == 0 {
-				t.Errorf("%d violations, %d bugs", len(v.violations), v.bugs)
-			}
-			for _, kind := range finds {
-				if v.count(kind) == 0 {
-					t.Errorf("%d bugs, and nothing is said to be %s", v.bugs, kind)
-				}
-			}
-		})
+		}
 	}
 }
 
-// TestGapIsExact keeps a client away while more happens than the servers remember, and while they are killed and started again:
-// its persistent watches are told exactly what is missing, and everything after it.
+// watchUnderFaults runs one round of the workload. Three seeds in four favour one-shot watches.
+func watchUnderFaults(ctx context.Context, cluster *process.Cluster, seed uint64, monitor *tap.Monitor) (*history.History, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	working, stop := context.WithCancel(ctx)
+	defer stop()
+	var faults sync.WaitGroup
+	var faultErr error
+	faults.Go(func() {
+		for random := rand.New(rand.NewPCG(seed, 0)); faultErr == nil && sleep.For(working, upTo(random, time.Second)) == nil; {
+			faultErr = killOrPause(ctx, cluster, random)
+		}
+	})
+	calm := func() { stop(); faults.Wait() }
+	began := time.Now()
+	h, err := workload.Run(ctx, workload.Config{
+		Seed: seed, Clients: 10, Operations: 3000, Watchful: seed%4 != 2, Settle: true, Calm: calm,
+		Think: 5 * time.Millisecond, Timeout: 4 * time.Second,
+		Now: func() int64 { return int64(time.Since(began)) },
+		Dial: func(ctx context.Context, _ int, cfg client.Config) (*client.Client, error) {
+			cfg.Servers = cluster.Addrs()
+			cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+				if err != nil {
+					return nil, err
+				}
+				return monitor.Wrap(conn), nil
+			}
+			return client.Dial(ctx, cfg)
+		},
+	})
+	calm()
+	return h, errors.Join(err, faultErr, ctx.Err())
+}
+
+// killOrPause restarts the leader or, one time in four, suspends any server for a while.
+func killOrPause(ctx context.Context, cluster *process.Cluster, random *rand.Rand) error {
+	if random.IntN(4) == 0 {
+		i := random.IntN(cluster.Len())
+		return errors.Join(cluster.Pause(i), sleep.For(ctx, upTo(random, 2*time.Second)), cluster.Resume(i))
+	}
+	i, err := cluster.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	return errors.Join(cluster.Kill(i), sleep.For(ctx, upTo(random, time.Second/2)), cluster.Run(i), cluster.WaitReady(ctx, i))
+}
+
+func upTo(random *rand.Rand, d time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(d)))
+}
+
+// TestGapIsExact disconnects a client while more changes than the servers retain, and restarts
+// them. Each persistent watch must report exactly what it missed, and every later change.
 func TestGapIsExact(t *testing.T) {
 	if testing.Short() {
 		t.Skip("overflows the 64 MiB history of three servers")
@@ -106,81 +117,104 @@ func TestGapIsExact(t *testing.T) {
 	cluster := start(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	var h history
 	c := dial(t, cluster.Addrs()...)
-	for _, path := range []string{"/gap", "/gap/node", "/gap/quiet"} {
-		if err := h.create(ctx, c, path, nil); err != nil {
-			t.Fatal(err)
+	_, err := c.Multi(ctx, client.CreateOp("/gap", nil), client.CreateOp("/gap/node", nil), client.CreateOp("/gap/quiet", nil))
+	require(t, err)
+
+	var link struct {
+		sync.Mutex
+		down  bool
+		conns []net.Conn
+	}
+	observer, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs(), SessionTimeout: time.Minute,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			link.Lock()
+			defer link.Unlock()
+			if link.down {
+				return nil, errors.New("the link is down")
+			}
+			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+			if err == nil {
+				link.conns = append(link.conns, conn)
+			}
+			return conn, err
+		}})
+	require(t, err)
+	setDown := func(down bool) {
+		link.Lock()
+		defer link.Unlock()
+		for link.down = down; len(link.conns) > 0; link.conns = link.conns[1:] {
+			_ = link.conns[0].Close()
 		}
 	}
-	write := func(n, size int) {
-		t.Helper()
-		data := make([]byte, size)
+	view, err := observer.Chroot("/gap")
+	require(t, err)
+	watch := func(c *client.Client, path string, options ...client.WatchOption) *client.PersistentWatch {
+		w, err := c.AddWatch(ctx, path, options...)
+		require(t, err)
+		return w
+	}
+	busy := map[*client.PersistentWatch]string{
+		watch(observer, "/gap", client.Recursive(), client.WithNode()): "/gap/node",
+		watch(observer, "/gap/node", client.WithNodeStat()):            "/gap/node",
+		watch(view, "/node", client.Recursive()):                       "/node",
+	}
+	quiet := watch(observer, "/gap/quiet")
+	write := func(n, size int) (zxids []client.Zxid) {
 		for range n {
-			stat, err := c.Set(ctx, "/gap/node", data)
-			if err != nil {
-				t.Fatal(err)
-			}
-			h.add(stat.Mzxid, fact{kind: client.EventDataChanged, path: "/gap/node", stat: &stat, data: data})
+			stat, err := c.Set(ctx, "/gap/node", make([]byte, size))
+			require(t, err)
+			zxids = append(zxids, stat.Mzxid)
 		}
+		return zxids
 	}
-	o := &observer{line: newLine(seed(), none), patience: 100 * time.Millisecond}
-	var err error
-	cfg := client.Config{Servers: cluster.Addrs(), SessionTimeout: time.Minute, DialContext: o.line.dial}
-	if o.c, err = client.Dial(ctx, cfg); err != nil {
-		t.Fatal(err)
-	}
-	streams := []*stream{
-		{scope: ofTree, path: "/gap", data: true}, {scope: ofNode, path: "/gap/node", stats: true}, {scope: ofNode, path: "/gap/quiet"},
-		{scope: ofTree, path: "/gap/node", root: "/gap"},
-	}
-	var following sync.WaitGroup
-	var last client.Zxid
-	final := make(chan struct{})
-	since := c.LastZxid()
-	for i, s := range streams {
-		following.Go(func() {
-			if _, err := o.follow(ctx, rand.New(rand.NewPCG(0, uint64(i))), s, since, math.MaxInt, final, &last); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	write(5, 10)
-	if err := o.c.Sync(ctx); err != nil {
-		t.Fatal(err)
-	}
-	o.line.silence(true)
-	write(30, 1<<20)
+
+	before := write(5, 10)
+	require(t, observer.Sync(ctx))
+	setDown(true)
+	missed := write(30, 1<<20)
 	for i := range cluster.Len() {
-		if err := errors.Join(cluster.Kill(i), cluster.Run(i), cluster.WaitReady(ctx, i)); err != nil {
-			t.Fatal(err)
+		require(t, errors.Join(cluster.Kill(i), cluster.Run(i), cluster.WaitReady(ctx, i)))
+	}
+	missed = append(missed, write(40, 1<<20)...)
+	setDown(false)
+	require(t, observer.Sync(ctx))
+	after := write(5, 10)
+
+	next := func(w *client.PersistentWatch) client.Event {
+		select {
+		case e := <-w.C():
+			return e
+		case <-ctx.Done():
+			t.Fatal("an event is missing")
+			return client.Event{}
 		}
 	}
-	write(40, 1<<20)
-	o.line.silence(false)
-	if err := o.c.Sync(ctx); err != nil {
-		t.Fatal(err)
-	}
-	write(5, 10)
-	last = c.LastZxid()
-	close(final)
-	following.Wait()
-	h.sort()
-	for _, s := range streams {
-		bad, gaps := h.judgeStream(s)
-		for _, one := range bad {
-			t.Errorf("%s: %s", one.fault, one.text)
-		}
-		if gaps != 1 {
-			t.Errorf("the %v watch on %s was told %d gaps, not 1", s.scope, s.path, gaps)
-		}
-		if n := len(s.events); s.path == "/gap/node" && (n < 6 || s.events[n-6].Type != client.EventGap) {
-			t.Errorf("the %v watch on %s was not told a gap and five events at last, but %v", s.scope, s.path, s.events)
+	wantChanges := func(w *client.PersistentWatch, zxids []client.Zxid) {
+		for _, zxid := range zxids {
+			if e := next(w); e.Type != client.EventDataChanged || e.Zxid != zxid || e.Path != busy[w] {
+				t.Fatalf("got %v %s at %v, want the change of %s at %v", e.Type, e.Path, e.Zxid, busy[w], zxid)
+			}
 		}
 	}
-	for _, c := range []*client.Client{c, o.c} {
-		if err := c.Close(ctx); err != nil {
-			t.Error(err)
+	wantGap := func(w *client.PersistentWatch) {
+		e := next(w)
+		if e.Type != client.EventGap || e.From >= missed[0] || e.Zxid < missed[len(missed)-1] || e.Zxid >= after[0] ||
+			w != quiet && e.From+1 < before[len(before)-1] {
+			t.Fatalf("got %v from %v to %v, want a gap that covers %v to %v", e.Type, e.From, e.Zxid, missed[0], missed[len(missed)-1])
 		}
 	}
+	for w := range busy {
+		wantChanges(w, before)
+		wantGap(w)
+		wantChanges(w, after)
+	}
+	wantGap(quiet)
+	require(t, observer.Sync(ctx))
+	for w := range busy {
+		if len(w.C())+len(quiet.C()) > 0 {
+			t.Error("there are more events than changes")
+		}
+	}
+	require(t, errors.Join(c.Close(ctx), observer.Close(ctx)))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/tap"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -117,12 +119,18 @@ func TestLargeParent(t *testing.T) {
 
 // measured stores the size of the largest frame that a client gets.
 func measured(largest *atomic.Int64) func(*client.Config) {
-	return tapped(func() (up, down frames) {
-		return asItIs, func(body []byte) []byte {
-			largest.Store(max(largest.Load(), int64(len(body))))
-			return asItIs(body)
+	return func(config *client.Config) {
+		config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return tap.Wrap(conn, tap.Pass, func(body []byte) []byte {
+				largest.Store(max(largest.Load(), int64(len(body))))
+				return tap.Pass(body)
+			}), nil
 		}
-	})
+	}
 }
 
 // TestPagesOfLargeValues: a page of data is a frame of bounded size also when the largest values that there are come behind

@@ -3,10 +3,9 @@ package chaos
 import (
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -50,19 +49,9 @@ func (p *Processes) measure(c *process.Cluster) {
 
 // measure reads the resident memory and the open descriptors of a process.
 func measure(pid int) (sample, bool) {
-	s := sample{at: time.Now()}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return s, false
-	}
-	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
-			s.rss, _ = strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
-		}
-	}
+	rss, rssErr := resident.Bytes(pid)
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
-	s.open = len(open)
-	return s, err == nil && s.rss > 0
+	return sample{at: time.Now(), rss: rss >> 10, open: len(open)}, rssErr == nil && err == nil
 }
 
 // Slope is the mean growth in KiB per hour of a process that is not restarted.

@@ -75,6 +75,4 @@ const (
 	diskSetters = 8
 	// setterTimeout outlives every silence that is allowed.
 	setterTimeout = 30 * time.Second
-	// refusedPause is before a write that was refused is made again.
-	refusedPause = 10 * time.Millisecond
 )

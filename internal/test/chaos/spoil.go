@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/workload"
 )
 
 // SpoilDisks spoils the disk of the leader Config.Rounds times, under load, in turn by failing fsyncs, lack of room and slowness. It
@@ -60,25 +63,39 @@ func SpoilDisks(ctx context.Context, cfg Config) (summary DiskSummary, err error
 
 // spoil makes one round; what is against the rules is the error.
 func (r *run) spoil(ctx context.Context, n int, f fault, summary *DiskSummary) error {
-	w, err := startSetters(ctx, r.site.cluster.Addrs(), fmt.Sprintf("/disk-%d", n+1), diskSetters)
-	if err != nil {
+	var clients []*client.Client
+	closeClients := func() (err error) {
+		for _, c := range clients {
+			err = errors.Join(err, c.Close(ctx))
+		}
 		return err
 	}
+	for range diskSetters {
+		c, err := client.Dial(ctx, client.Config{Servers: r.site.cluster.Addrs(), Name: "setter", SessionTimeout: setterTimeout})
+		if err != nil {
+			return errors.Join(err, closeClients())
+		}
+		clients = append(clients, c)
+	}
+	w := &workload.Writers{AllowNoSpace: true}
+	if err := w.Start(ctx, fmt.Sprintf("/disk-%d/", n+1), clients); err != nil {
+		return errors.Join(err, closeClients())
+	}
 	told, failed := f.begin(ctx)
-	w.silence()
+	early := w.Take()
 	if failed == nil {
 		failed = pass(ctx, diskHold)
 	}
-	answers, silence := w.silence()
+	sample := w.Take()
+	answers, silence, refused := sample.Written, sample.Silence, early.Refused+sample.Refused
 	down := len(r.site.downs())
-	refused := w.refusals()
 	failed = errors.Join(failed, f.end(ctx), r.site.heal())
 	at := time.Now()
 	found := append(slices.Clone(r.site.found), r.site.ended()...)
 	if failed == nil {
 		found = append(found, r.serves(ctx, at)...)
 	}
-	if err := w.stop(ctx); err != nil {
+	if err := errors.Join(w.Stop(), closeClients()); err != nil {
 		found = append(found, err.Error())
 	}
 	if failed != nil {

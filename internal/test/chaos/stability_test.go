@@ -4,13 +4,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/resident"
 )
 
 var binaries = flag.String("stability.bin", "../../../bin", "directory with the coxswain and cox that BenchmarkStability runs")
@@ -149,9 +148,7 @@ func (s scenario) catchUp() {
 	began := time.Now()
 	s.must(s.up(s.follower), s.awaitWritable(s.Context()))
 	s.ReportMetric(time.Since(began).Seconds(), "catchup-s")
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cluster.PID(s.leader)))
+	peak, err := resident.PeakBytes(s.cluster.PID(s.leader))
 	s.must(err)
-	kib, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
-	s.must(err)
-	s.ReportMetric(kib*1024/1e6, "leader-peak-MB")
+	s.ReportMetric(float64(peak)/1e6, "leader-peak-MB")
 }

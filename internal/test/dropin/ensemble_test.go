@@ -24,6 +24,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/wire/jute/datadir"
 )
@@ -240,13 +241,7 @@ func (j *job) awaitExit(status int, text string) {
 
 func (l *lab) await(what string, done func() bool) {
 	l.Helper()
-	ctx, cancel := context.WithTimeout(l.ctx, 3*time.Minute)
-	defer cancel()
-	for poll := time.Tick(100 * time.Millisecond); !done(); <-poll {
-		if ctx.Err() != nil {
-			l.Fatalf("timed out waiting for %s", what)
-		}
-	}
+	poll.Within(l, 3*time.Minute, what, done)
 }
 
 // show prints what an operator would type.

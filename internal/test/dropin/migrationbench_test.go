@@ -5,9 +5,7 @@ package dropin
 import (
 	"flag"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -16,6 +14,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
@@ -132,9 +131,6 @@ func (e *ensemble) writeOnce(c *juteclient.Client) {
 
 // peakMiB returns the peak resident set size, or 0 once the job has exited.
 func (j *job) peakMiB() float64 {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", j.Process.Pid))
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
-	var kib float64
-	fmt.Sscan(rest, &kib)
-	return kib / 1024
+	peak, _ := resident.PeakBytes(j.Process.Pid)
+	return float64(peak) / (1 << 20)
 }

@@ -16,7 +16,7 @@
 //	P7   the resource behind a lock admits one holder at a time, in the order of the fences
 //	P8   each transaction has its own zxid
 //	P10  sequential names are unique and increase
-//	P14  stats agree with the transactions that made them
+//	P14  stats, and the data in events, agree with the transactions that made them
 //
 // # How linearizability is decided
 //
@@ -41,5 +41,5 @@
 // It makes no calls and knows no cluster; package workload fills a history. It does not know whole-tree operations, nor options
 // that are not in [Input]. It does not check when TTL nodes are removed, because nobody records the cluster's clock, so histories
 // contain none that expire. An empty container may disappear at any time. Whether an event comes before the reads that show its
-// change cannot be decided from times that are taken outside the client; other tests check that.
+// change cannot be decided from times that are taken outside the client; package tap checks that.
 package history

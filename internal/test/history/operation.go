@@ -121,6 +121,7 @@ type Stream struct {
 	Path       string
 	Persistent bool // otherwise one-shot
 	Recursive  bool
+	WithNode   bool // events include the stat and data
 	// From is the zxid behind which it tells everything: of the read that set a one-shot watch, of the beginning of a
 	// persistent one (0: from its first event on, not known better).
 	From client.Zxid

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -19,10 +20,16 @@ func CheckStreams(h *History) []Violation {
 // checkStreams also counts the events, and those that were only checked to be possible.
 func checkStreams(h *History, b *book) (violations []Violation, told, unproven int) {
 	facts := map[client.Zxid][]Change{} // what was told of transactions that are not in the book
+	writes := map[client.Zxid]*Operation{}
+	for i := range h.Operations {
+		if op := &h.Operations[i]; op.Out.Fate == Applied && (op.In.Kind == Create || op.In.Kind == Set) {
+			writes[op.Out.Zxid] = op
+		}
+	}
 	var readings []*reading
 	for i := range h.Streams {
 		s := &h.Streams[i]
-		r := &reading{s: s, b: b, facts: facts}
+		r := &reading{s: s, b: b, facts: facts, writes: writes}
 		if s.Persistent {
 			r.persistent()
 			readings = append(readings, r)
@@ -65,9 +72,10 @@ type gap struct{ from, upto client.Zxid }
 
 // reading is one stream being checked.
 type reading struct {
-	s     *Stream
-	b     *book
-	facts map[client.Zxid][]Change
+	s      *Stream
+	b      *book
+	facts  map[client.Zxid][]Change
+	writes map[client.Zxid]*Operation // acknowledged creates and sets outside transactions
 
 	from       client.Zxid // behind which it tells everything
 	known      bool        // from is
@@ -176,9 +184,12 @@ func (r *reading) collect() {
 
 // place checks that an event is one of this watch at all, and that what it brings of the node is of its transaction.
 func (r *reading) place(at int64, e *client.Event) {
+	write := r.writes[e.Zxid]
 	switch {
 	case !within(e.Path, r.s.Path), !r.s.Recursive && e.Path != r.s.Path, r.s.Recursive && e.Type == client.EventChildrenChanged:
 		r.violated("P6p", at, "%v %s at %v does not belong here", e.Type, e.Path, e.Zxid)
+	case r.s.WithNode && write != nil && e.Type != client.EventChildrenChanged && (e.Stat != write.Out.Stat || !bytes.Equal(e.Data, write.In.Data)):
+		r.violated("P14", at, "%v %s at %v has data %q and stat %+v, unlike %v", e.Type, e.Path, e.Zxid, e.Data, e.Stat, write)
 	case e.Stat.Czxid == 0:
 	case e.Stat.Mzxid != e.Zxid, e.Type == client.EventCreated && (e.Stat.Czxid != e.Zxid || e.Stat.Version != 0):
 		r.violated("P14", at, "%v %s at %v brings the stat %+v", e.Type, e.Path, e.Zxid, e.Stat)

@@ -294,6 +294,13 @@ func TestBadHistories(t *testing.T) {
 		{"event of another path", "P6p", func(s *story) {
 			s.watch(Stream{Path: "/a", Persistent: true, From: 4, Upto: 6}, event5, event6, event7)
 		}},
+		{"event with other data", "P14", func(s *story) {
+			e := client.Event{Zxid: 6, Type: client.EventDataChanged, Path: "/a", Stat: second, Data: []byte("0")}
+			s.watch(Stream{Path: "/a", Persistent: true, WithNode: true, From: 5, Upto: 6}, e)
+		}},
+		{"gap over delivered events", "P6d", func(s *story) {
+			s.watch(whole, event5, event6, event7, client.Event{Type: client.EventGap, From: 4, Zxid: 7, Path: "/"})
+		}},
 		{"gap that hides too little", "P6a", func(s *story) {
 			s.watch(whole, client.Event{Type: client.EventGap, From: 5, Zxid: 6, Path: "/"}, event7)
 		}},

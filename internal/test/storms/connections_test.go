@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
 // connectionBytes is what a connection may cost a server: 30 kB at rest, and half of it once more until it is collected.
@@ -28,7 +30,7 @@ func TestConnectionStorm(t *testing.T) {
 	if err := some(crowd.errs); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "all are answered, and counted", func() bool {
+	poll.Within(t, patience, "all are answered, and counted", func() bool {
 		left, err := crowd.each((*guest).answered)
 		if err != nil {
 			t.Fatal(err)
@@ -40,6 +42,6 @@ func TestConnectionStorm(t *testing.T) {
 	s.goOn()
 	s.judge()
 	crowd.leave()
-	eventually(t, "the places are free", func() bool { return c.connections() <= steadyClients })
+	poll.Within(t, patience, "the places are free", func() bool { return c.connections() <= steadyClients })
 	c.agreed()
 }

@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -150,8 +152,8 @@ func TestNoDescriptorAtAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended := false
-	eventually(t, "it has ended, or is as the others", func() bool {
-		if _, err := residentBytes(c.PID(victim)); err != nil {
+	poll.Within(t, patience, "it has ended, or is as the others", func() bool {
+		if _, err := resident.Bytes(c.PID(victim)); err != nil {
 			ended = true
 			return true
 		}

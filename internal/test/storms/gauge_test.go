@@ -5,31 +5,17 @@ package storms
 import (
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/resident"
 )
 
 const (
 	kib = 1 << 10
 	mib = 1 << 20
 )
-
-// residentBytes is how much memory a process has.
-func residentBytes(pid int) (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, rest, found := strings.Cut(string(text), "VmRSS:")
-	var n int64
-	if !found {
-		return 0, fmt.Errorf("process %d has no memory: it has ended", pid)
-	}
-	_, err = fmt.Sscanf(rest, "%d kB", &n)
-	return n * kib, err
-}
 
 // descriptors is how many files a process has open.
 func descriptors(t *testing.T, pid int) int {
@@ -57,7 +43,7 @@ func (c *cluster) watchMemory() *memory {
 	c.t.Helper()
 	m := &memory{c: c, before: make([]int64, c.Len()), peak: make([]int64, c.Len()), stop: make(chan struct{})}
 	for i := range c.Len() {
-		n, err := residentBytes(c.PID(i))
+		n, err := resident.Bytes(c.PID(i))
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -81,7 +67,7 @@ func (c *cluster) watchMemory() *memory {
 
 func (m *memory) look() {
 	for i := range m.before {
-		if n, err := residentBytes(m.c.PID(i)); err == nil {
+		if n, err := resident.Bytes(m.c.PID(i)); err == nil {
 			m.mu.Lock()
 			m.peak[i] = max(m.peak[i], n)
 			m.mu.Unlock()
@@ -104,7 +90,7 @@ func (m *memory) within(allowed int64, why string) {
 	m.look()
 	m.end()
 	for i := range m.before {
-		now, err := residentBytes(m.c.PID(i))
+		now, err := resident.Bytes(m.c.PID(i))
 		if err != nil {
 			m.c.t.Errorf("server %d: %v: %s", i+1, err, m.c.LogTail(i))
 			continue

@@ -97,22 +97,6 @@ func dial(t *testing.T, addrs ...string) *client.Client {
 	return c
 }
 
-// eventually waits until ready, and fails the test if that takes too long.
-func eventually(t *testing.T, what string, ready func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !ready() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("%s: not after %v", what, patience)
-		}
-	}
-}
-
 // pass waits until some time has passed in which a storm goes on.
 func pass(t *testing.T, d time.Duration) {
 	t.Helper()

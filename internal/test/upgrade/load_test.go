@@ -5,14 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/workload"
 	"github.com/coxswain-io/coxswain/recipes"
 )
+
+const nodePrefix = "/upgrade/node-"
 
 // user is a client that must not notice an upgrade. It writes to a node and checks each answer. Its session, lock, ephemeral node
 // and watch live as long as the test.
@@ -22,11 +22,9 @@ type user struct {
 	node      string // that it writes to
 	changes   *client.PersistentWatch
 	ephemeral string
+	version   int64       // of node, after the last acknowledged write
 	created   client.Zxid // of ephemeral
 	lock      *recipes.Hold
-
-	written int64         // number of acknowledged writes
-	longest time.Duration // for which a write, its event and a read took, since during began
 }
 
 // connect returns n users. They are closed when the test ends.
@@ -43,7 +41,7 @@ func connect(ctx context.Context, t *testing.T, servers []string, n int) []*user
 				t.Error(err)
 			}
 		})
-		u := &user{c: c, session: c.Session().ID, node: fmt.Sprintf("/upgrade/node-%d", i), ephemeral: fmt.Sprintf("/upgrade/session-%d", i)}
+		u := &user{c: c, session: c.Session().ID, node: fmt.Sprint(nodePrefix, i), ephemeral: fmt.Sprintf("/upgrade/session-%d", i)}
 		if err := u.begin(ctx, i); err != nil {
 			t.Fatal(err)
 		}
@@ -69,15 +67,10 @@ func (u *user) begin(ctx context.Context, i int) error {
 	return err
 }
 
-// step writes once, receives the event of that, and reads. It fails if a write was lost or applied twice, or an event is missing.
-func (u *user) step(ctx context.Context) error {
-	stat, err := u.c.Set(ctx, u.node, nil)
-	if err != nil {
-		return err
-	}
-	u.written++
-	if stat.Version != u.written {
-		return fmt.Errorf("write number %d made version %d of %s", u.written, stat.Version, u.node)
+// receive fails unless the next event is that of the write that returned stat.
+func (u *user) receive(ctx context.Context, stat client.Stat) error {
+	if u.version++; stat.Version != u.version { // also across calls of during
+		return fmt.Errorf("write %d made version %d", u.version, stat.Version)
 	}
 	select {
 	case e, open := <-u.changes.C():
@@ -88,13 +81,9 @@ func (u *user) step(ctx context.Context) error {
 			return fmt.Errorf("event %v at %v after the write at %v of %s", e.Type, e.Zxid, stat.Mzxid, u.node)
 		}
 	case <-ctx.Done():
-		return fmt.Errorf("no event for write number %d of %s: %w", u.written, u.node, ctx.Err())
+		return fmt.Errorf("no event for version %d of %s: %w", stat.Version, u.node, ctx.Err())
 	}
-	node, err := u.c.Get(ctx, u.node)
-	if err == nil && node.Stat.Version != u.written {
-		err = fmt.Errorf("a read found version %d of %s after write number %d", node.Stat.Version, u.node, u.written)
-	}
-	return err
+	return nil
 }
 
 // keeps fails if the session, its ephemeral node or its lock are not the same as at the beginning.
@@ -115,40 +104,24 @@ func (u *user) keeps(ctx context.Context) error {
 // during lets all users work while change runs, and checks afterwards what they have. It logs their longest pause.
 func during(ctx context.Context, t *testing.T, name string, users []*user, change func()) {
 	t.Helper()
-	var stop atomic.Bool
-	var working sync.WaitGroup
-	errs := make([]error, len(users))
-	before := written(users)
-	for i, u := range users {
-		u.longest = 0
-		working.Go(func() {
-			for errs[i] == nil && !stop.Load() {
-				began := time.Now()
-				errs[i] = u.step(ctx)
-				u.longest = max(u.longest, time.Since(began))
-			}
-		})
+	var clients []*client.Client
+	for _, u := range users {
+		clients = append(clients, u.c)
 	}
-	func() {
-		defer working.Wait() // also if change ends the test
-		defer stop.Store(true)
-		change()
-	}()
-	for i, u := range users {
-		if errs[i] == nil {
-			errs[i] = u.keeps(ctx)
-		}
-	}
-	if err := errors.Join(errs...); err != nil {
+	w := &workload.Writers{Written: func(ctx context.Context, i int, stat client.Stat) error { return users[i].receive(ctx, stat) }}
+	if err := w.Start(ctx, nodePrefix, clients); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
-	slowest := slices.MaxFunc(users, func(a, b *user) int { return int(a.longest - b.longest) })
-	t.Logf("%s: %d writes, no error; a client waited at most %d ms for a write, its event and a read", name, written(users)-before, slowest.longest.Milliseconds())
-}
-
-func written(users []*user) (n int64) {
+	defer w.Stop() // if change ends the test
+	change()
+	err := w.Stop()
 	for _, u := range users {
-		n += u.written
+		err = errors.Join(err, u.keeps(ctx))
 	}
-	return n
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	sample := w.Take()
+	t.Logf("%s: %d writes, no error; a client waited at most %d ms for a write, its event and a read",
+		name, sample.Written, slices.Max(append(sample.Latencies, 0)).Milliseconds())
 }

@@ -31,6 +31,10 @@
 //
 // [Locks] is another run: the clients compete for two locks and a leadership, and use what these protect behind a gate.
 //
+// # Steady load
+//
+// [Writers] is a simpler load that checks each response itself and measures latency.
+//
 // # Invariants
 //
 //   - All choices follow from Config.Seed, the results, and the order in which the scheduler runs the callers. The package uses no

@@ -4,16 +4,17 @@ import (
 	"flag"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/workload"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 var uses = flag.Int("workload.uses", 40, "how often TestLocks uses what a lock protects")
 
-func TestLocks(t *testing.T) {
-	cluster := servertest.Start(t, 3)
-	cfg := config(t, cluster, 0)
+func TestLocks(t *testing.T) { bubble.Test(t, testLocks) }
+
+func testLocks(t *testing.T) {
+	cfg := newSite(t).config(*seed)
 	cfg.Clients, cfg.Operations = 5, *uses
 	used, err := workload.Locks(t.Context(), cfg)
 	if err != nil {

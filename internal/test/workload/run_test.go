@@ -2,19 +2,29 @@ package workload_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"math/rand/v2"
+	"net"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/tap"
 	"github.com/coxswain-io/coxswain/internal/test/workload"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 var (
 	operations = flag.Int("workload.operations", 1000, "how many each run makes")
+	schedules  = flag.Int("schedules", 24, "how many random fault schedules TestSchedules runs")
 	seed       = flag.Uint64("workload.seed", 1, "of what the clients do, and of the faults")
 )
 
@@ -24,18 +34,92 @@ const checkLimit = 5 * time.Second
 // runs is how many runs a test makes, each with a seed of its own: two histories are easier to judge than one that is as long.
 const runs = 2
 
-// config is the nth run of ten clients on a cluster.
-func config(t *testing.T, cluster *servertest.Cluster, n int) workload.Config {
-	t.Logf("-workload.seed %d -workload.operations %d", *seed+uint64(n), *operations)
+const clients = 10
+
+// site is the cluster of one run. A test may change its first fields before the run starts.
+type site struct {
+	*servertest.Cluster
+	faults     func()                              // called repeatedly while the clients work
+	connect    func(i int, conn net.Conn) net.Conn // wraps the connections of client i
+	operations int
+	servers    func(i int) []string
+
+	monitor  *tap.Monitor
+	sessions [clients + 1]atomic.Uint64
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{operations: *operations, monitor: tap.NewMonitor(0, 0)}
+	s.Cluster = servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) {
+		log := c.Log.Level(zerolog.ErrorLevel)
+		c.Log, c.SnapshotEntries = &log, 200 // so that servers send each other snapshots
+	})
+	s.servers = func(int) []string { return s.Addrs() }
+	s.connect = func(_ int, conn net.Conn) net.Conn { return conn }
+	return s
+}
+
+func (s *site) session(i int) client.SessionID { return client.SessionID(s.sessions[i].Load()) }
+
+// simulate runs the workload against three servers on virtual time. Its error includes violations
+// of the frame order. The caller checks the history, because the time limit for that must be real.
+func simulate(t *testing.T, seed uint64, prepare func(*site)) (h *history.History, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		if prepare != nil {
+			prepare(s)
+		}
+		h, err = s.run(t.Context(), seed)
+		s.Agree()
+	})
+	if t.Failed() {
+		t.Fatalf("-workload.seed %d", seed)
+	}
+	return h, err
+}
+
+func (s *site) config(seed uint64) workload.Config {
+	var ticks atomic.Int64 // orders the readings of a clock that stands still while goroutines run
 	began := time.Now()
 	return workload.Config{
-		Seed: *seed + uint64(n), Clients: 10, Operations: *operations, Timeout: time.Second,
-		Dial: func(ctx context.Context, _ int, cfg client.Config) (*client.Client, error) {
-			cfg.Servers = cluster.Addrs()
-			return client.Dial(ctx, cfg)
+		Seed: seed, Clients: clients, Operations: s.operations, Timeout: time.Second, Think: 10 * time.Millisecond,
+		Now: func() int64 { return int64(time.Since(began)) + ticks.Add(1) },
+		Dial: func(ctx context.Context, i int, cfg client.Config) (*client.Client, error) {
+			cfg.Servers = s.servers(i)
+			cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := s.DialContext(ctx, network, addr)
+				if err != nil {
+					return nil, err
+				}
+				return s.monitor.Wrap(s.connect(i, conn)), nil
+			}
+			c, err := client.Dial(ctx, cfg)
+			if err == nil {
+				s.sessions[i].Store(uint64(c.Session().ID))
+			}
+			return c, err
 		},
-		Now: func() int64 { return int64(time.Since(began)) },
 	}
+}
+
+func (s *site) run(ctx context.Context, seed uint64) (h *history.History, err error) {
+	var calm atomic.Bool
+	healed, ended := make(chan struct{}), make(chan struct{})
+	cfg := s.config(seed)
+	cfg.Calm = func() { calm.Store(true); <-healed }
+	go func() {
+		defer close(ended)
+		defer calm.Store(true) // also if the run fails early
+		h, err = workload.Run(ctx, cfg)
+	}()
+	func() {
+		defer close(healed) // also if a fault fails the test
+		for s.faults != nil && !calm.Load() {
+			s.faults()
+		}
+	}()
+	<-ended
+	return h, errors.Join(err, s.monitor.Err())
 }
 
 // counts is what occurs in a history.
@@ -115,17 +199,12 @@ func (c *counts) worth(t *testing.T) {
 }
 
 func TestRunWithoutFaults(t *testing.T) {
-	cluster := servertest.Start(t, 3)
 	all := newCounts()
-	for n := range runs {
-		cfg := config(t, cluster, n)
-		began := time.Now()
-		h, err := workload.Run(t.Context(), cfg)
+	for n := range uint64(runs) {
+		h, err := simulate(t, *seed+n, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		took := time.Since(began)
-		t.Logf("%d operations in %v: %.0f in a second", len(h.Operations), took, float64(len(h.Operations))/took.Seconds())
 		if len(h.Operations) < *operations*9/10 {
 			t.Errorf("%d operations, %d were asked for", len(h.Operations), *operations)
 		}
@@ -135,86 +214,40 @@ func TestRunWithoutFaults(t *testing.T) {
 	all.worth(t)
 }
 
-func TestRunWithFaults(t *testing.T) {
-	cluster := servertest.Start(t, 3)
+// TestSchedules checks histories under overlapping random faults: cut connections, lost responses,
+// and servers that are killed, drained, paused or partitioned.
+func TestSchedules(t *testing.T) {
+	n := *schedules
+	if testing.Short() {
+		n = min(n, 4)
+	}
 	all := newCounts()
-	for n := range runs {
-		h := underFaults(t, cluster, n)
-		judge(t, h)
+	for seed := *seed; n > 0 && !t.Failed(); seed, n = seed+1, n-1 {
+		var faults []string
+		h, err := simulate(t, seed, func(s *site) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			s.faults = func() {
+				plan := planFaults(s.Cluster, random, s.session)
+				plan.happen()
+				plan.heal()
+				faults = append(faults, plan.done...)
+			}
+		})
+		if err != nil {
+			t.Error(err)
+		}
+		if judge(t, h); t.Failed() {
+			t.Fatalf("-schedules 1 -workload.seed %d:\n%s", seed, strings.Join(faults, "\n"))
+		}
 		all.add(h)
+	}
+	if *schedules < runs {
+		return // too few to contain everything
 	}
 	all.worth(t)
 	for fate := history.Applied; fate <= history.NotApplied; fate++ {
 		if all.fates[fate] == 0 {
 			t.Errorf("no operation of fate %d", fate)
 		}
-	}
-}
-
-// underFaults makes the nth run, with one fault after the other until its operations are made.
-func underFaults(t *testing.T, cluster *servertest.Cluster, n int) *history.History {
-	t.Helper()
-	cfg := config(t, cluster, n)
-	cfg.Think = 10 * time.Millisecond
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	calm := make(chan struct{})
-	cfg.Calm = func() {
-		cancel()
-		<-calm
-	}
-	var h *history.History
-	var err error
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		defer cancel() // also if it has failed before it was calm
-		h, err = workload.Run(t.Context(), cfg)
-	}()
-	for random := rand.New(rand.NewPCG(cfg.Seed, 0)); ctx.Err() == nil; {
-		breaks(ctx, cluster, random)
-	}
-	close(calm)
-	if <-ended; err != nil {
-		t.Fatal(err)
-	}
-	return h
-}
-
-// breaks lets one fault happen, and ends it.
-func breaks(ctx context.Context, cluster *servertest.Cluster, random *rand.Rand) {
-	victim := random.IntN(cluster.Len())
-	switch random.IntN(6) {
-	case 0:
-		cluster.CutClients(victim)
-	case 1:
-		select {
-		case <-cluster.DropReplyOf(victim):
-		case <-ctx.Done():
-		}
-	case 2:
-		cluster.Partition([]int{victim})
-		lasts(ctx, random, time.Second)
-		cluster.Heal()
-	case 3:
-		cluster.Block(victim, (victim+1)%cluster.Len())
-		lasts(ctx, random, time.Second)
-		cluster.Heal()
-	case 4:
-		cluster.Pause(victim)
-		lasts(ctx, random, 2*time.Second) // longer than a session
-		cluster.Resume(victim)
-	case 5:
-		cluster.Kill(victim)
-		cluster.Run(victim)
-	}
-	lasts(ctx, random, 300*time.Millisecond)
-}
-
-// lasts waits for a random time of at most d, or until ctx ends.
-func lasts(ctx context.Context, random *rand.Rand, d time.Duration) {
-	select {
-	case <-time.After(time.Duration(random.Int64N(int64(d)))):
-	case <-ctx.Done():
 	}
 }

@@ -84,6 +84,9 @@ func (w *worker) follows(ctx context.Context) error {
 			f.stream.Path = w.run.top
 		}
 	}
+	if f.stream.WithNode = len(s.flows)%2 == 0; f.stream.WithNode {
+		options = append(options, client.WithNode())
+	}
 	since := w.draw.chance(50) && s.seen > 0
 	if since {
 		options = append(options, client.Since(s.seen))

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 )
 
@@ -50,12 +51,8 @@ func Start(t *testing.T) (addr string) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() })                                           // it was killed when the context ended
-	for began := time.Now(); !serves(free[0]); time.Sleep(50 * time.Millisecond) { // nothing tells when it serves
-		if time.Since(began) > startMax {
-			t.Fatalf("ZooKeeper does not serve after %v", startMax)
-		}
-	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // it was killed when the context ended
+	poll.Within(t, startMax, "ZooKeeper to serve", func() bool { return serves(free[0]) })
 	return free[0]
 }
 

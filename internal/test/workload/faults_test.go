@@ -1,4 +1,4 @@
-package servertest_test
+package workload_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -17,12 +18,16 @@ const (
 	// than an election, and now and then than a client waits for a silent server.
 	faultSpan    = 400 * time.Millisecond
 	faultLongest = 500 * time.Millisecond
+
+	// outlast stretches pauses, so that some are longer than a session timeout.
+	outlast = 4
 )
 
 // faultPlan is what happens to a cluster, and when.
 type faultPlan struct {
 	cluster *servertest.Cluster
-	steps   []faultStep // in the order of time
+	session func(i int) client.SessionID // the current one of client i
+	steps   []faultStep                  // in the order of time
 	began   time.Time
 	done    []string // what has happened, for the report of a failure
 
@@ -34,26 +39,27 @@ type faultPlan struct {
 type faultStep struct {
 	at   time.Duration
 	what string
-	do   func(w *workload)
+	do   func()
 }
 
 // planFaults chooses faults. Whom they befall is chosen too, but that half of them befall whoever leads at that moment.
-func planFaults(cluster *servertest.Cluster, random *rand.Rand, clients int) *faultPlan {
-	p := &faultPlan{cluster: cluster, down: -1}
+func planFaults(cluster *servertest.Cluster, random *rand.Rand, session func(i int) client.SessionID) *faultPlan {
+	p := &faultPlan{cluster: cluster, session: session, down: -1}
 	for range faultsMin + random.IntN(faultsMax-faultsMin+1) {
 		begin := time.Duration(random.Int64N(int64(faultSpan)))
-		p.choose(random, begin, begin+time.Duration(random.Int64N(int64(faultLongest))), clients)
+		p.choose(random, begin, begin+time.Duration(random.Int64N(int64(faultLongest))))
 	}
 	slices.SortStableFunc(p.steps, func(a, b faultStep) int { return int(a.at - b.at) })
 	return p
 }
 
 // choose adds a fault that lasts from begin to end.
-func (p *faultPlan) choose(random *rand.Rand, begin, end time.Duration, clients int) {
+func (p *faultPlan) choose(random *rand.Rand, begin, end time.Duration) {
 	c, leading, whoever := p.cluster, random.IntN(2) == 0, random.IntN(p.cluster.Len())
-	session, delay := random.IntN(clients), time.Duration(1+random.IntN(20))*time.Millisecond
+	var held client.SessionID
+	victim, delay := random.IntN(clients), time.Duration(1+random.IntN(20))*time.Millisecond
 	target := whoever
-	step := func(at time.Duration, what string, do func(w *workload)) {
+	step := func(at time.Duration, what string, do func()) {
 		p.steps = append(p.steps, faultStep{at, what, do})
 	}
 	pick := func() int { // the end of a fault befalls whom its beginning has
@@ -64,51 +70,49 @@ func (p *faultPlan) choose(random *rand.Rand, begin, end time.Duration, clients 
 	}
 	switch random.IntN(10) {
 	case 0:
-		step(begin, "cut clients", func(*workload) { c.CutClients(pick()) })
+		step(begin, "cut clients", func() { c.CutClients(pick()) })
 	case 1:
-		step(begin, "refuse clients", func(*workload) { c.RefuseClients(pick()) })
-		step(end, "admit clients", func(*workload) { c.AdmitClients(target) })
+		step(begin, "refuse clients", func() { c.RefuseClients(pick()) })
+		step(end, "admit clients", func() { c.AdmitClients(target) })
 	case 2:
-		step(begin, "kill", func(*workload) { p.end(pick(), c.Kill) })
-		step(end, "run", func(*workload) { p.revive() })
+		step(begin, "kill", func() { p.end(pick(), c.Kill) })
+		step(end, "run", func() { p.revive() })
 	case 3:
-		step(begin, "drain", func(*workload) { p.end(pick(), c.Drain) })
-		step(end, "run", func(*workload) { p.revive() })
+		step(begin, "drain", func() { p.end(pick(), c.Drain) })
+		step(end, "run", func() { p.revive() })
 	case 4:
-		step(begin, "pause", func(*workload) {
+		step(begin, "pause", func() {
 			if pick() != p.down {
 				p.paused = append(p.paused, target)
 				c.Pause(target)
 			}
 		})
-		step(end, "resume", func(*workload) { p.resume(target) })
+		step(begin+outlast*(end-begin), "resume", func() { p.resume(target) })
 	case 5:
-		step(begin, "partition", func(*workload) { c.Partition([]int{pick()}, others(c, target)) })
-		step(end, "heal", func(*workload) { c.Heal() })
+		step(begin, "partition", func() { c.Partition([]int{pick()}) })
+		step(end, "heal", func() { c.Heal() })
 	case 6:
-		step(begin, "block", func(*workload) { c.Block(pick(), (target+1)%c.Len()) })
-		step(end, "heal", func(*workload) { c.Heal() })
+		step(begin, "block", func() { c.Block(pick(), (target+1)%c.Len()) })
+		step(end, "heal", func() { c.Heal() })
 	case 7:
-		step(begin, "drop a reply", func(w *workload) { c.DropReply(w.members[session].client.Session().ID) })
+		step(begin, "drop a reply", func() { c.DropReply(p.session(victim)) })
 	case 8:
-		step(begin, "delay", func(*workload) { c.Delay(delay, pick()) })
-		step(end, "delay no more", func(*workload) { c.Delay(0, target) })
+		step(begin, "delay", func() { c.Delay(delay, pick()) })
+		step(end, "delay no more", func() { c.Delay(0, target) })
 	case 9:
-		step(begin, "hold a session", func(w *workload) { c.HoldSession(w.members[session].client.Session().ID) })
-		step(end, "release a session", func(w *workload) { c.ReleaseSession(w.members[session].client.Session().ID) })
+		step(begin, "hold a session", func() { held = p.session(victim); c.HoldSession(held) })
+		step(begin+outlast*(end-begin), "release a session", func() { c.ReleaseSession(held) })
 	}
 }
 
 // happen lets everything happen at its time.
-func (p *faultPlan) happen(w *workload) {
+func (p *faultPlan) happen() {
 	p.began = time.Now()
 	for _, step := range p.steps {
-		if !w.wait(step.at - time.Since(p.began)) {
-			return
-		}
+		time.Sleep(step.at - time.Since(p.began))
 		leader := p.leader(-1)
 		began := time.Now()
-		step.do(w)
+		step.do()
 		p.note(fmt.Sprintf("%s (planned at %v), leader was %d, took %v", step.what, step.at, leader, time.Since(began)))
 	}
 }

@@ -1,0 +1,4 @@
+// Package tap intercepts the native protocol between a client and the network. [Wrap] lets a test
+// observe or rewrite frames. A [Monitor] cuts connections at awkward moments and checks the order
+// of events and responses, which a history recorded outside the client cannot show.
+package tap
