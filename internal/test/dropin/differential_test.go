@@ -29,7 +29,7 @@ const requestsPerSeed = 200
 // nodes, create2 in a multi, mixed watch modes) and the documented differences.
 func TestInteropDifferential(t *testing.T) {
 	l := newLab(t)
-	_, err := os.Stat(zooKeeperJar)
+	_, err := os.Stat(zookeeperserver.Jar)
 	l.ok(err)
 	reference := zookeeperserver.Start(t)
 	l.startServers(1, "")

@@ -11,7 +11,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -25,6 +24,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/wire/jute/datadir"
 )
@@ -69,7 +69,7 @@ type job struct {
 }
 
 func newEnsemble(t testing.TB, shape layout) *ensemble {
-	e := &ensemble{lab: newLab(t), layout: shape, classpath: zooKeeperJar + ":/usr/share/java/slf4j-simple.jar:/usr/share/java/netty-codec.jar"}
+	e := &ensemble{lab: newLab(t), layout: shape, classpath: zookeeperserver.Jar + ":/usr/share/java/slf4j-simple.jar:/usr/share/java/netty-codec.jar"}
 	if e.maven {
 		e.classpath = e.mavenClasspath("zookeeper")
 	}
@@ -254,7 +254,7 @@ func (m *machine) startZooKeeper() {
 	if m.secured {
 		flags = append(flags, "-Djava.security.auth.login.config=digest.jaas")
 	}
-	m.zooKeeper = m.spawn(false, m.java(append(flags, "-cp", m.classpath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", m.path("zoo.cfg"))...).Args...)
+	m.zooKeeper = m.spawn(false, m.java(append(flags, zookeeperserver.Arguments(m.classpath, m.path("zoo.cfg"))...)...).Args...)
 }
 
 func (m *machine) startServer() {
@@ -277,21 +277,7 @@ func (e *ensemble) dial(network, addr string, timeout time.Duration) (net.Conn, 
 	return net.DialTimeout(network, addr, timeout)
 }
 
-// mode returns the mode that srvr reports, or "".
-func (m *machine) mode() string {
-	const timeout = 5 * time.Second // a starting ZooKeeper may never respond
-	socket, err := m.dial("tcp", m.addr, timeout)
-	if err != nil {
-		return ""
-	}
-	defer socket.Close()
-	m.ok(socket.SetDeadline(time.Now().Add(timeout)))
-	fmt.Fprint(socket, "srvr")
-	response, _ := io.ReadAll(socket)
-	_, rest, _ := strings.Cut(string(response), "Mode: ")
-	mode, _, _ := strings.Cut(rest, "\n")
-	return mode
-}
+func (m *machine) mode() string { return zookeeperserver.Mode(m.dial, m.addr, 5*time.Second) }
 
 // leader waits until every ZooKeeper serves, and returns the leader.
 func (e *ensemble) leader() (leader *machine) {

@@ -23,9 +23,8 @@ import (
 var binary = flag.String("dropin.binary", "", "the coxswain to test; default: build it")
 
 const (
-	zooKeeperJar = "/usr/share/java/zookeeper.jar"
-	realm        = "COXSWAIN.TEST"
-	password     = "changeit"
+	realm    = "COXSWAIN.TEST"
+	password = "changeit"
 )
 
 func TestMain(m *testing.M) {

@@ -6,12 +6,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
 )
 
 // zkCli runs commands in ZooKeeper's shell, and checks that the output contains each wanted text.
 func (l *lab) zkCli(jaas, commands string, wanted ...string) {
 	l.Helper()
-	cmd := l.java("-Djava.security.auth.login.config="+jaas, "-cp", zooKeeperJar+":/usr/share/java/commons-cli.jar",
+	cmd := l.java("-Djava.security.auth.login.config="+jaas, "-cp", zookeeperserver.Jar+":/usr/share/java/commons-cli.jar",
 		"org.apache.zookeeper.ZooKeeperMain", "-server", l.plain[0])
 	cmd.Stdin = strings.NewReader(strings.ReplaceAll(commands, "; ", "\n") + "\n")
 	out, err := cmd.CombinedOutput() // fails if the last command does

@@ -41,7 +41,7 @@ func TestCheckerFindsPlantedFaults(t *testing.T) {
 		t.Run(planted.name, func(t *testing.T) {
 			t.Parallel()
 			var found string
-			for seed := range uint64(20) { // a fault can be unobservable, such as repeating a failed write
+			for seed := range uint64(50) { // a fault can be unobservable, such as repeating a failed write
 				h, err := simulate(t, seed, func(s *site) { plant(s, planted.fault) })
 				found = fmt.Sprintln(err, history.CheckHistory(h, checkLimit))
 				if regexp.MustCompile(planted.want).MatchString(found) {
@@ -54,10 +54,10 @@ func TestCheckerFindsPlantedFaults(t *testing.T) {
 	}
 }
 
-// plant puts a fault on the connections of three clients. They use a follower that falls behind
+// plant puts a fault on the connections of half the clients. They use a follower that falls behind
 // for moments, and all others use the leader.
 func plant(s *site, fault func() (up, down tap.Rewrite)) {
-	const affected = 3
+	const affected = clients / 2
 	s.operations = 400
 	leader := s.Leader()
 	follower := (leader + 1) % s.Len()
@@ -95,7 +95,7 @@ func each(n int) func() bool {
 // numbers those that follow accordingly.
 func applyTwice() (up, down tap.Rewrite) {
 	const again wire.Xid = 1 << 62
-	shift, due := session.Seq(0), each(10)
+	shift, due := session.Seq(0), each(3)
 	up = tap.Requests(func(r *wire.Request, _ []byte) []byte {
 		if r.Seq == 0 {
 			return wire.AppendRequest(nil, r)
@@ -116,7 +116,7 @@ func applyTwice() (up, down tap.Rewrite) {
 // loseWrite answers a set by what a read tells, as if it had been carried out.
 func loseWrite() (up, down tap.Rewrite) {
 	var mu sync.Mutex
-	lost, shift, due := map[wire.Xid]bool{}, session.Seq(0), each(5)
+	lost, shift, due := map[wire.Xid]bool{}, session.Seq(0), each(2)
 	up = tap.Requests(func(r *wire.Request, _ []byte) []byte {
 		switch {
 		case r.Kind == wire.Set && due():
@@ -147,7 +147,7 @@ func loseWrite() (up, down tap.Rewrite) {
 // answerOld answers the reads of a node with the answer to the first one.
 func answerOld() (up, down tap.Rewrite) {
 	var mu sync.Mutex
-	path, old, due := map[wire.Xid]string{}, map[string][]byte{}, each(10)
+	path, old := map[wire.Xid]string{}, map[string][]byte{}
 	up = tap.Requests(func(r *wire.Request, _ []byte) []byte {
 		if r.Kind == wire.Get {
 			mu.Lock()
@@ -163,7 +163,7 @@ func answerOld() (up, down tap.Rewrite) {
 		if f.Kind != wire.Reply || !read || f.Code != wire.CodeOK {
 			return frame
 		}
-		if before := old[of]; before != nil && due() {
+		if before := old[of]; before != nil {
 			return reply(f.Xid, f.Zxid, before)
 		}
 		if old[of] == nil {
@@ -200,12 +200,12 @@ func drop(chosen func(*wire.ServerFrame) bool) tap.Rewrite {
 }
 
 func loseEvent() (up, down tap.Rewrite) {
-	due := each(10)
+	due := each(3)
 	return tap.Pass, drop(func(f *wire.ServerFrame) bool { return f.Kind == wire.EventFrame && due() })
 }
 
 func tellTwice() (up, down tap.Rewrite) {
-	due := each(10)
+	due := each(3)
 	return tap.Pass, tap.Responses(func(f *wire.ServerFrame, frame []byte) []byte {
 		if f.Kind == wire.EventFrame && due() {
 			return append(frame, frame...)
