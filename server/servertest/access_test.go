@@ -14,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -25,7 +26,7 @@ func withUsers(t *testing.T, servers int, roles map[string]string, options ...se
 	if err := os.WriteFile(super, []byte("root:first\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.Start(t, servers, append(options, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })...)
+	cluster := servertest.StartVirtual(t, servers, append(options, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })...)
 	cluster.Agree()
 	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
 	for user, role := range roles {
@@ -121,90 +122,92 @@ func denied(told bool, err error) error {
 // TestWhoMayReadWhat compares reads and events with a model: for each visitor, each set of permissions in a list or a role, and
 // without a list, in an open cluster and in one that requires a login.
 func TestWhoMayReadWhat(t *testing.T) {
-	ctx := t.Context()
-	cluster, root := withUsers(t, 1, map[string]string{"alice": "", "bob": "", "carol": "some", "dave": access.AdminRole})
-	created(t, root, access.RoleRoot+"/some", "")
-	created(t, root, "/p/n/c", "")
-	created(t, root, "/p/mark", "")
-	must(t, errors.Join(set(ctx, root, "/p/n", "secret"), list(ctx, root, "/", access.Open()), list(ctx, root, "/p", access.Open()),
-		list(ctx, root, "/p/mark", access.Open()), list(ctx, root, "/p/n/c", access.Open())))
-	type visitor struct {
-		name     string
-		c        *client.Client
-		all, one *client.PersistentWatch
-	}
-	var visitors []visitor
-	for _, name := range []string{"", "alice", "bob", "carol", "dave"} {
-		v := visitor{name: name, c: cluster.Client(t, as(name))}
-		var err error
-		if v.all, err = v.c.AddWatch(ctx, "/p", client.Recursive(), client.WithNode()); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		cluster, root := withUsers(t, 1, map[string]string{"alice": "", "bob": "", "carol": "some", "dave": access.AdminRole})
+		created(t, root, access.RoleRoot+"/some", "")
+		created(t, root, "/p/n/c", "")
+		created(t, root, "/p/mark", "")
+		must(t, errors.Join(set(ctx, root, "/p/n", "secret"), list(ctx, root, "/", access.Open()), list(ctx, root, "/p", access.Open()),
+			list(ctx, root, "/p/mark", access.Open()), list(ctx, root, "/p/n/c", access.Open())))
+		type visitor struct {
+			name     string
+			c        *client.Client
+			all, one *client.PersistentWatch
 		}
-		if v.one, err = v.c.AddWatch(ctx, "/p/n"); err != nil {
-			t.Fatal(err)
-		}
-		visitors = append(visitors, v)
-	}
-	cells := 0
-	for i := range 2 * 33 {
-		required, perms := i >= 33, ""
-		for bit, letter := range "rwcda" {
-			if i%33&(1<<bit) != 0 {
-				perms += string(letter)
+		var visitors []visitor
+		for _, name := range []string{"", "alice", "bob", "carol", "dave"} {
+			v := visitor{name: name, c: cluster.Client(t, as(name))}
+			var err error
+			if v.all, err = v.c.AddWatch(ctx, "/p", client.Recursive(), client.WithNode()); err != nil {
+				t.Fatal(err)
 			}
-		}
-		listed := i%33 < 32
-		if required && i%33 == 0 {
-			must(t, set(ctx, root, access.Root, access.Required))
-		}
-		var l access.List
-		grant := ""
-		if listed {
-			l = access.List{{ID: access.ID{Scheme: access.User, Name: "alice"}}}
-			if perms != "" {
-				l[0].Perms, _ = access.ParsePerms(perms)
-				grant = perms + " /p/n"
+			if v.one, err = v.c.AddWatch(ctx, "/p/n"); err != nil {
+				t.Fatal(err)
 			}
+			visitors = append(visitors, v)
 		}
-		must(t, errors.Join(list(ctx, root, "/p/n", l), set(ctx, root, access.RoleRoot+"/some", grant), set(ctx, root, "/p/n", "secret"), set(ctx, root, "/p/mark", "")))
-		for _, v := range visitors {
-			may := func(needs string) bool {
-				switch {
-				case v.name == "dave":
-					return true
-				case required && v.name == "":
-					return false
-				case !listed:
-					return !required
-				}
-				return strings.ContainsAny(perms, needs) && (v.name == "alice" || v.name == "carol")
-			}
-			for _, read := range reads {
-				want := may(read.needs)
-				told, err := read.tells(ctx, v.c)
-				if cells++; told != want || (err == nil) != want || !want && !errors.Is(err, client.ErrNoAuth) {
-					t.Errorf("%s of %q, required %v, list %v with %q: %v, %v; want %v", read.name, v.name, required, listed, perms, told, err, want)
+		cells := 0
+		for i := range 2 * 33 {
+			required, perms := i >= 33, ""
+			for bit, letter := range "rwcda" {
+				if i%33&(1<<bit) != 0 {
+					perms += string(letter)
 				}
 			}
-			if required && v.name == "" {
-				continue // it gets no events at all, as the end of this test shows
+			listed := i%33 < 32
+			if required && i%33 == 0 {
+				must(t, set(ctx, root, access.Root, access.Required))
 			}
-			cells += 2
-			if got := changedUntilMark(t, v.all); got != may("r") {
-				t.Errorf("recursive watch of %q, required %v, list %v with %q: an event %v", v.name, required, listed, perms, got)
+			var l access.List
+			grant := ""
+			if listed {
+				l = access.List{{ID: access.ID{Scheme: access.User, Name: "alice"}}}
+				if perms != "" {
+					l[0].Perms, _ = access.ParsePerms(perms)
+					grant = perms + " /p/n"
+				}
 			}
-			if got := len(v.one.C()) > 0; got != may("r") {
-				t.Errorf("watch of %q, required %v, list %v with %q: an event %v", v.name, required, listed, perms, got)
-			}
-			for len(v.one.C()) > 0 {
-				<-v.one.C()
+			must(t, errors.Join(list(ctx, root, "/p/n", l), set(ctx, root, access.RoleRoot+"/some", grant), set(ctx, root, "/p/n", "secret"), set(ctx, root, "/p/mark", "")))
+			for _, v := range visitors {
+				may := func(needs string) bool {
+					switch {
+					case v.name == "dave":
+						return true
+					case required && v.name == "":
+						return false
+					case !listed:
+						return !required
+					}
+					return strings.ContainsAny(perms, needs) && (v.name == "alice" || v.name == "carol")
+				}
+				for _, read := range reads {
+					want := may(read.needs)
+					told, err := read.tells(ctx, v.c)
+					if cells++; told != want || (err == nil) != want || !want && !errors.Is(err, client.ErrNoAuth) {
+						t.Errorf("%s of %q, required %v, list %v with %q: %v, %v; want %v", read.name, v.name, required, listed, perms, told, err, want)
+					}
+				}
+				if required && v.name == "" {
+					continue // it gets no events at all, as the end of this test shows
+				}
+				cells += 2
+				if got := changedUntilMark(t, v.all); got != may("r") {
+					t.Errorf("recursive watch of %q, required %v, list %v with %q: an event %v", v.name, required, listed, perms, got)
+				}
+				if got := len(v.one.C()) > 0; got != may("r") {
+					t.Errorf("watch of %q, required %v, list %v with %q: an event %v", v.name, required, listed, perms, got)
+				}
+				for len(v.one.C()) > 0 {
+					<-v.one.C()
+				}
 			}
 		}
-	}
-	if n := len(visitors[0].all.C()) + len(visitors[0].one.C()); n > 0 {
-		t.Errorf("nobody got %d events although a login is required", n)
-	}
-	t.Logf("%d cells", cells)
+		if n := len(visitors[0].all.C()) + len(visitors[0].one.C()); n > 0 {
+			t.Errorf("nobody got %d events although a login is required", n)
+		}
+		t.Logf("%d cells", cells)
+	})
 }
 
 // changedUntilMark reads the events up to that of /p/mark, and reports whether one was about /p/n, with its data.
@@ -237,32 +240,34 @@ func list(ctx context.Context, c *client.Client, path string, l access.List) err
 // Server 2 was started without the super-user file that server 1 has. Its log says so when a login is required, and when an administrator is
 // refused.
 func TestAServerWithoutTheSuperUserFileSaysSo(t *testing.T) {
-	var log written
-	super := filepath.Join(t.TempDir(), "super")
-	must(t, os.WriteFile(super, []byte("root:first\n"), 0o600))
-	cluster := servertest.Start(t, 2, servertest.WithNewestLevel(), func(c *server.Config) {
-		if c.ID == 1 {
-			c.SuperUserFile = super
-			return
+	bubble.Test(t, func(t *testing.T) {
+		var log written
+		super := filepath.Join(t.TempDir(), "super")
+		must(t, os.WriteFile(super, []byte("root:first\n"), 0o600))
+		cluster := servertest.StartVirtual(t, 2, servertest.WithNewestLevel(), func(c *server.Config) {
+			if c.ID == 1 {
+				c.SuperUserFile = super
+				return
+			}
+			lines := zerolog.New(&log)
+			c.Log = &lines
+		})
+		root := func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") }
+		created(t, cluster.Client(t, root, on(cluster, 0)), access.Root, access.Required)
+		cluster.Agree()
+		if !strings.Contains(log.String(), "the cluster requires a login, and this server has no --super-user-file") {
+			t.Errorf("a login is required: %s", log.String())
 		}
-		lines := zerolog.New(&log)
-		c.Log = &lines
+		for range 2 {
+			config := client.Config{DialContext: cluster.DialContext}
+			root(&config)
+			on(cluster, 1)(&config)
+			if _, err := client.Dial(t.Context(), config); !errors.Is(err, client.ErrAuthFailed) {
+				t.Errorf("root: %v", err)
+			}
+		}
+		if n := strings.Count(log.String(), "login failed for an unknown user"); n != 1 {
+			t.Errorf("after two logins it is said %d times: %s", n, log.String())
+		}
 	})
-	root := func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") }
-	created(t, cluster.Client(t, root, on(cluster, 0)), access.Root, access.Required)
-	cluster.Agree()
-	if !strings.Contains(log.String(), "the cluster requires a login, and this server has no --super-user-file") {
-		t.Errorf("a login is required: %s", log.String())
-	}
-	for range 2 {
-		config := client.Config{}
-		root(&config)
-		on(cluster, 1)(&config)
-		if _, err := client.Dial(t.Context(), config); !errors.Is(err, client.ErrAuthFailed) {
-			t.Errorf("root: %v", err)
-		}
-	}
-	if n := strings.Count(log.String(), "login failed for an unknown user"); n != 1 {
-		t.Errorf("after two logins it is said %d times: %s", n, log.String())
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -27,20 +28,21 @@ import (
 
 // TestAdvisoriesOfZooKeeper: the weaknesses that ZooKeeper has published are not here.
 func TestAdvisoriesOfZooKeeper(t *testing.T) {
+	virtual := func(f func(*testing.T)) func(*testing.T) { return func(t *testing.T) { synctest.Test(t, f) } }
 	for _, a := range []struct {
 		id, about string
 		test      func(*testing.T)
 		cannotBe  string // why there is nothing to test
 	}{
-		{"CVE-2026-24308", "secrets of a client's configuration are in logs", noSecretInLogs, ""},
+		{"CVE-2026-24308", "secrets of a client's configuration are in logs", virtual(noSecretInLogs), ""},
 		{"CVE-2026-24281", "a certificate for the name that an address has in DNS is accepted", noReverseLookup, ""},
 		{"CVE-2025-58457", "everybody can take and restore snapshots by HTTP", noChangesByHTTP, ""},
-		{"CVE-2024-51504", "X-Forwarded-For makes a client another one", noForwardedAddress, ""},
-		{"CVE-2024-23944", "a watch tells the names of nodes that the client may not read", noHiddenNames, ""},
+		{"CVE-2024-51504", "X-Forwarded-For makes a client another one", virtual(noForwardedAddress), ""},
+		{"CVE-2024-23944", "a watch tells the names of nodes that the client may not read", virtual(noHiddenNames), ""},
 		{"CVE-2023-44981", "SASL between servers accepts names without an instance", nil, "servers prove themselves by certificates, and there is no SASL"},
-		{"CVE-2019-0201", "getACL tells hashes of passwords to everybody", noHashes, ""},
+		{"CVE-2019-0201", "getACL tells hashes of passwords to everybody", virtual(noHashes), ""},
 		{"CVE-2018-8012", "a server joins the cluster without proving itself", noRogueServer, ""},
-		{"CVE-2017-5637", "wchp and wchc keep a server busy, without a login", noFourLetterWords, ""},
+		{"CVE-2017-5637", "wchp and wchc keep a server busy, without a login", virtual(noFourLetterWords), ""},
 		{"CVE-2016-5017", "a long command overflows a buffer of the shell in C", nil, "no program of this project is written in C"},
 	} {
 		if a.test == nil && a.cannotBe == "" {
@@ -82,7 +84,7 @@ func noSecretInLogs(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for _, secret := range []string{"alice:token", "alice:wrong-one"} {
-		config := client.Config{Servers: cluster.Addrs(), User: "alice", Token: client.NewSecret(secret)}
+		config := client.Config{Servers: cluster.Addrs(), DialContext: cluster.DialContext, User: "alice", Token: client.NewSecret(secret)}
 		c, err := client.Dial(ctx, config)
 		if err == nil {
 			_ = c.Close(ctx)
@@ -101,6 +103,7 @@ func noSecretInLogs(t *testing.T) {
 }
 
 func noReverseLookup(t *testing.T) {
+	t.Parallel()
 	files := certificates.NewAuthority(t, "servers").Issue(t, t.TempDir(), "localhost") // the name of 127.0.0.1
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.ClientTLS = consensus.TLSFiles{Cert: files.Cert, Key: files.Key} })
 	config, err := client.LoadTLS(files.CA, "", "")
@@ -133,6 +136,7 @@ func statusOf(t *testing.T, method, addr, path string) int {
 }
 
 func noChangesByHTTP(t *testing.T) {
+	t.Parallel()
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
 	l, err := admin.Listen("127.0.0.1:0", cluster.Server(0))
 	if err != nil {
@@ -152,7 +156,7 @@ func noChangesByHTTP(t *testing.T) {
 // for clients tells on the address of the socket.
 func noForwardedAddress(t *testing.T) {
 	cluster, _ := withUsers(t, 1, nil)
-	socket, err := net.Dial("tcp", cluster.Addrs()[0])
+	socket, err := cluster.DialContext(t.Context(), "tcp", cluster.Addrs()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,6 +215,7 @@ func noHashes(t *testing.T) {
 }
 
 func noRogueServer(t *testing.T) {
+	t.Parallel()
 	ours, others := certificates.NewAuthority(t, "servers"), certificates.NewAuthority(t, "others")
 	var addr string
 	servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
@@ -252,7 +257,7 @@ func noFourLetterWords(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, word := range []string{"wchp", "wchc", "dump", "cons", "envi"} {
-		socket, err := net.Dial("tcp", cluster.Addrs()[0])
+		socket, err := cluster.DialContext(t.Context(), "tcp", cluster.Addrs()[0])
 		if err != nil {
 			t.Fatal(err)
 		}

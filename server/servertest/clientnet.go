@@ -47,14 +47,6 @@ func newClientNet(h host) *clientNet {
 	return &clientNet{host: h, changed: make(chan struct{}), held: map[client.SessionID]bool{}}
 }
 
-// dialer returns nil for real sockets, so that clients keep their default, which resolves names.
-func (n *clientNet) dialer() func(ctx context.Context, network, addr string) (net.Conn, error) {
-	if n.host == (machine{}) {
-		return nil
-	}
-	return n.host.Dial
-}
-
 func (n *clientNet) addFront(addr string) {
 	n.fronts = append(n.fronts, &front{net: n, addr: addr, passages: map[*passage]struct{}{}})
 }

@@ -169,7 +169,7 @@ func (c *Cluster) DialContext(ctx context.Context, network, addr string) (net.Co
 // configuration before it dials. The client is closed when t ends.
 func (c *Cluster) Client(t testing.TB, change ...func(*client.Config)) *client.Client {
 	t.Helper()
-	config := client.Config{Servers: c.Addrs(), Name: t.Name(), DialContext: c.clients.dialer()}
+	config := client.Config{Servers: c.Addrs(), Name: t.Name(), DialContext: c.DialContext}
 	for _, f := range change {
 		f(&config)
 	}

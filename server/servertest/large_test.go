@@ -13,9 +13,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/tap"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -37,84 +39,86 @@ const (
 // TestLargeParent: a node with very many children is listed in pages, each a frame of bounded size, of names only, with stats
 // or with data: nothing is missing, nothing is there twice, and the lister holds about a page.
 func TestLargeParent(t *testing.T) {
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	began := time.Now()
-	if testing.Short() {
-		*children = min(*children, 5_000)
-	}
-	makeChildren(t, cluster, *children)
-	t.Logf("%d children made in %v, %d in one transaction", *children, time.Since(began).Round(time.Millisecond), opsPerMulti)
+	synctest.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		began := time.Now()
+		if testing.Short() {
+			*children = min(*children, 5_000)
+		}
+		makeChildren(t, cluster, *children)
+		t.Logf("%d children made in %v, %d in one transaction", *children, time.Since(began).Round(time.Millisecond), opsPerMulti)
 
-	var largest atomic.Int64
-	lister := cluster.Client(t, measured(&largest))
-	for _, sort := range []struct {
-		name    string
-		options []client.ReadOption
-		wrong   func(i int, child *client.Child) bool
-	}{
-		{"names", nil, func(_ int, child *client.Child) bool { return child.Data != nil || child.Stat != client.Stat{} }},
-		{"stats", []client.ReadOption{client.WithStats()}, func(i int, child *client.Child) bool {
-			return child.Data != nil || child.Stat.Czxid == 0 || child.Stat.DataLength != int64(len(childData(i)))
-		}},
-		{"data", []client.ReadOption{client.WithData()}, func(i int, child *client.Child) bool {
-			return string(child.Data) != childData(i) || child.Stat != client.Stat{}
-		}},
-		{"stats and data", []client.ReadOption{client.WithStats(), client.WithData()}, func(i int, child *client.Child) bool {
-			return string(child.Data) != childData(i) || child.Stat.Czxid == 0
-		}},
-	} {
-		t.Run(sort.name, func(t *testing.T) {
-			l := listing{t: t, client: lister, options: sort.options, wrong: sort.wrong}
+		var largest atomic.Int64
+		lister := cluster.Client(t, measured(&largest))
+		for _, sort := range []struct {
+			name    string
+			options []client.ReadOption
+			wrong   func(i int, child *client.Child) bool
+		}{
+			{"names", nil, func(_ int, child *client.Child) bool { return child.Data != nil || child.Stat != client.Stat{} }},
+			{"stats", []client.ReadOption{client.WithStats()}, func(i int, child *client.Child) bool {
+				return child.Data != nil || child.Stat.Czxid == 0 || child.Stat.DataLength != int64(len(childData(i)))
+			}},
+			{"data", []client.ReadOption{client.WithData()}, func(i int, child *client.Child) bool {
+				return string(child.Data) != childData(i) || child.Stat != client.Stat{}
+			}},
+			{"stats and data", []client.ReadOption{client.WithStats(), client.WithData()}, func(i int, child *client.Child) bool {
+				return string(child.Data) != childData(i) || child.Stat.Czxid == 0
+			}},
+		} {
+			bubble.Step(t, sort.name, func(t *testing.T) {
+				l := listing{t: t, client: lister, options: sort.options, wrong: sort.wrong}
+				l.run()
+				t.Logf("%v; the largest frame so far %d bytes", &l, largest.Load())
+			})
+		}
+		if largest.Load() > wire.ReplyFrameMax {
+			t.Errorf("a frame has %d bytes", largest.Load())
+		}
+		bubble.Step(t, "memory", func(t *testing.T) {
+			defer profileAll()() // which makes it slow
+			l := listing{t: t, client: cluster.Client(t), look: max(1, *children/looksAtMemory)}
+			l.options = []client.ReadOption{client.WithStats(), client.WithData()}
 			l.run()
-			t.Logf("%v; the largest frame so far %d bytes", &l, largest.Load())
+			if t.Logf("at most %d bytes held", l.held); l.held > listerBytesMax {
+				t.Error("which is too much")
+			}
 		})
-	}
-	if largest.Load() > wire.ReplyFrameMax {
-		t.Errorf("a frame has %d bytes", largest.Load())
-	}
-	t.Run("memory", func(t *testing.T) {
-		defer profileAll()() // which makes it slow
-		l := listing{t: t, client: cluster.Client(t), look: max(1, *children/looksAtMemory)}
-		l.options = []client.ReadOption{client.WithStats(), client.WithData()}
-		l.run()
-		if t.Logf("at most %d bytes held", l.held); l.held > listerBytesMax {
-			t.Error("which is too much")
-		}
-	})
 
-	began = time.Now()
-	n, err := lister.Descendants(t.Context(), "/large")
-	must(t, err)
-	if n != int64(*children) {
-		t.Errorf("%d descendants", n)
-	}
-	t.Logf("Descendants in %v", time.Since(began))
-	began = time.Now()
-	names, stat, err := lister.Children(t.Context(), "/large")
-	must(t, err)
-	if len(names) != *children || stat.NumChildren != int64(*children) {
-		t.Errorf("%d names, %d by the stat", len(names), stat.NumChildren)
-	}
-	t.Logf("Children, all at once, in %v", time.Since(began))
-	began, i := time.Now(), 0
-	for child, err := range lister.ChildrenSeq(t.Context(), "/large") {
-		if err != nil || child.Name != childName(i) {
-			t.Fatalf("child %d is %s (%v)", i, child.Name, err)
+		began = time.Now()
+		n, err := lister.Descendants(t.Context(), "/large")
+		must(t, err)
+		if n != int64(*children) {
+			t.Errorf("%d descendants", n)
 		}
-		i++
-	}
-	t.Logf("ChildrenSeq of %d in %v", i, time.Since(began))
-	began, i = time.Now(), -1 // the parent comes first
-	for entry, err := range lister.List(t.Context(), "/large") {
-		if err != nil || i >= 0 && entry.Path != "/large/"+childName(i) {
-			t.Fatalf("entry %d is %s (%v)", i, entry.Path, err)
+		t.Logf("Descendants in %v", time.Since(began))
+		began = time.Now()
+		names, stat, err := lister.Children(t.Context(), "/large")
+		must(t, err)
+		if len(names) != *children || stat.NumChildren != int64(*children) {
+			t.Errorf("%d names, %d by the stat", len(names), stat.NumChildren)
 		}
-		i++
-	}
-	if i != *children {
-		t.Errorf("a list below the parent has %d entries", i)
-	}
-	t.Logf("List of %d in %v", i, time.Since(began))
+		t.Logf("Children, all at once, in %v", time.Since(began))
+		began, i := time.Now(), 0
+		for child, err := range lister.ChildrenSeq(t.Context(), "/large") {
+			if err != nil || child.Name != childName(i) {
+				t.Fatalf("child %d is %s (%v)", i, child.Name, err)
+			}
+			i++
+		}
+		t.Logf("ChildrenSeq of %d in %v", i, time.Since(began))
+		began, i = time.Now(), -1 // the parent comes first
+		for entry, err := range lister.List(t.Context(), "/large") {
+			if err != nil || i >= 0 && entry.Path != "/large/"+childName(i) {
+				t.Fatalf("entry %d is %s (%v)", i, entry.Path, err)
+			}
+			i++
+		}
+		if i != *children {
+			t.Errorf("a list below the parent has %d entries", i)
+		}
+		t.Logf("List of %d in %v", i, time.Since(began))
+	})
 }
 
 // measured stores the size of the largest frame that a client gets.
@@ -136,32 +140,34 @@ func measured(largest *atomic.Int64) func(*client.Config) {
 // TestPagesOfLargeValues: a page of data is a frame of bounded size also when the largest values that there are come behind
 // many small ones.
 func TestPagesOfLargeValues(t *testing.T) {
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	var largest atomic.Int64
-	c := cluster.Client(t, measured(&largest))
-	const small, large = 1500, 6
-	makeChildren(t, cluster, small)
-	value := bytes.Repeat([]byte{'x'}, wire.DataMax)
-	for i := small; i < small+large; i++ {
-		_, _, err := c.Create(t.Context(), "/large/"+childName(i), value)
-		must(t, err)
-	}
-	i := 0
-	for child, err := range c.ChildrenSeq(t.Context(), "/large", client.WithData(), client.WithStats()) {
-		must(t, err)
-		want := childData(i)
-		if i >= small {
-			want = string(value)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		var largest atomic.Int64
+		c := cluster.Client(t, measured(&largest))
+		const small, large = 1500, 6
+		makeChildren(t, cluster, small)
+		value := bytes.Repeat([]byte{'x'}, wire.DataMax)
+		for i := small; i < small+large; i++ {
+			_, _, err := c.Create(t.Context(), "/large/"+childName(i), value)
+			must(t, err)
 		}
-		if child.Name != childName(i) || string(child.Data) != want {
-			t.Fatalf("child %d is %s with %d bytes", i, child.Name, len(child.Data))
+		i := 0
+		for child, err := range c.ChildrenSeq(t.Context(), "/large", client.WithData(), client.WithStats()) {
+			must(t, err)
+			want := childData(i)
+			if i >= small {
+				want = string(value)
+			}
+			if child.Name != childName(i) || string(child.Data) != want {
+				t.Fatalf("child %d is %s with %d bytes", i, child.Name, len(child.Data))
+			}
+			i++
 		}
-		i++
-	}
-	if i != small+large || largest.Load() > wire.ReplyFrameMax {
-		t.Errorf("%d children, the largest frame had %d bytes", i, largest.Load())
-	}
-	t.Logf("the largest frame had %d bytes", largest.Load())
+		if i != small+large || largest.Load() > wire.ReplyFrameMax {
+			t.Errorf("%d children, the largest frame had %d bytes", i, largest.Load())
+		}
+		t.Logf("the largest frame had %d bytes", largest.Load())
+	})
 }
 
 func childName(i int) string { return fmt.Sprintf("child-%07d", i) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -31,11 +32,13 @@ func (l *lines) String() string {
 
 // A cluster that starts as it should, elects a leader and then another one warns of nothing.
 func TestAHealthyStartWarnsOfNothing(t *testing.T) {
-	warnings := new(lines)
-	log := zerolog.New(warnings).Level(zerolog.WarnLevel)
-	c := servertest.Start(t, 3, servertest.WithNewestLevel(), func(cfg *server.Config) { cfg.Log = &log })
-	c.Drain(c.Leader())
-	if got := warnings.String(); got != "" {
-		t.Errorf("the log has\n%s", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		warnings := new(lines)
+		log := zerolog.New(warnings).Level(zerolog.WarnLevel)
+		c := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(cfg *server.Config) { cfg.Log = &log })
+		c.Drain(c.Leader())
+		if got := warnings.String(); got != "" {
+			t.Errorf("the log has\n%s", got)
+		}
+	})
 }

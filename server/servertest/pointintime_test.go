@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -32,68 +33,70 @@ const (
 // TestListShowsOnePointInTime: a recursive list of many pages is exactly the tree after the transaction that it names, although
 // writers set, create, delete and move nodes between the pages, and the client has to change its connection.
 func TestListShowsOnePointInTime(t *testing.T) {
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
-	h := &history{}
-	writer, lister := cluster.Client(t), cluster.Client(t)
-	h.begin(t, writer)
-	var writing sync.WaitGroup
-	stop := make(chan struct{})
-	for i := range pointWriters {
-		writing.Go(func() {
-			random := rand.New(rand.NewPCG(uint64(i), 0))
-			for n := 0; ; n++ {
-				select {
-				case <-stop:
-					return
-				default:
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		h := &history{}
+		writer, lister := cluster.Client(t), cluster.Client(t)
+		h.begin(t, writer)
+		var writing sync.WaitGroup
+		stop := make(chan struct{})
+		for i := range pointWriters {
+			writing.Go(func() {
+				random := rand.New(rand.NewPCG(uint64(i), 0))
+				for n := 0; ; n++ {
+					select {
+					case <-stop:
+						return
+					default:
+					}
+					if err := h.change(t.Context(), writer, random, fmt.Sprintf("%d-%d", i, n)); err != nil {
+						t.Error(err)
+						return
+					}
 				}
-				if err := h.change(t.Context(), writer, random, fmt.Sprintf("%d-%d", i, n)); err != nil {
-					t.Error(err)
-					return
+			})
+		}
+		type list struct {
+			zxid, behind client.Zxid // behind: the newest transaction when it was complete
+			entries      []client.Entry
+			took         time.Duration
+		}
+		var lists []list
+		for n := range pointLists {
+			began := time.Now()
+			var l list
+			for after, more := "", true; more; {
+				options := []client.ReadOption{client.WithData(), client.WithStats()}
+				if after != "" {
+					options = append(options, client.AsOf(l.zxid))
+				}
+				page, err := lister.ListPage(t.Context(), "/tree", after, pointPage, options...)
+				must(t, err)
+				if after != "" && page.Zxid != l.zxid {
+					t.Fatalf("a page as of %d shows %d", l.zxid, page.Zxid)
+				}
+				l.zxid, l.entries = page.Zxid, append(l.entries, page.Entries...)
+				after, more = page.Entries[len(page.Entries)-1].Path, page.More
+				h.await(t, h.length()+pointBetween)
+				if n%2 == 1 && len(l.entries)%(4*pointPage) == 0 {
+					cluster.CutClients(int(lister.Session().Server) - 1)
 				}
 			}
-		})
-	}
-	type list struct {
-		zxid, behind client.Zxid // behind: the newest transaction when it was complete
-		entries      []client.Entry
-		took         time.Duration
-	}
-	var lists []list
-	for n := range pointLists {
-		began := time.Now()
-		var l list
-		for after, more := "", true; more; {
-			options := []client.ReadOption{client.WithData(), client.WithStats()}
-			if after != "" {
-				options = append(options, client.AsOf(l.zxid))
-			}
-			page, err := lister.ListPage(t.Context(), "/tree", after, pointPage, options...)
-			must(t, err)
-			if after != "" && page.Zxid != l.zxid {
-				t.Fatalf("a page as of %d shows %d", l.zxid, page.Zxid)
-			}
-			l.zxid, l.entries = page.Zxid, append(l.entries, page.Entries...)
-			after, more = page.Entries[len(page.Entries)-1].Path, page.More
-			h.await(t, h.length()+pointBetween)
-			if n%2 == 1 && len(l.entries)%(4*pointPage) == 0 {
-				cluster.CutClients(int(lister.Session().Server) - 1)
+			must(t, lister.Sync(t.Context()))
+			l.behind, l.took = lister.LastZxid(), time.Since(began)
+			lists = append(lists, l)
+		}
+		close(stop)
+		writing.Wait()
+		for _, l := range lists {
+			h.compare(t, l.zxid, l.entries)
+			t.Logf("%d nodes as of zxid %d in %v; %d transactions meanwhile",
+				len(l.entries), l.zxid, l.took.Round(time.Millisecond), l.behind-l.zxid)
+			if l.behind == l.zxid {
+				t.Error("nothing has changed while the tree was listed")
 			}
 		}
-		must(t, lister.Sync(t.Context()))
-		l.behind, l.took = lister.LastZxid(), time.Since(began)
-		lists = append(lists, l)
-	}
-	close(stop)
-	writing.Wait()
-	for _, l := range lists {
-		h.compare(t, l.zxid, l.entries)
-		t.Logf("%d nodes as of zxid %d in %v; %d transactions meanwhile",
-			len(l.entries), l.zxid, l.took.Round(time.Millisecond), l.behind-l.zxid)
-		if l.behind == l.zxid {
-			t.Error("nothing has changed while the tree was listed")
-		}
-	}
+	})
 }
 
 // history is all transactions that have changed the tree, by their answers.

@@ -10,9 +10,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -29,74 +31,78 @@ const (
 // TestReconnects: a client whose connection breaks again and again, as soon as there is one, does not grow by it, and its
 // watches tell each change once. Package client has the same against a scripted server; here the server is real.
 func TestReconnects(t *testing.T) {
-	if testing.Short() {
-		*reconnects = min(*reconnects, 100)
-	}
-	defer profileAll()()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	var dials atomic.Int64
-	c := cluster.Client(t, func(config *client.Config) {
-		// The client pauses after each round of all servers without a steady connection, up to a second. With the one server
-		// many times in the list a round is long. It is over when the first measure is taken, because the client remembers the
-		// newest failure of each.
-		config.Servers = slices.Repeat(config.Servers, max(1, *reconnects/10))
-		config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			dials.Add(1)
-			return new(net.Dialer).DialContext(ctx, network, addr)
+	synctest.Test(t, func(t *testing.T) {
+		if testing.Short() {
+			*reconnects = min(*reconnects, 100)
 		}
+		defer profileAll()()
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		var dials atomic.Int64
+		c := cluster.Client(t, func(config *client.Config) {
+			// The client pauses after each round of all servers without a steady connection, up to a second. With the one server
+			// many times in the list a round is long. It is over when the first measure is taken, because the client remembers the
+			// newest failure of each.
+			config.Servers = slices.Repeat(config.Servers, max(1, *reconnects/10))
+			config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				dials.Add(1)
+				return cluster.DialContext(ctx, network, addr)
+			}
+		})
+		w := newReconnector(t, c)
+		type measure struct {
+			goroutines   int
+			client, heap uint64
+		}
+		var early measure
+		began, rounds := time.Now(), *reconnects
+		for i := range rounds {
+			cluster.CutClients(0)
+			w.round(t, i)
+			if i != rounds/10-1 && i != rounds-1 {
+				continue
+			}
+			took := time.Since(began)
+			now := measure{goroutines: settledGoroutines(early.goroutines)}
+			now.client, now.heap = clientBytes()
+			t.Logf("%d reconnects in %v, %d dials: %d goroutines, %d bytes held by the client, %d by all", i+1, took.Round(time.Millisecond),
+				dials.Load()-1, now.goroutines, now.client, now.heap)
+			if early == (measure{}) {
+				early = now
+				continue
+			}
+			if now.goroutines > early.goroutines {
+				t.Errorf("%d goroutines after %d reconnects, %d after %d", early.goroutines, rounds/10, now.goroutines, rounds)
+			}
+			if now.client > early.client+clientGrowthMax {
+				t.Errorf("the client holds %d bytes after %d reconnects, %d after %d", early.client, rounds/10, now.client, rounds)
+			}
+		}
+		if n := dials.Load() - 1; n < int64(rounds) {
+			t.Errorf("there were only %d reconnects", n)
+		}
+		w.finish(t)
 	})
-	w := newReconnector(t, c)
-	type measure struct {
-		goroutines   int
-		client, heap uint64
-	}
-	var early measure
-	began, rounds := time.Now(), *reconnects
-	for i := range rounds {
-		cluster.CutClients(0)
-		w.round(t, i)
-		if i != rounds/10-1 && i != rounds-1 {
-			continue
-		}
-		took := time.Since(began)
-		now := measure{goroutines: settledGoroutines(early.goroutines)}
-		now.client, now.heap = clientBytes()
-		t.Logf("%d reconnects in %v, %d dials: %d goroutines, %d bytes held by the client, %d by all", i+1, took.Round(time.Millisecond),
-			dials.Load()-1, now.goroutines, now.client, now.heap)
-		if early == (measure{}) {
-			early = now
-			continue
-		}
-		if now.goroutines > early.goroutines {
-			t.Errorf("%d goroutines after %d reconnects, %d after %d", early.goroutines, rounds/10, now.goroutines, rounds)
-		}
-		if now.client > early.client+clientGrowthMax {
-			t.Errorf("the client holds %d bytes after %d reconnects, %d after %d", early.client, rounds/10, now.client, rounds)
-		}
-	}
-	if n := dials.Load() - 1; n < int64(rounds) {
-		t.Errorf("there were only %d reconnects", n)
-	}
-	w.finish(t)
 }
 
 // TestReconnectPauses: without that long list a client whose connections all break at once comes back about once a second, so
 // that it is no burden to the server.
 func TestReconnectPauses(t *testing.T) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	const cuts = 8
-	began := time.Now()
-	for range cuts {
-		cluster.CutClients(0)
-		must(t, c.Sync(t.Context()))
-	}
-	// 20, 40, 80 … ms, each less a random part of up to a half.
-	if took := time.Since(began); took < time.Second {
-		t.Errorf("%d reconnects took %v", cuts, took)
-	} else {
-		t.Logf("%d reconnects took %v", cuts, took)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		const cuts = 8
+		began := time.Now()
+		for range cuts {
+			cluster.CutClients(0)
+			must(t, c.Sync(t.Context()))
+		}
+		// 20, 40, 80 … ms, each less a random part of up to a half.
+		if took := time.Since(began); took < time.Second {
+			t.Errorf("%d reconnects took %v", cuts, took)
+		} else {
+			t.Logf("%d reconnects took %v", cuts, took)
+		}
+	})
 }
 
 // reconnector is a client with watches, and what they have told.

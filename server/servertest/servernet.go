@@ -128,7 +128,11 @@ func (n *serverNet) dialFrom(from int) func(ctx context.Context, network, addr s
 			return n.host(from).Dial(ctx, network, addr)
 		}
 		w := way{from, to}
-		if err := n.await(ctx, w, time.Time{}, nil); err != nil {
+		err := n.await(ctx, w, time.Time{}, nil)
+		if err == nil && n.memory != nil { // its handshake needs both directions
+			err = n.await(ctx, way{to, from}, time.Time{}, nil)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("dial %s: %w", addr, err)
 		}
 		conn, err := n.host(from).Dial(ctx, network, addr)

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -20,7 +20,7 @@ import (
 
 // startZooKeeper starts a cluster for clients of ZooKeeper.
 func startZooKeeper(t *testing.T, servers int) *servertest.Cluster {
-	c := servertest.Start(t, servers, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+	c := servertest.StartVirtual(t, servers, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
 	return c
 }
 
@@ -29,6 +29,7 @@ var openToAll = []jute.ACL{jute.OpenACL}
 // attach connects to one server after the other, as the clients of ZooKeeper do, until one attaches the session. It reports false if that has
 // expired.
 func attach(t *testing.T, c *servertest.Cluster, client *juteclient.Client) bool {
+	client.Dial = c.DialContext
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
 		s := c.Server(rand.IntN(c.Len()))
 		if s == nil {
@@ -46,32 +47,34 @@ func attach(t *testing.T, c *servertest.Cluster, client *juteclient.Client) bool
 // know what became of its last writes. When it has connected again it can look: what has not happened by then never will, nothing happens
 // twice, and no write is answered with the reply of another one.
 func TestWritesAreDecidedWhenAClientOfZooKeeperConnectsAgain(t *testing.T) {
-	clients, rounds := 8, 100
-	if testing.Short() {
-		rounds = 25
-	}
-	c := startZooKeeper(t, 3)
-	c.Delay(5 * time.Millisecond) // so that more writes are under way when a client moves
-	var running sync.WaitGroup
-	for i := range clients {
-		w := &cutWriter{t: t, cluster: c, dir: fmt.Sprintf("/writer-%d", i), decided: map[string]bool{}}
-		running.Go(func() {
-			for range rounds {
-				if !w.round() {
-					return
+	bubble.Test(t, func(t *testing.T) {
+		clients, rounds := 8, 100
+		if testing.Short() {
+			rounds = 25
+		}
+		c := startZooKeeper(t, 3)
+		c.Delay(5 * time.Millisecond) // so that more writes are under way when a client moves
+		var running sync.WaitGroup
+		for i := range clients {
+			w := &cutWriter{t: t, cluster: c, dir: fmt.Sprintf("/writer-%d", i), decided: map[string]bool{}}
+			running.Go(func() {
+				for range rounds {
+					if !w.round() {
+						return
+					}
 				}
-			}
-			if attach(t, c, &w.client) {
-				w.look()
-				_ = w.client.Cut()
-			}
-		})
-	}
-	for i := range 2 {
-		c.Kill(i)
-		c.Run(i)
-	}
-	running.Wait()
+				if attach(t, c, &w.client) {
+					w.look()
+					_ = w.client.Cut()
+				}
+			})
+		}
+		for i := range 2 {
+			c.Kill(i)
+			c.Run(i)
+		}
+		running.Wait()
+	})
 }
 
 type cutWriter struct {
@@ -158,65 +161,69 @@ func (w *cutWriter) look() bool {
 // TestSessionsOfZooKeeperClientsOutliveALostQuorum: while there is none, clients connect again and again. The newest attempt counts when it is
 // back, so no session expires whose client has never given up.
 func TestSessionsOfZooKeeperClientsOutliveALostQuorum(t *testing.T) {
-	c := startZooKeeper(t, 3)
-	const timeout = 4 * time.Second // more than a lease: a server that was cut off has sent its clients away by then
-	clients := make([]juteclient.Client, 10)
-	for i := range clients {
-		clients[i].Timeout = timeout
-		if !attach(t, c, &clients[i]) {
-			t.Fatal("no session")
+	bubble.Test(t, func(t *testing.T) {
+		c := startZooKeeper(t, 3)
+		const timeout = 4 * time.Second // more than a lease: a server that was cut off has sent its clients away by then
+		clients := make([]juteclient.Client, 10)
+		for i := range clients {
+			clients[i].Timeout = timeout
+			if !attach(t, c, &clients[i]) {
+				t.Fatal("no session")
+			}
 		}
-	}
-	c.Partition([]int{0}, []int{1}, []int{2})
-	healed := make(chan struct{})
-	time.AfterFunc(2*timeout, func() { c.Heal(); close(healed) })
-	var running sync.WaitGroup
-	for i := range clients {
-		running.Go(func() {
-			for lost := true; lost; {
-				select {
-				case <-healed:
-					lost = false
-				default:
+		c.Partition([]int{0}, []int{1}, []int{2})
+		healed := make(chan struct{})
+		time.AfterFunc(2*timeout, func() { c.Heal(); close(healed) })
+		var running sync.WaitGroup
+		for i := range clients {
+			running.Go(func() {
+				for lost := true; lost; {
+					select {
+					case <-healed:
+						lost = false
+					default:
+					}
+					_ = clients[i].Cut()
+					if !attach(t, c, &clients[i]) {
+						t.Errorf("session %x has expired", clients[i].Session)
+						return
+					}
 				}
 				_ = clients[i].Cut()
-				if !attach(t, c, &clients[i]) {
-					t.Errorf("session %x has expired", clients[i].Session)
-					return
-				}
-			}
-			_ = clients[i].Cut()
-		})
-	}
-	running.Wait()
+			})
+		}
+		running.Wait()
+	})
 }
 
 // Monitoring for ZooKeeper compares the followers of the leader with those that are in sync.
 func TestTheLeaderCountsItsFollowers(t *testing.T) {
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
-	leader := cluster.Leader()
-	monitor := func() string {
-		t.Helper()
-		socket, err := net.Dial("tcp", cluster.Server(leader).ZooKeeperAddr())
-		must(t, err)
-		defer socket.Close()
-		_, err = io.WriteString(socket, "mntr")
-		must(t, err)
-		answer, err := io.ReadAll(socket)
-		must(t, err)
-		return string(answer)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	counts := func(want string) {
-		t.Helper()
-		for answer := monitor(); !strings.Contains(answer, want); answer = monitor() {
-			if ctx.Err() != nil {
-				t.Fatalf("mntr has no %q: %s", want, answer)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+		leader := cluster.Leader()
+		monitor := func() string {
+			t.Helper()
+			socket, err := cluster.DialContext(t.Context(), "tcp", cluster.Server(leader).ZooKeeperAddr())
+			must(t, err)
+			defer socket.Close()
+			_, err = io.WriteString(socket, "mntr")
+			must(t, err)
+			answer, err := io.ReadAll(socket)
+			must(t, err)
+			return string(answer)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		counts := func(want string) {
+			t.Helper()
+			for answer := monitor(); !strings.Contains(answer, want); answer = monitor() {
+				if ctx.Err() != nil {
+					t.Fatalf("mntr has no %q: %s", want, answer)
+				}
 			}
 		}
-	}
-	counts("zk_followers\t2\nzk_synced_followers\t2\n")
-	cluster.Kill((leader + 1) % 3)
-	counts("zk_followers\t1\nzk_synced_followers\t1\n")
+		counts("zk_followers\t2\nzk_synced_followers\t2\n")
+		cluster.Kill((leader + 1) % 3)
+		counts("zk_followers\t1\nzk_synced_followers\t1\n")
+	})
 }
