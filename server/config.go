@@ -141,6 +141,8 @@ type Config struct {
 	ListenRaft func(network, addr string) (net.Listener, error)
 	// Listen opens the client ports (default net.Listen).
 	Listen func(network, addr string) (net.Listener, error)
+	// Pipe returns the ends of a buffered connection for [Server.Connect] (default: a socket pair).
+	Pipe func() (client, server net.Conn)
 	// OpenLog opens the replicated log (default consensus.Open). The log may apply entries to m
 	// before OpenLog returns.
 	OpenLog func(cfg consensus.Config, m consensus.Machine) (Log, error)

@@ -31,8 +31,16 @@ func (s *Server) ConnectAdministrator() (net.Conn, error) {
 
 var thisServer = &net.UnixAddr{Name: "this server", Net: "unix"}
 
+func (s *Server) pipe(from net.Addr, certificate *x509.Certificate) (net.Conn, *clientport.Inside, error) {
+	if s.config.Pipe == nil {
+		return clientport.Connect(from, certificate)
+	}
+	client, socket := s.config.Pipe()
+	return client, clientport.NewInside(socket, from, certificate), nil
+}
+
 func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *access.Caller) (net.Conn, error) {
-	client, socket, err := clientport.Connect(from, certificate)
+	client, socket, err := s.pipe(from, certificate)
 	if err != nil {
 		return nil, err
 	}

@@ -71,7 +71,7 @@ func startGated(t *testing.T) (s *Server, stall, resume func()) {
 // overTCP replaces the in-memory network by real sockets, which do not work in a bubble.
 func overTCP(t testing.TB) func(*Config) {
 	return func(c *Config) {
-		c.RaftAddr, c.Listen, c.ListenRaft, c.DialRaft, c.Clock = freeAddr(t), net.Listen, nil, nil, nil
+		c.RaftAddr, c.Listen, c.ListenRaft, c.DialRaft, c.Pipe, c.Clock = freeAddr(t), net.Listen, nil, nil, nil, nil
 	}
 }
 
@@ -84,7 +84,7 @@ func startIn(t testing.TB, dir string, change ...func(*Config)) *Server {
 	host := network.Host("127.0.0.1")
 	c := Config{
 		DataDir: filepath.Join(dir, "data"), ClientAddr: "127.0.0.1:0", Log: &log, NewestLevel: true,
-		Listen: host.Listen, ListenRaft: host.Listen, DialRaft: host.Dial, Clock: bubble.Clock{Start: time.Now()},
+		Listen: host.Listen, ListenRaft: host.Listen, DialRaft: host.Dial, Pipe: host.Pipe, Clock: bubble.Clock{Start: time.Now()},
 	}
 	for _, f := range change {
 		f(&c)

@@ -60,7 +60,10 @@ func (h Host) Dial(ctx context.Context, network, address string) (net.Conn, erro
 	if l := n.listeners[address]; l != nil {
 		peer = l.host.name
 	}
-	wait := n.drawDelay(n.route(Path{h.name, peer})) + n.drawDelay(n.route(Path{peer, h.name}))
+	var wait time.Duration
+	if !n.cfg.InstantDial {
+		wait = n.drawDelay(n.route(Path{h.name, peer})) + n.drawDelay(n.route(Path{peer, h.name}))
+	}
 	n.mu.Unlock()
 	for ; ; wait = redialEvery {
 		err := ctx.Err()
@@ -91,14 +94,33 @@ func (h Host) connect(address string) (net.Conn, error) {
 	}
 	up, down := n.route(Path{h.name, to.host.name}), n.route(Path{to.host.name, h.name})
 	if up.stalled || down.stalled {
+		if n.cfg.InstantDial {
+			return nil, syscall.EHOSTUNREACH
+		}
 		return nil, nil
 	}
 	if to.closed {
 		return nil, syscall.ECONNREFUSED
 	}
+	dialer, accepted := h.pair(to.host, to.addr)
+	to.backlog = append(to.backlog, accepted)
+	to.changed.Broadcast()
+	return dialer, nil
+}
+
+// Pipe returns the ends of a connection from h to itself, like a socket pair.
+func (h Host) Pipe() (net.Conn, net.Conn) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	return h.pair(h, addrOf("127.0.0.1:0"))
+}
+
+// pair returns the ends of a new connection to the address at of host to. The caller holds mu.
+func (h Host) pair(to Host, at net.Addr) (dialer, accepted *conn) {
+	n := h.net
 	n.dialed++
-	l := &link{number: n.dialed, path: Path{h.name, to.host.name}}
-	l.up, l.down = newStream(n, l, up), newStream(n, l, down)
+	l := &link{number: n.dialed, path: Path{h.name, to.name}}
+	l.up, l.down = newStream(n, l, n.route(l.path)), newStream(n, l, n.route(Path{to.name, h.name}))
 	l.up.reverse, l.down.reverse = l.down, l.up
 	n.links = append(n.links, l)
 	ip := "127.0.0.1"
@@ -106,9 +128,7 @@ func (h Host) connect(address string) (net.Conn, error) {
 		ip = h.name
 	}
 	from := addrOf(n.ephemeral(ip))
-	to.backlog = append(to.backlog, &conn{net: n, in: l.up, out: l.down, local: to.addr, remote: from})
-	to.changed.Broadcast()
-	return &conn{net: n, in: l.down, out: l.up, local: from, remote: to.addr}, nil
+	return &conn{net: n, in: l.down, out: l.up, local: from, remote: at}, &conn{net: n, in: l.up, out: l.down, local: at, remote: from}
 }
 
 // listening reports whether address is in use. The caller holds mu.

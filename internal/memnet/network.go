@@ -17,6 +17,9 @@ type Config struct {
 	Rand *rand.Rand
 	// Window is the number of unread bytes that one direction of a connection holds (default 4 MiB).
 	Window int
+	// InstantDial makes a dial take no time, and fail on a stalled path. A bubble's clock stops if
+	// one goroutine dials under a mutex, as the Raft transport does, and another waits for it.
+	InstantDial bool
 	// Arrived, if set, is called under the network's lock with all data that arrives. Connections
 	// are numbered from 1; up is the direction from the dialer to the listener.
 	Arrived func(conn int, up bool, data []byte)

@@ -2,6 +2,7 @@ package clientport
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -38,7 +39,12 @@ func Connect(from net.Addr, certificate *x509.Certificate) (client net.Conn, ser
 		_ = client.Close()
 		return nil, nil, err
 	}
-	return client, &Inside{socket, from, certificate}, nil
+	return client, NewInside(socket, from, certificate), nil
+}
+
+// NewInside is like [Connect] for the server's end of an existing connection.
+func NewInside(socket net.Conn, from net.Addr, certificate *x509.Certificate) *Inside {
+	return &Inside{socket, from, certificate}
 }
 
 // connOf returns the connection of a socket, which belongs to it from then on.
@@ -55,4 +61,9 @@ func (c *Inside) RemoteAddr() net.Addr { return c.from }
 func (c *Inside) Certificate() *x509.Certificate { return c.certificate }
 
 // SyscallConn implements [syscall.Conn].
-func (c *Inside) SyscallConn() (syscall.RawConn, error) { return c.Conn.(syscall.Conn).SyscallConn() }
+func (c *Inside) SyscallConn() (syscall.RawConn, error) {
+	if socket, ok := c.Conn.(syscall.Conn); ok {
+		return socket.SyscallConn()
+	}
+	return nil, errors.ErrUnsupported
+}

@@ -76,11 +76,13 @@ func StartVirtual(t testing.TB, n int, options ...Option) *Cluster {
 	for i := range n {
 		addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(7181+10*i), "127.0.0.1:"+strconv.Itoa(7182+10*i))
 	}
-	memory := memnet.New(memnet.Config{})
+	memory := memnet.New(memnet.Config{InstantDial: true})
 	memory.SetPathDelay(memnet.Path{From: "clients", To: "clients"}, virtualDelay)
-	between, clients := newServerNet(n, memory), newClientNet(memory.Host("clients"))
+	front := memory.Host("clients")
+	between, clients := newServerNet(n, memory), newClientNet(front)
 	virtual := func(c *server.Config) {
-		c.Clock, c.Listen, c.ListenRaft = bubble.Clock{Start: time.Now()}, clients.host.Listen, between.host(int(c.ID)-1).Listen
+		c.Clock = bubble.Clock{Start: time.Now()}
+		c.Listen, c.Pipe, c.ListenRaft = front.Listen, front.Pipe, between.host(int(c.ID)-1).Listen
 	}
 	return startAt(t, addrs, between, clients, append([]Option{virtual}, options...))
 }

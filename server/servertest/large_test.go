@@ -124,8 +124,9 @@ func TestLargeParent(t *testing.T) {
 // measured stores the size of the largest frame that a client gets.
 func measured(largest *atomic.Int64) func(*client.Config) {
 	return func(config *client.Config) {
+		dial := config.DialContext
 		config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+			conn, err := dial(ctx, network, addr)
 			if err != nil {
 				return nil, err
 			}

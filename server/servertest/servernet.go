@@ -100,8 +100,6 @@ func (n *serverNet) await(ctx context.Context, w way, by time.Time, closed <-cha
 			return syscall.ECONNREFUSED
 		case open:
 			return nil
-		case n.memory != nil: // the transport dials under a mutex, and waiting for one stops virtual time
-			return syscall.EHOSTUNREACH
 		}
 		if deadline == nil && !by.IsZero() {
 			timer := time.NewTimer(time.Until(by))
@@ -128,12 +126,10 @@ func (n *serverNet) dialFrom(from int) func(ctx context.Context, network, addr s
 			return n.host(from).Dial(ctx, network, addr)
 		}
 		w := way{from, to}
-		err := n.await(ctx, w, time.Time{}, nil)
-		if err == nil && n.memory != nil { // its handshake needs both directions
-			err = n.await(ctx, way{to, from}, time.Time{}, nil)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("dial %s: %w", addr, err)
+		if n.memory == nil {
+			if err := n.await(ctx, w, time.Time{}, nil); err != nil {
+				return nil, fmt.Errorf("dial %s: %w", addr, err)
+			}
 		}
 		conn, err := n.host(from).Dial(ctx, network, addr)
 		if err != nil {

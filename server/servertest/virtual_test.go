@@ -1,6 +1,8 @@
 package servertest_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,4 +37,23 @@ func TestStartVirtualExpiresSession(t *testing.T) {
 		cluster.ReleaseSession(session.ID)
 		awaitState(t, worker, client.Expired)
 	})
+}
+
+// TestStartInjectsFaultsOverTCP covers the real-time network, which the other tests do not use.
+func TestStartInjectsFaultsOverTCP(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 3)
+	old := cluster.Leader()
+	isolated, majority := cluster.Client(t, on(cluster, old)), cluster.Client(t, on(cluster, others(cluster, old)...))
+	cluster.Partition(others(cluster, old))
+	if _, _, err := isolated.Create(within(t, time.Second), "/stalled", nil); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("a write without a majority: %v", err)
+	}
+	_, _, err := majority.Create(t.Context(), "/a", nil)
+	must(t, err)
+	cluster.Kill(old)
+	cluster.Heal()
+	cluster.Run(old)
+	_, err = cluster.Client(t, on(cluster, old)).Get(t.Context(), "/a")
+	must(t, err)
 }

@@ -1,7 +1,6 @@
 package servertest_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -212,15 +212,9 @@ func TestTheLeaderCountsItsFollowers(t *testing.T) {
 			must(t, err)
 			return string(answer)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
 		counts := func(want string) {
 			t.Helper()
-			for answer := monitor(); !strings.Contains(answer, want); answer = monitor() {
-				if ctx.Err() != nil {
-					t.Fatalf("mntr has no %q: %s", want, answer)
-				}
-			}
+			poll.Eventually(t, want, func() bool { return strings.Contains(monitor(), want) })
 		}
 		counts("zk_followers\t2\nzk_synced_followers\t2\n")
 		cluster.Kill((leader + 1) % 3)
