@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -104,17 +105,18 @@ func TestAServerChecksInstances(t *testing.T) {
 }
 
 func TestInstancesThatReportThemselves(t *testing.T) {
-	t.Parallel()
-	cluster, sites := upToDate(t, 1)
-	s, d := sites[0], discovery(t, cluster)
-	session := s.open(t, "?ttl=1m")
-	s.run(t, []step{{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"ttl":"1s"}}`, session, 201, `"health":"passing"`}})
-	await(t, d, recipes.HealthCritical, "no report for 1s")
-	s.run(t, []step{{"PUT /v1/services/web/a/health", "", session, 200, ""}})
-	await(t, d, recipes.HealthPassing, "")
-	await(t, d, recipes.HealthCritical, "no report for 1s")
-	s.run(t, []step{{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"ttl":"1s"}}`, session, 200, `"health":"passing"`}})
-	await(t, d, recipes.HealthPassing, "")
+	bubble.Test(t, func(t *testing.T) {
+		cluster, sites := upToDate(t, 1)
+		s, d := sites[0], discovery(t, cluster)
+		session := s.open(t, "?ttl=1m")
+		s.run(t, []step{{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"ttl":"1s"}}`, session, 201, `"health":"passing"`}})
+		await(t, d, recipes.HealthCritical, "no report for 1s")
+		s.run(t, []step{{"PUT /v1/services/web/a/health", "", session, 200, ""}})
+		await(t, d, recipes.HealthPassing, "")
+		await(t, d, recipes.HealthCritical, "no report for 1s")
+		s.run(t, []step{{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"ttl":"1s"}}`, session, 200, `"health":"passing"`}})
+		await(t, d, recipes.HealthPassing, "")
+	})
 }
 
 // What a check writes is no sign of life of the program that has opened the session.
@@ -130,14 +132,15 @@ func TestAChecksSessionEndsWithoutRequests(t *testing.T) {
 }
 
 func TestChecksNeedAnOperator(t *testing.T) {
-	t.Parallel()
-	cluster, sites := upToDate(t, 1)
-	session := sites[0].open(t, "")
-	off := serveWith(t, cluster, 0, nil)
-	off.run(t, []step{
-		{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"tcp":"127.0.0.1:80"}}`, session, 403, "--check-networks"},
-		{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"tcp":"127.0.0.1"}}`, session, 400, "want HOST:PORT"},
-		{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"exec":"true"}}`, session, 400, "unknown field"},
-		{"GET /v1/services", "", "", 200, `{"services":[]}`},
+	bubble.Test(t, func(t *testing.T) {
+		cluster, sites := upToDate(t, 1)
+		session := sites[0].open(t, "")
+		off := serveWith(t, cluster, 0, nil)
+		off.run(t, []step{
+			{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"tcp":"127.0.0.1:80"}}`, session, 403, "--check-networks"},
+			{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"tcp":"127.0.0.1"}}`, session, 400, "want HOST:PORT"},
+			{"PUT /v1/services/web/a", `{"address":"127.0.0.1:80","check":{"exec":"true"}}`, session, 400, "unknown field"},
+			{"GET /v1/services", "", "", 200, `{"services":[]}`},
+		})
 	})
 }

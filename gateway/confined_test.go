@@ -12,62 +12,65 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 func TestConfinedUserUntilRevocation(t *testing.T) {
-	t.Parallel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-	must(os.WriteFile(super, []byte("root:secret"), 0o600))
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
-	grant := access.Grant{Perms: access.All, Pattern: "/locks/team"}
-	must(admin.RolesOf(root).Put(ctx, "team", grant))
-	must(admin.UsersOf(root).Put(ctx, "bob", "team"))
-	token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
-	must(cmp.Or(err, admin.Require(ctx, root, true)))
-	s, bob := serve(t, cluster, 0), "Authorization: Bearer "+token.Reveal()
-	s.expect(t, 201, "PUT /v1/nodes/locks/team?parents=true", "", basic("root", "secret"))
-
-	session := "Coxswain-Session: " + s.expect(t, 201, "POST /v1/sessions?ttl=10m", "", bob).field(t, "session")
-	stream := s.follow(t, "/v1/watch/locks/team/a", bob, session)
-	for _, request := range []string{"PUT /v1/session", "POST /v1/locks/team/a", "GET /v1/session", "GET /v1/locks/team/a", "DELETE /v1/locks/team/a"} {
-		s.expect(t, 200, request, "", bob, session)
-	}
-	s.expect(t, 404, "DELETE /v1/locks/team/a", "", bob, session, "Idempotency-Key: k")
-	if e := stream.next(); !strings.Contains(e.data, "Created") {
-		t.Errorf("event: %+v", e)
-	}
-	for _, path := range []string{"watch/locks", "changes?paths=/locks", "elections/e?follow=true", "explain/locks"} {
-		s.expect(t, 403, "GET /v1/"+path, "", bob)
-	}
-	for _, revoke := range []func() error{
-		func() error { return admin.UsersOf(root).Put(ctx, "bob") },
-		func() error { return admin.UsersOf(root).DeleteToken(ctx, "bob", "t") },
-	} {
-		must(admin.UsersOf(root).Put(ctx, "bob", "team"))
-		streams := []*events{s.follow(t, "/v1/watch/locks/team", bob), s.follow(t, "/v1/changes?paths=/locks/team", bob)}
-		must(revoke())
-		for i, stream := range streams {
-			if _, err := io.ReadAll(stream.lines); err != nil {
-				t.Errorf("stream %d stayed open: %v", i, err)
+	bubble.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
 			}
 		}
-	}
-	s.expect(t, 401, "PUT /v1/session", "", bob, session)
+		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
+		must(os.WriteFile(super, []byte("root:secret"), 0o600))
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		grant := access.Grant{Perms: access.All, Pattern: "/locks/team"}
+		must(admin.RolesOf(root).Put(ctx, "team", grant))
+		must(admin.UsersOf(root).Put(ctx, "bob", "team"))
+		token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
+		must(cmp.Or(err, admin.Require(ctx, root, true)))
+		s, bob := serve(t, cluster, 0), "Authorization: Bearer "+token.Reveal()
+		s.expect(t, 201, "PUT /v1/nodes/locks/team?parents=true", "", basic("root", "secret"))
+
+		session := "Coxswain-Session: " + s.expect(t, 201, "POST /v1/sessions?ttl=10m", "", bob).field(t, "session")
+		stream := s.follow(t, "/v1/watch/locks/team/a", bob, session)
+		for _, request := range []string{"PUT /v1/session", "POST /v1/locks/team/a", "GET /v1/session", "GET /v1/locks/team/a", "DELETE /v1/locks/team/a"} {
+			s.expect(t, 200, request, "", bob, session)
+		}
+		s.expect(t, 404, "DELETE /v1/locks/team/a", "", bob, session, "Idempotency-Key: k")
+		if e := stream.next(); !strings.Contains(e.data, "Created") {
+			t.Errorf("event: %+v", e)
+		}
+		for _, path := range []string{"watch/locks", "changes?paths=/locks", "elections/e?follow=true", "explain/locks"} {
+			s.expect(t, 403, "GET /v1/"+path, "", bob)
+		}
+		for _, revoke := range []func() error{
+			func() error { return admin.UsersOf(root).Put(ctx, "bob") },
+			func() error { return admin.UsersOf(root).DeleteToken(ctx, "bob", "t") },
+		} {
+			must(admin.UsersOf(root).Put(ctx, "bob", "team"))
+			streams := []*events{s.follow(t, "/v1/watch/locks/team", bob), s.follow(t, "/v1/changes?paths=/locks/team", bob)}
+			must(revoke())
+			for i, stream := range streams {
+				if _, err := io.ReadAll(stream.lines); err != nil {
+					t.Errorf("stream %d stayed open: %v", i, err)
+				}
+			}
+		}
+		s.expect(t, 401, "PUT /v1/session", "", bob, session)
+	})
 }
 
 func TestFirstFeatureLevelFailsClosed(t *testing.T) {
-	t.Parallel()
-	s := serve(t, servertest.Start(t, 1), 0)
-	s.expect(t, 403, "GET /v1/nodes/", "", "Host: elsewhere.example", basic("any", "thing"))
-	s.expect(t, 501, "PUT /v1/nodes/a", "", "Idempotency-Key: k")
-	s.expect(t, 201, "PUT /v1/nodes/a", "")
+	bubble.Test(t, func(t *testing.T) {
+		s := serve(t, servertest.StartVirtual(t, 1), 0)
+		s.expect(t, 403, "GET /v1/nodes/", "", "Host: elsewhere.example", basic("any", "thing"))
+		s.expect(t, 501, "PUT /v1/nodes/a", "", "Idempotency-Key: k")
+		s.expect(t, 201, "PUT /v1/nodes/a", "")
+	})
 }

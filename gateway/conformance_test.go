@@ -19,6 +19,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/coxswain-io/coxswain/gateway"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
 
 // apiDocument validates traffic against /v1/openapi.json. site.ask and site.follow use it, so every
@@ -139,48 +140,49 @@ func (d *apiDocument) checkRequest(t testing.TB, op *apiOperation, r *http.Reque
 }
 
 func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
-	t.Parallel()
-	_, sites := upToDate(t, 1)
-	s := sites[0]
-	session, other := s.open(t, "?ttl=10m"), s.ask(t, "POST /v1/sessions", `{"ttl":"5m"}`).field(t, "id")
-	untested := maps.Clone(api().operations)
-	cover := func(method, path string) {
-		_, pattern := api().mux.Handler(httptest.NewRequest(method, path, nil))
-		delete(untested, pattern)
-	}
-	cover("POST", "/v1/sessions")
-	s.expect(t, 403, "POST /v1/token", "") // TestNamespaceMember validates a successful rotation
-	cover("POST", "/v1/token")
-	var streams []*events
-	for _, path := range []string{"/v1/watch/a?data=true", "/v1/changes?paths=/a", "/v1/elections/e?follow=true"} {
-		streams = append(streams, s.follow(t, path))
-		cover("GET", path)
-	}
-	for _, line := range []string{
-		"GET /", "GET /v1/openapi.json", "GET /v1/cluster", "GET /v1/whoami", "GET /v1/namespaces", "GET /v1/usage",
-		"PUT /v1/nodes/a x", "POST /v1/nodes/a/b?kind=ttl&ttl=1h", "GET /v1/nodes/a/b?as=text", "GET /v1/children/a",
-		"GET /v1/tree/a?data=true", "GET /v1/may/a", `PUT /v1/acl/a {"acl":["world:anyone:cdrwa"]}`, "GET /v1/acl/a",
-		`POST /v1/transactions {"then":[{"incr":{"path":"/n"}},{"get":{"path":"/a"}}]}`, "DELETE /v1/nodes/a/b",
-		"POST /v1/locks/l label", "GET /v1/locks/l", "GET /v1/explain/?recursive=true", "DELETE /v1/locks/l",
-		"POST /v1/elections/e x", "PUT /v1/elections/e y", "GET /v1/elections/e", "DELETE /v1/elections/e",
-		"PUT /v1/config/c 1", "POST /v1/config/c?rollback=1", "GET /v1/config/c", "GET /v1/config/c?history=true",
-		`PUT /v1/services/s/i {"address":"127.0.0.1:1","tags":["t"],"check":{"ttl":"1h"}}`, "PUT /v1/services/s/i/health",
-		"GET /v1/services?instances=true", "GET /v1/services/s", "DELETE /v1/services/s/i",
-		"GET /v1/sessions", "GET /v1/sessions/" + other, "DELETE /v1/sessions/" + other,
-		"GET /v1/session", "PUT /v1/session", "DELETE /v1/session",
-	} {
-		parts := append(strings.Fields(line), "")
-		if a := s.ask(t, parts[0]+" "+parts[1], parts[2], session); a.status >= 300 {
-			t.Errorf("%s: %v", line, a)
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s := sites[0]
+		session, other := s.open(t, "?ttl=10m"), s.ask(t, "POST /v1/sessions", `{"ttl":"5m"}`).field(t, "id")
+		untested := maps.Clone(api().operations)
+		cover := func(method, path string) {
+			_, pattern := api().mux.Handler(httptest.NewRequest(method, path, nil))
+			delete(untested, pattern)
 		}
-		cover(parts[0], parts[1])
-	}
-	for i, stream := range streams {
-		if stream.next().data == "" {
-			t.Errorf("stream %d sent no event", i)
+		cover("POST", "/v1/sessions")
+		s.expect(t, 403, "POST /v1/token", "") // TestNamespaceMember validates a successful rotation
+		cover("POST", "/v1/token")
+		var streams []*events
+		for _, path := range []string{"/v1/watch/a?data=true", "/v1/changes?paths=/a", "/v1/elections/e?follow=true"} {
+			streams = append(streams, s.follow(t, path))
+			cover("GET", path)
 		}
-	}
-	if len(untested) > 0 {
-		t.Errorf("operations without traffic: %v", slices.Sorted(maps.Keys(untested)))
-	}
+		for _, line := range []string{
+			"GET /", "GET /v1/openapi.json", "GET /v1/cluster", "GET /v1/whoami", "GET /v1/namespaces", "GET /v1/usage",
+			"PUT /v1/nodes/a x", "POST /v1/nodes/a/b?kind=ttl&ttl=1h", "GET /v1/nodes/a/b?as=text", "GET /v1/children/a",
+			"GET /v1/tree/a?data=true", "GET /v1/may/a", `PUT /v1/acl/a {"acl":["world:anyone:cdrwa"]}`, "GET /v1/acl/a",
+			`POST /v1/transactions {"then":[{"incr":{"path":"/n"}},{"get":{"path":"/a"}}]}`, "DELETE /v1/nodes/a/b",
+			"POST /v1/locks/l label", "GET /v1/locks/l", "GET /v1/explain/?recursive=true", "DELETE /v1/locks/l",
+			"POST /v1/elections/e x", "PUT /v1/elections/e y", "GET /v1/elections/e", "DELETE /v1/elections/e",
+			"PUT /v1/config/c 1", "POST /v1/config/c?rollback=1", "GET /v1/config/c", "GET /v1/config/c?history=true",
+			`PUT /v1/services/s/i {"address":"127.0.0.1:1","tags":["t"],"check":{"ttl":"1h"}}`, "PUT /v1/services/s/i/health",
+			"GET /v1/services?instances=true", "GET /v1/services/s", "DELETE /v1/services/s/i",
+			"GET /v1/sessions", "GET /v1/sessions/" + other, "DELETE /v1/sessions/" + other,
+			"GET /v1/session", "PUT /v1/session", "DELETE /v1/session",
+		} {
+			parts := append(strings.Fields(line), "")
+			if a := s.ask(t, parts[0]+" "+parts[1], parts[2], session); a.status >= 300 {
+				t.Errorf("%s: %v", line, a)
+			}
+			cover(parts[0], parts[1])
+		}
+		for i, stream := range streams {
+			if stream.next().data == "" {
+				t.Errorf("stream %d sent no event", i)
+			}
+		}
+		if len(untested) > 0 {
+			t.Errorf("operations without traffic: %v", slices.Sorted(maps.Keys(untested)))
+		}
+	})
 }

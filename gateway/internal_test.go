@@ -9,6 +9,9 @@ import (
 
 var _ fullServer = (*server.Server)(nil)
 
+// Serve lets the external tests use an in-memory network.
+var Serve = serve
+
 func TestSlotsAreFreed(t *testing.T) {
 	s := slots{active: map[sessionPath]*slot{}}
 	a, doneA := s.get(sessionPath{1, "/a"})

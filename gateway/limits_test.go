@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/gateway"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
 
 // dialRaw opens a connection and sends the start of a request.
 func (s *site) dialRaw(t *testing.T, request string) net.Conn {
 	t.Helper()
-	conn, err := net.Dial("tcp", s.Addr())
+	conn, err := s.transport.DialContext(t.Context(), "tcp", s.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,9 +34,7 @@ func TestFullPortRejectsAndReports(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = l.Close(t.Context()) })
-	l.Started(cluster.Server(0), nil)
-	s, session := &site{url: "http://" + l.Addr(), Listener: l}, sites[0].open(t, "?ttl=10m")
+	s, session := serveOn(t, l, new(net.Dialer).DialContext, cluster.Server(0), nil), sites[0].open(t, "?ttl=10m")
 	for range 7 {
 		s.follow(t, "/v1/watch/a")
 	}
@@ -56,22 +55,20 @@ func TestFullPortRejectsAndReports(t *testing.T) {
 }
 
 func TestUploadsShareABudget(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the budget's timeout")
-	}
-	t.Parallel()
-	_, sites := upToDate(t, 1)
-	s, large := sites[0], strings.Repeat("x", 8<<10)
-	var uploads []net.Conn
-	for range 4 {
-		uploads = append(uploads, s.dialRaw(t, "POST /v1/transactions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4194304\r\n\r\n"+large))
-	}
-	for deadline := time.Now().Add(patience); s.ask(t, "PUT /v1/nodes/a", large).status != 429; {
-		if time.Now().After(deadline) {
-			t.Fatal("large bodies are still accepted")
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s, large := sites[0], strings.Repeat("x", 8<<10)
+		var uploads []net.Conn
+		for range 4 {
+			uploads = append(uploads, s.dialRaw(t, "POST /v1/transactions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4194304\r\n\r\n"+large))
 		}
-	}
-	s.expect(t, 201, "PUT /v1/nodes/small", "x")
-	uploads[0].Close()
-	s.expect(t, 201, "PUT /v1/nodes/large", large)
+		for deadline := time.Now().Add(patience); s.ask(t, "PUT /v1/nodes/a", large).status != 429; {
+			if time.Now().After(deadline) {
+				t.Fatal("large bodies are still accepted")
+			}
+		}
+		s.expect(t, 201, "PUT /v1/nodes/small", "x")
+		uploads[0].Close()
+		s.expect(t, 201, "PUT /v1/nodes/large", large)
+	})
 }

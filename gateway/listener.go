@@ -48,6 +48,11 @@ func Listen(addr string, connections int, config *tls.Config) (*Listener, error)
 	if err != nil {
 		return nil, fmt.Errorf("HTTP address %s: %w: choose another --http-addr", addr, err)
 	}
+	return serve(socket, connections, config), nil
+}
+
+// serve is [Listen] for a port that is already open.
+func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 	l := &Listener{addr: socket.Addr(), ended: make(chan struct{})}
 	l.conns.limit, l.conns.open = connections, map[net.Conn]*list.Element{}
 	l.http = http.Server{
@@ -64,7 +69,7 @@ func Listen(addr string, connections int, config *tls.Config) (*Listener, error)
 			l.err = err
 		}
 	}()
-	return l, nil
+	return l
 }
 
 // Addr returns the address of the port.

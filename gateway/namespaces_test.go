@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -26,60 +27,61 @@ func (e *events) until(t *testing.T, text string) {
 }
 
 func TestNamespaceMember(t *testing.T) {
-	t.Parallel()
-	ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
-	create := func(name string) error {
-		return admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: name}})
-	}
-	setup := cmp.Or(create("pay"), create("ads"), admin.UsersOf(root).Put(ctx, "bob", "pay"), admin.Require(ctx, root, true))
-	token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
-	if err := cmp.Or(setup, err); err != nil {
-		t.Fatal(err)
-	}
-	s, bob := serve(t, cluster, 0), "Authorization: Bearer "+token.Reveal()
-	config := s.follow(t, "/v1/config/limits?namespace=pay&follow=true", bob)
-	service := s.follow(t, "/v1/services/db?namespace=pay&follow=true", bob)
-	config.until(t, `"version":0`)
-	service.until(t, `"instances":[]`)
+	bubble.Test(t, func(t *testing.T) {
+		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
+		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		create := func(name string) error {
+			return admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: name}})
+		}
+		setup := cmp.Or(create("pay"), create("ads"), admin.UsersOf(root).Put(ctx, "bob", "pay"), admin.Require(ctx, root, true))
+		token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
+		if err := cmp.Or(setup, err); err != nil {
+			t.Fatal(err)
+		}
+		s, bob := serve(t, cluster, 0), "Authorization: Bearer "+token.Reveal()
+		config := s.follow(t, "/v1/config/limits?namespace=pay&follow=true", bob)
+		service := s.follow(t, "/v1/services/db?namespace=pay&follow=true", bob)
+		config.until(t, `"version":0`)
+		service.until(t, `"instances":[]`)
 
-	const persistent = "?namespace=pay&persistent=true"
-	s.run(t, []step{
-		{"GET /v1/nodes/?namespace=ads", "", bob, 403, "role ads"},
-		{"PUT /v1/nodes/x?namespace=pya", "", bob, 400, "NoNamespace"},
-		{"PUT /v1/nodes/x?namespace=", "", bob, 400, "invalid namespace name"},
-		{"GET /v1/namespaces", "", bob, 200, `{"namespaces":[{"name":"pay"`},
-		{"GET /v1/usage?namespace=pay", "", bob, 200, `"quotas":[{"path":"/","nodes":{"used":1,"limit":100000}`},
-		{"GET /v1/sessions?namespace=pay", "", bob, 200, `"user":"bob","namespace":"pay"`},
-		{"PUT /v1/config/limits?namespace=pay", "1", bob, 200, `"path":"/config/limits"`},
-		{"GET /v1/config/limits?namespace=pay&history=true", "", bob, 200, `"user":"bob"`},
-		{"PUT /v1/nodes/namespaces/pay/config/limits", "222", bob, 200, ""},
-		{"GET /v1/config/limits?namespace=pay&history=true", "", bob, 200, `"versions":[{"version":2,"value":222`},
-		{"GET /v1/config/limits?namespace=pay&version=2", "", bob, 200, "222"},
-		{"PUT /v1/services/db/a?namespace=pay", `{"address":"10.0.0.1:1"}`, bob, 400, "needs a session"},
-		{"PUT /v1/services/db/a" + persistent, `{"address":"10.0.0.1:1","check":{"ttl":"1s"}}`, bob, 400, "need a session"},
-		{"PUT /v1/services/db/a" + persistent, `{"address":"10.0.0.1:1"}`, bob, 201, "passing"},
-		{"PUT /v1/services/db/a" + persistent, `{"address":"10.0.0.1:2"}`, bob, 200, "passing"},
-		{"GET /v1/nodes/services/db/a?namespace=pay&as=json", "", bob, 200, `"kind":"persistent"`},
-		{"PUT /v1/services/db/a/health" + persistent, `{"health":"critical","note":"moving"}`, bob, 200, "critical"},
+		const persistent = "?namespace=pay&persistent=true"
+		s.run(t, []step{
+			{"GET /v1/nodes/?namespace=ads", "", bob, 403, "role ads"},
+			{"PUT /v1/nodes/x?namespace=pya", "", bob, 400, "NoNamespace"},
+			{"PUT /v1/nodes/x?namespace=", "", bob, 400, "invalid namespace name"},
+			{"GET /v1/namespaces", "", bob, 200, `{"namespaces":[{"name":"pay"`},
+			{"GET /v1/usage?namespace=pay", "", bob, 200, `"quotas":[{"path":"/","nodes":{"used":1,"limit":100000}`},
+			{"GET /v1/sessions?namespace=pay", "", bob, 200, `"user":"bob","namespace":"pay"`},
+			{"PUT /v1/config/limits?namespace=pay", "1", bob, 200, `"path":"/config/limits"`},
+			{"GET /v1/config/limits?namespace=pay&history=true", "", bob, 200, `"user":"bob"`},
+			{"PUT /v1/nodes/namespaces/pay/config/limits", "222", bob, 200, ""},
+			{"GET /v1/config/limits?namespace=pay&history=true", "", bob, 200, `"versions":[{"version":2,"value":222`},
+			{"GET /v1/config/limits?namespace=pay&version=2", "", bob, 200, "222"},
+			{"PUT /v1/services/db/a?namespace=pay", `{"address":"10.0.0.1:1"}`, bob, 400, "needs a session"},
+			{"PUT /v1/services/db/a" + persistent, `{"address":"10.0.0.1:1","check":{"ttl":"1s"}}`, bob, 400, "need a session"},
+			{"PUT /v1/services/db/a" + persistent, `{"address":"10.0.0.1:1"}`, bob, 201, "passing"},
+			{"PUT /v1/services/db/a" + persistent, `{"address":"10.0.0.1:2"}`, bob, 200, "passing"},
+			{"GET /v1/nodes/services/db/a?namespace=pay&as=json", "", bob, 200, `"kind":"persistent"`},
+			{"PUT /v1/services/db/a/health" + persistent, `{"health":"critical","note":"moving"}`, bob, 200, "critical"},
+		})
+		config.until(t, `"value":222`)
+		service.until(t, "moving")
+		s.expect(t, 204, "DELETE /v1/services/db/a"+persistent, "", bob)
+		service.until(t, `"instances":[]`)
+
+		// A health check follows its session to another gateway.
+		session := "Coxswain-Session: " + s.expect(t, 201, "POST /v1/sessions?ttl=10m", "", bob).field(t, "session")
+		s.expect(t, 201, "PUT /v1/services/db/b?namespace=pay", `{"address":"10.0.0.2:1","check":{"ttl":"1s"}}`, bob, session)
+		serve(t, cluster, 0).expect(t, 200, "PUT /v1/session", "", bob, session)
+		service.until(t, "no report")
+		s.expect(t, 404, "DELETE /v1/services/db/b"+persistent, "", bob)
+
+		rotated := "Authorization: Bearer " + s.expect(t, 200, "POST /v1/token?grace=0s", "", bob).field(t, "token")
+		s.expect(t, 401, "GET /v1/whoami", "", bob)
+		s.expect(t, 200, "PUT /v1/session", "", rotated, session)
 	})
-	config.until(t, `"value":222`)
-	service.until(t, "moving")
-	s.expect(t, 204, "DELETE /v1/services/db/a"+persistent, "", bob)
-	service.until(t, `"instances":[]`)
-
-	// A health check follows its session to another gateway.
-	session := "Coxswain-Session: " + s.expect(t, 201, "POST /v1/sessions?ttl=10m", "", bob).field(t, "session")
-	s.expect(t, 201, "PUT /v1/services/db/b?namespace=pay", `{"address":"10.0.0.2:1","check":{"ttl":"1s"}}`, bob, session)
-	serve(t, cluster, 0).expect(t, 200, "PUT /v1/session", "", bob, session)
-	service.until(t, "no report")
-	s.expect(t, 404, "DELETE /v1/services/db/b"+persistent, "", bob)
-
-	rotated := "Authorization: Bearer " + s.expect(t, 200, "POST /v1/token?grace=0s", "", bob).field(t, "token")
-	s.expect(t, 401, "GET /v1/whoami", "", bob)
-	s.expect(t, 200, "PUT /v1/session", "", rotated, session)
 }

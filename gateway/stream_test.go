@@ -32,7 +32,7 @@ func (s *site) follow(t testing.TB, path string, headers ...string) *events {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
-	response, err := http.DefaultClient.Do(r)
+	response, err := s.transport.RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}
