@@ -179,6 +179,33 @@ func (c *Caller) Pinned(path string) bool {
 	return path == NamespaceParent || nodepath.Parent(path) == NamespaceParent && c.namespaces.containing(path) != ""
 }
 
+// Namespaces returns the sorted namespaces in which c has a grant. It ignores grants on a
+// namespace's ancestors, and returns none for an administrator.
+func (c *Caller) Namespaces() (names []string) {
+	if c.Administrator() {
+		return nil
+	}
+	for _, g := range c.grants {
+		if name := c.namespaces.containing(g.Pattern); name != "" {
+			names = append(names, name)
+		} else if nodepath.Within(g.Pattern, NamespacePath("*")) {
+			return slices.Sorted(maps.Keys(c.namespaces))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Strays reports whether c works in a namespace, and path is outside the namespaces and unrelated
+// to c's grants. That suggests that the client has not selected its namespace.
+func (c *Caller) Strays(path string) bool {
+	if c.Administrator() || c.open || c.reader || nodepath.Within(path, NamespaceParent) {
+		return false
+	}
+	related := func(g Grant) bool { return g.Covers(path) || nodepath.Within(g.Pattern, path) }
+	return !slices.ContainsFunc(c.grants, related) && len(c.Namespaces()) > 0
+}
+
 func (c *Caller) covers(path string) bool {
 	return slices.ContainsFunc(c.grants, func(g Grant) bool { return g.Covers(path) })
 }

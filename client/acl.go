@@ -77,13 +77,17 @@ type Identity struct {
 	Administrator bool
 	Others        []access.ID // address and certificate identities, also usable in ACLs
 	LoginRequired bool        // whether the cluster rejects anonymous clients
+
+	// Roles are the user's roles, and Namespaces those in which a role grants anything. Namespaces is
+	// empty for administrators, and both are empty if the server's release predates them.
+	Roles, Namespaces []string
 }
 
 // WhoAmI returns the client's identity. It fails with [ErrUnimplemented] if the cluster's feature
 // level is too low.
 func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 	info, err := c.access(ctx, "who am i", &wire.Request{Path: "/"})
-	return Identity{info.Identity.User, info.Identity.Super, info.Identity.IDs, info.Required}, err
+	return Identity{info.Identity.User, info.Identity.Super, info.Identity.IDs, info.Required, info.Roles, info.Namespaces}, err
 }
 
 // May reports whether user has the wanted permissions on path, and why. A missing node is treated
@@ -96,8 +100,8 @@ func (c *Client) May(ctx context.Context, user string, want access.Perms, path s
 	return info.Allowed, info.Why, err
 }
 
-func (c *Client) access(ctx context.Context, name string, r *wire.Request) (wire.AccessInfo, error) {
-	path, o := r.Path, c.readOptions(nil)
+func (c *Client) access(ctx context.Context, name string, r *wire.Request, opts ...ReadOption) (wire.AccessInfo, error) {
+	path, o := r.Path, c.readOptions(opts)
 	r.Kind = wire.Access
 	cl, err := c.read(ctx, name, r, &o)
 	if err != nil {

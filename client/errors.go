@@ -255,6 +255,9 @@ func (e *serviceError) of(op, path string, guard znode.Guard) *Error {
 	err.Path = nodepath.Printable(cmp.Or(err.Path, path))
 	err.Expected, err.expects = guard.Version()
 	err.unknown = e.code == wire.CodeForgotten
+	if e.code == wire.CodeMismatch && strings.HasPrefix(f.Detail, "its data, ") { // recorded texts never change
+		err.Detail = "its data differs from the expected data; read it again"
+	}
 	if e.code == wire.CodeUnimplemented && strings.HasPrefix(f.Detail, "unknown kind") { // of wire.UnknownKind
 		err.Detail += "; raise the feature level of the cluster: coxswain members level"
 	}

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/wire"
@@ -12,7 +14,8 @@ type NamespaceEntry = wire.NamespaceEntry
 
 // Namespace returns a view of c rooted at the named namespace, regardless of c's own root. Unlike
 // [Client.Chroot], it fails with [ErrNoNode] if the namespace does not exist and with [ErrNoAuth]
-// if the client may not read its root. An invalid name returns [ErrBadArguments].
+// if the client has no role that grants anything in it.
+// An invalid name returns [ErrBadArguments].
 func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 	if err := access.CheckNamespaceName(name); err != nil {
 		return nil, &Error{Code: wire.CodeBadArguments, Op: "namespace", Detail: err.Error()}
@@ -22,9 +25,18 @@ func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 	if c.Level() != Stale {
 		local = append(local, AtLevel(Session))
 	}
-	if _, err := cluster.namespaces(ctx, root, local); err != nil {
-		// The server may not have applied the namespace yet.
-		if _, err := cluster.namespaces(ctx, root, nil); err != nil {
+	check := func(opts []ReadOption) error {
+		_, err := cluster.namespaces(ctx, root, opts)
+		if errors.Is(err, ErrNoAuth) { // a role may cover only parts of the namespace
+			info, accessErr := cluster.access(ctx, "namespace", &wire.Request{Path: "/"}, opts...)
+			if accessErr != nil || slices.Contains(info.Namespaces, name) {
+				return accessErr
+			}
+		}
+		return err
+	}
+	if check(local) != nil {
+		if err := check(nil); err != nil { // the server may not have applied the namespace yet
 			return nil, err
 		}
 	}

@@ -198,6 +198,14 @@
 # longest session timeout for ZooKeeper clients, a TIME of at most 10m
 #zookeeper-max-session-timeout: 10m
 
+# keep the containers of ZooKeeper clients for this TIME after their last child
+# is deleted
+#zookeeper-container-grace: 1m
+
+# delete ZooKeeper clients' containers that get no child within this TIME, at
+# least 5m; 0s keeps them
+#zookeeper-container-unused: 0s
+
 # without a quorum, serve stale reads to ZooKeeper clients that request
 # read-only mode
 #zookeeper-read-only: false

@@ -11,7 +11,7 @@ import (
 var accessRoutes = []route{
 	{
 		method: "GET", path: "/v1/may/{path...}", summary: "get the caller's permissions (cdrwa) on a node, with the reason for each denial",
-		id: "getPermissions", answer: getPermissions,
+		id: "getPermissions", answer: getPermissions, params: []param{staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, permissionsJSON{}}},
 	},
 	{
@@ -34,6 +34,9 @@ type permissionsJSON struct {
 }
 
 func getPermissions(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
 	answer := permissionsJSON{Path: r.node(), Why: map[string]string{}}
 	var allowed access.Perms
 	for _, p := range []access.Perms{access.Create, access.Delete, access.Read, access.Write, access.Admin} {

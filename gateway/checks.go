@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -165,36 +166,61 @@ func (c *checks) report(of sessionPath, health assessment) {
 	k.reports <- health // it has room: only this function sends, and it holds mu
 }
 
-// resume starts the checks of a session that this server has got.
+// resume starts the checks of a session that this server has attached.
 func (c *checks) resume(s *shared, who caller) {
-	ctx, cancel := context.WithTimeout(c.closing, answerMax)
-	defer cancel()
-	nodes, err := s.client.Ephemerals(ctx, "/")
-	if err != nil {
-		return // the session has ended, or its user may not read services
-	}
+	var nodes []string
+	c.persist(c.closing, s, func(ctx context.Context) (err error) {
+		nodes, err = s.client.Ephemerals(ctx, "/")
+		return err
+	})
 	namespaced := access.Grant{Pattern: access.NamespacePath("*") + layout.ServicesRoot}
 	for _, path := range nodes {
 		if nodepath.Within(path, layout.ServicesRoot) || namespaced.Covers(path) {
-			c.load(ctx, s, who, path)
+			c.load(c.closing, s, who, path)
+		}
+	}
+}
+
+// persist retries a read until it succeeds or s has ended. Giving up would leave an instance
+// passing without a check.
+func (c *checks) persist(ctx context.Context, s *shared, read func(context.Context) error) {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, answerMax)
+		err := read(attempt)
+		cancel()
+		if err == nil || s.ended() || sleep.For(ctx, checkRetry) != nil {
+			return
 		}
 	}
 }
 
 // load starts the check that is stored in the session's instance at path, if there is one.
 func (c *checks) load(ctx context.Context, s *shared, who caller, path string) {
-	node, err := s.client.Get(ctx, path)
+	var node client.Node
+	c.persist(ctx, s, func(ctx context.Context) (err error) {
+		if node, err = s.client.Get(ctx, path); errors.Is(err, client.ErrNoAuth) {
+			err = c.asGateway(ctx, func(cl *client.Client) (err error) {
+				node, err = cl.Get(ctx, path)
+				return err
+			})
+		}
+		if errors.Is(err, client.ErrNoNode) {
+			return nil
+		}
+		return err
+	})
 	var record layout.Instance
 	var spec healthcheck.Spec
-	if err != nil || json.Unmarshal(node.Data, &record) != nil || json.Unmarshal(record.Check, &spec) != nil {
+	if json.Unmarshal(node.Data, &record) != nil || json.Unmarshal(record.Check, &spec) != nil {
 		return
 	}
-	if plan, err := c.accept(&spec); err == nil {
+	if plan, err := spec.Plan(); err == nil {
 		c.start(sessionPath{who.session.Session(), path}, s, who, &plan)
 	}
 }
 
-// run checks an instance until its session has ended here.
+// run checks an instance until it is gone, or its session has expired or moved. If the session's
+// login is revoked, the client has until the next check to use the session with another.
 func (c *checks) run(ctx context.Context, k *runningCheck) {
 	first := time.Duration(0)
 	if k.plan.Reports {
@@ -204,8 +230,10 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 	defer timer.Stop()
 	for {
 		state, changed := k.shared.client.State()
-		if state.Final() {
+		if state.Final() && !k.loggedOut() {
 			return
+		} else if state.Final() {
+			changed = nil
 		}
 		select {
 		case <-ctx.Done():
@@ -221,8 +249,8 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 			continue
 		case <-timer.C:
 		}
-		next := k.plan.Every
-		if err := c.write(ctx, k, c.assess(ctx, k)); isOver(err) {
+		next, last := k.plan.Every, k.loggedOut()
+		if err := c.write(ctx, k, c.assess(ctx, k)); isOver(err) || last && err == nil {
 			return
 		} else if err != nil {
 			next = min(next, checkRetry)
@@ -231,10 +259,22 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 	}
 }
 
-// assess returns the health of an instance that has to be asked, or should have reported it.
+// loggedOut reports whether the credentials that attached the session are no longer valid.
+func (k *runningCheck) loggedOut() bool {
+	return errors.Is(k.shared.client.Err(), client.ErrAuthFailed)
+}
+
+// assess returns the health of an instance that has to be probed, or should have reported it.
 func (c *checks) assess(ctx context.Context, k *runningCheck) assessment {
-	wrong := "no report for " + k.plan.Every.String()
-	if !k.plan.Reports {
+	var wrong string
+	switch {
+	case k.loggedOut():
+		wrong = "the credentials of its session are no longer valid"
+	case k.plan.Reports:
+		wrong = "no report for " + k.plan.Every.String()
+	case c.prober == nil:
+		wrong = "its session has moved to a server without --check-networks"
+	default:
 		wrong = c.prober.Probe(ctx, &k.plan)
 	}
 	if wrong == "" {
@@ -243,36 +283,78 @@ func (c *checks) assess(ctx context.Context, k *runningCheck) assessment {
 	return assessment{recipes.HealthCritical, wrong}
 }
 
-// write writes the health of an instance if it has changed.
+// write writes the health of an instance if it has changed. If its user cannot, for whatever
+// reason, the gateway itself marks it critical, but never passing.
 func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) error {
 	if ctx.Err() != nil || k.written != nil && *k.written == health {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	err := c.writeAsUser(ctx, k, health)
+	if err != nil && !isOver(err) && health.health == recipes.HealthCritical {
+		ctx, cancel := context.WithTimeout(ctx, answerMax)
+		defer cancel()
+		err = c.asGateway(ctx, func(cl *client.Client) error {
+			if err := k.checkAttachedHere(ctx, cl); err != nil {
+				return err
+			}
+			return k.setHealth(ctx, cl, health)
+		})
+	}
+	if err == nil {
+		k.written = &health
+	}
+	return err
+}
+
+func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assessment) error {
+	if k.loggedOut() {
+		return k.shared.client.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkRetry)
 	defer cancel()
 	writer, release, err := c.clients.acquire(ctx, k.who)
 	if errors.Is(err, client.ErrTooMany) {
-		// At a session limit, renewing the instance's session is better than leaving it passing.
+		// At a session limit, renewing the instance's session is better than leaving it unchanged.
 		writer, release, err = k.shared, func() {}, nil
 	}
 	if err != nil {
 		return err
 	}
 	defer release()
-	service := nodepath.Parent(k.path)
-	record, err := recipes.NewRegistry(writer.client, nodepath.Parent(service)).Record(nodepath.Name(service), nodepath.Name(k.path), k.session)
+	return k.setHealth(ctx, writer.client, health)
+}
+
+func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) error {
+	s, release, err := c.clients.share(ctx, theGateway)
 	if err != nil {
 		return err
 	}
-	if err := record.SetHealth(ctx, health.health, health.note, writer.client.Multi); err != nil {
-		return err
-	}
-	k.written = &health
-	return nil
+	defer release()
+	return f(s.client)
 }
 
-// isOver reports whether a check cannot succeed any more: the instance is gone, or its user may no longer write it.
+// checkAttachedHere fails if the session has moved to another server, which continues its checks.
+// A client that was logged out is not told about the move.
+func (k *runningCheck) checkAttachedHere(ctx context.Context, cl *client.Client) error {
+	for e, err := range cl.SessionsAfter(ctx, k.session-1) {
+		if err != nil || e.ID == k.session && e.Server == cl.Session().Server {
+			return err
+		}
+		break
+	}
+	return recipes.ErrNotRegistered
+}
+
+func (k *runningCheck) setHealth(ctx context.Context, cl *client.Client, health assessment) error {
+	service := nodepath.Parent(k.path)
+	record, err := recipes.NewRegistry(cl, nodepath.Parent(service)).Record(nodepath.Name(service), nodepath.Name(k.path), k.session)
+	if err != nil {
+		return err
+	}
+	return record.SetHealth(ctx, health.health, health.note, cl.Multi)
+}
+
+// isOver reports whether a check has no instance to write any more.
 func isOver(err error) bool {
-	return errors.Is(err, recipes.ErrNotRegistered) || errors.Is(err, recipes.ErrInvalid) ||
-		errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrAuthFailed)
+	return errors.Is(err, recipes.ErrNotRegistered) || errors.Is(err, recipes.ErrInvalid)
 }

@@ -35,7 +35,12 @@ type caller struct {
 	token   string          // of that session
 	strict  bool            // the session was opened with renew=requests
 	stale   bool            // it reads without a session, so without a quorum, too
+
+	gateway bool // the gateway itself, with every permission
 }
+
+// theGateway is the caller that marks instances critical when their user no longer can.
+var theGateway = caller{gateway: true}
 
 // withoutSession returns the same caller, who acts in no session of his own.
 func (c caller) withoutSession() caller {
@@ -125,7 +130,7 @@ func (c *clients) init(s Server, closing context.Context) {
 // keyOf returns the key of a caller.
 func (c *clients) keyOf(who caller) (k key) {
 	h := hmac.New(sha256.New, c.secret[:])
-	fmt.Fprintf(h, "%d %s %s %t %t %s", len(who.user), who.user, who.secret, who.bearer, who.stale, who.token)
+	fmt.Fprintf(h, "%d %s %s %t %t %t %s", len(who.user), who.user, who.secret, who.bearer, who.stale, who.gateway, who.token)
 	h.Sum(k.login[:0])
 	if who.certificate != nil {
 		k.certificate = sha256.Sum256(who.certificate.Raw)
@@ -336,10 +341,16 @@ func (s *shared) close(ctx context.Context) {
 
 // configOf returns the configuration of a caller's client.
 func (c *clients) configOf(who caller) client.Config {
-	name := "HTTP client at " + who.from.(*net.TCPAddr).IP.String()
+	name := "HTTP health checks"
+	if !who.gateway {
+		name = "HTTP client at " + who.from.(*net.TCPAddr).IP.String()
+	}
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
+			if s, ok := c.server.(administeredServer); ok && who.gateway {
+				return s.ConnectAdministrator()
+			}
 			return c.server.Connect(who.from, who.certificate)
 		},
 	}

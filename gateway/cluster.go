@@ -15,7 +15,7 @@ var clusterRoutes = []route{
 	},
 	{
 		method: "GET", path: "/v1/whoami", summary: "get the caller's identity",
-		id: "getIdentity", answer: getIdentity,
+		id: "getIdentity", answer: getIdentity, params: []param{staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, identityJSON{}}},
 	},
 }
@@ -37,14 +37,20 @@ type identityJSON struct {
 	Administrator bool     `json:"administrator"`
 	Others        []string `json:"others"`
 	LoginRequired bool     `json:"login_required"`
+	Roles         []string `json:"roles,omitempty"`
+	Namespaces    []string `json:"namespaces,omitempty"` // in which a role grants anything
 }
 
 func getIdentity(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
 	who, err := r.client.WhoAmI(r.ctx)
 	if err != nil {
 		return err
 	}
-	answer := identityJSON{User: who.User, Administrator: who.Administrator, Others: []string{}, LoginRequired: who.LoginRequired}
+	answer := identityJSON{User: who.User, Administrator: who.Administrator, Others: []string{}, LoginRequired: who.LoginRequired,
+		Roles: who.Roles, Namespaces: who.Namespaces}
 	for _, id := range who.Others {
 		answer.Others = append(answer.Others, id.String())
 	}

@@ -26,6 +26,11 @@ type fullServer interface {
 	ReportHTTPLimit(reason string)
 }
 
+// administeredServer lets health checks outlast their user's permissions.
+type administeredServer interface {
+	ConnectAdministrator() (net.Conn, error)
+}
+
 // Gateway is an [http.Handler] for the data of a cluster.
 type Gateway struct {
 	clients     clients

@@ -2,11 +2,12 @@ package gateway
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
@@ -24,34 +25,57 @@ func (r *request) enterNamespace() error {
 	if r.route.public || !r.query.Has(namespaceParam.name) {
 		return nil
 	}
-	name := r.query.Get(namespaceParam.name)
-	view, err := r.client.Namespace(r.ctx, name)
-	if errors.Is(err, client.ErrNoNode) { // a 404 would be mistaken for an absent node or lock
-		return &problem{Status: http.StatusBadRequest, Code: "NoNamespace", Detail: "there is no namespace " + name + "; see GET /v1/namespaces"}
+	scope := namespace.Scope(r.query.Get(namespaceParam.name))
+	view, err := scope.Enter(r.ctx, r.client)
+	if _, unknown := errors.AsType[*namespace.UnknownError](err); unknown { // a 404 would be mistaken for an absent node or lock
+		return &problem{Status: http.StatusBadRequest, Code: "NoNamespace", Detail: err.Error() + "; see GET /v1/namespaces"}
 	} else if err != nil {
 		return err
 	}
-	r.client, r.namespace, r.root = view, name, access.NamespacePath(name)
+	r.client, r.scope = view, scope
 	return nil
+}
+
+// mayOmitNamespace reports whether a logged-in caller has selected no namespace.
+func (r *request) mayOmitNamespace() bool {
+	return r.client != nil && r.scope == "" && (r.caller.user != "" || r.caller.certificate != nil)
+}
+
+// hintNamespace adds advice to the error of a confined user who has selected no namespace. The
+// server reports absent nodes to such a user only in response to writes.
+func (r *request) hintNamespace(err error) error {
+	if err == nil || !r.mayOmitNamespace() {
+		return err
+	}
+	p := r.problem(err)
+	if p.Path == "" || p.Status != http.StatusForbidden && (p.Status != http.StatusNotFound || r.Method == http.MethodGet) {
+		return err
+	}
+	ctx, cancel := context.WithDeadline(r.lifetime, r.deadline())
+	defer cancel()
+	if hint := namespace.Hint(ctx, r.client, p.Path, "?namespace="); hint != "" {
+		p.Detail += "; " + hint
+	}
+	return p
 }
 
 // rooted returns the view of s for the request's namespace.
 func (r *request) rooted(s *shared) *client.Client {
-	view, _ := s.client.Chroot(cmp.Or(r.root, "/")) // enterNamespace has validated the path
+	view, _ := s.client.Chroot(cmp.Or(r.scope.Root(), "/")) // enterNamespace has validated the path
 	return view
 }
 
 // inSession returns the gateway-wide key for a path that the request's session uses.
 func (r *request) inSession(path string) sessionPath {
-	return sessionPath{r.caller.session.Session(), r.root + path}
+	return sessionPath{r.caller.session.Session(), r.scope.Root() + path}
 }
 
 // link returns the URL of a resource in the request's namespace.
 func (r *request) link(path string) string {
-	if r.namespace == "" {
+	if r.scope == "" {
 		return path
 	}
-	return path + "?namespace=" + r.namespace
+	return path + "?namespace=" + string(r.scope)
 }
 
 type namespacesJSON struct {

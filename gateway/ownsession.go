@@ -99,6 +99,8 @@ func (r *request) sessionOptions() (ttl time.Duration, strict bool, err error) {
 	case err != nil:
 	case r.query.Has("renew") && renew != renewRequests && renew != renewConnection:
 		err = badRequest("renew: want %s or %s, not %q", renewRequests, renewConnection, renew)
+	case len(r.query.Get("name")) > wire.NameBytesMax:
+		err = badRequest("name: the limit is %d bytes", wire.NameBytesMax)
 	case !given:
 		ttl = ttlDefault
 	case ttl < ttlMin || ttl > ttlMax:

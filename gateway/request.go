@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
@@ -36,7 +37,7 @@ type request struct {
 	upToDate time.Time       // of a stale read: it shows everything until then; zero: unknown
 	creates  string          // the path of the node that the request is to create
 
-	namespace, root string // both empty outside a namespace
+	scope namespace.Scope
 
 	parted       bool  // the caller has named the operations of the transaction, and errors refer to them
 	precondition error // what the service answers if a condition in the header of the request does not hold; nil: there is none
@@ -71,7 +72,7 @@ func (r *request) run() error {
 	if err := r.enterNamespace(); err != nil {
 		return err
 	}
-	return r.route.answer(r)
+	return r.hintNamespace(r.route.answer(r))
 }
 
 // acquireClient authenticates the caller and sets the request's client.

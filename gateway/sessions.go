@@ -14,13 +14,13 @@ import (
 var sessionRoutes = []route{
 	{
 		method: "GET", path: "/v1/sessions", summary: "list the cluster's sessions, oldest first",
-		params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", stringSchema}},
+		params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", stringSchema}, staleParam},
 		id:     "listSessions", answer: getSessions,
 		returns: []response{{http.StatusOK, mediaJSON, sessionsJSON{}}},
 	},
 	{
 		method: "GET", path: "/v1/sessions/{id}", summary: "get a session and its ephemeral nodes",
-		id: "getSession", answer: getSession,
+		id: "getSession", answer: getSession, params: []param{staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, sessionDetailJSON{}}},
 	},
 	{
@@ -42,7 +42,7 @@ type sessionsJSON struct {
 
 func getSessions(r *request) error {
 	limit, err := r.limit()
-	if err != nil {
+	if err := cmp.Or(err, r.queryLevel()); err != nil {
 		return err
 	}
 	limit = cmp.Or(limit, sessionsPage)
@@ -51,11 +51,18 @@ func getSessions(r *request) error {
 	if err != nil {
 		return err
 	}
+	user := r.caller.user
+	if r.scope != "" && user == "" { // a certificate may name the user
+		who, err := r.client.WhoAmI(r.ctx)
+		if user = who.User; err != nil {
+			return err
+		}
+	}
 	for s, err := range r.client.SessionsAfter(r.ctx, client.SessionID(after), client.WithZxid(&r.zxid)) {
 		if err != nil {
 			return err
 		}
-		if r.namespace != "" && s.Namespace != r.namespace && (s.User == "" || s.User != r.caller.user) {
+		if !r.scope.Lists(s, user) {
 			continue
 		}
 		if len(answer.Sessions) == limit {
@@ -67,13 +74,13 @@ func getSessions(r *request) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-// sessionID returns the id in the path of the URL.
+// sessionID returns the id in the path of the URL, unless that session is outside the namespace.
 func (r *request) sessionID() (client.SessionID, error) {
 	id, err := usertext.Uint(r.PathValue("id"))
 	if err != nil || id == 0 {
 		return 0, badRequest("want a session ID such as 0x1f, not %q", r.PathValue("id"))
 	}
-	return client.SessionID(id), nil
+	return client.SessionID(id), r.scope.CheckSession(r.ctx, r.client, client.SessionID(id))
 }
 
 type sessionDetailJSON struct {
@@ -82,6 +89,9 @@ type sessionDetailJSON struct {
 }
 
 func getSession(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
 	id, err := r.sessionID()
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
@@ -181,6 +182,11 @@ func postTransaction(r *request) error {
 	operations := t.Then
 	if !done.Held {
 		operations, answer.Failed = t.Else, &done.Failed
+		if check := t.If[done.Failed].Check; check != nil && len(t.Else) == 0 && r.mayOmitNamespace() {
+			if err := namespace.CheckCondition(r.ctx, r.client, check.Path); err != nil {
+				return err
+			}
+		}
 	}
 	for i, result := range done.Results {
 		asked := operations[i]

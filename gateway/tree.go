@@ -11,7 +11,7 @@ import (
 
 var treeRoutes = []route{{
 	method: "GET", path: "/v1/tree/{path...}", summary: "list a subtree; all pages come from one snapshot",
-	params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", stringSchema}, {"data", "include values", booleanSchema}},
+	params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", stringSchema}, {"data", "include values", booleanSchema}, staleParam},
 	id:     "listTree", answer: getTree,
 	returns: []response{{http.StatusOK, mediaJSON, treeJSON{}}},
 }}
@@ -24,6 +24,9 @@ type treeJSON struct {
 }
 
 func getTree(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
 	limit, err := r.limit()
 	if err != nil {
 		return err

@@ -118,7 +118,7 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 func (h *housekeeper) expireLoggedOut(now session.Mono) {
 	var lapses []principal.Lapse
 	h.replica.read(func(st *store) {
-		lapses = h.replica.relogins.Check(st.State, h.me, now, func(who access.Identity) bool { return h.logins.auth.valid(who, st.users()) })
+		lapses = h.replica.relogins.Check(st.State, now, func(who access.Identity) bool { return h.logins.auth.valid(who, st.users()) })
 	})
 	for _, l := range lapses {
 		if c := h.conns.bound(l.ID); c != nil {

@@ -222,7 +222,11 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 	complete = c.append(c.client.Answer(c.out, v, req, form.zookeeper))
 	c.advanceCursor()
 	v.State = nil // an idle connection must not retain a replaced state
-	return zookeeper.FailureIn(c.out[mark:]), complete
+	code = zookeeper.FailureIn(c.out[mark:])
+	if path := req.Path; code == wire.CodeOK && req.Kind == wire.Children && req.Watch && !c.stale && c.replica.containers.Watch(st.Tree().Get(path)) {
+		c.proposer.Add(func(b *batch) { b.Commands.Watching(path) })
+	}
+	return code, complete
 }
 
 func (c *zookeeperConn) appendEvent(n watch.Notification) {

@@ -77,13 +77,14 @@ func (c *zookeeperConn) continueSASL(a zookeeper.Action) bool {
 	}
 	challenge, name, err := c.exchange.Step(a.Credentials)
 	a.Challenge(challenge)
+	if session, _ := c.session(); err != nil && (!errors.Is(err, sasl.ErrUnavailable) || errors.Is(err, sasl.ErrNoLogins)) {
+		c.replica.relogins.Failed(session, "")
+	}
 	id := access.ID{Scheme: access.SASL, Name: name}
 	switch {
 	case errors.Is(err, sasl.ErrUnavailable):
 		return c.abortLogin(wire.CodeBusy, err.Error())
 	case err != nil:
-		session, _ := c.session()
-		c.replica.relogins.Failed(session, "")
 		return c.rejectLogin(a, err.Error())
 	case name == "":
 		return c.acknowledgeLocally(a)

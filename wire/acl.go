@@ -3,6 +3,8 @@ package wire
 import (
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/znode"
@@ -150,14 +152,25 @@ type AccessInfo struct {
 	Required bool   // the cluster requires a login
 	Allowed  bool   // the requested permission is granted
 	Why      string // why it is granted or denied
+
+	// Only if no permission was requested.
+	Roles      []string
+	Namespaces []string // see [access.Caller.Namespaces]
 }
 
 // AppendAccessReply appends an Access reply frame.
 func AppendAccessReply(dst []byte, xid Xid, zxid znode.Zxid, a *AccessInfo) []byte {
 	dst, mark := BeginReply(dst, xid, zxid)
-	dst = AppendIdentity(AppendArray(dst, 4), &a.Identity)
-	dst = AppendBool(AppendBool(dst, a.Required), a.Allowed)
-	return EndFrame(AppendString(dst, a.Why), mark)
+	var lists [][]string
+	if len(a.Roles)+len(a.Namespaces) > 0 {
+		lists = [][]string{a.Roles, a.Namespaces}
+	}
+	dst = AppendIdentity(AppendArray(dst, 4+len(lists)), &a.Identity)
+	dst = AppendString(AppendBool(AppendBool(dst, a.Required), a.Allowed), a.Why)
+	for _, names := range lists {
+		dst = AppendString(dst, strings.Join(names, " "))
+	}
+	return EndFrame(dst, mark)
 }
 
 // DecodeAccess decodes the result of an Access.
@@ -175,6 +188,11 @@ func DecodeAccess(result []byte) (a AccessInfo, err error) {
 	}
 	if f.Next() {
 		a.Why = d.String()
+	}
+	for _, names := range []*[]string{&a.Roles, &a.Namespaces} {
+		if f.Next() {
+			*names = slices.Collect(strings.FieldsSeq(d.String()))
+		}
 	}
 	f.End()
 	return a, d.End()

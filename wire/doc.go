@@ -267,7 +267,7 @@
 //	Sessions     [[session…], t more]
 //	Outcomes     [t ended, u acked, u last, [[u seq, i code, u zxid, result]…], t more]
 //	GetACL       [acl, stat]
-//	Access       [identity, t required, t allowed, s why]
+//	Access       [identity, t required, t allowed, s why, s roles, s namespaces]   names separated by spaces
 //	Quotas       [[s path, nodes, bytes]…]        quotas on the path and its ancestors
 //	nodes, bytes [i soft limit, i hard limit, i used]   a limit of 0 is unlimited
 //	Namespaces   [[[s name, t no dns, i write rate, i watches, i sessions, i nodes, i bytes,

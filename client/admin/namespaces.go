@@ -26,7 +26,8 @@ type Namespaces struct{ c *client.Client }
 // NamespacesOf returns the [Namespaces] for c's cluster.
 func NamespacesOf(c *client.Client) Namespaces { return Namespaces{c} }
 
-// A NamespaceSpec is a namespace with its hard quota. A zero Nodes or Bytes selects the default.
+// A NamespaceSpec is a namespace with its hard quota. A zero Nodes or Bytes selects the default,
+// except that [Namespaces.Change] does not bring back a limit that was removed.
 type NamespaceSpec struct {
 	access.Namespace
 	Nodes, Bytes int64
@@ -122,11 +123,22 @@ func (n Namespaces) Change(ctx context.Context, name string, f func(*NamespaceSp
 		namespace, recordErr := access.ParseNamespace(name, string(record.Data))
 		quota, quotaErr := access.ParseQuota(p.quota, string(stored.Data))
 		spec := NamespaceSpec{namespace, quota.Nodes.Hard, quota.Bytes.Hard}
+		before := spec
 		f(&spec)
 		if err := cmp.Or(recordErr, quotaErr, spec.setQuota(&quota)); err != nil {
 			return nil, err
 		}
-		return []client.Op{replaceOp(p.record, record, spec.Namespace), replaceOp(p.quota, stored, quota)}, nil
+		if spec.Nodes == before.Nodes {
+			quota.Nodes.Hard = before.Nodes
+		}
+		if spec.Bytes == before.Bytes {
+			quota.Bytes.Hard = before.Bytes
+		}
+		ops := []client.Op{replaceOp(p.record, record, spec.Namespace)}
+		if !quota.None() {
+			ops = append(ops, replaceOp(p.quota, stored, quota))
+		}
+		return ops, nil
 	})
 }
 

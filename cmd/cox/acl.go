@@ -17,7 +17,7 @@ denied and 2 on error.
 
   acl check write /app
   acl check bob all /app`,
-		run: runACL,
+		run: runACL, readOnly: always,
 	}
 }
 

@@ -69,6 +69,7 @@ func runAddWatch(c *call) error {
 	if err != nil {
 		return err
 	}
+	c.noteBlindSpots(c.ctx, cl, path, false)
 	list := &c.shell.watches.list
 	c.shell.printEvents() // of the watch that this one may replace
 	earlier := slices.IndexFunc(*list, func(w watch) bool { return w.persistent() && w.path == path })

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -45,7 +46,9 @@ func (s *shell) newCall(v *verb, words []parse.Word) (*call, error) {
 		return nil, err
 	}
 	c := &call{Command: command, verb: v, words: operations, timeout: s.timeout, shell: s, out: s.out}
-	if s.stale {
+	if s.stale && v.readOnly != nil && v.readOnly(c) {
+		c.SetStale()
+	} else if s.stale {
 		c.ReadStale()
 	}
 	timeoutText := s.timeoutText
@@ -89,7 +92,12 @@ func (c *call) run(ctx context.Context) error {
 		c.ctx, cancel = context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 	}
-	err := c.verb.run(c)
+	return c.finish(c.verb.run(c))
+}
+
+// finish prepares a hint for err, and closes the client of --level stale.
+func (c *call) finish(err error) error {
+	c.shell.hint = cmp.Or(c.shell.hint, c.namespaceHint(err))
 	if c.stale == nil {
 		return err
 	}
@@ -128,29 +136,11 @@ func (c *call) client() (cl *client.Client, err error) {
 		if c.stale, err = c.shell.dial(ctx, config); err != nil {
 			return nil, err
 		}
+		if err := c.stale.Ping(ctx, client.UpToDateAt(&c.upToDate)); err != nil {
+			return nil, err
+		}
 	}
 	return c.shell.view(ctx, c.stale)
-}
-
-// queryClient returns the client for a read-only recipe query, which cox -r makes a stale read.
-func (c *call) queryClient() (*client.Client, error) {
-	if !c.shell.stale {
-		return c.client()
-	}
-	c.SetStale()
-	cl, err := c.client()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := c.requestContext()
-	defer cancel()
-	return cl, cl.Ping(ctx, client.UpToDateAt(&c.upToDate))
-}
-
-// cluster returns a client that sees all nodes, also if -s names a path: users, roles and quotas are nodes of the whole cluster.
-func (c *call) cluster() (*client.Client, error) {
-	_, err := c.client()
-	return c.shell.cluster, err
 }
 
 // freshness returns the options for --level and --at-least.

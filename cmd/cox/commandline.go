@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -15,7 +16,7 @@ import (
 var globalOptions = []parse.Option{
 	parse.Setting("s", "servers", "ADDRESSES", "comma-separated HOST:PORT list; append /app to make all paths relative to /app; zkCli's -server is an alias").
 		WithDefault(parse.ServersDefault).WithEnv("COXSWAIN_SERVERS"),
-	parse.Setting("n", "namespace", "NAME", "resolve all paths and names in this namespace"),
+	parse.Setting("n", "namespace", "NAME", "resolve all paths and names in this namespace").WithEnv(namespaceVariable),
 	parse.Setting("", "ca", "FILE", "use TLS and verify servers with this PEM CA").WithEnv("COX_CA"),
 	parse.Setting("", "cert", "FILE", "client certificate").WithEnv("COX_CERT"),
 	parse.Setting("", "key", "FILE", "private key for --cert").WithEnv("COX_KEY"),
@@ -60,7 +61,8 @@ func (s *shell) configure(c *cli.Context) error {
 	if s.servers, s.root, err = parse.Servers(c.String("servers")); err != nil {
 		return &parse.UsageError{Text: err.Error()}
 	}
-	if c.IsSet("namespace") {
+	// An empty variable is unset, but an empty option is a mistake.
+	if _, inEnv := os.LookupEnv(namespaceVariable); c.String("namespace") != "" || c.IsSet("namespace") && !inEnv {
 		if err := s.selectNamespace(c.String("namespace")); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ the current value and every update until Ctrl-C. A relative NAME is resolved und
   cox config get limits | jq .rate
   config history limits
   config rollback limits 7`,
-		run: runConfig,
+		run: runConfig, readOnly: actionIs("get", "history"),
 	}
 }
 
@@ -159,11 +159,7 @@ func (c *call) configOptions(action string) (options []recipes.ConfigSetOption, 
 
 // config returns the config at a path. Its values may be any JSON.
 func (c *call) config(path string) (*recipes.Config[json.RawMessage], *client.Client, error) {
-	connect := c.client
-	if action := c.Args[0]; action == "get" || action == "history" {
-		connect = c.queryClient
-	}
-	cl, err := connect()
+	cl, err := c.client()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,7 +1,8 @@
 package main
 
 import (
-	"github.com/coxswain-io/coxswain/access"
+	"cmp"
+
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 )
 
@@ -26,10 +27,7 @@ func runConnect(c *call) error {
 			return c.Misuse("connect: %v", err)
 		}
 	}
-	if root == "" && c.shell.namespace != "" {
-		root = access.NamespacePath(c.shell.namespace)
-	}
-	return c.reconnect(servers, root)
+	return c.reconnect(servers, cmp.Or(root, c.shell.namespace.Root()))
 }
 
 // reconnect closes the session and opens another one.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -121,7 +122,7 @@ func (s *shell) dial(ctx context.Context, config client.Config) (*client.Client,
 // config is how to reach the servers, and as whom.
 func (s *shell) config() client.Config {
 	return client.Config{
-		Servers: s.servers, Name: sessionName(), TLS: s.tls,
+		Servers: s.servers, Name: cmp.Or(s.sessionName, sessionName()), TLS: s.tls,
 		User: s.login.user, Password: s.login.password, Token: s.login.token, InsecureLogin: s.login.insecure,
 		PasswordFile: s.login.passwordFile, TokenFile: s.login.tokenFile, CAFile: s.caFile,
 		RetryFor: math.MaxInt64, // --timeout ends calls, also those that a busy server rejects

@@ -26,7 +26,7 @@ there are differences and 2 on error.
   cox diff app.jsonl /app
   cox diff /app /app-before
   cox diff --as-of 0x1e /app     show changes since 0x1e`,
-		run: runDiff,
+		run: runDiff, readOnly: always,
 	}
 }
 

@@ -144,7 +144,7 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 	case errors.Is(e, client.ErrNoAuth) && access.Reserved(e.Path):
 		f.Hint = "this requires the admin role or the user in the server's --super-user-file; " + s.howToLogIn()
 	case errors.Is(e, client.ErrNoAuth):
-		f.Hint = s.describeIdentity() + "acl check all " + parse.Quote(e.Path) + " shows why" + s.namespaceHint()
+		f.Hint = s.describeIdentity() + "acl check all " + parse.Quote(e.Path) + " shows why"
 	case errors.Is(e, client.ErrNotEmpty) && e.Op == "delete namespace":
 		f.Hint = "user role changes a user's roles; export and deleteall save and delete nodes"
 	case errors.Is(e, client.ErrNotEmpty):

@@ -30,7 +30,7 @@ list prints the members. watch also prints changes until Ctrl-C. A relative NAME
   cox group join web host-7 '{"port":8080}' -- ./server
   group list web
   cox group watch --json web`,
-		run: runGroup,
+		run: runGroup, readOnly: actionIs("list"),
 	}
 }
 
@@ -89,7 +89,7 @@ func runGroup(c *call) error {
 	}
 	connect := c.renewingClient
 	if action == "list" {
-		connect = c.queryClient
+		connect = c.client
 	}
 	cl, err := connect()
 	if err != nil {

@@ -43,7 +43,7 @@ says so. Rerun an interrupted import to resume it.
   cox import app.jsonl
   cox import --replace --delete --dry-run app.jsonl
   consul kv export | cox import --to /consul -`,
-		run: runImport,
+		run: runImport, readOnly: func(c *call) bool { return c.Has("dry-run") },
 	}
 }
 

@@ -38,6 +38,9 @@ func runKillSession(c *call) error {
 	if err != nil {
 		return err
 	}
+	if err := c.shell.scope.CheckSession(c.ctx, cl, id); err != nil {
+		return err
+	}
 	if err := cl.KillSession(c.ctx, id); err != nil {
 		return err
 	}

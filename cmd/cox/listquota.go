@@ -21,6 +21,7 @@ omit PATH to list every quota.
 
   listquota /app
   listquota`,
+		readOnly: always,
 		run: func(c *call) error {
 			if len(c.Args) == 0 {
 				return c.listAllQuotas()
@@ -86,7 +87,7 @@ func (c *call) listQuotas(cl *client.Client) error {
 
 // listAllQuotas prints the quotas of all paths that the shell shows.
 func (c *call) listAllQuotas() error {
-	cl, err := c.cluster()
+	cl, _, err := c.scopedCluster()
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -40,7 +39,7 @@ These require administrator rights. list shows the namespaces that you may read,
   namespace create pay --bytes 64MiB --sessions 200
   user add alice pay
   cox --user alice --namespace pay lock deploy -- ./deploy`,
-		run: runNamespace,
+		run: runNamespace, readOnly: actionIs("list"),
 	}
 }
 
@@ -101,7 +100,7 @@ func runNamespace(c *call) error {
 	if err := errors.Join(access.CheckNamespaceName(name), c.applyLimits(&spec)); err != nil {
 		return c.Misuse("%v", err)
 	}
-	cl, err := c.cluster()
+	cl, err := c.clusterFor(name)
 	if err != nil {
 		return err
 	}
@@ -150,10 +149,20 @@ func (c *call) applyLimits(s *admin.NamespaceSpec) error {
 	return nil
 }
 
+// clusterFor returns the client for a command about the named namespace, which must be the selected
+// one, if any.
+func (c *call) clusterFor(name string) (*client.Client, error) {
+	cl, scope, err := c.scopedCluster()
+	if err == nil && scope != "" && name != "" && name != string(scope) {
+		return nil, c.outside("namespace " + c.Arg(0) + " " + name)
+	}
+	return cl, err
+}
+
 func (c *call) listNamespaces() error {
-	cl, err := c.cluster()
-	if err == nil && len(c.Args) > 1 {
-		cl, err = cl.Namespace(c.ctx, c.Args[1])
+	cl, err := c.clusterFor(c.Arg(1))
+	if name := cmp.Or(c.Arg(1), string(c.shell.scope)); err == nil && name != "" {
+		cl, err = cl.Namespace(c.ctx, name)
 	}
 	if err != nil {
 		return err
@@ -163,43 +172,4 @@ func (c *call) listNamespaces() error {
 		return err
 	}
 	return c.print(&namespacesRecord{nodejson.NewNamespaces(entries)})
-}
-
-// selectNamespace applies --namespace.
-func (s *shell) selectNamespace(name string) error {
-	if err := access.CheckNamespaceName(name); err != nil {
-		return &parse.UsageError{Text: "--namespace: " + err.Error()}
-	}
-	root := access.NamespacePath(name)
-	if s.root != "" && s.root != root {
-		return &parse.UsageError{Text: fmt.Sprintf("--namespace %s conflicts with the path %s in the server address", name, parse.Quote(s.root))}
-	}
-	s.namespace, s.root = name, root
-	return nil
-}
-
-// view returns c as seen from the shell's root. A namespace must exist, or a typo would create an
-// unprotected subtree.
-func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, error) {
-	if s.root != access.NamespacePath(s.namespace) {
-		return c.Chroot(cmp.Or(s.root, "/"))
-	}
-	view, err := c.Namespace(ctx, s.namespace)
-	if errors.Is(err, client.ErrNoNode) { // not wrapped: commands take ErrNoNode for an absent node
-		return nil, &parse.UsageError{Text: "there is no namespace " + s.namespace + "; cox namespace list shows yours"}
-	}
-	return view, err
-}
-
-// namespaceHint suggests --namespace to a member who was denied access outside it.
-func (s *shell) namespaceHint() string {
-	if s.client == nil || s.root != "" {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), identityMax)
-	defer cancel()
-	if own, _ := s.client.Namespaces(ctx); len(own) > 0 { // without a response there is no hint
-		return "; --namespace " + own[0].Name + " selects your namespace"
-	}
-	return ""
 }

@@ -25,6 +25,7 @@ func observeVerb() *verb {
 		details: `Prints the current leader and every later term, across reconnects and new sessions. If the history
 since ZXID has been compacted, it warns that terms may be missing. NAME is resolved as in elect.
 Periods without a leader are also printed; use --leader in scripts that wait for one.
+With cox -r, the first result is a stale read, so --count 1 works without a quorum.
 
   observe scheduler
   cox observe --leader --count 1 --json scheduler
@@ -82,6 +83,16 @@ func runObserve(c *call) error {
 	if ok {
 		options = append(options, recipes.ObserveAfter(recipes.Term{At: z}))
 	}
+	if c.shell.stale && !ok {
+		term, printed, err := c.printStaleTerm(path)
+		if printed {
+			count--
+		}
+		if err != nil || count == 0 {
+			return err
+		}
+		options = append(options, recipes.ObserveAfter(term))
+	}
 	cl, err := c.renewingClient()
 	if err != nil {
 		return err
@@ -94,6 +105,23 @@ func runObserve(c *call) error {
 	}
 	defer observation.Close()
 	return c.printTerms(cl, observation, count)
+}
+
+// printStaleTerm prints the term that one server knows, for cox -r.
+func (c *call) printStaleTerm(path string) (term recipes.Term, printed bool, err error) {
+	read := *c
+	read.Values = map[string]string{}
+	read.SetStale()
+	cl, err := read.client()
+	if err == nil {
+		ctx, cancel := c.requestContext()
+		defer cancel()
+		term, _, err = recipes.NewElection(cl, path).Leader(ctx)
+	}
+	if printed = err == nil && (term.Zxid != 0 || !c.Has("leader")); printed {
+		err = c.print(newTermRecord(term))
+	}
+	return term, printed, read.finish(err)
 }
 
 func (c *call) printTerms(cl *client.Client, observation *recipes.Observation, count int) error {

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
+	"slices"
+	"strings"
+
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
@@ -16,10 +19,13 @@ func roleVerb() *verb {
 setAcl), or "all". A grant covers the subtree at PATH, in which * matches one path component. The
 built-in admin role has every permission.
 
+With --namespace, paths are relative to the namespace, and only roles within it are listed or
+changed.
+
   role set readers r /app
   role set operators r / cdrw /config cdrw /app/*/config
   role list`,
-		run: runRole,
+		run: runRole, readOnly: actionIs("list"),
 	}
 }
 
@@ -93,29 +99,48 @@ func runRole(c *call) error {
 			grants = append(grants, access.Grant{Perms: perms, Pattern: rest[i+1]})
 		}
 	}
-	cl, err := c.cluster()
+	a, err := c.accounts()
 	if err != nil {
 		return err
 	}
-	roles := admin.RolesOf(cl)
-	switch action {
-	case "set":
-		if err := roles.Put(c.ctx, rest[0], grants...); err != nil {
-			return err
-		}
-		return c.print(newRoleRecord(rest[0], grants))
-	case "delete":
-		if err := roles.Delete(c.ctx, rest[0]); err != nil {
-			return err
-		}
-		return c.print(&deletedAccountRecord{Role: rest[0], Deleted: true})
+	if action == "list" {
+		return c.listRoles(a)
 	}
-	all, err := roles.All(c.ctx)
+	name := rest[0]
+	if _, exists := a.grants[name]; exists && !a.hasRole(name) {
+		return c.outside("role " + name)
+	}
+	if action == "delete" {
+		if err := a.roles.Delete(c.ctx, name); err != nil {
+			return err
+		}
+		return c.print(&deletedAccountRecord{Role: name, Deleted: true})
+	}
+	resolved := slices.Clone(grants)
+	for i, g := range grants {
+		if strings.HasPrefix(g.Pattern, "/") { // Put rejects any other
+			resolved[i].Pattern = c.shell.wholePath(g.Pattern)
+		}
+	}
+	if err := a.roles.Put(c.ctx, name, resolved...); err != nil {
+		return err
+	}
+	return c.print(newRoleRecord(name, grants))
+}
+
+func (c *call) listRoles(a *accounts) error {
+	all, err := a.roles.All(c.ctx)
 	if err != nil {
 		return err
 	}
 	r := &rolesRecord{[]*roleRecord{}}
 	for _, role := range all {
+		if !a.scope.Contains(role.Grants) {
+			continue
+		}
+		for i, g := range role.Grants {
+			role.Grants[i].Pattern = cmp.Or(strings.TrimPrefix(g.Pattern, a.scope.Root()), "/")
+		}
 		r.Roles = append(r.Roles, newRoleRecord(role.Name, role.Grants))
 	}
 	return c.print(r)

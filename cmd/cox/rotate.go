@@ -26,7 +26,7 @@ func (c *call) rotateToken() error {
 			return c.Misuse("--grace: %v", err)
 		}
 	}
-	cl, err := c.cluster()
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}

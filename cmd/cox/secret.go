@@ -51,6 +51,9 @@ func newLogin(user, passwordFile, tokenFile string) (login, error) {
 // variables returns the environment variables with which a program that cox runs connects as cox does.
 func (s *shell) variables() []string {
 	variables := slices.Concat(s.tlsVariables, s.login.variables)
+	if s.namespace != "" {
+		variables = append(variables, namespaceVariable+"=") // COXSWAIN_SERVERS selects it
+	}
 	if s.shared != nil {
 		variables = append(variables, "COX_SESSION_FILE=") // while the program runs, cox itself uses the session
 	}

@@ -37,8 +37,8 @@ change.
 If another session holds the ID, cox reports that on stderr and waits. If a single command loses its
 session, it registers again with a new one.
 
-With --persistent, the instance has no session or health check. Registering it again updates it, and
-deregister NAME ID removes it.
+With --persistent, the instance has no session or health check. Registering it again updates it but
+keeps its health, and deregister NAME ID removes it.
 
 list prints all services, and list NAME prints a service's instances. watch NAME also prints changes
 until Ctrl-C. Services are stored under /services.
@@ -48,7 +48,7 @@ until Ctrl-C. Services are stored under /services.
   service register --persistent db main 10.0.0.9:5432
   service list web
   cox service watch --json web`,
-		run: runService,
+		run: runService, readOnly: actionIs("list"),
 	}
 }
 
@@ -138,7 +138,7 @@ func runService(c *call) error {
 	}
 	connect := c.renewingClient
 	if action == "list" {
-		connect = c.queryClient
+		connect = c.client
 	}
 	cl, err := connect()
 	if err != nil {

@@ -41,7 +41,7 @@ func (c *call) changePersistentInstance() error {
 		}
 		return c.print(&deregisteredRecord{name, id, true})
 	}
-	spec := recipes.InstanceSpec{Address: c.Args[3], Tags: splitTags(c.Values["tags"]), Health: recipes.HealthPassing}
+	spec := recipes.InstanceSpec{Address: c.Args[3], Tags: splitTags(c.Values["tags"]), Health: recipes.HealthPassing, KeepHealth: true}
 	if _, _, err := record.Put(ctx, spec, cl.Multi); err != nil {
 		return err
 	}

@@ -9,13 +9,17 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 func sessionVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
 			Name: "session", Args: "[create|keep|end]", ArgsMax: 1,
-			Options: []parse.Option{parse.Setting("", "ttl", "DURATION", "create: the session's timeout, 1s to 10m (default 10s)")},
+			Options: []parse.Option{
+				parse.Setting("", "ttl", "DURATION", "create: the session's timeout, 1s to 10m (default 10s)"),
+				parse.Setting("", "name", "NAME", "create: the client name that sessions and why show"),
+			},
 		},
 		actions: []string{"create", "keep", "end"}, timeoutPerRequest: true, group: "Session",
 		summary: "print the session, or share one between commands",
@@ -72,6 +76,10 @@ func runSession(c *call) error {
 	switch {
 	case c.Has("ttl") && action != "create":
 		return c.Misuse("--ttl applies only to session create")
+	case c.Has("name") && action != "create":
+		return c.Misuse("--name applies only to session create")
+	case len(c.Values["name"]) > wire.NameBytesMax:
+		return c.Misuse("--name: the limit is %d bytes", wire.NameBytesMax)
 	case action == "":
 		return c.printSessionInfo()
 	case !slices.Contains(c.verb.actions, action):
@@ -105,7 +113,7 @@ func (c *call) sessionInfo(cl *client.Client) *sessionRecord {
 	info := cl.Session()
 	return &sessionRecord{
 		ID: info.ID.String(), TimeoutMS: info.Timeout.Milliseconds(), Server: c.shell.server(), ServerID: info.Server, State: state.String(),
-		ValidForMS: info.ValidFor().Milliseconds(), Name: sessionName(), Zxid: cl.LastZxid().String(),
+		ValidForMS: info.ValidFor().Milliseconds(), Name: c.shell.config().Name, Zxid: cl.LastZxid().String(),
 	}
 }
 

@@ -39,8 +39,8 @@ func runSessions(c *call) error {
 	if err != nil {
 		return err
 	}
-	var user string // whose sessions may be charged to another of the user's namespaces
-	if c.shell.namespace != "" {
+	var user string
+	if c.shell.scope != "" {
 		who, err := cl.WhoAmI(c.ctx)
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func runSessions(c *call) error {
 			_ = c.out.Flush() // of what was listed so far; the command returns err
 			return err
 		}
-		if c.shell.namespace != "" && e.Namespace != c.shell.namespace && e.ID != own && (user == "" || e.User != user) {
+		if e.ID != own && !c.shell.scope.Lists(e, user) {
 			continue
 		}
 		if first {

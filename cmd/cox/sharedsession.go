@@ -190,7 +190,7 @@ func (c *call) createSession() error {
 		return err
 	}
 	shared := c.shell.shared
-	shared.create, c.shell.sessionTimeout = true, ttl
+	shared.create, c.shell.sessionTimeout, c.shell.sessionName = true, ttl, c.Values["name"]
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	earlier, err := c.shell.takeOver(ctx)

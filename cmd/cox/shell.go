@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -30,10 +32,11 @@ const (
 type shell struct {
 	// How cox was started.
 	mode         mode
-	servers      []string    // connect may change them, and root
-	namespace    string      // from --namespace; it determines root
-	root         string      // the path of the node below which commands see all others; "": they see all
-	tls          *tls.Config // nil: plaintext
+	servers      []string        // connect may change them, and root
+	namespace    namespace.Scope // from --namespace; it determines root
+	scope        namespace.Scope // the namespace at root; valid once the command has a client
+	root         string          // the path of the node below which commands see all others; "": they see all
+	tls          *tls.Config     // nil: plaintext
 	caFile       string
 	tlsVariables []string // for programs that cox runs
 	login        login    // login may change it
@@ -52,6 +55,7 @@ type shell struct {
 	closed         bool            // by close: only connect opens another session
 	renew          bool            // it may be replaced when it has expired, because it holds nothing, or only what is registered again
 	shared         *sharedSession  // nil: the session ends with the run
+	sessionName    string          // of the next session; empty: the default
 	sessionTimeout time.Duration   // of the next session; 0: the default of package client
 	address        atomic.Value    // string: the server that was dialed last
 	leases         []*recipes.Hold // what lock --lease has acquired, or a later command has resumed
@@ -67,6 +71,7 @@ type shell struct {
 	// The last command.
 	commandOut  *render.Output // out, or out with --json
 	bareTimeout string         // its timeout, if that was written without a unit
+	hint        string         // see [call.namespaceHint]
 	asks        bool           // its status 1 is an answer; see verb.asks
 	status      int            // the exit status of a single command that has not failed
 	programRan  bool           // status is that of its program
@@ -74,7 +79,7 @@ type shell struct {
 
 // execute carries out one command: its name and what follows.
 func (s *shell) execute(ctx context.Context, words []parse.Word) error {
-	s.commandOut = s.out
+	s.commandOut, s.hint = s.out, ""
 	v, err := s.find(words[0].Text)
 	if err != nil {
 		return err
@@ -105,6 +110,9 @@ func (s *shell) failed(err error, line int) int {
 	f := s.describe(err)
 	if s.bareTimeout != "" && f.TimedOut {
 		f.Hint = "--timeout " + s.bareTimeout + " is in milliseconds: " + s.bareTimeout + "s is in seconds"
+	}
+	if s.hint != "" {
+		f.Hint = strings.TrimPrefix(f.Hint+"; "+s.hint, "; ")
 	}
 	cmp.Or(s.commandOut, s.out).PrintFailure(f, line)
 	if f.Exit == exitFailed && f.Name != heldName {

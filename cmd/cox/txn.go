@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/namespace"
 )
 
 func txnVerb() *verb {
@@ -92,6 +93,9 @@ func runTxn(c *call) error {
 	} else {
 		r.Failed, r.condition, r.Results = result.Failed+1, conditions[result.Failed].Text, newOpRecords(otherwise, result.Results)
 		if len(otherwise) == 0 {
+			if err := namespace.CheckCondition(ctx, cl, conditions[result.Failed].Path); err != nil {
+				return err
+			}
 			c.shell.status = exitFailed
 		}
 	}

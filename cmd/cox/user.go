@@ -35,7 +35,7 @@ func userVerb() *verb {
 		details: `add creates a user with the given roles. role replaces a user's roles, or prints them if none are
 given. token prints a new token for use with --token-file or COX_TOKEN_FILE; it is shown only once.
 A client certificate authenticates the user in its common name. New passwords are hashed locally
-before they are sent.
+before they are sent. With --namespace, only users whose roles lie within it can be changed.
 
 rotate prints a new secret for your own token. Unlike the rest, it needs no administrator rights.
 It extends the token only if you are a member of a namespace.
@@ -44,7 +44,9 @@ It extends the token only if you are a member of a namespace.
   user role bob readers operators
   cox user token ci --name builds > ci.token
   cox --token-file ci.token user rotate > new.token && mv new.token ci.token`,
-		run: runUser,
+		run: runUser, readOnly: func(c *call) bool {
+			return c.Arg(0) == "list" || c.Arg(0) == "role" && len(c.Args) == 2 && !c.Has("no-roles")
+		},
 	}
 }
 
@@ -141,7 +143,7 @@ func runUser(c *call) error {
 		if len(rest) > 1 && c.Has("no-roles") {
 			return c.Misuse("--no-roles cannot be used with ROLE")
 		}
-		return c.changeUser(name, "Changed the roles of "+name, func(users admin.Users) error {
+		return c.changeUser(name, "Changed the roles of "+name, rest[1:], func(users admin.Users) error {
 			if _, err := users.Get(c.ctx, name); err != nil {
 				return err
 			}
@@ -152,45 +154,50 @@ func runUser(c *call) error {
 		if err != nil {
 			return err
 		}
-		return c.changeUser(name, "Changed the password of "+name, func(users admin.Users) error { return users.SetPassword(c.ctx, name, password) })
+		return c.changeUser(name, "Changed the password of "+name, nil, func(users admin.Users) error { return users.SetPassword(c.ctx, name, password) })
 	case "token":
 		return c.userToken(name)
 	}
-	cl, err := c.cluster()
+	users, err := c.usersFor(name)
 	if err != nil {
 		return err
 	}
-	if err := admin.UsersOf(cl).Delete(c.ctx, name); err != nil {
+	if err := users.Delete(c.ctx, name); err != nil {
 		return err
 	}
 	return c.print(&deletedAccountRecord{User: name, Deleted: true})
 }
 
 func (c *call) listUsers() error {
-	cl, err := c.cluster()
+	a, err := c.accounts()
 	if err != nil {
 		return err
 	}
-	all, err := admin.UsersOf(cl).All(c.ctx)
+	all, err := a.users.All(c.ctx)
 	if err != nil {
 		return err
 	}
 	r := &usersRecord{[]*userRecord{}}
 	for _, u := range all {
-		r.Users = append(r.Users, newUserRecord(u, ""))
+		if a.listsUser(u) {
+			r.Users = append(r.Users, newUserRecord(u, ""))
+		}
 	}
 	return c.print(r)
 }
 
 // showUser prints a user as [call.listUsers] prints all.
 func (c *call) showUser(name string) error {
-	cl, err := c.cluster()
+	a, err := c.accounts()
 	if err != nil {
 		return err
 	}
-	u, err := admin.UsersOf(cl).Get(c.ctx, name)
+	u, err := a.users.Get(c.ctx, name)
 	if err != nil {
 		return err
+	}
+	if len(u.Roles) > 0 && !a.listsUser(u) {
+		return c.outside("user " + name)
 	}
 	if r := newUserRecord(u, ""); c.out.JSON {
 		return c.print(r)
@@ -199,13 +206,12 @@ func (c *call) showUser(name string) error {
 	}
 }
 
-// changeUser changes a user and prints the result.
-func (c *call) changeUser(name, done string, change func(admin.Users) error) error {
-	cl, err := c.cluster()
+// changeUser changes a user and prints the result. roles are those that change assigns.
+func (c *call) changeUser(name, done string, roles []string, change func(admin.Users) error) error {
+	users, err := c.usersFor(name, roles...)
 	if err != nil {
 		return err
 	}
-	users := admin.UsersOf(cl)
 	before, _ := users.Get(c.ctx, name) // change reports what is wrong
 	if err := change(users); err != nil {
 		return err
@@ -232,7 +238,7 @@ func (c *call) addUser(name string, roles []string) error {
 	} else if c.Has(newPasswordOption.Long) {
 		return c.Misuse("--no-password cannot be used with --new-password-file")
 	}
-	return c.changeUser(name, "Added user "+name, func(users admin.Users) error {
+	return c.changeUser(name, "Added user "+name, roles, func(users admin.Users) error {
 		if _, err := users.Get(c.ctx, name); err == nil {
 			return fmt.Errorf("user %s already exists; change it with user role or user password", name)
 		} else if !errors.Is(err, client.ErrNoNode) {
@@ -257,17 +263,17 @@ func (c *call) userToken(user string) error {
 		if c.Has("name") || c.Has("lifetime") {
 			return c.Misuse("--revoke cannot be used with --name or --lifetime")
 		}
-		return c.changeUser(user, "Revoked token "+token+" of "+user, func(users admin.Users) error { return users.DeleteToken(c.ctx, user, token) })
+		return c.changeUser(user, "Revoked token "+token+" of "+user, nil, func(users admin.Users) error { return users.DeleteToken(c.ctx, user, token) })
 	}
 	name := "default"
 	if c.Has("name") {
 		name = c.Values["name"]
 	}
-	cl, err := c.cluster()
+	users, err := c.usersFor(user)
 	if err != nil {
 		return err
 	}
-	token, err := admin.UsersOf(cl).NewToken(c.ctx, user, name, lifetime)
+	token, err := users.NewToken(c.ctx, user, name, lifetime)
 	if err != nil {
 		return err
 	}

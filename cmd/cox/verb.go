@@ -22,9 +22,17 @@ type verb struct {
 	details string // what help COMMAND adds: rules and examples
 
 	run               func(*call) error
-	timeoutPerRequest bool // --timeout bounds each request, because the verb makes many or waits for its user; else it bounds the command
-	asks              bool // status 1 is an answer, such as that there is no such node, so an error has exitNoAnswer
-	operations        bool // after its options come operations of a transaction; they are in call.words
+	readOnly          func(*call) bool // whether cox -r applies, for a verb without --level; nil: never
+	timeoutPerRequest bool             // --timeout bounds each request, because the verb makes many or waits for its user; else it bounds the command
+	asks              bool             // status 1 is an answer, such as that there is no such node, so an error has exitNoAnswer
+	operations        bool             // after its options come operations of a transaction; they are in call.words
+}
+
+func always(*call) bool { return true }
+
+// actionIs returns a test of a command's first argument.
+func actionIs(actions ...string) func(*call) bool {
+	return func(c *call) bool { return slices.Contains(actions, c.Arg(0)) }
 }
 
 // availability is where a verb can be used.
@@ -38,7 +46,7 @@ const (
 
 // allVerbs is the table of commands, in the order in which help lists them.
 func allVerbs() []*verb {
-	return []*verb{
+	verbs := []*verb{
 		createVerb(), getVerb(), setVerb(), putVerb(), touchVerb(), incrVerb(), deleteVerb(), deleteallVerb(), existsVerb(), statVerb(),
 		lsVerb(), treeVerb(), findVerb(), grepVerb(), duVerb(), cpVerb(), mvVerb(), getAllChildrenNumberVerb(), getEphemeralsVerb(),
 		exportVerb(), importVerb(), diffVerb(),
@@ -50,6 +58,10 @@ func allVerbs() []*verb {
 		statusVerb(), sessionVerb(), sessionsVerb(), killSessionVerb(), connectVerb(), closeVerb(), historyVerb(), redoVerb(), quitVerb(),
 		versionVerb(), completionVerb(), helpVerb(),
 	}
+	for _, v := range verbs {
+		v.Global = globalOptions
+	}
+	return verbs
 }
 
 // find returns the verb with a name or an alias.

@@ -86,6 +86,7 @@ func runWatch(c *call) error {
 		return err
 	}
 	defer w.Close()
+	c.noteBlindSpots(ctx, cl, c.Args[0], !c.Has("recursive") && program == nil && !c.out.JSON)
 	earlier := earlierData{call: c, client: cl}
 	if begin > 0 {
 		count, err = c.handlePresent(cl, begin, program, &earlier, count)
@@ -100,6 +101,16 @@ func runWatch(c *call) error {
 		return err
 	}
 	return program.Err()
+}
+
+// noteBlindSpots warns about changes that the user may expect a watch on path to report.
+func (c *call) noteBlindSpots(ctx context.Context, cl *client.Client, path string, suggestRecursive bool) {
+	stat, _, err := cl.Exists(ctx, path, client.AtLevel(client.Session))
+	if hint := c.namespaceHint(err); hint != "" {
+		c.out.Note("you may not read %s; %s", parse.Quote(path), hint)
+	} else if suggestRecursive && stat.NumChildren > 0 {
+		c.out.Note("changes to the data of children are not reported; watch -r includes them")
+	}
 }
 
 // handlePresent handles the nodes that were there after transaction z as if that had created them, and returns how many events are left of

@@ -13,10 +13,11 @@ func whoamiVerb() *verb {
 		Syntax:  parse.Syntax{Name: "whoami"},
 		group:   "Access",
 		summary: "print your authenticated identity",
-		details: `Also prints the other identities that ACLs can match: your IP address and certificate subject.
+		details: `Also prints your roles, the namespaces in which they grant anything, and the other identities that
+ACLs can match: your IP address and certificate subject.
 
   cox --user alice whoami`,
-		run: runWhoami,
+		run: runWhoami, readOnly: always,
 	}
 }
 
@@ -25,6 +26,8 @@ type identityRecord struct {
 	Administrator bool     `json:"administrator"`
 	Others        []string `json:"others"`
 	LoginRequired bool     `json:"login_required"`
+	Roles         []string `json:"roles,omitempty"`
+	Namespaces    []string `json:"namespaces,omitempty"`
 }
 
 func (r *identityRecord) PrintText(o *render.Output) {
@@ -42,6 +45,12 @@ func (r *identityRecord) PrintText(o *render.Output) {
 	o.Printf("user     %s\n", user)
 	o.Printf("also     %s\n", strings.Join(r.Others, " "))
 	o.Printf("cluster  %s\n", cluster)
+	if len(r.Roles) > 0 {
+		o.Printf("roles    %s\n", strings.Join(r.Roles, " "))
+	}
+	if len(r.Namespaces) > 0 {
+		o.Printf("in       namespace %s\n", strings.Join(r.Namespaces, ", "))
+	}
 }
 
 // describeIdentity returns the beginning of a sentence that says who the user is; "" if the servers do not answer soon.
@@ -70,7 +79,8 @@ func runWhoami(c *call) error {
 	if err != nil {
 		return err
 	}
-	r := &identityRecord{User: who.User, Administrator: who.Administrator, Others: []string{}, LoginRequired: who.LoginRequired}
+	r := &identityRecord{User: who.User, Administrator: who.Administrator, Others: []string{}, LoginRequired: who.LoginRequired,
+		Roles: who.Roles, Namespaces: who.Namespaces}
 	for _, id := range who.Others {
 		r.Others = append(r.Others, id.String())
 	}

@@ -37,12 +37,12 @@ object per path, then one per cycle.
   why backup
   why -r /locks
   kill-session 0x1f          force a release; see help kill-session`,
-		run: runWhy,
+		run: runWhy, readOnly: always,
 	}
 }
 
 func runWhy(c *call) error {
-	cl, err := c.queryClient()
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}

@@ -233,7 +233,8 @@ func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Serv
 		if err != nil {
 			return err
 		}
-		return s.CheckLogin(net.TCPAddrFromAddrPort(from), nil, user, password)
+		// Stale data needs no quorum, and the gateway checks the credentials again for each request.
+		return s.CheckStaleLogin(net.TCPAddrFromAddrPort(from), nil, user, password)
 	}}))
 }
 

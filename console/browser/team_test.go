@@ -44,18 +44,23 @@ func troubledTeam(t *testing.T) (client.Secret, *recipes.Config[json.RawMessage]
 	}
 	root := dial(client.Config{User: "root", Password: client.NewSecret("secret")})
 	spec := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Sessions: 50}, Bytes: 64 << 10}
-	must(t, cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), admin.UsersOf(root).Put(ctx, "alice", "pay"), admin.Require(ctx, root, true)))
+	must(t, cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), admin.UsersOf(root).Put(ctx, "alice", "pay"),
+		admin.UsersOf(root).Put(ctx, "pay-app", "pay"), admin.Require(ctx, root, true)))
 	t.Cleanup(func() {
 		_, err := root.DeleteTree(cleanup, access.NamespacePath("pay"))
-		must(t, cmp.Or(err, admin.UsersOf(root).Delete(cleanup, "alice"), admin.NamespacesOf(root).Delete(cleanup, "pay"), admin.Require(cleanup, root, false)))
+		must(t, cmp.Or(err, admin.UsersOf(root).Delete(cleanup, "alice"), admin.UsersOf(root).Delete(cleanup, "pay-app"),
+			admin.NamespacesOf(root).Delete(cleanup, "pay"), admin.Require(cleanup, root, false)))
 	})
 	token, err := admin.UsersOf(root).NewToken(ctx, "alice", "default", time.Hour)
+	must(t, err)
+
+	appToken, err := admin.UsersOf(root).NewToken(ctx, "pay-app", "default", time.Hour)
 	must(t, err)
 
 	var workers []*client.Client
 	locks := []string{"/locks/ledger", "/locks/invoices"}
 	for i, name := range []string{"billing", "refunds"} {
-		c, err := dial(client.Config{Token: token, Name: name}).Namespace(ctx, "pay")
+		c, err := dial(client.Config{Token: appToken, Name: name}).Namespace(ctx, "pay")
 		must(t, err)
 		_, err = recipes.NewLock(c, locks[i]).Acquire(ctx)
 		must(t, err)
@@ -132,7 +137,7 @@ func TestTeamMemberSeesProblemsAndRollsBack(t *testing.T) {
 	p.fits("service")
 
 	p.click("Sessions")
-	p.until(`/refunds\s+alice/.test(document.body.innerText) && !document.body.innerText.includes("root")`)
+	p.until(`/refunds\s+pay-app/.test(document.body.innerText) && !document.body.innerText.includes("root")`)
 	p.click("Nodes")
 	p.fill("input[type=search]", "receipt")
 	p.shows("/archive/deep/receipts")
@@ -140,5 +145,12 @@ func TestTeamMemberSeesProblemsAndRollsBack(t *testing.T) {
 	p.click("Overview")
 	p.shows("3 problems", "Mean latency", "1 server")
 	p.fits("overview")
+
+	p.click("/locks/invoices") // the sessions belong to another user
+	p.shows("Deadlock: 2 sessions wait for each other", "Cancelling one wait ends the deadlock")
+	p.fits("deadlock")
+	p.click("Cancel wait")
+	p.clickOn("dialog .danger")
+	p.until(`!/Deadlock/.test(document.body.innerText) && /holds/.test(document.body.innerText)`)
 	p.logOut()
 }

@@ -58,13 +58,12 @@ export async function call(method, resource, {path = "", query, body, headers: m
 	}
 }
 
-const staleResources = ["nodes", "children", "acl", "services", "explain", "config", "namespaces", "usage"]; // these accept level=stale
 const quorumRetryMS = 10000;
 let quorumLostAt = -Infinity;
 
 // get reads a resource. Without a quorum it reads this server's copy, and shows a notice.
 export async function get(resource, options = {}) {
-	if (!staleResources.includes(resource)) return call("GET", resource, options);
+	if (resource === "cluster") return call("GET", resource, options); // it needs no quorum
 	const notice = document.getElementById("stale");
 	if (performance.now() - quorumLostAt > quorumRetryMS) {
 		try {

@@ -1,5 +1,5 @@
-import {follow, get} from "./api.js";
-import {h, none, patch, table} from "./dom.js";
+import {allowed, call, follow, get} from "./api.js";
+import {ask, h, none, patch, table} from "./dom.js";
 import {endClass, killSession, sessionLink} from "./sessions.js";
 import {address, count, lasted, nameOf, nodeLink, parentOf, plain, since, user} from "./text.js";
 
@@ -45,7 +45,7 @@ export function locks(main, route, signal) {
 	let found, error;
 	const show = () => {
 		const text = filter.value.toLowerCase();
-		const all = found ? sorted(found.explanations).filter((e) => (e.path + " " + (e.holder?.session?.name ?? "")).toLowerCase().includes(text)) : [];
+		const all = found ? sorted(found.explanations).filter((e) => [e.path, e.holder?.session?.name, e.holder?.data].join(" ").toLowerCase().includes(text)) : [];
 		patch(list,
 			error && h("p", {class: "error", role: "alert"}, error.message),
 			found?.partial && h("p", {class: "muted"}, "The whole tree cannot be searched, so this list covers only " + usual.join(", ") + "."),
@@ -77,7 +77,7 @@ function holder(e) {
 	if (e.purpose === "unreadable") return h("span", {class: "muted"}, e.reason ?? "not visible to you");
 	const holders = e.claims.filter((c) => c.holds).length;
 	if (!e.holder) return h("span", {class: "muted"}, e.left_ms > 0 ? "nobody: free in " + lasted(e.left_ms) : "nobody");
-	return [client(e.holder), holders > 1 && h("span", {class: "muted"}, ` and ${holders - 1} more`)];
+	return [client(e.holder), e.purpose === "election" && e.holder.data && [": ", label(e.holder)], holders > 1 && h("span", {class: "muted"}, ` and ${holders - 1} more`)];
 }
 
 // client returns who made a claim, by the name that the client has given itself.
@@ -89,19 +89,48 @@ export function client(claim) {
 export const deadlockTitle = (circle) => "Deadlock: " + count(circle.length, "session waits for itself", "sessions wait for each other");
 
 // deadlockWaits links to the locks, because a holder's node disappears when its session is ended.
-export const deadlockWaits = (circle) => circle.map((c) => {
-	const parent = parentOf(c.path), path = c.permits ? parentOf(parent) : parent; // semaphores queue one level down
-	return h("div", null, client(c), " waits for ", h("a", {href: address("locks", path), class: "path"}, user(path)));
+export const deadlockWaits = (circle, action) => circle.map((c) => {
+	const path = lockOf(c);
+	return h("div", null, client(c), " waits for ", h("a", {href: address("locks", path), class: "path"}, user(path)), " ", action?.(c));
 });
+
+const lockOf = (claim) => (claim.permits ? parentOf(parentOf(claim.path)) : parentOf(claim.path)); // semaphores queue one level down
 
 const deadlock = ({circle}) => h("div", {class: "critical note"}, h("strong", null, deadlockTitle(circle)), deadlockWaits(circle));
 
+// readDeadlocks returns the deadlocks that involve a lock, and marks the waits that the user may cancel.
+async function readDeadlocks(path, signal) {
+	const circles = ((await readLocks(signal)).deadlocks ?? []).map((d) => d.circle).filter((circle) => circle.some((c) => lockOf(c) === path));
+	for (const c of circles.flat()) c.cancellable = (await allowed(parentOf(c.path), signal)).includes("d");
+	return circles;
+}
+
+// endableDeadlock offers to cancel a wait. Unlike ending a session, that needs no right over
+// another user, and takes no lock from a client that may still be working.
+const endableDeadlock = (circle) => h("div", {class: "critical note"}, h("strong", null, deadlockTitle(circle)),
+	deadlockWaits(circle, (c) => c.cancellable && h("button", {class: "inline", onclick: () => cancelWait(c)}, "Cancel wait")),
+	h("div", null, circle.some((c) => c.cancellable)
+		? "Cancelling one wait ends the deadlock."
+		: "To end it, someone who may delete nodes below one of these locks must cancel a wait."));
+
+const cancelWait = (claim) => ask({
+	title: "Cancel this wait?", action: "Cancel wait", danger: true,
+	body: [h("p", null, client(claim), " stops waiting for ", h("span", {class: "path"}, user(lockOf(claim))), " and gets an error. It keeps the locks that it holds.")],
+	act: async () => {
+		const own = {path: claim.path, czxid: String(claim.fence)};
+		const body = JSON.stringify({if: [{check: own}, {check: {path: claim.waits_for}}], then: [{delete: own}]});
+		if (!(await call("POST", "transactions", {body})).held) throw new Error("Nothing was cancelled, because the queue has changed.");
+	},
+});
+
 // lock shows one lock: who holds it, and the line of those who wait.
 function lock(main, path, signal) {
-	const view = h("div");
-	main.append(h("p", null, h("a", {href: "#/locks"}, "Locks")), h("h1", {class: "path"}, user(path)), view);
+	const view = h("div"), deadlocks = h("div");
+	main.append(h("p", null, h("a", {href: "#/locks"}, "Locks")), h("h1", {class: "path"}, user(path)), deadlocks, view);
 	document.title = plain(path) + " · coxswain";
 	let last;
+	follow(signal, 2000, (signal) => (last?.claims.every((c) => c.holds) ? [] : readDeadlocks(path, signal)), (circles, error) =>
+		patch(deadlocks, error ? h("p", {class: "muted"}, "Deadlocks were not checked: " + error.message) : circles.map(endableDeadlock)));
 	follow(signal, 1000, (signal) => get("explain", {path, signal}), (data, error) => {
 		last = data?.explanations[0] ?? last;
 		patch(view, error && h("p", {class: "error", role: "alert"}, error.message), last && warnings([last]), last && claims(last));

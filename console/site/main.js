@@ -59,7 +59,7 @@ async function showUser() {
 	try {
 		const query = {namespace: ""};
 		who = await get("whoami", {query});
-		names = (await get("namespaces", {query})).namespaces.map((n) => n.name);
+		names = [...new Set([...(await get("namespaces", {query})).namespaces.map((n) => n.name), ...who.namespaces ?? []])];
 	} catch (error) {
 		if (!(error instanceof Problem)) throw error;
 		if (error.code === "Unimplemented") who = {login_required: false}; // by the feature level of the cluster

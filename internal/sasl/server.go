@@ -19,8 +19,8 @@ const tokenBytesMax = 64 << 10
 // ErrUnavailable means that the server could not check the credentials. The client should retry.
 var ErrUnavailable = errors.New("SASL is unavailable")
 
-// errNoLogins marks a complete JAAS section whose last user was removed.
-var errNoLogins = errors.New("no logins")
+// ErrNoLogins marks a complete JAAS section whose last user was removed.
+var ErrNoLogins = errors.New("no logins")
 
 // Server authenticates clients and is safe for concurrent use. It rereads the JAAS file and keytab
 // for each login, so passwords and keys can be rotated without a restart.
@@ -74,7 +74,7 @@ func parseSecrets(data []byte, section string) (*secrets, error) {
 	if s.keytab == nil && len(s.passwords) == 0 {
 		err := fmt.Errorf("no section %q with user_NAME options or a Krb5LoginModule", section)
 		if len(sections[section]) > 0 {
-			err = fmt.Errorf("%w: %w", errNoLogins, err)
+			err = fmt.Errorf("%w: %w", ErrNoLogins, err)
 		}
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (s *Server) Revocations() func(*Password) bool {
 	return func(p *Password) bool {
 		current, err := load()
 		if err != nil {
-			return errors.Is(err, errNoLogins)
+			return errors.Is(err, ErrNoLogins)
 		}
 		return sha256.Sum256([]byte(current.passwords[p.user])) != p.sum
 	}

@@ -295,6 +295,10 @@ func (s *State) advance(from, to session.Clock, mark Mark) {
 }
 
 func (s *State) reap(e znode.Expiry) {
+	if e.Created < 0 {
+		s.effects = append(s.effects, Effect{Kind: Watched, Detail: e.Path})
+		return
+	}
 	if s.imported.underWay() {
 		return
 	}

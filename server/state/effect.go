@@ -51,6 +51,8 @@ const (
 	Refounded
 	// Migrated: a [Batch.Migrate] was applied. Number (its ID), Detail (its error, or empty).
 	Migrated
+	// Watched: a [Batch.Watching] was applied. Detail (the path).
+	Watched
 )
 
 // Effect is one consequence of a command. Changes and Results are valid until the next

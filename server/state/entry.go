@@ -186,6 +186,10 @@ func (b *Batch) Reap(e znode.Expiry) {
 	b.commands = wire.AppendInt(b.commands, e.Created)
 }
 
+// Watching tells all servers, with a [Watched] effect, that a ZooKeeper client watches the children
+// of a container. It is a Reap that matches no node, so it changes nothing in any release.
+func (b *Batch) Watching(path string) { b.Reap(znode.Expiry{Path: path, Created: -1}) }
+
 // Raise adds a feature level increase, which has no effect unless the level is still from. cluster
 // becomes the cluster's ID if it has none.
 func (b *Batch) Raise(from, to Level, cluster ClusterID) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -113,7 +114,7 @@ func (v *View) answerRead(out []byte, req *wire.Request, op jute.Op) ([]byte, Ne
 
 // mayRead returns NoAuth if the client may not read n, the node at path, if any. Who may administer a node may read its list.
 func (v *View) mayRead(path string, n *znode.Node, op jute.Op) jute.Code {
-	if znode.MayRead(v.Caller, path, n) == nil || op == jute.OpGetACL && n != nil && v.Caller.Allowed(access.Admin, path, n.ACL()) {
+	if visible.MayRead(v.Caller, v.State.Tree(), path, n) == nil || op == jute.OpGetACL && n != nil && v.Caller.Allowed(access.Admin, path, n.ACL()) {
 		return jute.CodeOK
 	}
 	return jute.CodeNoAuth

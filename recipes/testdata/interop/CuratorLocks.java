@@ -1,3 +1,4 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import java.util.Scanner;
@@ -14,7 +15,11 @@ import org.apache.curator.retry.RetryOneTime;
 /** Drives Curator's locks for TestInteropLocks, with the protocol of kazoo_locks.py. */
 public final class CuratorLocks {
   public static void main(String[] args) throws Exception {
-    try (CuratorFramework client = CuratorFrameworkFactory.newClient(args[0], new RetryOneTime(100));
+    var builder = CuratorFrameworkFactory.builder().connectString(args[0]).retryPolicy(new RetryOneTime(100));
+    if (args.length > 1) {
+      builder.authorization("digest", args[1].getBytes(UTF_8));
+    }
+    try (CuratorFramework client = builder.build();
         Scanner input = new Scanner(System.in)) {
       client.start();
       client.blockUntilConnected();

@@ -1,6 +1,7 @@
 """Drives kazoo's locks for TestInteropLocks.
 
 Each input line is "KIND PATH TIMEOUT_MS" or "release". Each output line is "true" or "false".
+Lock objects are reused. Usage: kazoo_locks.py SERVERS [USER:SECRET]
 """
 
 import sys
@@ -22,15 +23,16 @@ def new_lock(client: KazooClient, kind: str, path: str) -> Lock:
 
 def main() -> None:
     """Serves commands until the end of the input."""
-    client = KazooClient(sys.argv[1])
+    client = KazooClient(sys.argv[1], auth_data=[("digest", login) for login in sys.argv[2:]])
     client.start(timeout=60)
     locks: list[Lock] = []
+    known: dict[tuple[str, str], Lock] = {}
     for line in sys.stdin:
         if line.strip() == "release":
             done = locks.pop().release()
         else:
             kind, path, timeout_ms = line.split()
-            locks.append(new_lock(client, kind, path))
+            locks.append(known.setdefault((kind, path), new_lock(client, kind, path)))
             try:
                 done = locks[-1].acquire(timeout=int(timeout_ms) / 1000)
             except LockTimeout:

@@ -2,6 +2,7 @@ package native
 
 import (
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -9,7 +10,7 @@ import (
 // acl serves GetACL, which requires read or admin permission on the node.
 func (r *Responder) acl(tree *znode.Tree, req *wire.Request) {
 	n := tree.Get(req.Path)
-	if e := znode.MayRead(r.view.Caller, req.Path, n); e != nil && (n == nil || !r.administers(n)) {
+	if e := visible.MayRead(r.view.Caller, tree, req.Path, n); e != nil && (n == nil || !r.administers(n)) {
 		r.fail(wire.CodeNoAuth, e)
 		return
 	}
@@ -59,7 +60,10 @@ func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 	}
 	info := wire.AccessInfo{Identity: caller.Identity, Required: table.Required()}
 	info.Identity.Super, info.Identity.Credential = caller.Administrator(), ""
-	if req.Want != 0 {
+	if req.Want == 0 {
+		user, _ := table.User(caller.User)
+		info.Roles, info.Namespaces = user.Roles, caller.Namespaces()
+	} else {
 		var list access.List
 		if n := tree.Get(req.Path); n != nil {
 			list = n.ACL()

@@ -63,7 +63,7 @@ func (r *Responder) multiRead(tree *znode.Tree, req *wire.Request) {
 			continue
 		}
 		n := tree.Get(part.Path)
-		if e := znode.MayRead(r.view.Caller, part.Path, n); e != nil {
+		if e := visible.MayRead(r.view.Caller, tree, part.Path, n); e != nil {
 			e.Index = i
 			out = wire.AppendFailedPart(out, wire.CodeNoAuth, e)
 			continue

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
@@ -56,7 +57,7 @@ func (r *Responder) dispatch(tree *znode.Tree, req *wire.Request) (complete bool
 	var n *znode.Node
 	if readsNode(req.Kind) {
 		n = tree.Get(req.Path)
-		if e := znode.MayRead(r.view.Caller, req.Path, n); e != nil {
+		if e := visible.MayRead(r.view.Caller, tree, req.Path, n); e != nil {
 			r.fail(wire.CodeNoAuth, e)
 			return true
 		}

@@ -47,15 +47,21 @@ func repeats(now, login access.Identity) bool {
 	if login.User != "" {
 		return now.User == login.User
 	}
-	if slices.ContainsFunc(login.IDs, isSASL) {
-		return slices.ContainsFunc(now.IDs, isSASL)
+	if !hasLogin(login) {
+		return now.User != "" || now.Super
 	}
-	return now.User != "" || now.Super
+	kept := func(scheme string) bool { return !has(login, scheme) || has(now, scheme) }
+	return kept(access.SASL) && kept(access.X509)
 }
 
-func isSASL(id access.ID) bool { return id.Scheme == access.SASL }
+func has(i access.Identity, scheme string) bool {
+	return slices.ContainsFunc(i.IDs, func(id access.ID) bool { return id.Scheme == scheme })
+}
 
-func hasLogin(i access.Identity) bool { return i.User != "" || slices.ContainsFunc(i.IDs, isSASL) }
+// hasLogin reports whether i has credentials that can be lost. Digests cannot.
+func hasLogin(i access.Identity) bool {
+	return i.User != "" || has(i, access.SASL) || has(i, access.X509)
+}
 
 // Attached observes the effect of a successful attach, right after it was applied to st.
 func (r *Relogins) Attached(st *state.State, e *state.Effect, now session.Mono) {
@@ -99,7 +105,7 @@ func (r *Relogins) Revoked(id session.ID, a session.Attempt, login access.Identi
 func (r *Relogins) Failed(id session.ID, user string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p := r.pending[id]; p != nil && (user == p.login.User && user != "" || user == "" && slices.ContainsFunc(p.login.IDs, isSASL)) {
+	if p := r.pending[id]; p != nil && (user == p.login.User && user != "" || user == "" && has(p.login, access.SASL)) {
 		p.revoked = true
 	}
 }
@@ -112,9 +118,9 @@ func (r *Relogins) LockedOut(id session.ID) bool {
 	return p != nil && p.lockedOut
 }
 
-// Check returns the lapsed sessions that are attached to server. valid reports whether a login's
-// user and credential are still valid in st.
-func (r *Relogins) Check(st *state.State, server session.Server, now session.Mono, valid func(access.Identity) bool) (lapses []Lapse) {
+// Check returns the lapsed sessions, wherever they are attached: only this server may know of a
+// revocation. valid reports whether a login's user and credential are still valid in st.
+func (r *Relogins) Check(st *state.State, now session.Mono, valid func(access.Identity) bool) (lapses []Lapse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, p := range r.pending {
@@ -130,7 +136,7 @@ func (r *Relogins) Check(st *state.State, server session.Server, now session.Mon
 			p.lost, p.lostAt = true, now
 		}
 		third := session.Mono(info.TimeoutMS / 3)
-		if p.lockedOut = p.lost && now >= p.lostAt+third; p.lockedOut && info.Attached && info.Server == server {
+		if p.lockedOut = p.lost && now >= p.lostAt+third; p.lockedOut && info.Attached {
 			expire := now >= p.lostAt+2*third && p.expired != info.Attempt
 			if expire {
 				p.expired = info.Attempt

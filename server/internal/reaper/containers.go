@@ -25,19 +25,18 @@ type use uint8
 
 const (
 	native    use = iota
-	zooKeeper     // a ZooKeeper client created it, or an ephemeral node in it
+	zooKeeper     // a ZooKeeper client created it, watched its children or owned one
 	kazoo         // a kazoo Lock queued in it, and fails for good if it disappears
 )
 
-// Containers tracks the users of containers. The zero value is ready for use. Observe and Restored
-// require the exclusive state lock, and Expired the shared lock.
+// Containers tracks the users of containers. The zero value is ready for concurrent use. Callers
+// hold the state lock; the mutex is a leaf.
 type Containers struct {
+	mu       sync.Mutex
 	uses     map[string]use // by path; omitted if native
 	restored znode.Zxid     // containers up to this czxid were not seen being created
-
-	mu      sync.Mutex
-	waiting map[znode.Expiry]waiting
-	scans   uint64
+	waiting  map[znode.Expiry]waiting
+	scans    uint64
 }
 
 type waiting struct {
@@ -51,6 +50,8 @@ func (c *Containers) Observe(st *state.State, effects []state.Effect) {
 		switch e := &effects[i]; e.Kind {
 		case state.Imported:
 			c.Restored(st)
+		case state.Watched:
+			c.Watch(st.Tree().Get(e.Detail))
 		case state.Changed:
 			foreign := effects[len(effects)-1].Kind == state.Replied && st.LastWrite().ZooKeeper
 			for j := range e.Changes {
@@ -62,8 +63,10 @@ func (c *Containers) Observe(st *state.State, effects []state.Effect) {
 
 func (c *Containers) changed(tree *znode.Tree, change *znode.Change, foreign bool) {
 	switch {
-	case change.New == nil:
+	case change.New == nil && change.Old.Kind() == znode.Container:
+		c.mu.Lock()
 		delete(c.uses, change.Path)
+		c.mu.Unlock()
 	case !foreign || change.Old != nil:
 	case change.New.Kind() == znode.Container:
 		c.mark(tree.Get(change.Path), zooKeeper)
@@ -76,18 +79,29 @@ func (c *Containers) changed(tree *znode.Tree, change *znode.Change, foreign boo
 	}
 }
 
-func (c *Containers) mark(n *znode.Node, u use) {
+// Watch records that a ZooKeeper client watches the children of n, which may be nil. It reports
+// whether that changes the timing of a container, which the other servers must then be told.
+func (c *Containers) Watch(n *znode.Node) bool { return c.mark(n, zooKeeper) }
+
+func (c *Containers) mark(n *znode.Node, u use) (changed bool) {
 	if n == nil || n.Kind() != znode.Container {
-		return
+		return false
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.uses == nil {
 		c.uses = map[string]use{}
 	}
-	c.uses[n.Path()] = max(c.uses[n.Path()], u)
+	if changed = u > c.uses[n.Path()]; changed {
+		c.uses[n.Path()] = u
+	}
+	return changed
 }
 
 // Restored records that st has nodes whose creation was not observed.
 func (c *Containers) Restored(st *state.State) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.restored = st.Zxid()
 	maps.DeleteFunc(c.uses, func(path string, _ use) bool {
 		n := st.Tree().Get(path)

@@ -25,6 +25,22 @@ func Path(caller *access.Caller, tree *znode.Tree, path string) bool {
 	return caller.Allowed(access.Read, path, nil)
 }
 
+// MayRead is like [znode.MayRead] for the node n at path. It also hides the absence of a node from
+// a caller who has strayed from its namespace, and would take it for an empty result. An ACL that
+// lets the caller read the nearest ancestor shows that it has not strayed.
+func MayRead(caller *access.Caller, tree *znode.Tree, path string, n *znode.Node) *znode.Error {
+	if e := znode.MayRead(caller, path, n); e != nil || n != nil || !caller.Strays(path) {
+		return e
+	}
+	for above := path; n == nil; n = tree.Get(above) {
+		above = nodepath.Parent(above)
+	}
+	if Node(caller, n) {
+		return nil
+	}
+	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: "this path is outside your namespace"}
+}
+
 // Event reports whether caller may read the node that n refers to.
 func Event(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool {
 	if n.Subject != nil {

@@ -15,8 +15,10 @@ const InsteadOfLease = "use create -e for an ephemeral node, or create -t for a 
 var foreignOptions = map[string]string{
 	"get keys-only": "ls -R prints the paths of all nodes", "get count-only": "du counts the nodes", "get print-value-only": "get prints only the data",
 	"get limit": "use ls --page to limit the output", "watch rev": "--since begins after a transaction", "watch prev-kv": "--before prints the data before the change",
-	"put lease": InsteadOfLease,
-	"lock ttl":  "use --session to set how soon a dead holder loses the lock",
+	"put file": "--data-file reads the data from a file", "set file": "--data-file reads the data from a file",
+	"create file": "--data-file reads the data from a file",
+	"put lease":   InsteadOfLease,
+	"lock ttl":    "use --session to set how soon a dead holder loses the lock",
 }
 
 // foreignOption returns what to write instead of an option that other shells have, or "".

@@ -21,6 +21,7 @@ type Syntax struct {
 	FirstPath int      // beginning with this one
 	Program   bool     // what follows "--" is a program with its arguments
 	Options   []Option // without [JSON] and [Timeout], which all commands have
+	Global    []Option // that precede the command, for hints
 }
 
 // UsageError is a command line that cannot be understood.
@@ -174,7 +175,11 @@ func (s *Syntax) Lookup(name string) ([]Option, error) {
 
 // unknownOption explains what to write instead of an option that the command does not have; bare is its name without hyphens.
 func (s *Syntax) unknownOption(name, bare string) error {
-	hint := "to give it as an argument, quote it or write -- before it"
+	hint := "cox help " + s.Name + " lists its options"
+	if s.ArgsMax != 0 && !strings.HasPrefix(name, "--") {
+		hint = "to give it as an argument, quote it or write -- before it"
+	}
+	global := slices.IndexFunc(s.Global, func(o Option) bool { return name == "-"+o.Short || name == "--"+o.Long })
 	foreign := s.foreignOption(bare)
 	switch near := usertext.Nearest(bare, s.longNames()); {
 	case bare == "s" || bare == "server" || bare == "servers":
@@ -187,6 +192,8 @@ func (s *Syntax) unknownOption(name, bare string) error {
 		hint = "it searches all nodes below PATH, for a regular expression"
 	case s.Name == "ls" && strings.Trim(bare, "alh") == "":
 		hint = "ls -l shows the details; no node is hidden"
+	case global >= 0:
+		hint = strings.Join(strings.Fields("it goes before the command: cox "+name+" "+s.Global[global].Value+" "+s.Name), " ")
 	case near != "":
 		hint = "did you mean --" + near + "?"
 	}

@@ -1,0 +1,25 @@
+package planted
+
+import "github.com/coxswain-io/coxswain/internal/test/overlay"
+
+// identityBugs concern namespaces and lost credentials.
+var identityBugs = []Bug{
+	{
+		Name:   "command-ignores-namespace",
+		Breaks: "cox --namespace confines a command: role set grants its paths in the whole cluster",
+		Edits:  []overlay.Replacement{edit("cmd/cox/role.go", "c.shell.wholePath(g.Pattern)", "g.Pattern")},
+		Suite:  Suite{Package: "./cmd/cox", Run: "^TestEveryCommandHonoursOrRejectsNamespace$", Words: `escaped the namespace`},
+	},
+	{
+		Name:   "stream-ignores-namespace",
+		Breaks: "?namespace= confines a request: an event stream in a session follows the cluster's root",
+		Edits:  []overlay.Replacement{edit("gateway/follow.go", "pooled, r.rooted(pooled)", "pooled, pooled.client")},
+		Suite:  Suite{Package: "./gateway", Run: "^TestEveryRouteHonoursOrRejectsNamespace$", Words: `escaped the namespace`},
+	},
+	{
+		Name:   "revoked-client-keeps-session",
+		Breaks: "a lost credential ends its session: a ZooKeeper client keeps it by reconnecting",
+		Edits:  []overlay.Replacement{edit("server/housekeeper.go", "		h.expireLoggedOut(now)\n", "")},
+		Suite:  Suite{Package: "./server", Run: "^TestLostLoginEndsZooKeeperSession$", Words: `still holds its node`},
+	},
+}

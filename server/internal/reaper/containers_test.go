@@ -1,0 +1,47 @@
+package reaper
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// withContainers returns a state whose containers /used0 to /used2 are empty, and whose /unused has
+// waited too long for a child.
+func withContainers(t *testing.T) *state.State {
+	st := state.New()
+	ops := []znode.Op{{Kind: znode.OpCreate, Path: "/unused", Mode: znode.ModeContainer}}
+	for i := range 3 {
+		child := fmt.Sprint("/used", i, "/a")
+		ops = append(ops, znode.Op{Kind: znode.OpCreate, Path: child, Flags: znode.CreateContainers}, znode.Op{Kind: znode.OpDelete, Path: child})
+	}
+	if _, _, err := st.Tree().Apply(znode.Txn{Zxid: 1, ClockMS: -2 * znode.ContainerUnusedMS}, ops, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	return st
+}
+
+func TestRestoredContainers(t *testing.T) {
+	const grace, unused = 1000, znode.ContainerUnusedMS + 5000
+	for _, tt := range []struct {
+		timing Timing
+		want   [4]int // due at 0, grace-1, grace and 5000
+	}{
+		{Timing{GraceMS: grace}, [4]int{4, 4, 4, 4}},
+		{Timing{GraceMS: grace, ZooKeeperPort: true}, [4]int{0, 0, 3, 3}},
+		{Timing{GraceMS: grace, UnusedMS: unused, ZooKeeperPort: true}, [4]int{0, 0, 3, 4}},
+	} {
+		st, c := withContainers(t), Containers{restored: 1}
+		var got [4]int
+		for i, now := range []session.Mono{0, grace - 1, grace, 5000} {
+			c.Expired(st, tt.timing, now, 1) // a scan that stops early restarts no delay
+			got[i] = len(c.Expired(st, tt.timing, now, 10))
+		}
+		if got != tt.want {
+			t.Errorf("%+v: got %v, want %v", tt.timing, got, tt.want)
+		}
+	}
+}
