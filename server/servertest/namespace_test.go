@@ -206,6 +206,7 @@ func TestNamespaceLimits(t *testing.T) {
 		config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if dials++; dials > 1 { // Dial retries until a session is free
 				giveUp()
+				<-ctx.Done()
 			}
 			socket, err := cluster.DialContext(ctx, network, addr)
 			return noDeadline{socket}, err
