@@ -11,9 +11,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
-// steadyElection is the election timeout of tests that forbid elections. A busy test machine does
-// not reach it. Without the race detector, the injected delays exceed it twice over.
-const steadyElection = 50 * testTick
+// steadyElection is the election timeout of tests that forbid elections. The injected delays exceed
+// it twice over. realSteadyElection is the same in real time, where a busy machine must not reach it.
+const steadyElection, realSteadyElection = time.Second, 4 * time.Second
 
 // forbidElections returns a function that fails the test if n's term has changed.
 func forbidElections(t *testing.T, n *node) func() {
@@ -37,72 +37,77 @@ func TestSlowDisksElectLeader(t *testing.T) {
 }
 
 func TestDistantServersReadAndElectLeader(t *testing.T) {
-	t.Parallel()
-	nodes, hosts := newSlowCluster(t, 3, 0)
-	const delay = 250 * time.Millisecond
-	for _, h := range hosts {
-		h.delay.Store(int64(delay))
-	}
-	follower := nodes[1].log
-	waitFor(t, "the measurement", func() bool {
-		got := follower.Timing()
-		return got.PeerRTTSeconds[nodes[0].cfg.ReplicaID] >= delay.Seconds() && got.ElectionTimeoutSeconds > 2*delay.Seconds()
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 3, 0)
+		const delay = 250 * time.Millisecond
+		for _, h := range hosts {
+			h.setDelay(delay)
+		}
+		follower := nodes[1].log
+		waitFor(t, "the measurement", func() bool {
+			got := follower.Timing()
+			return got.PeerRTTSeconds[nodes[0].cfg.ReplicaID] >= delay.Seconds() && got.ElectionTimeoutSeconds > 2*delay.Seconds()
+		})
+		before := follower.stats.barrierQuestions.Get()
+		waitFor(t, "a read in one round trip", func() bool {
+			barrierOn(t, nodes[1])
+			return follower.stats.barrierQuestions.Get() > before
+		})
+		nodes[0].stop(t)
+		submit(t, nodes[1], "after the failover")
+		sameLedgers(t, nodes[1:])
 	})
-	before := follower.stats.barrierQuestions.Get()
-	waitFor(t, "a read in one round trip", func() bool {
-		barrierOn(t, nodes[1])
-		return follower.stats.barrierQuestions.Get() > before
-	})
-	nodes[0].stop(t)
-	submit(t, nodes[1], "after the failover")
-	sameLedgers(t, nodes[1:])
 }
 
 func TestLargeEntryOnNarrowLinkKeepsLeader(t *testing.T) {
-	nodes, hosts := newSlowCluster(t, 3, steadyElection)
-	defer forbidElections(t, nodes[1])()
-	hosts[0].rate.Store(400_000)
-	submit(t, nodes[0], strings.Repeat("x", 1<<20))
-	sameLedgers(t, nodes)
-	if n := nodes[0].log.stats.proposals.Get(); n != 1 {
-		t.Errorf("the entry was proposed %d times", n)
-	}
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 3, steadyElection)
+		defer forbidElections(t, nodes[1])()
+		hosts[0].setRate(400_000)
+		submit(t, nodes[0], strings.Repeat("x", 1<<20))
+		sameLedgers(t, nodes)
+		if n := nodes[0].log.stats.proposals.Get(); n != 1 {
+			t.Errorf("the entry was proposed %d times", n)
+		}
+	})
 }
 
 func TestCatchUpOnNarrowLinkSendsEntriesOnce(t *testing.T) {
-	nodes, hosts := newSlowCluster(t, 3, steadyElection)
-	nodes[2].stop(t)
-	const entries, size = 120, 100_000 // more than the flow-control window
-	for i := range entries {
-		submit(t, nodes[0], fmt.Sprint(i, strings.Repeat("x", size)))
-	}
-	defer forbidElections(t, nodes[1])()
-	hosts[0].rate.Store(8 << 20)
-	hosts[0].sent.Store(0)
-	nodes[2].start(t)
-	sameLedgers(t, nodes)
-	// One chunk may arrive before the follower accepts messages.
-	if sent := hosts[0].sent.Load(); sent > entries*size*5/4 {
-		t.Errorf("the leader sent %d bytes for a backlog of %d", sent, entries*size)
-	}
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 3, steadyElection)
+		nodes[2].stop(t)
+		const entries, size = 120, 100_000 // more than the flow-control window
+		for i := range entries {
+			submit(t, nodes[0], fmt.Sprint(i, strings.Repeat("x", size)))
+		}
+		defer forbidElections(t, nodes[1])()
+		hosts[0].setRate(8 << 20)
+		hosts[0].sent.Store(0)
+		nodes[2].start(t)
+		sameLedgers(t, nodes)
+		// One chunk may arrive before the follower accepts messages.
+		if sent := hosts[0].sent.Load(); sent > entries*size*5/4 {
+			t.Errorf("the leader sent %d bytes for a backlog of %d", sent, entries*size)
+		}
+	})
 }
 
 func TestReturningFollowerKeepsLeader(t *testing.T) {
 	t.Parallel()
-	nodes, hosts := newSlowCluster(t, 3, steadyElection)
+	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	defer forbidElections(t, nodes[1])()
 	nodes[2].stop(t)
-	for i := range 2500 {
+	for i := range 500 {
 		submit(t, nodes[0], fmt.Sprint(i))
 	}
-	hosts[0].read.Store(int64(time.Millisecond))
+	hosts[0].read.Store(int64(10 * time.Millisecond))
 	nodes[2].start(t)
 	sameLedgers(t, nodes)
 }
 
 func TestSlowLeaderStepsAside(t *testing.T) {
 	t.Parallel()
-	nodes, hosts := newSlowCluster(t, 3, steadyElection)
+	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	hosts[0].sync.Store(int64(150 * time.Millisecond))
 	waitFor(t, "another leader", func() bool {
 		submit(t, nodes[1], "load")
@@ -129,13 +134,15 @@ func TestHungLeaderIsReplaced(t *testing.T) {
 }
 
 func TestElectionTimerControlsDragonboat(t *testing.T) {
-	nodes, _ := newSlowCluster(t, 1, 0)
-	l := nodes[0].log
-	waitFor(t, "Raft to adopt a longer timeout", func() bool {
-		l.pacer.update(time.Now(), timing.Conditions{Sync: time.Second}, l.peers.survived)
-		l.raft.timer.mu.Lock()
-		defer l.raft.timer.mu.Unlock()
-		return *l.raft.timer.elapsed > 2*electionTicks // a leader resets it at each timeout
+	virtually(t, func(t *testing.T) {
+		nodes, _ := newSlowCluster(t, 1, 0)
+		l := nodes[0].log
+		waitFor(t, "Raft to adopt a longer timeout", func() bool {
+			l.pacer.update(time.Now(), timing.Conditions{Sync: time.Second}, l.peers.survived)
+			l.raft.timer.mu.Lock()
+			defer l.raft.timer.mu.Unlock()
+			return *l.raft.timer.elapsed > 2*electionTicks // a leader resets it at each timeout
+		})
 	})
 }
 
@@ -167,7 +174,7 @@ func TestOverlappingBarriersAreLinearizable(t *testing.T) {
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, 0)
 	for i, h := range hosts {
-		h.delay.Store(int64(time.Duration(10+10*i) * time.Millisecond))
+		h.setDelay(time.Duration(10+10*i) * time.Millisecond)
 	}
 	hosts[2].sync.Store(int64(60 * time.Millisecond)) // lags, and falls back to ReadIndex
 	var acknowledged atomic.Int64

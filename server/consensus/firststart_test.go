@@ -44,41 +44,43 @@ func openAll(nodes []*node) []error {
 // The list was grown from three to five, and two servers still have the old one: they would be a majority of three, and the
 // others one of five.
 func TestServersWithDifferentListsOfMembersDoNotStart(t *testing.T) {
-	t.Parallel()
-	five := freeAddrs(t, 5)
-	three := maps.Clone(five)
-	delete(three, 4)
-	delete(three, 5)
-	var nodes []*node
-	for id := range uint64(5) {
-		list := five
-		if id < 2 {
-			list = three
+	virtually(t, func(t *testing.T) {
+		five := freeAddrs(t, 5)
+		three := maps.Clone(five)
+		delete(three, 4)
+		delete(three, 5)
+		var nodes []*node
+		for id := range uint64(5) {
+			list := five
+			if id < 2 {
+				list = three
+			}
+			nodes = append(nodes, newNode(t, id+1, list))
 		}
-		nodes = append(nodes, newNode(t, id+1, list))
-	}
-	for i, err := range openAll(nodes) {
-		refusedFor(t, err, ReasonMembers, fmt.Sprintf("Server %d has", i+1), peerquery.FormatMembers(three), peerquery.FormatMembers(five), "same --members")
-	}
+		for i, err := range openAll(nodes) {
+			refusedFor(t, err, ReasonMembers, fmt.Sprintf("Server %d has", i+1), peerquery.FormatMembers(three), peerquery.FormatMembers(five), "same --members")
+		}
 
-	// With the list corrected they start on the same directories.
-	for _, n := range nodes {
-		n.cfg.Members = five
-	}
-	startAll(t, nodes)
-	submit(t, nodes[0], "together")
-	sameLedgers(t, nodes)
+		// With the list corrected they start on the same directories.
+		for _, n := range nodes {
+			n.cfg.Members = five
+		}
+		startAll(t, nodes)
+		submit(t, nodes[0], "together")
+		sameLedgers(t, nodes)
+	})
 }
 
 func TestAServerWhoseListNamesAnotherAddressDoesNotStart(t *testing.T) {
-	t.Parallel()
-	addrs := freeAddrs(t, 4)
-	list := map[uint64]string{1: addrs[1], 2: addrs[2], 3: addrs[3]}
-	other := map[uint64]string{1: addrs[1], 2: addrs[2], 3: addrs[4]}
-	nodes := []*node{newNode(t, 1, list), newNode(t, 2, other), newNode(t, 3, list), newNode(t, 3, other)}
-	for _, err := range openAll(nodes) {
-		refusedFor(t, err, ReasonMembers, addrs[3], addrs[4])
-	}
+	virtually(t, func(t *testing.T) {
+		addrs := freeAddrs(t, 4)
+		list := map[uint64]string{1: addrs[1], 2: addrs[2], 3: addrs[3]}
+		other := map[uint64]string{1: addrs[1], 2: addrs[2], 3: addrs[4]}
+		nodes := []*node{newNode(t, 1, list), newNode(t, 2, other), newNode(t, 3, list), newNode(t, 3, other)}
+		for _, err := range openAll(nodes) {
+			refusedFor(t, err, ReasonMembers, addrs[3], addrs[4])
+		}
+	})
 }
 
 // Server 1 is content with the list, and server 2 is refused before server 3 sees its list: server 3 hears of it from server 1.
@@ -213,16 +215,17 @@ func TestANewMemberIsKnownByItsOwnAddress(t *testing.T) {
 
 // Two clusters, and a new server's list names a server of the wrong one: nothing was lost, and nothing is to be removed there.
 func TestAListThatNamesAServerOfAnotherClusterIsToBeCorrected(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 2, nil)
-	submit(t, nodes[1], "booted 2")
-	members := freeAddrs(t, 2)
-	members[1] = nodes[0].cfg.RaftAddr
-	err := newNode(t, 2, members).open()
-	refusedFor(t, err, ReasonCluster, nodes[1].cfg.RaftAddr, members[2], "correct --members")
-	if strings.Contains(err.Error(), "lost") {
-		t.Errorf("the refusal speaks of lost data: %v", err)
-	}
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 2, nil)
+		submit(t, nodes[1], "booted 2")
+		members := freeAddrs(t, 2)
+		members[1] = nodes[0].cfg.RaftAddr
+		err := newNode(t, 2, members).open()
+		refusedFor(t, err, ReasonCluster, nodes[1].cfg.RaftAddr, members[2], "correct --members")
+		if strings.Contains(err.Error(), "lost") {
+			t.Errorf("the refusal speaks of lost data: %v", err)
+		}
+	})
 }
 
 // failingLogs is a log store that panics as tan does, with a text.
@@ -235,30 +238,32 @@ func (failingLogs) Create(config.NodeHostConfig, config.LogDBCallback, []string,
 }
 
 func TestAPanicWhileTheLogIsOpenedIsARefusal(t *testing.T) {
-	t.Parallel()
-	cfg, err := newNode(t, 1, freeAddrs(t, 1)).cfg.complete()
-	if err != nil {
-		t.Fatal(err)
-	}
-	host := config.NodeHostConfig{NodeHostDir: t.TempDir(), RaftAddress: cfg.RaftAddr, RTTMillisecond: 10, Expert: config.ExpertConfig{LogDBFactory: failingLogs{}}}
-	got, err := startHost(cfg, host)
-	refusedFor(t, err, ReasonLog, cfg.raftDir(), "opening the log failed")
-	if got != nil || strings.Contains(err.Error(), "nil pointer") {
-		t.Errorf("%v, %v", got, err)
-	}
+	virtually(t, func(t *testing.T) {
+		cfg, err := newNode(t, 1, freeAddrs(t, 1)).cfg.complete()
+		if err != nil {
+			t.Fatal(err)
+		}
+		host := config.NodeHostConfig{NodeHostDir: t.TempDir(), RaftAddress: cfg.RaftAddr, RTTMillisecond: 10, Expert: config.ExpertConfig{LogDBFactory: failingLogs{}}}
+		got, err := startHost(cfg, host)
+		refusedFor(t, err, ReasonLog, cfg.raftDir(), "opening the log failed")
+		if got != nil || strings.Contains(err.Error(), "nil pointer") {
+			t.Errorf("%v, %v", got, err)
+		}
+	})
 }
 
 // A server runs alone and cannot catch up, because its cluster's other members are down. New ones with another list, which names it,
 // do not wait for it.
 func TestAListIsComparedWithThatOfAServerThatRuns(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	submit(t, nodes[0], "before")
-	for _, n := range nodes {
-		n.stop(t)
-	}
-	nodes[0].start(t)
-	members := freeAddrs(t, 4)
-	members[1] = nodes[0].cfg.RaftAddr
-	refusedFor(t, newNode(t, 4, members).open(), ReasonMembers, peerquery.FormatMembers(members), peerquery.FormatMembers(nodes[0].cfg.Members), "--join")
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		submit(t, nodes[0], "before")
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		nodes[0].start(t)
+		members := freeAddrs(t, 4)
+		members[1] = nodes[0].cfg.RaftAddr
+		refusedFor(t, newNode(t, 4, members).open(), ReasonMembers, peerquery.FormatMembers(members), peerquery.FormatMembers(nodes[0].cfg.Members), "--join")
+	})
 }

@@ -155,40 +155,41 @@ func goldenWrites() (all []string) {
 // A data directory of each format opens and has what was written: identity, snapshots, log, and what Dragonboat keeps beside them.
 // They were written on a host of another name.
 func TestGoldenDataDirectoriesOpen(t *testing.T) {
-	t.Parallel()
-	dirs, newest := goldenDirs(t)
-	archive := filepath.Join(newest, "datadir.tar.gz")
-	host, err := os.Hostname()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(archive); *writeGolden && os.IsNotExist(err) {
-		n := goldenNode(t)
-		n.start(t)
-		for _, cmd := range goldenWrites() {
-			submit(t, n, cmd)
+	virtually(t, func(t *testing.T) {
+		dirs, newest := goldenDirs(t)
+		archive := filepath.Join(newest, "datadir.tar.gz")
+		host, err := os.Hostname()
+		if err != nil {
+			t.Fatal(err)
 		}
-		n.stop(t)
-		rename(t, n.cfg.DataDir, host, goldenHost)
-		archiveOf(t, n.cfg.DataDir, archive)
-	}
-	for _, dir := range dirs {
-		n := goldenNode(t)
-		unpack(t, filepath.Join(dir, "datadir.tar.gz"), n.cfg.DataDir)
-		if found, err := disk.Survey(n.cfg.raftDir()); err != nil || found.Snapshot == "" {
-			t.Errorf("%s has no snapshot: %v", dir, err)
+		if _, err := os.Stat(archive); *writeGolden && os.IsNotExist(err) {
+			n := goldenNode(t)
+			n.start(t)
+			for _, cmd := range goldenWrites() {
+				submit(t, n, cmd)
+			}
+			n.stop(t)
+			rename(t, n.cfg.DataDir, host, goldenHost)
+			archiveOf(t, n.cfg.DataDir, archive)
 		}
-		n.start(t)
-		barrierOn(t, n)
-		if got := n.machine.list(); !slices.Equal(got, goldenWrites()) {
-			t.Errorf("%s has %q", dir, got)
+		for _, dir := range dirs {
+			n := goldenNode(t)
+			unpack(t, filepath.Join(dir, "datadir.tar.gz"), n.cfg.DataDir)
+			if found, err := disk.Survey(n.cfg.raftDir()); err != nil || found.Snapshot == "" {
+				t.Errorf("%s has no snapshot: %v", dir, err)
+			}
+			n.start(t)
+			barrierOn(t, n)
+			if got := n.machine.list(); !slices.Equal(got, goldenWrites()) {
+				t.Errorf("%s has %q", dir, got)
+			}
+			if n.machine.recoveries() != 1 || n.log.dir.starts.Count != 2 {
+				t.Errorf("%s: %d recoveries, boot %d", dir, n.machine.recoveries(), n.log.Boot())
+			}
+			submit(t, n, "another one")
+			n.stop(t)
 		}
-		if n.machine.recoveries() != 1 || n.log.dir.starts.Count != 2 {
-			t.Errorf("%s: %d recoveries, boot %d", dir, n.machine.recoveries(), n.log.Boot())
-		}
-		submit(t, n, "another one")
-		n.stop(t)
-	}
+	})
 }
 
 // rename makes a data directory one of another host.

@@ -83,17 +83,18 @@ func TestAConfigurationThatContradictsItselfIsRefused(t *testing.T) {
 }
 
 func TestAnotherListOfMembersIsIgnoredWithAWarning(t *testing.T) {
-	t.Parallel()
-	n := single(t)
-	n.cfg.Members = map[uint64]string{1: n.cfg.RaftAddr, 2: freeAddrs(t, 1)[1]}
-	n.start(t)
-	barrierOn(t, n)
-	if got := n.log.Status().Members; len(got) != 1 {
-		t.Errorf("members %v", got)
-	}
-	if !strings.Contains(n.lines.String(), "list of members differs") {
-		t.Error("no warning")
-	}
+	virtually(t, func(t *testing.T) {
+		n := single(t)
+		n.cfg.Members = map[uint64]string{1: n.cfg.RaftAddr, 2: freeAddrs(t, 1)[1]}
+		n.start(t)
+		barrierOn(t, n)
+		if got := n.log.Status().Members; len(got) != 1 {
+			t.Errorf("members %v", got)
+		}
+		if !strings.Contains(n.lines.String(), "list of members differs") {
+			t.Error("no warning")
+		}
+	})
 }
 
 func TestAMissingListOfMembersIsNoOtherList(t *testing.T) {
@@ -122,41 +123,43 @@ func TestATakenRaftPortIsRefused(t *testing.T) {
 }
 
 func TestALostLogIsRefused(t *testing.T) {
-	t.Parallel()
-	n := single(t)
-	if err := os.RemoveAll(n.cfg.raftDir()); err != nil {
-		t.Fatal(err)
-	}
-	refusedFor(t, n.open(), ReasonLog, n.cfg.raftDir(), "is gone", "unused ID")
-	refusedFor(t, n.open(), ReasonLog, "is gone") // the refusal itself must not look like a first start
+	virtually(t, func(t *testing.T) {
+		n := single(t)
+		if err := os.RemoveAll(n.cfg.raftDir()); err != nil {
+			t.Fatal(err)
+		}
+		refusedFor(t, n.open(), ReasonLog, n.cfg.raftDir(), "is gone", "unused ID")
+		refusedFor(t, n.open(), ReasonLog, "is gone") // the refusal itself must not look like a first start
+	})
 }
 
 func TestAFirstStartThatWasInterruptedBeginsAgain(t *testing.T) {
-	t.Parallel()
-	n := single(t)
-	// As after a crash between the making of the log's directory and the writing of the identity.
-	if err := os.Remove(filepath.Join(n.cfg.DataDir, identityName)); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(n.cfg.DataDir, startingName), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n.start(t)
-	barrierOn(t, n)
-	if got := n.machine.list(); len(got) != 0 || n.log.dir.starts.Count != 2 {
-		t.Errorf("machine has %q, boot %d", got, n.log.Boot())
-	}
-	n.stop(t)
-	// As after a crash between the start of the replica and the removal of the mark.
-	if err := os.WriteFile(filepath.Join(n.cfg.DataDir, startingName), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n.start(t)
-	submit(t, n, "still there")
-	n.stop(t)
-	if _, err := os.Stat(filepath.Join(n.cfg.DataDir, startingName)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the mark of the first start was left: %v", err)
-	}
+	virtually(t, func(t *testing.T) {
+		n := single(t)
+		// As after a crash between the making of the log's directory and the writing of the identity.
+		if err := os.Remove(filepath.Join(n.cfg.DataDir, identityName)); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(n.cfg.DataDir, startingName), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n.start(t)
+		barrierOn(t, n)
+		if got := n.machine.list(); len(got) != 0 || n.log.dir.starts.Count != 2 {
+			t.Errorf("machine has %q, boot %d", got, n.log.Boot())
+		}
+		n.stop(t)
+		// As after a crash between the start of the replica and the removal of the mark.
+		if err := os.WriteFile(filepath.Join(n.cfg.DataDir, startingName), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n.start(t)
+		submit(t, n, "still there")
+		n.stop(t)
+		if _, err := os.Stat(filepath.Join(n.cfg.DataDir, startingName)); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("the mark of the first start was left: %v", err)
+		}
+	})
 }
 
 func TestSettingsFilesInTheWorkingDirectoryAreRefused(t *testing.T) {
@@ -168,25 +171,26 @@ func TestSettingsFilesInTheWorkingDirectoryAreRefused(t *testing.T) {
 }
 
 func TestDamagedFilesOfTheHostAreNamed(t *testing.T) {
-	t.Parallel()
-	n := single(t)
-	for _, name := range []string{"NODEHOST.ID", "dragonboat.ds"} {
-		path := filepath.Join(n.cfg.raftDir(), name)
-		whole, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		flipped := slices.Clone(whole)
-		flipped[len(flipped)-1] ^= 1
-		for _, damaged := range [][]byte{nil, whole[:len(whole)-1], flipped} {
-			if err := os.WriteFile(path, damaged, 0o600); err != nil {
+	virtually(t, func(t *testing.T) {
+		n := single(t)
+		for _, name := range []string{"NODEHOST.ID", "dragonboat.ds"} {
+			path := filepath.Join(n.cfg.raftDir(), name)
+			whole, err := os.ReadFile(path)
+			if err != nil {
 				t.Fatal(err)
 			}
-			refusedFor(t, n.open(), ReasonLog, path+" is damaged", "restore the data directory")
+			flipped := slices.Clone(whole)
+			flipped[len(flipped)-1] ^= 1
+			for _, damaged := range [][]byte{nil, whole[:len(whole)-1], flipped} {
+				if err := os.WriteFile(path, damaged, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				refusedFor(t, n.open(), ReasonLog, path+" is damaged", "restore the data directory")
+			}
+			if err := os.WriteFile(path, whole, 0o600); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err := os.WriteFile(path, whole, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	n.start(t)
+		n.start(t)
+	})
 }

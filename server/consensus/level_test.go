@@ -65,95 +65,99 @@ func markOf(t *testing.T, n *node) (level uint64, refused bool) {
 }
 
 func TestALevelIsPreparedOnlyIfEveryMemberKnowsIt(t *testing.T) {
-	t.Parallel()
-	nodes := clusterKnowing(t, 2, 2, 1)
-	prepare := func() error {
-		ctx, cancel := testContext()
-		defer cancel()
-		return nodes[0].log.PrepareLevel(ctx, 2)
-	}
-	refusedFor(t, prepare(), ReasonLevel, "server 3 supports levels up to 1: upgrade it")
-	nodes[2].stop(t)
-	refusedFor(t, prepare(), ReasonLevel, "server 3 is unreachable", "connection refused")
-	for _, n := range nodes {
-		if level, refused := markOf(t, n); level != 0 || refused {
-			t.Errorf("the directory of server %d was marked for level %d", n.cfg.ReplicaID, level)
+	virtually(t, func(t *testing.T) {
+		nodes := clusterKnowing(t, 2, 2, 1)
+		prepare := func() error {
+			ctx, cancel := testContext()
+			defer cancel()
+			return nodes[0].log.PrepareLevel(ctx, 2)
 		}
-	}
+		refusedFor(t, prepare(), ReasonLevel, "server 3 supports levels up to 1: upgrade it")
+		nodes[2].stop(t)
+		refusedFor(t, prepare(), ReasonLevel, "server 3 is unreachable", "connection refused")
+		for _, n := range nodes {
+			if level, refused := markOf(t, n); level != 0 || refused {
+				t.Errorf("the directory of server %d was marked for level %d", n.cfg.ReplicaID, level)
+			}
+		}
+	})
 }
 
 func TestEveryDirectoryIsMarkedBeforeTheLevelRises(t *testing.T) {
-	t.Parallel()
-	nodes := clusterKnowing(t, 2, 2, 2)
-	raise(t, nodes[1])
-	for _, n := range nodes {
-		waitFor(t, "the level", func() bool { return n.cfg.Level() == 2 })
-		if level, refused := markOf(t, n); level != 2 || !refused {
-			t.Errorf("server %d has applied level 2, and its directory is marked for %d", n.cfg.ReplicaID, level)
+	virtually(t, func(t *testing.T) {
+		nodes := clusterKnowing(t, 2, 2, 2)
+		raise(t, nodes[1])
+		for _, n := range nodes {
+			waitFor(t, "the level", func() bool { return n.cfg.Level() == 2 })
+			if level, refused := markOf(t, n); level != 2 || !refused {
+				t.Errorf("server %d has applied level 2, and its directory is marked for %d", n.cfg.ReplicaID, level)
+			}
 		}
-	}
-	for _, n := range nodes {
-		n.stop(t)
-	}
-	startAll(t, nodes)
-	submit(t, nodes[0], "after the restart")
-	sameLedgers(t, nodes)
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		startAll(t, nodes)
+		submit(t, nodes[0], "after the restart")
+		sameLedgers(t, nodes)
 
-	old := nodes[2]
-	old.stop(t)
-	old.cfg.NewestLevel = 1
-	refusedFor(t, old.open(), ReasonLevel, "feature level 2", "levels up to 1", "run release v2 or a later one")
+		old := nodes[2]
+		old.stop(t)
+		old.cfg.NewestLevel = 1
+		refusedFor(t, old.open(), ReasonLevel, "feature level 2", "levels up to 1", "run release v2 or a later one")
+	})
 }
 
 func TestOnlyServersThatKnowTheLevelJoin(t *testing.T) {
-	t.Parallel()
-	nodes := clusterKnowing(t, 2)
-	raise(t, nodes[0])
-	old := newJoiner(t, 2, nil)
-	interrupt := make(chan struct{})
-	old.cfg.Interrupt = interrupt
-	opened := make(chan error, 1)
-	go func() { opened <- old.open() }()
-	waitFor(t, "the old server to wait", func() bool { return strings.Contains(old.lines.String(), "waiting to be added") })
-	ctx, cancel := testContext()
-	defer cancel()
-	refusedFor(t, nodes[0].log.AddMember(ctx, 2, old.cfg.RaftAddr), ReasonLevel, "server 2 was not added", "start it with release v2 or a later one")
-	close(interrupt)
-	refusedFor(t, <-opened, ReasonInterrupted)
+	virtually(t, func(t *testing.T) {
+		nodes := clusterKnowing(t, 2)
+		raise(t, nodes[0])
+		old := newJoiner(t, 2, nil)
+		interrupt := make(chan struct{})
+		old.cfg.Interrupt = interrupt
+		opened := make(chan error, 1)
+		go func() { opened <- old.open() }()
+		waitFor(t, "the old server to wait", func() bool { return strings.Contains(old.lines.String(), "waiting to be added") })
+		ctx, cancel := testContext()
+		defer cancel()
+		refusedFor(t, nodes[0].log.AddMember(ctx, 2, old.cfg.RaftAddr), ReasonLevel, "server 2 was not added", "start it with release v2 or a later one")
+		close(interrupt)
+		refusedFor(t, <-opened, ReasonInterrupted)
 
-	fresh := newJoiner(t, 3, nil)
-	knowing(fresh, 2, "v2")
-	join(t, nodes[0], fresh)
-	if level, refused := markOf(t, fresh); level != 2 || !refused {
-		t.Errorf("the directory of the new server is marked for level %d", level)
-	}
+		fresh := newJoiner(t, 3, nil)
+		knowing(fresh, 2, "v2")
+		join(t, nodes[0], fresh)
+		if level, refused := markOf(t, fresh); level != 2 || !refused {
+			t.Errorf("the directory of the new server is marked for level %d", level)
+		}
+	})
 }
 
 // A server that was away while the level rose has an unmarked directory, so any release opens it.
 func TestAMemberThatDoesNotKnowTheLevelEnds(t *testing.T) {
-	t.Parallel()
-	nodes := clusterKnowing(t, 2, 2, 2)
-	away := nodes[2]
-	away.stop(t)
-	// It was there when the members were asked.
-	if err := nodes[0].log.dir.mark(2); err != nil {
-		t.Fatal(err)
-	}
-	submit(t, nodes[0], "raise")
-	ended := recordFatal(away)
-	away.cfg.NewestLevel = 1
-	if err := away.open(); err != nil {
-		t.Fatal(err)
-	}
-	refusedFor(t, <-ended, ReasonLevel, "the cluster has feature level 2", "run release v2")
-	if got := away.machine.list(); len(got) > 0 {
-		t.Errorf("it has applied %q", got)
-	}
-	away.stop(t)
-	away.cfg.NewestLevel = 2
-	away.start(t)
-	barrierOn(t, away)
-	sameLedgers(t, nodes)
+	virtually(t, func(t *testing.T) {
+		nodes := clusterKnowing(t, 2, 2, 2)
+		away := nodes[2]
+		away.stop(t)
+		// It was there when the members were asked.
+		if err := nodes[0].log.dir.mark(2); err != nil {
+			t.Fatal(err)
+		}
+		submit(t, nodes[0], "raise")
+		ended := recordFatal(away)
+		away.cfg.NewestLevel = 1
+		if err := away.open(); err != nil {
+			t.Fatal(err)
+		}
+		refusedFor(t, <-ended, ReasonLevel, "the cluster has feature level 2", "run release v2")
+		if got := away.machine.list(); len(got) > 0 {
+			t.Errorf("it has applied %q", got)
+		}
+		away.stop(t)
+		away.cfg.NewestLevel = 2
+		away.start(t)
+		barrierOn(t, away)
+		sameLedgers(t, nodes)
+	})
 }
 
 // testdata has the identity of a marked directory. It never changes.
@@ -199,16 +203,17 @@ func (readOnly) OpenFile(string, int, fs.FileMode) (disk.File, error) { return n
 
 // A backup of a cluster with a higher level is restored by releases that know the level, and only they open the result.
 func TestARestoredDirectoryIsMarkedForTheLevelOfItsState(t *testing.T) {
-	t.Parallel()
-	n := newNode(t, 1, freeAddrs(t, 1))
-	n.cfg.NewestLevel, n.cfg.Release, n.cfg.Level = 2, "v2", func() uint64 { return 2 }
-	write := func(w io.Writer) error { return ledgerSnapshot{"raise"}.WriteTo(w, nil) }
-	if err := Restore(n.cfg, Beginning{Index: 1 << 40, Term: 1 << 32, Write: write}); err != nil {
-		t.Fatal(err)
-	}
-	if level, refused := markOf(t, n); level != 2 || !refused {
-		t.Errorf("it is marked for level %d", level)
-	}
-	n.cfg.NewestLevel = 1
-	refusedFor(t, n.open(), ReasonLevel, "run release v2 or a later one")
+	virtually(t, func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		n.cfg.NewestLevel, n.cfg.Release, n.cfg.Level = 2, "v2", func() uint64 { return 2 }
+		write := func(w io.Writer) error { return ledgerSnapshot{"raise"}.WriteTo(w, nil) }
+		if err := Restore(n.cfg, Beginning{Index: 1 << 40, Term: 1 << 32, Write: write}); err != nil {
+			t.Fatal(err)
+		}
+		if level, refused := markOf(t, n); level != 2 || !refused {
+			t.Errorf("it is marked for level %d", level)
+		}
+		n.cfg.NewestLevel = 1
+		refusedFor(t, n.open(), ReasonLevel, "run release v2 or a later one")
+	})
 }

@@ -11,87 +11,91 @@ import (
 )
 
 func TestALostDataDirectoryIsNoticedByTheOthers(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	for _, n := range nodes {
-		submit(t, n, "booted "+string(rune('0'+n.cfg.ReplicaID)))
-	}
-	lost := nodes[2]
-	lost.stop(t)
-	if err := os.RemoveAll(lost.cfg.DataDir); err != nil {
-		t.Fatal(err)
-	}
-	refusedFor(t, lost.open(), ReasonAmnesia, "server 3 has run before", "data was lost", "unused ID")
-	submit(t, nodes[0], "the others go on")
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		for _, n := range nodes {
+			submit(t, n, "booted "+string(rune('0'+n.cfg.ReplicaID)))
+		}
+		lost := nodes[2]
+		lost.stop(t)
+		if err := os.RemoveAll(lost.cfg.DataDir); err != nil {
+			t.Fatal(err)
+		}
+		refusedFor(t, lost.open(), ReasonAmnesia, "server 3 has run before", "data was lost", "unused ID")
+		submit(t, nodes[0], "the others go on")
 
-	// The others restart too: what they know is in their log, and they say so when they have read it.
-	for _, n := range nodes[:2] {
-		n.stop(t)
-	}
-	startAll(t, nodes[:2])
-	refusedFor(t, lost.open(), ReasonAmnesia, "server 3 has run before")
+		// The others restart too: what they know is in their log, and they say so when they have read it.
+		for _, n := range nodes[:2] {
+			n.stop(t)
+		}
+		startAll(t, nodes[:2])
+		refusedFor(t, lost.open(), ReasonAmnesia, "server 3 has run before")
+	})
 }
 
 // Without its list of members a server cannot ask the others. It founds a cluster of its own, and must not get into theirs.
 func TestALostMemberThatIsStartedAloneStaysAlone(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	submit(t, nodes[0], "theirs")
-	lost := nodes[2]
-	lost.stop(t)
-	if err := os.RemoveAll(lost.cfg.DataDir); err != nil {
-		t.Fatal(err)
-	}
-	lost.cfg.Members = map[uint64]string{3: lost.cfg.RaftAddr}
-	lost.start(t)
-	submit(t, lost, "its own")
-	waitFor(t, "the others' messages to be refused", func() bool {
-		return strings.Contains(lost.lines.String(), "considers server 3 a member of its cluster")
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		submit(t, nodes[0], "theirs")
+		lost := nodes[2]
+		lost.stop(t)
+		if err := os.RemoveAll(lost.cfg.DataDir); err != nil {
+			t.Fatal(err)
+		}
+		lost.cfg.Members = map[uint64]string{3: lost.cfg.RaftAddr}
+		lost.start(t)
+		submit(t, lost, "its own")
+		waitFor(t, "the others' messages to be refused", func() bool {
+			return strings.Contains(lost.lines.String(), "considers server 3 a member of its cluster")
+		})
+		submit(t, nodes[0], "more of theirs")
+		submit(t, lost, "more of its own")
+		if got := lost.machine.list(); !slices.Equal(got, []string{"its own", "more of its own"}) || len(lost.log.Status().Members) != 1 {
+			t.Errorf("server 3 has %q and the members %v", got, lost.log.Status().Members)
+		}
 	})
-	submit(t, nodes[0], "more of theirs")
-	submit(t, lost, "more of its own")
-	if got := lost.machine.list(); !slices.Equal(got, []string{"its own", "more of its own"}) || len(lost.log.Status().Members) != 1 {
-		t.Errorf("server 3 has %q and the members %v", got, lost.log.Status().Members)
-	}
 }
 
 func TestAReplicaThatOnlyVotedIsRememberedToo(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil) // no machine has heard of anybody
-	lost := nodes[2]
-	waitFor(t, "server 3 to be heard", func() bool {
-		return nodes[0].log.transport.HasHeard(3) || nodes[1].log.transport.HasHeard(3)
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil) // no machine has heard of anybody
+		lost := nodes[2]
+		waitFor(t, "server 3 to be heard", func() bool {
+			return nodes[0].log.transport.HasHeard(3) || nodes[1].log.transport.HasHeard(3)
+		})
+		lost.stop(t)
+		if err := os.RemoveAll(lost.cfg.DataDir); err != nil {
+			t.Fatal(err)
+		}
+		refusedFor(t, lost.open(), ReasonAmnesia)
 	})
-	lost.stop(t)
-	if err := os.RemoveAll(lost.cfg.DataDir); err != nil {
-		t.Fatal(err)
-	}
-	refusedFor(t, lost.open(), ReasonAmnesia)
 }
 
 func TestAFirstStartWaitsForEveryMember(t *testing.T) {
-	t.Parallel()
-	members := freeAddrs(t, 3)
-	var nodes []*node
-	for id := uint64(1); id <= 3; id++ {
-		nodes = append(nodes, newNode(t, id, members))
-	}
-	interrupt := make(chan struct{})
-	nodes[0].cfg.Interrupt = interrupt
-	opened := make(chan error, 1)
-	go func() { opened <- nodes[0].open() }()
-	waitFor(t, "the progress line", func() bool { return strings.Contains(nodes[0].lines.String(), "first start: waiting for server 2") })
-	lines := nodes[0].lines.String()
-	for _, w := range []string{"server 2 (" + members[2] + ": connection refused)", "server 3 (" + members[3] + ": connection refused)"} {
-		if !strings.Contains(lines, w) {
-			t.Errorf("the progress line does not name %s:\n%s", w, lines)
+	virtually(t, func(t *testing.T) {
+		members := freeAddrs(t, 3)
+		var nodes []*node
+		for id := uint64(1); id <= 3; id++ {
+			nodes = append(nodes, newNode(t, id, members))
 		}
-	}
-	close(interrupt)
-	refusedFor(t, <-opened, ReasonInterrupted, members[2])
-	nodes[0].cfg.Interrupt = nil
-	startAll(t, nodes)
-	submit(t, nodes[0], "together")
+		interrupt := make(chan struct{})
+		nodes[0].cfg.Interrupt = interrupt
+		opened := make(chan error, 1)
+		go func() { opened <- nodes[0].open() }()
+		waitFor(t, "the progress line", func() bool { return strings.Contains(nodes[0].lines.String(), "first start: waiting for server 2") })
+		lines := nodes[0].lines.String()
+		for _, w := range []string{"server 2 (" + members[2] + ": connection refused)", "server 3 (" + members[3] + ": connection refused)"} {
+			if !strings.Contains(lines, w) {
+				t.Errorf("the progress line does not name %s:\n%s", w, lines)
+			}
+		}
+		close(interrupt)
+		refusedFor(t, <-opened, ReasonInterrupted, members[2])
+		nodes[0].cfg.Interrupt = nil
+		startAll(t, nodes)
+		submit(t, nodes[0], "together")
+	})
 }
 
 // Server 1 finishes its first start and is restarted before the others have finished theirs: it has a log, and cannot

@@ -17,6 +17,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 )
 
@@ -152,6 +155,32 @@ func (l *lines) String() string {
 	return l.b.String()
 }
 
+// testTick is the default.
+const testTick = tickDefault
+
+// networks holds the in-memory network of each test that runs on virtual time.
+var networks sync.Map // *testing.T to memnet.Host
+
+func newNetwork() *memnet.Network {
+	network := memnet.New(memnet.Config{InstantDial: true})
+	network.SetDelay(500 * time.Microsecond) // so that a loop of submissions lets virtual time pass
+	return network
+}
+
+// virtually runs f in a bubble, where nodes use an in-memory network instead of TCP.
+func virtually(t *testing.T, f func(*testing.T)) {
+	bubble.Test(t, func(t *testing.T) {
+		networks.Store(t, newNetwork().Host("127.0.0.1"))
+		defer networks.Delete(t)
+		f(t)
+	})
+}
+
+// runVirtually is t.Run with [virtually].
+func runVirtually(t *testing.T, name string, f func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { virtually(t, f) })
+}
+
 func newNode(t testing.TB, id uint64, members map[uint64]string) *node {
 	t.Helper()
 	n := &node{lines: new(lines)}
@@ -163,6 +192,9 @@ func newNode(t testing.TB, id uint64, members map[uint64]string) *node {
 		SetObserves: func(ctx context.Context, replica uint64, observes bool) error {
 			return n.log.Submit(ctx, fmt.Appendf(nil, "observer %d %t, as entry %d", replica, observes, n.log.Status().Applied))
 		},
+	}
+	if host, ok := networks.Load(t); ok {
+		n.cfg.Listen, n.cfg.Dial = host.(memnet.Host).Listen, host.(memnet.Host).Dial
 	}
 	t.Cleanup(func() {
 		if n.log != nil {
@@ -251,6 +283,8 @@ func startAll(t testing.TB, nodes []*node) {
 func testContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), 60*time.Second)
 }
+
+var waitFor = poll.Eventually
 
 func submit(t testing.TB, n *node, cmd string) {
 	t.Helper()

@@ -68,57 +68,60 @@ func ends(t *testing.T, n *node) error {
 }
 
 func TestACopyFromBeforeALaterStartIsRefused(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	old := nodes[2]
-	copied := outdatedCopy(t, old)
-	newest := old.log.Boot()
-	submit(t, nodes[0], "acknowledged")
-	sameLedgers(t, nodes)
-	for _, n := range nodes {
-		n.stop(t)
-	}
-	startAll(t, nodes[:2]) // they know of the start from their log only
-	putBack(t, old, copied)
-	for range 2 { // also when it is tried again
-		refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "knows that server 3 has since been started", fmt.Sprint(newest), "unused ID")
-	}
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		old := nodes[2]
+		copied := outdatedCopy(t, old)
+		newest := old.log.Boot()
+		submit(t, nodes[0], "acknowledged")
+		sameLedgers(t, nodes)
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		startAll(t, nodes[:2]) // they know of the start from their log only
+		putBack(t, old, copied)
+		for range 2 { // also when it is tried again
+			refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "knows that server 3 has since been started", fmt.Sprint(newest), "unused ID")
+		}
+	})
 }
 
 func TestACopyOfARunningServerIsRefused(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	register(t, nodes[2])
-	nodes[2].stop(t)
-	copied := copyData(t, nodes[2]) // as if it had been made at the beginning of the next start
-	nodes[2].start(t)
-	for i := range 10 {
-		submit(t, nodes[i%3], fmt.Sprint("acknowledged ", i))
-	}
-	sameLedgers(t, nodes)
-	nodes[2].stop(t)
-	putBack(t, nodes[2], copied)
-	refusedFor(t, ends(t, nodes[2]), ReasonAmnesia, "is an older copy", "knows that server 3 ha", "and this log ends")
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		register(t, nodes[2])
+		nodes[2].stop(t)
+		copied := copyData(t, nodes[2]) // as if it had been made at the beginning of the next start
+		nodes[2].start(t)
+		for i := range 10 {
+			submit(t, nodes[i%3], fmt.Sprint("acknowledged ", i))
+		}
+		sameLedgers(t, nodes)
+		nodes[2].stop(t)
+		putBack(t, nodes[2], copied)
+		refusedFor(t, ends(t, nodes[2]), ReasonAmnesia, "is an older copy", "knows that server 3 ha", "and this log ends")
+	})
 }
 
 // The other members are away when the copy starts. It notices what it is when they come back, and ends.
 func TestACopyThatStartsAloneEndsWhenTheOthersCome(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	old := nodes[2]
-	copied := outdatedCopy(t, old)
-	sameLedgers(t, nodes)
-	for _, n := range nodes {
-		n.stop(t)
-	}
-	putBack(t, old, copied)
-	ended := make(chan error, 1)
-	old.cfg.Fatal = func(err error) { ended <- err }
-	old.start(t)
-	for _, n := range nodes[:2] {
-		n.start(t)
-	}
-	refusedFor(t, <-ended, ReasonAmnesia, "is an older copy", "has since been started")
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		old := nodes[2]
+		copied := outdatedCopy(t, old)
+		sameLedgers(t, nodes)
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		putBack(t, old, copied)
+		ended := make(chan error, 1)
+		old.cfg.Fatal = func(err error) { ended <- err }
+		old.start(t)
+		for _, n := range nodes[:2] {
+			n.start(t)
+		}
+		refusedFor(t, <-ended, ReasonAmnesia, "is an older copy", "has since been started")
+	})
 }
 
 // slowMachine applies nothing until it is released, like one that has a long log to read.
@@ -134,71 +137,75 @@ func (m slowMachine) Apply(entries []Entry) {
 
 // All servers were killed. The only other member that runs has not read its log yet, but knows what the copy lacks.
 func TestACopyIsRefusedByAMemberThatHasNotReadItsLog(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	old, other := nodes[2], nodes[0]
-	copied := outdatedCopy(t, old)
-	newest := old.log.Boot()
-	sameLedgers(t, nodes)
-	waitFor(t, "server 1 to save what it knows", func() bool { return other.log.history.onDisk()[old.cfg.ReplicaID].Start >= newest })
-	killed := copyData(t, other) // nothing is written at its end
-	for _, n := range nodes {
-		n.stop(t)
-	}
-	putBack(t, other, killed)
-	putBack(t, old, copied)
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		old, other := nodes[2], nodes[0]
+		copied := outdatedCopy(t, old)
+		newest := old.log.Boot()
+		sameLedgers(t, nodes)
+		waitFor(t, "server 1 to save what it knows", func() bool { return other.log.history.onDisk()[old.cfg.ReplicaID].Start >= newest })
+		killed := copyData(t, other) // nothing is written at its end
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		putBack(t, other, killed)
+		putBack(t, old, copied)
 
-	slow := slowMachine{newLedger(), make(chan struct{})}
-	log, err := Open(other.cfg, slow)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	defer close(slow.released)
-	refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "server 1 knows that server 3 has since been started", fmt.Sprint(newest))
+		slow := slowMachine{newLedger(), make(chan struct{})}
+		log, err := Open(other.cfg, slow)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
+		defer close(slow.released)
+		refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "server 1 knows that server 3 has since been started", fmt.Sprint(newest))
+	})
 }
 
 func TestAnIntactDirectoryIsNeverTakenForACopy(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	for round := range 5 {
-		for i, n := range nodes {
-			n.stop(t)
-			submit(t, nodes[(i+1)%3], fmt.Sprint("write ", round, i))
-			n.start(t)
-			if round%2 == 0 { // otherwise the state does not get to know of this start
-				register(t, n)
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		for round := range 5 {
+			for i, n := range nodes {
+				n.stop(t)
+				submit(t, nodes[(i+1)%3], fmt.Sprint("write ", round, i))
+				n.start(t)
+				if round%2 == 0 { // otherwise the state does not get to know of this start
+					register(t, n)
+				}
 			}
 		}
-	}
-	sameLedgers(t, nodes)
+		sameLedgers(t, nodes)
+	})
 }
 
 func TestACopyOfTheNewestDataMayBeUsed(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	register(t, nodes[2])
-	nodes[2].stop(t)
-	copied := copyData(t, nodes[2])
-	submit(t, nodes[0], "meanwhile")
-	putBack(t, nodes[2], copied)
-	nodes[2].start(t)
-	sameLedgers(t, nodes)
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		register(t, nodes[2])
+		nodes[2].stop(t)
+		copied := copyData(t, nodes[2])
+		submit(t, nodes[0], "meanwhile")
+		putBack(t, nodes[2], copied)
+		nodes[2].start(t)
+		sameLedgers(t, nodes)
+	})
 }
 
 // A server that is being added knows nothing about the one that it joins. When it is asked again, from another address, it knows what has been
 // promised to it since: that is no sign of an older copy.
 func TestPromisesOfThisStartAreNotComparedWithTheLogBeforeIt(t *testing.T) {
-	t.Parallel()
-	log := newCluster(t, 1, nil)[0].log
-	self, _ := log.book.Entry(1)
-	joining := peerquery.Answer{Replica: 2, Cluster: log.cfg.Cluster, Info: &peerquery.Info{}}
-	joined := joining
-	joined.Info = &peerquery.Info{KnownAt: self.Addr, Beginning: log.beginning,
-		Past: &peerquery.Past{Start: log.Boot(), Promise: peerquery.Promise{Term: 1 << 20, Index: 1 << 20}}}
-	for _, answer := range []peerquery.Answer{joining, joined} {
-		if err := log.guard.meet(answer); err != nil {
-			t.Error(err)
+	virtually(t, func(t *testing.T) {
+		log := newCluster(t, 1, nil)[0].log
+		self, _ := log.book.Entry(1)
+		joining := peerquery.Answer{Replica: 2, Cluster: log.cfg.Cluster, Info: &peerquery.Info{}}
+		joined := joining
+		joined.Info = &peerquery.Info{KnownAt: self.Addr, Beginning: log.beginning,
+			Past: &peerquery.Past{Start: log.Boot(), Promise: peerquery.Promise{Term: 1 << 20, Index: 1 << 20}}}
+		for _, answer := range []peerquery.Answer{joining, joined} {
+			if err := log.guard.meet(answer); err != nil {
+				t.Error(err)
+			}
 		}
-	}
+	})
 }

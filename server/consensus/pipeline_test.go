@@ -38,35 +38,37 @@ func pipelineAll(t *testing.T, n *node, cmds []string) (smooth bool) {
 }
 
 func TestPipelineKeepsSmallAndLargeCommandsInOrder(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, func(c *Config) { c.PackLevel, c.ElectionTimeout = 1, steadyElection })
-	round := 0
-	for _, n := range nodes {
-		cmds := make([]string, 9)
-		waitFor(t, "a connection to the leader", func() bool {
-			round++
-			for i := range cmds {
-				cmds[i] = fmt.Sprint(round, i, strings.Repeat("x", i%3/2*pack.EntryBytesMax))
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, func(c *Config) { c.PackLevel, c.ElectionTimeout = 1, steadyElection })
+		round := 0
+		for _, n := range nodes {
+			cmds := make([]string, 9)
+			waitFor(t, "a connection to the leader", func() bool {
+				round++
+				for i := range cmds {
+					cmds[i] = fmt.Sprint(round, i, strings.Repeat("x", i%3/2*pack.EntryBytesMax))
+				}
+				return pipelineAll(t, n, cmds)
+			})
+			if got := sameLedgers(t, nodes); !slices.Equal(got[len(got)-len(cmds):], cmds) {
+				t.Errorf("server %d: applied %.6q", n.cfg.ReplicaID, got)
 			}
-			return pipelineAll(t, n, cmds)
-		})
-		if got := sameLedgers(t, nodes); !slices.Equal(got[len(got)-len(cmds):], cmds) {
-			t.Errorf("server %d: applied %.6q", n.cfg.ReplicaID, got)
 		}
-	}
+	})
 }
 
 func TestPipelineOutlivesLeader(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, packs)
-	leader := leaderOf(t, nodes)
-	rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })
-	waitFor(t, "a connection to the leader", func() bool { return pipelineAll(t, rest[0], []string{"before"}) })
-	leader.stop(t)
-	pipelineAll(t, rest[0], []string{"a", "b"})
-	if got := sameLedgers(t, rest); !slices.Contains(got, "a") || !slices.Contains(got, "b") {
-		t.Errorf("applied %q", got)
-	}
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, packs)
+		leader := leaderOf(t, nodes)
+		rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })
+		waitFor(t, "a connection to the leader", func() bool { return pipelineAll(t, rest[0], []string{"before"}) })
+		leader.stop(t)
+		pipelineAll(t, rest[0], []string{"a", "b"})
+		if got := sameLedgers(t, rest); !slices.Contains(got, "a") || !slices.Contains(got, "b") {
+			t.Errorf("applied %q", got)
+		}
+	})
 }
 
 func TestWindowIgnoresBriefSlowdown(t *testing.T) {

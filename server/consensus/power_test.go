@@ -43,7 +43,6 @@ func TestPowerLossWhileTheLeaderChanges(t *testing.T) { powerLossWhileTheLeaderC
 func TestPowerLossWithBackgroundSync(t *testing.T) { powerLossWhileTheLeaderChanges(t, true) }
 
 func powerLossWhileTheLeaderChanges(t *testing.T, backgroundSync bool) {
-	t.Parallel()
 	o := newOutage(t, 3)
 	for i := range o.configs {
 		o.configs[i].backgroundSync = backgroundSync

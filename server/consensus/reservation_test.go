@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
@@ -40,30 +41,31 @@ func (f crampedFile) Reserve(bytes int64) error {
 }
 
 func TestALogStartsWhereNoRoomCanBeReserved(t *testing.T) {
-	t.Parallel()
-	const warning = "cannot reserve disk space"
-	for name, c := range map[string]struct {
-		room  int64
-		takes bool
-		warns bool
-	}{
-		"an old file system": {room: -1, warns: true},
-		"a full disk":        {room: 0},
-		"a small disk":       {room: 10 << 20, takes: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			n := newNode(t, 1, freeAddrs(t, 1))
-			files := &crampedDisk{OSFS: disk.NewOSFS(), room: c.room}
-			n.cfg.fileSystem = files
-			n.start(t)
-			submit(t, n, "a")
-			n.stop(t)
-			if taken := files.taken.Load(); taken > 0 != c.takes || taken > max(0, c.room) {
-				t.Errorf("%d bytes were reserved", taken)
-			}
-			if warned := strings.Contains(n.lines.String(), warning); warned != c.warns {
-				t.Errorf("warned: %v", warned)
-			}
-		})
-	}
+	virtually(t, func(t *testing.T) {
+		const warning = "cannot reserve disk space"
+		for name, c := range map[string]struct {
+			room  int64
+			takes bool
+			warns bool
+		}{
+			"an old file system": {room: -1, warns: true},
+			"a full disk":        {room: 0},
+			"a small disk":       {room: 10 << 20, takes: true},
+		} {
+			bubble.Step(t, name, func(t *testing.T) {
+				n := newNode(t, 1, freeAddrs(t, 1))
+				files := &crampedDisk{OSFS: disk.NewOSFS(), room: c.room}
+				n.cfg.fileSystem = files
+				n.start(t)
+				submit(t, n, "a")
+				n.stop(t)
+				if taken := files.taken.Load(); taken > 0 != c.takes || taken > max(0, c.room) {
+					t.Errorf("%d bytes were reserved", taken)
+				}
+				if warned := strings.Contains(n.lines.String(), warning); warned != c.warns {
+					t.Errorf("warned: %v", warned)
+				}
+			})
+		}
+	})
 }

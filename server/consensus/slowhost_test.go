@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"bytes"
 	"context"
 	"io/fs"
 	"net"
@@ -13,16 +12,19 @@ import (
 
 	"github.com/lni/vfs"
 
+	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
-// slowHost is the disk and the outgoing network of one replica, with adjustable speed.
+// slowHost is the disk and the outgoing network of one replica, with adjustable speed. A test
+// that slows the disk must run in real time: Dragonboat holds mutexes during disk I/O, and waiting
+// for a mutex stops a bubble's clock.
 type slowHost struct {
 	disk.FileSystem
+	network    *memnet.Network
+	out        memnet.Path
 	sync, read atomic.Int64 // added to each sync of the log, and to each file opened for reading
 	hang       sync.RWMutex // syncs block while it is locked
-	delay      atomic.Int64 // of everything written to a dialled connection
-	rate       atomic.Int64 // bytes per second and connection; 0: unlimited
 	sent       atomic.Int64 // bytes
 }
 
@@ -30,9 +32,10 @@ type slowHost struct {
 func newSlowCluster(t *testing.T, n int, electionTimeout time.Duration, changes ...func(*Config)) ([]*node, []*slowHost) {
 	t.Helper()
 	var hosts []*slowHost
+	network := newNetwork()
 	nodes := newCluster(t, n, func(c *Config) {
-		h := &slowHost{FileSystem: disk.NewOSFS()}
-		c.fileSystem, c.Dial, c.Tick, c.ElectionTimeout = h, h.dial, tickDefault, electionTimeout
+		h := &slowHost{FileSystem: disk.NewOSFS(), network: network, out: memnet.Path{From: c.RaftAddr, To: "ports"}}
+		c.fileSystem, c.Listen, c.Dial, c.ElectionTimeout = h, network.Host("ports").Listen, h.dial, electionTimeout
 		for _, change := range changes {
 			change(c)
 		}
@@ -71,61 +74,26 @@ func (f slowFile) SyncData() error {
 	return nil
 }
 
+// setDelay delays everything that the replica writes to the connections that it has dialed.
+func (h *slowHost) setDelay(d time.Duration) { h.network.SetPathDelay(h.out, d) }
+
+// setRate limits those connections to a total number of bytes per second.
+func (h *slowHost) setRate(rate int) { h.network.SetBandwidth(h.out, rate) }
+
 func (h *slowHost) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	conn, err := h.network.Host(h.out.From).Dial(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
-	c := &slowConn{Conn: conn, host: h, inTransit: make(chan delayedWrite, 1000)}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
-	go c.deliver()
-	return c, nil
+	return countedConn{conn, &h.sent}, nil
 }
 
-type slowConn struct {
+type countedConn struct {
 	net.Conn
-	host      *slowHost
-	inTransit chan delayedWrite
-	ctx       context.Context
-	cancel    context.CancelFunc
+	sent *atomic.Int64
 }
 
-type delayedWrite struct {
-	due  time.Time
-	data []byte
-}
-
-func (c *slowConn) Write(p []byte) (int, error) {
-	if rate := c.host.rate.Load(); rate > 0 {
-		time.Sleep(time.Duration(len(p)) * time.Second / time.Duration(rate))
-	}
-	if c.ctx.Err() != nil {
-		return 0, net.ErrClosed
-	}
-	c.host.sent.Add(int64(len(p)))
-	select {
-	case c.inTransit <- delayedWrite{time.Now().Add(time.Duration(c.host.delay.Load())), bytes.Clone(p)}:
-	case <-c.ctx.Done():
-	}
-	return len(p), nil
-}
-
-func (c *slowConn) deliver() {
-	defer c.Close()
-	for {
-		select {
-		case w := <-c.inTransit:
-			time.Sleep(time.Until(w.due))
-			if _, err := c.Conn.Write(w.data); err != nil {
-				return
-			}
-		case <-c.ctx.Done():
-			return
-		}
-	}
-}
-
-func (c *slowConn) Close() error {
-	c.cancel()
-	return c.Conn.Close()
+func (c countedConn) Write(p []byte) (int, error) {
+	c.sent.Add(int64(len(p)))
+	return c.Conn.Write(p)
 }

@@ -9,44 +9,46 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
 // A process that was killed while it removed a snapshot has left some of its files. They are in nobody's way.
 func TestWhatIsLeftOfARemovedSnapshotIsNotDamage(t *testing.T) {
-	t.Parallel()
-	n, path := snapshotted(t)
-	file, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	const name = "snapshot-000000000000FFFF"
-	dir := filepath.Join(filepath.Dir(filepath.Dir(path)), name)
-	leave := func(files ...string) {
-		t.Helper()
-		if err := os.Mkdir(dir, 0o700); err != nil {
+	virtually(t, func(t *testing.T) {
+		n, path := snapshotted(t)
+		file, err := os.ReadFile(path)
+		if err != nil {
 			t.Fatal(err)
 		}
-		for _, f := range files {
-			if err := os.WriteFile(filepath.Join(dir, f), file, 0o600); err != nil {
+		const name = "snapshot-000000000000FFFF"
+		dir := filepath.Join(filepath.Dir(filepath.Dir(path)), name)
+		leave := func(files ...string) {
+			t.Helper()
+			if err := os.Mkdir(dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
+			for _, f := range files {
+				if err := os.WriteFile(filepath.Join(dir, f), file, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
-	}
-	for _, files := range [][]string{nil, {"snapshot.metadata"}, {name + ".gbsnap"}} {
-		leave(files...)
-		n.start(t)
-		barrierOn(t, n)
-		if got := len(n.machine.list()); got != 40 {
-			t.Errorf("beside %q: %d commands, want 40", files, got)
+		for _, files := range [][]string{nil, {"snapshot.metadata"}, {name + ".gbsnap"}} {
+			leave(files...)
+			n.start(t)
+			barrierOn(t, n)
+			if got := len(n.machine.list()); got != 40 {
+				t.Errorf("beside %q: %d commands, want 40", files, got)
+			}
+			n.stop(t)
+			if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+				t.Errorf("%q are still there: %v", files, err)
+			}
 		}
-		n.stop(t)
-		if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%q are still there: %v", files, err)
-		}
-	}
-	leave("snapshot.metadata", name+".gbsnap")
-	refusedFor(t, n.open(), ReasonLog, "has no record of snapshot", name)
+		leave("snapshot.metadata", name+".gbsnap")
+		refusedFor(t, n.open(), ReasonLog, "has no record of snapshot", name)
+	})
 }
 
 func TestASnapshotThatTheLogNeedsMustBeThere(t *testing.T) {
@@ -91,59 +93,60 @@ func snapshotted(t *testing.T) (*node, string) {
 }
 
 func TestADamagedSnapshotIsRefused(t *testing.T) {
-	t.Parallel()
-	const headerBytes, tailBytes = 1024, 16
-	n, path := snapshotted(t)
-	good, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	flip := func(at int) func() []byte {
-		return func() []byte {
-			b := append([]byte(nil), good...)
-			b[at] ^= 0x10
-			return b
+	virtually(t, func(t *testing.T) {
+		const headerBytes, tailBytes = 1024, 16
+		n, path := snapshotted(t)
+		good, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for name, damaged := range map[string]func() []byte{
-		"length of the header": flip(0),
-		"header":               flip(9),
-		"padding":              flip(headerBytes - 1),
-		"first block":          flip(headerBytes),
-		"middle":               flip((len(good) + headerBytes) / 2),
-		"block's checksum":     flip(len(good) - tailBytes - 1),
-		"length at the end":    flip(len(good) - tailBytes),
-		"last byte":            flip(len(good) - 1),
-		"cut short":            func() []byte { return good[:len(good)-40] },
-		"empty":                func() []byte { return nil },
-	} {
-		t.Run(name, func(t *testing.T) {
-			if err := os.WriteFile(path, damaged(), 0o600); err != nil {
-				t.Fatal(err)
+		flip := func(at int) func() []byte {
+			return func() []byte {
+				b := append([]byte(nil), good...)
+				b[at] ^= 0x10
+				return b
 			}
-			refusedFor(t, n.open(), ReasonSnapshot, path, "damaged", "restore the data directory")
-		})
-	}
-	// As after a crash right after the snapshot was recorded: the log knows of it, and it has its flag still.
-	flag := filepath.Join(filepath.Dir(path), "dragonboat.snapshot.message")
-	if err := os.WriteFile(flag, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, flip(headerBytes)(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	refusedFor(t, n.open(), ReasonLog, path, "damaged", "remove this server from the cluster")
-	if err := os.Remove(flag); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, good, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n.start(t)
-	barrierOn(t, n)
-	if got := len(n.machine.list()); got != 40 {
-		t.Errorf("the undamaged snapshot and the log give %d commands, want 40", got)
-	}
+		}
+		for name, damaged := range map[string]func() []byte{
+			"length of the header": flip(0),
+			"header":               flip(9),
+			"padding":              flip(headerBytes - 1),
+			"first block":          flip(headerBytes),
+			"middle":               flip((len(good) + headerBytes) / 2),
+			"block's checksum":     flip(len(good) - tailBytes - 1),
+			"length at the end":    flip(len(good) - tailBytes),
+			"last byte":            flip(len(good) - 1),
+			"cut short":            func() []byte { return good[:len(good)-40] },
+			"empty":                func() []byte { return nil },
+		} {
+			bubble.Step(t, name, func(t *testing.T) {
+				if err := os.WriteFile(path, damaged(), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				refusedFor(t, n.open(), ReasonSnapshot, path, "damaged", "restore the data directory")
+			})
+		}
+		// As after a crash right after the snapshot was recorded: the log knows of it, and it has its flag still.
+		flag := filepath.Join(filepath.Dir(path), "dragonboat.snapshot.message")
+		if err := os.WriteFile(flag, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, flip(headerBytes)(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		refusedFor(t, n.open(), ReasonLog, path, "damaged", "remove this server from the cluster")
+		if err := os.Remove(flag); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, good, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n.start(t)
+		barrierOn(t, n)
+		if got := len(n.machine.list()); got != 40 {
+			t.Errorf("the undamaged snapshot and the log give %d commands, want 40", got)
+		}
+	})
 }
 
 // brokenMachine cannot recover.

@@ -74,25 +74,26 @@ func (f forgetful) Apply(entries []Entry) {
 }
 
 func TestLargeEntriesDoNotFillTheDisk(t *testing.T) {
-	t.Parallel()
-	n := newNode(t, 1, freeAddrs(t, 1))
-	n.machine = newLedger()
-	log, err := Open(n.cfg, forgetful{n.machine})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.log = log
-	value := strings.Repeat("v", 4<<20)
-	first := ""
-	for range 2 * snapshotBytesMin / len(value) {
-		submit(t, n, value)
-		if first == "" {
-			first = segmentsOf(t, n)[0]
+	virtually(t, func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		n.machine = newLedger()
+		log, err := Open(n.cfg, forgetful{n.machine})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	waitFor(t, "the removal of the first log file", func() bool {
-		submit(t, n, value)
-		return !slices.Contains(segmentsOf(t, n), first)
+		n.log = log
+		value := strings.Repeat("v", 4<<20)
+		first := ""
+		for range 2 * snapshotBytesMin / len(value) {
+			submit(t, n, value)
+			if first == "" {
+				first = segmentsOf(t, n)[0]
+			}
+		}
+		waitFor(t, "the removal of the first log file", func() bool {
+			submit(t, n, value)
+			return !slices.Contains(segmentsOf(t, n), first)
+		})
 	})
 }
 
@@ -113,26 +114,27 @@ func segmentsOf(t testing.TB, n *node) (found []string) {
 
 // A disk that is nearly full gets the room back that the log has taken for what is gone, also after a restart.
 func TestANearlyFullDiskMakesTheLogShorter(t *testing.T) {
-	t.Parallel()
-	n := newNode(t, 1, freeAddrs(t, 1))
-	n.start(t)
-	for range 3 {
-		submit(t, n, strings.Repeat("x", 1<<20))
-	}
-	n.stop(t)
-	first := segmentsOf(t, n)[0]
-	var low atomic.Bool
-	n.cfg.DiskLow = low.Load
-	n.start(t)
-	submit(t, n, "a")
-	if !slices.Contains(segmentsOf(t, n), first) {
-		t.Fatal("the log was made shorter although there is room")
-	}
-	low.Store(true)
-	waitFor(t, "the removal of the old log file", func() bool { return !slices.Contains(segmentsOf(t, n), first) })
-	if room := n.log.cfg.replaceableBytes(); room >= snapshotGainMin {
-		t.Errorf("another snapshot would still make room for %d bytes", room)
-	}
+	virtually(t, func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		n.start(t)
+		for range 3 {
+			submit(t, n, strings.Repeat("x", 1<<20))
+		}
+		n.stop(t)
+		first := segmentsOf(t, n)[0]
+		var low atomic.Bool
+		n.cfg.DiskLow = low.Load
+		n.start(t)
+		submit(t, n, "a")
+		if !slices.Contains(segmentsOf(t, n), first) {
+			t.Fatal("the log was made shorter although there is room")
+		}
+		low.Store(true)
+		waitFor(t, "the removal of the old log file", func() bool { return !slices.Contains(segmentsOf(t, n), first) })
+		if room := n.log.cfg.replaceableBytes(); room >= snapshotGainMin {
+			t.Errorf("another snapshot would still make room for %d bytes", room)
+		}
+	})
 }
 
 func TestSnapshotsThatDoNotHelpBecomeRare(t *testing.T) {
@@ -179,23 +181,24 @@ func (f *smallFile) Write(p []byte) (int, error) {
 }
 
 func TestASnapshotThatDoesNotFitIsTriedAgain(t *testing.T) {
-	t.Parallel()
-	n := newNode(t, 1, freeAddrs(t, 1))
-	files := &smallDisk{OSFS: disk.NewOSFS()}
-	files.full.Store(true)
-	n.cfg.fileSystem, n.cfg.SnapshotEntries = files, 5
-	n.start(t)
-	for i := range 20 {
-		submit(t, n, string(rune('a'+i)))
-	}
-	waitFor(t, "a snapshot that fails", func() bool { return n.log.stats.snapshotsFailed.Get() > 0 })
-	submit(t, n, "the log goes on")
-	if !strings.Contains(n.lines.String(), "no space left on device") {
-		t.Error("the log does not say why")
-	}
-	if left, err := filepath.Glob(filepath.Join(n.cfg.raftDir(), "*/*/*/*/*"+".generating")); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %q, %v", left, err)
-	}
-	files.full.Store(false)
-	waitFor(t, "a snapshot", func() bool { return n.log.stats.snapshotsCreated.Get() > 0 })
+	virtually(t, func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		files := &smallDisk{OSFS: disk.NewOSFS()}
+		files.full.Store(true)
+		n.cfg.fileSystem, n.cfg.SnapshotEntries = files, 5
+		n.start(t)
+		for i := range 20 {
+			submit(t, n, string(rune('a'+i)))
+		}
+		waitFor(t, "a snapshot that fails", func() bool { return n.log.stats.snapshotsFailed.Get() > 0 })
+		submit(t, n, "the log goes on")
+		if !strings.Contains(n.lines.String(), "no space left on device") {
+			t.Error("the log does not say why")
+		}
+		if left, err := filepath.Glob(filepath.Join(n.cfg.raftDir(), "*/*/*/*/*"+".generating")); err != nil || len(left) > 0 {
+			t.Errorf("left behind: %q, %v", left, err)
+		}
+		files.full.Store(false)
+		waitFor(t, "a snapshot", func() bool { return n.log.stats.snapshotsCreated.Get() > 0 })
+	})
 }

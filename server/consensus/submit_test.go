@@ -89,23 +89,24 @@ func TestWhenAProposalIsRepeated(t *testing.T) {
 
 // Submits of all servers at the same time take fewer places in the log than there are commands.
 func TestServersShareEntriesOfTheLog(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, packs)
-	const each = 20
-	waitFor(t, "commands that share entries", func() bool { // the connections are made meanwhile
-		before := leaderOf(t, nodes).log.Status().Applied
-		var submitting sync.WaitGroup
-		for _, n := range nodes {
-			submitting.Go(func() {
-				for range each {
-					submit(t, n, "x")
-				}
-			})
-		}
-		submitting.Wait()
-		return leaderOf(t, nodes).log.Status().Applied-before < 3*each*4/5
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, packs)
+		const each = 20
+		waitFor(t, "commands that share entries", func() bool { // the connections are made meanwhile
+			before := leaderOf(t, nodes).log.Status().Applied
+			var submitting sync.WaitGroup
+			for _, n := range nodes {
+				submitting.Go(func() {
+					for range each {
+						submit(t, n, "x")
+					}
+				})
+			}
+			submitting.Wait()
+			return leaderOf(t, nodes).log.Status().Applied-before < 3*each*4/5
+		})
+		sameLedgers(t, nodes)
 	})
-	sameLedgers(t, nodes)
 }
 
 // The leader may lose an entry that was handed over, and nobody says so.

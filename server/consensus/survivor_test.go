@@ -23,71 +23,72 @@ func survive(t *testing.T, dir string) (*Survivor, *ledger) {
 }
 
 func TestASurvivorFoundsACluster(t *testing.T) {
-	t.Parallel()
-	nodes := newCluster(t, 3, func(c *Config) { c.SnapshotEntries = 20 })
-	for i := range 50 {
-		submit(t, nodes[i%3], strings.Repeat("x", i+1))
-	}
-	want := sameLedgers(t, nodes)
-	waitFor(t, "a snapshot", func() bool { return nodes[0].log.cfg.snapshotBytes() > 0 })
-	for _, n := range nodes {
-		n.stop(t)
-	}
-	dir := nodes[0].cfg.DataDir
-	s, m := survive(t, dir)
-	if !slices.Equal(m.list(), want) {
-		t.Errorf("the survivor has %d commands, want %d", len(m.list()), len(want))
-	}
-	if m.recoveries() != 1 {
-		t.Errorf("%d snapshots were read, want 1", m.recoveries())
-	}
-	if !slices.Equal(s.Others, []uint64{2, 3}) {
-		t.Errorf("the other members are %v", s.Others)
-	}
-
-	broken := errors.New("the disk is full")
-	if _, err := s.Found(Beginning{Index: 1000, Term: 1000, Write: func(io.Writer) error { return broken }}); !errors.Is(err, broken) {
-		t.Errorf("a state that cannot be written: %v", err)
-	}
-	crashed := t.TempDir() // what a crash would leave
-	old, err := s.Found(Beginning{Index: 1000, Term: 1000, Write: func(w io.Writer) error {
-		if err := os.CopyFS(crashed, os.DirFS(dir)); err != nil {
-			return err
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, func(c *Config) { c.SnapshotEntries = 20 })
+		for i := range 50 {
+			submit(t, nodes[i%3], strings.Repeat("x", i+1))
 		}
-		snapshot, err := m.Snapshot()
+		want := sameLedgers(t, nodes)
+		waitFor(t, "a snapshot", func() bool { return nodes[0].log.cfg.snapshotBytes() > 0 })
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		dir := nodes[0].cfg.DataDir
+		s, m := survive(t, dir)
+		if !slices.Equal(m.list(), want) {
+			t.Errorf("the survivor has %d commands, want %d", len(m.list()), len(want))
+		}
+		if m.recoveries() != 1 {
+			t.Errorf("%d snapshots were read, want 1", m.recoveries())
+		}
+		if !slices.Equal(s.Others, []uint64{2, 3}) {
+			t.Errorf("the other members are %v", s.Others)
+		}
+
+		broken := errors.New("the disk is full")
+		if _, err := s.Found(Beginning{Index: 1000, Term: 1000, Write: func(io.Writer) error { return broken }}); !errors.Is(err, broken) {
+			t.Errorf("a state that cannot be written: %v", err)
+		}
+		crashed := t.TempDir() // what a crash would leave
+		old, err := s.Found(Beginning{Index: 1000, Term: 1000, Write: func(w io.Writer) error {
+			if err := os.CopyFS(crashed, os.DirFS(dir)); err != nil {
+				return err
+			}
+			snapshot, err := m.Snapshot()
+			if err != nil {
+				return err
+			}
+			return snapshot.WriteTo(w, nil)
+		}})
 		if err != nil {
-			return err
+			t.Fatal(err)
 		}
-		return snapshot.WriteTo(w, nil)
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(old); err != nil {
-		t.Errorf("the old log: %v", err)
-	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	n := nodes[0]
-	n.start(t)
-	submit(t, n, "alone")
-	if got := n.machine.list(); !slices.Equal(got, append(want, "alone")) {
-		t.Errorf("the new cluster has %d commands, want %d", len(got), len(want)+1)
-	}
-	n.stop(t)
+		if _, err := os.Stat(old); err != nil {
+			t.Errorf("the old log: %v", err)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		n := nodes[0]
+		n.start(t)
+		submit(t, n, "alone")
+		if got := n.machine.list(); !slices.Equal(got, append(want, "alone")) {
+			t.Errorf("the new cluster has %d commands, want %d", len(got), len(want)+1)
+		}
+		n.stop(t)
 
-	n.cfg.DataDir = crashed
-	if err := n.open(); !errors.Is(err, ReasonLog) || !strings.Contains(err.Error(), "run it again") {
-		t.Errorf("after an interrupted founding: %v", err)
-	}
-	s, m = survive(t, crashed)
-	if !slices.Equal(m.list(), want) {
-		t.Errorf("after an interrupted founding, the survivor has %d commands, want %d", len(m.list()), len(want))
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
+		n.cfg.DataDir = crashed
+		if err := n.open(); !errors.Is(err, ReasonLog) || !strings.Contains(err.Error(), "run it again") {
+			t.Errorf("after an interrupted founding: %v", err)
+		}
+		s, m = survive(t, crashed)
+		if !slices.Equal(m.list(), want) {
+			t.Errorf("after an interrupted founding, the survivor has %d commands, want %d", len(m.list()), len(want))
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestOnlyADirectoryWithDataSurvives(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
@@ -40,21 +41,22 @@ func TestAClusterOverTLS(t *testing.T) {
 }
 
 func TestTLSFilesThatCannotBeUsedAreRefused(t *testing.T) {
-	t.Parallel()
-	ca := certificates.NewAuthority(t, "peers")
-	n := newNode(t, 1, freeAddrs(t, 1))
-	for name, damage := range map[string]func(TLSFiles) error{
-		"no CA":          func(f TLSFiles) error { return os.Remove(f.CA) },
-		"empty CA":       func(f TLSFiles) error { return os.WriteFile(f.CA, nil, 0o600) },
-		"no certificate": func(f TLSFiles) error { return os.Remove(f.Cert) },
-		"wrong key":      func(f TLSFiles) error { return os.Rename(ca.Issue(t, t.TempDir(), "x").Key, f.Key) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			n.cfg.TLS = TLSFiles(ca.Issue(t, t.TempDir(), "127.0.0.1"))
-			if err := damage(n.cfg.TLS); err != nil {
-				t.Fatal(err)
-			}
-			refusedFor(t, n.open(), ReasonTLS, n.cfg.TLS.Cert, "belongs to the certificate")
-		})
-	}
+	virtually(t, func(t *testing.T) {
+		ca := certificates.NewAuthority(t, "peers")
+		n := newNode(t, 1, freeAddrs(t, 1))
+		for name, damage := range map[string]func(TLSFiles) error{
+			"no CA":          func(f TLSFiles) error { return os.Remove(f.CA) },
+			"empty CA":       func(f TLSFiles) error { return os.WriteFile(f.CA, nil, 0o600) },
+			"no certificate": func(f TLSFiles) error { return os.Remove(f.Cert) },
+			"wrong key":      func(f TLSFiles) error { return os.Rename(ca.Issue(t, t.TempDir(), "x").Key, f.Key) },
+		} {
+			bubble.Step(t, name, func(t *testing.T) {
+				n.cfg.TLS = TLSFiles(ca.Issue(t, t.TempDir(), "127.0.0.1"))
+				if err := damage(n.cfg.TLS); err != nil {
+					t.Fatal(err)
+				}
+				refusedFor(t, n.open(), ReasonTLS, n.cfg.TLS.Cert, "belongs to the certificate")
+			})
+		}
+	})
 }
