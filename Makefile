@@ -111,11 +111,11 @@ race: ## run the full in-process tests, and the contract suite's servers, under 
 test-long: ## run the full tests of both tiers, or of PACKAGES, without the race detector
 	$(TEST) -timeout 20m $(or $(PACKAGES),./...)
 
-test-core: PACKAGES = $(CORE)
-test-core: test-long ## the same for the models of the deterministic core
+test-core: ## the same for the models of the deterministic core
+	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
 
-test-system: PACKAGES = ./internal/test/chaos ./server/process ./deploy
-test-system: test-e2e ## run the part of test-e2e that needs root and namespaces
+test-system: ## run the part of test-e2e that needs root and namespaces
+	@$(MAKE) --no-print-directory test-e2e PACKAGES='./internal/test/chaos ./server/process ./deploy'
 
 test-peers: ## run the short tests of bench/peers
 	cd bench/peers && $(TEST) -short ./...

@@ -42,8 +42,8 @@ chaos: ## run servers in namespaces under random faults, FOR=10m; SEED=n repeats
 chaos-mixed: ## the same on a secured cluster, with every protocol and membership changes
 	$(GO) test ./internal/test/chaos -run 'TestMixedProtocols$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
 
-soak: FOR = $(HOURS)h
-soak: chaos ## run chaos for HOURS=1
+soak: ## run chaos for HOURS=1
+	@$(MAKE) --no-print-directory chaos FOR=$(HOURS)h
 
 kills: ## kill the leader ROUNDS=50 times under load
 	$(GO) test ./server/process -run TestKillLeader -v -timeout 30m -args -kill.rounds $(ROUNDS)
