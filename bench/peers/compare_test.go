@@ -134,6 +134,10 @@ func TestEveryRowIsAWorkload(t *testing.T) {
 			switch {
 			case len(r.bars) == 0:
 				t.Errorf("%s has no bar", r.name)
+			case len(r.streams) > 0: // an open loop
+				if slices.ContainsFunc(r.streams, func(name string) bool { return !known[name] }) {
+					t.Errorf("%s: unknown workload in %v", r.name, r.streams)
+				}
 			case r.throughput() && !known[r.workload], !r.throughput() && !capacities[r.workload]:
 				t.Errorf("%s: there is no %s", r.name, r.workload)
 			case !r.throughput() && r.takes == 0:
