@@ -69,7 +69,7 @@ var walk = []walkStep{
 // notInWalk concern only the caller's own session or token, or the servers.
 var notInWalk = []string{"getIndex", "getOpenAPI", "getCluster", "openSession", "renewSession", "closeSession", "rotateToken"}
 
-// send returns the status and the body, which for a stream ends at step.want.
+// send returns the status and the body, which for a stream ends at step.want or a decoy.
 func (step walkStep) send(t *testing.T, s *site, c *decoy.Cluster, query, token, session string) (int, string) {
 	t.Helper()
 	request := strings.NewReplacer("$INSIDE", c.InsideSession.String(), "$OUTSIDE", c.OutsideSession.String()).Replace(step.request)
@@ -87,13 +87,14 @@ func (step walkStep) send(t *testing.T, s *site, c *decoy.Cluster, query, token,
 	if session != "" {
 		r.Header.Set("Coxswain-Session", session)
 	}
-	response, err := http.DefaultClient.Do(r)
+	response, err := (&http.Client{Transport: s.transport}).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
 	var body strings.Builder
-	for stream := response.Header.Get("Content-Type") == "text/event-stream"; err == nil && !(stream && strings.Contains(body.String(), step.want)); {
+	stream := response.Header.Get("Content-Type") == "text/event-stream"
+	for err == nil && (!stream || !strings.Contains(body.String(), step.want) && !strings.Contains(body.String(), decoy.Outside)) {
 		_, err = io.CopyN(&body, response.Body, 1)
 	}
 	return response.StatusCode, body.String()

@@ -15,7 +15,7 @@ import (
 
 func TestDeletedCertificateUserCannotRenewZooKeeperSession(t *testing.T) {
 	authority := certificates.NewAuthority(t, "clients and servers")
-	s := startWithUsers(t, withZooKeeper, func(c *Config) {
+	s := startWithUsers(t, overTCP(t), withZooKeeper, func(c *Config) {
 		c.ClientTLS, c.ClientPlaintext = consensus.TLSFiles(authority.Issue(t, t.TempDir(), "127.0.0.1")), true
 	})
 	createAll(t, s, access.UserRoot+"/alice", "")

@@ -114,3 +114,10 @@ func TestInsecureRaftCoversOnlyTheQuorumPort(t *testing.T) {
 		t.Errorf("with --raft-addr: got %+v, %v", c, err)
 	}
 }
+
+func TestContainerProperties(t *testing.T) {
+	c, err := load(t, standalone, "-Dznode.container.checkIntervalMs=5000 -Dznode.container.maxNeverUsedIntervalMs=1000")
+	if err != nil || c.Settings["zookeeper-container-grace"] != "5000ms" || c.Settings["zookeeper-container-unused"] != "300000ms" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
