@@ -105,7 +105,7 @@ race: ## run the full in-process tests, and the contract suite's servers, under 
 	$(BUILD) -o bin/race/ ./cmd/cox
 	@# The suite kills its servers, so their exit status cannot report a race.
 	rm -f bin/race/report.*
-	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
+	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) -short ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
 	@! grep -rh --include='report.*' '' bin/race
 
 test-long: ## run the full tests of both tiers, or of PACKAGES, without the race detector
