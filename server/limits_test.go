@@ -97,7 +97,7 @@ func TestOverloadShedsConnectionsThenWrites(t *testing.T) {
 func TestFlood(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const round = 50 * time.Millisecond // writes are in flight at all times
-		s := startOne(t, beforeApply(func() { time.Sleep(round) }), func(c *Config) { c.RequestsInFlightMax, c.BytesInFlightMax = 16, 1<<20 })
+		s, _ := startSlowLog(t, round, func(c *Config) { c.RequestsInFlightMax, c.BytesInFlightMax = 16, 1<<20 })
 		var floods []*peer
 		for range 40 {
 			floods = append(floods, open(t, s))

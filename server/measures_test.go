@@ -13,7 +13,7 @@ import (
 func TestTracedRequestsAreReported(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		reported := make(chan measure.Operation, 10)
-		s := startOne(t, beforeApply(func() { time.Sleep(time.Millisecond) }), func(c *Config) { c.Traced = func(o measure.Operation) { reported <- o } })
+		s, _ := startSlowLog(t, time.Millisecond, func(c *Config) { c.Traced = func(o measure.Operation) { reported <- o } })
 		p := open(t, s)
 		trace := wire.Trace{ID: [16]byte{1}, Span: [8]byte{2}, Flags: 1}
 		traced := func(r wire.Request) {

@@ -36,11 +36,17 @@ func (k *handClock) pass(d time.Duration) {
 	}
 }
 
-// slowLog is a log that takes its time: while gate is locked it takes no entry.
+// slowLog delays or holds back submissions. Blocking in Apply instead would stop a bubble's clock,
+// because Dragonboat calls it under a mutex.
 type slowLog struct {
 	Log
-	gate chan struct{} // capacity 1: full while an entry may pass
+	gate  chan struct{} // capacity 1: full while an entry may pass
+	delay time.Duration
 }
+
+// stall holds back all entries, as without a quorum, until resume.
+func (l *slowLog) stall()  { <-l.gate }
+func (l *slowLog) resume() { l.gate <- struct{}{} }
 
 func (l *slowLog) Submit(ctx context.Context, cmd []byte) error {
 	select {
@@ -49,16 +55,23 @@ func (l *slowLog) Submit(ctx context.Context, cmd []byte) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	time.Sleep(l.delay)
 	return l.Log.Submit(ctx, cmd)
 }
 
 // startSlow starts a server whose clock and log are in the test's hands.
 func startSlow(t *testing.T, change ...func(*Config)) (*Server, *handClock, *slowLog) {
 	t.Helper()
-	clock, slow := newHandClock(), &slowLog{gate: make(chan struct{}, 1)}
-	slow.gate <- struct{}{}
+	clock := newHandClock()
+	s, slow := startSlowLog(t, 0, append(change, func(c *Config) { c.Clock = clock })...)
+	return s, clock, slow
+}
+
+func startSlowLog(t *testing.T, delay time.Duration, change ...func(*Config)) (*Server, *slowLog) {
+	t.Helper()
+	slow := &slowLog{gate: make(chan struct{}, 1), delay: delay}
+	slow.resume()
 	s := startOne(t, append(change, func(c *Config) {
-		c.Clock = clock
 		c.OpenLog = func(cfg consensus.Config, m consensus.Machine) (l Log, err error) {
 			slow.Log, err = openLog(cfg, m)
 			return slow, err
@@ -67,7 +80,7 @@ func startSlow(t *testing.T, change ...func(*Config)) (*Server, *handClock, *slo
 	if err := s.RaiseLevel(t.Context(), uint64(state.LevelNewest)); err != nil { // NewestLevel needs the real log
 		t.Fatal(err)
 	}
-	return s, clock, slow
+	return s, slow
 }
 
 // TestWritesTakeNoRoomFromTime: while clients write so much that each log entry is full, the cluster clock goes on, the lease is

@@ -32,7 +32,7 @@ func (p *peer) pipeline(ack session.Seq, requests ...wire.Request) {
 // then their answers were too much at once, and taking them out of the queue of the connection that had ended ended the server.
 func TestReadsBehindOwnLargeWrite(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s, stall, resume := startGated(t)
+		s, log := startSlowLog(t, 0)
 		p := open(t, s)
 		p.frames = wire.NewFrameReader(p.socket, wire.ReplyFrameMax)
 		p.done(create("/a"))
@@ -42,7 +42,7 @@ func TestReadsBehindOwnLargeWrite(t *testing.T) {
 			requests = append(requests, get("/a", wire.Linearizable, false))
 		}
 		requests = append(requests, set("/a"))
-		stall() // nothing is applied before all of it has come, or as much of it as is read
+		log.stall() // nothing is applied before all of it has come, or as much of it as is read
 		p.pipeline(1, requests...)
 		c := theConn(s)
 		poll.Eventually(t, "the reads are queued", func() bool {
@@ -50,7 +50,7 @@ func TestReadsBehindOwnLargeWrite(t *testing.T) {
 			defer c.mu.Unlock()
 			return c.queue.reads > 10
 		})
-		resume()
+		log.resume()
 		for i := range requests {
 			p.want(fmt.Sprintf("%d OK", i+2))
 		}

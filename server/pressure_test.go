@@ -167,14 +167,14 @@ func TestPingsOfADeafClient(t *testing.T) {
 // TestHelloWhileNothingIsCommitted: with the open batch full and nothing going on, a client is told in time.
 func TestHelloWhileNothingIsCommitted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s, stall, resume := startGated(t)
+		s, log := startSlowLog(t, 0)
 		p, q := openBig(t, s), connect(t, s)
-		stall()
+		log.stall()
 		p.ask(create("/b", make([]byte, znode.MaxDataBytes)...))
 		p.ask(create("/c", make([]byte, znode.MaxDataBytes)...))
 		p.ask(create("/d", make([]byte, znode.MaxDataBytes)...))
 		w := q.hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1})
-		resume()
+		log.resume()
 		if w.Code != wire.CodeNoQuorum || w.Detail == "" {
 			t.Errorf("told %s %q, want NoQuorum and why", w.Code.Name(), w.Detail)
 		}

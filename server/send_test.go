@@ -253,9 +253,9 @@ func TestAnswersDoNotWaitForWhatIsToCome(t *testing.T) {
 // TestAnswersDoNotWaitForTheLog: what stands in front of a write that finds no room in the open batch is sent while it waits.
 func TestAnswersDoNotWaitForTheLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s, stall, resume := startGated(t)
+		s, log := startSlowLog(t, 0)
 		p, q := open(t, s), open(t, s)
-		stall()
+		log.stall()
 		q.ask(create("/b", make([]byte, znode.MaxDataBytes)...))
 		q.ask(create("/c", make([]byte, znode.MaxDataBytes)...))
 		q.ask(create("/d", make([]byte, znode.MaxDataBytes)...))
@@ -265,7 +265,7 @@ func TestAnswersDoNotWaitForTheLog(t *testing.T) {
 		})
 		p.pipeline(0, wire.Request{Kind: wire.Ping}, set("/"))
 		p.want("1 OK")
-		resume()
+		log.resume()
 		p.want("2 OK")
 	})
 }

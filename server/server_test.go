@@ -18,7 +18,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -40,33 +39,6 @@ func startOne(t testing.TB, change ...func(*Config)) *Server {
 
 // atFirstLevel starts the cluster as if it had been upgraded from the first release.
 func atFirstLevel(c *Config) { c.NewestLevel = false }
-
-// beforeApply makes the server call f before it applies entries.
-func beforeApply(f func()) func(*Config) {
-	return func(c *Config) {
-		c.OpenLog = func(cfg consensus.Config, m consensus.Machine) (Log, error) {
-			return openLog(cfg, hookedMachine{m, f})
-		}
-	}
-}
-
-type hookedMachine struct {
-	consensus.Machine
-	before func()
-}
-
-func (m hookedMachine) Apply(entries []consensus.Entry) {
-	m.before()
-	m.Machine.Apply(entries)
-}
-
-// startGated starts a server that applies nothing, as without a quorum, between stall and resume.
-func startGated(t *testing.T) (s *Server, stall, resume func()) {
-	t.Helper()
-	gate := make(chan struct{}, 1)
-	stall, resume = func() { gate <- struct{}{} }, func() { <-gate }
-	return startOne(t, beforeApply(func() { stall(); resume() })), stall, resume
-}
 
 // overTCP replaces the in-memory network by real sockets, which do not work in a bubble.
 func overTCP(t testing.TB) func(*Config) {
