@@ -63,7 +63,7 @@ var (
 // onlyIn names the directories of the packages that may import a module that must not spread.
 var onlyIn = map[string][]string{
 	"github.com/lni/dragonboat": {"server/consensus"},
-	"github.com/lni/vfs":        {"server/consensus"},
+	"github.com/lni/vfs":        {"server/consensus", "internal/test/nosync"},
 	"github.com/jcmturner":      {"internal/sasl/kerberos"},
 	"github.com/miekg/dns":      {"gateway/nameserver"},
 	"github.com/peterh/liner":   {"cmd/cox"},

@@ -72,8 +72,9 @@ func startSlowLog(t *testing.T, delay time.Duration, change ...func(*Config)) (*
 	slow := &slowLog{gate: make(chan struct{}, 1), delay: delay}
 	slow.resume()
 	s := startOne(t, append(change, func(c *Config) {
+		open := c.OpenLog
 		c.OpenLog = func(cfg consensus.Config, m consensus.Machine) (l Log, err error) {
-			slow.Log, err = openLog(cfg, m)
+			slow.Log, err = open(cfg, m)
 			return slow, err
 		}
 	})...)

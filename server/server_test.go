@@ -16,8 +16,10 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -57,6 +59,9 @@ func startIn(t testing.TB, dir string, change ...func(*Config)) *Server {
 	c := Config{
 		DataDir: filepath.Join(dir, "data"), ClientAddr: "127.0.0.1:0", Log: &log, NewestLevel: true,
 		Listen: host.Listen, ListenRaft: host.Listen, DialRaft: host.Dial, Pipe: host.Pipe, Clock: bubble.Clock{Start: time.Now()},
+		OpenLog: func(cfg consensus.Config, m consensus.Machine) (Log, error) {
+			return openLog(cfg.WithFileSystem(nosync.New()), m)
+		},
 	}
 	for _, f := range change {
 		f(&c)

@@ -120,6 +120,13 @@ type Config struct {
 	backgroundSync bool            // regardless of the measurements; for tests
 }
 
+// WithFileSystem returns c with all durable writes directed through files, which must also make
+// them visible below DataDir. Simulations use it to inject delays, errors and power failures.
+func (c Config) WithFileSystem(files disk.FileSystem) Config {
+	c.fileSystem = files
+	return c
+}
+
 // complete checks the configuration and fills in defaults.
 func (c Config) complete() (Config, error) {
 	refuse := func(format string, args ...any) (Config, error) {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 )
@@ -167,7 +168,8 @@ func newNetwork() *memnet.Network {
 	return network
 }
 
-// virtually runs f in a bubble, where nodes use an in-memory network instead of TCP.
+// virtually runs f in a bubble, where nodes use an in-memory network instead of TCP and do
+// not sync their files.
 func virtually(t *testing.T, f func(*testing.T)) {
 	bubble.Test(t, func(t *testing.T) {
 		networks.Store(t, newNetwork().Host("127.0.0.1"))
@@ -194,6 +196,7 @@ func newNode(t testing.TB, id uint64, members map[uint64]string) *node {
 		},
 	}
 	if host, ok := networks.Load(t); ok {
+		n.cfg.fileSystem = nosync.New()
 		n.cfg.Listen, n.cfg.Dial = host.(memnet.Host).Listen, host.(memnet.Host).Dial
 	}
 	t.Cleanup(func() {

@@ -136,30 +136,30 @@ func (m slowMachine) Apply(entries []Entry) {
 }
 
 // All servers were killed. The only other member that runs has not read its log yet, but knows what the copy lacks.
+// It runs in real time, because Apply blocks under a mutex.
 func TestACopyIsRefusedByAMemberThatHasNotReadItsLog(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		nodes := newCluster(t, 3, nil)
-		old, other := nodes[2], nodes[0]
-		copied := outdatedCopy(t, old)
-		newest := old.log.Boot()
-		sameLedgers(t, nodes)
-		waitFor(t, "server 1 to save what it knows", func() bool { return other.log.history.onDisk()[old.cfg.ReplicaID].Start >= newest })
-		killed := copyData(t, other) // nothing is written at its end
-		for _, n := range nodes {
-			n.stop(t)
-		}
-		putBack(t, other, killed)
-		putBack(t, old, copied)
+	t.Parallel()
+	nodes := newCluster(t, 3, nil)
+	old, other := nodes[2], nodes[0]
+	copied := outdatedCopy(t, old)
+	newest := old.log.Boot()
+	sameLedgers(t, nodes)
+	waitFor(t, "server 1 to save what it knows", func() bool { return other.log.history.onDisk()[old.cfg.ReplicaID].Start >= newest })
+	killed := copyData(t, other) // nothing is written at its end
+	for _, n := range nodes {
+		n.stop(t)
+	}
+	putBack(t, other, killed)
+	putBack(t, old, copied)
 
-		slow := slowMachine{newLedger(), make(chan struct{})}
-		log, err := Open(other.cfg, slow)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer log.Close()
-		defer close(slow.released)
-		refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "server 1 knows that server 3 has since been started", fmt.Sprint(newest))
-	})
+	slow := slowMachine{newLedger(), make(chan struct{})}
+	log, err := Open(other.cfg, slow)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	defer close(slow.released)
+	refusedFor(t, ends(t, old), ReasonAmnesia, "is an older copy", "server 1 knows that server 3 has since been started", fmt.Sprint(newest))
 }
 
 func TestAnIntactDirectoryIsNeverTakenForACopy(t *testing.T) {

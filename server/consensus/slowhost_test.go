@@ -13,6 +13,7 @@ import (
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/nosync"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
@@ -34,7 +35,7 @@ func newSlowCluster(t *testing.T, n int, electionTimeout time.Duration, changes 
 	var hosts []*slowHost
 	network := newNetwork()
 	nodes := newCluster(t, n, func(c *Config) {
-		h := &slowHost{FileSystem: disk.NewOSFS(), network: network, out: memnet.Path{From: c.RaftAddr, To: "ports"}}
+		h := &slowHost{FileSystem: nosync.New(), network: network, out: memnet.Path{From: c.RaftAddr, To: "ports"}}
 		c.fileSystem, c.Listen, c.Dial, c.ElectionTimeout = h, network.Host("ports").Listen, h.dial, electionTimeout
 		for _, change := range changes {
 			change(c)

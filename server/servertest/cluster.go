@@ -15,9 +15,11 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // A Cluster is a set of servers running in the current process. Its methods identify servers by
@@ -81,10 +83,18 @@ func StartVirtual(t testing.TB, n int, options ...Option) *Cluster {
 	front := memory.Host("clients")
 	between, clients := newServerNet(n, memory), newClientNet(front)
 	virtual := func(c *server.Config) {
-		c.Clock = bubble.Clock{Start: time.Now()}
+		c.Clock, c.OpenLog = bubble.Clock{Start: time.Now()}, openUnsynced
 		c.Listen, c.Pipe, c.ListenRaft = front.Listen, front.Pipe, between.host(int(c.ID)-1).Listen
 	}
 	return startAt(t, addrs, between, clients, append([]Option{virtual}, options...))
+}
+
+func openUnsynced(cfg consensus.Config, m consensus.Machine) (server.Log, error) {
+	l, err := consensus.Open(cfg.WithFileSystem(nosync.New()), m)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
 }
 
 // startAt starts a cluster. addrs holds each server's client address followed by its Raft address.

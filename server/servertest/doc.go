@@ -49,7 +49,8 @@
 //
 //   - Start returns once all servers are ready.
 //   - Servers store their data in the test's temporary directory and communicate over loopback, or
-//     in memory if started with StartVirtual. A restarted server keeps its data.
+//     in memory if started with StartVirtual. A restarted server keeps its data. Virtual servers
+//     do not sync their files.
 //   - Data stalled by a fault is neither modified nor reordered. It is delivered when the fault is
 //     lifted, unless the connection has been closed.
 //   - A fault is in effect by the time its method returns, although data already in kernel buffers
