@@ -21,6 +21,7 @@ import (
 	"os"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -32,7 +33,7 @@ import (
 
 var _, _, _, _, _ = errors.Is, fmt.Println, strconv.Itoa, time.Second, recipes.ErrHeld
 var _, _, _, _, _ = client.Dial, servertest.Start, access.Creator, os.Getenv, otelcoxswain.Observe
-var _ testing.TB
+var _, _ = testing.Short, synctest.Test
 `
 
 // importConfig locates the compiled imports of snippetHead, which go build would do for every page.
