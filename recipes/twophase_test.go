@@ -231,6 +231,9 @@ func TestTwoPhaseOfAsManyAsThereMayBe(t *testing.T) {
 		c := view(t, tree(t))
 		tp := recipes.NewTwoPhase(c, twoPhasePath)
 		all := make([]string, 990)
+		if testing.Short() {
+			all = all[:200] // the cost is quadratic
+		}
 		for i := range all {
 			all[i] = fmt.Sprint(i)
 		}

@@ -64,6 +64,7 @@ func TestLargeTree(t *testing.T) {
 
 // A tree with too many nodes for one transaction is deleted in parts.
 func TestDeleteallInParts(t *testing.T) {
+	t.Parallel()
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
 	c := cluster.Client(t)
 	paths := []string{"/big", "/big/wide", "/big/deep"}

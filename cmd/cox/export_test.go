@@ -47,6 +47,7 @@ var exportNodes = flag.Int("export.nodes", 0, "nodes to export and import; 0: 20
 
 // An export that was imported elsewhere is exported as the same file.
 func TestExportImportExportIsTheSame(t *testing.T) {
+	t.Parallel()
 	nodes := *exportNodes
 	switch {
 	case nodes > 0:
@@ -152,6 +153,7 @@ func TestImportAgainDoesTheRest(t *testing.T) {
 
 // Nodes of the largest size need a transaction of their own.
 func TestImportOfLargeNodes(t *testing.T) {
+	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	if _, _, err := c.Create(t.Context(), "/large", nil); err != nil {

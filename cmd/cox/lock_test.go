@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -29,7 +30,7 @@ func owner(t *testing.T, c *client.Client, path string) (client.SessionID, strin
 // inLine waits until a lock has so many holders and waiters.
 func inLine(t *testing.T, c *client.Client, path string, n int) {
 	t.Helper()
-	becomes(t, strconv.Itoa(n)+" in line", func() bool {
+	poll.Eventually(t, strconv.Itoa(n)+" in line", func() bool {
 		names, _, err := c.Children(t.Context(), path)
 		return len(names) == n && (err == nil || errors.Is(err, client.ErrNoNode))
 	})
@@ -62,7 +63,7 @@ func TestLockIsLostAndTheProgramEnds(t *testing.T) {
 			if text := p.stderr.String(); status != exitFailed || !strings.HasPrefix(text, "cox: lost: /locks/a: "+tt.want) {
 				t.Errorf("exit status %d, %q", status, text)
 			}
-			becomes(t, "the child is gone", func() bool { return !alive(child) })
+			poll.Eventually(t, "the child is gone", func() bool { return !alive(child) })
 		})
 	}
 }
@@ -147,7 +148,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		t.Fatal(p.stderr.String())
 	}
 	cluster.Stop(0)
-	becomes(t, "the end by a signal", func() bool {
+	poll.Eventually(t, "the end by a signal", func() bool {
 		return errors.Is(p.Process.Signal(syscall.SIGTERM), os.ErrProcessDone) || !alive(p.Process.Pid)
 	})
 	if _ = p.Wait(); !p.ProcessState.Sys().(syscall.WaitStatus).Signaled() {

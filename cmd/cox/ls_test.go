@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -20,11 +21,10 @@ type observer struct {
 func (o *observer) Write(b []byte) (int, error) {
 	o.bytes += len(b)
 	o.lines += bytes.Count(b, []byte("\n"))
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", o.cmd.Process.Pid))
-	if _, peak, ok := bytes.Cut(status, []byte("VmHWM:")); ok && err == nil {
-		_, err = fmt.Sscan(string(peak), &o.peakKiB)
+	if peak, err := resident.PeakBytes(o.cmd.Process.Pid); err == nil { // it may have exited
+		o.peakKiB = int(peak >> 10)
 	}
-	return len(b), err
+	return len(b), nil
 }
 
 // Memory does not grow with the number of children in a list.

@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 // TestScripts runs the command lines of testdata/script, each file with a server of its own. They are the specification of
 // what a user sees.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("testdata/script/*.txtar")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)

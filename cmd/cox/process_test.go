@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -106,18 +105,4 @@ func alive(pid int) bool {
 		return syscall.Kill(pid, 0) == nil
 	}
 	return !strings.Contains(string(stat), ") Z ")
-}
-
-// becomes waits until a condition is true.
-func becomes(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.After(30 * time.Second); !condition(); {
-		select {
-		case <-tick.C:
-		case <-end:
-			t.Fatalf("%s: not within 30 s", what)
-		}
-	}
 }

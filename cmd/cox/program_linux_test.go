@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -18,7 +19,7 @@ func TestProgramDiesWithCox(t *testing.T) {
 	if err := p.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	becomes(t, "the program is gone", func() bool { return !alive(program) })
+	poll.Eventually(t, "the program is gone", func() bool { return !alive(program) })
 	_ = p.Wait() // killed
 }
 

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -41,6 +42,9 @@ const (
 
 // TestNoSecretIsWritten gives secrets to the programs in all ways, also in wrong ones, and looks for them in everything that is written.
 func TestNoSecretIsWritten(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: this builds and drives the server's binary")
+	}
 	w := &written{t: t, dir: t.TempDir(), secrets: map[string][]byte{}}
 	for _, text := range []string{superPassword, userPassword, nextPassword, wrongPassword, nodeData, misplaced, overHTTP, malformed} {
 		w.secrets[text] = []byte(text)
@@ -76,7 +80,7 @@ func TestNoSecretIsWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer serve.Process.Kill() // if the test fails before its end
-	becomes(t, "the server is ready", func() bool { return strings.Contains(w.text("server.log"), `"ready"`) })
+	poll.Eventually(t, "the server is ready", func() bool { return strings.Contains(w.text("server.log"), `"ready"`) })
 
 	w.variables = []string{"COXSWAIN_SERVERS=" + w.relay(clients)}
 	w.users()
