@@ -66,7 +66,7 @@ func TestListsTakeNoMemory(t *testing.T) {
 		if more.bytes < many*200 {
 			t.Errorf("%v prints %d bytes", args, more.bytes)
 		}
-		if grown := more.peakKiB - less.peakKiB; grown > many*200/1024 {
+		if grown := more.peakKiB - less.peakKiB; less.peakKiB == 0 || grown > many*200/1024 {
 			t.Errorf("%v takes %d KiB more for %d children more", args, grown, many-few)
 		}
 	}

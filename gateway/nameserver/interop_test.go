@@ -14,10 +14,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 )
 
@@ -49,18 +49,6 @@ func freeAddr(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return addrs[0]
-}
-
-func pollUntil(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	deadline := time.After(patience)
-	for ticks := time.Tick(50 * time.Millisecond); !done(); {
-		select {
-		case <-ticks:
-		case <-deadline:
-			t.Fatal("timed out waiting for", what)
-		}
-	}
 }
 
 // haproxyCommand returns the output of a runtime API command, or "" while HAProxy starts.
@@ -102,9 +90,9 @@ backend web
 		fmt.Sscan(rest, &n)
 		return n
 	}
-	pollUntil(t, "all instances", func() bool { return len(running()) == instances })
+	poll.Eventually(t, "all instances", func() bool { return len(running()) == instances })
 	want, before := running(), queries()
-	pollUntil(t, "30 more queries", func() bool {
+	poll.Eventually(t, "30 more queries", func() bool {
 		if got := running(); !slices.Equal(got, want) {
 			t.Fatalf("servers changed from %q to %q", want, got)
 		}
@@ -143,7 +131,7 @@ stub-zone:
 		"_web._tcp.service.coxswain.": "0 1 80 a.web.service.coxswain.",
 		"web.service.coxswain.":       "0 1 80 a.web.service.coxswain.",
 	} {
-		pollUntil(t, "Unbound", func() bool {
+		poll.Eventually(t, "Unbound", func() bool {
 			response, err := dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeSRV), resolver)
 			if err == nil && short(response) != want {
 				t.Errorf("%s: got %s, want %s", name, short(response), want)
