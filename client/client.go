@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -84,7 +85,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	dialer := conn.NewDialer(cfg.Servers, cfg.DialContext)
-	dialer.TLS, dialer.Roots = cfg.TLS, cfg.roots
+	dialer.TLS, dialer.Roots, dialer.Trace = cfg.TLS, cfg.roots, reach.TraceOf(ctx)
 	dialer.Prefer(cfg.Preferred)
 	return dial(ctx, cfg, dialer)
 }
@@ -98,6 +99,7 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 	c.session = machine.New(machine.Config{
 		Timeout: cfg.SessionTimeout, Name: cfg.Name, Renew: cfg.Renew, Stale: cfg.Level == Stale, Takeover: cfg.Handover.takeover(time.Now()),
 	}, time.Now())
+	d.Progress = c.reportFailures
 	go c.run(running)
 	view := &Client{core: c, root: cfg.root}
 	reportAfter := dialReportAfter

@@ -97,8 +97,8 @@ type Config struct {
 	Observe func(ctx context.Context, kind, path string) (Trace, func(CallEnd))
 
 	// DialContext optionally replaces the TCP dialer, for proxies and tests. It receives the
-	// address as written in Servers and must honor ctx. TLS is layered over the returned
-	// connection.
+	// address as written in Servers and must honor ctx. While a server is slow to respond, it is
+	// called concurrently for others. TLS is layered over the returned connection.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	root   chroot                // from COXSWAIN_SERVERS

@@ -189,6 +189,10 @@ func (s *service) forget(p *peer) {
 func (s *service) welcome(p *peer, h *wire.Hello) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if h.Version == 0 { // a probe, which a running server rejects at once
+		p.out <- wire.AppendWelcome(nil, &wire.Welcome{Version: wire.ProtocolVersion, Code: wire.CodeVersionMismatch})
+		return false
+	}
 	s.hellos = append(s.hellos, *h)
 	if s.onHello != nil {
 		switch s.onHello(p.addr, h) {

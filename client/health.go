@@ -71,6 +71,7 @@ type healthAnswer struct {
 
 func (c *core) healthFrom(ctx context.Context, server string) (a healthAnswer) {
 	dialer := conn.NewDialer([]string{server}, c.cfg.DialContext)
+	defer dialer.Close()
 	dialer.TLS, dialer.Roots = c.cfg.TLS, c.cfg.roots
 	link, err := dialer.Connect(ctx, func(nc net.Conn) (link *conn.Conn, final bool, err error) {
 		link, a.cluster, err = c.askHealth(nc)

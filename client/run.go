@@ -17,6 +17,7 @@ import (
 // run keeps the session attached to some server until ctx or the client ends.
 func (c *core) run(ctx context.Context) {
 	defer close(c.done)
+	defer c.dialer.Close()
 	for ctx.Err() == nil {
 		link, err := c.dialer.Connect(ctx, c.attach)
 		switch {
@@ -35,6 +36,7 @@ func (c *core) run(ctx context.Context) {
 			}
 		}
 		if err := c.elsewhere(); err != nil {
+			c.dialer.ForgetNames() // a renewed session must not open on an address that was reassigned
 			c.expire(err)
 			continue
 		}
@@ -171,6 +173,13 @@ func (c *core) disconnect(link *conn.Conn, err error) {
 	c.conn = nil
 	c.session.Disconnected(fmt.Errorf("connection to %s lost: %w", link.Addr, err), time.Now())
 	c.deliver()
+}
+
+// reportFailures makes the failures so far visible to callers while the dialer is still trying.
+func (c *core) reportFailures() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.session.Unreached(dialError(c.dialer.Failures()))
 }
 
 // unreached records why there is no connection. A client that has never connected gives up if every

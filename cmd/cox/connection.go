@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"math"
-	"net"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/reach"
 )
 
 // errClosed is the error of a command after close.
@@ -91,27 +91,23 @@ func (s *shell) wholePath(path string) string {
 // reserved reports whether a path that the user has written is the service's own.
 func (s *shell) reserved(path string) bool { return access.Reserved(s.wholePath(path)) }
 
-// dial gives up after reachMax if no server accepts a connection, unless the user is patient. A server that does has as long as ctx allows,
-// because an election may be under way.
+// dial gives up once every address has failed to accept a connection and reachMax has passed, unless the user is patient. A server that
+// accepts one has as long as ctx allows, because an election may be under way.
 func (s *shell) dial(ctx context.Context, config client.Config) (*client.Client, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	unreachable := time.AfterFunc(reachMax, func() { cancel(errUnreachable) })
-	defer unreachable.Stop()
-	if s.patient {
-		unreachable.Stop()
-	}
-	var dialer net.Dialer
-	var reached atomic.Bool
-	config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := dialer.DialContext(ctx, network, addr)
-		if err == nil {
-			unreachable.Stop()
-			reached.Store(true)
-			s.address.Store(addr)
+	var reached, unreachable atomic.Bool
+	began, patient := time.Now(), s.patient
+	giveUp := func() {
+		if !patient && !reached.Load() && unreachable.Load() && time.Since(began) >= reachMax {
+			cancel(errUnreachable)
 		}
-		return conn, err
 	}
+	defer time.AfterFunc(reachMax, giveUp).Stop()
+	ctx = reach.WithTrace(ctx, reach.Trace{
+		Connected:   func(server string) { reached.Store(true); s.address.Store(server) },
+		Unreachable: func() { unreachable.Store(true); giveUp() },
+	})
 	c, err := client.Dial(ctx, config)
 	if err != nil {
 		return nil, &openError{cause: err, reached: reached.Load(), ended: context.Cause(ctx)}

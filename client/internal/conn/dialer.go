@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/addr"
+	"github.com/coxswain-io/coxswain/internal/reach"
 )
 
 // Attempt is one address that was tried and did not become a connection.
@@ -22,41 +24,44 @@ type Attempt struct {
 	Err    error  // an [*addr.Error] if the server is no address
 }
 
-// DialFunc opens a connection, as [net.Dialer.DialContext] does.
-type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
-
 // An Attach function attaches a session to a new connection. It sets final if the error ends the
 // session, meaning that no other server would respond differently.
 type Attach func(nc net.Conn) (c *Conn, final bool, err error)
 
-// A Dialer tries servers in turn and records why each failed. It is not safe for concurrent use.
+// A Dialer rotates through the servers and records why each failed. It races connections, but runs
+// one handshake at a time, because a hello opens or moves a session. It is not safe for concurrent
+// use.
 type Dialer struct {
-	servers []string
-	next    int // index of the server to try next
-	dial    DialFunc
-	Lookup  func(ctx context.Context, host string) ([]string, error) // nil: names are left to dial
-	TLS     *tls.Config                                              // nil: plaintext, or what dial makes of it
-	Roots   func() *x509.CertPool                                    // replaces TLS.RootCAs for each connection, unless nil
+	*reach.Dialer
+	TLS      *tls.Config           // nil: plaintext, or what Dial makes of it
+	Roots    func() *x509.CertPool // replaces TLS.RootCAs for each connection, unless nil
+	Trace    reach.Trace
+	Progress func() // if set, called during Connect whenever Failures has changed
 
+	servers   []string
+	next      int // index of the server to try next
 	preferred int // how many servers, the first ones, are tried before the others
 
-	failures int         // servers in a row that did not give a steady connection
-	timeouts int         // handshakes that timed out since then
-	backoff  Backoff     // after each round of failures
-	tried    [][]Attempt // per server, the newest failures
+	failures    int         // servers in a row that did not give a steady connection
+	roundFailed bool        // the newest failures completed a round of all servers
+	timeouts    int         // handshakes that timed out since the last steady connection
+	falseStarts int         // races since then whose winner overtook an address and then failed
+	backoff     Backoff     // after each round of failures
+	tried       [][]Attempt // per server, the newest failures
 }
 
 // NewDialer returns a dialer that tries the servers in a random order; dial is nil for plain TCP.
-func NewDialer(servers []string, dial DialFunc) *Dialer {
-	d := &Dialer{dial: dial, tried: make([][]Attempt, len(servers))}
+// The caller must close it.
+func NewDialer(servers []string, dial reach.DialFunc) *Dialer {
+	d := &Dialer{Dialer: &reach.Dialer{Dial: dial}, tried: make([][]Attempt, len(servers))}
+	if dial == nil {
+		d.Dialer = reach.New(new(net.Dialer).DialContext)
+	}
+	d.Timeout = dialTimeout
 	for _, server := range servers {
 		d.servers = append(d.servers, strings.TrimSpace(server)) // where a list was split at its commas
 	}
 	rand.Shuffle(len(d.servers), func(i, j int) { d.servers[i], d.servers[j] = d.servers[j], d.servers[i] })
-	if d.dial == nil {
-		d.dial = new(net.Dialer).DialContext
-		d.Lookup = net.DefaultResolver.LookupHost
-	}
 	return d
 }
 
@@ -70,84 +75,117 @@ func (d *Dialer) Prefer(servers []string) {
 	}
 }
 
-// Connect tries each address of the next server. It returns nil, nil if all fail. A non-nil error
-// either comes from ctx or is final for the session.
+// Connect attaches to the first server that accepts a connection, starting with the next in the
+// rotation. If the handshake fails, it tries that server's other addresses. It returns nil, nil if
+// all of that fails. A non-nil error either comes from ctx or is final for the session.
 func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
-	at := d.next
-	d.next = (d.next + 1) % len(d.servers)
-	d.tried[at] = nil
-	addresses, err := d.addresses(ctx, d.servers[at])
-	if err != nil {
-		d.failed(at, d.servers[at], err)
-	}
-	for _, address := range addresses {
-		c, final, err := d.try(ctx, d.servers[at], address, attach)
-		if err == nil {
-			c.server, c.Addr = at, address
-			return c, nil
-		}
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		if _, wrong := addr.Parse(d.servers[at]); wrong != nil && noAddress(err) { // a DialFunc may take other texts
+	d.roundFailed = false
+	failed := map[int][]Attempt{} // during this call, by server
+	overtook := false
+	record := func(t reach.Target, err error) {
+		if _, wrong := addr.Parse(t.Server); wrong != nil && noAddress(err) { // a DialFunc may take other texts
 			err = wrong
 		}
-		d.failed(at, address, err)
-		if final {
-			return nil, err
+		a := Attempt{t.Server, cmp.Or(t.Addr, t.Server), err}
+		failed[t.Index] = append(slices.DeleteFunc(failed[t.Index], func(b Attempt) bool { return b.Addr == a.Addr }), a)
+		d.tried[t.Index] = failed[t.Index]
+		overtook = overtook || errors.Is(err, reach.ErrOvertaken)
+		if d.Progress != nil {
+			d.Progress()
 		}
 	}
-	d.failures++
-	return nil, nil
+	for handshakes := 1; ; handshakes++ {
+		// The head start grows so that a nearby server that rejects the client cannot hide a
+		// distant one forever.
+		nc, t := d.Run(ctx, reach.Race{Targets: d.rotation(), HeadStart: headStart(d.falseStarts), Failed: record})
+		if nc == nil {
+			if ctx.Err() == nil && d.Trace.Unreachable != nil && !d.Resolving() {
+				d.Trace.Unreachable()
+			}
+			d.countFailures(len(d.servers))
+			return nil, ctx.Err()
+		}
+		d.advanceTo(t.Index)
+		c, final, responsive, err := d.handshake(ctx, nc, t, attach)
+		switch {
+		case err == nil:
+			c.server, c.Addr, d.tried[t.Index] = t.Index, t.Addr, nil
+			d.next = (t.Index + 1) % len(d.servers)
+			return c, nil
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		}
+		if overtook {
+			d.falseStarts++
+		}
+		d.Demote(t.Addr)
+		record(t, err)
+		switch {
+		case final:
+			d.next = (t.Index + 1) % len(d.servers)
+			return nil, err
+		case responsive != nil && responsive.Index != t.Index:
+			d.advanceTo(responsive.Index)
+			return nil, nil
+		case handshakes >= t.Siblings:
+			d.countFailures(1)
+			d.next = (t.Index + 1) % len(d.servers)
+			return nil, nil
+		}
+		overtook = false
+	}
 }
 
-// addresses resolves a server name. Results are not cached, because the service may have moved.
-func (d *Dialer) addresses(ctx context.Context, server string) ([]string, error) {
-	if d.Lookup == nil {
-		return []string{server}, nil
+// headStart returns [reach.HeadStart], doubled for each time that it has proved too short, until it
+// exceeds dialTimeout.
+func headStart(tooShort int) time.Duration { return reach.HeadStart << min(tooShort, 4) }
+
+// rotation returns all servers, starting with the next.
+func (d *Dialer) rotation() []reach.Target {
+	targets := make([]reach.Target, len(d.servers))
+	for i := range targets {
+		at := (d.next + i) % len(d.servers)
+		targets[i] = reach.Target{Server: d.servers[at], Index: at}
 	}
-	server, err := addr.Parse(server)
-	if err != nil {
-		return nil, err
-	}
-	host, port, err := net.SplitHostPort(server)
-	if err != nil || net.ParseIP(host) != nil {
-		return []string{server}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	found, err := d.Lookup(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	addresses := make([]string, len(found))
-	for i, ip := range found {
-		addresses[i] = net.JoinHostPort(ip, port)
-	}
-	rand.Shuffle(len(addresses), func(i, j int) { addresses[i], addresses[j] = addresses[j], addresses[i] })
-	return addresses, nil
+	return targets
 }
 
-func (d *Dialer) try(ctx context.Context, server, address string, attach Attach) (c *Conn, final bool, err error) {
-	limited, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	nc, err := d.dial(limited, "tcp", address)
-	if err != nil {
-		return nil, false, err
+// advanceTo makes server the next in the rotation, and counts those that it skips as failed.
+func (d *Dialer) advanceTo(server int) {
+	d.countFailures((server - d.next + len(d.servers)) % len(d.servers))
+	d.next = server
+}
+
+func (d *Dialer) countFailures(n int) {
+	d.roundFailed = d.roundFailed || d.failures%len(d.servers)+n >= len(d.servers)
+	d.failures += n
+}
+
+// handshake runs attach on nc. If t turns out to be frozen, it gives up early and returns a target
+// that responds.
+func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, attach Attach) (c *Conn, final bool, responsive *reach.Target, err error) {
+	if d.Trace.Connected != nil {
+		d.Trace.Connected(t.Server)
 	}
 	if d.TLS != nil {
-		nc = d.secure(nc, server)
+		nc = d.secure(nc, t.Server)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
+	stopProbing := d.probeIfSlow(ctx, t, func() { _ = nc.Close() })
 	c, final, err = attach(nc)
+	responsive = stopProbing()
 	stop()
+	if err == nil {
+		return c, false, nil, nil // if a probe has just closed nc, the caller reconnects
+	}
+	_ = nc.Close()
+	if responsive != nil && !final {
+		err = errFrozen
+	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		d.timeouts++
 	}
-	if err != nil {
-		_ = nc.Close()
-	}
-	return c, final, err
+	return nil, final, responsive, err
 }
 
 // noAddress reports whether the standard library has refused to dial a text at all.
@@ -168,20 +206,17 @@ func (d *Dialer) Patience(usual, most time.Duration) time.Duration {
 	return max(usual, min(usual<<min(d.failures/len(d.servers)+d.timeouts, 8), most))
 }
 
-func (d *Dialer) failed(server int, address string, err error) {
-	d.tried[server] = append(d.tried[server], Attempt{d.servers[server], address, err})
-}
-
 // Lost records the end of a connection that lived for that long.
 func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
+	d.Demote(c.Addr)
 	if lived >= steadyAfter {
-		d.failures, d.timeouts, d.backoff = 0, 0, Backoff{}
+		d.failures, d.roundFailed, d.timeouts, d.falseStarts, d.backoff = 0, false, 0, 0, Backoff{}
 		clear(d.tried)
 		if d.preferred > 0 && c.server >= d.preferred {
 			d.next = 0 // they may be back
 		}
 	} else {
-		d.failures++
+		d.countFailures(1)
 	}
 	d.tried[c.server] = []Attempt{{d.servers[c.server], c.Addr, err}}
 }
@@ -191,7 +226,7 @@ func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 func (d *Dialer) Forgive() { clear(d.tried) }
 
 // RoundFailed reports whether the newest attempt has ended a round of all servers without success.
-func (d *Dialer) RoundFailed() bool { return d.failures > 0 && d.failures%len(d.servers) == 0 }
+func (d *Dialer) RoundFailed() bool { return d.roundFailed }
 
 // Backoff returns how long to wait before the next attempt: nothing within a round of all servers.
 func (d *Dialer) Backoff() time.Duration {
@@ -213,10 +248,12 @@ func (b *Backoff) Next() time.Duration {
 // Failures returns the newest failures of all servers.
 func (d *Dialer) Failures() []Attempt { return slices.Concat(d.tried...) }
 
-// AllFailed reports whether every server has failed and hopeless is true for every failure.
+// AllFailed reports whether every server has failed and hopeless is true for every failure. An
+// address that was overtaken has not failed yet.
 func (d *Dialer) AllFailed(hopeless func(error) bool) bool {
+	open := func(a Attempt) bool { return errors.Is(a.Err, reach.ErrOvertaken) || !hopeless(a.Err) }
 	for _, attempts := range d.tried {
-		if len(attempts) == 0 || slices.ContainsFunc(attempts, func(a Attempt) bool { return !hopeless(a.Err) }) {
+		if len(attempts) == 0 || slices.ContainsFunc(attempts, open) {
 			return false
 		}
 	}

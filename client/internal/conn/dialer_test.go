@@ -24,7 +24,7 @@ func TestPatienceGrowsWithEachRoundWithoutSuccess(t *testing.T) {
 func TestServersMayBeWrittenAsForNetDial(t *testing.T) {
 	for server, want := range map[string]string{":7181": ":7181", "127.0.0.1:https": "127.0.0.1:443"} {
 		d := NewDialer([]string{server}, nil)
-		if got, err := d.addresses(t.Context(), server); err != nil || len(got) == 0 || !strings.HasSuffix(got[0], want) {
+		if got, err := d.Addresses(t.Context(), server); err != nil || len(got) == 0 || !strings.HasSuffix(got[0], want) {
 			t.Errorf("%q: %q, %v", server, got, err)
 		}
 	}
@@ -45,18 +45,14 @@ func TestPreferredServersComeFirst(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 5 {
-		connect()
-	}
+	connect()
 	if !near(dialed[0]) || !near(dialed[1]) || near(dialed[2]) || near(dialed[3]) || near(dialed[4]) {
 		t.Errorf("tried in the order %v", dialed)
 	}
-	connect()
-	connect()
-	connect() // far
-	d.Lost(&Conn{server: 2, Addr: dialed[7]}, time.Minute, net.ErrClosed)
-	if connect(); !near(dialed[8]) {
-		t.Errorf("after the end of a connection: %v", dialed[8])
+	d.next = 3 // as after connecting to a far server
+	d.Lost(&Conn{server: 2, Addr: dialed[2]}, time.Minute, net.ErrClosed)
+	if connect(); !near(dialed[5]) {
+		t.Errorf("after the end of a connection: %v", dialed[5])
 	}
 }
 

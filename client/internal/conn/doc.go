@@ -1,5 +1,5 @@
 // Package conn connects a client to one server at a time. It rotates through the servers, performs
-// the handshake, and transfers frames.
+// the handshake, and transfers frames. Package reach resolves names and races addresses for it.
 //
 //	Dialer ── next address ──▶ Handshake ──▶ Conn ─┬─ Receive ──▶ one callback per frame
 //	  ▲                                            ├─ Transmit ◀── queued frames, in one write

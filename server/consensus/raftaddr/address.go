@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/coxswain-io/coxswain/internal/reach"
 )
 
 const (
@@ -86,18 +88,14 @@ func Same(ctx context.Context, a, b string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	ips := lookup(ctx, hostA)
-	return slices.ContainsFunc(lookup(ctx, hostB), func(ip netip.Addr) bool { return slices.Contains(ips, ip) })
+	ipsA := make(chan []string, 1)
+	go func() { ipsA <- lookup(ctx, hostA) }()
+	ipsB := lookup(ctx, hostB)
+	return slices.ContainsFunc(<-ipsA, func(ip string) bool { return slices.Contains(ipsB, ip) })
 }
 
 // lookup returns the IP addresses of host, or nil if it cannot be resolved.
-func lookup(ctx context.Context, host string) []netip.Addr {
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil
-	}
-	for i := range ips {
-		ips[i] = ips[i].Unmap()
-	}
+func lookup(ctx context.Context, host string) []string {
+	ips, _ := reach.LookupHost(ctx, host)
 	return ips
 }

@@ -67,7 +67,7 @@ func (t *Transport) link(ctx context.Context, target string) (*link, error) {
 	return &link{conn: conn, unhook: unhook, level: level, stall: frameTimeout}, nil
 }
 
-// dialTCP is the default of [Config].Dial.
+// dialTCP connects to one address of a member, unless [Config].Dial is set.
 func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 	return (&net.Dialer{KeepAlive: keepAliveEvery, Control: limitUnacknowledged}).DialContext(ctx, network, addr)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/consensus/addressbook"
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
@@ -129,7 +130,7 @@ type Transport struct {
 // New returns a transport that does nothing before Dragonboat starts it.
 func New(cfg Config) *Transport {
 	if cfg.Dial == nil {
-		cfg.Dial = dialTCP
+		cfg.Dial = reach.New(dialTCP).DialContext
 	}
 	if cfg.Book == nil {
 		cfg.Book = addressbook.New(nil, nil)

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/reach"
 )
 
 // dialTimeout is how long another member may take to accept a connection.
@@ -39,7 +41,9 @@ func Members(ctx context.Context, members map[uint64]string, self uint64) []Find
 	var asking sync.WaitGroup
 	for i, id := range ids {
 		asking.Go(func() {
-			dialer := net.Dialer{Timeout: dialTimeout}
+			dialer := reach.New(new(net.Dialer).DialContext)
+			dialer.Timeout = dialTimeout
+			defer dialer.Close()
 			c, err := dialer.DialContext(ctx, "tcp", members[id])
 			if err == nil {
 				err = c.Close()

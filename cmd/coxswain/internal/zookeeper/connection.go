@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
@@ -54,7 +55,9 @@ type connection struct {
 
 // connect opens a session. It ends with ctx. credentials, "user:password", may be empty.
 func connect(ctx context.Context, addr, credentials string) (*connection, error) {
-	dialer := net.Dialer{Timeout: answerMax}
+	dialer := reach.New(new(net.Dialer).DialContext)
+	dialer.Timeout = answerMax
+	defer dialer.Close()
 	socket, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err

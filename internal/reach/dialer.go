@@ -1,0 +1,215 @@
+package reach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/addr"
+)
+
+// HeadStart is how long an attempt runs alone before the next one starts, as RFC 8305 recommends.
+const HeadStart = 250 * time.Millisecond
+
+// ErrOvertaken is the timeout of an attempt that was still pending when a later one succeeded.
+var ErrOvertaken = fmt.Errorf("another address responded first: %w", context.DeadlineExceeded)
+
+// DialFunc opens a connection, as [net.Dialer.DialContext] does.
+type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// A Dialer remembers lookups and failed addresses between races.
+type Dialer struct {
+	// Dial connects to one address.
+	Dial DialFunc
+	// Lookup resolves a host name. If it is nil, Dial receives servers as they were written.
+	Lookup func(ctx context.Context, host string) ([]string, error)
+	// Timeout limits each call of Dial and each wait for a lookup. Zero means no limit.
+	Timeout time.Duration
+
+	lookups sync.WaitGroup
+
+	mu       sync.Mutex
+	names    map[string]*name
+	failedAt map[string]uint64 // by address: the value of failures at its last failure
+	failures uint64
+}
+
+// New returns a dialer that resolves names with [LookupHost] and connects with dial.
+func New(dial DialFunc) *Dialer { return &Dialer{Dial: dial, Lookup: LookupHost} }
+
+// A Target is one address of a server.
+type Target struct {
+	Server   string // HOST:PORT, as configured
+	Index    int    // identifies the server to the caller
+	Addr     string // empty until Server is resolved
+	Siblings int    // number of addresses that Server resolved to
+}
+
+// A Race describes one attempt to reach any of several servers.
+type Race struct {
+	// Targets are started in order. One without an Addr stands for all addresses of its server.
+	Targets   []Target
+	HeadStart time.Duration
+	// Greet, if set, must also succeed for a connection to win. The connection is closed if another
+	// one wins first.
+	Greet func(net.Conn, Target) error
+	// Failed, if set, is called on the goroutine of [Dialer.Run] for each failed lookup or address.
+	Failed func(Target, error)
+}
+
+// outcome is the result of resolving or dialing a target.
+type outcome struct {
+	Target
+	conn     net.Conn
+	resolved []Target
+	err      error
+}
+
+// Run returns the first connection that succeeds, or nil if all fail or ctx is done.
+func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
+	ctx, cancel := context.WithCancel(ctx)
+	outcomes := make(chan outcome)
+	var started, pending []Target
+	defer func() {
+		cancel()
+		for range pending {
+			if late := <-outcomes; late.conn != nil {
+				_ = late.conn.Close()
+			}
+		}
+	}()
+	fail := func(t Target, err error) {
+		d.Demote(t.Addr)
+		if r.Failed != nil {
+			r.Failed(t, err)
+		}
+	}
+	next := time.NewTimer(r.HeadStart)
+	defer next.Stop()
+	for queue := slices.Clone(r.Targets); len(queue)+len(pending) > 0 && ctx.Err() == nil; {
+		if len(queue) > 0 {
+			t := queue[0]
+			if queue = queue[1:]; slices.Contains(started, t) {
+				continue
+			}
+			started, pending = append(started, t), append(pending, t)
+			go func() { outcomes <- d.attempt(ctx, t, r.Greet) }()
+			next.Reset(r.HeadStart)
+		}
+		select {
+		case <-next.C:
+		case <-ctx.Done():
+		case o := <-outcomes:
+			i := slices.Index(pending, o.Target)
+			pending = slices.Delete(pending, i, i+1)
+			if o.conn != nil {
+				for _, t := range pending[:i] {
+					fail(t, &net.OpError{Op: "dial", Net: "tcp", Err: ErrOvertaken})
+				}
+				return o.conn, o.Target
+			}
+			if o.err != nil && ctx.Err() == nil {
+				fail(o.Target, o.err)
+			}
+			queue = append(o.resolved, queue...)
+		}
+	}
+	return nil, Target{}
+}
+
+// DialContext is like [net.Dialer.DialContext] for TCP. It races the addresses of one server.
+func (d *Dialer) DialContext(ctx context.Context, _, server string) (net.Conn, error) {
+	var first error
+	conn, _ := d.Run(ctx, Race{
+		Targets: []Target{{Server: server}}, HeadStart: HeadStart,
+		Failed: func(_ Target, err error) { first = cmp.Or(first, err) },
+	})
+	if conn != nil {
+		return conn, nil
+	}
+	return nil, cmp.Or[error](first, &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("%s: %w", server, ctx.Err())})
+}
+
+func (d *Dialer) attempt(ctx context.Context, t Target, greet func(net.Conn, Target) error) outcome {
+	if d.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, d.Timeout)
+		defer cancel()
+	}
+	if t.Addr == "" && t.Siblings == 0 {
+		addrs, err := d.Addresses(ctx, t.Server)
+		o := outcome{Target: t, err: err}
+		for _, a := range addrs {
+			o.resolved = append(o.resolved, Target{t.Server, t.Index, a, len(addrs)})
+		}
+		return o
+	}
+	conn, err := d.Dial(ctx, "tcp", t.Addr)
+	if err != nil {
+		return outcome{Target: t, err: err}
+	}
+	if greet != nil {
+		stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+		if err = greet(conn, t); !stop() {
+			err = ctx.Err()
+		}
+		if err != nil {
+			_ = conn.Close()
+			return outcome{Target: t, err: err}
+		}
+	}
+	return outcome{Target: t, conn: conn}
+}
+
+// Addresses returns the addresses of server in random order, except that those that failed come
+// last, the most recent failure at the end. If the lookup fails, it returns the error along with
+// the last known addresses.
+func (d *Dialer) Addresses(ctx context.Context, server string) ([]string, error) {
+	if d.Lookup == nil {
+		return []string{server}, nil
+	}
+	server, err := addr.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+	host, port, _ := net.SplitHostPort(server) // Parse has checked it
+	if _, err := netip.ParseAddr(host); err == nil {
+		return []string{server}, nil
+	}
+	ips, err := d.resolve(ctx, host)
+	if len(ips) == 0 && err == nil {
+		err = errors.New("lookup " + host + ": no addresses")
+	}
+	if err != nil {
+		err = &net.OpError{Op: "dial", Net: "tcp", Err: err}
+	}
+	addrs := make([]string, len(ips))
+	for i, j := range rand.Perm(len(ips)) {
+		addrs[i] = net.JoinHostPort(ips[j], port)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	slices.SortStableFunc(addrs, func(a, b string) int { return cmp.Compare(d.failedAt[a], d.failedAt[b]) })
+	return addrs, err
+}
+
+// failedMax bounds the number of failed addresses that a dialer remembers.
+const failedMax = 256
+
+// Demote records that address failed, which moves it behind the other addresses of its name.
+func (d *Dialer) Demote(address string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.failedAt == nil || len(d.failedAt) >= failedMax {
+		d.failedAt = map[string]uint64{}
+	}
+	d.failures++
+	d.failedAt[address] = d.failures
+}

@@ -1,0 +1,21 @@
+// Package reach connects to a server despite silent addresses and failing name servers. The client,
+// cox and the Raft transport all dial through it.
+//
+//	servers ──▶ resolve ──▶ addresses, least recently failed first ──▶ race ──▶ one connection
+//	              │
+//	              └─ race the name servers; fall back on the last good result
+//
+// # Invariants
+//
+//   - An attempt that fails starts the next one at once. An attempt that hangs delays the next one
+//     by a fixed head start, and continues alongside it.
+//   - A race returns only after its attempts have. It closes every connection but the winner's.
+//   - A name is looked up for every race, because servers move. The previous result is used if the
+//     lookup is slow or fails, but not if the name no longer exists.
+//   - The package has no global state, so it works in a testing/synctest bubble.
+//
+// # Concurrency
+//
+// A Dialer is safe for concurrent use. A slow lookup outlives its race, so that the next race can
+// use the result; [Dialer.Close] cancels it.
+package reach
