@@ -64,8 +64,8 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 
 // carryOut is do without an observer.
 func (c *Client) carryOut(ctx context.Context, cl *machine.Call, op, path string) error {
-	if retryFor := patience.Of(ctx).RetryFor(c.cfg.RetryFor); retryFor > 0 {
-		return c.retry(ctx, cl, op, path, retryFor)
+	if p := patience.Of(ctx); p.RetryFor(c.cfg.RetryFor) > 0 || p.Caller != nil {
+		return c.retry(ctx, cl, op, path, p)
 	}
 	if err := c.submit(ctx, cl, op, path); err != nil {
 		return err
@@ -79,10 +79,13 @@ func WithRetryFor(ctx context.Context, d time.Duration) context.Context {
 	return patience.With(ctx, max(0, d))
 }
 
-// retry performs a call, subject to [Config].RetryFor.
-func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, retryFor time.Duration) error {
-	began := time.Now()
-	reached, cancel := c.whileReached(ctx)
+// retry performs a call, subject to [Config].RetryFor and p.
+func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p patience.Patience) error {
+	began, retryFor, caller := time.Now(), p.RetryFor(c.cfg.RetryFor), ctx
+	if p.Caller != nil {
+		caller = p.Caller
+	}
+	reached, cancel := c.whileReached(caller)
 	defer cancel()
 	if !cl.Kind.Write() { // a write that was sent may have an effect: it is not given up
 		ctx = reached
@@ -93,6 +96,11 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, r
 	for backoff := (conn.Backoff{}); ; cl.Again() {
 		if err := c.submitReached(reached, cl, op, path); err != nil {
 			return err
+		}
+		if p.Caller != nil {
+			if err := c.withdrawUnnumbered(caller, cl, op, path); err != nil {
+				return err
+			}
 		}
 		err := c.await(ctx, cl, op, path)
 		if refused, ok := err.(*serviceError); !ok || refused.code != wire.CodeThrottled || !cl.Kind.Write() {
@@ -106,6 +114,24 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, r
 			return err
 		}
 	}
+}
+
+// withdrawUnnumbered waits until cl completes or ctx is done. In the latter case it abandons cl and
+// returns an error if cl is still waiting for the write window.
+func (c *core) withdrawUnnumbered(ctx context.Context, cl *machine.Call, op, path string) error {
+	select {
+	case <-cl.Done:
+		cl.Done <- struct{}{} // for await
+		return nil
+	case <-ctx.Done():
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cl.Numbered() || !c.session.Abandon(cl, time.Now()) {
+		return nil
+	}
+	c.deliver()
+	return c.waitError(ctx, cl, op, path)
 }
 
 // submitReached submits cl once a server is reachable, so that a call canceled before then is never

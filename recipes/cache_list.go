@@ -74,6 +74,8 @@ func (f *follower) list(ctx context.Context) error {
 			asOf, more = page.Zxid, page.More
 		case err := <-failure:
 			return err
+		case <-ctx.Done():
+			return contextError(ctx)
 		case e, open := <-f.watch.C():
 			switch {
 			case !open:

@@ -3,6 +3,7 @@ package recipes
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -17,8 +18,24 @@ import (
 // detach returns a copy of ctx that is never canceled and is exempt from client.Config.RetryFor.
 func detach(ctx context.Context) context.Context { return patience.Endless(context.WithoutCancel(ctx)) }
 
-// acquireOrUndo runs acquire detached from ctx and returns its result. If ctx is done first, it
-// undoes the acquisition, waiting up to [withdrawGrace] for that to finish.
+type graceKey struct{}
+
+// withSharedGrace returns a context for a call that may have to withdraw several nodes in turn.
+// Together they wait for one [withdrawGrace], which starts with the first.
+func withSharedGrace(ctx context.Context) context.Context {
+	return context.WithValue(ctx, graceKey{}, sync.OnceValue(time.Now))
+}
+
+// graceLeft returns how long a withdrawal that starts now may delay its caller.
+func graceLeft(ctx context.Context) time.Duration {
+	if began, ok := ctx.Value(graceKey{}).(func() time.Time); ok {
+		return withdrawGrace - time.Since(began())
+	}
+	return withdrawGrace
+}
+
+// acquireOrUndo runs acquire, which makes one write, and returns its result. If ctx is done first, it
+// drops the write if it is unsent, and otherwise undoes it, waiting up to [withdrawGrace] for that.
 func acquireOrUndo[T any](
 	ctx context.Context, acquire func(context.Context) (T, error), undo func(context.Context, T) error,
 ) (T, error) {
@@ -34,7 +51,7 @@ func acquireOrUndo[T any](
 	go func() {
 		defer close(undone)
 		var r result
-		r.value, r.err = acquire(context.WithoutCancel(ctx)) // a write that RetryFor ends has no effect
+		r.value, r.err = acquire(patience.Committed(ctx)) // a write that RetryFor ends has no effect
 		select {
 		case results <- r:
 		case <-ctx.Done():
@@ -49,7 +66,7 @@ func acquireOrUndo[T any](
 	case <-ctx.Done():
 		select {
 		case <-undone:
-		case <-time.After(withdrawGrace):
+		case <-time.After(graceLeft(ctx)):
 		}
 		return none, contextError(ctx)
 	}
@@ -71,7 +88,7 @@ func runDetached(ctx context.Context, f func(context.Context) error) error {
 // runWithGrace runs f detached from ctx, which may already be done, and waits up to
 // [withdrawGrace].
 func runWithGrace(ctx context.Context, f func(context.Context) error) {
-	grace, cancel := context.WithTimeout(detach(ctx), withdrawGrace)
+	grace, cancel := context.WithTimeout(detach(ctx), graceLeft(ctx))
 	defer cancel()
 	_ = runDetached(grace, f)
 }

@@ -135,6 +135,7 @@ func (q *Queue) Take(ctx context.Context) (*Delivery, error) {
 
 // await joins the line of consumers and takes an item when it is the first there.
 func (q *Queue) await(ctx context.Context) (*Delivery, error) {
+	ctx = withSharedGrace(ctx)
 	entered, err := joinLines(ctx, q.c, []string{nodepath.Join(q.path, consumersName)}, takePrefix, nil, "")
 	if err != nil {
 		return nil, err
@@ -243,15 +244,15 @@ func (q *Queue) take(ctx context.Context) (d *Delivery, again bool, err error) {
 
 // claim makes this consumer the owner of an item.
 func (q *Queue) claim(ctx context.Context, item node) (*Delivery, error) {
-	return acquireOrUndo(ctx, func(ctx context.Context) (*Delivery, error) {
-		results, err := q.c.Multi(ctx, item.checkOp(),
+	return acquireOrUndo(ctx, func(committed context.Context) (*Delivery, error) {
+		results, err := q.c.Multi(committed, item.checkOp(),
 			client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))
 		if err != nil {
 			return nil, err
 		}
 		made, read := results[1], results[2]
 		claimed := []contender{newContender(item.path, made)}
-		h, err := confirmHold(ctx, q.c, "take", q.path, claimed)
+		h, err := confirmHold(context.WithoutCancel(ctx), q.c, "take", q.path, claimed)
 		if err != nil {
 			return nil, errors.Join(err, withdrawNodes(detach(ctx), q.c, nodesOf(claimed)))
 		}

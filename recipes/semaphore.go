@@ -119,6 +119,7 @@ func (s *Semaphore) acquire(ctx context.Context, n int, wait bool) (*Hold, error
 	} else if permits > 0 && int64(n) > permits {
 		return nil, tooManyError(n, int(permits))
 	}
+	ctx = withSharedGrace(ctx)
 	r, err := s.enter(ctx, n)
 	if err != nil {
 		return nil, err

@@ -12,6 +12,9 @@ type Patience struct {
 
 	// Endless calls wait for a server as long as their context lasts.
 	Endless bool
+
+	// Caller, if set, cancels the calls that have not been numbered yet. See [Committed].
+	Caller context.Context
 }
 
 type key struct{}
@@ -32,6 +35,14 @@ func Endless(ctx context.Context) context.Context {
 	p := Of(ctx)
 	p.Endless = true
 	return context.WithValue(ctx, key{}, p)
+}
+
+// Committed returns a context for a write whose result must not be lost. Cancelling ctx withdraws
+// the write only while that is certain to leave no effect; after that the call runs to completion.
+func Committed(ctx context.Context) context.Context {
+	p := Of(ctx)
+	p.Caller = ctx
+	return context.WithValue(context.WithoutCancel(ctx), key{}, p)
 }
 
 // RetryFor returns for how long calls go on if their client has a RetryFor of usual.

@@ -18,7 +18,7 @@ func simulated(words string) Suite {
 }
 
 // Bugs is the set.
-var Bugs = slices.Concat(coreBugs, pipelineBugs, protocolBugs, identityBugs)
+var Bugs = slices.Concat(coreBugs, pipelineBugs, protocolBugs, identityBugs, contextBugs)
 
 var coreBugs = []Bug{
 	{

@@ -1,0 +1,20 @@
+package planted
+
+import "github.com/coxswain-io/coxswain/internal/test/overlay"
+
+// contextBugs ignore a context. The general cancellation tests must find them.
+var contextBugs = []Bug{
+	{
+		Name:   "wait-ignores-context",
+		Breaks: "a blocking call returns when its context ends: Semaphore.Acquire waits for a permit regardless",
+		Edits:  []overlay.Replacement{edit("recipes/semaphore_queue.go", "case <-ctx.Done():", "case <-context.Background().Done():")},
+		Suite:  Suite{Package: "./recipes", Run: "^TestEveryCallHonoursItsContext$", Words: `Semaphore/full.Acquire cancelled at step`},
+	},
+	{
+		Name:   "listing-ignores-context",
+		Breaks: "a blocking call returns when its context ends: NewCache waits for a page that nobody reads",
+		Edits: []overlay.Replacement{edit("recipes/cache_list.go",
+			"			return err\n		case <-ctx.Done():\n			return contextError(ctx)\n", "			return err\n")},
+		Suite: Suite{Package: "./recipes", Run: "^TestEveryCallHonoursItsContext$", Words: `still blocked`},
+	},
+}
