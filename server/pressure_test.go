@@ -42,7 +42,6 @@ func waiting(c *conn) int {
 // TestClientThatDiesUnreadIsForgotten: a client that has asked for more than it reads, and is killed, leaves nothing behind
 // and does not keep the server from stopping. (The reader waited for room that nobody would make any more.)
 func TestClientThatDiesUnreadIsForgotten(t *testing.T) {
-	t.Parallel()
 	s := startOne(t, overTCP(t))
 	p := openBig(t, s)
 	for range 2 * pendingMax {

@@ -42,10 +42,12 @@ func startOne(t testing.TB, change ...func(*Config)) *Server {
 // atFirstLevel starts the cluster as if it had been upgraded from the first release.
 func atFirstLevel(c *Config) { c.NewestLevel = false }
 
-// overTCP replaces the in-memory network by real sockets, which do not work in a bubble.
+// overTCP replaces the in-memory network by real sockets, which do not work in a bubble. Such a test
+// should not be parallel: the tests on virtual time would starve it until its lease expires.
 func overTCP(t testing.TB) func(*Config) {
 	return func(c *Config) {
-		c.RaftAddr, c.Listen, c.ListenRaft, c.DialRaft, c.Pipe, c.Clock = freeAddr(t), net.Listen, nil, nil, nil, nil
+		c.RaftAddr, c.Listen = freeAddr(t), net.Listen
+		c.ListenRaft, c.DialRaft, c.Pipe, c.Clock, c.OpenLog = nil, nil, nil, nil, nil
 	}
 }
 
@@ -154,7 +156,6 @@ func TestEventComesBeforeItsChangeIsSeen(t *testing.T) {
 
 // Who compares the servers by the index that they have applied finds equal states.
 func TestTheDigestBelongsToTheAppliedIndex(t *testing.T) {
-	t.Parallel()
 	s := startOne(t, overTCP(t))
 	writer := open(t, s)
 	writer.ask(create("/n"))
@@ -509,7 +510,6 @@ func TestRestartKeepsState(t *testing.T) {
 }
 
 func TestPortTaken(t *testing.T) {
-	t.Parallel()
 	s := startOne(t, overTCP(t))
 	_, err := Start(Config{DataDir: t.TempDir(), ClientAddr: s.ClientAddr(), RaftAddr: freeAddr(t)})
 	if err == nil || !strings.Contains(err.Error(), "--client-addr") {

@@ -49,7 +49,6 @@ func TestWithoutASessionAClientCanOnlyRead(t *testing.T) {
 }
 
 func TestStaleReadsAreTimedFromTheirArrival(t *testing.T) {
-	t.Parallel()
 	reported := make(chan measure.Operation, 1)
 	s := startOne(t, overTCP(t), func(c *Config) { c.Traced = func(o measure.Operation) { reported <- o } })
 	p := openStale(t, s)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"net"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -164,49 +163,47 @@ func TestWatchFromTheFutureIsRefused(t *testing.T) {
 // TestLongReplay: a watch that has missed more than goes into the connection at once is told in parts, while others write
 // and the client itself waits with its next write; nothing is lost, doubled or out of order.
 func TestLongReplay(t *testing.T) {
-	t.Parallel()
-	s := startOne(t, overTCP(t))
-	writer := open(t, s)
-	from := writer.done(create("/a")).Zxid
-	data := make([]byte, 50<<10)
-	const sets = 200 // ten megabytes
-	setLarge := wire.Request{Kind: wire.Set, Ops: []znode.Op{{Kind: znode.OpSet, Path: "/a", Data: data}}}
-	for range sets {
-		writer.done(setLarge)
-	}
-	p := open(t, s)
-	if err := p.socket.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil { // whatever the system's own size
-		t.Fatal(err)
-	}
-	spec := watchFrom(1, wire.Persistent, "/a", from)
-	spec.WatchList[0].Options = wire.WithStat | wire.WithData
-	p.ask(spec)
-	p.ask(create("/b")) // may be proposed only when the watch is in place
-	c := s.conns.bound(p.welcome.SessionID)
-	poll.Eventually(t, "the replay has stopped for want of room", func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.replay != nil && c.stalled
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		writer := open(t, s)
+		from := writer.done(create("/a")).Zxid
+		data := make([]byte, 50<<10)
+		const sets = 200 // ten megabytes
+		setLarge := wire.Request{Kind: wire.Set, Ops: []znode.Op{{Kind: znode.OpSet, Path: "/a", Data: data}}}
+		for range sets {
+			writer.done(setLarge)
+		}
+		p := open(t, s)
+		spec := watchFrom(1, wire.Persistent, "/a", from)
+		spec.WatchList[0].Options = wire.WithStat | wire.WithData
+		p.ask(spec)
+		p.ask(create("/b")) // may be proposed only when the watch is in place
+		c := s.conns.bound(p.welcome.SessionID)
+		poll.Eventually(t, "the replay has stopped for want of room", func() bool {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.replay != nil && c.stalled
+		})
+		for range 10 {
+			writer.done(setLarge)
+		}
+		version := int64(0)
+		for version < sets+10 {
+			f := p.frame()
+			if f.Kind == wire.Reply {
+				continue // to the AddWatches, after what it has missed and before the rest
+			}
+			if version++; f.Event.Stat.Version != version || len(f.Event.Data) != len(data) {
+				t.Fatalf("event %d shows version %d with %d bytes", version, f.Event.Stat.Version, len(f.Event.Data))
+			}
+		}
+		p.ask(get("/b", wire.Session, false))
+		for got := ""; got != "3 OK"; {
+			if got = p.next(); got == "closed" {
+				t.Fatal("the connection was closed")
+			}
+		}
 	})
-	for range 10 {
-		writer.done(setLarge)
-	}
-	version := int64(0)
-	for version < sets+10 {
-		f := p.frame()
-		if f.Kind == wire.Reply {
-			continue // to the AddWatches, after what it has missed and before the rest
-		}
-		if version++; f.Event.Stat.Version != version || len(f.Event.Data) != len(data) {
-			t.Fatalf("event %d shows version %d with %d bytes", version, f.Event.Stat.Version, len(f.Event.Data))
-		}
-	}
-	p.ask(get("/b", wire.Session, false))
-	for got := ""; got != "3 OK"; {
-		if got = p.next(); got == "closed" {
-			t.Fatal("the connection was closed")
-		}
-	}
 }
 
 // TestListOfOnePointInTime: the pages of a recursive list show one point in time, whatever is written between them.

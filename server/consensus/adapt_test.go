@@ -2,6 +2,9 @@ package consensus
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +28,20 @@ func forbidElections(t *testing.T, n *node) func() {
 	}
 }
 
+// awaitMetric waits until a sample of n whose name starts with prefix is at least least.
+func awaitMetric(t *testing.T, n *node, prefix string, least time.Duration) {
+	t.Helper()
+	sample := regexp.MustCompile(`(?m)^` + prefix + `\S* (\S+)$`)
+	waitFor(t, prefix, func() bool {
+		var text strings.Builder
+		n.log.WriteMetrics(&text)
+		return slices.ContainsFunc(sample.FindAllStringSubmatch(text.String(), -1), func(m []string) bool {
+			seconds, err := strconv.ParseFloat(m[1], 64)
+			return err == nil && seconds >= least.Seconds()
+		})
+	})
+}
+
 func TestSlowDisksElectLeader(t *testing.T) {
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, 0)
@@ -34,6 +51,7 @@ func TestSlowDisksElectLeader(t *testing.T) {
 	nodes[0].stop(t)
 	submit(t, nodes[1], "after the failover")
 	sameLedgers(t, nodes[1:])
+	awaitMetric(t, nodes[1], "coxswain_fsync_seconds", time.Nanosecond)
 }
 
 func TestDistantServersReadAndElectLeader(t *testing.T) {
@@ -48,6 +66,7 @@ func TestDistantServersReadAndElectLeader(t *testing.T) {
 			got := follower.Timing()
 			return got.PeerRTTSeconds[nodes[0].cfg.ReplicaID] >= delay.Seconds() && got.ElectionTimeoutSeconds > 2*delay.Seconds()
 		})
+		awaitMetric(t, nodes[1], "coxswain_peer_rtt_seconds", delay)
 		before := follower.stats.barrierQuestions.Get()
 		waitFor(t, "a read in one round trip", func() bool {
 			barrierOn(t, nodes[1])
