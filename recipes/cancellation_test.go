@@ -1,6 +1,7 @@
 package recipes_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -159,6 +160,7 @@ type stage struct {
 	observed *client.Client
 	plain    *client.Client
 	scenes   int
+	idle     int // goroutines in the bubble before the first scene
 
 	mu     sync.Mutex
 	onStep func()        // nil outside the call under test
@@ -169,6 +171,7 @@ func newStage(t *testing.T) *stage {
 	s := &stage{T: t, cluster: servertest.StartVirtual(t, 1, servertest.WithNewestLevel())}
 	s.plain = s.cluster.Client(t)
 	s.observed = s.cluster.Client(t, func(cfg *client.Config) { *cfg = s.config() })
+	s.idle = goroutinesInBubble()
 	return s
 }
 
@@ -367,10 +370,17 @@ func (s *scene) leftovers(goroutines int) string {
 	if n := s.cluster.Server(0).Status().Watches; n > 0 {
 		return fmt.Sprint(n, " watches")
 	}
-	if n := runtime.NumGoroutine() - goroutines; n > 0 {
+	// The first count is fast, but includes the shared server, which runs outside the bubble.
+	if n := runtime.NumGoroutine() - goroutines; n > 0 && goroutinesInBubble() > s.idle {
 		return fmt.Sprint(n, " goroutines")
 	}
 	return ""
+}
+
+func goroutinesInBubble() int {
+	synctest.Wait()
+	dump := make([]byte, 4<<20)
+	return bytes.Count(dump[:runtime.Stack(dump, true)], []byte(", synctest bubble "))
 }
 
 func stacks() string {
