@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -42,7 +43,7 @@ func TestStartVirtualExpiresSession(t *testing.T) {
 // TestStartInjectsFaultsOverTCP covers the real-time network, which the other tests do not use.
 func TestStartInjectsFaultsOverTCP(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 3)
+	cluster := servertest.Start(t, 3, func(c *server.Config) { c.SnapshotEntries = 20 })
 	old := cluster.Leader()
 	isolated, majority := cluster.Client(t, on(cluster, old)), cluster.Client(t, on(cluster, others(cluster, old)...))
 	cluster.Partition(others(cluster, old))
@@ -52,6 +53,10 @@ func TestStartInjectsFaultsOverTCP(t *testing.T) {
 	_, _, err := majority.Create(t.Context(), "/a", nil)
 	must(t, err)
 	cluster.Kill(old)
+	for range 100 { // so that the old leader needs a snapshot
+		_, err = majority.Set(t.Context(), "/a", nil)
+		must(t, err)
+	}
 	cluster.Heal()
 	cluster.Run(old)
 	_, err = cluster.Client(t, on(cluster, old)).Get(t.Context(), "/a")
