@@ -2,7 +2,6 @@ package disk
 
 import (
 	"errors"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/lni/dragonboat/v4/raftio"
@@ -12,9 +11,12 @@ import (
 // DurableIndex tracks the last entry index and the latest term that a replica has on disk. The zero
 // value is ready to use, and it is safe for concurrent use.
 type DurableIndex struct {
-	index atomic.Uint64
-	term  atomic.Uint64
-	db    raftio.ILogDB // the store that updates it
+	index   atomic.Uint64
+	term    atomic.Uint64
+	change  atomic.Uint64 // the first membership change whose commit is not synced, or 0
+	removal atomic.Uint64 // the first such change that removes this replica, or 0
+	backlog atomic.Uint64
+	db      raftio.ILogDB // the store that updates it
 
 	background *backgroundLogDB
 }
@@ -34,6 +36,23 @@ func (d *DurableIndex) Await(index uint64) error {
 
 // Load returns the index.
 func (d *DurableIndex) Load() uint64 { return d.index.Load() }
+
+// CommitLimit returns the highest commit index that others may learn from this replica. It covers
+// no entry that is not on disk, and no membership change whose commit is not.
+func (d *DurableIndex) CommitLimit() uint64 {
+	limit := d.index.Load() // first: a change is recorded before it is saved
+	if change := d.change.Load(); change != 0 {
+		return min(limit, change-1)
+	}
+	return limit
+}
+
+// OwnRemoval returns the index of an uncommitted entry that removes this replica, or 0.
+func (d *DurableIndex) OwnRemoval() uint64 { return d.removal.Load() }
+
+// Backlog returns the bytes of entries that Raft holds in memory until they are applied. It is 0
+// while none of them is committed, since only further messages can then make progress.
+func (d *DurableIndex) Backlog() uint64 { return d.backlog.Load() }
 
 // Term returns the term. It is updated before a vote in that term is sent.
 func (d *DurableIndex) Term() uint64 { return d.term.Load() }
@@ -77,11 +96,7 @@ func (d *DurableIndex) ReadEnd(shard, replica uint64) (state raftpb.State, last 
 	if err != nil || log.EntryCount == 0 {
 		return log.State, last, err
 	}
-	end := log.FirstIndex + log.EntryCount - 1
-	entries, _, err := d.db.IterateEntries(nil, 0, shard, replica, end, end+1, replayBytesMax)
-	if err == nil && len(entries) != 1 {
-		err = fmt.Errorf("entry %d, the last one of the log, is missing", end)
-	}
+	entries, err := readEntry(d.db, shard, replica, log.FirstIndex+log.EntryCount-1)
 	if err != nil {
 		return log.State, last, err
 	}

@@ -85,7 +85,7 @@ func TestAStartThatWasKilledLeavesNoReservedRoom(t *testing.T) {
 	if err := file.Reserve(segmentBytes); err != nil {
 		t.Fatal(err)
 	}
-	if err := cutSegments(filepath.Dir(path)); err != nil {
+	if err := cutSegments(filepath.Dir(path), NewOSFS()); err != nil {
 		t.Fatal(err)
 	}
 	if got := roomOf(t, path); got > pageBytes {

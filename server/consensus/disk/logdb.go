@@ -10,9 +10,9 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 )
 
-// LogDBFactory returns the factory for a replica's log store: tan, wrapped to skip commit-only
-// saves, bound reads, sync in the background and update index. It keeps tan's name, which the data
-// directory records. newestSnapshot is the snapshot from [Survey] if it is complete and verified,
+// LogDBFactory returns the factory for a replica's log store: tan, wrapped in the layers that the
+// package comment lists, some of which update index. It keeps tan's name, which the data directory
+// records. newestSnapshot is the snapshot from [Survey] if it is complete and verified,
 // or empty. A log with no record of it is corrupt.
 func LogDBFactory(newestSnapshot string, index *DurableIndex) config.LogDBFactory {
 	return logDBFactory{tan.Factory, newestSnapshot, index}
@@ -41,9 +41,9 @@ func (f logDBFactory) Create(host config.NodeHostConfig, busy config.LogDBCallba
 	if err := checkKnowsSnapshot(db, f.newestSnapshot, home); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	f.index.db = newCommitSkippingLogDB(boundedReadLogDB{db}, home)
+	f.index.db = newCommitSkippingLogDB(staleTailLogDB{boundedReadLogDB{db}}, home)
 	f.index.background = newBackgroundLogDB(durableIndexLogDB{f.index.db, f.index})
-	return f.index.background, nil
+	return &backlogLogDB{ILogDB: &membershipLogDB{backgroundLogDB: f.index.background, durable: f.index}, durable: f.index}, nil
 }
 
 // checkKnowsSnapshot rejects a log that has no record of the newest snapshot, or whose own snapshot

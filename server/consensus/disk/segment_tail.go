@@ -16,8 +16,11 @@ import (
 
 // PrepareLog must be called just before the log in raftDir is opened. It truncates what a crash
 // left after the last record, and returns an error for corruption that tan would miss.
-func PrepareLog(raftDir string) error {
-	if err := cutSegments(raftDir); err != nil {
+func PrepareLog(raftDir string) error { return PrepareLogOn(raftDir, NewOSFS()) }
+
+// PrepareLogOn is like [PrepareLog], but writes through files.
+func PrepareLogOn(raftDir string, files FileSystem) error {
+	if err := cutSegments(raftDir, files); err != nil {
 		return err
 	}
 	return checkManifests(raftDir)
@@ -27,13 +30,20 @@ func PrepareLog(raftDir string) error {
 // zeros or a torn record there, which tan would report as corruption. At most one record is
 // unsynced, so a corrupt record followed by intact ones is an error. A corrupt last record looks
 // torn and is truncated.
-func cutSegments(dir string) error {
+//
+// It also syncs the directories, whose changes a killed process may have left in the page cache.
+func cutSegments(dir string, files FileSystem) error {
 	// With the separator, WalkDir follows dir if it is a symbolic link.
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || !isSegment(path) {
+		switch {
+		case err != nil:
 			return err
+		case entry.IsDir():
+			return SyncDirectory(path, files)
+		case entry.Type().IsRegular() && isSegment(path):
+			return cutSegment(path, files)
 		}
-		return cutSegment(path)
+		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the first start
@@ -41,8 +51,8 @@ func cutSegments(dir string) error {
 	return err
 }
 
-func cutSegment(path string) error {
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
+func cutSegment(path string, files FileSystem) error {
+	file, err := files.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -57,12 +67,21 @@ func cutSegment(path string) error {
 	if err == nil && info.Size()%pageBytes != 0 {
 		return nil
 	}
-	end, err := intactLength(file)
+	start, end, err := lastRecord(file)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
+	// The last record may exist only in the page cache. If its sync failed, Linux has even marked it
+	// clean, so another sync would skip it. Write it again before Raft takes it for durable.
+	record := make([]byte, end-start)
+	if _, err := file.ReadAt(record, start); err != nil {
+		return err
+	}
+	if _, err := file.WriteAt(record, start); err != nil && !isFull(err) {
+		return err
+	}
 	// Truncate also releases the space that is reserved after the end, which tan would keep.
-	if err := file.Truncate(end); err != nil || end == info.Size() {
+	if err := file.Truncate(end); err != nil {
 		return err
 	}
 	return file.Sync()
@@ -84,22 +103,21 @@ const (
 
 var errDamagedSegment = errors.New("a damaged log record is followed by intact records")
 
-// intactLength returns the end of the last intact record. It fails if records follow a corrupt one.
-func intactLength(r io.Reader) (int64, error) {
+// lastRecord returns the extent of the last intact record. It fails if records follow a corrupt one.
+func lastRecord(r io.Reader) (start, end int64, _ error) {
 	var (
 		in     = bufio.NewReaderSize(r, 1<<20)
 		block  = make([]byte, blockBytes)
-		end    int64 // of the last whole record
-		inside bool  // a record has begun
-		broken bool  // something after end is corrupt
+		inside bool // a record has begun
+		broken bool // something after end is corrupt
 	)
 	for base := int64(0); ; base += blockBytes {
 		n, err := io.ReadFull(in, block)
 		if err != nil && err != io.ErrUnexpectedEOF {
 			if err == io.EOF {
-				return end, nil
+				return start, end, nil
 			}
-			return 0, err
+			return 0, 0, err
 		}
 		for at := 0; at+chunkHeaderBytes <= n; {
 			kind, next, whole := chunkAt(block[:n], at)
@@ -111,13 +129,13 @@ func intactLength(r io.Reader) (int64, error) {
 				}
 			case broken:
 				if kind == chunkFull || kind == chunkFirst {
-					return 0, errDamagedSegment
+					return 0, 0, errDamagedSegment
 				}
 			case inside == (kind == chunkFull || kind == chunkFirst):
 				broken = true
 			default:
 				if inside = kind == chunkFirst || kind == chunkMiddle; !inside {
-					end = base + int64(next)
+					start, end = end, base+int64(next)
 				}
 			}
 			at = next

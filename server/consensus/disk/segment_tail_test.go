@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -223,7 +224,7 @@ func TestLogFilesAreCutWhereALinkLeads(t *testing.T) {
 	if err := os.Symlink(dir, link); err != nil {
 		t.Fatal(err)
 	}
-	if err := cutSegments(link); err != nil {
+	if err := cutSegments(link, NewOSFS()); err != nil {
 		t.Fatal(err)
 	}
 	path := newestSegment(t, dir)
@@ -244,4 +245,10 @@ func writtenOf(t *testing.T, path string) int64 {
 		t.Fatal(err)
 	}
 	return n
+}
+
+// intactLength returns the end of the last intact record.
+func intactLength(r io.Reader) (int64, error) {
+	_, end, err := lastRecord(r)
+	return end, err
 }

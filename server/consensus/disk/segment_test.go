@@ -101,7 +101,7 @@ func (s *store) crash() string {
 }
 
 func (s *store) reopen(dir string, saved []raftpb.Entry) (*store, error) {
-	if err := cutSegments(dir); err != nil {
+	if err := cutSegments(dir, NewOSFS()); err != nil {
 		return nil, err
 	}
 	return openStore(s.tb, dir, newRaftFS(NewOSFS()), saved)

@@ -1,0 +1,43 @@
+package disk
+
+import (
+	"github.com/lni/dragonboat/v4/raftio"
+	"github.com/lni/dragonboat/v4/raftpb"
+)
+
+// backlogLogDB measures [DurableIndex.Backlog] from the updates that Raft saves. The store serves
+// one replica.
+type backlogLogDB struct {
+	raftio.ILogDB
+	durable *DurableIndex
+
+	unapplied []savedEntries
+	bytes     uint64 // sum over unapplied
+	commit    uint64
+}
+
+type savedEntries struct{ last, bytes uint64 }
+
+// SaveRaftState implements ILogDB.
+func (l *backlogLogDB) SaveRaftState(updates []raftpb.Update, worker uint64) error {
+	for i := range updates {
+		l.track(&updates[i])
+	}
+	return l.ILogDB.SaveRaftState(updates, worker)
+}
+
+// track counts overwritten entries until their index is applied, which errs on the safe side.
+func (l *backlogLogDB) track(u *raftpb.Update) {
+	if n := len(u.EntriesToSave); n > 0 {
+		saved := savedEntries{u.EntriesToSave[n-1].Index, raftpb.GetEntrySliceInMemSize(u.EntriesToSave)}
+		l.unapplied, l.bytes = append(l.unapplied, saved), l.bytes+saved.bytes
+	}
+	for len(l.unapplied) > 0 && l.unapplied[0].last <= u.LastApplied {
+		l.unapplied, l.bytes = l.unapplied[1:], l.bytes-l.unapplied[0].bytes
+	}
+	if l.commit = max(l.commit, u.Commit); l.commit > u.LastApplied {
+		l.durable.backlog.Store(l.bytes)
+	} else {
+		l.durable.backlog.Store(0)
+	}
+}
