@@ -26,8 +26,39 @@ type contact struct {
 	replica uint64       // immutable
 	heard   atomic.Int64 // arrival of its latest Raft message
 
-	mu      sync.Mutex
-	promise peerquery.Promise // guarded by mu
+	mu           sync.Mutex
+	promise      peerquery.Promise
+	term         uint64 // of acknowledged
+	acknowledged uint64 // the last entry that it has acknowledged
+	snapshot     uint64 // index of the latest snapshot sent to it
+}
+
+func (c *contact) progress(term uint64) (acknowledged, snapshot uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.term != term {
+		return 0, c.snapshot
+	}
+	return c.acknowledged, c.snapshot
+}
+
+func (c *contact) sendingSnapshot(index uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.snapshot = index
+}
+
+// positions implements [Transport.Positions].
+func (c *contacts) positions(term uint64, since time.Time) (all []uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, follower := range c.byReplica {
+		acknowledged, snapshot := follower.progress(term)
+		if position := max(acknowledged, snapshot); position > 0 && time.Duration(follower.heard.Load()) > since.Sub(c.born) {
+			all = append(all, position)
+		}
+	}
+	return all
 }
 
 func newContacts(reads *readindex.Record) contacts {
@@ -67,13 +98,17 @@ func (c *contacts) sending(messages []raftpb.Message) {
 
 // received records messages from another replica. self is this replica's ID.
 func (c *contacts) received(from *contact, self uint64, messages []raftpb.Message) {
-	now := int64(time.Since(c.born))
+	now := max(1, int64(time.Since(c.born))) // 0 means never
 	c.newest.Store(now)
 	from.heard.Store(now)
 	for i := range messages {
-		if p := c.promiseIn(self, &messages[i]); p.Term > 0 && messages[i].From == from.replica {
+		m := &messages[i]
+		if p := c.promiseIn(self, m); p.Term > 0 && m.From == from.replica {
 			from.mu.Lock()
 			from.promise.Add(p)
+			if m.Type == raftpb.ReplicateResp && (m.Term > from.term || m.Term == from.term && m.LogIndex > from.acknowledged) {
+				from.term, from.acknowledged = m.Term, m.LogIndex
+			}
 			from.mu.Unlock()
 		}
 	}
@@ -104,7 +139,7 @@ func (c *contacts) promiseIn(self uint64, m *raftpb.Message) peerquery.Promise {
 func (c *contacts) last(replica uint64) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if from := c.byReplica[replica]; from != nil {
+	if from := c.byReplica[replica]; from != nil && from.heard.Load() != 0 {
 		return c.born.Add(time.Duration(from.heard.Load()))
 	}
 	return time.Time{}

@@ -15,8 +15,9 @@ import (
 // disk is not mistaken for a dead server. Raft tolerates duplicates. A repeat carries no ReadIndex
 // context, so it confirms no read.
 type controlLane struct {
-	wake    chan struct{} // capacity 1: send a keep-alive
-	overdue *time.Timer
+	wake     chan struct{}       // capacity 1: send a keep-alive
+	requests chan raftpb.Message // capacity 1
+	overdue  *time.Timer
 
 	responseDue atomic.Bool   // Raft has sent a heartbeat since the last response
 	confirmed   atomic.Uint64 // the last ReadIndex context in a response
@@ -74,12 +75,34 @@ func (c *controlLane) sendKeepAlive() {
 	c.lane.send(keepAlive)
 }
 
+// request sends m, which does not come from Raft, without blocking. It may be lost.
+func (c *controlLane) request(m raftpb.Message) {
+	select {
+	case c.requests <- m:
+	default:
+	}
+}
+
+// sendRequest addresses m like the latest heartbeat or heartbeat response.
+func (c *controlLane) sendRequest(m raftpb.Message) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if batch := c.heartbeat; len(batch.Requests) > 0 {
+		latest := &batch.Requests[0]
+		m.ShardID, m.From, m.To = latest.ShardID, latest.From, latest.To
+		batch.Requests = []raftpb.Message{m}
+		c.lane.send(batch)
+	}
+}
+
 // run repeats overdue heartbeats until the lane's context is cancelled.
 func (c *controlLane) run() {
 	for {
 		select {
 		case <-c.wake:
 			c.sendKeepAlive()
+		case m := <-c.requests:
+			c.sendRequest(m)
 		case <-c.overdue.C:
 			c.repeat()
 		case <-c.lane.ctx.Done():

@@ -20,6 +20,7 @@ type dataLane struct {
 	queue    raftpb.MessageBatch // not yet written
 	proposed int                 // bytes of forwarded proposals in queue
 	window   window
+	probed   time.Time // when congested last returned false for a closed window
 }
 
 // carriesEntries reports whether m belongs on the data lane.
@@ -57,6 +58,18 @@ func (d *dataLane) respond(m *raftpb.Message) {
 			return m.Type == raftpb.Replicate
 		})
 	}
+}
+
+// congested reports whether the window is closed, except once per probeEvery: an emptied append
+// must still find out whether the entries in flight were lost.
+func (d *dataLane) congested() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.window.draining && time.Since(d.probed) >= probeEvery {
+		d.probed = time.Now()
+		return false
+	}
+	return d.window.draining && len(d.window.inFlight) > 0
 }
 
 func (d *dataLane) setConn(conn net.Conn, _ error) {

@@ -7,7 +7,10 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"time"
+
+	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
@@ -180,11 +183,25 @@ func (c *inboundConn) messages(payload []byte) error {
 		t.identify(from, claimed)
 	}
 	if released {
+		t.awaitBacklog(batch.Requests)
 		t.throttle(from, batch.Requests)
+		batch.Requests = t.divert(batch.Requests)
 		t.messages(batch)
 	}
 	return nil
 }
+
+// awaitBacklog holds back entries while this replica is slow to apply the earlier ones. That fills
+// the leader's window for it, and affects commits only if the quorum needs this replica.
+func (t *Transport) awaitBacklog(messages []raftpb.Message) {
+	for t.cfg.Backlogged != nil && t.cfg.Backlogged() && slices.ContainsFunc(messages, appendsEntries) {
+		if sleep.For(t.context, backlogPoll) != nil {
+			return
+		}
+	}
+}
+
+func appendsEntries(m raftpb.Message) bool { return m.Type == raftpb.Replicate && len(m.Entries) > 0 }
 
 // errNotRunning rejects a snapshot that arrives before the replica runs. The sender retries.
 var errNotRunning = errors.New("this replica is not running yet")

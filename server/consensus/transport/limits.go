@@ -69,6 +69,8 @@ const (
 	// staleRejectionsFor is how long rejections may still refer to the previous run of entries.
 	// If the guess is too short, some entries are sent twice.
 	staleRejectionsFor = 500 * time.Millisecond
+	// backlogPoll is the interval at which a backlogged replica checks for progress.
+	backlogPoll = 5 * time.Millisecond
 	// probeEvery is the interval between measurements of a member.
 	probeEvery = 500 * time.Millisecond
 	// dialTimeout covers connecting and the TLS handshake.

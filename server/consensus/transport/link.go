@@ -47,7 +47,7 @@ func (t *Transport) GetSnapshotConnection(ctx context.Context, target string) (r
 		return nil, err
 	}
 	l.allowStalls()
-	return snapshotLink{l}, nil
+	return snapshotLink{l, &t.contacts}, nil
 }
 
 // link connects to target. The connection closes with ctx, which Dragonboat cancels before it waits
@@ -108,26 +108,33 @@ func hungUp(err error) bool {
 }
 
 // snapshotLink implements ISnapshotConnection.
-type snapshotLink struct{ *link }
+type snapshotLink struct {
+	*link
+	contacts *contacts
+}
 
-// SendChunk writes one chunk of a snapshot, which is not retained.
+// SendChunk writes one chunk of a snapshot, which is not retained. After the last one it waits for
+// the peer to read everything and close. Raft would otherwise take the snapshot for delivered while
+// it is still in socket buffers, find the follower behind, and send another.
 func (l snapshotLink) SendChunk(chunk raftpb.Chunk) error {
-	return l.send(frameChunk, chunk.Size(), &chunk)
+	l.contacts.of(chunk.ReplicaID).sendingSnapshot(chunk.Index)
+	if err := l.send(frameChunk, chunk.Size(), &chunk); err != nil || !chunk.IsLastChunk() {
+		return err
+	}
+	half, ok := l.conn.(interface{ CloseWrite() error })
+	if !ok {
+		return nil
+	}
+	if err := half.CloseWrite(); err != nil {
+		return err
+	}
+	l.conn.SetReadDeadline(time.Now().Add(drainTimeout))
+	_, err := io.Copy(io.Discard, l.conn)
+	return err
 }
 
-// Close shuts down the sending side and waits up to drainTimeout for the peer to read everything
-// and close. Otherwise the last chunk could be lost.
-func (l snapshotLink) Close() {
-	l.once.Do(func() {
-		defer l.close()
-		half, ok := l.conn.(interface{ CloseWrite() error })
-		if !ok || half.CloseWrite() != nil {
-			return
-		}
-		l.conn.SetReadDeadline(time.Now().Add(drainTimeout))
-		io.Copy(io.Discard, l.conn)
-	})
-}
+// Close implements ISnapshotConnection.
+func (l snapshotLink) Close() { l.once.Do(l.close) }
 
 var errTooLarge = errors.New("message exceeds the frame size limit")
 

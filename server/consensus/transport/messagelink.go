@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +42,9 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 			return err
 		}
 	}
+	if l.t.cfg.DurableTerm != nil {
+		batch.Requests = withoutUnsavedTerm(batch.Requests, l.t.cfg.DurableTerm())
+	}
 	if l.t.cfg.DurableIndex != nil {
 		limitCommit(batch.Requests, l.t.cfg.DurableIndex())
 	}
@@ -56,7 +60,7 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 		if m := &batch.Requests[i]; !carriesEntries(m) {
 			control = append(control, *m)
 		} else if l.data.enqueue(batch, *m, now) {
-			l.pause(batch, m.To)
+			l.pause(m.To)
 		}
 	}
 	if len(control) < len(batch.Requests) {
@@ -70,10 +74,22 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 
 // pause reports a follower as unreachable. Raft then stops streaming to it, and offers one append
 // per response, starting after the last acknowledged entry.
-func (l *messageLink) pause(batch raftpb.MessageBatch, follower uint64) {
-	batch.SourceAddress = ""
-	batch.Requests = []raftpb.Message{{Type: raftpb.Unreachable, ShardID: l.t.cfg.Shard, From: follower, To: l.t.cfg.Replica}}
-	l.t.messages(batch)
+func (l *messageLink) pause(follower uint64) {
+	l.t.deliver(raftpb.Message{Type: raftpb.Unreachable, From: follower})
+}
+
+// withoutUnsavedTerm drops the messages of a term after saved.
+//
+// A sole voter elects itself and sends entries before it has saved the new term. After a crash it
+// would lead the same term again, with other entries at the same indexes.
+func withoutUnsavedTerm(messages []raftpb.Message, saved uint64) []raftpb.Message {
+	for i := 0; i < len(messages); i++ {
+		if m := &messages[i]; m.Type == raftpb.Replicate && m.Term > saved {
+			messages = slices.Delete(messages, i, i+1)
+			i--
+		}
+	}
+	return messages
 }
 
 // promisedIndex returns the highest index that messages acknowledge or declare committed.
@@ -89,7 +105,7 @@ func promisedIndex(messages []raftpb.Message) (index uint64) {
 	return index
 }
 
-// limitCommit caps the commit index in messages at saved, this replica's last durable entry.
+// limitCommit caps the commit index in messages at saved; see disk.DurableIndex.CommitLimit.
 //
 // A leader sends entries before saving them. That is safe if other voters are needed to commit
 // them, but a sole voter sends them already committed. A non-voter would then apply and acknowledge

@@ -13,13 +13,14 @@ import (
 
 // peer holds the two lanes to one member. Dragonboat's sender and the prober share it.
 type peer struct {
-	t       *Transport
-	name    string
-	cancel  context.CancelFunc // closes both lanes
-	users   int                // guarded by t.mu
-	replica atomic.Uint64      // the recipient of Raft's messages; 0 before the first
-	control controlLane
-	data    dataLane
+	t        *Transport
+	name     string
+	cancel   context.CancelFunc // closes both lanes
+	users    int                // guarded by t.mu
+	replica  atomic.Uint64      // the recipient of Raft's messages; 0 before the first
+	withheld atomic.Uint64      // the latest acknowledgement; see Transport.withholdOwnRemoval
+	control  controlLane
+	data     dataLane
 }
 
 // acquirePeer returns the peer with this name. The caller must release it.
@@ -45,6 +46,7 @@ func newPeer(t *Transport, name string) *peer {
 	p.control.lane = lane{t: t, ctx: ctx, target: name, changed: p.controlChanged}
 	p.control.wake, p.control.overdue = make(chan struct{}, 1), time.NewTimer(time.Hour)
 	p.control.overdue.Stop()
+	p.control.requests = make(chan raftpb.Message, 1)
 	p.data.lane = lane{t: t, ctx: ctx, target: name, bulk: true, changed: p.data.setConn}
 	p.data.wake = make(chan struct{}, 1)
 	return p
@@ -123,17 +125,21 @@ func (t *Transport) peerOf(replica uint64) *peer {
 // Each heartbeat response from a lagging follower makes the leader read its log. Responses that
 // pile up during a slow read would cause more reads, and so on without end. So only one response
 // per heartbeat from Raft passes. The others become acknowledgements of index 0, which show that
-// the follower is alive and have no other effect.
+// the follower is alive and have no other effect. While the window is closed, what the leader reads
+// is discarded, so even fewer pass.
+//
+// With a RateLimit message, any one member could make the leader stop all writes. Members limit
+// their own backlog instead; see Transport.awaitBacklog.
 func (t *Transport) throttle(from uint64, messages []raftpb.Message) {
 	p := t.peerOf(from)
-	if p == nil {
-		return
-	}
 	for i := range messages {
 		switch m := &messages[i]; {
+		case m.Type == raftpb.RateLimit:
+			m.Hint = 0
+		case p == nil:
 		case m.Type == raftpb.ReplicateResp:
 			p.data.respond(m)
-		case m.Type == raftpb.HeartbeatResp && p.control.redundant(m):
+		case m.Type == raftpb.HeartbeatResp && (p.control.redundant(m) || m.Hint == 0 && p.data.congested()):
 			*m = raftpb.Message{Type: raftpb.ReplicateResp, ShardID: m.ShardID, From: m.From, To: m.To, Term: m.Term}
 		}
 	}

@@ -65,8 +65,14 @@ type Config struct {
 	Meet func(peerquery.Answer) error
 	// SpaceFor returns an error if an incoming snapshot does not fit on disk. Nil: all fit.
 	SpaceFor func(snapshotBytes uint64) error
-	// DurableIndex returns the index of the last entry on disk. Nil: commit indexes are not capped.
+	// DurableIndex returns the highest commit index that may be sent. Nil: it is not capped.
 	DurableIndex func() uint64
+	// DurableTerm returns the term on disk. Entries of later terms are not sent. Nil: all are.
+	DurableTerm func() uint64
+	// Backlogged reports whether this replica should accept no entries for now. Nil: never.
+	Backlogged func() bool
+	// Leadership takes part in leadership transfers. Nil: they are left to Raft.
+	Leadership Leadership
 	// AwaitDurable waits until the saved entries up to index are on disk. Nil: saves are synced.
 	AwaitDurable func(index uint64) error
 	// Reads records the leadership and commit indexes in outgoing messages. It may be nil.
@@ -99,14 +105,15 @@ var ErrUndecided = errors.New("this replica does not know its members yet")
 // for Dragonboat, which starts and closes it. It is safe for concurrent use.
 type Transport struct {
 	// Immutable after Create.
-	cfg      Config
-	self     peerquery.Question // about this replica
-	filter   *messageFilter
-	messages raftio.MessageHandler
-	chunks   raftio.ChunkHandler
-	callers  chan Caller // nil unless Config.Joins
-	context  context.Context
-	cancel   context.CancelFunc // cancels context when the transport closes
+	cfg        Config
+	deployment uint64
+	self       peerquery.Question // about this replica
+	filter     *messageFilter
+	messages   raftio.MessageHandler
+	chunks     raftio.ChunkHandler
+	callers    chan Caller // nil unless Config.Joins
+	context    context.Context
+	cancel     context.CancelFunc // cancels context when the transport closes
 
 	connectionsRefused, framesRefused, messagesRefused *metrics.Counter
 
@@ -177,8 +184,8 @@ func New(cfg Config) *Transport {
 }
 
 // Create implements Dragonboat's TransportFactory.
-func (t *Transport) Create(_ config.NodeHostConfig, messages raftio.MessageHandler, chunks raftio.ChunkHandler) raftio.ITransport {
-	t.messages, t.chunks = messages, chunks
+func (t *Transport) Create(host config.NodeHostConfig, messages raftio.MessageHandler, chunks raftio.ChunkHandler) raftio.ITransport {
+	t.deployment, t.messages, t.chunks = host.DeploymentID, messages, chunks
 	return t
 }
 
@@ -229,6 +236,18 @@ func (t *Transport) LastHeard(replica uint64) time.Time { return t.contacts.last
 // Promised returns the latest promise that this process has received from a replica, or the zero
 // value.
 func (t *Transport) Promised(replica uint64) peerquery.Promise { return t.contacts.promise(replica) }
+
+// Acknowledged returns the last entry that a replica has acknowledged in a term, or 0.
+func (t *Transport) Acknowledged(replica, term uint64) uint64 {
+	acknowledged, _ := t.contacts.of(replica).progress(term)
+	return acknowledged
+}
+
+// Positions returns, for each follower in a term that was heard after since, the index after which
+// it needs entries. For a follower that is being sent a snapshot, that is the snapshot's index.
+func (t *Transport) Positions(term uint64, since time.Time) []uint64 {
+	return t.contacts.positions(term, since)
+}
 
 // Silence returns the time since the latest message from any replica.
 func (t *Transport) Silence() time.Duration { return t.contacts.silence() }

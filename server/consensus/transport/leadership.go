@@ -1,0 +1,76 @@
+package transport
+
+import (
+	"slices"
+
+	"github.com/lni/dragonboat/v4/raftpb"
+)
+
+// Leadership coordinates leadership transfers on behalf of Raft.
+type Leadership interface {
+	// Transfer receives a member's request that this replica hand over. It must not block.
+	Transfer(to uint64)
+	// AwaitTransfer blocks while this replica is handing over, when Raft would drop proposals.
+	AwaitTransfer()
+	// Campaign receives a leader's request that this replica take over. It must not block, and
+	// should call [Transport.Campaign].
+	Campaign(leader, term uint64)
+	// OwnRemoval returns the index of an uncommitted entry that removes this replica, or 0.
+	OwnRemoval() uint64
+}
+
+// Campaign tells Raft that the leader of a term wants this replica to start an election now. Raft
+// ignores that while committed entries are not applied. With a later term and no leader, a leader
+// steps down first.
+func (t *Transport) Campaign(leader, term uint64) {
+	t.deliver(raftpb.Message{Type: raftpb.TimeoutNow, From: leader, Term: term})
+}
+
+// RequestTransfer asks the leader to hand over to another member. The request may be lost. Raft
+// would forward it only from a voter.
+func (t *Transport) RequestTransfer(leader, to uint64) {
+	if p := t.peerOf(leader); p != nil && leader != 0 {
+		p.control.request(raftpb.Message{Type: raftpb.LeaderTransfer, Hint: to})
+	}
+}
+
+// deliver passes Raft a message that no peer has sent.
+func (t *Transport) deliver(m raftpb.Message) {
+	m.ShardID, m.To = t.cfg.Shard, t.cfg.Replica
+	t.messages(raftpb.MessageBatch{DeploymentId: t.deployment, BinVer: keepAlive.BinVer, Requests: []raftpb.Message{m}})
+}
+
+// divert passes a member's messages about transfers to [Config].Leadership, and returns the rest.
+func (t *Transport) divert(messages []raftpb.Message) []raftpb.Message {
+	leadership := t.cfg.Leadership
+	if leadership == nil {
+		return messages
+	}
+	for i := range messages {
+		switch m := &messages[i]; m.Type {
+		case raftpb.LeaderTransfer:
+			leadership.Transfer(m.Hint)
+		case raftpb.TimeoutNow:
+			leadership.Campaign(m.From, m.Term)
+		case raftpb.Propose:
+			leadership.AwaitTransfer()
+		case raftpb.ReplicateResp:
+			t.withholdOwnRemoval(m, leadership.OwnRemoval())
+		}
+	}
+	return slices.DeleteFunc(messages, func(m raftpb.Message) bool { return m.Type == raftpb.LeaderTransfer })
+}
+
+// withholdOwnRemoval keeps a leader from committing its own removal. It would exit as the only
+// server that knows of the commit, and the others might need its vote to find out. Instead it
+// disregards acknowledgements of that entry. It hands over to a follower that repeats one, and so
+// has all the entries that it will take.
+func (t *Transport) withholdOwnRemoval(ack *raftpb.Message, removal uint64) {
+	if removal == 0 || ack.Reject || ack.LogIndex < removal {
+		return
+	}
+	if p := t.peerOf(ack.From); p != nil && p.withheld.Swap(ack.LogIndex) == ack.LogIndex {
+		p.control.request(raftpb.Message{Type: raftpb.TimeoutNow, Term: ack.Term})
+	}
+	ack.LogIndex = removal - 1
+}
