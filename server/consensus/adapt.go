@@ -17,11 +17,12 @@ import (
 // adapter measures the network and the disks, and adapts the replica to them.
 type adapter struct {
 	*env
-	files     *disk.RaftFS
-	durable   *disk.DurableIndex
-	transport *transport.Transport
-	peers     *peers
-	roster    *roster
+	files      *disk.RaftFS
+	durable    *disk.DurableIndex
+	transport  *transport.Transport
+	peers      *peers
+	roster     *roster
+	succession *succession
 
 	running sync.WaitGroup // probes and transfers
 }
@@ -34,6 +35,14 @@ func (a *adapter) run() {
 	self := a.cfg.ReplicaID
 	var handoff timing.Handoff
 	var placement timing.Placement
+	failures := make(chan func(), 2) // of transfers, which run concurrently
+	transfer := func(to uint64, failed func()) {
+		a.running.Go(func() {
+			if !a.stepAside(to) {
+				offer(failures, failed)
+			}
+		})
+	}
 	for a.raft.timer != nil {
 		v, voters := a.leadership.view(), a.raft.shardInfo().Replicas
 		a.peers.track(a.ctx, a.probeTargets(voters), a.startProbe)
@@ -52,13 +61,15 @@ func (a *adapter) run() {
 		rank, _ := a.cfg.LeaderRank()
 		if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {
 			a.cfg.Log.Warn().Uint64("to", to).Dur("fsync", c.Sync).Msg("transferring leadership: this server's disk is much slower than its followers'")
-			a.running.Go(func() { a.stepAside(to) })
+			transfer(to, handoff.Failed)
 		} else if to := placement.Successor(now, self, rank, c); to != 0 {
 			a.cfg.Log.Info().Uint64("to", to).Msg("transferring leadership to a preferred leader")
-			a.running.Go(func() { a.stepAside(to) })
+			transfer(to, placement.Failed)
 		}
 		select {
 		case <-ticker.C:
+		case failed := <-failures:
+			failed()
 		case <-a.closing:
 			return
 		}
@@ -99,18 +110,9 @@ func stagger(self, leader uint64, voters map[uint64]string) float64 {
 	return (float64(rank) + 0.5) / float64(len(followers))
 }
 
-// stepAside tries for a few election timeouts to transfer leadership. Raft ignores a transfer
-// while the successor still has entries to apply.
-func (a *adapter) stepAside(to uint64) {
-	v := a.leadership.view()
-	for range stepAsideAttempts {
-		if v.leader != a.cfg.ReplicaID || v != a.leadership.view() {
-			return
-		}
-		if a.raft.transfer(to); a.awaitTransfer(a.ctx, v) != nil {
-			return
-		}
-	}
+// stepAside tries once to transfer leadership, and reports whether this replica has stepped down.
+func (a *adapter) stepAside(to uint64) bool {
+	return a.succession.handOver(a.ctx, to) == nil && !a.leads()
 }
 
 // repeatHeartbeat implements [transport.Config].RepeatHeartbeat.

@@ -228,6 +228,8 @@ func (b *barrier) awaitIndex(index uint64) bool {
 // raftReadIndex retries until the local state includes everything committed at some point during
 // the call, or reaches the awaited index. It fails only with ErrClosed.
 func (b *barrier) raftReadIndex() error {
+	var late lateReads
+	defer late.abandon()
 	limit := b.pacer.ticks(barrierTicks)
 	for {
 		askedIn := b.leadership.view()
@@ -236,11 +238,13 @@ func (b *barrier) raftReadIndex() error {
 			case <-askedIn.changed:
 				limit = b.firstTimeout()
 				continue
+			case <-late.completed:
+				return nil
 			case <-b.closing:
 				return ErrClosed
 			}
 		}
-		done, err := b.tryReadIndex(askedIn, limit)
+		done, err := b.tryReadIndex(askedIn, limit, &late)
 		if done || err != nil {
 			return err
 		}
@@ -258,17 +262,17 @@ func (b *barrier) firstTimeout() time.Duration {
 	return barrierRetryTicks*b.cfg.Tick + 2*min(b.pacer.conditions.Load().Round(), b.pacer.electionTimeout())
 }
 
-func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration) (bool, error) {
+// tryReadIndex waits up to limit for a new ReadIndex or one of the earlier ones.
+func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *lateReads) (bool, error) {
 	b.stats.barrierRounds.Inc()
 	var outcome chan dragonboat.RequestResult
-	request, err := b.raft.readIndex(limit)
+	request, err := b.raft.readIndex(requestLifetime)
 	if err == nil {
 		outcome = request.AppliedC()
 	} else {
-		limit = retryTicks * b.cfg.Tick
+		limit = 2 * retryTicks * b.cfg.Tick
 	}
-	// Dragonboat's ticks can be delayed, so bound the attempt in real time as well.
-	late := time.NewTimer(2 * limit)
+	late := time.NewTimer(limit)
 	defer late.Stop()
 	select {
 	case result := <-outcome:
@@ -276,15 +280,19 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration) (bool, error)
 		if result.Completed() {
 			return true, nil
 		}
-		if result.Timeout() {
-			return false, nil
-		}
+	case <-earlier.completed:
+		return true, nil
 	case <-b.reached:
-		awaited := b.awaited.Load()
-		return awaited != 0 && b.applied.Load() >= awaited, nil
+		if awaited := b.awaited.Load(); awaited != 0 && b.applied.Load() >= awaited {
+			return true, nil
+		}
+		earlier.add(outcome)
+		return false, nil
 	case <-late.C:
+		earlier.add(outcome)
 		return false, nil
 	case <-askedIn.changed:
+		earlier.add(outcome)
 		return false, nil
 	case <-b.closing:
 		return false, ErrClosed
@@ -299,6 +307,36 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration) (bool, error)
 		return false, ErrClosed
 	}
 	return false, nil
+}
+
+// lateReads are the ReadIndex requests of a round that have been retried. They may be lost, or this
+// replica may lag. In that case each retry has a later index, and only an earlier request can
+// complete. The zero value is empty.
+type lateReads struct {
+	completed chan struct{} // capacity 1
+	abandoned chan struct{}
+}
+
+func (r *lateReads) add(outcome <-chan dragonboat.RequestResult) {
+	if r.completed == nil {
+		r.completed, r.abandoned = make(chan struct{}, 1), make(chan struct{})
+	}
+	completed, abandoned := r.completed, r.abandoned
+	go func() {
+		select {
+		case result := <-outcome:
+			if result.Completed() {
+				offer(completed, struct{}{})
+			}
+		case <-abandoned:
+		}
+	}()
+}
+
+func (r *lateReads) abandon() {
+	if r.abandoned != nil {
+		close(r.abandoned)
+	}
 }
 
 // onceWaiter is a Waiter for one goroutine; its capacity is one.

@@ -63,6 +63,9 @@ type Config struct {
 	// large state). A snapshot is also due when the log has grown by 64 MiB or by the previous
 	// snapshot's size, whichever is larger.
 	SnapshotEntries uint64
+	// QueueBytes bounds the entries that are held in memory until they are applied (default 256
+	// MiB). It must exceed the largest command.
+	QueueBytes uint64
 	// DiskLow reports whether the disk of DataDir is nearly full. Then a snapshot is written
 	// whenever that frees disk space (default: never).
 	DiskLow func() bool
@@ -134,6 +137,7 @@ func (c Config) complete() (Config, error) {
 	}
 	c.Cluster = cmp.Or(c.Cluster, "coxswain")
 	c.Tick = cmp.Or(c.Tick, tickDefault)
+	c.QueueBytes = cmp.Or(c.QueueBytes, queueBytesMax)
 	c.Release = peerquery.ReleaseName(c.Release)
 	if c.Listen == nil {
 		c.Listen = net.Listen

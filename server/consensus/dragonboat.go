@@ -57,7 +57,7 @@ func (c Config) replicaConfig() config.Config {
 		SnapshotEntries:         0, // see snapshotWriter
 		CompactionOverhead:      compactionOverhead,
 		OrderedConfigChange:     true,
-		MaxInMemLogSize:         queueBytesMax,
+		MaxInMemLogSize:         c.QueueBytes,
 		SnapshotCompressionType: config.Snappy,
 		EntryCompressionType:    config.NoCompression,
 		WaitReady:               true,
@@ -67,7 +67,7 @@ func (c Config) replicaConfig() config.Config {
 // startHost opens the log, converting Dragonboat's panics on unreadable files to errors.
 func startHost(c Config, hc config.NodeHostConfig) (host *dragonboat.NodeHost, err error) {
 	defer recoverStart(c, &err)
-	if err := disk.PrepareLog(c.raftDir()); err != nil {
+	if err := disk.PrepareLogOn(c.raftDir(), c.fileSystem); err != nil {
 		return nil, unreadableLog(c, err)
 	}
 	host, err = dragonboat.NewNodeHost(hc)

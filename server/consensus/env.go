@@ -49,9 +49,18 @@ func (e *env) pause(ctx context.Context) {
 
 // withHost runs a blocking Dragonboat call, limited to the time that one commit may take.
 func (e *env) withHost(ctx context.Context, call func(context.Context, *dragonboat.NodeHost) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.pacer.commitTimeout(0, 0))
+	return e.withHostFor(ctx, e.pacer.commitTimeout(0, 0), call)
+}
+
+// withHostFor is like withHost with another limit. A leader change cancels the call, because the
+// request is probably lost.
+func (e *env) withHostFor(ctx context.Context, limit time.Duration, call func(context.Context, *dragonboat.NodeHost) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	defer context.AfterFunc(e.ctx, cancel)()
+	go func(v *view) {
+		_, _ = e.awaitChange(ctx, v, limit)
+		cancel()
+	}(e.leadership.view())
 	err := ErrClosed
 	e.raft.use(func(host *dragonboat.NodeHost) { err = call(ctx, host) })
 	return err

@@ -44,4 +44,7 @@ func (e systemEvents) NodeDeleted(raftio.NodeInfo) {
 	e.log.roster.noteEnd(removedRefusal(e.log.cfg.ReplicaID))
 }
 
-func (e systemEvents) MembershipChanged(raftio.NodeInfo) { e.log.roster.noteChange() }
+func (e systemEvents) MembershipChanged(raftio.NodeInfo) {
+	e.log.roster.noteChange()
+	e.log.succession.noteVoters(len(e.log.raft.shardInfo().Replicas))
+}

@@ -48,9 +48,15 @@ const (
 	// retryDoublingsMax is how often the timeout of a proposal or ReadIndex doubles.
 	retryDoublingsMax = 2
 
-	// stepAsideAttempts bounds the transfers that a slow leader requests in a row. Each blocks
-	// writes for up to an election timeout.
-	stepAsideAttempts = 3
+	// backlogShare is the fraction of Config.QueueBytes at which a follower stops accepting entries.
+	// The rest is for those that are already on their way.
+	backlogShare = 4
+
+	// retainedIntervals bounds the log that a leader keeps for followers that are catching up, in
+	// snapshot intervals. A follower starts up to one interval behind. If its link is faster than
+	// the writes, less than another is written while it receives the snapshot. The third is for
+	// loading that.
+	retainedIntervals = 3
 
 	// churnElections is how many elections within churnWindow are a problem. A quick rolling
 	// restart of five servers can cause five.
@@ -109,6 +115,12 @@ const (
 	// overlapRTTMin is the round trip from which barrier rounds overlap. Below it, larger rounds
 	// save more CPU time than overlapping saves in waiting.
 	overlapRTTMin = 5 * time.Millisecond
+	// successionPoll is the shortest interval between two checks during a leadership transfer.
+	successionPoll = time.Millisecond
+	// queryLagMax bounds the lag that a membership query allows for, and so the cost of a lost one.
+	queryLagMax = 10 * time.Second
+	// retainFor is how long after its last message a follower keeps the log from being compacted.
+	retainFor = 10 * time.Second
 	// churnWindow is the period over which elections are counted.
 	churnWindow = time.Minute
 	// strayReportFor is how long a removed server is reported after it made contact. It spans a

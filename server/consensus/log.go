@@ -32,6 +32,7 @@ type Log struct {
 	submitter      submitter
 	barrier        barrier
 	roster         roster
+	succession     succession
 	locator        locator
 	adapter        adapter
 	firstStart     firstStart
@@ -95,6 +96,9 @@ func (l *Log) Status() Status {
 		OpenToAll: l.cfg.openToAll(),
 	}
 }
+
+// backlogged reports whether this replica should accept no entries until it has applied more.
+func (l *Log) backlogged() bool { return l.durable.Backlog() > l.cfg.QueueBytes/backlogShare }
 
 func (l *Log) raiseApplied(index uint64) {
 	for {

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 
@@ -138,7 +139,12 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 			return err
 		}
 		if _, removed := m.removed[id]; removed && proposed {
-			return nil
+			if l.roster.note(m); len(m.voters) == 1 || l.confirmRemoval(ctx, id) {
+				l.cfg.Log.Info().Uint64("member", id).Msg("member removed")
+				return nil
+			}
+			l.pause(ctx)
+			continue
 		}
 		if err := m.checkRemove(id, l.cfg.ReplicaID); err != nil {
 			return err
@@ -154,14 +160,24 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 		err = l.withHost(ctx, func(ctx context.Context, host *dragonboat.NodeHost) error {
 			return host.SyncRequestDeleteReplica(ctx, shardID, id, m.change)
 		})
-		if err == nil {
-			l.roster.refresh(ctx)
-			l.cfg.Log.Info().Uint64("member", id).Msg("member removed")
-			return nil
+		if err != nil {
+			l.cfg.Log.Debug().Err(err).Uint64("member", id).Msg("failed to remove the member; retrying")
+			l.pause(ctx)
 		}
-		l.cfg.Log.Debug().Err(err).Uint64("member", id).Msg("failed to remove the member; retrying")
-		l.pause(ctx)
 	}
+}
+
+// confirmRemoval reports whether a majority of the remaining voters has synced that a removal is
+// committed. Otherwise they might still count on the removed server if the leader failed.
+//
+// It commits a change that has no effect. A leader accepts one only after the previous change, and
+// so sends it with a commit index that covers that.
+func (l *Log) confirmRemoval(ctx context.Context, id uint64) bool {
+	const outdated = 0 // no change has this ID
+	err := l.withHostFor(ctx, l.roster.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
+		return host.SyncRequestDeleteReplica(ctx, shardID, id, outdated)
+	})
+	return errors.Is(err, dragonboat.ErrRejected)
 }
 
 // checkNewMember validates an ID and address against the configuration.

@@ -42,6 +42,7 @@ func Open(cfg Config, m Machine) (*Log, error) {
 	l.running.Go(l.barrier.run)
 	l.running.Go(func() { l.submitter.packer.Run(l.ctx, l.submitter.proposePack) })
 	l.running.Go(l.roster.run)
+	l.running.Go(l.succession.run)
 	l.running.Go(l.runMonitor)
 	l.running.Go(l.adapter.run)
 	l.running.Go(l.snapshotWriter.run)
@@ -55,18 +56,19 @@ func newLog(cfg Config, m Machine) *Log {
 	l.env = env{cfg: cfg, leadership: newLeadership(), pacer: newPacer(cfg.ReplicaID, cfg.ElectionTimeout), stats: newStats(l), closing: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	e, signal := &l.env, func() chan struct{} { return make(chan struct{}, 1) }
-	l.submitter = submitter{env: e, packer: pack.New(), submissions: submissions{waiting: map[uint64]chan struct{}{}}}
+	l.succession = succession{env: e, durable: &l.durable, transfers: make(chan uint64, 1), campaigns: make(chan view, 1), turn: signal()}
+	l.submitter = submitter{env: e, succession: &l.succession, packer: pack.New(), submissions: submissions{waiting: map[uint64]chan struct{}{}}}
 	l.submitter.packer.Serial = l.pacer.diskBound
 	l.submitter.packer.Start = l.submitter.startPack
 	l.barrier = barrier{env: e, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}
-	l.roster = roster{env: e, machine: m, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
-	l.adapter = adapter{env: e, durable: &l.durable, peers: &l.peers, roster: &l.roster}
+	l.roster = roster{env: e, machine: m, durable: &l.durable, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
+	l.adapter = adapter{env: e, durable: &l.durable, peers: &l.peers, roster: &l.roster, succession: &l.succession}
 	l.locator = locator{env: e}
 	l.firstStart = firstStart{env: e}
 	l.guard = rollbackGuard{env: e, machine: m, durable: &l.durable, stop: l.roster.noteEnd, met: map[uint64]bool{}}
 	l.history = peerHistory{env: e, machine: m}
 	l.snapshots = snapshotSchedule{wake: signal(), every: cfg.SnapshotEntries}
-	l.snapshotWriter = snapshotWriter{e, &l.snapshots}
+	l.snapshotWriter = snapshotWriter{env: e, snapshots: &l.snapshots}
 	l.peers = peers{byID: map[uint64]*probedPeer{}}
 	return l
 }
@@ -75,6 +77,7 @@ func newLog(cfg Config, m Machine) *Log {
 // methods.
 func (l *Log) connect(t *transport.Transport) {
 	l.transport, l.adapter.transport, l.locator.transport = t, t, t
+	l.succession.transport, l.snapshotWriter.transport = t, t
 	l.barrier.asker, l.submitter.entries = t.NewReadAsker(l.ctx), t.NewEntrySender(l.ctx)
 	l.roster.transport, l.roster.book = t, l.book
 	l.firstStart.transport, l.firstStart.dir = t, l.dir
@@ -174,7 +177,8 @@ func (l *Log) open() error {
 	settings := transport.Config{
 		Listener: listener, Credentials: creds, Plaintext: l.cfg.Plaintext, Insecure: l.cfg.InsecureRaft, Shard: shardID,
 		Replica: l.cfg.ReplicaID, Cluster: l.cfg.Cluster, Members: members, Book: l.book, Joins: l.joins,
-		Dial: l.cfg.Dial, Answer: l.answer, Level: l.dir.level.Load, Admit: l.admit, Meet: l.guard.meet, SpaceFor: l.cfg.spaceForSnapshot, DurableIndex: l.durable.Load,
+		Dial: l.cfg.Dial, Answer: l.answer, Level: l.dir.level.Load, Admit: l.admit, Meet: l.guard.meet, SpaceFor: l.cfg.spaceForSnapshot, DurableIndex: l.durable.CommitLimit,
+		DurableTerm: l.durable.Term, Backlogged: l.backlogged, Leadership: &l.succession,
 		AwaitDurable: l.durable.Await, Reads: &l.reads, ReadIndex: l.answerRead, TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
 		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat,
 		Log: l.cfg.Log, Metrics: l.stats.set,

@@ -62,8 +62,13 @@ func (r *raftHost) shardInfo() (shard dragonboat.ShardInfo) {
 	return shard
 }
 
-// voters returns the names of the voting members by ID; see package addressbook.
-func (r *raftHost) voters() map[uint64]string { return maps.Clone(r.shardInfo().Replicas) }
+// voters returns the names of the voting members by ID; see package addressbook. The map is never
+// nil, although a replica that has just joined knows no voters.
+func (r *raftHost) voters() map[uint64]string {
+	voters := map[uint64]string{}
+	maps.Copy(voters, r.shardInfo().Replicas)
+	return voters
+}
 
 // propose proposes a copy of entry. It returns nil if Dragonboat rejects it.
 func (r *raftHost) propose(entry []byte, timeout time.Duration) (request *dragonboat.RequestState) {

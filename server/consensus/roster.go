@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 
 	"github.com/coxswain-io/coxswain/server/consensus/addressbook"
+	"github.com/coxswain-io/coxswain/server/consensus/disk"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
@@ -20,12 +22,14 @@ import (
 type roster struct {
 	*env
 	machine   Machine
+	durable   *disk.DurableIndex
 	transport *transport.Transport
 	book      *addressbook.Book
 	guard     *rollbackGuard
 	history   *peerHistory
 
 	newest  atomic.Pointer[membership] // nil until it has been read for the first time
+	lag     atomic.Int64               // duration of the latest query
 	changed chan struct{}              // capacity 1
 	ended   chan error                 // capacity 1: why this replica must stop
 }
@@ -115,16 +119,34 @@ func (r *roster) listenForLeader() {
 	})
 }
 
+// errChangeNotSynced keeps a membership from being reported while a crash could still undo it.
+var errChangeNotSynced = errors.New("the latest membership change is not synced yet")
+
 // query reads the membership through the leader, in one attempt.
 func (r *roster) query(ctx context.Context) (m *membership, err error) {
-	err = r.withHost(ctx, func(ctx context.Context, host *dragonboat.NodeHost) error {
+	v, began := r.leadership.view(), time.Now()
+	err = r.withHostFor(ctx, r.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
 		now, err := host.SyncGetShardMembership(ctx, shardID)
 		if err == nil {
 			m = newMembership(now)
 		}
 		return err
 	})
+	if v != r.leadership.view() {
+		r.lag.Store(0)
+	} else if ctx.Err() == nil {
+		r.lag.Store(int64(min(time.Since(began), queryLagMax)))
+	}
+	if err == nil && m.change > r.durable.CommitLimit() {
+		return nil, errChangeNotSynced
+	}
 	return m, err
+}
+
+// queryTimeout bounds a request that completes when this replica has applied the leader's log. It
+// grows until it covers the replica's lag.
+func (r *roster) queryTimeout() time.Duration {
+	return r.pacer.commitTimeout(0, 0) + 3*time.Duration(r.lag.Load())/2
 }
 
 // refresh makes a local change visible in [Log.Status]. On failure, run retries.

@@ -1,6 +1,9 @@
 package consensus
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // snapshotSchedule triggers a snapshot when the log has grown by the previous snapshot's size, so
 // snapshots cost no more than the log. It is safe for concurrent use.
@@ -11,12 +14,13 @@ type snapshotSchedule struct {
 
 	mu       sync.Mutex // guards all below
 	applied  position
-	captured position // of the snapshot in progress
-	newest   position // of the latest complete snapshot
-	recent   []position
-	size     uint64 // of its file
-	state    uint64 // its Config.StateBytes
-	failure  error  // why the snapshot in progress failed
+	captured position   // of the snapshot in progress
+	newest   position   // of the latest complete snapshot
+	recent   []position // samples of applied, which span retainedIntervals
+	trimmed  uint64     // entries up to this index are older than that
+	size     uint64     // of its file
+	state    uint64     // its Config.StateBytes
+	failure  error      // why the snapshot in progress failed
 }
 
 type position struct {
@@ -29,12 +33,12 @@ func (s *snapshotSchedule) apply(index, bytes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.applied = position{index, s.applied.bytes + bytes}
-	keep := s.bytesBetween() / 4
-	if last := len(s.recent) - 1; last < 0 || s.applied.bytes-s.recent[last].bytes >= keep/16 {
+	if last := len(s.recent) - 1; last < 0 || s.applied.bytes-s.recent[last].bytes >= s.bytesBetween()/64 {
 		s.recent = append(s.recent, s.applied)
 	}
-	for s.applied.bytes-s.recent[0].bytes > keep {
+	for s.applied.bytes-s.recent[0].bytes > retainedIntervals*s.bytesBetween() {
 		s.recent = s.recent[1:]
+		s.trimmed = s.recent[0].index
 	}
 	if s.dueLocked() {
 		select {
@@ -75,10 +79,24 @@ func (s *snapshotSchedule) entriesBetween() uint64 {
 func (s *snapshotSchedule) overhead() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.recent) == 0 {
+	i := slices.IndexFunc(s.recent, func(p position) bool { return s.applied.bytes-p.bytes <= s.bytesBetween()/4 })
+	if i < 0 {
 		return 1
 	}
-	return max(1, min(s.entriesBetween()/4, s.applied.index-s.recent[0].index))
+	return max(1, min(s.entriesBetween()/4, s.applied.index-s.recent[i].index))
+}
+
+// held returns the position of the follower that is furthest behind, if it needs more than overhead
+// entries, and otherwise 0. Followers that need more than retainedIntervals are disregarded.
+func (s *snapshotSchedule) held(positions []uint64, overhead uint64) (index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range positions {
+		if p >= s.trimmed && p+overhead < s.applied.index && (index == 0 || p < index) {
+			index = p
+		}
+	}
+	return index
 }
 
 func (s *snapshotSchedule) capture() {

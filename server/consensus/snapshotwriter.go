@@ -7,12 +7,14 @@ import (
 	"github.com/lni/dragonboat/v4"
 
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
+	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
 // snapshotWriter requests snapshots from Dragonboat.
 type snapshotWriter struct {
 	*env
 	snapshots *snapshotSchedule
+	transport *transport.Transport
 }
 
 // run writes one snapshot at a time, when it is due or would free space on a nearly full disk.
@@ -76,14 +78,26 @@ func (b *backoff) later(cost uint64) {
 	b.at, b.cost = time.Now().Add(b.pause), cost
 }
 
-// write writes a snapshot and reports whether the newest one is up to date. While the disk is
-// nearly full, it keeps no entries for followers.
-func (w *snapshotWriter) write(low bool) bool {
-	overhead := w.snapshots.overhead()
+// compaction returns how far to compact the log after a snapshot. A leader keeps what followers
+// need to catch up: one whose snapshot is outdated on arrival would otherwise start over for ever.
+// While the disk is nearly full, nothing is kept.
+func (w *snapshotWriter) compaction(low bool) dragonboat.SnapshotOption {
+	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: 1}
 	if low {
-		overhead = 1
+		return option
 	}
-	request, err := w.raft.snapshot(dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: overhead})
+	option.CompactionOverhead = w.snapshots.overhead()
+	if v := w.leadership.view(); v.leader == w.cfg.ReplicaID {
+		if index := w.snapshots.held(w.transport.Positions(v.term, time.Now().Add(-retainFor)), option.CompactionOverhead); index > 0 {
+			option.CompactionOverhead, option.CompactionIndex = 0, index
+		}
+	}
+	return option
+}
+
+// write writes a snapshot and reports whether the newest one is up to date.
+func (w *snapshotWriter) write(low bool) bool {
+	request, err := w.raft.snapshot(w.compaction(low))
 	if err != nil {
 		w.cfg.Log.Debug().Err(err).Msg("a snapshot is due and cannot be written yet")
 		return false

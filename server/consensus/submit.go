@@ -49,9 +49,10 @@ func (s *submissions) applied(seq uint64) {
 // submitter gets commands into the log, and retries until they are applied.
 type submitter struct {
 	*env
-	boot    uint64
-	packer  *pack.Packer           // used while this replica leads
-	entries *transport.EntrySender // to the leader's packer
+	succession *succession
+	boot       uint64
+	packer     *pack.Packer           // used while this replica leads
+	entries    *transport.EntrySender // to the leader's packer
 
 	submissions submissions
 }
@@ -133,7 +134,7 @@ func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 
 // startPack proposes a pack once, without waiting. If it is lost, its senders retry.
 func (s *submitter) startPack(entry []byte) {
-	if s.leads() {
+	if s.succession.AwaitTransfer(); s.leads() {
 		s.raft.propose(entry, s.pacer.commitTimeout(len(entry), 0))
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
@@ -14,20 +13,16 @@ import (
 // until this replica has stepped down or ctx is done. It does nothing on a follower or a sole
 // member. Pending Submits and barriers continue with the new leader.
 func (l *Log) TransferLeadership(ctx context.Context) error {
-	for attempt := 0; ; attempt++ {
-		v := l.leadership.view()
-		if v.leader != l.cfg.ReplicaID {
-			return nil
-		}
+	for attempt := 0; l.leads(); attempt++ {
 		successors := l.successors()
 		if len(successors) == 0 {
 			return nil
 		}
-		l.raft.transfer(successors[attempt%len(successors)])
-		if err := l.awaitTransfer(ctx, v); err != nil {
+		if err := l.succession.handOver(ctx, successors[attempt%len(successors)]); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // TransferLeadershipTo transfers leadership to a voter and waits until this replica sees the
@@ -41,20 +36,21 @@ func (l *Log) TransferLeadershipTo(ctx context.Context, to uint64) error {
 	if _, votes := m.voters[to]; !votes {
 		return &Refusal{Reason: ReasonUnknownMember, Detail: fmt.Sprintf("server %d cannot lead: it is not a voting member; the voters are %s", to, formatIDs(m.voters))}
 	}
-	for {
-		v := l.leadership.view()
-		if v.leader == to {
+	for err == nil {
+		switch v := l.leadership.view(); v.leader {
+		case to:
 			return nil
-		}
-		if v.leader != 0 {
-			l.raft.transfer(to)
-		}
-		if err := l.awaitTransfer(ctx, v); err == ErrClosed {
-			return err
-		} else if err != nil {
-			return fmt.Errorf("leadership transfer to server %d failed; check that it is running and can reach its peers: %w", to, err)
+		case l.cfg.ReplicaID:
+			err = l.succession.handOver(ctx, to)
+		default:
+			l.transport.RequestTransfer(v.leader, to)
+			_, err = l.awaitChange(ctx, v, l.pacer.electionTimeout())
 		}
 	}
+	if err == ErrClosed {
+		return err
+	}
+	return fmt.Errorf("leadership transfer to server %d failed; check that it is running, has caught up and can reach its peers: %w", to, err)
 }
 
 // takeLeadershipFrom transfers leadership away from a member, to this replica if it is a voter.
@@ -89,21 +85,4 @@ func (l *Log) successors() []uint64 {
 	}
 	slices.SortStableFunc(reachable, func(a, b uint64) int { return timing.CompareRanks(ranks[a], ranks[b]) })
 	return append(reachable, others...)
-}
-
-// awaitTransfer returns nil when leadership differs from v, or after an election timeout, when the
-// leader abandons the transfer.
-func (e *env) awaitTransfer(ctx context.Context, v *view) error {
-	givenUp := time.NewTimer(e.pacer.electionTimeout())
-	defer givenUp.Stop()
-	select {
-	case <-v.changed:
-		return nil
-	case <-givenUp.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-e.closing:
-		return ErrClosed
-	}
 }

@@ -13,6 +13,8 @@ const (
 	// handoffPauseMax. This stops flapping if leading is what makes a disk slow.
 	handoffPauseMin = time.Minute
 	handoffPauseMax = time.Hour
+	// retryPauseMin is the pause after a transfer that failed. It doubles with each further failure.
+	retryPauseMin = 2 * time.Second
 )
 
 // Handoff decides when a leader with a slow disk transfers leadership. The zero value is ready.
@@ -24,21 +26,36 @@ type Handoff struct {
 
 // backoff spaces leadership transfers.
 type backoff struct {
-	last  time.Time
-	pause time.Duration
+	last          time.Time
+	pause, before time.Duration // since the latest transfer, and before it
+	retry         time.Duration // replaces pause if the latest transfer failed
+	failed        bool
 }
 
 // allow reports whether the pause has elapsed, and if so begins one that is twice as long.
 func (b *backoff) allow(now time.Time, least, most time.Duration) bool {
-	if now.Sub(b.last) < b.pause {
+	wait := b.pause
+	if b.failed {
+		wait = min(b.retry, most)
+	}
+	if now.Sub(b.last) < wait {
 		return false
 	}
 	if now.Sub(b.last) > 2*most {
 		b.pause = 0
 	}
-	b.last, b.pause = now, min(max(2*b.pause, least), most)
+	if b.retry = min(b.retry, most); !b.failed {
+		b.retry = 0
+	}
+	b.last, b.before, b.pause, b.failed = now, b.pause, min(max(2*b.pause, least), most), false
 	return true
 }
+
+// fail takes back the latest transfer, which left the leader in place and so cannot cause flapping.
+func (b *backoff) fail() { b.pause, b.retry, b.failed = b.before, max(2*b.retry, retryPauseMin), true }
+
+// Failed records that the transfer to the latest successor did not happen.
+func (h *Handoff) Failed() { h.backoff.fail() }
 
 // Successor returns the peer that self should transfer leadership to now, or 0. syncs counts the
 // log syncs that self has completed.

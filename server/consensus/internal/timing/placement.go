@@ -28,6 +28,9 @@ type Placement struct {
 	backoff   backoff
 }
 
+// Failed records that the transfer to the latest successor did not happen.
+func (p *Placement) Failed() { p.backoff.fail() }
+
 // Successor returns the peer that self, which has the given rank, should transfer leadership to
 // now, or 0.
 func (p *Placement) Successor(now time.Time, self uint64, rank uint, c Conditions) uint64 {

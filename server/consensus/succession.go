@@ -1,0 +1,144 @@
+package consensus
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/consensus/disk"
+	"github.com/coxswain-io/coxswain/server/consensus/transport"
+)
+
+// succession carries out both sides of a leadership transfer. It implements
+// [transport.Leadership].
+//
+// Raft drops all proposals from the start of a transfer until it succeeds or an election timeout
+// has passed. So a leader starts one only to a follower that keeps up, and holds proposals back
+// meanwhile.
+type succession struct {
+	*env
+	durable   *disk.DurableIndex
+	transport *transport.Transport
+
+	transfers chan uint64 // capacity 1: a successor that a member has asked for
+	campaigns chan view   // capacity 1: the leader and term that want this replica to take over
+	turn      chan struct{}
+	underWay  atomic.Pointer[chan struct{}] // closed when the transfer ends; nil if there is none
+	voters    int                           // owned by Dragonboat's event goroutine
+}
+
+func (s *succession) Transfer(to uint64) { offer(s.transfers, to) }
+func (s *succession) Campaign(leader, term uint64) {
+	offer(s.campaigns, view{leader: leader, term: term})
+}
+func (s *succession) OwnRemoval() uint64 { return s.durable.OwnRemoval() }
+
+func (s *succession) AwaitTransfer() {
+	if ended := s.underWay.Load(); ended != nil {
+		<-*ended
+	}
+}
+
+// offer sends v unless c is full.
+func offer[T any](c chan<- T, v T) {
+	select {
+	case c <- v:
+	default:
+	}
+}
+
+// run serves the requests of other members until the log closes.
+func (s *succession) run() {
+	var campaigns sync.WaitGroup
+	defer campaigns.Wait()
+	for {
+		select {
+		case to := <-s.transfers:
+			_ = s.handOver(s.ctx, to) // the member asks again
+		case asked := <-s.campaigns:
+			campaigns.Go(func() { s.campaign(asked.leader, asked.term) })
+		case <-s.closing:
+			return
+		}
+	}
+}
+
+// handOver makes one attempt to transfer the leadership, if this replica has it. It fails only with
+// ctx's error or [ErrClosed].
+func (s *succession) handOver(ctx context.Context, to uint64) error {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	v := s.leadership.view()
+	if v.leader != s.cfg.ReplicaID || to == s.cfg.ReplicaID {
+		return nil
+	}
+	if ready, err := s.keepsUp(ctx, v, to); !ready {
+		return err
+	}
+	ended := make(chan struct{})
+	s.underWay.Store(&ended)
+	defer close(ended)
+	defer s.underWay.Store(nil)
+	s.raft.transfer(to)
+	// Raft cannot be interrupted, so ctx does not end the wait.
+	_, err := s.awaitChange(context.Background(), v, s.pacer.electionTimeout()+heartbeatTicks*s.cfg.Tick)
+	return err
+}
+
+// keepsUp reports whether a follower responds, and acknowledges the current log, in the time that
+// Raft allows for a transfer.
+func (s *succession) keepsUp(ctx context.Context, v *view, follower uint64) (bool, error) {
+	began, last := time.Now(), s.durable.Load()
+	for time.Since(began) < s.pacer.electionTimeout() {
+		if s.transport.Acknowledged(follower, v.term) >= last && s.transport.LastHeard(follower).After(began) {
+			return true, nil
+		}
+		if changed, err := s.awaitChange(ctx, v, successionPoll); changed || err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// campaign repeats a leader's request until this replica has started an election, or the leader has
+// given up. Dragonboat ignores it while any committed entry is not applied, which under load is
+// usual, but ends soon because the leader has stopped proposing.
+func (s *succession) campaign(leader, term uint64) {
+	began := time.Now()
+	for pause := successionPoll; time.Since(began) < s.pacer.electionTimeout(); pause = min(2*pause, s.cfg.Tick) {
+		if _, err := s.awaitChange(s.ctx, new(view), pause); err != nil || s.leadership.view().term > term {
+			return
+		}
+		s.transport.Campaign(leader, term)
+	}
+}
+
+// noteVoters starts a new term when the leader becomes the only voter. Dragonboat would never
+// confirm a ReadIndex that is pending then, and sends non-voters no heartbeats while one is.
+func (s *succession) noteVoters(voters int) {
+	if v := s.leadership.view(); voters == 1 && s.voters > 1 && v.leader == s.cfg.ReplicaID {
+		s.Campaign(0, v.term+1)
+	}
+	s.voters = voters
+}
+
+// awaitChange reports whether v is outdated within d. It fails with ctx's error or [ErrClosed].
+func (e *env) awaitChange(ctx context.Context, v *view, d time.Duration) (bool, error) {
+	timeout := time.NewTimer(d)
+	defer timeout.Stop()
+	select {
+	case <-v.changed:
+		return true, nil
+	case <-timeout.C:
+		return false, nil
+	case <-e.closing:
+		return false, ErrClosed
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
