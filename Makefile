@@ -69,11 +69,13 @@ ci: ## run all of them, installing what they need
 # Directories with a go.mod of their own.
 MODULES = bench/peers bench/peers/etcd console/browser deploy/validate
 
+TAGS = interop,planted,deterministic
+
 lint: ## gofmt, go vet and staticcheck; build the client for other systems
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "not gofmt-ed"; exit 1; }
 	GOBIN=$(CURDIR)/bin $(GO) install $(STATICCHECK)
 	for module in . $(MODULES); do \
-		(cd $$module && $(GO) vet -tags interop,planted ./... && $(CURDIR)/bin/staticcheck -tags interop,planted ./...) || exit 1; done
+		(cd $$module && $(GO) vet -tags $(TAGS) ./... && $(CURDIR)/bin/staticcheck -tags $(TAGS) ./...) || exit 1; done
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 

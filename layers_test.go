@@ -27,7 +27,7 @@ var forbidden = []struct{ from, to, why string }{
 	{"wire", "server client", "both sides share the protocol"},
 	{"server/consensus", "wire znode session server/state", "the log treats commands as opaque bytes"},
 	{"cmd/cox cmd/coxswain client recipes", "internal/test", "test machinery is not shipped"},
-	{"internal/test/history", "server", "the checker shares no code with the server that it checks"},
+	{"internal/test/history internal/test/raftcheck", "server", "the checker shares no code with the server that it checks"},
 }
 
 // within reports whether dir is at or below one of the space-separated directories.
@@ -62,8 +62,8 @@ var (
 
 // onlyIn names the directories of the packages that may import a module that must not spread.
 var onlyIn = map[string][]string{
-	"github.com/lni/dragonboat": {"server/consensus"},
-	"github.com/lni/vfs":        {"server/consensus", "internal/test/nosync"},
+	"github.com/lni/dragonboat": {"server/consensus", "internal/test/raftcheck"},
+	"github.com/lni/vfs":        {"server/consensus", "internal/test/nosync", "internal/test/simdisk"},
 	"github.com/jcmturner":      {"internal/sasl/kerberos"},
 	"github.com/miekg/dns":      {"gateway/nameserver"},
 	"github.com/peterh/liner":   {"cmd/cox"},

@@ -12,7 +12,10 @@ PEER_ROUNDS ?= 5
 PEER_ROWS ?=
 AGAINST ?= coxswain
 SUITES ?=
-RUNS ?= 10000
+RUNS ?= 1000
+TWICE ?= 20
+TESTS ?= .*
+FLAGS ?=
 SEED ?= 0
 FOR ?= 10m
 FSYNC ?= 0
@@ -32,9 +35,9 @@ DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overl
 
 ##@ Fault suites
 
-simulate: ## check the histories of RUNS=10000 simulated clusters, starting at SEED=n (0: random)
-	$(GO) test $(DETERMINISTIC) ./internal/test/simulation -run 'TestHistories|TestSeedReproduces' -timeout 6h -v -parallel 2 \
-		-args -simulation.runs $(RUNS) -simulation.seed $(SEED) -simulation.operations 500
+simulate: ## simulate RUNS=1000 seeds from SEED=n (0: random), TWICE=20 of them twice; TESTS=TestLog selects
+	$(TEST) $(DETERMINISTIC) ./internal/test/simulation -run '^($(TESTS))$$' -count=1 -timeout 0 -v \
+		-args -simulation.runs $(RUNS) -simulation.seed $(SEED) -simulation.twice $(TWICE) $(FLAGS)
 
 chaos: ## run servers in namespaces under random faults, FOR=10m; SEED=n repeats a run (root)
 	$(GO) test ./internal/test/chaos -run 'TestChaos$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)

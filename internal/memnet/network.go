@@ -31,6 +31,7 @@ type Network struct {
 
 	mu        sync.Mutex
 	delay     time.Duration
+	steady    bool
 	routes    map[Path]*route
 	listeners map[string]*listener // the latest at each address, even if closed
 	links     []*link              // neither reset nor closed at both ends; oldest first
@@ -76,6 +77,13 @@ func (n *Network) SetPathDelay(p Path, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.route(p).delay = d
+}
+
+// SetSteady makes delays constant, or lets [Config].Rand vary them again.
+func (n *Network) SetSteady(steady bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.steady = steady
 }
 
 // SetBandwidth limits p to the given rate, which its connections share equally. Zero removes the
@@ -144,7 +152,7 @@ func (n *Network) route(p Path) *route {
 
 func (n *Network) drawDelay(r *route) time.Duration {
 	mean := cmp.Or(r.delay, n.delay)
-	if n.cfg.Rand == nil || mean == 0 {
+	if n.cfg.Rand == nil || n.steady || mean == 0 {
 		return mean
 	}
 	return time.Duration(1 + min(n.cfg.Rand.ExpFloat64(), 8)*float64(mean))

@@ -1,9 +1,45 @@
 package overlay
 
-// Deterministic returns the replacements for builds with the tag "deterministic", in which a testing/synctest bubble of one
-// seed runs the same way in every process, if GOMAXPROCS is 1 and the collector is off. What they do is told at each.
-// The build gets one more function, runtime.simSeed, through which the stream is seeded.
-func Deterministic() []Replacement {
+import "slices"
+
+// Deterministic returns the replacements for builds with the tag "deterministic". In them a
+// testing/synctest bubble runs the same way for the same seed, provided that GOMAXPROCS is 1 and the
+// collector is off, and its goroutines can be grouped into simulated processes.
+func Deterministic() []Replacement { return slices.Concat(seeded(), isolated(), processes()) }
+
+// isolated hides the properties of the machine that vary between runs.
+func isolated() []Replacement {
+	return []Replacement{
+		{ // Dragonboat seeds its random numbers with the process ID and the host name.
+			File: "GOROOT/os/exec.go",
+			Old:  "func Getpid() int { return syscall.Getpid() }\n",
+			New:  "func Getpid() int { return 1 }\n",
+		},
+		{
+			File: "GOROOT/os/sys.go",
+			Old:  "	return hostname()\n",
+			New:  "	return \"simulated\", nil\n",
+		},
+		{ // Servers report their free disk space to each other.
+			File: "server/consensus/disk/space.go",
+			Old:  "	return freeBytes(&st), nil\n",
+			New:  "	return 1 << 40, nil\n",
+		},
+		{ // Heap addresses must not order maps with interface keys, such as a context's children.
+			File: "GOROOT/runtime/alg.go",
+			Old:  "	t := tab.Type\n	if t.Equal == nil {\n",
+			New: `	t := tab.Type
+	if simOn && t.Kind() == abi.Pointer && spanOfHeap(uintptr(a.data)) != nil {
+		return h
+	}
+	if t.Equal == nil {
+`,
+		},
+	}
+}
+
+// seeded draws the runtime's random choices from a stream that runtime.simSeed seeds.
+func seeded() []Replacement {
 	return []Replacement{
 		{ // What is random in a bubble, but for crypto/rand, is drawn from one stream.
 			File: "GOROOT/runtime/rand.go",
@@ -28,10 +64,10 @@ func Deterministic() []Replacement {
 			File: "GOROOT/runtime/rand.go",
 			Old:  "// rand32 is uint32(rand()), called from compiler-generated code.\n",
 			New: `// simOn tells that bubbles draw from simState.
-var (
-	simOn    bool
-	simState uint64
-)
+var simOn bool
+
+//go:linkname simState
+var simState uint64
 
 // simNext is splitmix64.
 //
@@ -58,6 +94,24 @@ func simCheaprand() uint32 {
 func simSeed(seed uint64) { simState, simOn = seed, true }
 
 // rand32 is uint32(rand()), called from compiler-generated code.
+`,
+		},
+		{ // Printing a map draws nothing from the stream, so that logging does not change a run.
+			File: "GOROOT/internal/fmtsort/sort.go",
+			Old:  "	n := mapValue.Len()\n",
+			New:  "	defer simRestore(simSave())\n	n := mapValue.Len()\n",
+		},
+		{
+			File: "GOROOT/internal/fmtsort/sim.go",
+			New: `package fmtsort
+
+import _ "unsafe"
+
+//go:linkname simState runtime.simState
+var simState uint64
+
+func simSave() uint64         { return simState }
+func simRestore(state uint64) { simState = state }
 `,
 		},
 		{ // The keys of hashes, which decide where an element of a map stands, are the same in every process.

@@ -4,10 +4,12 @@
 //
 //	GOROOT/src, the project ──▶ Replacement: file, old text, new text ──▶ changed copies + overlay.json ──▶ go test -overlay
 //
-// There are two sets. [Deterministic] makes goroutines in a testing/synctest bubble run in the same way for the same seed: the
-// random choices of the runtime (select, map iteration, simultaneous timers, math/rand) come from a seeded stream, goroutines are
-// not preempted, and hashes and addresses are the same in every process. [WallClock] shifts the wall clock of a running program by
-// the content of a file. Callers can add replacements, such as planted bugs.
+// There are two sets. [Deterministic] makes a testing/synctest bubble run the same way for the same
+// seed: the runtime's random choices (select, map iteration, simultaneous timers, math/rand) come
+// from a seeded stream, goroutines are not preempted, and hashes and addresses are the same in every
+// process. It also adds simulated processes, which can be stopped and killed. [WallClock] shifts the
+// wall clock of a running program by the content of a file. Callers can add replacements, such as
+// planted bugs.
 //
 // # What it does not do
 //

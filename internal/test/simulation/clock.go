@@ -5,14 +5,13 @@ import (
 	"time"
 )
 
-// clock is one server's sense of time, over the time of the bubble: it may run a little faster or slower, jump forward, as that
-// of a machine that was suspended, and stop to tick, as for a process that is stopped. It implements server.Clock.
+// clock implements server.Clock on top of the bubble's time. It can drift, and jump forward as after
+// a suspension.
 type clock struct {
 	mu      sync.Mutex
 	from    time.Time     // when rate was set, on the bubble's clock
 	reading time.Duration // what it showed then
 	rate    float64       // seconds of it in a second
-	stopped bool
 }
 
 func newClock() *clock { return &clock{from: time.Now(), rate: 1} }
@@ -42,16 +41,6 @@ func (k *clock) step(by time.Duration) {
 	k.reading += by
 }
 
-// stop keeps it from ticking; it goes on counting. start lets it tick again.
-func (k *clock) stop()  { k.setStopped(true) }
-func (k *clock) start() { k.setStopped(false) }
-
-func (k *clock) setStopped(stopped bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.stopped = stopped
-}
-
 // Ticker implements server.Clock. A tick that is not taken is skipped.
 func (k *clock) Ticker(every time.Duration) (<-chan time.Time, func()) {
 	ticks := make(chan time.Time, 1)
@@ -66,11 +55,9 @@ func (k *clock) Ticker(every time.Duration) (<-chan time.Time, func()) {
 		if over {
 			return
 		}
-		if !k.stopped {
-			select {
-			case ticks <- time.Now():
-			default:
-			}
+		select {
+		case ticks <- time.Now():
+		default:
 		}
 		timer.Reset(wait())
 	})

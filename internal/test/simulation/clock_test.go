@@ -32,16 +32,5 @@ func TestClock(t *testing.T) {
 		shows("too fast for 1.8 s", 3250*time.Millisecond)
 		k.step(time.Hour)
 		shows("after a leap", time.Hour+3250*time.Millisecond)
-		k.stop()
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
-		select {
-		case <-ticks:
-			t.Error("a stopped clock ticks")
-		default:
-		}
-		shows("a stopped clock counts on", time.Hour+15750*time.Millisecond)
-		k.start()
-		<-ticks
 	})
 }

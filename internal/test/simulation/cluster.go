@@ -3,190 +3,219 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"math/rand/v2"
-	"os"
-	"sync"
-	"sync/atomic"
+	"slices"
+	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/client"
+	"github.com/rs/zerolog"
+
 	"github.com/coxswain-io/coxswain/internal/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/modellog"
-	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/session"
-	"github.com/coxswain-io/coxswain/znode"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 )
 
-// cluster is the servers of a run, their log and the network of their clients. Servers are started and stopped by one goroutine
-// at a time: the nemesis, and who waits for it.
+// cluster is the machines and networks of a run, whatever service they run.
 type cluster struct {
-	model *modellog.Cluster
-	net   *memnet.Network
-	trace *trace
-	truth *truth
-	nodes []*node
+	launch  func(*instance) (service, error)
+	decided func(cmd []byte) // called when a command is applied for the first time
 
-	newest atomic.Pointer[server.Server] // started last; it may have stopped since
+	rng     *rand.Rand
+	trace   *trace
+	verbose io.Writer // may be nil
+	result  *Result
 
-	mu      sync.Mutex
-	clients []*client.Client // that may hold a session
-	wrong   []error
+	// Chosen per run, so that runs cover all modes of the log: lockstep and pipelined writes,
+	// blocking and background syncs.
+	syncTime, peerDelay time.Duration
+	snapshotEntries     uint64
+
+	peers, clients *network
+	clientHosts    []string
+	nodes          []*node // by ID, from 1
+	founders       map[uint64]string
+	leader         *node // of the highest term; it may have stepped down
+	term           uint64
+	idle           int // if positive, the log's own workload pauses
+
+	raft     *raftcheck.Checker
+	ledger   ledger
+	awaiting map[raftcheck.Event][]chan *node
 }
 
-// node is one server, running or not.
-type node struct {
-	id    uint64
-	clock *clock
-	srv   *server.Server // nil: it is down
-	lag   atomic.Int64   // nanoseconds for which it waits before it applies something
-}
+// Events in addition to raftcheck's.
+const (
+	syncing raftcheck.Event = "sync"
+	elected raftcheck.Event = "election"
+)
 
-// calm is the weather without faults.
-var calm = modellog.Rates{Delay: 2 * time.Millisecond, Election: 200 * time.Millisecond, SnapshotEntries: 200}
-
-// newCluster starts n servers.
-func newCluster(rng *rand.Rand, n int, tr *trace) (*cluster, error) {
+// newCluster returns a cluster without nodes. It must be called first in the bubble.
+func newCluster(cfg Config, result *Result) *cluster {
+	simSeed(cfg.Seed)
+	rng := rand.New(rand.NewPCG(cfg.Seed, 0))
+	time.Sleep(time.Duration(rng.IntN(1e6)))
+	reseedDragonboat()
 	c := &cluster{
-		model: modellog.New(rand.New(rand.NewPCG(rng.Uint64(), 1)), n, calm),
-		net:   memnet.New(memnet.Config{Rand: rand.New(rand.NewPCG(rng.Uint64(), 2)), Window: windowBytes, Arrived: tr.bytes}),
-		trace: tr, truth: newTruth(),
+		rng: rng, trace: newTrace(cfg.Trace), verbose: cfg.Verbose, result: result, decided: func([]byte) {},
+		syncTime:        oneOf(rng, 200*time.Microsecond, 5*time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
+		peerDelay:       oneOf(rng, 100*time.Microsecond, time.Millisecond, time.Millisecond, 10*time.Millisecond),
+		snapshotEntries: oneOf[uint64](rng, 20, 100, 1000),
+		founders:        map[uint64]string{},
+		ledger:          ledger{positions: map[uint64]int{}},
+		awaiting:        map[raftcheck.Event][]chan *node{},
 	}
-	c.net.SetDelay(wireDelay)
-	c.truth.expires, c.truth.broken = c.noneBelieves, c.violated
-	for i := range n {
-		c.nodes = append(c.nodes, &node{id: uint64(i + 1), clock: newClock()})
-	}
-	for _, node := range c.nodes {
-		if err := c.start(node); err != nil {
-			c.close()
-			return nil, err
-		}
-	}
-	return c, nil
+	c.peers = newNetwork(memnet.Config{Rand: rng, Window: peerWindowBytes, Arrived: func(conn int, _ bool, data []byte) {
+		c.trace.note("peer", uint64(conn), uint64(len(data)))
+	}}, c.peerDelay)
+	c.clients = newNetwork(memnet.Config{Rand: rng, Window: windowBytes, Arrived: c.trace.bytes}, wireDelay)
+	c.raft = raftcheck.New(func(err error) { c.fail("%v", err) }, c.signal)
+	return c
 }
 
-func (c *cluster) addresses() []string {
-	var all []string
-	for _, n := range c.nodes {
-		all = append(all, n.addr())
-	}
-	return all
+func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
+
+// about draws a duration with the given mean.
+func (c *cluster) about(mean time.Duration) time.Duration {
+	return time.Duration(1 + min(c.rng.ExpFloat64(), 6)*float64(mean))
 }
 
-func clientHost(i int) string { return fmt.Sprintf("client-%d", i) }
+// wait reports whether d has passed before ctx was done.
+func wait(ctx context.Context, d time.Duration) bool { return sleep.For(ctx, d) == nil }
 
-func (n *node) host() string     { return fmt.Sprintf("server-%d", n.id) }
-func (n *node) addr() string     { return n.host() + ":7181" }
-func (n *node) raftAddr() string { return fmt.Sprintf("127.0.0.1:%d", 7280+n.id) }
-
-// start starts a server that is down. It serves when the log says so, nobody waits for that.
-func (c *cluster) start(n *node) error {
-	members := map[uint64]string{}
-	for _, other := range c.nodes {
-		members[other.id] = other.raftAddr()
+// found starts the initial members and waits until they serve.
+func (c *cluster) found(voters int) bool {
+	for range voters {
+		n := c.newNode(false)
+		c.founders[n.id] = n.raftAddr()
 	}
-	srv, err := server.Start(server.Config{
-		DataDir: os.TempDir(), // nothing is written there: its free space is measured
-		ID:      n.id, ClientAddr: n.addr(), RaftAddr: n.raftAddr(), Members: members,
-		DiskWatermark: 1, Clock: n.clock,
-		Listen: c.net.Host(n.host()).Listen,
-		OpenLog: func(cfg consensus.Config, m consensus.Machine) (server.Log, error) {
-			l, err := c.model.Open(cfg, &witness{Machine: m, node: n, truth: c.truth, trace: c.trace})
-			if err != nil {
-				return nil, err
+	return c.settle()
+}
+
+// settle starts all nodes, and waits until every member is ready and has caught up.
+func (c *cluster) settle() bool {
+	for _, n := range c.members() {
+		ready := c.eventually(fmt.Sprintf("server %d is not ready", n.id), func(ctx context.Context) bool {
+			for _, other := range c.present() {
+				other.start()
 			}
-			return l, nil
-		},
-		Fatal: func(err error) { panic(fmt.Sprintf("server %d cannot go on: %v", n.id, err)) },
-	})
-	if err != nil {
-		return fmt.Errorf("starting server %d: %w", n.id, err)
+			return n.retired || n.do(func(in *instance) error { return in.service.Ready(ctx) }) == nil
+		})
+		if !ready {
+			return false
+		}
 	}
-	n.srv = srv
-	c.newest.Store(srv)
-	c.trace.note("start", n.id)
-	return nil
+	return true
 }
 
-// crash ends a server as a loss of power does. Its clients' connections are reset.
-func (c *cluster) crash(n *node) {
-	c.trace.note("crash", n.id)
-	c.model.Crash(n.id)
-	c.net.Cut(func(p memnet.Path) bool { return p.To == n.host() })
-	c.stop(n)
-}
-
-// stop closes a server and waits for it.
-func (c *cluster) stop(n *node) {
-	_ = n.srv.Close() // of a server that has crashed it says so
-	n.srv = nil
-	c.trace.note("stopped", n.id)
-}
-
-// drain stops a server in an orderly way.
-func (c *cluster) drain(n *node) {
-	ctx, cancel := context.WithTimeout(context.Background(), drainWithin)
+// eventually polls done, and fails the run unless it returns true within healthyWithin.
+func (c *cluster) eventually(failure string, done func(context.Context) bool) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
 	defer cancel()
-	c.trace.note("drain", n.id)
-	_ = n.srv.Drain(ctx) // without a quorum nobody takes over; it is closed all the same
-	c.stop(n)
-}
-
-// dial opens a session of client i, which the truth then watches over.
-func (c *cluster) dial(ctx context.Context, i int, cfg client.Config) (*client.Client, error) {
-	cfg.Servers = c.addresses()
-	cfg.Name = clientHost(i)
-	cfg.DialContext = c.net.Host(cfg.Name).Dial
-	cl, err := client.Dial(ctx, cfg)
-	if err != nil {
-		return nil, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	kept := c.clients[:0]
-	for _, old := range c.clients {
-		if state, _ := old.State(); !state.Final() {
-			kept = append(kept, old)
+	for !c.failed() && !done(ctx) {
+		if !wait(ctx, pollEvery) {
+			c.fail("P12: %s after %v without faults: %s", failure, healthyWithin, c.describe())
 		}
 	}
-	c.clients = append(kept, cl)
-	return cl, nil
+	return !c.failed()
 }
 
-// noneBelieves is P5: when the service ends a session because it has not heard of it, its client does not rely on it any more.
-func (c *cluster) noneBelieves(id session.ID, zxid znode.Zxid) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, cl := range c.clients {
-		if info := cl.Session(); info.ID == id && info.Valid() {
-			c.wrong = append(c.wrong, fmt.Errorf("P5: the service ends session %v by transaction %d while its client believes in it for another %v",
-				id, zxid, info.ValidFor()))
-		}
+func (c *cluster) describe() string {
+	var b strings.Builder
+	for _, n := range c.present() {
+		s := n.status()
+		fmt.Fprintf(&b, "[server %d: leader %d, term %d, synced %d, applied %d, ready %t, voters %v]",
+			n.id, s.Leader, s.Term, c.raft.Last(n.id), s.Applied, s.Ready, slices.Sorted(maps.Keys(s.Members)))
+	}
+	return b.String()
+}
+
+// present returns the nodes that are not retired.
+func (c *cluster) present() []*node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.retired })
+}
+
+// members returns the nodes that were added and whose removal is not committed.
+func (c *cluster) members() []*node {
+	return slices.DeleteFunc(c.present(), func(n *node) bool { return !n.member || c.raft.Removed(n.id) })
+}
+
+func (c *cluster) anyNode() *node { return oneOf(c.rng, c.present()...) }
+
+// victim returns a node, preferably the leader.
+func (c *cluster) victim() *node {
+	if c.leader != nil && !c.leader.retired && c.rng.IntN(3) == 0 {
+		return c.leader
+	}
+	return c.anyNode()
+}
+
+func (c *cluster) freeSlot() (slot int) {
+	for slices.ContainsFunc(c.present(), func(n *node) bool { return n.slot == slot }) {
+		slot++
+	}
+	return slot
+}
+
+// signal wakes the goroutines that await an event. They run as soon as the caller blocks.
+func (c *cluster) signal(e raftcheck.Event, id uint64) {
+	for _, waiter := range c.awaiting[e] {
+		waiter <- c.nodes[id-1]
+	}
+	delete(c.awaiting, e)
+}
+
+// await returns the node on which an event occurs next, or nil if ctx is done first.
+func (c *cluster) await(ctx context.Context, e raftcheck.Event) *node {
+	next := make(chan *node, 1)
+	c.awaiting[e] = append(c.awaiting[e], next)
+	select {
+	case n := <-next:
+		return n
+	case <-ctx.Done():
+		return nil
 	}
 }
 
-// violated notes something that must not happen.
-func (c *cluster) violated(err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.wrong = append(c.wrong, err)
+// note counts and traces a fault or a milestone.
+func (c *cluster) note(what string, numbers ...uint64) {
+	c.result.Counts[what]++
+	c.trace.note(what, numbers...)
+	if c.verbose != nil {
+		fmt.Fprintf(c.verbose, "%v === %s %v\n", time.Since(c.trace.start), what, numbers)
+	}
 }
 
-// violations returns what was noted.
-func (c *cluster) violations() []error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.wrong
+func (c *cluster) logger(n *node) zerolog.Logger {
+	if c.verbose == nil {
+		return zerolog.Nop()
+	}
+	return zerolog.New(c.verbose).Hook(zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) {
+		e.Stringer("at", time.Since(c.trace.start)).Uint64("opened_by", n.id)
+	}))
 }
 
-// close stops everything and waits for it.
+// fail records a violation. Later ones are mostly consequences, so only a few are kept.
+func (c *cluster) fail(format string, args ...any) {
+	if len(c.result.Violations) < violationsMax {
+		c.note("violation")
+		c.result.Violations = append(c.result.Violations, fmt.Sprintf("at %v: ", time.Since(c.trace.start))+fmt.Sprintf(format, args...))
+	}
+}
+
+func (c *cluster) failed() bool { return len(c.result.Violations) > 0 }
+
+// close stops everything. Processes shut down cleanly if they can, so that leaks are detected.
 func (c *cluster) close() {
+	c.result.Simulated = time.Since(c.trace.start)
 	for _, n := range c.nodes {
-		if n.srv != nil {
-			c.stop(n)
+		if !c.failed() {
+			n.shutDown(false)
 		}
+		n.retire()
 	}
-	c.model.Close()
-	c.net.Close()
+	c.peers.Close()
+	c.clients.Close()
+	time.Sleep(lingerMax)
 }

@@ -1,186 +1,194 @@
 package simulation
 
 import (
+	"context"
+	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 )
 
-// fault is a kind of fault.
-type fault int
-
-const (
-	crash      fault = iota // a server loses power and comes back
-	blackout                // all servers do, each comes back when it likes
-	restart                 // a server is drained, stopped and started
-	pause                   // a server stands still
-	isolation               // a server is cut off from the others, its clients are not
-	exile                   // so is one, until the others have ended the sessions of all who stayed with it
-	oneWay                  // the log's messages from one server to another, or all to one, are lost
-	noClients               // a server is cut off from its clients, not from the others
-	silence                 // a client hears and is heard by nobody; often for longer than its timeout
-	halfDeaf                // one direction between a client and a server
-	reset                   // connections are cut: of a client, of a server, or all
-	deposition              // the leader loses its office
-	transfer                // the leader hands over
-	storm                   // it does so again and again
-	snapshot                // a server takes a snapshot and forgets the entries before it
-	badLog                  // the log's messages are slow, lost and doubled
-	slowWire                // clients' bytes are slow
-	drift                   // a server's clock runs too fast or too slow
-	leap                    // a server's clock jumps forward, as after a suspension
-	lag                     // a server learns late what was decided, or is slow to carry it out
-	faultKinds
-)
-
-var faultNames = [faultKinds]string{
-	"crash", "blackout", "restart", "pause", "isolation", "exile", "one way", "no clients", "silence", "half deaf", "reset", "deposition",
-	"transfer", "storm", "snapshot", "bad log", "slow wire", "drift", "leap", "lag",
+// machineFaults affect the servers' processes, disks and links.
+var machineFaults = []fault{
+	{"power loss", 2, func(m *nemesis, n *node) { m.outage(n) }},
+	{"blackout", 1, func(m *nemesis, _ *node) { m.outage(m.present()...) }},
+	{"timed crash", 5, (*nemesis).timedCrash},
+	{"kill", 2, func(m *nemesis, n *node) { n.kill(); m.restart(n) }},
+	{"restart", 2, func(m *nemesis, n *node) { n.shutDown(m.rng.IntN(2) == 0); m.restart(n) }},
+	{"pause", 2, (*nemesis).pause},
+	{"failing sync", 2, (*nemesis).failSync},
+	{"slow disk", 1, func(m *nemesis, n *node) { m.set(&n.syncTime, m.about(30*time.Millisecond)) }},
+	{"hung disk", 1, func(m *nemesis, n *node) { n.hungUntil = time.Now().Add(m.about(faultLasts)) }},
+	{"slow apply", 2, func(m *nemesis, n *node) { m.set(&n.applyTime, m.about(lagMean)) }},
+	{"isolation", 2, func(m *nemesis, n *node) { m.cutOff(bothWays(hosts(n), hosts(m.present()...))) }},
+	{"partial partition", 3, (*nemesis).partialPartition},
+	{"peer reset", 1, func(m *nemesis, _ *node) { m.peers.Cut(func(memnet.Path) bool { return m.rng.IntN(3) == 0 }) }},
+	{"slow links", 1, func(m *nemesis, _ *node) { m.slowDown(m.peers, m.peerDelay, m.about(30*time.Millisecond)) }},
+	{"slow link", 1, (*nemesis).slowLink},
+	{"narrow link", 1, (*nemesis).narrowLink},
+	{"transfer", 2, (*nemesis).transfer},
+	{"transfer storm", 1, (*nemesis).transferStorm},
 }
 
-// attack makes a fault.
-func (m *nemesis) attack() {
-	kind := fault(m.rng.IntN(int(faultKinds)))
-	if kind == blackout && m.rng.IntN(3) > 0 {
-		kind = crash // the whole cluster goes less often
-	}
-	m.inflict(kind)
-}
-
-// inflict makes a fault of one kind.
-func (m *nemesis) inflict(kind fault) {
-	n, lasts := m.node(), m.about(faultLasts)
-	m.c.trace.note(faultNames[kind], n.id)
-	m.counts[kind]++
-	switch kind {
-	case crash:
-		m.crash(n)
-	case blackout:
-		for _, n := range m.c.nodes {
-			m.crash(n)
-		}
-	case restart:
-		if n.srv != nil {
-			m.c.drain(n)
-			m.down(n)
-		}
-	case pause:
-		m.pause(n, lasts)
-	case isolation:
-		m.block(lasts, append(m.ways(0, n.id), m.ways(n.id, 0)...)...)
-	case exile:
-		m.exile(n)
-	case oneWay:
-		from := m.node().id
-		if m.rng.IntN(2) == 0 {
-			from = 0
-		}
-		m.block(lasts, m.ways(from, n.id)...)
-	case noClients:
-		m.stall(lasts, m.paths(-1, n.id, true, true)...)
-	case silence:
-		if m.rng.IntN(2) == 0 {
-			lasts += sessionTimeout
-		}
-		m.stall(lasts, m.paths(m.client(), 0, true, true)...)
-	case halfDeaf:
-		up := m.rng.IntN(2) == 0
-		m.stall(lasts, m.paths(m.client(), n.id, up, !up)...)
-	case reset:
-		m.reset(n)
-	case deposition:
-		m.c.model.Depose()
-	case transfer:
-		m.c.model.Transfer(n.id)
-	case storm:
-		for i := range stormTransfers {
-			m.later(time.Duration(i)*stormEvery, func() { m.c.model.Transfer(m.node().id) })
-		}
-	case snapshot:
-		m.c.model.Snapshot(n.id)
-	case badLog:
-		bad := calm
-		bad.Delay *= time.Duration(1 + m.rng.IntN(10))
-		bad.Drop, bad.Duplicate = 0.3*m.rng.Float64(), 0.3*m.rng.Float64()
-		m.c.model.SetRates(bad)
-		m.later(lasts, func() { m.c.model.SetRates(calm) })
-	case slowWire:
-		m.c.net.SetDelay(wireDelayBad)
-		m.later(lasts, func() { m.c.net.SetDelay(wireDelay) })
-	case drift:
+// clientFaults affect clients and their sessions.
+var clientFaults = []fault{
+	{"exile", 2, (*nemesis).exile},
+	{"no clients", 2, func(m *nemesis, n *node) { m.stallClients(bothWays(hosts(n), m.clientHosts), 0) }},
+	{"silent client", 2, func(m *nemesis, _ *node) {
+		m.stallClients(bothWays(m.client(), hosts(m.present()...)), oneOf(m.rng, 0, sessionTimeout))
+	}},
+	{"half-open client", 2, func(m *nemesis, n *node) {
+		m.stallClients(oneOf(m.rng, paths(m.client(), hosts(n)), paths(hosts(n), m.client())), 0)
+	}},
+	{"client reset", 2, func(m *nemesis, n *node) {
+		host := oneOf(m.rng, "", n.host(), m.client()[0])
+		m.clients.Cut(func(p memnet.Path) bool { return host == "" || p.From == host || p.To == host })
+	}},
+	{"slow clients", 2, func(m *nemesis, _ *node) { m.slowDown(m.clients, wireDelay, wireDelayBad) }},
+	{"clock drift", 2, func(m *nemesis, n *node) {
 		n.clock.setRate(1 + driftMax*(2*m.rng.Float64()-1))
-	case leap:
-		n.clock.step(m.about(2 * sessionTimeout))
-	case lag:
-		if m.rng.IntN(3) == 0 {
-			n.lag.Store(int64(m.about(lagMean)))
-		} else {
-			m.c.model.Late(n.id, lateTimes)
-		}
-		m.later(2*lasts, func() {
-			n.lag.Store(0)
-			m.c.model.Late(n.id, 0)
-		})
+		<-m.ctx.Done()
+		n.clock.setRate(1)
+	}},
+	{"clock leap", 2, func(m *nemesis, n *node) { n.clock.step(m.about(2 * sessionTimeout)) }},
+}
+
+// restart starts each node after its own delay.
+func (m *nemesis) restart(nodes ...*node) {
+	for _, i := range m.rng.Perm(len(nodes)) {
+		m.hold(faultLasts / time.Duration(1+len(nodes)))
+		nodes[i].start()
 	}
 }
 
-// exile cuts a server off for longer than the others can wait for it: then all sessions are over that nobody has taken elsewhere.
-// Half of the times nothing else goes wrong meanwhile, which could make its clients leave.
-func (m *nemesis) exile(n *node) {
-	if time.Now().Before(m.exiled) {
-		return // of three servers, two that are cut off are a cluster that stands still
+func (m *nemesis) outage(nodes ...*node) {
+	for _, n := range nodes {
+		n.losePower()
 	}
-	lasts := exileMin + m.about(faultLasts)
-	m.exiled = time.Now().Add(lasts)
-	m.block(lasts, append(m.ways(0, n.id), m.ways(n.id, 0)...)...)
-	if m.rng.IntN(2) == 0 {
-		m.quietUntil = m.exiled
-	}
+	m.restart(nodes...)
 }
 
-func (m *nemesis) client() int { return m.rng.IntN(m.clients) }
-
-func (m *nemesis) crash(n *node) {
-	if n.srv != nil {
-		m.c.crash(n)
-		m.down(n)
+// timedCrash crashes a node, or all, at or just after a critical moment.
+func (m *nemesis) timedCrash(*node) {
+	event := oneOf(m.rng, syncing, syncing, elected, raftcheck.Voted, raftcheck.Appended, raftcheck.Installed,
+		raftcheck.Committed, raftcheck.Proposed, raftcheck.Changed)
+	n := m.await(m.ctx, event)
+	if n == nil {
+		return
 	}
-}
-
-// pause stops a server: it neither hears nor says anything, and its clock goes on.
-func (m *nemesis) pause(n *node, lasts time.Duration) {
-	still := m.paths(-1, n.id, true, true)
-	m.c.model.Pause(n.id)
-	n.clock.stop()
-	m.hold(still)
-	m.later(lasts, func() {
-		n.clock.start()
-		m.c.model.Resume(n.id)
-		m.letGo(still)
-	})
-}
-
-func (m *nemesis) reset(n *node) {
-	client := m.client()
-	switch m.rng.IntN(3) {
+	time.Sleep(oneOf(m.rng, 0, m.about(m.syncTime/2), m.about(m.syncTime+m.peerDelay)))
+	m.note("crash at "+string(event), n.id)
+	switch m.rng.IntN(4) {
 	case 0:
-		m.c.net.Cut(func(memnet.Path) bool { return true })
+		m.outage(m.present()...)
 	case 1:
-		m.c.net.Cut(func(p memnet.Path) bool { return p.To == n.host() })
+		n.kill()
+		n.start()
+		m.hold(faultLasts / 4) // the new process relies on what the old one left in the page cache
+		fallthrough
 	default:
-		m.c.net.Cut(func(p memnet.Path) bool { return p.From == clientHost(client) })
+		m.outage(n)
 	}
 }
 
-// ways returns the pairs of different servers; 0 is all.
-func (m *nemesis) ways(from, to uint64) [][2]uint64 {
-	var all [][2]uint64
-	for _, a := range m.c.nodes {
-		for _, b := range m.c.nodes {
-			if a != b && (from == 0 || a.id == from) && (to == 0 || b.id == to) {
-				all = append(all, [2]uint64{a.id, b.id})
-			}
+func (m *nemesis) pause(n *node) {
+	if in := n.running; in != nil {
+		in.pause()
+		m.hold(faultLasts)
+		in.resume()
+	}
+}
+
+// failSync fails one of the next syncs, and sometimes cuts the power after the restart.
+func (m *nemesis) failSync(n *node) {
+	n.failSync = 1 + m.rng.IntN(3)
+	m.hold(2 * faultLasts)
+	if n.failSync = 0; m.rng.IntN(2) == 0 {
+		m.outage(n)
+	}
+}
+
+func (m *nemesis) cutOff(paths []memnet.Path) {
+	defer m.partition(paths...)()
+	m.hold(faultLasts)
+}
+
+func (m *nemesis) partialPartition(n *node) {
+	all := bothWays(hosts(n), hosts(m.present()...))
+	m.cutOff(slices.DeleteFunc(all, func(memnet.Path) bool { return m.rng.IntN(2) == 0 }))
+}
+
+// exile isolates a server until the others have expired the sessions that stayed with it. In half
+// of the cases no other fault gives its clients a reason to leave.
+func (m *nemesis) exile(n *node) {
+	if m.exiled {
+		return // a second exile would only stop the cluster
+	}
+	m.exiled = true
+	lasts := exileMin + m.about(faultLasts)
+	if m.rng.IntN(2) == 0 {
+		m.quietUntil = time.Now().Add(lasts)
+	}
+	defer m.partition(bothWays(hosts(n), hosts(m.present()...))...)()
+	wait(m.ctx, lasts)
+	m.exiled = false
+}
+
+func (m *nemesis) slowDown(n *network, usual, slow time.Duration) {
+	n.SetDelay(slow)
+	m.hold(faultLasts)
+	n.SetDelay(usual)
+}
+
+// slowLink makes a server learn late what the others have decided.
+func (m *nemesis) slowLink(n *node) {
+	defer m.delayTo(n, m.about(lateDelay))()
+	m.hold(2 * faultLasts)
+}
+
+func (c *cluster) delayTo(n *node, delay time.Duration) (undo func()) {
+	return c.setPathsTo(n, func(p memnet.Path) { c.peers.SetPathDelay(p, delay) }, func(p memnet.Path) { c.peers.SetPathDelay(p, 0) })
+}
+
+func (m *nemesis) narrowLink(n *node) {
+	defer m.narrowTo(n, 20_000+m.rng.IntN(500_000))()
+	m.hold(2 * faultLasts)
+}
+
+func (c *cluster) narrowTo(n *node, bytesPerSecond int) (undo func()) {
+	return c.setPathsTo(n, func(p memnet.Path) { c.peers.SetBandwidth(p, bytesPerSecond) }, func(p memnet.Path) { c.peers.SetBandwidth(p, 0) })
+}
+
+func (c *cluster) setPathsTo(n *node, set, unset func(memnet.Path)) (undo func()) {
+	all := paths(hosts(c.present()...), hosts(n))
+	for _, p := range all {
+		set(p)
+	}
+	return func() {
+		for _, p := range all {
+			unset(p)
 		}
 	}
-	return all
+}
+
+func (m *nemesis) transfer(by *node) {
+	ctx, cancel := context.WithTimeout(m.ctx, stormEvery)
+	defer cancel()
+	to := m.anyNode()
+	_ = by.do(func(in *instance) error { return in.service.TransferLeader(ctx, to.id) })
+}
+
+func (m *nemesis) transferStorm(*node) {
+	for range stormTransfers {
+		m.transfer(m.victim())
+		m.hold(stormEvery)
+	}
+}
+
+func (m *nemesis) client() []string { return []string{oneOf(m.rng, m.clientHosts...)} }
+
+func (m *nemesis) stallClients(paths []memnet.Path, atLeast time.Duration) {
+	defer m.clients.stall(paths...)()
+	wait(m.ctx, atLeast+m.about(faultLasts))
 }

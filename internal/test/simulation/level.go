@@ -26,11 +26,11 @@ func chooseLevels(rng *rand.Rand) (first, last state.Level) {
 }
 
 // raise raises the feature level of a healthy cluster and waits until every server has applied it.
-func (c *cluster) raise(to state.Level) error {
+func (s *servers) raise(to state.Level) error {
 	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
 	defer cancel()
-	for _, n := range c.nodes {
-		if err := n.srv.RaiseLevel(ctx, uint64(to)); err != nil {
+	for _, n := range s.members() {
+		if err := n.do(func(in *instance) error { return serverOf(in).RaiseLevel(ctx, uint64(to)) }); err != nil {
 			return fmt.Errorf("raising server %d to level %d: %w", n.id, to, err)
 		}
 	}
@@ -39,21 +39,11 @@ func (c *cluster) raise(to state.Level) error {
 
 // raiseUnderFaults tries to raise the feature level after each pause, until it succeeds or ctx is
 // canceled.
-func (c *cluster) raiseUnderFaults(ctx context.Context, to state.Level, pause time.Duration) {
-	for c.truth.level() < to {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
+func (s *servers) raiseUnderFaults(ctx context.Context, to state.Level, pause time.Duration) {
+	for s.truth.st.Level() < to && wait(ctx, pause) {
 		attempt, cancel := context.WithTimeout(ctx, raisePauseMax)
-		_ = c.newest.Load().RaiseLevel(attempt, uint64(to)) // the server may be down or partitioned
+		// The server may be down or partitioned.
+		_ = s.anyNode().do(func(in *instance) error { return serverOf(in).RaiseLevel(attempt, uint64(to)) })
 		cancel()
 	}
-}
-
-func (t *truth) level() state.Level {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.st.Level()
 }

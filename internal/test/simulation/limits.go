@@ -6,68 +6,100 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// Of the network of clients.
+// Machines and networks.
 const (
-	// wireDelay is the mean time of a chunk of bytes, one way, in calm weather. Shorter than the log's rounds, so that requests
-	// arrive between their steps.
-	wireDelay = time.Millisecond
-	// wireDelayBad is the mean while the network is slow: about as long as an election.
+	// nodesMax allows for five voters and an observer.
+	nodesMax = 6
+	// readTime is the mean time to read a log record.
+	readTime = 100 * time.Microsecond
+	// bootTime is the mean time for which a machine is unreachable after a power failure.
+	bootTime = 200 * time.Millisecond
+	// userTimeout is how long a connection between servers survives a partition.
+	userTimeout = 2 * time.Second
+	// wireDelay is the mean one-way delay between clients and servers. It is shorter than a commit,
+	// so that requests arrive between the log's steps. wireDelayBad is about one election.
+	wireDelay    = time.Millisecond
 	wireDelayBad = 100 * time.Millisecond
-	// windowBytes is what the buffers of both sides and the way between them hold, in one direction. Small, so that full ones
-	// occur.
-	windowBytes = 64 << 10
+	// windowBytes and peerWindowBytes are a connection's buffers, small enough to fill up.
+	windowBytes     = 64 << 10
+	peerWindowBytes = 256 << 10
 )
 
-// traceBytes is how much of a chunk or an entry is written down in the text of a trace; all of it is in the hash.
-const traceBytes = 1 << 10
-
-// Of a run.
+// Faults. The times are means.
 const (
-	// sessionTimeout is the clients'. The servers grant no less than their own minimum.
-	sessionTimeout = 4 * time.Second
-	// thinkMean is the mean pause of a client between two operations: a run lasts for some faults.
-	thinkMean = 200 * time.Millisecond
-	// One in lockRuns runs is about locks and an election. Each use of one costs as much as lockShare operations.
-	lockRuns  = 5
-	lockShare = 5
-	// faultEvery is the mean time between two faults, and faultLasts the mean time of one: some outlive a session's timeout.
 	faultEvery = 400 * time.Millisecond
 	faultLasts = 800 * time.Millisecond
-	// exileMin is how long a server is cut off in an exile: so long that a session that nobody but this server has heard of is
-	// ended by the others, with time left to see what it does then.
-	exileMin = sessionOverWithin + 2*time.Second
-	// sessionOverWithin is how long after its last sign of life a session is over, while a majority works: the lease of the server
-	// that has died with it, a step of the clock for that and one for its timeout, its timeout with the margin for unequal
-	// clocks, and an election.
-	sessionOverWithin = leaseTime + 2*stepTime + sessionTimeout + time.Second
-	leaseTime         = session.LeaseMS * time.Millisecond
-	stepTime          = session.MaxStepMS * time.Millisecond
-	// lagMean is the mean time for which a server is late with each part of what it applies, while it lags.
-	lagMean = 100 * time.Millisecond
-	// lateTimes is how many times longer than to others messages to a server take that hears late.
-	lateTimes = 60
-	// In one of denseRuns runs clients make denseTimes as many calls in the same time as in the others, and one server hears late
-	// from the beginning on: so much happens while it asks how far the others are.
-	denseRuns  = 2
-	denseTimes = 8
-	// restMean is the mean of the times in which a client hardly asks for anything: as long as an exile, and more.
-	restMean = 3 * sessionTimeout
-	// driftMax is by how much a server's clock runs too fast or too slow at most. The margin of sessions allows for an eighth
-	// between any two.
-	driftMax = 0.06
-	// stormTransfers is how often the leadership changes hands in a storm, once in stormEvery: faster than elections settle.
+	// lagMean is the extra time that a slow server takes for each call of Apply.
+	lagMean = 50 * time.Millisecond
+	// lateDelay is the delay of messages to a server that learns of commits late.
+	lateDelay = 30 * time.Millisecond
+	// A storm transfers the leadership faster than elections settle.
 	stormTransfers = 8
 	stormEvery     = 150 * time.Millisecond
-	// drainWithin is the patience of who stops a server in an orderly way.
+	// driftMax bounds a clock's rate error. Sessions allow for an eighth between any two clocks.
+	driftMax = 0.06
+	// exileMin is long enough for the other servers to expire the sessions of an isolated one.
+	exileMin = sessionOverWithin + 2*time.Second
+	// The operator attempts a membership change about every changeEvery, for at most changeWithin.
+	changeEvery  = 700 * time.Millisecond
+	changeWithin = 3 * time.Second
+	// drainWithin bounds draining before a clean shutdown.
 	drainWithin = 2 * time.Second
-	// healthyWithin is in what time a write must succeed after all faults have ended.
-	healthyWithin = 10 * time.Second
-	// convergeWithin is how long the servers may take then until they all stand at the same zxid.
-	convergeWithin = 30 * time.Second
-	convergeEvery  = 50 * time.Millisecond
-	// emptyWithin is how long after the end of all clients the sessions of those that left without a word may stay. In good
-	// weather: the leases and the clocks of the servers are as they should be.
+)
+
+// Runs of the log alone.
+const (
+	logFaultsLast = 10 * time.Second
+	// queueBytes scales down consensus.Config.QueueBytes, so that runs can exceed it.
+	queueBytes = 128 << 10
+	// largeCommandBytes exceeds a block of a log file.
+	largeCommandBytes = 40_000
+	// A burst is longer than the smallest snapshot interval.
+	burstCommands = 60
+	pipelineEvery = 500 * time.Microsecond
+	// One in trialRuns runs ends with a trial.
+	trialRuns            = 3
+	trialSnapshotEntries = 40
+)
+
+// Runs of whole servers.
+const (
+	// serverFaultsLast ends the faults if they keep the workload from finishing.
+	serverFaultsLast = 25 * time.Second
+	sessionTimeout   = 4 * time.Second
+	// thinkMean is a client's pause between operations, and restMean the length of its rare long
+	// pauses, which can span an exile.
+	thinkMean = 200 * time.Millisecond
+	restMean  = 3 * sessionTimeout
+	// One in lockRuns runs uses locks and an election. Each use costs lockShare operations.
+	lockRuns  = 5
+	lockShare = 5
+	// In one of denseRuns runs, clients are denseTimes as fast and one server is late throughout,
+	// so that much happens during its read barriers.
+	denseRuns  = 2
+	denseTimes = 8
+	// zooKeeperClients is the most that a run has.
+	zooKeeperClients = 2
+	// sessionOverWithin bounds the expiry of a silent session while a majority works: the lease of
+	// a server that died with it, two steps of the cluster clock, the timeout, and an election.
+	sessionOverWithin = (session.LeaseMS+2*session.MaxStepMS)*time.Millisecond + sessionTimeout + time.Second
+	// emptyWithin bounds the life of abandoned sessions after the faults.
 	emptyWithin = sessionOverWithin + 2*time.Second
-	// checkWithin bounds the search for a linear order, in real time; it usually takes some milliseconds.
+	// checkWithin bounds, in real time, the search for a linear order. It usually takes
+	// milliseconds.
 	checkWithin = time.Minute
+)
+
+// Checks.
+const (
+	// healthyWithin bounds each step of the recovery after the faults. Faults can raise the
+	// election timeout to 5 s, and a campaign starts after up to twice that.
+	healthyWithin = 30 * time.Second
+	runMax        = 5 * time.Minute
+	pollEvery     = 50 * time.Millisecond
+	violationsMax = 3
+	// lingerMax is how long a goroutine may outlive its server or client before it counts as a leak.
+	lingerMax = 3 * time.Second
+	// traceBytes is how much of a message or command the text of a trace shows.
+	traceBytes = 1 << 10
 )

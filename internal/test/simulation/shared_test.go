@@ -1,14 +1,14 @@
+//go:build deterministic
+
 package simulation
 
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
-	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -25,12 +25,10 @@ const (
 
 // sharing is processes that take one session from each other in the middle of writes, see [client.Handover.Lasting].
 type sharing struct {
-	c *cluster
+	c *servers
 
-	mu      sync.Mutex
 	session client.Handover
 	fates   []fate // of the writes, by the number that is the value of their nodes
-	moves   int
 }
 
 type fate int
@@ -44,72 +42,51 @@ const (
 // TestSharedSession: under faults, a write of a session that several processes have at once is applied at most once, exactly once if it was
 // acknowledged, and never if its client says so.
 func TestSharedSession(t *testing.T) {
-	first, moves := firstSeed(), 0
-	for i := range uint64(*runs+1) / 2 {
-		t.Run(strconv.FormatUint(first+i, 10), func(t *testing.T) {
-			cryptotest.SetGlobalRandom(t, first+i)
-			synctest.Test(t, func(t *testing.T) { moves += share(t, rand.New(rand.NewPCG(first+i, 0))) })
-		})
-	}
-	if moves == 0 {
-		t.Error("no process has taken the session from another one")
-	}
+	overSeeds(t, func(t *testing.T, cfg Config) *Result { return simulate(t, cfg, share) }, "session moves")
 }
 
-// share returns how often the session was taken from a process.
-func share(t *testing.T, rng *rand.Rand) (moves int) {
-	c, err := newCluster(rng, 3, newTrace(nil))
+func share(_ *testing.T, c *cluster) {
+	s := &sharing{c: newServers(c, sharers+1)}
+	if !c.found(3) {
+		return
+	}
+	judge, err := s.c.dial(context.Background(), sharers, client.Config{SessionTimeout: sessionTimeout, Renew: true})
+	if err == nil {
+		defer judge.Close(context.Background())
+		err = s.c.raise(state.LevelNewest) // sharing needs access control
+	}
+	if err == nil {
+		_, _, err = judge.Create(context.Background(), sharedRoot, nil)
+	}
 	if err != nil {
-		t.Fatal(err)
+		c.fail("%v", err)
+		return
 	}
-	defer c.close()
-	judge, err := c.dial(t.Context(), sharers, client.Config{SessionTimeout: sessionTimeout, Renew: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.nodes[0].srv.RaiseLevel(t.Context(), uint64(state.LevelNewest)); err != nil { // sharing needs that of access control
-		t.Fatal(err)
-	}
-	if _, _, err := judge.Create(t.Context(), sharedRoot, nil); err != nil {
-		t.Fatal(err)
-	}
-	s := &sharing{c: c}
-	ctx, stop := context.WithTimeout(t.Context(), sharedFor)
+	ctx, stop := context.WithTimeout(context.Background(), sharedFor)
 	defer stop()
 	var working sync.WaitGroup
 	for i := range sharers {
-		own := rand.New(rand.NewPCG(rng.Uint64(), 0))
 		working.Go(func() {
 			for ctx.Err() == nil {
-				s.work(ctx, i, own)
+				s.work(ctx, i)
 			}
 		})
 	}
-	m := newNemesis(rand.New(rand.NewPCG(rng.Uint64(), 0)), c, sharers)
-	time.Sleep(sharedFor / 5) // calm, in which the session moves for certain
-	m.run(ctx)
+	time.Sleep(sharedFor / 5) // without faults, the session is certain to move
+	c.disturb(ctx, slices.Concat(machineFaults, clientFaults), false)
 	working.Wait()
-	if m.err != nil {
-		t.Fatal(m.err)
+	if c.heals() {
+		s.compare(judge)
 	}
-	s.compare(t, judge)
-	if err := judge.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
-	return s.moves
 }
 
 // work takes the session and writes until another process has it, or until the process has had enough.
-func (s *sharing) work(ctx context.Context, i int, rng *rand.Rand) {
-	time.Sleep(time.Duration(rng.Int64N(int64(thinkMean))))
-	s.mu.Lock()
+func (s *sharing) work(ctx context.Context, i int) {
+	time.Sleep(s.c.about(thinkMean / 2))
 	h := s.session
-	s.mu.Unlock()
 	cl, err := s.c.dial(ctx, i, client.Config{SessionTimeout: sessionTimeout, Handover: h})
 	switch {
 	case errors.Is(err, client.ErrSessionExpired):
-		s.mu.Lock()
-		defer s.mu.Unlock()
 		if s.session == h {
 			s.session = client.Handover{}
 		}
@@ -118,8 +95,6 @@ func (s *sharing) work(ctx context.Context, i int, rng *rand.Rand) {
 		return
 	case h.IsZero():
 		h, err := cl.Export(ctx)
-		s.mu.Lock()
-		defer s.mu.Unlock()
 		if err == nil && s.session.IsZero() {
 			s.session = h.Lasting()
 		}
@@ -140,21 +115,15 @@ func (s *sharing) work(ctx context.Context, i int, rng *rand.Rand) {
 	}
 	calls.Wait()
 	if errors.Is(cl.Err(), wire.CodeSessionMoved) {
-		s.mu.Lock()
-		s.moves++
-		s.mu.Unlock()
+		s.c.result.Counts["session moves"]++
 	}
 }
 
 // write makes a write and notes what its client says of it.
 func (s *sharing) write(ctx context.Context, cl *client.Client) {
-	s.mu.Lock()
 	n := len(s.fates)
 	s.fates = append(s.fates, unknown)
-	s.mu.Unlock()
 	_, _, err := cl.Create(ctx, sharedRoot+"/n", []byte(strconv.Itoa(n)), client.Sequential())
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	switch {
 	case err == nil:
 		s.fates[n] = acknowledged
@@ -164,22 +133,20 @@ func (s *sharing) write(ctx context.Context, cl *client.Client) {
 }
 
 // compare compares what the clients say with what there is.
-func (s *sharing) compare(t *testing.T, judge *client.Client) {
+func (s *sharing) compare(judge *client.Client) {
 	applied := make([]int, len(s.fates))
-	for node, err := range judge.List(t.Context(), sharedRoot, client.WithData()) {
+	for node, err := range judge.List(context.Background(), sharedRoot, client.WithData()) {
 		if err != nil {
-			t.Fatal(err)
+			s.c.fail("%v", err)
+			return
 		}
 		if n, err := strconv.Atoi(string(node.Data)); err == nil {
 			applied[n]++
 		}
 	}
-	counts := map[fate]int{}
 	for n, fate := range s.fates {
-		counts[fate]++
 		if times := applied[n]; times > 1 || times == 0 && fate == acknowledged || times == 1 && fate == notApplied {
-			t.Errorf("write %d was applied %d times; its client says %s", n, times, [...]string{"unknown", "applied", "not applied"}[fate])
+			s.c.fail("write %d was applied %d times; its client says %s", n, times, [...]string{"unknown", "applied", "not applied"}[fate])
 		}
 	}
-	t.Logf("%d writes acknowledged, %d not applied, %d unknown; the session has moved %d times", counts[acknowledged], counts[notApplied], counts[unknown], s.moves)
 }

@@ -1,99 +1,132 @@
+//go:build deterministic
+
 package simulation
 
 import (
+	"bytes"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
-	"regexp"
+	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 var (
-	runs       = flag.Int("simulation.runs", 5, "how many clusters TestHistories runs")
-	seed       = flag.Uint64("simulation.seed", 0, "seed of the first run, the next have the following ones (0: at random)")
-	operations = flag.Int("simulation.operations", 200, "operations of each run, about")
+	runs       = flag.Int("simulation.runs", 5, "number of seeds for each test")
+	seed       = flag.Uint64("simulation.seed", 0, "first seed (0: random)")
+	operations = flag.Int("simulation.operations", 400, "approximate number of client operations per run")
 	watchful   = flag.Bool("simulation.watchful", false, "most operations set watches")
-	traceFile  = flag.String("simulation.trace", "", "write down everything that happens, into this `file`")
+	twice      = flag.Int("simulation.twice", 0, "run this many of the seeds twice and compare their traces")
+	traceFile  = flag.String("simulation.trace", "", "write every event to this `file`, given by its absolute path")
+	verbose    = flag.Bool("simulation.verbose", false, "print the faults and the log's messages")
+	child      = flag.Bool("simulation.child", false, "internal: make one run in this process")
 )
 
-// firstSeed is the seed of the first run.
-func firstSeed() uint64 {
-	if *seed != 0 {
-		return *seed
-	}
-	return uint64(rand.Uint32()) + 1
+// TestLog runs the log alone and checks Raft's invariants and liveness.
+func TestLog(t *testing.T) {
+	overSeeds(t, RunLog, "writes", "reads")
 }
 
-// repeat is the command that runs one seed again.
-func repeat(seed uint64) string {
-	overlay := ""
-	if Deterministic {
-		overlay = `-tags deterministic -overlay "$(go run ./internal/test/overlay/make deterministic)" `
-	}
-	return fmt.Sprintf("go test %s./internal/test/simulation -run TestHistories -args -simulation.runs 1 -simulation.seed %d -simulation.operations %d -simulation.watchful=%t",
-		overlay, seed, *operations, *watchful)
-}
-
-// TestHistories runs clusters and checks what their clients have seen. A deterministic build makes each run in a process of its
-// own, as many at once as -test.parallel says.
+// TestHistories runs whole servers and checks what their clients observe.
 func TestHistories(t *testing.T) {
-	first := firstSeed()
-	apart := Deterministic && os.Getenv(alone) == ""
-	sum := &tally{faults: map[string]int{}, levels: map[string]int{}}
-	t.Run("seeds", func(all *testing.T) {
-		for i := range uint64(*runs) {
-			all.Run(strconv.FormatUint(first+i, 10), func(t *testing.T) {
-				var result *Result
-				if apart {
-					t.Parallel()
-					result = runApart(t, first+i)
-				} else {
-					result = runHere(t, first+i)
+	overSeeds(t, RunServers, "sessions")
+}
+
+// resultPrefix begins the line on which a child process reports.
+const resultPrefix = "result "
+
+// overSeeds makes each run in its own process, -test.parallel at a time. The test fails if no run
+// counts one of the required things.
+func overSeeds(t *testing.T, run func(*testing.T, Config) *Result, required ...string) {
+	if *child {
+		runHere(t, run)
+		return
+	}
+	first := *seed
+	if first == 0 {
+		first = uint64(rand.Uint32()) + 1
+	}
+	total := &tally{counts: map[string]int{}, traces: map[string]bool{}}
+	var failed bool // stops further runs under -failfast
+	t.Run("seeds", func(seeds *testing.T) {
+		for i := range *runs {
+			seeds.Run(fmt.Sprint(first+uint64(i)), func(one *testing.T) {
+				one.Parallel()
+				if total.locked(func() bool { return failed }) && flag.Lookup("test.failfast").Value.String() == "true" {
+					return
 				}
-				if t.Failed() {
-					t.Log("to repeat:", repeat(first+i))
-				}
-				if result != nil && sum.add(result)%100 == 0 {
-					t.Log(sum)
-				}
+				checkSeed(one, t.Name(), first+uint64(i), i < *twice, total)
+				total.locked(func() bool { failed = failed || one.Failed(); return failed })
 			})
 		}
 	})
-	t.Log(sum)
-	if sum.gaveUp > 0 {
-		t.Errorf("%d histories are undecided: they may be wrong", sum.gaveUp)
-	}
-	if sum.sum.Operations == 0 && sum.sum.Uses == 0 {
-		t.Error("nothing was done")
-	}
-}
-
-func TestRunsMostlyUseNewestLevel(t *testing.T) {
-	const total = 8
-	newest := 0
-	for seed := range uint64(total) {
-		if Run(t, Config{Seed: seed + 1, Operations: 10}).LastLevel == state.LevelNewest {
-			newest++
+	fmt.Printf("%s: %v\n", t.Name(), total)
+	for _, what := range required {
+		if total.counts[what] == 0 && *runs > 1 {
+			t.Errorf("no run had any %s", what)
 		}
 	}
-	if newest <= total/2 {
-		t.Errorf("%d of %d runs reached the newest feature level", newest, total)
+}
+
+func checkSeed(t *testing.T, test string, seed uint64, twice bool, total *tally) {
+	result := runApart(t, test, seed)
+	if result != nil {
+		for _, violation := range result.Violations {
+			t.Error(violation)
+		}
+		if !total.add(result) {
+			t.Error("another seed gave the same trace")
+		}
+	}
+	if twice && !t.Failed() {
+		if again := runApart(t, test, seed); again != nil && again.Trace != result.Trace {
+			t.Errorf("the seed gave trace %s and then %s", result.Trace, again.Trace)
+		}
+		total.locked(func() bool { total.repeated++; return true })
+	}
+	if t.Failed() {
+		t.Logf("to repeat: make simulate TESTS=%s SEED=%d RUNS=1 FLAGS='-simulation.operations=%d -simulation.watchful=%t -simulation.verbose'",
+			test, seed, *operations, *watchful)
 	}
 }
 
-// runHere makes a run in this process.
-func runHere(t *testing.T, seed uint64) *Result {
-	cfg := Config{Seed: seed, Operations: *operations, Watchful: *watchful}
+// runApart makes a run in a new process. It returns nil, and fails t, if the run does not finish.
+func runApart(t *testing.T, test string, seed uint64) *Result {
+	program, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), program, "-test.run=^"+test+"$", "-test.timeout=5m", "-simulation.child",
+		fmt.Sprint("-simulation.seed=", seed), fmt.Sprint("-simulation.operations=", *operations),
+		fmt.Sprint("-simulation.watchful=", *watchful), fmt.Sprint("-simulation.verbose=", *verbose), "-simulation.trace="+*traceFile)
+	// The environment and the program's name would shift heap addresses.
+	cmd.Args[0], cmd.Env, cmd.Dir = "simulation", []string{"GOMAXPROCS=1", "GOGC=off"}, t.TempDir()
+	out, err := cmd.CombinedOutput()
+	before, line, _ := bytes.Cut(out, []byte("\n"+resultPrefix))
+	result := new(Result)
+	if err == nil {
+		err = json.NewDecoder(bytes.NewReader(line)).Decode(result)
+	}
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+		return nil
+	}
+	os.Stdout.Write(before)
+	return result
+}
+
+func runHere(t *testing.T, run func(*testing.T, Config) *Result) {
+	cfg := Config{Seed: *seed, Operations: *operations, Watchful: *watchful}
+	if *verbose {
+		cfg.Verbose = os.Stdout
+	}
 	if *traceFile != "" {
 		f, err := os.Create(*traceFile)
 		if err != nil {
@@ -102,93 +135,47 @@ func runHere(t *testing.T, seed uint64) *Result {
 		defer f.Close()
 		cfg.Trace = f
 	}
-	result := Run(t, cfg)
-	for _, err := range result.Wrong {
-		t.Error(err)
-	}
-	result.Wrong = nil // an error is no JSON
-	line, err := json.Marshal(result)
+	line, err := json.Marshal(run(t, cfg))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("result %s", line)
-	return result
-}
-
-// alone is set in the environment of a process that makes one run.
-const alone = "SIMULATION_ALONE"
-
-var resultLine = regexp.MustCompile(`result (\{.*\})`)
-
-// runApart makes a run in another process. It returns nil, and t has failed, if that did not get to its end.
-func runApart(t *testing.T, seed uint64) *Result {
-	out, err := single(t.Context(), os.Args[0], seed)
-	if err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-	found := resultLine.FindStringSubmatch(out)
-	if found == nil {
-		t.Errorf("there is no result in:\n%s", out)
-		return nil
-	}
-	result := new(Result)
-	if err := json.Unmarshal([]byte(found[1]), result); err != nil {
-		t.Error(err)
-		return nil
-	}
-	return result
+	fmt.Printf("\n%s%s\n", resultPrefix, line)
 }
 
 // tally adds up results.
 type tally struct {
-	mu sync.Mutex
-
-	// Guarded by mu.
-	runs    int
-	sum     Result // but for what belongs to one run
-	settled int
-	gaveUp  int
-	faults  map[string]int
-	levels  map[string]int // runs by first and last feature level
+	mu                     sync.Mutex
+	runs, failed, repeated int
+	simulated, recovery    time.Duration
+	counts                 map[string]int
+	traces                 map[string]bool
 }
 
-// add returns how many there are.
-func (s *tally) add(r *Result) int {
+func (s *tally) locked(f func() bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return f()
+}
+
+// add reports whether r's trace is new.
+func (s *tally) add(r *Result) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.runs++
-	s.levels[fmt.Sprintf("%d->%d", r.FirstLevel, r.LastLevel)]++
-	s.sum.Operations += r.Operations
-	s.sum.Unknowns += r.Unknowns
-	s.sum.Uses += r.Uses
-	s.sum.Streams += r.Streams
-	s.sum.Shots += r.Shots
-	s.sum.Told += r.Told
-	s.sum.Gaps += r.Gaps
-	s.sum.Sessions += r.Sessions
-	s.sum.Expired += r.Expired
-	s.sum.Virtual += r.Virtual
-	if r.Settled {
-		s.settled++
+	s.failed += min(len(r.Violations), 1)
+	s.simulated, s.recovery = s.simulated+r.Simulated, max(s.recovery, r.Recovery)
+	for what, n := range r.Counts {
+		s.counts[what] += n
 	}
-	if r.Undecided {
-		s.gaveUp++
-	}
-	for kind, n := range r.Faults {
-		s.faults[kind] += n
-	}
-	return s.runs
+	s.traces[r.Trace] = true
+	return len(s.traces) == s.runs
 }
 
 func (s *tally) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var faults []string
-	for _, kind := range slices.Sorted(maps.Keys(s.faults)) {
-		faults = append(faults, fmt.Sprintf("%s %d", kind, s.faults[kind]))
+	var counts []string
+	for _, what := range slices.Sorted(maps.Keys(s.counts)) {
+		counts = append(counts, fmt.Sprintf("%s %d", what, s.counts[what]))
 	}
-	return fmt.Sprintf("%d runs, %d operations, %d unknown, %d uses of locks, %d persistent and %d one-shot watches, %d events, %d gaps, "+
-		"%d sessions, %d of them expired, %v of virtual time, %d settled by the log, %d undecided; %s; runs by level: %v",
-		s.runs, s.sum.Operations, s.sum.Unknowns, s.sum.Uses, s.sum.Streams, s.sum.Shots, s.sum.Told, s.sum.Gaps,
-		s.sum.Sessions, s.sum.Expired, s.sum.Virtual.Round(time.Second), s.settled, s.gaveUp, strings.Join(faults, ", "), s.levels)
+	return fmt.Sprintf("%d runs, %d with violations, %d repeated, %v simulated, slowest recovery %v; %s",
+		s.runs, s.failed, s.repeated, s.simulated.Round(time.Second), s.recovery.Round(time.Millisecond), strings.Join(counts, ", "))
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"sync"
 	"time"
 )
 
@@ -15,7 +14,6 @@ import (
 type trace struct {
 	start time.Time
 
-	mu     sync.Mutex
 	sum    hash.Hash
 	events int
 	text   io.Writer // nil, or where each event is written down
@@ -36,8 +34,6 @@ func (t *trace) bytes(wire int, up bool, b []byte) {
 }
 
 func (t *trace) add(what string, body []byte, numbers ...uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	t.events++
 	at := time.Since(t.start)
 	line := make([]byte, 0, 64)
@@ -56,7 +52,5 @@ func (t *trace) add(what string, body []byte, numbers ...uint64) {
 
 // end returns the hash of all events so far, and their number.
 func (t *trace) end() (sum string, events int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	return hex.EncodeToString(t.sum.Sum(nil)), t.events
 }

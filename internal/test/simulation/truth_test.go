@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/server/consensus"
@@ -19,36 +18,6 @@ func opened(number uint64) []byte {
 	return b.Entry(nil, state.Header{Server: 1, Boot: 1, Number: number, TimeMS: 1})
 }
 
-func TestTruthComparesWhatServersApply(t *testing.T) {
-	type step struct {
-		server, index uint64
-		cmd           []byte
-	}
-	for _, c := range []struct {
-		name  string
-		steps []step
-		wrong string
-	}{
-		{"each server applies the same, with holes", []step{{1, 2, opened(1)}, {2, 2, opened(1)}, {1, 5, opened(2)}, {2, 5, opened(2)}}, ""},
-		{"one starts again from the beginning", []step{{1, 2, opened(1)}, {1, 3, opened(2)}, {1, 2, opened(1)}, {1, 3, opened(2)}}, ""},
-		{"one begins behind a snapshot", []step{{1, 2, opened(1)}, {1, 3, opened(2)}, {2, 3, opened(2)}}, ""},
-		{"another entry at the same place", []step{{1, 2, opened(1)}, {2, 2, opened(2)}}, "another entry at index 2"},
-		{"an entry where others have none", []step{{1, 2, opened(1)}, {1, 5, opened(2)}, {2, 3, opened(3)}}, "at index 3, where others have none"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			var wrong []string
-			truth := newTruth()
-			truth.broken = func(err error) { wrong = append(wrong, err.Error()) }
-			for _, s := range c.steps {
-				truth.see(s.server, consensus.Entry{Index: s.index, Cmd: s.cmd})
-			}
-			if got := strings.Join(wrong, "; "); (got == "") != (c.wrong == "") || !strings.Contains(got, c.wrong) {
-				t.Errorf("got %q, want %q", got, c.wrong)
-			}
-		})
-	}
-}
-
 // TestTruthTellsExpiries: the end of a session is told at the entry that decides it, and only if nobody has asked for it.
 func TestTruthTellsExpiries(t *testing.T) {
 	var told []session.ID
@@ -58,10 +27,8 @@ func TestTruthTellsExpiries(t *testing.T) {
 	var end state.Batch
 	end.Expire(1, 1)
 	end.Expire(7, 1) // there is none
-	truth.see(1, consensus.Entry{Index: 1, Cmd: opened(1)})
-	truth.see(1, consensus.Entry{Index: 2, Cmd: end.Entry(nil, state.Header{Server: 1, Boot: 1, Number: 2, TimeMS: 2})})
-	truth.see(2, consensus.Entry{Index: 1, Cmd: opened(1)})
-	truth.see(2, consensus.Entry{Index: 2, Cmd: end.Entry(nil, state.Header{Server: 1, Boot: 1, Number: 2, TimeMS: 2})})
+	truth.apply(opened(1))
+	truth.apply(end.Entry(nil, state.Header{Server: 1, Boot: 1, Number: 2, TimeMS: 2}))
 	if !slices.Equal(told, []session.ID{1}) {
 		t.Errorf("the ends of %v were told, want that of 1, once", told)
 	}

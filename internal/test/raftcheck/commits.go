@@ -1,0 +1,109 @@
+package raftcheck
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/lni/dragonboat/v4/raftpb"
+)
+
+// Applies checks that a replica may apply the entry at index.
+func (c *Checker) Applies(replica, index uint64) { c.commit(replica, index, "applies entry") }
+
+// commit checks a replica's claim that the log is committed up to index. The first claim for an
+// entry always comes from the leader that committed it.
+func (c *Checker) commit(replica, index uint64, claim string) {
+	d := c.disk(replica)
+	if index > d.last() {
+		c.fail("R1: server %d %s %d, but has synced only %d entries", replica, claim, index, d.last())
+		return
+	}
+	if known := min(index, uint64(len(c.committed)-1)); d.terms[known] != c.committed[known] {
+		c.fail("R4: server %d %s %d, but its entry %d is not the committed one", replica, claim, index, known)
+		return
+	}
+	for next := uint64(len(c.committed)); next <= index; next++ {
+		term := d.terms[next]
+		change := c.entries[entryID{next, term}].change
+		leaderTerm := term
+		if next > d.inherits {
+			leaderTerm = max(term, d.Term)
+		}
+		if initial := change != nil && change.Initialize; !initial && !c.onMajority(next, term, leaderTerm) {
+			c.fail("R4: server %d %s %d, but no majority has synced entry %d and an entry of term %d", replica, claim, index, next, leaderTerm)
+			return
+		}
+		if c.committed = append(c.committed, term); change != nil && c.reconfigure(next, change) {
+			c.observe(Changed, replica)
+		}
+		c.observe(Committed, replica)
+	}
+}
+
+// onMajority reports whether a majority has an entry and a log that reaches leaderTerm. A leader
+// uses the previous membership until it has applied the latest.
+func (c *Checker) onMajority(index, term, leaderTerm uint64) bool {
+	return slices.ContainsFunc(c.configs[max(0, len(c.configs)-2):], func(cfg config) bool {
+		return 2*c.count(cfg, func(d *durable) bool { return d.has(index, term) && d.lastTerm() >= leaderTerm }) > len(cfg.voters)
+	})
+}
+
+func (c *Checker) count(cfg config, match func(*durable) bool) (n int) {
+	for id := range cfg.voters {
+		if match(c.disk(id)) {
+			n++
+		}
+	}
+	return n
+}
+
+// reconfigure applies a committed change, unless it does not refer to its predecessor.
+func (c *Checker) reconfigure(index uint64, change *raftpb.ConfigChange) (applied bool) {
+	last := c.configs[len(c.configs)-1]
+	if !change.Initialize && change.ConfigChangeId != last.index {
+		return false
+	}
+	next := config{index: index, voters: maps.Clone(last.voters)}
+	switch change.Type {
+	case raftpb.AddNode:
+		next.voters[change.ReplicaID] = true
+	case raftpb.RemoveNode:
+		next.removed = change.ReplicaID
+		delete(next.voters, change.ReplicaID)
+	}
+	c.configs = append(c.configs, next)
+	return true
+}
+
+// Removed reports whether a replica's removal is committed.
+func (c *Checker) Removed(replica uint64) bool { return c.removal(replica) > 0 }
+
+// removal returns the position in configs of a replica's removal, or -1.
+func (c *Checker) removal(replica uint64) int {
+	return slices.IndexFunc(c.configs, func(cfg config) bool { return cfg.removed == replica })
+}
+
+// RemovalAcknowledged checks that an operator may be told that a replica is removed. The cluster
+// must then survive any failures that its new membership tolerates.
+func (c *Checker) RemovalAcknowledged(replica uint64) {
+	c.checkRemoval(replica, "is acknowledged", func(voters int) int { return voters/2 + 1 })
+}
+
+// Exits checks that a replica may exit as removed. The remaining voters must then be able to
+// continue without it.
+func (c *Checker) Exits(replica uint64) {
+	c.checkRemoval(replica, "makes it exit", func(int) int { return 1 })
+}
+
+func (c *Checker) checkRemoval(replica uint64, effect string, needed func(voters int) int) {
+	i := c.removal(replica)
+	if i < 0 {
+		c.fail("R6: the removal of server %d %s, but is not committed", replica, effect)
+		return
+	}
+	cfg := c.configs[i]
+	knowing := c.count(cfg, func(d *durable) bool { return d.Commit >= cfg.index })
+	if c.configs[i-1].voters[replica] && knowing < needed(len(cfg.voters)) {
+		c.fail("R6: the removal of server %d %s, but only %d of %d remaining voters have synced its commit", replica, effect, knowing, len(cfg.voters))
+	}
+}

@@ -1,0 +1,17 @@
+// Package raftcheck checks Raft's invariants against what replicas have synced and sent. It parses
+// the durable bytes of their log files and the bytes that they write to their peers, and shares no
+// code with the log that it checks.
+//
+// Violations start with the name of the rule:
+//
+//	R1  A message relies only on what its sender has synced: term, vote, entries and commit index.
+//	R2  A term has at most one leader.
+//	R3  Logs match: an index and a term identify an entry and its predecessor.
+//	R4  An entry is declared committed or applied only when a majority has synced it, along with an
+//	    entry from the term of the leader that commits it.
+//	R5  A replica never loses a committed entry, a term or a vote that it has synced.
+//	R6  A removal takes effect, for the operator and for the removed replica, only when the
+//	    remaining voters have synced that it is committed.
+//
+// A [Checker] is not safe for concurrent use.
+package raftcheck

@@ -1,0 +1,35 @@
+package raftcheck
+
+import "github.com/lni/dragonboat/v4/raftpb"
+
+// sent checks a message that is about to leave its sender.
+func (c *Checker) sent(m *raftpb.Message) {
+	d := c.disk(m.From)
+	preVote := m.Type == raftpb.RequestPreVote || m.Type == raftpb.RequestPreVoteResp && !m.Reject
+	if m.Term > d.Term && !preVote {
+		c.fail("R1: server %d sends %v in the unsynced term %d", m.From, m.Type, m.Term)
+		return
+	}
+	current := m.Term == d.Term // otherwise a later leader may have replaced what m refers to
+	switch m.Type {
+	case raftpb.RequestVote:
+		if current && d.Vote != m.From {
+			c.fail("R1: server %d campaigns in term %d with an unsynced vote", m.From, m.Term)
+		}
+	case raftpb.RequestVoteResp:
+		if current && !m.Reject && d.Vote != m.To {
+			c.fail("R1: server %d sends an unsynced vote in term %d", m.From, m.Term)
+		}
+	case raftpb.ReplicateResp:
+		if current && !m.Reject && m.LogIndex > d.last() {
+			c.fail("R1: server %d acknowledges the unsynced entry %d", m.From, m.LogIndex)
+		}
+	case raftpb.Replicate, raftpb.Heartbeat:
+		if other := c.leaders[m.Term]; other != 0 && other != m.From {
+			c.fail("R2: servers %d and %d both lead term %d", other, m.From, m.Term)
+		}
+		c.leaders[m.Term] = m.From
+		c.match(m.From, m.LogTerm, m.Entries)
+		c.commit(m.From, m.Commit, "sends commit index")
+	}
+}

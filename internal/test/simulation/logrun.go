@@ -1,0 +1,107 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+)
+
+// logRun is a run of the log alone.
+type logRun struct {
+	*cluster
+	packLevel uint64
+	think     time.Duration // mean pause between a replica's operations
+	padding   []byte        // added to each snapshot
+}
+
+// RunLog runs the replicated log without servers or clients. See [RunServers] for the requirements.
+func RunLog(t *testing.T, cfg Config) *Result {
+	return simulate(t, cfg, func(_ *testing.T, c *cluster) {
+		r := &logRun{cluster: c, packLevel: oneOf[uint64](c.rng, 0, 1, 1, 1)}
+		r.think = oneOf(c.rng, 40*time.Millisecond, 150*time.Millisecond, 500*time.Millisecond)
+		c.launch = r.launch
+		if c.rng.IntN(5) == 0 {
+			c.idle++
+		}
+		if !c.found(oneOf(c.rng, 1, 1, 2, 2, 3, 3, 3, 4, 5)) {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), logFaultsLast)
+		defer cancel()
+		c.disturb(ctx, slices.Concat(machineFaults, logFaults), c.rng.IntN(4) > 0)
+		c.idle++
+		if !c.heals() || !r.writable() {
+			return
+		}
+		spare := c.join(c.rng.IntN(2) == 0)
+		if spare != nil && c.rng.IntN(trialRuns) == 0 {
+			r.try(oneOf(c.rng, trials...), spare)
+		}
+		if spare != nil {
+			c.leave(spare)
+		}
+	})
+}
+
+func replicaOf(in *instance) *replica { return in.service.(*replica) }
+
+// writable checks that every member can write.
+func (r *logRun) writable() bool {
+	for _, n := range r.members() {
+		r.eventually(fmt.Sprintf("server %d cannot write", n.id), func(ctx context.Context) bool {
+			return n.do(func(in *instance) error { return replicaOf(in).write(ctx) }) == nil
+		})
+	}
+	return !r.failed()
+}
+
+// logFaults vary the workload of a logRun.
+var logFaults = []fault{
+	{"idle", 2, func(m *nemesis, _ *node) {
+		m.idle++
+		m.hold(3 * faultLasts)
+		m.idle--
+	}},
+	{"burst", 1, (*nemesis).burst},
+	{"divergence", 2, (*nemesis).diverge},
+	{"membership reads", 2, (*nemesis).readMembership},
+}
+
+func (m *nemesis) burst(n *node) {
+	_ = n.do(func(in *instance) error {
+		for range burstCommands {
+			replicaOf(in).send(0)
+			time.Sleep(pipelineEvery)
+		}
+		return nil
+	})
+}
+
+// diverge gives an isolated leader a long tail that never commits, and crashes it soon after a
+// snapshot replaces that tail.
+func (m *nemesis) diverge(*node) {
+	n := m.leader
+	heal := m.partition(bothWays(hosts(n), hosts(m.present()...))...)
+	m.burst(n)
+	m.hold(faultLasts)
+	n.kill() // discards the messages that are queued for it
+	heal()
+	n.start()
+	if m.await(m.ctx, raftcheck.Installed) == n {
+		time.Sleep(m.about(m.syncTime + m.peerDelay))
+		m.outage(n)
+	}
+}
+
+// readMembership keeps Raft's own ReadIndex in use, as polling operators do.
+func (m *nemesis) readMembership(n *node) {
+	ctx, cancel := context.WithTimeout(m.ctx, m.about(3*faultLasts))
+	defer cancel()
+	for wait(ctx, m.about(5*time.Millisecond)) {
+		_ = n.do(func(in *instance) error { return in.log.PromoteObserver(ctx, 0) }) // there is no server 0
+	}
+}

@@ -1,0 +1,131 @@
+package simulation
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+)
+
+// network is a memnet.Network whose stalls nest.
+type network struct {
+	*memnet.Network
+	stalls map[memnet.Path]int
+}
+
+func newNetwork(cfg memnet.Config, delay time.Duration) *network {
+	n := &network{memnet.New(cfg), map[memnet.Path]int{}}
+	n.SetDelay(delay)
+	return n
+}
+
+// stall holds back the data on paths until release is called.
+func (n *network) stall(paths ...memnet.Path) (release func()) {
+	for _, p := range paths {
+		n.stalls[p]++
+		n.Stall(p)
+	}
+	return func() {
+		for _, p := range paths {
+			if n.stalls[p]--; n.stalls[p] == 0 {
+				n.Release(p)
+			}
+		}
+	}
+}
+
+// reset resets the connections from and to a host.
+func (n *network) reset(host string) {
+	n.Cut(func(p memnet.Path) bool { return p.From == host || p.To == host })
+}
+
+// paths returns the paths from each of from to each of to.
+func paths(from, to []string) (all []memnet.Path) {
+	for _, a := range from {
+		for _, b := range to {
+			if a != b {
+				all = append(all, memnet.Path{From: a, To: b})
+			}
+		}
+	}
+	return all
+}
+
+func bothWays(a, b []string) []memnet.Path { return append(paths(a, b), paths(b, a)...) }
+
+func hosts(nodes ...*node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, n.host())
+	}
+	return names
+}
+
+// partition stalls paths between servers until heal is called. Connections that stay stalled break,
+// as TCP_USER_TIMEOUT makes them.
+func (c *cluster) partition(paths ...memnet.Path) (heal func()) {
+	release := c.peers.stall(paths...)
+	timeout := time.AfterFunc(userTimeout, func() {
+		c.peers.Cut(func(p memnet.Path) bool {
+			return c.peers.stalls[p]+c.peers.stalls[memnet.Path{From: p.To, To: p.From}] > 0
+		})
+	})
+	return func() {
+		timeout.Stop()
+		release()
+	}
+}
+
+func (c *cluster) resetConnections(n *node) {
+	c.peers.reset(n.host())
+	c.clients.reset(n.host())
+}
+
+// silence makes a node unreachable while its machine boots. Its connections are reset afterwards.
+func (c *cluster) silence(n *node) {
+	heal := c.partition(bothWays(hosts(n), hosts(c.present()...))...)
+	release := c.clients.stall(bothWays(hosts(n), c.clientHosts)...)
+	time.AfterFunc(c.about(bootTime), func() {
+		c.resetConnections(n)
+		heal()
+		release()
+	})
+}
+
+// listenOn returns a function like net.Listen whose listeners close when the process is killed.
+func (in *instance) listenOn(on *memnet.Network) func(network, addr string) (net.Listener, error) {
+	return func(network, addr string) (net.Listener, error) {
+		l, err := on.Host(in.node.host()).Listen(network, addr)
+		if err == nil {
+			in.listeners = append(in.listeners, l)
+		}
+		return l, err
+	}
+}
+
+// dialPeer returns a dialer whose connections show all messages to the Raft checker.
+func (c *cluster) dialPeer(from *node) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := c.peers.Host(from.host()).Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return checkedConn{conn.(halfCloser), c.raft.NewStream()}, nil
+	}
+}
+
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
+
+type checkedConn struct {
+	halfCloser
+	stream *raftcheck.Stream
+}
+
+func (c checkedConn) Write(p []byte) (int, error) {
+	c.stream.Write(p)
+	return c.halfCloser.Write(p)
+}

@@ -1,0 +1,99 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// operate changes the membership at random until ctx is done. Changes may fail or stay undecided.
+func (c *cluster) operate(ctx context.Context) {
+	for wait(ctx, c.about(changeEvery)) {
+		attempt, cancel := context.WithTimeout(ctx, changeWithin)
+		present, by := c.present(), c.anyNode()
+		waiting := slices.IndexFunc(present, func(n *node) bool { return !n.member })
+		switch choice := c.rng.IntN(6); {
+		case waiting >= 0:
+			c.add(attempt, by, present[waiting], c.rng.IntN(2) == 0)
+		case choice < 3 && len(present) < nodesMax:
+			n := c.newNode(true)
+			n.start()
+			wait(ctx, c.about(changeEvery/4))
+			c.add(attempt, by, n, c.rng.IntN(2) == 0)
+		case choice == 3:
+			n := c.anyNode()
+			_ = by.do(func(in *instance) error { return in.service.PromoteObserver(attempt, n.id) })
+		default:
+			c.remove(attempt, by, c.victim())
+		}
+		cancel()
+	}
+}
+
+// add reports whether n is a member afterwards.
+func (c *cluster) add(ctx context.Context, by, n *node, observer bool) bool {
+	err := by.do(func(in *instance) error {
+		if observer {
+			return in.service.AddObserver(ctx, n.id, n.raftAddr())
+		}
+		return in.service.AddMember(ctx, n.id, n.raftAddr())
+	})
+	if !n.member && (err == nil || n.running != nil && n.running.service != nil) {
+		c.note("added", n.id)
+		n.member = true
+	}
+	return n.member
+}
+
+// remove reports whether n was removed. It then deletes n's data at once, as the manual allows.
+func (c *cluster) remove(ctx context.Context, by, n *node) bool {
+	if by.do(func(in *instance) error { return in.service.RemoveMember(ctx, n.id) }) != nil {
+		return false
+	}
+	c.note("removed", n.id)
+	c.raft.RemovalAcknowledged(n.id)
+	c.note(fmt.Sprintf("%d voters", len(c.raft.Voters())))
+	n.retire()
+	return true
+}
+
+// join adds a new node to a healthy cluster, and waits until it serves and, unless it is an
+// observer, votes. It returns nil if the run has failed.
+func (c *cluster) join(observer bool) *node {
+	n := c.newNode(true)
+	n.start()
+	added := c.eventually(fmt.Sprintf("server %d cannot be added", n.id), func(ctx context.Context) bool {
+		return c.add(ctx, oneOf(c.rng, c.members()...), n, observer)
+	})
+	if !added || !c.settle() || !observer && !c.awaitVoter(n) {
+		return nil
+	}
+	return n
+}
+
+func (c *cluster) awaitVoter(n *node) bool {
+	return c.eventually(fmt.Sprintf("server %d is not a voter", n.id), func(context.Context) bool {
+		return n.status().Members[n.id] != ""
+	})
+}
+
+// leave removes a member from a healthy cluster.
+func (c *cluster) leave(n *node) {
+	c.eventually(fmt.Sprintf("server %d cannot be removed", n.id), func(ctx context.Context) bool {
+		return c.remove(ctx, oneOf(c.rng, c.members()...), n)
+	})
+}
+
+// heals checks liveness after the faults: every member serves, and every removed server exits.
+func (c *cluster) heals() bool {
+	c.note("healed")
+	began := time.Now()
+	healed := c.settle() && c.eventually("a removed server has not exited", func(context.Context) bool {
+		return !slices.ContainsFunc(c.present(), func(n *node) bool {
+			return c.raft.Removed(n.id) && n.running.service != nil // otherwise it still waits to be added
+		})
+	})
+	c.result.Recovery = time.Since(began)
+	return healed
+}

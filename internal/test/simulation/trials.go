@@ -1,0 +1,178 @@
+package simulation
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A trial checks a promise about progress, which random faults would obscure. It runs on a healthy
+// cluster, and spare is a member that the quorum does not need.
+type trial struct {
+	name string
+	run  func(r *logRun, spare *node)
+}
+
+var trials = []trial{
+	{"transfers under load", (*logRun).transfersUnderLoad},
+	{"slow leader", (*logRun).slowLeader},
+	{"slow member", (*logRun).slowMember},
+	{"narrow catch-up", (*logRun).narrowCatchUp},
+	{"steady lag", (*logRun).steadyLag},
+}
+
+// try runs a trial with at least three voters. It restarts all members, because earlier faults have
+// raised their timeouts and backoffs.
+func (r *logRun) try(t trial, spare *node) {
+	r.note("trial: " + t.name)
+	r.syncTime, r.snapshotEntries = time.Millisecond, trialSnapshotEntries
+	r.peers.SetDelay(time.Millisecond)
+	r.peers.SetSteady(true)
+	for len(r.raft.Voters()) < 3 {
+		if r.join(false) == nil {
+			return
+		}
+	}
+	for _, n := range r.members() {
+		n.kill()
+	}
+	if r.settle() && (r.leader != spare || r.transferTo(r.follower(spare))) {
+		t.run(r, spare)
+		r.settle()
+	}
+}
+
+// follower returns a voter other than the leader and except.
+func (r *logRun) follower(except *node) *node {
+	ids := slices.DeleteFunc(r.raft.Voters(), func(id uint64) bool { return id == r.leader.id || r.nodes[id-1] == except })
+	return r.nodes[oneOf(r.rng, ids...)-1]
+}
+
+func (r *logRun) transferTo(to *node) bool {
+	return r.eventually("leadership cannot be transferred", func(ctx context.Context) bool {
+		return oneOf(r.rng, r.members()...).do(func(in *instance) error { return in.service.TransferLeader(ctx, to.id) }) == nil
+	})
+}
+
+// load makes a node send a padded command at every interval, until stop is called.
+func (r *logRun) load(n *node, every time.Duration, padding int) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		_ = n.do(func(in *instance) error {
+			for wait(ctx, every) {
+				replicaOf(in).send(padding)
+			}
+			return nil
+		})
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// busy gives Apply the cost of a large batch.
+func (r *logRun) busy(applyTime time.Duration) {
+	for _, n := range r.members() {
+		n.applyTime = applyTime
+	}
+}
+
+func (r *logRun) transfersUnderLoad(*node) {
+	const rtt = 40 * time.Millisecond
+	r.peers.SetDelay(rtt / 2)
+	r.busy(2 * time.Millisecond)
+	defer r.load(r.leader, 7*time.Millisecond, 0)()
+	for range 4 {
+		time.Sleep(10 * rtt)
+		began := time.Now()
+		r.transferTo(r.follower(nil))
+		time.Sleep(5 * rtt)
+		if pause := r.ledger.longestPause(began); pause >= 5*rtt {
+			r.fail("L1: a leadership transfer paused writes for %v, at a round trip of %v", pause, rtt)
+		}
+	}
+}
+
+func (r *logRun) slowLeader(*node) {
+	const within = 15 * time.Second // the adapter collects evidence for 5 s
+	slow := r.leader
+	slow.syncTime = 150 * time.Millisecond
+	r.busy(2 * time.Millisecond)
+	defer r.load(r.follower(nil), 50*time.Millisecond, 0)()
+	ctx, cancel := context.WithTimeout(context.Background(), within)
+	defer cancel()
+	if n := r.await(ctx, elected); n == nil || n == slow {
+		r.fail("L2: server %d still leads after %v with a slow disk", slow.id, within)
+	}
+	slow.syncTime = 0
+}
+
+// slowMember writes several times queueBytes while the spare member cannot keep up.
+func (r *logRun) slowMember(spare *node) {
+	const (
+		every, padding, lasts = 20 * time.Millisecond, 6 << 10, 2 * time.Second
+		// A follower may exceed its limit by one frame of the transport.
+		backlogMax = (queueBytes + 256<<10) / padding
+	)
+	undo := func() { spare.syncTime, spare.commandTime = 0, 0 }
+	switch r.rng.IntN(5) {
+	case 0:
+		spare.syncTime = 500 * time.Millisecond
+	case 1:
+		undo = r.narrowTo(spare, 30_000)
+	case 2:
+		spare.running.pause()
+		undo = spare.running.resume
+	default:
+		spare.commandTime = 10 * every
+	}
+	defer undo()
+	defer r.load(r.leader, every, padding)()
+	began := time.Now()
+	time.Sleep(lasts)
+	if pause := r.ledger.longestPause(began); pause > 3*every {
+		r.fail("L3: writes paused for %v because of server %d, which the quorum does not need", pause, spare.id)
+	}
+	if backlog := r.raft.Last(spare.id) - spare.applied; spare.commandTime > 0 && backlog > backlogMax {
+		r.fail("L3: server %d holds %d entries that it has not applied", spare.id, backlog)
+	}
+}
+
+// narrowCatchUp makes a snapshot take longer to send than the leader takes to write the next one.
+func (r *logRun) narrowCatchUp(spare *node) {
+	const every, bytesPerSecond = 40 * time.Millisecond, 60_000
+	const interval = trialSnapshotEntries * every
+	r.padding = make([]byte, int(2*interval.Seconds()*bytesPerSecond))
+	rand.Read(r.padding) // incompressible
+	spare.kill()
+	defer r.load(r.leader, every, 0)()
+	time.Sleep(2 * interval)
+	defer r.narrowTo(spare, bytesPerSecond)()
+	r.readyWithin(spare, 8*interval, "L4: server %d has not caught up after %v, although its link is faster than the writes")
+	r.padding = nil
+}
+
+func (r *logRun) steadyLag(spare *node) {
+	spare.kill()
+	spare.lag = 2*time.Second + r.about(200*time.Millisecond)
+	defer r.load(r.leader, 50*time.Millisecond, 0)()
+	r.readyWithin(spare, 5*spare.lag, "L5: server %d is not ready after %v, although its lag is steady")
+	r.eventually("L5: a lagging server cannot read the membership", func(ctx context.Context) bool {
+		return spare.do(func(in *instance) error { return in.service.TransferLeader(ctx, r.leader.id) }) == nil
+	})
+	spare.lag = 0
+}
+
+// readyWithin starts a node and waits until it is ready.
+func (r *logRun) readyWithin(n *node, limit time.Duration, failure string) {
+	n.start()
+	for deadline := time.Now().Add(limit); !r.failed() && !n.running.ready; time.Sleep(pollEvery) {
+		if time.Now().After(deadline) {
+			r.fail(failure, n.id, limit)
+		}
+	}
+}
