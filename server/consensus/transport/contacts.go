@@ -48,19 +48,6 @@ func (c *contact) sendingSnapshot(index uint64) {
 	c.snapshot = index
 }
 
-// positions implements [Transport.Positions].
-func (c *contacts) positions(term uint64, since time.Time) (all []uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, follower := range c.byReplica {
-		acknowledged, snapshot := follower.progress(term)
-		if position := max(acknowledged, snapshot); position > 0 && time.Duration(follower.heard.Load()) > since.Sub(c.born) {
-			all = append(all, position)
-		}
-	}
-	return all
-}
-
 func newContacts(reads *readindex.Record) contacts {
 	return contacts{born: time.Now(), newest: new(atomic.Int64), reads: reads, byReplica: make(map[uint64]*contact)}
 }

@@ -243,10 +243,21 @@ func (t *Transport) Acknowledged(replica, term uint64) uint64 {
 	return acknowledged
 }
 
-// Positions returns, for each follower in a term that was heard after since, the index after which
-// it needs entries. For a follower that is being sent a snapshot, that is the snapshot's index.
-func (t *Transport) Positions(term uint64, since time.Time) []uint64 {
-	return t.contacts.positions(term, since)
+// Positions returns, for each connected follower in a term that was heard after since, the index
+// after which it needs entries. For one that is being sent a snapshot, that is the snapshot's index.
+func (t *Transport) Positions(term uint64, since time.Time) (all []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, p := range t.peers {
+		id := p.replica.Load()
+		if t.failures[name] != nil || !t.contacts.last(id).After(since) {
+			continue
+		}
+		if acknowledged, snapshot := t.contacts.of(id).progress(term); max(acknowledged, snapshot) > 0 {
+			all = append(all, max(acknowledged, snapshot))
+		}
+	}
+	return all
 }
 
 // Silence returns the time since the latest message from any replica.
