@@ -9,13 +9,15 @@ import (
 	"testing"
 )
 
-func TestReleasedFilesOpen(t *testing.T) {
+func TestReleasedFilesOpen(t *testing.T) { eachRelease(t, openFiles) }
+
+func openFiles(t *testing.T, r release) {
 	if *record != "" {
-		recordFiles(t)
+		recordFiles(t, r)
 	}
 	t.Run("directory", func(t *testing.T) {
-		s := newSite(t)
-		archive, err := zip.OpenReader("testdata/datadir.zip")
+		s := newSite(t, r)
+		archive, err := zip.OpenReader(r.file("datadir.zip"))
 		s.must(err)
 		defer archive.Close()
 		s.must(os.CopyFS(filepath.Join(s.dir, "1"), archive))
@@ -24,13 +26,13 @@ func TestReleasedFilesOpen(t *testing.T) {
 		s.checkState()
 	})
 	t.Run("backup", func(t *testing.T) {
-		s := newSite(t)
+		s := newSite(t, r)
 		s.run("coxswain restore $TESTDATA/cluster.backup")
 		s.start()
 		s.checkState()
 	})
 	t.Run("export", func(t *testing.T) {
-		s := newSite(t)
+		s := newSite(t, r)
 		s.start()
 		s.run("cox import $TESTDATA/export.jsonl")
 		s.checkExport()
@@ -53,8 +55,8 @@ func (s *site) checkState() {
 
 // recordFiles saves an export, a backup, and the data directory of a killed server that has both a
 // snapshot and later log entries.
-func recordFiles(t *testing.T) {
-	first := newSite(t)
+func recordFiles(t *testing.T, r release) {
+	first := newSite(t, r)
 	first.start()
 	for _, command := range []string{
 		"create -p /app/text grüße", "create -s /app/job- one", "create -c /app/box", "create /app/box/item",
@@ -66,7 +68,7 @@ func recordFiles(t *testing.T) {
 	first.request("PUT", "/v1/nodes/app/binary", "\xff\x00")
 	first.run("coxswain backup first.backup")
 
-	s := newSite(t)
+	s := newSite(t, r)
 	s.run("coxswain restore " + filepath.Join(first.dir, "first.backup"))
 	s.start()
 	for _, command := range []string{
@@ -74,9 +76,14 @@ func recordFiles(t *testing.T) {
 	} {
 		s.run("cox " + command)
 	}
+	if r.level >= 8 {
+		for _, command := range []string{"namespace create pay", "namespace set pay --sessions 200", "-n pay config set limits 100"} {
+			s.run("cox " + command)
+		}
+	}
 	s.golden("export.jsonl", s.run("cox export /app"))
 	s.golden("node.json", s.run("cox --json get /app/text"))
-	s.must(os.RemoveAll("testdata/cluster.backup"))
+	s.must(os.RemoveAll(r.file("cluster.backup")))
 	s.run("coxswain backup $TESTDATA/cluster.backup")
 	s.must(s.cluster.Kill(0))
 	s.must(os.Remove(filepath.Join(s.dir, "1", "admin.sock")))

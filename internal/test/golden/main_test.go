@@ -20,6 +20,23 @@ var record = flag.String("golden.record", "", "rewrite testdata using the coxswa
 
 var binDir string
 
+// A release names a directory in testdata.
+type release struct {
+	commit string
+	level  uint64 // the feature level of a new cluster
+}
+
+func eachRelease(t *testing.T, test func(*testing.T, release)) {
+	if *record != "" && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		t.Fatal("select the release to record with -run /RELEASE")
+	}
+	for _, r := range []release{{"92e22f8", 6}, {"921a926", 8}} {
+		t.Run(r.commit, func(t *testing.T) { test(t, r) })
+	}
+}
+
+func (r release) file(name string) string { return filepath.Join("testdata", r.commit, name) }
+
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if binDir = *record; binDir == "" {
@@ -32,22 +49,23 @@ func TestMain(m *testing.M) {
 // site is a working directory with one server, whose data directory is "1".
 type site struct {
 	*testing.T
+	release
 	dir, httpAddr string
 	place         process.Place
 	cluster       *process.Cluster
 	variables     map[string]string // for transcripts
 }
 
-func newSite(t *testing.T) *site {
+func newSite(t *testing.T, r release) *site {
 	binaries.Use(t)
-	s := &site{T: t, dir: t.TempDir(), variables: map[string]string{}}
+	s := &site{T: t, release: r, dir: t.TempDir(), variables: map[string]string{}}
 	addrs, err := ports.Free(4)
 	s.must(err)
 	s.place, s.httpAddr = process.Place{Client: addrs[0], Raft: addrs[1], Admin: addrs[2]}, addrs[3]
 	for name, content := range map[string]string{"super-user": "root:test-password", "password": "test-password"} {
 		s.must(os.WriteFile(filepath.Join(s.dir, name), []byte(content), 0o600))
 	}
-	s.variables["TESTDATA"], err = filepath.Abs("testdata")
+	s.variables["TESTDATA"], err = filepath.Abs(r.file(""))
 	s.must(err)
 	return s
 }
@@ -68,9 +86,8 @@ func (s *site) start() {
 	s.must(err)
 	s.cluster = cluster
 	s.Cleanup(func() { s.must(cluster.Close()) })
-	const releasedLevel = 6
 	for range time.Tick(10 * time.Millisecond) {
-		if status, err := cluster.Status(ctx, 0); err == nil && status.Level >= releasedLevel {
+		if status, err := cluster.Status(ctx, 0); err == nil && status.Level >= s.level {
 			return
 		}
 		s.must(ctx.Err())
@@ -119,7 +136,7 @@ func (s *site) split(line string) []string {
 }
 
 func (s *site) load(name string) string {
-	content, err := os.ReadFile(filepath.Join("testdata", name))
+	content, err := os.ReadFile(s.file(name))
 	s.must(err)
 	return string(content)
 }
@@ -127,7 +144,7 @@ func (s *site) load(name string) string {
 // golden returns the content of a file in testdata. When recording, it writes got there first.
 func (s *site) golden(name, got string) string {
 	if *record != "" {
-		s.must(os.WriteFile(filepath.Join("testdata", name), []byte(got), 0o644))
+		s.must(os.WriteFile(s.file(name), []byte(got), 0o644))
 	}
 	return s.load(name)
 }

@@ -14,8 +14,10 @@ import (
 	"time"
 )
 
-func TestReleasedInterfaces(t *testing.T) {
-	s := newSite(t)
+func TestReleasedInterfaces(t *testing.T) { eachRelease(t, checkInterfaces) }
+
+func checkInterfaces(t *testing.T, r release) {
+	s := newSite(t, r)
 	s.start()
 	s.replay("cli.txt")
 	s.replay("http.txt")
