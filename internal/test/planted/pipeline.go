@@ -6,34 +6,13 @@ func pipelineModel(words string) Suite {
 	return Suite{Package: "./server/internal/proposer", Run: "^TestPipelineModel$", Words: words}
 }
 
-var (
-	backgroundSync  = Suite{Package: "./server/consensus", Run: "^TestBackgroundSyncAcknowledges", Words: `not durable`}
-	backgroundModel = Suite{Package: "./server/consensus/disk", Run: "^TestBackgroundSaveModel$", Words: `not durable`}
-)
+var backgroundModel = Suite{Package: "./server/consensus/disk", Run: "^TestBackgroundSaveModel$", Words: `not durable`}
 
 var pipelineBugs = []Bug{
-	{
-		Name:   "background-ack-early",
-		Breaks: "a majority syncs before a write is acknowledged: a follower acknowledges during its sync",
-		Edits:  []overlay.Replacement{edit("server/consensus/transport/messagelink.go", "index = max(index, m.LogIndex)", "continue")},
-		Suite:  backgroundSync,
-	},
-	{
-		Name:   "background-apply-early",
-		Breaks: "a majority syncs before a write is acknowledged: the leader applies it during its sync",
-		Edits:  []overlay.Replacement{edit("server/consensus/replica.go", "l.durable.Await(committed[n-1].Index)", "l.durable.Await(0)")},
-		Suite:  backgroundSync,
-	},
 	{
 		Name:   "background-vote",
 		Breaks: "a server votes once per term: its vote leaves before it is synced",
 		Edits:  []overlay.Replacement{edit("server/consensus/disk/background.go", " && u.Vote == l.state.Vote", "")},
-		Suite:  backgroundModel,
-	},
-	{
-		Name:   "background-new-term",
-		Breaks: "a committed entry survives: a new leader commits older entries before its own first entry is synced",
-		Edits:  []overlay.Replacement{edit("server/consensus/disk/background.go", " && last.Term == l.term", "")},
 		Suite:  backgroundModel,
 	},
 	{

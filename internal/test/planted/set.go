@@ -13,12 +13,12 @@ func edit(file, before, after string) overlay.Replacement {
 
 // simulated is the simulation, for as many runs as fit into the time.
 func simulated(words string) Suite {
-	return Suite{Package: "./internal/test/simulation", Run: "^TestHistories$",
-		Args: []string{"-simulation.runs", "400", "-simulation.operations", "400"}, Words: words}
+	return Suite{Package: "./internal/test/simulation", Run: "^TestHistories$", Deterministic: true,
+		Args: []string{"-simulation.runs", "400", "-simulation.seed", "1"}, Words: words}
 }
 
 // Bugs is the set.
-var Bugs = slices.Concat(coreBugs, pipelineBugs, protocolBugs, identityBugs, contextBugs)
+var Bugs = slices.Concat(coreBugs, raftBugs, pipelineBugs, protocolBugs, identityBugs, contextBugs)
 
 var coreBugs = []Bug{
 	{
@@ -142,13 +142,6 @@ var coreBugs = []Bug{
 		Edits: []overlay.Replacement{edit("server/barrier.go",
 			"c.barrier.confirmed = c.barrier.armed[0]", "c.barrier.confirmed = c.barrier.wanted")},
 		Suite: simulated(`\bP1\b`),
-	},
-	{
-		Name:   "leader-of-the-past",
-		Breaks: "a read is linearizable on both sides of a split network: the old leader is believed without a majority",
-		Edits: []overlay.Replacement{edit("server/consensus/readindex/answer.go",
-			"if among && 2*inTerm > len(a.Voters) {", "if among && inTerm > 0 {")},
-		Suite: Suite{Package: "./server/consensus/readindex", Run: "^TestReadsAreLinearizable", Words: `lacks an acknowledged write`},
 	},
 	{
 		Name:   "commit-sent-first",
