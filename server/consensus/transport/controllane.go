@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +21,7 @@ type controlLane struct {
 	responseDue atomic.Bool   // Raft has sent a heartbeat since the last response
 	confirmed   atomic.Uint64 // the last ReadIndex context in a response
 
-	mu           sync.Mutex
+	mu           ioLock
 	lane         lane
 	acknowledged acknowledged
 	heartbeat    raftpb.MessageBatch // contains the message to repeat

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"encoding/binary"
-	"sync"
 	"time"
 )
 
@@ -36,7 +35,7 @@ func decodeHandover(b []byte) (handover, error) {
 type EntrySender struct {
 	lost chan struct{} // unbuffered: aborts a blocked write, which holds mu
 
-	mu    sync.Mutex
+	mu    ioLock
 	links sideLinks // guarded by mu
 	term  uint64    // of the newest entry; guarded by mu
 }
