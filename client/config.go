@@ -21,8 +21,9 @@ import (
 
 // A Config configures a [Client]. The zero value connects to a local server.
 type Config struct {
-	// Servers lists the host:port addresses of one cluster. They are tried in random order and
-	// resolved on each dial.
+	// Servers lists the host:port addresses of one cluster. They are tried in random order; one
+	// that is silent delays the next by 250 ms. Names are resolved on each dial, and the previous
+	// result is used while the name servers fail.
 	//
 	// If empty, it defaults to the comma-separated COXSWAIN_SERVERS environment variable, which cox
 	// sets for child processes, or else 127.0.0.1:7181. A path suffix in the variable, as in

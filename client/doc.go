@@ -129,9 +129,9 @@
 // returns.
 //
 // A client runs one goroutine, plus one while connected, one while registrations exist, and one per
-// 256 backlogged persistent watches. There are none per call, watch or context, and [Client.Close]
-// waits for all to exit. They run no user code except [Config].DialContext and the connections it
-// returns.
+// 256 backlogged persistent watches, and a few while it connects. There are none per call, watch or
+// context, and [Client.Close] waits for all to exit. They run no user code except
+// [Config].DialContext and the connections it returns.
 //
 // # Failure detection
 //

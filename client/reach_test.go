@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,6 +52,42 @@ func TestDialPassesUnresponsiveAddress(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestFailoverNeedsNoNameServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService("10.0.0.1:1", "10.0.0.2:1")
+		cfg, _ := Config{Servers: []string{"one:1", "two:1"}}.validate()
+		var silent atomic.Bool
+		d := conn.NewDialer(cfg.Servers, s.dial)
+		d.Lookup = func(ctx context.Context, host string) ([]string, error) {
+			if silent.Load() {
+				return nil, sleep.For(ctx, time.Hour)
+			}
+			return map[string][]string{"one": {"10.0.0.1"}, "two": {"10.0.0.2"}}[host], nil
+		}
+		c, err := dial(t.Context(), cfg, d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close(t.Context())
+		synctest.Wait()
+		silent.Store(true)
+		s.script(func() {
+			s.onDial = func(addr string) error {
+				if addr == s.dialed[0] {
+					return errRefused
+				}
+				return nil
+			}
+		})
+		s.cut()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*reach.HeadStart)
+		defer cancel()
+		if err := c.Sync(ctx); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // A nearby server that rejects every hello wins each race until the head start has grown.

@@ -7,12 +7,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/coxswain-io/coxswain/internal/addr"
 )
 
 // HeadStart is how long an attempt runs alone before the next one starts, as RFC 8305 recommends.
@@ -33,9 +30,8 @@ type Dialer struct {
 	// Timeout limits each call of Dial and each wait for a lookup. Zero means no limit.
 	Timeout time.Duration
 
-	lookups sync.WaitGroup
-
 	mu       sync.Mutex
+	closed   bool
 	names    map[string]*name
 	failedAt map[string]uint64 // by address: the value of failures at its last failure
 	failures uint64
@@ -175,13 +171,11 @@ func (d *Dialer) Addresses(ctx context.Context, server string) ([]string, error)
 	if d.Lookup == nil {
 		return []string{server}, nil
 	}
-	server, err := addr.Parse(server)
+	host, port, isName, err := split(server)
 	if err != nil {
 		return nil, err
-	}
-	host, port, _ := net.SplitHostPort(server) // Parse has checked it
-	if _, err := netip.ParseAddr(host); err == nil {
-		return []string{server}, nil
+	} else if !isName {
+		return []string{net.JoinHostPort(host, port)}, nil
 	}
 	ips, err := d.resolve(ctx, host)
 	if len(ips) == 0 && err == nil {

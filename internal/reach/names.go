@@ -1,10 +1,14 @@
 package reach
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/addr"
 )
 
 // lookupTimeout lets the system resolver wait its default 5 s for each of two name servers and
@@ -29,16 +33,7 @@ type lookup struct {
 // run for [HeadStart].
 func (d *Dialer) resolve(ctx context.Context, host string) (ips []string, err error) {
 	d.mu.Lock()
-	n := d.names[host]
-	if n == nil {
-		if n = new(name); d.names == nil {
-			d.names = map[string]*name{}
-		}
-		d.names[host] = n
-	}
-	if n.lookup == nil {
-		d.startLookup(host, n)
-	}
+	n := d.refresh(host)
 	l := n.lookup
 	var slow <-chan time.Time
 	if len(n.known) > 0 {
@@ -57,12 +52,42 @@ func (d *Dialer) resolve(ctx context.Context, host string) (ips []string, err er
 	return n.known, err
 }
 
-// startLookup refreshes n in the background. The caller holds mu.
-func (d *Dialer) startLookup(host string, n *name) {
+// Prefetch looks up server's name in the background, so that a later race has a result to fall
+// back on.
+func (d *Dialer) Prefetch(server string) {
+	if host, _, isName, _ := split(server); isName && d.Lookup != nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.refresh(host)
+	}
+}
+
+// split parses server, and reports whether its host is a name rather than an IP address.
+func split(server string) (host, port string, isName bool, err error) {
+	if server, err = addr.Parse(server); err != nil {
+		return "", "", false, err
+	}
+	host, port, err = net.SplitHostPort(server)
+	_, notIP := netip.ParseAddr(host)
+	return host, port, notIP != nil, err
+}
+
+// refresh starts a lookup of host unless one is in progress. The caller holds mu.
+func (d *Dialer) refresh(host string) *name {
+	if d.names == nil {
+		d.names = map[string]*name{}
+	}
+	n := cmp.Or(d.names[host], new(name))
+	if d.names[host] = n; n.lookup != nil {
+		return n
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	if d.closed {
+		cancel()
+	}
 	l := &lookup{began: time.Now(), cancel: cancel, done: make(chan struct{})}
 	n.lookup = l
-	d.lookups.Go(func() {
+	go func() {
 		defer cancel()
 		ips, err := d.Lookup(ctx, host)
 		d.mu.Lock()
@@ -72,7 +97,8 @@ func (d *Dialer) startLookup(host string, n *name) {
 		}
 		n.lookup, l.err = nil, err
 		close(l.done)
-	})
+	}()
+	return n
 }
 
 // Resolving reports whether the first lookup of any name is still in progress.
@@ -96,14 +122,19 @@ func (d *Dialer) ForgetNames() {
 	}
 }
 
-// Close cancels the lookups in progress and waits for them. No race may be running.
+// Close cancels the lookups in progress and waits for them. Later lookups fail.
 func (d *Dialer) Close() {
 	d.mu.Lock()
+	d.closed = true
+	var pending []*lookup
 	for _, n := range d.names {
 		if n.lookup != nil {
 			n.lookup.cancel()
+			pending = append(pending, n.lookup)
 		}
 	}
 	d.mu.Unlock()
-	d.lookups.Wait()
+	for _, l := range pending {
+		<-l.done
+	}
 }

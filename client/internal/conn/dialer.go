@@ -111,6 +111,9 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 		case err == nil:
 			c.server, c.Addr, d.tried[t.Index] = t.Index, t.Addr, nil
 			d.next = (t.Index + 1) % len(d.servers)
+			for _, other := range d.rotation()[:len(d.servers)-1] {
+				d.Prefetch(other.Server) // the name servers may be down when it is needed
+			}
 			return c, nil
 		case ctx.Err() != nil:
 			return nil, ctx.Err()

@@ -109,6 +109,7 @@ type Transport struct {
 	deployment uint64
 	self       peerquery.Question // about this replica
 	filter     *messageFilter
+	names      *reach.Dialer // behind cfg.Dial; nil if the caller set that
 	messages   raftio.MessageHandler
 	chunks     raftio.ChunkHandler
 	callers    chan Caller // nil unless Config.Joins
@@ -136,8 +137,10 @@ type Transport struct {
 
 // New returns a transport that does nothing before Dragonboat starts it.
 func New(cfg Config) *Transport {
+	var names *reach.Dialer
 	if cfg.Dial == nil {
-		cfg.Dial = reach.New(dialTCP).DialContext
+		names = reach.New(dialTCP)
+		cfg.Dial = names.DialContext
 	}
 	if cfg.Book == nil {
 		cfg.Book = addressbook.New(nil, nil)
@@ -177,6 +180,7 @@ func New(cfg Config) *Transport {
 		newestLevels: make(map[uint64]uint64),
 	}
 	t.context, t.cancel = context.WithCancel(context.Background())
+	t.names = names
 	if cfg.Joins {
 		t.callers = make(chan Caller)
 	}
@@ -198,6 +202,9 @@ func (t *Transport) Name() string { return "coxswain-tcp" }
 // Start implements ITransport. It begins accepting connections.
 func (t *Transport) Start() error {
 	t.running.Go(t.accept)
+	if t.names != nil {
+		t.running.Go(t.resolvePeers)
+	}
 	return nil
 }
 
@@ -215,6 +222,9 @@ func (t *Transport) Close() error {
 	t.cancel()
 	err := t.cfg.Listener.Close()
 	t.running.Wait()
+	if t.names != nil {
+		t.names.Close()
+	}
 	if errors.Is(err, net.ErrClosed) {
 		return nil
 	}
