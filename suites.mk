@@ -31,7 +31,7 @@ SCENARIO ?=
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
 
 .PHONY: simulate chaos chaos-mixed soak kills watches schedules reconnects children imports locks
-.PHONY: elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability microbench
+.PHONY: elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach microbench
 
 ##@ Fault suites
 
@@ -127,6 +127,9 @@ bench-peers: build ## compare with ZooKeeper and etcd over PEER_ROUNDS=5; PEER_R
 
 stability: binaries ## measure slow disks and links, COUNT=1 times each; SCENARIO=failover selects (root)
 	$(GO) test ./internal/test/chaos -run '^$$' -bench 'Stability/$(SCENARIO)' -benchtime 1x -count $(COUNT) -timeout 0
+
+reach: binaries ## measure cox and lock holders with a silent server or name server; SCENARIO=locks selects (root)
+	$(GO) test ./internal/test/chaos -exec 'unshare --net --mount' -run '^$$' -bench 'Reach/$(SCENARIO)' -benchtime 1x -count $(COUNT) -timeout 0
 
 bench-neighbour: ## measure a team's write latency beside a neighbour with 2,000 writes in flight
 	$(GO) test ./server/process -run '^$$' -bench NoisyNeighbour -benchtime 5x

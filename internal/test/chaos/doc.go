@@ -8,7 +8,7 @@
 //	             │     ▼  Network: a TUN device per server, each in a namespace of its own; this process carries every packet
 //	             │  coxswain serve × 3 or 5   (process.Cluster)
 //	             │     ▲
-//	  one or two ┘     │  kill -9, SIGSTOP, SIGTERM, transfers, partitions, loss, delay, strace on fsync, a full tmpfs, clock jumps
+//	  one or two ┘     │  kill -9, SIGSTOP, SIGTERM, transfers, partitions, loss, delay, strace on fsync, a full tmpfs, clock jumps, DNS
 //	     faults ───────┘
 //	             then: all faults end; within Config.Calm a write succeeds and all servers have the same digest
 //

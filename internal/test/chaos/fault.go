@@ -41,8 +41,10 @@ type Kind struct {
 }
 
 func (k Kind) needsNetwork() bool {
-	return k.area == network || k.Name == "distant" || k.Name == "narrow"
+	return k.area == network || k.Name == "distant" || k.Name == "narrow" || k.Name == "silent" || k.needsNames()
 }
+
+func (k Kind) needsNames() bool { return k.Name == "dnsfirst" || k.Name == "dnsall" }
 
 func (k Kind) needsStrace() bool {
 	return slices.Contains([]string{"eio", "slowdisk", "throttled", "hung"}, k.Name)
@@ -79,6 +81,10 @@ func Kinds() []Kind {
 		{"hung", "one server's fsync hangs; locks must hold", everything, tolerate(newHung)},
 		{"starved", "the servers lack CPU time; locks must hold", everything, tolerate(newStarved)},
 		{"returning", "a server returns after thousands of writes; locks must hold", everything, tolerate(newReturning)},
+		{"silent", "one server's address drops all packets; locks must hold", everything, tolerate(newSilent)},
+		{"frozen", "one server accepts connections but never responds; locks must hold", everything, tolerate(newPause)},
+		{"dnsfirst", "the first name server is silent and a server restarts; locks must hold", everything, tolerate(newFirstNameServerDown)},
+		{"dnsall", "all name servers are silent and a server freezes; locks must hold", everything, tolerate(newAllNameServersDown)},
 	}
 }
 

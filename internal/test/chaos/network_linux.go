@@ -66,6 +66,23 @@ func newNamespace(name string, at netip.Prefix) (namespace, device *os.File, err
 	return namespace, device, err
 }
 
+// listenUDP opens a socket in the host's network namespace.
+func (h host) listenUDP(addr string) (socket net.PacketConn, err error) {
+	opened := make(chan struct{})
+	go func() {
+		defer close(opened)
+		runtime.LockOSThread() // for good, as in newNamespace
+		if h.namespace != nil {
+			err = unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET)
+		}
+		if err == nil {
+			socket, err = net.ListenPacket("udp4", addr)
+		}
+	}()
+	<-opened
+	return socket, err
+}
+
 // openTun makes a device of which this process is the wire. It is gone when the file is closed, or the process ends.
 func openTun(name string, at netip.Prefix) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)

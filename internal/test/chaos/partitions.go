@@ -67,6 +67,16 @@ func newIsolate(s *site) fault {
 	}}
 }
 
+// newSilent makes one server look like a machine that is switched off.
+func newSilent(s *site) fault { return s.silence(s.pick()) }
+
+func (s *site) silence(v victim) fault {
+	return &cut{site: s, link: lost, choose: func(ctx context.Context) ([]direction, string) {
+		i := s.resolve(ctx, v)
+		return s.around(i, true, true, true), v.name(i) + " drops all packets"
+	}}
+}
+
 func newSplit(s *site) fault {
 	order := s.rng.Perm(s.cluster.Len())
 	minority := 1 + s.rng.IntN(s.cluster.Len()/2)

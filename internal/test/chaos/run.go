@@ -107,6 +107,12 @@ func (r *run) open(ctx context.Context) error {
 			places[i] = process.Place{Client: at(7181), Raft: at(7182), Admin: at(7183), Through: s.network.Prefix(i)}
 		}
 	}
+	if slices.ContainsFunc(r.kinds, Kind.needsNames) {
+		if s.names, err = serveNames(s.network, r.Dir, places); err != nil {
+			return fmt.Errorf("name servers: %w", err)
+		}
+		r.undo = append(r.undo, s.names.close)
+	}
 	if r.has("full") || r.has("overfull") {
 		extra = append(extra, "--disk-watermark", strconv.Itoa(diskWatermark))
 		for i := range places {
@@ -177,6 +183,8 @@ func (r *run) choose() {
 		case why != "":
 		case k.needsNetwork() && !r.Network:
 			why = "the servers are on loopback"
+		case k.needsNames() && r.Cox != "":
+			why = "the certificates are issued for IP addresses"
 		case k.Name == "clock" && !r.Clocked:
 			why = "this coxswain was not built for it"
 		}

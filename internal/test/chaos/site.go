@@ -16,6 +16,7 @@ import (
 type site struct {
 	cluster *process.Cluster
 	network *Network   // nil: on loopback
+	names   *names     // nil: servers are known by their IP addresses
 	disks   []string   // mount points of small file systems that hold the data directories; nil: they are on no such thing
 	clocks  []string   // files that shift the servers' wall clocks; nil: nothing can
 	excused []bool     // by server: it is down, or may go down, because of a fault
@@ -110,6 +111,9 @@ func (s *site) heal() error {
 	var errs []error
 	if s.network != nil {
 		s.network.Heal()
+	}
+	if s.names != nil {
+		s.names.silent.Store(0)
 	}
 	for i := range s.cluster.Len() {
 		if s.cluster.Running(i) {
