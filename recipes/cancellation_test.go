@@ -1,7 +1,6 @@
 package recipes_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"runtime"
-	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +21,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/tap"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -57,7 +56,7 @@ func TestEveryCallHonoursItsContext(t *testing.T) {
 				for _, method := range slices.Sorted(maps.Keys(subject.calls)) {
 					for step := 0; s.try(subject, method, step, false); step++ {
 						s.try(subject, method, step, true)
-						for range repeats {
+						for i := 0; i < repeats && !testing.Short(); i++ {
 							s.try(subject, method, step, false)
 						}
 					}
@@ -171,7 +170,7 @@ func newStage(t *testing.T) *stage {
 	s := &stage{T: t, cluster: servertest.StartVirtual(t, 1, servertest.WithNewestLevel())}
 	s.plain = s.cluster.Client(t)
 	s.observed = s.cluster.Client(t, func(cfg *client.Config) { *cfg = s.config() })
-	s.idle = goroutinesInBubble()
+	s.idle = bubble.Goroutines()
 	return s
 }
 
@@ -326,7 +325,7 @@ func (s *stage) try(subject subject, method string, step int, silent bool) (reac
 	select {
 	case <-returned:
 	case <-time.After(returnWithin):
-		s.Fatalf("%s: still blocked %v after its context ended\n%s", what, returnWithin, stacks())
+		s.Fatalf("%s: still blocked %v after its context ended\n%s", what, returnWithin, bubble.Stacks())
 	}
 	s.mu.Lock()
 	s.onStep, s.silent = nil, nil
@@ -352,7 +351,7 @@ func (s *stage) try(subject subject, method string, step int, silent bool) (reac
 		if left == "" {
 			return reached
 		} else if pause > time.Second {
-			s.Fatalf("%s: left behind %s\n%s", what, left, stacks())
+			s.Fatalf("%s: left behind %s\n%s", what, left, bubble.Stacks())
 		}
 	}
 }
@@ -371,22 +370,10 @@ func (s *scene) leftovers(goroutines int) string {
 		return fmt.Sprint(n, " watches")
 	}
 	// The first count is fast, but includes the shared server, which runs outside the bubble.
-	if n := runtime.NumGoroutine() - goroutines; n > 0 && goroutinesInBubble() > s.idle {
+	if n := runtime.NumGoroutine() - goroutines; n > 0 && bubble.Goroutines() > s.idle {
 		return fmt.Sprint(n, " goroutines")
 	}
 	return ""
-}
-
-func goroutinesInBubble() int {
-	synctest.Wait()
-	dump := make([]byte, 4<<20)
-	return bytes.Count(dump[:runtime.Stack(dump, true)], []byte(", synctest bubble "))
-}
-
-func stacks() string {
-	var b strings.Builder
-	_ = pprof.Lookup("goroutine").WriteTo(&b, 1)
-	return b.String()
 }
 
 // bind prepares subject and returns a function that calls method and drains the iterator that it

@@ -59,8 +59,8 @@ func NewMultiLock(c *client.Client, paths []string, options ...LockOption) *Lock
 }
 
 // Acquire blocks until the lock is acquired. If ctx is done first, it leaves the queue and returns
-// an error wrapping ctx's error and cause. If no server is reachable, it returns half a second
-// later and leaves the queue on reconnect.
+// an error wrapping ctx's error and cause. If no server is reachable, a request that was not sent is
+// dropped; otherwise Acquire returns half a second later and leaves the queue on reconnect.
 //
 // Acquire can also fail with [ErrLost] if its node is deleted, an error from
 // [client.Client.Create], or [client.ErrSessionExpired], after which it may be retried in a new

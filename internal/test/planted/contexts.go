@@ -17,4 +17,10 @@ var contextBugs = []Bug{
 			"			return err\n		case <-ctx.Done():\n			return contextError(ctx)\n", "			return err\n")},
 		Suite: Suite{Package: "./recipes", Run: "^TestEveryCallHonoursItsContext$", Words: `still blocked`},
 	},
+	{
+		Name:   "stream-ignores-disconnect",
+		Breaks: "an event stream ends with its connection: one that follows a value waits for the next change",
+		Edits:  []overlay.Replacement{edit("gateway/follow.go", "case <-r.ctx.Done():", "case <-r.gateway.closing.Done():")},
+		Suite:  Suite{Package: "./gateway", Run: "^TestEveryStreamEndsWithItsConnection$", Words: `disconnected after`},
+	},
 }
