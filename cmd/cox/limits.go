@@ -6,8 +6,8 @@ const (
 	// timeoutDefault bounds a command, or each request of one that makes many. It is several times as long as an election.
 	timeoutDefault = 5 * time.Second
 
-	// reachMax is how long cox tries to connect while no server accepts a connection. A server that is just starting is found, and a
-	// wrong address is reported within a second.
+	// reachMax is how long cox retries while every server refuses the connection. A server that is just starting is found, and a
+	// wrong port is reported within a second.
 	reachMax = 750 * time.Millisecond
 
 	// connectMin is the least time to connect for a command with a shorter --wait. A busy machine needs more than a second.
