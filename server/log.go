@@ -17,8 +17,8 @@ import (
 // client is sent to another server.
 const attachTimeout = 1500 * time.Millisecond
 
-// Log is the replicated log. [consensus.Log] implements it and documents its methods. Simulations
-// substitute a model to run a whole cluster in one process.
+// Log is the replicated log. [consensus.Log] implements it and documents its methods. Tests can
+// substitute another with [Config].OpenLog.
 type Log interface {
 	Submit(ctx context.Context, cmd []byte) error
 	Barrier(w consensus.Waiter)

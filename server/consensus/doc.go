@@ -102,16 +102,18 @@
 // The current leader promotes a new member once it has caught up, so commits never wait for it.
 // Each change references its predecessor, so only one of two concurrent changes applies.
 // RemoveMember requires a running majority to remain. A removed replica learns of its removal from
-// the log or, when leaderless, from its peers. It exits through [Config.Fatal], and its ID cannot
-// be reused. Membership cannot change without a quorum; use a [Survivor] to create a new cluster
-// from the data.
+// the log or from its peers. It exits through [Config.Fatal], and its ID cannot be reused.
+// Membership cannot change without a quorum; use a [Survivor] to create a new cluster from the data.
+//
+// A change takes effect when it is committed, so knowledge of the commit must survive crashes. Each
+// replica syncs it before telling others, RemoveMember waits until the remaining majority has, and
+// a leader hands over rather than commit its own removal.
 //
 // # Proposals
 //
 // Dragonboat reports a proposal as applied, dropped or timed out. Forwarding to the leader is
-// unacknowledged, so only a timeout reveals a loss. [Proposal] is the retry policy, shared with
-// package modellog. Each entry carries its origin (replica, boot, number), so any copy completes
-// its Submit.
+// unacknowledged, so only a timeout reveals a loss. [Proposal] is the retry policy. Each entry
+// carries its origin (replica, boot, number), so any copy completes its Submit.
 //
 // At [Config.PackLevel] and above, Submit first sends its entry to the leader over a dedicated
 // connection, without acknowledgement. The leader packs entries from all replicas to share one
@@ -127,7 +129,8 @@
 // Snapshots thus cost no more than the log, and replay is bounded by the state size. [Log]
 // schedules them because Dragonboat counts only entries, which can be a megabyte each. A quarter of
 // the interval is retained for briefly disconnected followers. The disk needs about four times the
-// state size plus 200 MiB.
+// state size plus 200 MiB. A leader retains up to [retainedIntervals] for connected followers that
+// are catching up.
 //
 // To protect client latency, the writer runs a sixth of the time and syncs every few megabytes.
 // Throttling stops if the log grows fast or disk space or memory is low, since an unfinished
@@ -185,6 +188,7 @@
 //
 // Tests trace every write and sync, derive the possible disk contents after a power failure at each
 // sync, and restart the servers on them. Every release must read all format versions in testdata.
+// Package internal/test/simulation runs this package under random faults.
 //
 // # Non-goals
 //

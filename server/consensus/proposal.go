@@ -1,7 +1,6 @@
 package consensus
 
-// Proposal decides when a command is proposed to Raft again. It has no clock and no channels, so
-// the log and its model (package modellog) share it.
+// Proposal decides when a command is proposed to Raft again. It has no clock and no channels.
 //
 //	accepted ──▶ under way ── lost ───────────────▶ idle ──▶ again, as soon as a leader is known
 //	                 │ dropped                       ▲

@@ -5,7 +5,7 @@ import "github.com/coxswain-io/coxswain/internal/test/overlay"
 // simulatedLog is the simulation of the log alone, from a seed that is known to find the bug soon.
 func simulatedLog(seed, words string) Suite {
 	return Suite{Package: "./internal/test/simulation", Run: "^TestLog$", Deterministic: true,
-		Args: []string{"-simulation.runs", "2000", "-simulation.seed", seed}, Words: words}
+		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", seed}, Words: words}
 }
 
 func inLog(file, before, after string) []overlay.Replacement {
@@ -23,7 +23,7 @@ var raftBugs = []Bug{
 	{
 		Name:   "unsaved-commit-sent",
 		Breaks: "a commit is on a synced majority: a sole voter declares it before its own sync",
-		Edits:  inLog("transport/messagelink.go", "m.Commit = min(m.Commit, saved)", "m.Commit = min(m.Commit, saved+1)"),
+		Edits:  inLog("disk/durableindex.go", "limit := d.index.Load()", "limit := d.index.Load() + 1"),
 		Suite:  simulatedLog("1", `R1: .* sends commit index`),
 	},
 	{

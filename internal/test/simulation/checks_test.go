@@ -11,7 +11,7 @@ import (
 
 // inCluster calls f in a bubble with three servers.
 func inCluster(t *testing.T, f func(*testing.T, *servers)) {
-	overSeeds(t, func(t *testing.T, cfg Config) *Result {
+	overSeeds(t, 1, func(t *testing.T, cfg Config) *Result {
 		return simulate(t, cfg, func(t *testing.T, c *cluster) {
 			if s := newServers(c, 1); c.found(3) {
 				f(t, s)

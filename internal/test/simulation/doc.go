@@ -1,34 +1,39 @@
-// Package simulation runs a whole cluster in one synctest bubble with simulated time: the real server and client code on a model of
-// the log (package modellog), a simulated network and simulated clocks, with faults that a seed chooses.
+// Package simulation runs whole clusters in one synctest bubble: the shipped log, transport and
+// store, on simulated machines, under faults that a seed chooses.
 //
-//	workload: clients ──▶ network ──▶ server 1 ┐
-//	     │                 delays,    server 2 ├── server.Log ──▶ modellog: delays, losses, crashes, elections
-//	     │                 cuts,      server 3 ┘                      │
-//	     ▼                 stalls        ▲   ▲                        ▼ entries, before each server applies them
-//	 history                nemesis ─────┘   └ clock: drift, leaps   truth: a replica of its own
-//	     │                                                            │ changes, ends of sessions, digest
-//	     └──────────▶ history.CheckHistory, history.CheckTruth ◀──────┘
+//	clients ──▶ network ──▶ server ┐                ┌─▶ simdisk: delays, errors, power loss
+//	   │                           ├─ consensus.Log ┤         │ synced records
+//	   ▼                   replica ┘       │        └─▶ network ──▶ raftcheck
+//	history ◀─── truth ◀─── ledger ◀───────┘ commands    messages
 //
-// A run ends without faults: a write must soon succeed, and all servers must reach the state of the truth. That must equal a replay
-// of the whole log, and of a snapshot and the log after it. No goroutine may be left.
+// [RunServers] runs servers with Go and ZooKeeper clients and recipes. [RunLog] replaces them with a
+// minimal replica, which leaves more time for Raft. In both, a nemesis overlaps faults while an
+// operator adds, promotes and removes members.
 //
-// # One seed, one run
+// # Checks
 //
-// The seed determines the operations, the faults and all delays. In a normal build the scheduler determines the rest. With the
-// build tag "deterministic" and the overlay of that name (package overlay) the seed determines everything, and two processes with
-// the same seed behave identically, which [Result].Trace shows. Earlier runs in the same process would have an influence, by the
-// addresses of what they leave in memory. So such builds use a new process for each run.
+// Violations start with the name of a rule. Package raftcheck defines R1 to R6, and package history
+// the properties that start with P. After the faults, every member must serve, removed servers must
+// exit, and a member must be able to join and leave. No goroutine may be left. A run of the log may
+// end with a trial of one of these rules:
 //
-// # Invariants
+//	L1  A leadership transfer under load pauses writes for less than five round trips.
+//	L2  A leader with a slow disk hands over.
+//	L3  A slow member outside the quorum delays no write, and its backlog is bounded.
+//	L4  A follower catches up if its link is faster than the writes.
+//	L5  A server with a steady lag becomes ready.
 //
-//   - No goroutine of a run waits for anything outside the bubble, so time advances when all wait.
-//   - The truth sees an entry before the first server shows its effect. So checks against it, such as whether a client still
-//     believes in a session that has ended, happen at the earliest moment that matters.
-//   - A crash takes effect at once on the log, then on the network. What the server does while it closes reaches nobody.
+// # Determinism
 //
-// # What it does not do
+// Runs need the build tag "deterministic" and the overlay of that name (see package overlay). The
+// seed then determines everything, provided that each run has a fresh process. [Result].Trace shows
+// that.
 //
-// It does not test real disks, sockets, Raft itself, TLS or processes; package chaos and the tests of storage do. All clients have
-// the same correct clock, which never stops; servers' clocks differ. A paused server neither receives nor sends, and its clock
-// stands still, but its running goroutines finish what they have begun. Members do not change.
+// A goroutine runs until it blocks, so this package needs no locks. The goroutines of a server form
+// a simulated process, which can be paused and killed, and which a panic ends.
+//
+// # Limits
+//
+// Computation takes no time. There is no TLS, no full disk and no mix of releases; package chaos and
+// the upgrade tests cover those. All clients share one correct clock.
 package simulation

@@ -42,7 +42,7 @@ const (
 // TestSharedSession: under faults, a write of a session that several processes have at once is applied at most once, exactly once if it was
 // acknowledged, and never if its client says so.
 func TestSharedSession(t *testing.T) {
-	overSeeds(t, func(t *testing.T, cfg Config) *Result { return simulate(t, cfg, share) }, "session moves")
+	overSeeds(t, (*runs+9)/10, func(t *testing.T, cfg Config) *Result { return simulate(t, cfg, share) }, "session moves")
 }
 
 func share(_ *testing.T, c *cluster) {

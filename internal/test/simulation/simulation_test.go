@@ -4,18 +4,24 @@ package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 var (
@@ -26,100 +32,103 @@ var (
 	twice      = flag.Int("simulation.twice", 0, "run this many of the seeds twice and compare their traces")
 	traceFile  = flag.String("simulation.trace", "", "write every event to this `file`, given by its absolute path")
 	verbose    = flag.Bool("simulation.verbose", false, "print the faults and the log's messages")
+	failFast   = flag.Bool("simulation.failfast", false, "stop at the first seed that fails")
 	child      = flag.Bool("simulation.child", false, "internal: make one run in this process")
 )
 
 // TestLog runs the log alone and checks Raft's invariants and liveness.
 func TestLog(t *testing.T) {
-	overSeeds(t, RunLog, "writes", "reads")
+	overSeeds(t, *runs, RunLog, "writes", "reads")
 }
 
 // TestHistories runs whole servers and checks what their clients observe.
 func TestHistories(t *testing.T) {
-	overSeeds(t, RunServers, "sessions")
+	overSeeds(t, *runs, RunServers, "sessions")
 }
 
 // resultPrefix begins the line on which a child process reports.
 const resultPrefix = "result "
 
-// overSeeds makes each run in its own process, -test.parallel at a time. The test fails if no run
-// counts one of the required things.
-func overSeeds(t *testing.T, run func(*testing.T, Config) *Result, required ...string) {
+// failuresMax ends a test early, since a bug usually fails many seeds.
+const failuresMax = 5
+
+// overSeeds makes n runs in order, each in its own process and one per processor at a time. The
+// test fails if no run counts one of the required things.
+func overSeeds(t *testing.T, n int, run func(*testing.T, Config) *Result, required ...string) {
 	if *child {
 		runHere(t, run)
 		return
 	}
-	first := *seed
-	if first == 0 {
-		first = uint64(rand.Uint32()) + 1
-	}
+	first := cmp.Or(*seed, uint64(rand.Uint32())+1)
 	total := &tally{counts: map[string]int{}, traces: map[string]bool{}}
-	var failed bool // stops further runs under -failfast
-	t.Run("seeds", func(seeds *testing.T) {
-		for i := range *runs {
-			seeds.Run(fmt.Sprint(first+uint64(i)), func(one *testing.T) {
-				one.Parallel()
-				if total.locked(func() bool { return failed }) && flag.Lookup("test.failfast").Value.String() == "true" {
-					return
-				}
-				checkSeed(one, t.Name(), first+uint64(i), i < *twice, total)
-				total.locked(func() bool { failed = failed || one.Failed(); return failed })
-			})
-		}
-	})
-	fmt.Printf("%s: %v\n", t.Name(), total)
+	var failures atomic.Int32
+	var running errgroup.Group
+	running.SetLimit(runtime.GOMAXPROCS(0))
+	for i := 0; i < n && failures.Load() < failuresMax && !(*failFast && t.Failed()); i++ {
+		running.Go(func() error {
+			seed := first + uint64(i)
+			if err := checkSeed(t, seed, i < *twice, total); err != nil {
+				failures.Add(1)
+				t.Errorf("seed %d: %v\nto repeat: make simulate TESTS=%s SEED=%[1]d RUNS=1 FLAGS='-simulation.operations=%[4]d -simulation.watchful=%t -simulation.verbose'",
+					seed, err, t.Name(), *operations, *watchful)
+			}
+			return nil
+		})
+	}
+	running.Wait()
+	fmt.Printf("%s: %d failed, %v\n", t.Name(), failures.Load(), total)
 	for _, what := range required {
-		if total.counts[what] == 0 && *runs > 1 {
+		if total.counts[what] == 0 && n > 1 && !t.Failed() {
 			t.Errorf("no run had any %s", what)
 		}
 	}
 }
 
-func checkSeed(t *testing.T, test string, seed uint64, twice bool, total *tally) {
-	result := runApart(t, test, seed)
-	if result != nil {
-		for _, violation := range result.Violations {
-			t.Error(violation)
-		}
-		if !total.add(result) {
-			t.Error("another seed gave the same trace")
-		}
+func checkSeed(t *testing.T, seed uint64, twice bool, total *tally) error {
+	result, err := runApart(t, seed)
+	if err != nil {
+		return err
 	}
-	if twice && !t.Failed() {
-		if again := runApart(t, test, seed); again != nil && again.Trace != result.Trace {
-			t.Errorf("the seed gave trace %s and then %s", result.Trace, again.Trace)
+	if len(result.Violations) > 0 {
+		return errors.New(strings.Join(result.Violations, "\n"))
+	}
+	if twice {
+		again, err := runApart(t, seed)
+		if err != nil {
+			return err
 		}
-		total.locked(func() bool { total.repeated++; return true })
+		if again.Trace != result.Trace {
+			return fmt.Errorf("the seed gave trace %s and then %s", result.Trace, again.Trace)
+		}
+		result.Counts["runs with the same trace twice"]++
 	}
-	if t.Failed() {
-		t.Logf("to repeat: make simulate TESTS=%s SEED=%d RUNS=1 FLAGS='-simulation.operations=%d -simulation.watchful=%t -simulation.verbose'",
-			test, seed, *operations, *watchful)
-	}
+	return total.add(result)
 }
 
-// runApart makes a run in a new process. It returns nil, and fails t, if the run does not finish.
-func runApart(t *testing.T, test string, seed uint64) *Result {
+// runApart makes a run in a new process.
+func runApart(t *testing.T, seed uint64) (*Result, error) {
 	program, err := os.Executable()
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	cmd := exec.CommandContext(t.Context(), program, "-test.run=^"+test+"$", "-test.timeout=5m", "-simulation.child",
+	dir, err := os.MkdirTemp("", "simulation")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	cmd := exec.CommandContext(t.Context(), program, "-test.run=^"+t.Name()+"$", "-test.timeout=5m", "-simulation.child",
 		fmt.Sprint("-simulation.seed=", seed), fmt.Sprint("-simulation.operations=", *operations),
 		fmt.Sprint("-simulation.watchful=", *watchful), fmt.Sprint("-simulation.verbose=", *verbose), "-simulation.trace="+*traceFile)
 	// The environment and the program's name would shift heap addresses.
-	cmd.Args[0], cmd.Env, cmd.Dir = "simulation", []string{"GOMAXPROCS=1", "GOGC=off"}, t.TempDir()
+	cmd.Args[0], cmd.Env, cmd.Dir = "simulation", []string{"GOMAXPROCS=1", "GOGC=off"}, dir
 	out, err := cmd.CombinedOutput()
-	before, line, _ := bytes.Cut(out, []byte("\n"+resultPrefix))
-	result := new(Result)
-	if err == nil {
-		err = json.NewDecoder(bytes.NewReader(line)).Decode(result)
-	}
 	if err != nil {
-		t.Errorf("%v\n%s", err, out)
-		return nil
+		return nil, fmt.Errorf("%w\n%s", err, out)
 	}
-	os.Stdout.Write(before)
-	return result
+	logged, line, _ := bytes.Cut(out, []byte("\n"+resultPrefix))
+	os.Stdout.Write(logged)
+	result := new(Result)
+	return result, json.NewDecoder(bytes.NewReader(line)).Decode(result)
 }
 
 func runHere(t *testing.T, run func(*testing.T, Config) *Result) {
@@ -144,31 +153,24 @@ func runHere(t *testing.T, run func(*testing.T, Config) *Result) {
 
 // tally adds up results.
 type tally struct {
-	mu                     sync.Mutex
-	runs, failed, repeated int
-	simulated, recovery    time.Duration
-	counts                 map[string]int
-	traces                 map[string]bool
+	mu                  sync.Mutex
+	simulated, recovery time.Duration
+	counts              map[string]int
+	traces              map[string]bool
 }
 
-func (s *tally) locked(f func() bool) bool {
+func (s *tally) add(r *Result) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return f()
-}
-
-// add reports whether r's trace is new.
-func (s *tally) add(r *Result) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.runs++
-	s.failed += min(len(r.Violations), 1)
+	if s.traces[r.Trace] {
+		return errors.New("another seed gave the same trace")
+	}
+	s.traces[r.Trace] = true
 	s.simulated, s.recovery = s.simulated+r.Simulated, max(s.recovery, r.Recovery)
 	for what, n := range r.Counts {
 		s.counts[what] += n
 	}
-	s.traces[r.Trace] = true
-	return len(s.traces) == s.runs
+	return nil
 }
 
 func (s *tally) String() string {
@@ -176,6 +178,6 @@ func (s *tally) String() string {
 	for _, what := range slices.Sorted(maps.Keys(s.counts)) {
 		counts = append(counts, fmt.Sprintf("%s %d", what, s.counts[what]))
 	}
-	return fmt.Sprintf("%d runs, %d with violations, %d repeated, %v simulated, slowest recovery %v; %s",
-		s.runs, s.failed, s.repeated, s.simulated.Round(time.Second), s.recovery.Round(time.Millisecond), strings.Join(counts, ", "))
+	return fmt.Sprintf("%d clean runs, %v simulated, slowest recovery %v; %s",
+		len(s.traces), s.simulated.Round(time.Second), s.recovery.Round(time.Millisecond), strings.Join(counts, ", "))
 }

@@ -4,10 +4,13 @@
 //	          Dragonboat
 //	     │                  │
 //	log store            RaftFS                    at startup, before Dragonboat reads
-//	 background sync       segment: zero fill,       Survey, CheckSnapshot  newest snapshot
-//	 durable index           reserved space          AdoptHostname          ownership files
-//	 commit skipping       unfinishedFile: leaves    PrepareLog             log files, manifest
-//	 bounded reads           space for the log
+//	 backlog               segment: zero fill,       Survey, CheckSnapshot  newest snapshot
+//	 membership commits      reserved space          AdoptHostname          ownership files
+//	 background sync       unfinishedFile: leaves    PrepareLog             log files, manifest
+//	 durable index           space for the log
+//	 commit skipping
+//	 stale tail
+//	 bounded reads
 //	 tan
 //	     └───────┬──────────┘
 //	         FileSystem                            tests inject power loss and errors here
@@ -29,7 +32,8 @@
 //   - Startup fails on a corrupt record followed by intact ones, a manifest that omits log files, a
 //     log with no record of the newest snapshot, or a corrupt snapshot. tan detects corruption in a
 //     closed log file when it reads the record.
-//   - A failed sync is fatal. The unwritten data is lost even though the next sync would succeed.
+//   - A failed sync is fatal. The unwritten data is lost even though the next sync would succeed,
+//     so the next start writes the last record again.
 //   - A snapshot that does not fit on disk is abandoned, and the log continues.
 //   - Formats are stable: every release opens the files of earlier ones.
 //
@@ -38,14 +42,14 @@
 // The store is tan rather than Pebble because its write throughput is 35% higher with one client
 // and 30% higher with 1,024 callers, and it can be wrapped by the layers here.
 //
-// The commit index is never saved alone. Raft requires only the term, vote and entries to be
-// durable before it responds. A follower relearns the commit index from the leader, and a leader by
-// committing the first entry of its term. Each write thus takes one sync per replica, which cuts a
-// single client's latency by a third. The index is saved with a snapshot, which must not be ahead
-// of it. It is also saved with entries: a membership change is proposed only once the previous one
-// is known to be committed, and a replica that had the new change without knowing that could hold
-// an election with a membership two changes old. After a crash, the last few entries are applied
-// once a leader is known.
+// The commit index is saved alone only when it passes a membership change (see membershipLogDB).
+// Otherwise Raft requires only the term, vote and entries to be durable before it responds. A
+// follower relearns the commit index from the leader, and a leader by committing the first entry of
+// its term. Each write thus takes one sync per replica, which cuts a single client's latency by a
+// third. The index is saved with a snapshot, which must not be ahead of it. It is also saved with
+// entries: a membership change is proposed only once the previous one is known to be committed, and
+// a replica that had the new change without knowing that could hold an election with a membership
+// two changes old. After a crash, the last few entries are applied once a leader is known.
 //
 // Log files are zero-filled ahead of the records, so that a sync writes no metadata: 117 µs instead
 // of 158 µs for a 300-byte record. The writer adds 256 KiB of zeros at a time, which slows one sync

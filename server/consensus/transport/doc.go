@@ -23,7 +23,8 @@
 //     Messages from its old address are rejected.
 //   - Messages are sent only to servers that support this server's marked feature level; see
 //     package peerquery.
-//   - A message's commit index never exceeds what the sender has on disk.
+//   - A message's term and commit index never exceed what the sender has on disk.
+//   - No member can make a leader stop proposing. A slow one stops reading entries instead.
 //   - TLS is version 1.3 only. Both sides present a certificate from the peer CA, and the server's
 //     must list the dialed host in its SANs. Plaintext connections to other machines require
 //     [Config].Insecure, or [Config].Plaintext during a migration to TLS.
