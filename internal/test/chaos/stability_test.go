@@ -35,6 +35,7 @@ func BenchmarkStability(b *testing.B) {
 		{"return-500000", func(s scenario) { s.returnAfter(500_000, 64) }},
 		{"catchup-8MB-4Mbit", scenario.narrowCatchUp},
 		{"leader-disk-hangs", scenario.hungLeader},
+		{"transfers-rtt-40ms", scenario.transfersUnderLoad},
 	} {
 		b.Run(tc.name+"/3", func(b *testing.B) { runScenario(b, 3, false, tc.run) })
 		b.Run(tc.name+"/5-tls", func(b *testing.B) { runScenario(b, 5, true, tc.run) })
