@@ -14,6 +14,7 @@ var machineFaults = []fault{
 	{"power loss", 2, func(m *nemesis, n *node) { m.outage(n) }},
 	{"blackout", 1, func(m *nemesis, _ *node) { m.outage(m.present()...) }},
 	{"timed crash", 5, (*nemesis).timedCrash},
+	{"coup", 2, (*nemesis).coup},
 	{"kill", 2, func(m *nemesis, n *node) { n.kill(); m.restart(n) }},
 	{"restart", 2, func(m *nemesis, n *node) { n.shutDown(m.rng.IntN(2) == 0); m.restart(n) }},
 	{"pause", 2, (*nemesis).pause},
@@ -90,6 +91,18 @@ func (m *nemesis) timedCrash(*node) {
 	default:
 		m.outage(n)
 	}
+}
+
+// coup kills the leader when a follower has synced a membership change, before that can commit.
+func (m *nemesis) coup(*node) {
+	for n := m.leader; n == m.leader; {
+		if n = m.await(m.ctx, raftcheck.Proposed); n == nil {
+			return
+		}
+	}
+	leader := m.leader
+	leader.kill()
+	m.restart(leader)
 }
 
 func (m *nemesis) pause(n *node) {
