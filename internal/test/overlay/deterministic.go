@@ -25,6 +25,16 @@ func isolated() []Replacement {
 			Old:  "	return freeBytes(&st), nil\n",
 			New:  "	return 1 << 40, nil\n",
 		},
+		{ // Servers force a collection before they load a snapshot, and its workers are not seeded.
+			File: "GOROOT/runtime/mgc.go",
+			Old:  "func GC() {\n",
+			New:  "func GC() {\n	if simOn {\n		return\n	}\n",
+		},
+		{ // Without the collector the heap only grows, and huge pages save many page faults.
+			File: "GOROOT/runtime/mem_linux.go",
+			Old:  "	if debug.disablethp != 0 {\n",
+			New:  "	madvise(v, n, _MADV_HUGEPAGE)\n	if debug.disablethp != 0 {\n",
+		},
 		{ // Heap addresses must not order maps with interface keys, such as a context's children.
 			File: "GOROOT/runtime/alg.go",
 			Old:  "	t := tab.Type\n	if t.Equal == nil {\n",

@@ -41,7 +41,7 @@ func RunLog(t *testing.T, cfg Config) *Result {
 		if spare != nil && c.rng.IntN(trialRuns) == 0 {
 			r.try(oneOf(c.rng, trials...), spare)
 		}
-		if spare != nil {
+		if spare != nil && !spare.retired {
 			c.leave(spare)
 		}
 	})
@@ -97,11 +97,15 @@ func (m *nemesis) diverge(*node) {
 	}
 }
 
-// readMembership keeps Raft's own ReadIndex in use, as polling operators do.
 func (m *nemesis) readMembership(n *node) {
 	ctx, cancel := context.WithTimeout(m.ctx, m.about(3*faultLasts))
 	defer cancel()
-	for wait(ctx, m.about(5*time.Millisecond)) {
+	m.pollMembership(ctx, n, 20*time.Millisecond)
+}
+
+// pollMembership keeps Raft's own ReadIndex in use, which barriers mostly avoid.
+func (c *cluster) pollMembership(ctx context.Context, n *node, every time.Duration) {
+	for wait(ctx, c.about(every)) {
 		_ = n.do(func(in *instance) error { return in.log.PromoteObserver(ctx, 0) }) // there is no server 0
 	}
 }

@@ -21,6 +21,7 @@ var trials = []trial{
 	{"slow member", (*logRun).slowMember},
 	{"narrow catch-up", (*logRun).narrowCatchUp},
 	{"steady lag", (*logRun).steadyLag},
+	{"shrink and grow", (*logRun).shrinkAndGrow},
 }
 
 // try runs a trial with at least three voters. It restarts all members, because earlier faults have
@@ -165,6 +166,23 @@ func (r *logRun) steadyLag(spare *node) {
 		return spare.do(func(in *instance) error { return in.service.TransferLeader(ctx, r.leader.id) }) == nil
 	})
 	spare.lag = 0
+}
+
+// shrinkAndGrow leaves the leader alone while it always has a ReadIndex pending, and adds a member.
+func (r *logRun) shrinkAndGrow(*node) {
+	ctx, stop := context.WithCancel(context.Background())
+	var readers sync.WaitGroup
+	for range 4 {
+		readers.Go(func() { r.pollMembership(ctx, r.leader, time.Millisecond) })
+	}
+	for _, n := range r.members() {
+		if n != r.leader {
+			r.leave(n)
+		}
+	}
+	stop()
+	readers.Wait()
+	r.join(r.rng.IntN(2) == 0)
 }
 
 // readyWithin starts a node and waits until it is ready.
