@@ -99,10 +99,11 @@ func (t *Transport) logEnd(c net.Conn, err error) {
 
 // inboundConn is an accepted connection, used by one goroutine.
 type inboundConn struct {
-	t     *Transport
-	conn  net.Conn
-	from  *contact // the sender of the latest message
-	level uint64   // the peer's marked feature level, or 0 if not reported
+	t       *Transport
+	conn    net.Conn
+	from    *contact // the sender of the latest message
+	level   uint64   // the peer's marked feature level, or 0 if not reported
+	control bool     // it has carried messages other than entries
 
 	answer []byte // reused buffer for read index responses
 }
@@ -185,7 +186,7 @@ func (c *inboundConn) messages(payload []byte) error {
 	if released {
 		t.awaitBacklog(batch.Requests)
 		t.throttle(from, batch.Requests)
-		batch.Requests = t.divert(batch.Requests)
+		batch.Requests = c.divert(batch.Requests)
 		t.messages(batch)
 	}
 	return nil

@@ -41,19 +41,24 @@ func (t *Transport) deliver(m raftpb.Message) {
 }
 
 // divert passes a member's messages about transfers to [Config].Leadership, and returns the rest.
-func (t *Transport) divert(messages []raftpb.Message) []raftpb.Message {
+func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
+	t := c.t
 	leadership := t.cfg.Leadership
 	if leadership == nil {
 		return messages
 	}
 	for i := range messages {
-		switch m := &messages[i]; m.Type {
+		m := &messages[i]
+		c.control = c.control || !carriesEntries(m)
+		switch m.Type {
 		case raftpb.LeaderTransfer:
 			leadership.Transfer(m.Hint)
 		case raftpb.TimeoutNow:
 			leadership.Campaign(m.From, m.Term)
 		case raftpb.Propose:
-			leadership.AwaitTransfer()
+			if !c.control { // older releases send the acknowledgement that ends a transfer behind it
+				leadership.AwaitTransfer()
+			}
 		case raftpb.ReplicateResp:
 			t.withholdOwnRemoval(m, leadership.OwnRemoval())
 		}
