@@ -65,6 +65,7 @@ func (s scenario) transfersUnderLoad() {
 		took = append(took, writes.take().Seconds()/rtt.Seconds())
 	}
 	slices.Sort(took)
+	s.Logf("longest pauses: %.1f round trips", took[transfers-5:])
 	s.ReportMetric(took[transfers/2], "median-pause-rtts")
 	s.ReportMetric(took[transfers-1], "longest-pause-rtts")
 }

@@ -14,7 +14,7 @@ func edit(file, before, after string) overlay.Replacement {
 // simulated is the simulation, for as many runs as fit into the time.
 func simulated(words string) Suite {
 	return Suite{Package: "./internal/test/simulation", Run: "^TestHistories$", Deterministic: true,
-		Args: []string{"-simulation.failfast", "-simulation.runs", "400", "-simulation.seed", "1"}, Words: words}
+		Args: []string{"-simulation.failfast", "-simulation.runs", "400", "-simulation.operations", "400", "-simulation.seed", "1"}, Words: words}
 }
 
 // Bugs is the set.

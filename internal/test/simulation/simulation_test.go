@@ -27,7 +27,7 @@ import (
 var (
 	runs       = flag.Int("simulation.runs", 5, "number of seeds for each test")
 	seed       = flag.Uint64("simulation.seed", 0, "first seed (0: random)")
-	operations = flag.Int("simulation.operations", 400, "approximate number of client operations per run")
+	operations = flag.Int("simulation.operations", 500, "approximate number of client operations per run")
 	watchful   = flag.Bool("simulation.watchful", false, "most operations set watches")
 	twice      = flag.Int("simulation.twice", 0, "run this many of the seeds twice and compare their traces")
 	traceFile  = flag.String("simulation.trace", "", "write every event to this `file`, given by its absolute path")
