@@ -34,13 +34,15 @@ func (s *Server) AddObserver(ctx context.Context, id uint64, raftAddr string) er
 }
 
 // PromoteObserver starts turning an observer into a voter; [Status] shows when that is complete. It
-// returns a *consensus.Refusal if the observer is down or lagging.
+// returns a *consensus.Refusal if the observer is down or lagging. For a voter, it waits until
+// the promotion would survive the leader's failure.
 func (s *Server) PromoteObserver(ctx context.Context, id uint64) error {
 	if s.raft.process == nil {
 		return errors.ErrUnsupported
 	}
+	votes := s.raft.Status().Members[id] != ""
 	for _, p := range s.Cluster(ctx).Problems {
-		if p.Code == health.MemberBehind && p.Server == id {
+		if !votes && p.Code == health.MemberBehind && p.Server == id {
 			return &consensus.Refusal{Reason: consensus.ReasonBehind, Detail: fmt.Sprintf("server %d cannot be promoted yet: %s: %s", id, p.What, p.Do)}
 		}
 	}

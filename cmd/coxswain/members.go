@@ -168,7 +168,7 @@ func promoteObserver(c *cli.Context, o *operator) error {
 	return o.awaitVote(status, id)
 }
 
-// awaitVote waits until a member votes.
+// awaitVote waits until a member votes, and a majority knows that.
 func (o *operator) awaitVote(status server.Status, id string) error {
 	again := time.NewTicker(voteEvery)
 	defer again.Stop()
@@ -182,6 +182,9 @@ func (o *operator) awaitVote(status server.Status, id string) error {
 		if status, err = o.call(http.MethodGet, "/status", nil); err != nil && o.ctx.Err() == nil {
 			return err
 		}
+	}
+	if _, err := o.call(http.MethodPost, "/members/promote", url.Values{"id": {id}}); err != nil && !errors.Is(err, errTooOld) {
+		return err
 	}
 	if n := len(status.Members); n%2 == 0 {
 		fmt.Fprintln(os.Stderr, "coxswain: "+evenMembers(n))

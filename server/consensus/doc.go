@@ -106,8 +106,8 @@
 // Membership cannot change without a quorum; use a [Survivor] to create a new cluster from the data.
 //
 // A change takes effect when it is committed, so knowledge of the commit must survive crashes. Each
-// replica syncs it before telling others, RemoveMember waits until the remaining majority has, and
-// a leader hands over rather than commit its own removal.
+// replica syncs it before telling others, and a leader hands over rather than commit its own
+// removal. RemoveMember, and PromoteObserver for a voter, wait until the new majority has synced it.
 //
 // # Proposals
 //

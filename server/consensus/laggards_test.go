@@ -194,34 +194,51 @@ func TestTransferUnderLoadTakesAFewRoundTrips(t *testing.T) {
 	})
 }
 
-func TestTransferToAStoppedVoterDoesNotPauseWrites(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		nodes := newCluster(t, 3, packs)
-		leader := leaderOf(t, nodes)
-		stopped := without(nodes, leader)[0]
-		stopped.stop(t)
-		transfer, cancel := context.WithTimeout(t.Context(), 5*electionTicks*testTick)
-		defer cancel()
-		failed := make(chan error, 1)
-		go func() { failed <- leader.log.TransferLeadershipTo(transfer, stopped.cfg.ReplicaID) }()
-		for ticks := time.Tick(testTick); transfer.Err() == nil; <-ticks {
-			began := time.Now()
-			if submit(t, leader, "write"); time.Since(began) > testTick {
-				t.Fatalf("a write took %v of virtual time", time.Since(began))
+func TestTransferToAnUnfitVoterDoesNotPauseWrites(t *testing.T) {
+	t.Parallel()
+	for name, disable := range map[string]func(t *testing.T, leader, target *node){
+		"stopped": func(t *testing.T, _, target *node) { target.stop(t) },
+		"stuck in Apply": func(t *testing.T, leader, target *node) {
+			target.restartWith(t, func(entries []Entry) {
+				if string(entries[0].Cmd) == "stick" {
+					<-t.Context().Done()
+				}
+			})
+			waitFor(t, "the membership", func() bool { return target.log.roster.newest.Load() != nil })
+			submit(t, leader, "stick")
+			waitFor(t, "its report", func() bool { return leader.log.peers.applyLag(target.cfg.ReplicaID) > time.Second })
+		},
+	} {
+		runVirtually(t, name, func(t *testing.T) {
+			nodes := newCluster(t, 3, packs)
+			leader := leaderOf(t, nodes)
+			target := without(nodes, leader)[0]
+			disable(t, leader, target)
+			transfer, cancel := context.WithTimeout(t.Context(), 5*electionTicks*testTick)
+			defer cancel()
+			failed := make(chan error, 1)
+			go func() { failed <- leader.log.TransferLeadershipTo(transfer, target.cfg.ReplicaID) }()
+			for ticks := time.Tick(testTick); transfer.Err() == nil; <-ticks {
+				began := time.Now()
+				if submit(t, leader, "write"); time.Since(began) > testTick {
+					t.Fatalf("a write took %v of virtual time", time.Since(began))
+				}
 			}
-		}
-		if err := <-failed; err == nil {
-			t.Error("the transfer succeeded")
-		}
-	})
+			if err := <-failed; err == nil {
+				t.Error("the transfer succeeded")
+			}
+		})
+	}
 }
 
-func TestObserverRemovesTheLeader(t *testing.T) {
+func TestObserverRemovesTheLeaderWhileAVoterIsDown(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		nodes := newCluster(t, 3, func(c *Config) { c.Fatal = func(error) {} })
-		observer := newJoiner(t, 4, nil)
+		nodes := newCluster(t, 4, func(c *Config) { c.Fatal = func(error) {} })
+		observer := newJoiner(t, 5, nil)
 		addBy(t, nodes[0].log.AddObserver, observer)
-		remove(t, observer, leaderOf(t, nodes).cfg.ReplicaID)
+		leader := leaderOf(t, nodes)
+		without(nodes, leader)[0].stop(t)
+		remove(t, observer, leader.cfg.ReplicaID)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 
 	"github.com/lni/dragonboat/v4"
 
@@ -97,19 +98,22 @@ func otherRoleRefusal(id uint64, observer bool) error {
 	return &Refusal{Reason: ReasonMember, Detail: fmt.Sprintf(detail, id)}
 }
 
-// PromoteObserver starts promoting an observer as in [Log.AddMember], and does nothing for other
-// members. It returns a [*Refusal] if the member is unknown, down or lagging. Without a quorum it
-// waits, and returns an error that wraps ctx's; the change may still be applied.
+// PromoteObserver starts promoting an observer as in [Log.AddMember], and does nothing for a member
+// that is joining. For a voter, it waits until the promotion would survive the leader's failure. It
+// returns a [*Refusal] if the member is unknown, down or lagging. Without a quorum it waits, and
+// returns an error that wraps ctx's; the change may still be applied.
 func (l *Log) PromoteObserver(ctx context.Context, id uint64) error {
 	m, err := l.roster.read(ctx)
 	if err != nil {
 		return err
 	}
 	addr, learns := m.learners[id]
-	if _, votes := m.voters[id]; !votes && !learns {
+	switch _, votes := m.voters[id]; {
+	case votes:
+		return l.confirm(ctx, m)
+	case !learns:
 		return m.unknownRefusal(id)
-	}
-	if !learns || !l.cfg.Observes(id) {
+	case !l.cfg.Observes(id):
 		return nil
 	}
 	caughtUp := l.ready.Load()
@@ -139,21 +143,21 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 			return err
 		}
 		if _, removed := m.removed[id]; removed && proposed {
-			if l.roster.note(m); len(m.voters) == 1 || l.confirmRemoval(ctx, id) {
+			l.roster.note(m)
+			if err = l.confirm(ctx, m); err == nil {
 				l.cfg.Log.Info().Uint64("member", id).Msg("member removed")
-				return nil
 			}
-			l.pause(ctx)
-			continue
+			return err
 		}
 		if err := m.checkRemove(id, l.cfg.ReplicaID); err != nil {
 			return err
 		}
 		if _, votes := m.voters[id]; votes {
-			if err := l.roster.checkQuorumWithout(ctx, m, id); err != nil {
-				return err
+			running, err := l.roster.runningWithout(ctx, m, id)
+			if err == nil && l.leadership.view().leader == id {
+				err = l.TransferLeadershipTo(ctx, running[0])
 			}
-			if err := l.takeLeadershipFrom(ctx, m, id); err != nil {
+			if err != nil {
 				return err
 			}
 		}
@@ -167,17 +171,28 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 	}
 }
 
-// confirmRemoval reports whether a majority of the remaining voters has synced that a removal is
-// committed. Otherwise they might still count on the removed server if the leader failed.
+// confirm waits until a majority of m's voters has synced that m is committed. Until then, the
+// others might fall back to the previous voters if the leader failed.
 //
 // It commits a change that has no effect. A leader accepts one only after the previous change, and
-// so sends it with a commit index that covers that.
-func (l *Log) confirmRemoval(ctx context.Context, id uint64) bool {
-	const outdated = 0 // no change has this ID
-	err := l.withHostFor(ctx, l.roster.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
-		return host.SyncRequestDeleteReplica(ctx, shardID, id, outdated)
-	})
-	return errors.Is(err, dragonboat.ErrRejected)
+// so sends it with a commit index that covers that. A sole voter syncs before m can be read.
+func (l *Log) confirm(ctx context.Context, m *membership) error {
+	const nobody, outdated = math.MaxUint64, 0 // no change has the ID 0
+	for len(m.voters) > 1 {
+		err := l.withHostFor(ctx, l.roster.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
+			return host.SyncRequestDeleteReplica(ctx, shardID, nobody, outdated)
+		})
+		switch {
+		case errors.Is(err, dragonboat.ErrRejected):
+			return nil
+		case l.isClosing():
+			return ErrClosed
+		case ctx.Err() != nil:
+			return fmt.Errorf("the membership has changed, but a majority has not confirmed that yet: %w", ctx.Err())
+		}
+		l.pause(ctx)
+	}
+	return nil
 }
 
 // checkNewMember validates an ID and address against the configuration.
@@ -225,22 +240,22 @@ func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string,
 	return own, l.cfg.checkNewMember(id, own)
 }
 
-// checkQuorumWithout rejects a removal that leaves no running majority, which would halt the
-// cluster and block further membership changes.
-func (r *roster) checkQuorumWithout(ctx context.Context, m *membership, without uint64) error {
+// runningWithout returns the running voters other than without, starting with this replica if it is
+// one. It rejects a removal that leaves no running majority, which would halt the cluster and block
+// further membership changes.
+func (r *roster) runningWithout(ctx context.Context, m *membership, without uint64) (running []uint64, _ error) {
 	rest := maps.Clone(m.voters)
 	delete(rest, without)
-	running := 0
 	if _, ok := rest[r.cfg.ReplicaID]; ok {
-		running++
+		running = append(running, r.cfg.ReplicaID)
 	}
-	askRunning(ctx, r.transport, r.cfg.question(), r.book.Addrs(rest), func(uint64, peerquery.Answer) { running++ })
+	askRunning(ctx, r.transport, r.cfg.question(), r.book.Addrs(rest), func(id uint64, _ peerquery.Answer) { running = append(running, id) })
 	if ctx.Err() != nil {
-		return fmt.Errorf("server %d was not removed: %w", without, ctx.Err())
+		return nil, fmt.Errorf("server %d was not removed: %w", without, ctx.Err())
 	}
-	if need := len(rest)/2 + 1; running < need {
-		return &Refusal{Reason: ReasonQuorum, Detail: fmt.Sprintf("without server %d only %d of servers %s would be running, and a quorum needs %d: "+
-			"start the others first, or remove a stopped server", without, running, formatIDs(rest), need)}
+	if need := len(rest)/2 + 1; len(running) < need {
+		return nil, &Refusal{Reason: ReasonQuorum, Detail: fmt.Sprintf("without server %d only %d of servers %s would be running, and a quorum needs %d: "+
+			"start the others first, or remove a stopped server", without, len(running), formatIDs(rest), need)}
 	}
-	return nil
+	return running, nil
 }

@@ -56,7 +56,7 @@ func newLog(cfg Config, m Machine) *Log {
 	l.env = env{cfg: cfg, leadership: newLeadership(), pacer: newPacer(cfg.ReplicaID, cfg.ElectionTimeout), stats: newStats(l), closing: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	e, signal := &l.env, func() chan struct{} { return make(chan struct{}, 1) }
-	l.succession = succession{env: e, durable: &l.durable, transfers: make(chan uint64, 1), campaigns: make(chan view, 1), turn: signal()}
+	l.succession = succession{env: e, peers: &l.peers, durable: &l.durable, transfers: make(chan uint64, 1), campaigns: make(chan view, 1), turn: signal()}
 	l.submitter = submitter{env: e, succession: &l.succession, packer: pack.New(), submissions: submissions{waiting: map[uint64]chan struct{}{}}}
 	l.submitter.packer.Serial = l.pacer.diskBound
 	l.submitter.packer.Start = l.submitter.startPack

@@ -61,6 +61,16 @@ func (p *peers) rtt(id uint64) time.Duration {
 	return 0
 }
 
+// applyLag returns the lag that a member last reported, or 0.
+func (p *peers) applyLag(id uint64) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if peer := p.byID[id]; peer != nil && peer.last.Answer.Info != nil {
+		return peer.last.Answer.Info.ApplyLag
+	}
+	return 0
+}
+
 // responding returns the members that responded recently, sorted by ID.
 func (p *peers) responding(now time.Time) (all []timing.Peer) {
 	p.mu.Lock()

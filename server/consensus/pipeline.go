@@ -82,7 +82,7 @@ func (s *submission) Send() {
 		return
 	}
 	if s.stats.proposals.Inc(); !s.handedOver {
-		s.request = s.raft.propose(s.entry, requestLifetime)
+		s.request = s.propose(s.entry, requestLifetime)
 	}
 }
 

@@ -70,6 +70,15 @@ func (s *submitter) submit(ctx context.Context, cmd []byte) error {
 	return err
 }
 
+// propose returns nil if the proposal is rejected. A leader whose own removal is pending commits
+// nothing, and needs its log to stop growing so that a follower can take over.
+func (s *submitter) propose(entry []byte, timeout time.Duration) *dragonboat.RequestState {
+	if s.succession.OwnRemoval() != 0 && s.leads() {
+		return nil
+	}
+	return s.raft.propose(entry, timeout)
+}
+
 // handOver gives an entry to the leader, which packs it with those of other replicas. It reports
 // false if the entry must be proposed to Raft.
 func (s *submitter) handOver(to *view, entry []byte, pipelined bool) bool {
@@ -127,7 +136,7 @@ func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 		return false
 	}
 	if !s.leads() || !s.pack(from, entry, pipelined) {
-		s.raft.propose(entry, s.pacer.commitTimeout(0, 0))
+		s.propose(entry, s.pacer.commitTimeout(0, 0))
 	}
 	return true
 }
@@ -135,7 +144,7 @@ func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 // startPack proposes a pack once, without waiting. If it is lost, its senders retry.
 func (s *submitter) startPack(entry []byte) {
 	if s.succession.AwaitTransfer(); s.leads() {
-		s.raft.propose(entry, s.pacer.commitTimeout(len(entry), 0))
+		s.propose(entry, s.pacer.commitTimeout(len(entry), 0))
 	}
 }
 
@@ -144,7 +153,7 @@ func (s *submitter) startPack(entry []byte) {
 func (s *submitter) proposePack(entry []byte) {
 	for sentIn := s.leadership.view(); sentIn.leader == s.cfg.ReplicaID && sentIn == s.leadership.view(); {
 		// A leader cannot lose its own proposal, so another copy would only add to the backlog.
-		request := s.raft.propose(entry, s.pacer.commitTimeout(len(entry), retryDoublingsMax))
+		request := s.propose(entry, s.pacer.commitTimeout(len(entry), retryDoublingsMax))
 		if done, err := s.awaitApplied(s.ctx, sentIn.changed, request, sentIn); done || err != nil {
 			return
 		}

@@ -2,6 +2,8 @@ package consensus
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +22,7 @@ type succession struct {
 	*env
 	durable   *disk.DurableIndex
 	transport *transport.Transport
+	peers     *peers
 
 	transfers chan uint64 // capacity 1: a successor that a member has asked for
 	campaigns chan view   // capacity 1: the leader and term that want this replica to take over
@@ -33,6 +36,16 @@ func (s *succession) Campaign(leader, term uint64) {
 	offer(s.campaigns, view{leader: leader, term: term})
 }
 func (s *succession) OwnRemoval() uint64 { return s.durable.OwnRemoval() }
+
+// Heir rotates, because asking all voters would split the vote and any one may be down.
+func (s *succession) Heir() uint64 {
+	others := s.raft.voters()
+	if delete(others, s.cfg.ReplicaID); len(others) == 0 {
+		return 0
+	}
+	turn := time.Now().UnixNano() / int64(s.pacer.electionTimeout()/2)
+	return slices.Sorted(maps.Keys(others))[turn%int64(len(others))]
+}
 
 func (s *succession) AwaitTransfer() {
 	if ended := s.underWay.Load(); ended != nil {
@@ -90,12 +103,13 @@ func (s *succession) handOver(ctx context.Context, to uint64) error {
 	return err
 }
 
-// keepsUp reports whether a follower responds, and acknowledges the current log, in the time that
-// Raft allows for a transfer.
+// keepsUp reports whether a follower responds, acknowledges the current log and could apply it in the
+// time that Raft allows for a transfer.
 func (s *succession) keepsUp(ctx context.Context, v *view, follower uint64) (bool, error) {
 	began, last := time.Now(), s.durable.Load()
 	for time.Since(began) < s.pacer.electionTimeout() {
-		if s.transport.Acknowledged(follower, v.term) >= last && s.transport.LastHeard(follower).After(began) {
+		if s.transport.Acknowledged(follower, v.term) >= last && s.transport.LastHeard(follower).After(began) &&
+			s.peers.applyLag(follower) < s.pacer.electionTimeout() {
 			return true, nil
 		}
 		if changed, err := s.awaitChange(ctx, v, successionPoll); changed || err != nil {

@@ -53,20 +53,6 @@ func (l *Log) TransferLeadershipTo(ctx context.Context, to uint64) error {
 	return fmt.Errorf("leadership transfer to server %d failed; check that it is running, has caught up and can reach its peers: %w", to, err)
 }
 
-// takeLeadershipFrom transfers leadership away from a member, to this replica if it is a voter.
-func (l *Log) takeLeadershipFrom(ctx context.Context, m *membership, id uint64) error {
-	if l.leadership.view().leader != id {
-		return nil
-	}
-	successor := l.cfg.ReplicaID
-	if _, votes := m.voters[successor]; !votes {
-		others := maps.Clone(m.voters)
-		delete(others, id)
-		successor = slices.Min(slices.Collect(maps.Keys(others)))
-	}
-	return l.TransferLeadershipTo(ctx, successor)
-}
-
 // successors returns the other voting members, reachable ones first and in order of preference.
 func (l *Log) successors() []uint64 {
 	members := l.raft.voters()

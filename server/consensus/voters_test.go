@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
@@ -179,25 +180,51 @@ func TestServerJoinsAfterShrinkingToOneVoter(t *testing.T) {
 
 // A leader that committed its own removal would exit as the only server that knows of the commit.
 func TestLeaderHandsOverInsteadOfCommittingItsRemoval(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		nodes := newCluster(t, 2, func(c *Config) { c.Fatal = func(error) {} })
-		leader := leaderOf(t, nodes)
-		survivor := without(nodes, leader)[0]
-		m, err := leader.log.roster.read(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		leader.log.raft.use(func(host *dragonboat.NodeHost) {
-			_, err = host.RequestDeleteReplica(shardID, leader.cfg.ReplicaID, m.change, time.Second)
+	t.Parallel()
+	for _, voters := range []int{2, 5} {
+		runVirtually(t, fmt.Sprint(voters, " voters"), func(t *testing.T) {
+			nodes, hosts := newSlowCluster(t, voters, 0, packs, func(c *Config) { c.Fatal = func(error) {} })
+			leader, survivor := nodes[0], nodes[1]
+			for _, h := range hosts {
+				h.setDelay(5 * time.Millisecond)
+			}
+			keepWriting(t, survivor.log, 7*time.Millisecond, constant("write"))
+			m, err := leader.log.roster.read(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			term, began := leader.log.durable.Term(), time.Now()
+			leader.log.raft.use(func(host *dragonboat.NodeHost) {
+				_, err = host.RequestDeleteReplica(shardID, leader.cfg.ReplicaID, m.change, time.Second)
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			waitFor(t, "the removal", func() bool { return len(survivor.log.Status().Members) < voters })
+			if survivor.log.durable.Term() == term {
+				t.Error("the removal was committed under the removed leader")
+			}
+			if submit(t, survivor, "afterwards"); time.Since(began) > time.Second {
+				t.Errorf("writes paused for %v of virtual time", time.Since(began))
+			}
 		})
-		if err != nil {
+	}
+}
+
+func TestConfirmedPromotionSurvivesTheLeader(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 2, 0)
+		leader, network := nodes[0], hosts[0].network
+		third := newJoiner(t, 3, func(c *Config) { c.Listen, c.Dial = network.Host("ports").Listen, network.Host("third").Dial })
+		hosts[0].setDelay(20 * time.Millisecond)
+		addBy(t, leader.log.AddMember, third)
+		waitFor(t, "the promotion", func() bool { return len(leader.log.Status().Members) == 3 })
+		if err := leader.log.PromoteObserver(t.Context(), 3); err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, "the removal", func() bool { return len(survivor.log.Status().Members) == 1 })
-		if !survivor.log.IsLeader() && survivor.log.leadership.view().leader != 0 {
-			t.Error("the removal was committed under the removed leader")
-		}
-		submit(t, survivor, "alone")
+		network.Stall(hosts[0].out)
+		leader.stop(t)
+		submit(t, nodes[1], "without the leader")
 	})
 }
 

@@ -2,10 +2,10 @@ package planted
 
 import "github.com/coxswain-io/coxswain/internal/test/overlay"
 
-// simulatedLog is the simulation of the log alone, from a seed that is known to find the bug soon.
-func simulatedLog(seed, words string) Suite {
+// simulatedLog is the simulation of the log alone.
+func simulatedLog(words string) Suite {
 	return Suite{Package: "./internal/test/simulation", Run: "^TestLog$", Deterministic: true,
-		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", seed}, Words: words}
+		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", "1"}, Words: words}
 }
 
 func inLog(file, before, after string) []overlay.Replacement {
@@ -18,127 +18,133 @@ var raftBugs = []Bug{
 		Name:   "unsaved-term-sent",
 		Breaks: "a term has one log: a sole voter sends entries before it has saved its term",
 		Edits:  inLog("transport/messagelink.go", "m.Term > saved {", "m.Term > saved+1 {"),
-		Suite:  simulatedLog("1", `R1: .* in the unsynced term`),
+		Suite:  simulatedLog(`R1: .* in the unsynced term`),
 	},
 	{
 		Name:   "unsaved-commit-sent",
 		Breaks: "a commit is on a synced majority: a sole voter declares it before its own sync",
 		Edits:  inLog("disk/durableindex.go", "limit := d.index.Load()", "limit := d.index.Load() + 1"),
-		Suite:  simulatedLog("1", `R1: .* sends commit index`),
+		Suite:  simulatedLog(`R1: .* sends commit index`),
 	},
 	{
 		Name:   "change-forgotten",
 		Breaks: "a membership change survives a restart: its commit is not synced",
 		Edits:  inLog("disk/membership.go", "updates[0].EntriesToSave = last", "_ = last"),
-		Suite:  simulatedLog("1", `R6: `),
+		Suite:  simulatedLog(`R6: `),
 	},
 	{
 		Name:   "change-announced-early",
 		Breaks: "a removed server exits only if the others can continue: it hears of the commit before the leader syncs it",
 		Edits:  inLog("disk/durableindex.go", "return min(limit, change-1)", "return limit"),
-		Suite:  simulatedLog("1", `R6: .* makes it exit`),
+		Suite:  simulatedLog(`R6: .* makes it exit`),
 	},
 	{
-		Name:   "removal-unconfirmed",
-		Breaks: "an acknowledged removal survives the leader's failure: only the leader knows of its commit",
-		Edits:  inLog("members.go", "len(m.voters) == 1 || l.confirmRemoval", "len(m.voters) >= 1 || l.confirmRemoval"),
-		Suite:  simulatedLog("1", `R6: .* is acknowledged`),
+		Name:   "change-unconfirmed",
+		Breaks: "an acknowledged change survives the leader's failure: only the leader knows of its commit",
+		Edits:  inLog("members.go", "for len(m.voters) > 1 {", "for len(m.voters) < 1 {"),
+		Suite:  simulatedLog(`R6: .* is acknowledged`),
 	},
 	{
 		Name:   "own-removal-committed",
 		Breaks: "a removed server exits only if the others can continue: it commits its own removal",
 		Edits:  inLog("transport/leadership.go", "if removal == 0 || ack.Reject", "if true || ack.Reject"),
-		Suite:  simulatedLog("1", `R6: `),
+		Suite:  simulatedLog(`R6: `),
 	},
 	{
 		Name:   "read-pending-for-ever",
 		Breaks: "a server can join a sole voter: a ReadIndex from before the last removal stays pending",
 		Edits:  inLog("succession.go", "voters == 1 && s.voters > 1", "voters == 0 && s.voters > 1"),
-		Suite:  simulatedLog("1", `P12: server \d+ (is not ready|cannot)`),
+		Suite:  simulatedLog(`P12: server \d+ (is not ready|cannot)`),
 	},
 	{
 		Name:   "compacted-under-follower",
 		Breaks: "a follower catches up: the leader compacts the entries that follow its snapshot",
 		Edits:  inLog("snapshotwriter.go", "option.CompactionOverhead); index > 0 {", "option.CompactionOverhead); index < 1 && index > 0 {"),
-		Suite:  simulatedLog("1", `L4: `),
+		Suite:  simulatedLog(`L4: `),
 	},
 	{
 		Name:   "snapshot-sent-twice",
 		Breaks: "a follower catches up: a snapshot counts as delivered while it is in socket buffers",
 		Edits:  inLog("transport/link.go", "err != nil || !chunk.IsLastChunk() {", "err != nil || true {"),
-		Suite:  simulatedLog("1", `L4: `),
+		Suite:  simulatedLog(`L4: `),
 	},
 	{
 		Name:   "timeout-now-once",
 		Breaks: "a transfer takes a few round trips: the successor ignores it while it has entries to apply",
 		Edits:  inLog("transport/leadership.go", "leadership.Campaign(m.From, m.Term)", "continue"),
-		Suite:  simulatedLog("1", `L[12]: `),
+		Suite:  simulatedLog(`L[12]: `),
+	},
+	{
+		Name:   "observer-cannot-transfer",
+		Breaks: "any member can request a transfer: Raft does not forward an observer's request",
+		Edits:  inLog("transfer.go", "l.transport.RequestTransfer(v.leader, to)", "l.raft.transfer(to)"),
+		Suite:  simulatedLog(`P12: (leadership|server \d+) cannot`),
 	},
 	{
 		Name:   "slow-member-stops-writes",
 		Breaks: "a member outside the quorum cannot stop it: its backlog makes the leader stop proposing",
 		Edits: append(inLog("transport/peer.go", "			m.Hint = 0\n", "			continue\n"),
 			inLog("log.go", "l.durable.Backlog() > l.cfg.QueueBytes/backlogShare", "false")...),
-		Suite: simulatedLog("1", `L3: writes paused`),
+		Suite: simulatedLog(`L3: writes paused`),
 	},
 	{
 		Name:   "backlog-unbounded",
 		Breaks: "a slow member's memory is bounded: it accepts entries faster than it applies them",
 		Edits:  inLog("log.go", "l.durable.Backlog() > l.cfg.QueueBytes/backlogShare", "false"),
-		Suite:  simulatedLog("1", `L3: .* has not applied`),
+		Suite:  simulatedLog(`L3: .* has not applied`),
 	},
 	{
 		Name:   "stale-tail-returns",
 		Breaks: "an intact server restarts: entries that a snapshot replaced come back",
 		Edits:  inLog("disk/staletail.go", "first[0].Term < snapshot.Term", "first[0].Term == 0"),
-		Suite:  simulatedLog("1", `is an older copy`),
+		Suite:  simulatedLog(`is an older copy`),
 	},
 	{
 		Name:   "late-read-abandoned",
 		Breaks: "a lagging server becomes ready: each ReadIndex is abandoned for a later one",
 		Edits:  inLog("barrier.go", "				offer(completed, struct{}{})\n", "				_ = completed\n"),
-		Suite:  simulatedLog("1", `L5: `),
+		Suite:  simulatedLog(`L5: `),
 	},
 	{
 		Name:   "failed-sync-trusted",
 		Breaks: "an acknowledged entry is on disk: after a failed fsync, a restart finds it in the page cache",
 		Edits:  inLog("disk/segment_tail.go", "file.WriteAt(record, start)", "file.WriteAt(record[:0], start)"),
-		Suite:  simulatedLog("1", `R[15]: `),
+		Suite:  simulatedLog(`R[15]: `),
 	},
 	{
 		Name:   "background-ack-early",
 		Breaks: "a majority syncs before a write is acknowledged: a follower acknowledges during its sync",
 		Edits:  inLog("transport/messagelink.go", "index = max(index, m.LogIndex)", "continue"),
-		Suite:  simulatedLog("1", `R1: .* acknowledges the unsynced entry`),
+		Suite:  simulatedLog(`R1: .* acknowledges the unsynced entry`),
 	},
 	{
 		Name:   "background-apply-early",
 		Breaks: "a majority syncs before a write is acknowledged: the leader applies it during its sync",
 		Edits:  inLog("replica.go", "l.durable.Await(committed[n-1].Index)", "l.durable.Await(0)"),
-		Suite:  simulatedLog("1", `R1: .* applies entry`),
+		Suite:  simulatedLog(`R1: .* applies entry`),
 	},
 	{
 		Name:   "background-new-term",
 		Breaks: "a committed entry survives: a new leader commits older entries before its own first entry is synced",
 		Edits:  inLog("disk/background.go", " && last.Term == l.term", ""),
-		Suite:  simulatedLog("1", `R4: `),
+		Suite:  simulatedLog(`R4: `),
 	},
 	{
 		Name:   "term-skipped",
 		Breaks: "a message carries a synced term: a new term is saved with the next entries only",
 		Edits:  inLog("disk/commitskipping.go", "u.Term != known.Term || u.Vote != known.Vote", "u.Vote != known.Vote"),
-		Suite:  simulatedLog("1", `R1: .* in the unsynced term`),
+		Suite:  simulatedLog(`R1: .* in the unsynced term`),
 	},
 	{
 		Name:   "leader-of-the-past",
 		Breaks: "a read is linearizable on both sides of a partition: the old leader is believed without a majority",
 		Edits:  inLog("readindex/answer.go", "if among && 2*inTerm > len(a.Voters) {", "if among && inTerm > 0 {"),
-		Suite:  simulatedLog("1", `P1: `),
+		Suite:  simulatedLog(`P1: `),
 	},
 	{
 		Name:   "stripped-append-misplaced",
 		Breaks: "logs match: an append that has lost its first entries keeps their predecessor's term",
 		Edits:  inLog("transport/window.go", "m.LogIndex+sent, m.Entries[sent-1].Term,", "m.LogIndex+sent, m.LogTerm,"),
-		Suite:  simulatedLog("1", `R3: `),
+		Suite:  simulatedLog(`R3: `),
 	},
 }

@@ -1,12 +1,14 @@
 package disk
 
 import (
+	"time"
+
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// backlogLogDB measures [DurableIndex.Backlog] from the updates that Raft saves. The store serves
-// one replica.
+// backlogLogDB measures [DurableIndex.Backlog] and [DurableIndex.ApplyLag] from the updates that
+// Raft saves. The store serves one replica.
 type backlogLogDB struct {
 	raftio.ILogDB
 	durable *DurableIndex
@@ -14,6 +16,11 @@ type backlogLogDB struct {
 	unapplied []savedEntries
 	bytes     uint64 // sum over unapplied
 	commit    uint64
+
+	// One commit index at a time is timed until it is applied.
+	timed   uint64
+	timedAt time.Time
+	took    time.Duration // for the previous one
 }
 
 type savedEntries struct{ last, bytes uint64 }
@@ -35,9 +42,19 @@ func (l *backlogLogDB) track(u *raftpb.Update) {
 	for len(l.unapplied) > 0 && l.unapplied[0].last <= u.LastApplied {
 		l.unapplied, l.bytes = l.unapplied[1:], l.bytes-l.unapplied[0].bytes
 	}
-	if l.commit = max(l.commit, u.Commit); l.commit > u.LastApplied {
-		l.durable.backlog.Store(l.bytes)
-	} else {
+	if l.commit = max(l.commit, u.Commit); l.commit <= u.LastApplied {
+		l.timed, l.took = 0, 0
 		l.durable.backlog.Store(0)
+		l.durable.applyLag.Store(0)
+		return
 	}
+	now := time.Now()
+	if l.timed <= u.LastApplied {
+		if l.timed != 0 {
+			l.took = now.Sub(l.timedAt)
+		}
+		l.timed, l.timedAt = l.commit, now
+	}
+	l.durable.backlog.Store(l.bytes)
+	l.durable.applyLag.Store(int64(max(l.took, now.Sub(l.timedAt))))
 }

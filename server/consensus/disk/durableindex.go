@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
@@ -11,12 +12,13 @@ import (
 // DurableIndex tracks the last entry index and the latest term that a replica has on disk. The zero
 // value is ready to use, and it is safe for concurrent use.
 type DurableIndex struct {
-	index   atomic.Uint64
-	term    atomic.Uint64
-	change  atomic.Uint64 // the first membership change whose commit is not synced, or 0
-	removal atomic.Uint64 // the first such change that removes this replica, or 0
-	backlog atomic.Uint64
-	db      raftio.ILogDB // the store that updates it
+	index    atomic.Uint64
+	term     atomic.Uint64
+	change   atomic.Uint64 // the first membership change whose commit is not synced, or 0
+	removal  atomic.Uint64 // the first such change that removes this replica, or 0
+	backlog  atomic.Uint64
+	applyLag atomic.Int64
+	db       raftio.ILogDB // the store that updates it
 
 	background *backgroundLogDB
 }
@@ -53,6 +55,9 @@ func (d *DurableIndex) OwnRemoval() uint64 { return d.removal.Load() }
 // Backlog returns the bytes of entries that Raft holds in memory until they are applied. It is 0
 // while none of them is committed, since only further messages can then make progress.
 func (d *DurableIndex) Backlog() uint64 { return d.backlog.Load() }
+
+// ApplyLag returns how long committed entries currently wait to be applied.
+func (d *DurableIndex) ApplyLag() time.Duration { return time.Duration(d.applyLag.Load()) }
 
 // Term returns the term. It is updated before a vote in that term is sent.
 func (d *DurableIndex) Term() uint64 { return d.term.Load() }

@@ -114,7 +114,7 @@ var harmless = []string{
 	"mutual TLS disabled",                   // of its own transport, which is not in use
 	"ElectionRTT is not a magnitude larger", // by choice, see package consensus
 	"%s had %d LocalTick msgs in one batch", // the process got no CPU for some ticks
-	"%s rej out-of-order ConfChange",        // lost a race and is retried, or confirms a removal
+	"%s rej out-of-order ConfChange",        // lost a race and is retried, or confirms a change
 	"dropped an incoming message",           // Raft sends it again
 }
 

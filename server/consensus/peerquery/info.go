@@ -43,6 +43,8 @@ type Info struct {
 	ReadIndex bool `json:"read_index,omitempty"`
 	// Sync is how long the server currently takes to sync its log. Zero: unknown.
 	Sync time.Duration `json:"sync_ns,omitempty"`
+	// ApplyLag is how long committed entries currently wait there to be applied. Zero: unknown.
+	ApplyLag time.Duration `json:"apply_lag_ns,omitempty"`
 	// LeaderRank is the server's position among the preferred leaders, from 1. It is zero if the
 	// server is not preferred, or currently not fit to lead.
 	LeaderRank uint `json:"leader_rank,omitempty"`

@@ -17,6 +17,8 @@ type Leadership interface {
 	Campaign(leader, term uint64)
 	// OwnRemoval returns the index of an uncommitted entry that removes this replica, or 0.
 	OwnRemoval() uint64
+	// Heir returns the voter that should currently be asked to take over because of that entry.
+	Heir() uint64
 }
 
 // Campaign tells Raft that the leader of a term wants this replica to start an election now. Raft
@@ -56,7 +58,9 @@ func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
 		case raftpb.TimeoutNow:
 			leadership.Campaign(m.From, m.Term)
 		case raftpb.Propose:
-			if !c.control { // older releases send the acknowledgement that ends a transfer behind it
+			if leadership.OwnRemoval() != 0 {
+				m.Type, m.Entries = raftpb.NoOP, nil // see withholdOwnRemoval; the sender retries
+			} else if !c.control { // older releases send the acknowledgement that ends a transfer behind it
 				leadership.AwaitTransfer()
 			}
 		case raftpb.ReplicateResp:
@@ -68,13 +72,13 @@ func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
 
 // withholdOwnRemoval keeps a leader from committing its own removal. It would exit as the only
 // server that knows of the commit, and the others might need its vote to find out. Instead it
-// disregards acknowledgements of that entry. It hands over to a follower that repeats one, and so
-// has all the entries that it will take.
+// disregards acknowledgements of that entry. It accepts no further proposals, and hands over to a
+// follower that repeats an acknowledgement, and so has all the entries that it will take.
 func (t *Transport) withholdOwnRemoval(ack *raftpb.Message, removal uint64) {
 	if removal == 0 || ack.Reject || ack.LogIndex < removal {
 		return
 	}
-	if p := t.peerOf(ack.From); p != nil && p.withheld.Swap(ack.LogIndex) == ack.LogIndex {
+	if p := t.peerOf(ack.From); p != nil && p.withheld.Swap(ack.LogIndex) == ack.LogIndex && ack.From == t.cfg.Leadership.Heir() {
 		p.control.request(raftpb.Message{Type: raftpb.TimeoutNow, Term: ack.Term})
 	}
 	ack.LogIndex = removal - 1
