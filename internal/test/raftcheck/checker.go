@@ -53,6 +53,8 @@ type durable struct {
 	raftpb.State
 	terms    []uint64       // by index; entries that arrived in a snapshot are filled in
 	parsed   map[string]int // bytes of each log file
+	applied  uint64         // the change that it has applied last, by index
+	appends  int            // records with entries since then
 	inherits uint64         // the commit index with which it entered its term
 }
 
@@ -149,6 +151,7 @@ func (c *Checker) appended(replica uint64, entries []raftpb.Entry) {
 	if held >= first && !d.has(held, c.committed[held]) {
 		c.fail("R5: server %d overwrites the committed entry %d", replica, held)
 	}
+	d.appends++
 	c.observe(Appended, replica)
 }
 

@@ -8,7 +8,12 @@ import (
 )
 
 // Applies checks that a replica may apply the entry at index.
-func (c *Checker) Applies(replica, index uint64) { c.commit(replica, index, "applies entry") }
+func (c *Checker) Applies(replica, index uint64) {
+	c.commit(replica, index, "applies entry")
+	if d, latest := c.disk(replica), c.configs[len(c.configs)-1].index; d.applied < latest && latest < index {
+		d.applied, d.appends = latest, 0
+	}
+}
 
 // commit checks a replica's claim that the log is committed up to index. The first claim for an
 // entry always comes from the leader that committed it.
@@ -29,7 +34,7 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 		if next > d.inherits {
 			leaderTerm = max(term, d.Term)
 		}
-		if initial := change != nil && change.Initialize; !initial && !c.onMajority(next, term, leaderTerm) {
+		if initial := change != nil && change.Initialize; !initial && !c.onMajority(d, next, term, leaderTerm) {
 			c.fail("R4: server %d %s %d, but no majority has synced entry %d and an entry of term %d", replica, claim, index, next, leaderTerm)
 			return
 		}
@@ -40,10 +45,19 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 	}
 }
 
+// unsyncedAppends bounds the records with entries that a replica has not synced: one is being
+// synced, one is queued, and Raft is assembling one.
+const unsyncedAppends = 3
+
 // onMajority reports whether a majority has an entry and a log that reaches leaderTerm. A leader
-// uses the previous membership until it has applied the latest.
-func (c *Checker) onMajority(index, term, leaderTerm uint64) bool {
-	return slices.ContainsFunc(c.configs[max(0, len(c.configs)-2):], func(cfg config) bool {
+// commits with the previous voters until it has applied the latest change, and may declare that a
+// few syncs later.
+func (c *Checker) onMajority(leader *durable, index, term, leaderTerm uint64) bool {
+	configs := c.configs[max(0, len(c.configs)-2):]
+	if latest := configs[len(configs)-1:]; leader.applied == latest[0].index && leader.appends > unsyncedAppends {
+		configs = latest
+	}
+	return slices.ContainsFunc(configs, func(cfg config) bool {
 		return 2*c.count(cfg, func(d *durable) bool { return d.has(index, term) && d.lastTerm() >= leaderTerm }) > len(cfg.voters)
 	})
 }
@@ -83,27 +97,32 @@ func (c *Checker) removal(replica uint64) int {
 	return slices.IndexFunc(c.configs, func(cfg config) bool { return cfg.removed == replica })
 }
 
-// RemovalAcknowledged checks that an operator may be told that a replica is removed. The cluster
-// must then survive any failures that its new membership tolerates.
-func (c *Checker) RemovalAcknowledged(replica uint64) {
-	c.checkRemoval(replica, "is acknowledged", func(voters int) int { return voters/2 + 1 })
+// Acknowledged checks that an operator may be told that a replica has gained or lost its vote. The
+// cluster must then survive any failures that its new membership tolerates.
+func (c *Checker) Acknowledged(replica uint64, votes bool) {
+	i := c.removal(replica)
+	if votes {
+		i = slices.IndexFunc(c.configs, func(cfg config) bool { return cfg.voters[replica] })
+	}
+	c.checkChange(replica, i, "is acknowledged", func(voters int) int { return voters/2 + 1 })
 }
 
 // Exits checks that a replica may exit as removed. The remaining voters must then be able to
 // continue without it.
 func (c *Checker) Exits(replica uint64) {
-	c.checkRemoval(replica, "makes it exit", func(int) int { return 1 })
+	c.checkChange(replica, c.removal(replica), "makes it exit", func(int) int { return 1 })
 }
 
-func (c *Checker) checkRemoval(replica uint64, effect string, needed func(voters int) int) {
-	i := c.removal(replica)
+// checkChange checks that enough voters know that configs[i] is committed.
+func (c *Checker) checkChange(replica uint64, i int, effect string, needed func(voters int) int) {
 	if i < 0 {
-		c.fail("R6: the removal of server %d %s, but is not committed", replica, effect)
+		c.fail("R6: the change of server %d %s, but is not committed", replica, effect)
 		return
 	}
 	cfg := c.configs[i]
 	knowing := c.count(cfg, func(d *durable) bool { return d.Commit >= cfg.index })
-	if c.configs[i-1].voters[replica] && knowing < needed(len(cfg.voters)) {
-		c.fail("R6: the removal of server %d %s, but only %d of %d remaining voters have synced its commit", replica, effect, knowing, len(cfg.voters))
+	// A later change implies that a majority knows of this one, and may have removed those servers.
+	if i == len(c.configs)-1 && cfg.voters[replica] != c.configs[i-1].voters[replica] && knowing < needed(len(cfg.voters)) {
+		c.fail("R6: the change of server %d %s, but only %d of %d voters have synced its commit", replica, effect, knowing, len(cfg.voters))
 	}
 }

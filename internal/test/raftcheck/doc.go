@@ -10,8 +10,8 @@
 //	R4  An entry is declared committed or applied only when a majority has synced it, along with an
 //	    entry from the term of the leader that commits it.
 //	R5  A replica never loses a committed entry, a term or a vote that it has synced.
-//	R6  A removal takes effect, for the operator and for the removed replica, only when the
-//	    remaining voters have synced that it is committed.
+//	R6  A change of voters is acknowledged only when the new majority has synced that it is
+//	    committed. A removed replica exits only when one of the remaining voters has.
 //
 // A [Checker] is not safe for concurrent use.
 package raftcheck

@@ -60,6 +60,7 @@ const (
 	// One in trialRuns runs ends with a trial.
 	trialRuns            = 3
 	trialSnapshotEntries = 40
+	trialDelay           = time.Millisecond
 )
 
 // Runs of whole servers.

@@ -71,9 +71,12 @@ var logFaults = []fault{
 	{"membership reads", 2, (*nemesis).readMembership},
 }
 
-func (m *nemesis) burst(n *node) {
+func (m *nemesis) burst(n *node) { m.sendBurst(n, burstCommands) }
+
+// sendBurst proposes commands, each in a log entry of its own unless the disk is slow.
+func (c *cluster) sendBurst(n *node, commands int) {
 	_ = n.do(func(in *instance) error {
-		for range burstCommands {
+		for range commands {
 			replicaOf(in).send(0)
 			time.Sleep(pipelineEvery)
 		}

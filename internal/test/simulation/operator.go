@@ -52,7 +52,7 @@ func (c *cluster) remove(ctx context.Context, by, n *node) bool {
 		return false
 	}
 	c.note("removed", n.id)
-	c.raft.RemovalAcknowledged(n.id)
+	c.raft.Acknowledged(n.id, false)
 	c.note(fmt.Sprintf("%d voters", len(c.raft.Voters())))
 	n.retire()
 	return true
@@ -66,16 +66,25 @@ func (c *cluster) join(observer bool) *node {
 	added := c.eventually(fmt.Sprintf("server %d cannot be added", n.id), func(ctx context.Context) bool {
 		return c.add(ctx, oneOf(c.rng, c.members()...), n, observer)
 	})
-	if !added || !c.settle() || !observer && !c.awaitVoter(n) {
+	if !added || !observer && !c.awaitVoter(n) || !c.settle() {
 		return nil
 	}
 	return n
 }
 
+// awaitVoter does what coxswain members add does before it reports success.
 func (c *cluster) awaitVoter(n *node) bool {
-	return c.eventually(fmt.Sprintf("server %d is not a voter", n.id), func(context.Context) bool {
-		return n.status().Members[n.id] != ""
-	})
+	by := oneOf(c.rng, c.members()...)
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	for by.status().Members[n.id] == "" && wait(ctx, time.Millisecond) {
+	}
+	if err := by.do(func(in *instance) error { return in.service.PromoteObserver(ctx, n.id) }); err != nil || ctx.Err() != nil {
+		c.fail("P12: server %d is not a voter after %v without faults (%v): %s", n.id, healthyWithin, err, c.describe())
+	} else {
+		c.raft.Acknowledged(n.id, true)
+	}
+	return !c.failed()
 }
 
 // leave removes a member from a healthy cluster.

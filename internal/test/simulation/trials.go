@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 )
 
 // A trial checks a promise about progress, which random faults would obscure. It runs on a healthy
@@ -21,6 +23,7 @@ var trials = []trial{
 	{"slow member", (*logRun).slowMember},
 	{"narrow catch-up", (*logRun).narrowCatchUp},
 	{"steady lag", (*logRun).steadyLag},
+	{"replaced tail", (*logRun).replacedTail},
 	{"shrink and grow", (*logRun).shrinkAndGrow},
 }
 
@@ -29,7 +32,7 @@ var trials = []trial{
 func (r *logRun) try(t trial, spare *node) {
 	r.note("trial: " + t.name)
 	r.syncTime, r.snapshotEntries = time.Millisecond, trialSnapshotEntries
-	r.peers.SetDelay(time.Millisecond)
+	r.peers.SetDelay(trialDelay)
 	r.peers.SetSteady(true)
 	for len(r.raft.Voters()) < 3 {
 		if r.join(false) == nil {
@@ -134,7 +137,13 @@ func (r *logRun) slowMember(spare *node) {
 	defer undo()
 	defer r.load(r.leader, every, padding)()
 	began := time.Now()
-	time.Sleep(lasts)
+	time.Sleep(lasts / 2)
+	ctx, cancel := context.WithTimeout(context.Background(), lasts/2)
+	defer cancel()
+	if spare.commandTime > 0 { // it cannot take over, which the attempt must not cost the writers
+		_ = r.leader.do(func(in *instance) error { return in.service.TransferLeader(ctx, spare.id) })
+	}
+	<-ctx.Done()
 	if pause := r.ledger.longestPause(began); pause > 3*every {
 		r.fail("L3: writes paused for %v because of server %d, which the quorum does not need", pause, spare.id)
 	}
@@ -166,6 +175,27 @@ func (r *logRun) steadyLag(spare *node) {
 		return spare.do(func(in *instance) error { return in.service.TransferLeader(ctx, r.leader.id) }) == nil
 	})
 	spare.lag = 0
+}
+
+// replacedTail kills a former leader just after it has acknowledged a snapshot that is shorter than
+// its uncommitted tail. It must start again.
+func (r *logRun) replacedTail(*node) {
+	old := r.leader
+	heal := r.partition(bothWays(hosts(old), hosts(r.present()...))...)
+	r.sendBurst(old, 3*trialSnapshotEntries)
+	old.kill()
+	heal()
+	if !r.eventually("no leader is elected", func(context.Context) bool { return r.leader != old }) {
+		return
+	}
+	r.sendBurst(r.leader, 3*trialSnapshotEntries/2)
+	old.start()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if r.await(ctx, raftcheck.Installed) == old {
+		time.Sleep(3 * trialDelay / 2)
+		old.kill()
+	}
 }
 
 // shrinkAndGrow leaves the leader alone while it always has a ReadIndex pending, and adds a member.
