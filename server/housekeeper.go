@@ -114,15 +114,22 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 	}
 }
 
-// expireLoggedOut disconnects and then expires the sessions that have lost their credentials.
+// expireLoggedOut disconnects and then expires this server's sessions that have lost their credentials.
 func (h *housekeeper) expireLoggedOut(now session.Mono) {
 	var lapses []principal.Lapse
 	h.replica.read(func(st *store) {
-		lapses = h.replica.relogins.Check(st.State, now, func(who access.Identity) bool { return h.logins.auth.valid(who, st.users()) })
+		users := st.users()
+		valid := func(who access.Identity) bool { return h.logins.auth.valid(who, users) }
+		if h.config.hasZooKeeperPort() {
+			h.replica.relogins.Sweep(st.State, now, valid)
+		}
+		lapses = h.replica.relogins.Check(st.State, h.me, h.replica.boot, now, valid)
 	})
 	for _, l := range lapses {
 		if c := h.conns.bound(l.ID); c != nil {
-			c.disconnect(wire.CodeAuthFailed, lostLoginDetail)
+			if _, attempt := c.session(); attempt == l.Attempt {
+				c.disconnect(wire.CodeAuthFailed, lostLoginDetail)
+			}
 		}
 		if l.Expired {
 			h.proposer.Add(func(b *batch) { b.Commands.Expire(l.ID, l.Attempt) })

@@ -92,7 +92,7 @@ func (c *conn) reportRevoked() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.id != 0 && c.protocol.traits().authAfterAttach {
-		c.replica.relogins.Revoked(c.id, c.attempt, c.principal.Who())
+		c.replica.relogins.Revoked(c.id, c.attempt, c.principal.Who(), c.now())
 	}
 }
 

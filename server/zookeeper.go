@@ -63,7 +63,7 @@ func (c *zookeeperConn) readHello(body []byte, err error) bool {
 	if !c.checkMigration() {
 		return false
 	}
-	if c.replica.relogins.LockedOut(c.hello.SessionID) {
+	if !c.replica.relogins.Admit(c.hello.SessionID) {
 		c.disconnect(wire.CodeAuthFailed, lostLoginDetail)
 		return false
 	}

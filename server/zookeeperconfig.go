@@ -139,8 +139,12 @@ func (c *Config) containerTiming() reaper.Timing {
 	z := &c.ZooKeeper
 	return reaper.Timing{
 		GraceMS: z.ContainerGrace.Milliseconds(), UnusedMS: z.ContainerUnused.Milliseconds(),
-		ZooKeeperPort: c.ZooKeeperAddr != "" || z.SecureAddr != "",
+		ZooKeeperPort: c.hasZooKeeperPort(),
 	}
+}
+
+func (c *Config) hasZooKeeperPort() bool {
+	return c.ZooKeeperAddr != "" || c.ZooKeeper.SecureAddr != ""
 }
 
 // zooKeeperPlaintext reports whether ZooKeeperAddr accepts plaintext even if it has TLS.

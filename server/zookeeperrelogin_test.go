@@ -30,7 +30,6 @@ type holder struct {
 	root        *client.Client
 	users       admin.Users
 	super, jaas string // files
-	fileChanged bool   // the servers find out separately, so the client may get less notice
 	random      *rand.Rand
 
 	session   juteclient.Client
@@ -65,7 +64,6 @@ func (h *holder) ok(err error) {
 }
 
 func (h *holder) write(file, text string) {
-	h.fileChanged = h.cluster != nil
 	h.ok(os.WriteFile(file, []byte(text), 0o600))
 }
 
@@ -132,7 +130,7 @@ func (h *holder) run(d time.Duration) bool {
 	var answered time.Time
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		if !h.exists("/held") {
-			if notice := time.Since(answered); notice < holderTimeout/4 && !h.fileChanged {
+			if notice := time.Since(answered); notice < holderTimeout/4 {
 				h.Errorf("the session expired %v after a response", notice)
 			}
 			return false
@@ -170,6 +168,7 @@ func TestLostLoginEndsZooKeeperSession(t *testing.T) {
 		{"deleted user", token, deleteUser},
 		{"changed password", password("first password"), password("second password")},
 		{"changed super user", func(h *holder) { h.digests = []string{"root:secret"} }, func(h *holder) { h.write(h.super, "other:secret") }},
+		{"removed JAAS file", sasl, func(h *holder) { h.ok(os.Remove(h.jaas)) }},
 		{"deleted SASL user", sasl, deleteUser},
 		{"changed SASL password", sasl, func(h *holder) { h.write(h.jaas, "Server { M required user_app=second; };") }},
 		{"removed SASL password", sasl, func(h *holder) { h.write(h.jaas, "Server { M required; };") }},
@@ -207,6 +206,14 @@ func TestZooKeeperSessionSurvivesWithValidCredentials(t *testing.T) {
 			h.addToken("new", time.Hour)
 			h.disconnect()
 		},
+		"old token resent before a slow login": func(h *holder) {
+			old := h.digests
+			h.addToken("new", time.Hour)
+			h.disconnect()
+			h.ping()
+			h.ok(h.users.DeleteToken(h.Context(), "app", "old"))
+			h.digests = old
+		},
 		"slow login": func(h *holder) { h.digests = nil },
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -215,6 +222,57 @@ func TestZooKeeperSessionSurvivesWithValidCredentials(t *testing.T) {
 			h.create("/held", znode.ModeEphemeral)
 			if change(h); !h.run(3 * holderTimeout) {
 				t.Error("the session expired")
+			}
+		})
+	}
+}
+
+// connectTo reconnects until the session is attached to server i.
+func (h *holder) connectTo(i int) {
+	for h.disconnect(); !h.ping() || h.server != i; {
+		h.disconnect()
+	}
+}
+
+func TestLaggingServerDoesNotExpireSessionThatLoggedInAgain(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h := newHolder(t, true)
+		h.addToken("old", time.Hour)
+		h.addToken("new", time.Hour)
+		renewed := h.digests[1]
+		h.digests = h.digests[:1]
+		h.create("/held", znode.ModeEphemeral)
+		h.ok(h.users.DeleteToken(t.Context(), "app", "old"))
+		leader := h.cluster.Leader()
+		lagging := (leader + 1) % 3
+		h.connectTo(leader)
+		time.Sleep(300 * time.Millisecond)
+
+		h.cluster.Block(leader, lagging) // its proposals still arrive
+		_, err := h.session.Do(jute.Request{Op: jute.OpAuth, Scheme: "digest", Data: []byte(renewed)})
+		h.ok(err)
+		for i := range 4 * holderTimeout / time.Second {
+			if i == 2*holderTimeout/time.Second {
+				h.cluster.Heal()
+			}
+			time.Sleep(time.Second)
+			_, err := h.session.Do(jute.Request{Op: jute.OpPing})
+			h.ok(err)
+		}
+	})
+}
+
+func TestLateReconnectDoesNotProlongRevokedSession(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{holderTimeout / 4, holderTimeout / 2, 3 * holderTimeout / 4} {
+		bubble.Run(t, delay.String(), func(t *testing.T) {
+			h := newHolder(t, true)
+			h.addToken("t", time.Hour)
+			h.create("/held", znode.ModeEphemeral)
+			h.ok(h.users.DeleteToken(t.Context(), "app", "t"))
+			h.disconnect()
+			if time.Sleep(delay); h.run(holderTimeout - delay + 300*time.Millisecond) { // timers tick
+				t.Error("the client still holds its node")
 			}
 		})
 	}

@@ -19,7 +19,7 @@ const tokenBytesMax = 64 << 10
 // ErrUnavailable means that the server could not check the credentials. The client should retry.
 var ErrUnavailable = errors.New("SASL is unavailable")
 
-// ErrNoLogins marks a complete JAAS section whose last user was removed.
+// ErrNoLogins marks a JAAS file that is missing or inaccessible, or whose last user was removed.
 var ErrNoLogins = errors.New("no logins")
 
 // Server authenticates clients and is safe for concurrent use. It rereads the JAAS file and keytab
@@ -46,6 +46,9 @@ type secrets struct {
 
 func (s *Server) load() (*secrets, error) {
 	data, err := os.ReadFile(s.file)
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
+		err = fmt.Errorf("%w: %w", ErrNoLogins, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("JAAS file: %w", err)
 	}
@@ -157,7 +160,8 @@ func (e *Exchange) Password() *Password {
 }
 
 // Revocations returns a function that reports whether an entry was changed or removed. It reads the
-// JAAS file at most once. An invalid file revokes nothing, because it may be half written.
+// JAAS file at most once. A missing or inaccessible file revokes all entries. An invalid one revokes
+// nothing, because it may be half written.
 func (s *Server) Revocations() func(*Password) bool {
 	load := sync.OnceValues(s.load)
 	return func(p *Password) bool {

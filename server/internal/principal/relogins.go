@@ -9,31 +9,78 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
+const (
+	sweepMax  = 1000 // sessions inspected by one call of [Relogins.Sweep]
+	stepMaxMS = 250  // a longer gap between checks is a pause, in which the client was told nothing
+)
+
 // Relogins ends the sessions that have lost their credentials but keep reconnecting.
 //
 // A ZooKeeper client attaches its session before it logs in, so a failed login does not stop it
-// from renewing the session. Every server therefore remembers the login that an attach replaced,
-// until the client repeats it. If that login is no longer valid, the client has a third of its
-// timeout to log in as the same user with other credentials. It is then locked out, and its session
-// expires another third later, which is the notice that ZooKeeper gives a disconnected client.
+// from renewing the session. Every server therefore remembers a login that was revoked, or that an
+// attach replaced, until the client repeats it. Once that login is no longer valid, the client has a
+// third of its timeout to log in as the same user with other credentials. It is then locked out.
 //
-// A client whose credentials are valid is never hurried, however long its login takes.
+// Any server's state may be stale, so being locked out only means that attaches are rejected. Only
+// the server that holds the attachment expires it, after it has closed the connection and given the
+// client notice. That is safe on any state: no other connection serves that attempt, and Apply
+// ignores the expiry if there is a later one.
+//
+// A client is not hurried while the state shows that its password or token is valid.
 //
 // The zero value is ready for concurrent use. Its mutex is a leaf.
 type Relogins struct {
-	mu      sync.Mutex
-	pending map[session.ID]*relogin
+	mu        sync.Mutex
+	pending   map[session.ID]*relogin
+	swept     session.ID // where the next sweep starts
+	checkedAt session.Mono
 }
 
 type relogin struct {
 	login   access.Identity // to be repeated; zero if any user will do
 	attempt session.Attempt // the attachment that had the login
-	revoked bool            // by something that the state does not show
+	since   session.Mono    // when it was replaced or revoked
 
 	lost      bool
 	lostAt    session.Mono
 	lockedOut bool
-	expired   session.Attempt // the last attachment whose expiry was reported
+
+	aware    bool            // the client was rejected here since it last attached
+	closed   session.Attempt // the last attachment that this server disconnected
+	noticeMS session.Mono    // since then, without pauses
+	expired  session.Attempt // the last attachment whose expiry was reported
+}
+
+// resolvedBy reports whether the login no longer matters, given the identity of attachment a.
+func (p *relogin) resolvedBy(who access.Identity, a session.Attempt) bool {
+	if a <= p.attempt { // another login may have been in flight
+		return who.User != p.login.User || who.Credential != p.login.Credential
+	}
+	return repeats(who, p.login)
+}
+
+func (p *relogin) lose(at session.Mono) {
+	if !p.lost {
+		p.lost, p.lostAt = true, at
+	}
+}
+
+// giveNotice counts the time since attachment info was disconnected, and reports once that it may
+// expire. A client that never sees its connection close gives up after two thirds of its timeout.
+func (p *relogin) giveNotice(info session.Info, elapsed session.Mono) (expire bool) {
+	if p.closed != info.Attempt {
+		p.closed, p.noticeMS = info.Attempt, 0
+		return false
+	}
+	required := session.Mono(2 * info.TimeoutMS / 3)
+	if p.aware {
+		required /= 2
+	}
+	if p.noticeMS += elapsed; p.noticeMS < required || p.expired == info.Attempt {
+		return false
+	}
+	p.expired = info.Attempt
+	return true
 }
 
 // Lapse is a session whose client must be disconnected.
@@ -71,13 +118,14 @@ func (r *Relogins) Attached(st *state.State, e *state.Effect, now session.Mono) 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p := r.pending[e.Session]; p != nil && (e.Previous <= p.attempt || !repeats(before, p.login)) {
+	if p := r.pending[e.Session]; p != nil && !p.resolvedBy(before, e.Previous) {
+		p.aware = false
 		return
 	}
 	delete(r.pending, e.Session)
 	switch after := st.IdentityOf(e.Session); {
 	case hasLogin(before) && !repeats(after, before):
-		r.add(e.Session, &relogin{login: before, attempt: e.Previous})
+		r.add(e.Session, &relogin{login: before, attempt: e.Previous, since: now})
 	case st.CallerOf(after).LacksLogin() && st.Tree().EphemeralCount(uint64(e.Session)) > 0:
 		// Either logins were optional until now, or a snapshot has skipped the login.
 		r.add(e.Session, &relogin{attempt: e.Previous, lost: true, lostAt: now + session.Mono(e.TimeoutMS)})
@@ -92,56 +140,85 @@ func (r *Relogins) add(id session.ID, p *relogin) {
 }
 
 // Revoked records that the login of attachment a was revoked outside the replicated state.
-func (r *Relogins) Revoked(id session.ID, a session.Attempt, login access.Identity) {
+func (r *Relogins) Revoked(id session.ID, a session.Attempt, login access.Identity, now session.Mono) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.revoke(id, a, login, now)
+}
+
+func (r *Relogins) revoke(id session.ID, a session.Attempt, login access.Identity, now session.Mono) {
 	if r.pending[id] == nil && hasLogin(login) {
-		r.add(id, &relogin{login: login, attempt: a, revoked: true})
+		r.add(id, &relogin{login: login, attempt: a, since: now, lost: true, lostAt: now})
+	}
+}
+
+// Sweep looks for revoked logins among the next few sessions, so that a client gains no time by
+// reconnecting late or to another server. valid is as for [Relogins.Check].
+func (r *Relogins) Sweep(st *state.State, now session.Mono, valid func(access.Identity) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	visited := 0
+	st.Sessions().Each(r.swept, func(info session.Info) bool {
+		if who := st.IdentityOf(info.ID); who.User != "" && !valid(who) {
+			r.revoke(info.ID, info.Attempt, who, now)
+		}
+		r.swept = info.ID
+		visited++
+		return visited < sweepMax
+	})
+	if visited < sweepMax {
+		r.swept = 0
 	}
 }
 
 // Failed records that a session's client presented wrong credentials for user, or for SASL if user
-// is empty.
+// is empty. That counts only against a login that the state cannot verify, because clients also
+// resend their old tokens.
 func (r *Relogins) Failed(id session.ID, user string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p := r.pending[id]; p != nil && (user == p.login.User && user != "" || user == "" && has(p.login, access.SASL)) {
-		p.revoked = true
+	switch p := r.pending[id]; {
+	case p == nil:
+	case user == "" && has(p.login, access.SASL):
+		p.lose(p.since)
+		p.aware = true // a failed exchange closes the connection
+	case user != "" && user == p.login.User && p.login.Credential == "":
+		p.lose(p.since)
 	}
 }
 
-// LockedOut reports whether a session may no longer be attached.
-func (r *Relogins) LockedOut(id session.ID) bool {
+// Admit reports whether a session may be attached. If not, the caller rejects the client.
+func (r *Relogins) Admit(id session.ID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.pending[id]
-	return p != nil && p.lockedOut
+	if p == nil || !p.lockedOut {
+		return true
+	}
+	p.aware = true
+	return false
 }
 
-// Check returns the lapsed sessions, wherever they are attached: only this server may know of a
-// revocation. valid reports whether a login's user and credential are still valid in st.
-func (r *Relogins) Check(st *state.State, now session.Mono, valid func(access.Identity) bool) (lapses []Lapse) {
+// Check returns the lapsed sessions that are attached to the given server and boot. valid reports
+// whether a login's user and credential are still valid in st.
+func (r *Relogins) Check(st *state.State, me session.Server, boot session.Boot, now session.Mono, valid func(access.Identity) bool) (lapses []Lapse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	elapsed := min(now-r.checkedAt, stepMaxMS)
+	r.checkedAt = now
 	for id, p := range r.pending {
 		info, exists := st.Sessions().Get(id)
-		if exists && info.Attempt <= p.attempt {
-			continue // until it reconnects, the session timeout applies
-		}
-		if !exists || repeats(st.IdentityOf(id), p.login) || !hasLogin(p.login) && !st.Access().Required() {
+		if !exists || p.resolvedBy(st.IdentityOf(id), info.Attempt) || !hasLogin(p.login) && !st.Access().Required() {
 			delete(r.pending, id)
 			continue
 		}
-		if !p.lost && (p.revoked || !valid(p.login)) {
-			p.lost, p.lostAt = true, now
+		if !p.lost && !valid(p.login) {
+			p.lose(now)
 		}
-		third := session.Mono(info.TimeoutMS / 3)
-		if p.lockedOut = p.lost && now >= p.lostAt+third; p.lockedOut && info.Attached {
-			expire := now >= p.lostAt+2*third && p.expired != info.Attempt
-			if expire {
-				p.expired = info.Attempt
-			}
-			lapses = append(lapses, Lapse{session.Expiry{ID: id, Attempt: info.Attempt}, expire})
+		p.lockedOut = p.lost && now >= p.lostAt+session.Mono(info.TimeoutMS/3)
+		// Until the client reconnects, the session timeout applies.
+		if p.lockedOut && info.Attempt > p.attempt && info.Attached && info.Server == me && info.Boot == boot {
+			lapses = append(lapses, Lapse{session.Expiry{ID: id, Attempt: info.Attempt}, p.giveNotice(info, elapsed)})
 		}
 	}
 	return lapses
