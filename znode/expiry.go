@@ -87,26 +87,42 @@ type Expiry struct {
 // were created or set, and TTL nodes without children that were not set for their TTL.
 // The size of the tree does not matter.
 func (t *Tree) Expired(clockMS int64, limit int) []Expiry {
-	return t.ExpiredFunc(clockMS, limit, func(Expiry, Kind) bool { return true })
-}
-
-// ExpiredFunc is like Expired, but skips the nodes for which include returns false.
-func (t *Tree) ExpiredFunc(clockMS int64, limit int, include func(Expiry, Kind) bool) []Expiry {
 	var due []Expiry
-	t.deadlines.set.Scan(func(d deadline) bool {
-		if len(due) >= limit || d.lastMS >= clockMS {
+	t.ScanExpired(clockMS, ExpiryCursor{}, func(e Expiry, _ Kind) bool {
+		if len(due) >= limit {
 			return false
 		}
-		n := d.at.node
-		if e := (Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.created}); include(e, n.Kind()) {
-			due = append(due, e)
-		}
+		due = append(due, e)
 		return true
 	})
 	slices.SortFunc(due, func(a, b Expiry) int {
 		return strings.Compare(a.Path, b.Path)
 	})
 	return due
+}
+
+// ExpiryCursor is a position among the expired nodes. The zero value is the start.
+type ExpiryCursor struct {
+	lastMS int64
+	path   string
+}
+
+// ScanExpired visits the expired nodes in the order of their expiry, starting at from. It returns
+// the position of the node for which visit returned false, or the zero value if it reached the end.
+func (t *Tree) ScanExpired(clockMS int64, from ExpiryCursor, visit func(Expiry, Kind) bool) (next ExpiryCursor) {
+	if from.path == "" {
+		from.lastMS = math.MinInt64
+	}
+	t.deadlines.set.Ascend(deadline{from.lastMS, &place{path: from.path}}, func(d deadline) bool {
+		if d.lastMS >= clockMS {
+			return false
+		}
+		if n := d.at.node; !visit(Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.created}, n.Kind()) {
+			next = ExpiryCursor{d.lastMS, d.at.path}
+		}
+		return next.path == ""
+	})
+	return next
 }
 
 // Reap deletes the node of e and appends the change. If the node has changed, or has not

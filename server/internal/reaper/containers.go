@@ -11,6 +11,10 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
+// scanMax bounds the time for which a scan holds the state lock. Containers that are kept remain
+// expired, and there can be any number of them.
+const scanMax = 10_000
+
 // Timing applies to the containers that ZooKeeper clients use.
 type Timing struct {
 	GraceMS  int64 // after the last child is deleted
@@ -36,12 +40,13 @@ type Containers struct {
 	uses     map[string]use // by path; omitted if native
 	restored znode.Zxid     // containers up to this czxid were not seen being created
 	waiting  map[znode.Expiry]waiting
-	scans    uint64
+	cursor   znode.ExpiryCursor
+	passes   uint64 // completed passes over all expired nodes
 }
 
 type waiting struct {
 	since session.Mono // when a scan first found the container expired
-	scan  uint64       // the latest scan that did
+	pass  uint64       // the latest pass that did
 }
 
 // Observe inspects the effects of the command that was just applied to st.
@@ -109,38 +114,50 @@ func (c *Containers) Restored(st *state.State) {
 	})
 }
 
-// Expired returns up to limit containers and TTL nodes that should be deleted now. The delays start
-// when a call first finds a container expired, so a new leader restarts them.
-func (c *Containers) Expired(st *state.State, t Timing, now session.Mono, limit int) []znode.Expiry {
+// Expired returns up to limit containers and TTL nodes that should be deleted now. It inspects at
+// most scanMax nodes, and the next call continues from there. The delays start when a call first
+// finds a container expired, so a new leader restarts them.
+func (c *Containers) Expired(st *state.State, t Timing, now session.Mono, limit int) (due []znode.Expiry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.scans++; c.waiting == nil {
+	visited := 0
+	next := st.Tree().ScanExpired(int64(st.Sessions().Clock()), c.cursor, func(e znode.Expiry, kind znode.Kind) bool {
+		if visited++; visited > scanMax || len(due) >= limit {
+			return false
+		}
+		if kind != znode.Container || c.isDue(e, t, now) {
+			due = append(due, e)
+		}
+		return true
+	})
+	if len(due) >= limit {
+		return due // their deletion lets the next call get further
+	}
+	if c.cursor = next; next == (znode.ExpiryCursor{}) {
+		maps.DeleteFunc(c.waiting, func(_ znode.Expiry, w waiting) bool { return w.pass != c.passes })
+		c.passes++
+	}
+	return due
+}
+
+// isDue reports whether an expired container has waited long enough. The caller holds c.mu.
+func (c *Containers) isDue(e znode.Expiry, t Timing, now session.Mono) bool {
+	delayMS := t.GraceMS
+	switch u := c.uses[e.Path]; {
+	case u == native && (e.Czxid > c.restored || !t.ZooKeeperPort):
+		return true
+	case u == kazoo, e.Created == 0 && t.UnusedMS == 0:
+		return false
+	case e.Created == 0:
+		delayMS = t.UnusedMS - znode.ContainerUnusedMS
+	}
+	w, seen := c.waiting[e]
+	if !seen {
+		w.since = now
+	}
+	if c.waiting == nil {
 		c.waiting = map[znode.Expiry]waiting{}
 	}
-	due := st.Tree().ExpiredFunc(int64(st.Sessions().Clock()), limit, func(e znode.Expiry, kind znode.Kind) bool {
-		u, delayMS := c.uses[e.Path], t.GraceMS
-		switch {
-		case kind != znode.Container, u == native && (e.Czxid > c.restored || !t.ZooKeeperPort):
-			return true
-		case u == kazoo, e.Created == 0 && t.UnusedMS == 0:
-			return false
-		case e.Created == 0:
-			delayMS = t.UnusedMS - znode.ContainerUnusedMS
-		}
-		w, seen := c.waiting[e]
-		if !seen {
-			w.since = now
-		}
-		c.waiting[e] = waiting{w.since, c.scans}
-		return int64(now-w.since) >= delayMS
-	})
-	// A scan that stopped at the limit has not visited the rest, whose delays must keep running.
-	maps.DeleteFunc(c.waiting, func(e znode.Expiry, w waiting) bool {
-		if w.scan == c.scans {
-			return false
-		}
-		n := st.Tree().Get(e.Path)
-		return len(due) < limit || n == nil || n.Stat().Czxid != e.Czxid || n.Created() != e.Created
-	})
-	return due
+	c.waiting[e] = waiting{w.since, c.passes}
+	return int64(now-w.since) >= delayMS
 }

@@ -45,3 +45,22 @@ func TestRestoredContainers(t *testing.T) {
 		}
 	}
 }
+
+func TestScanIsBoundedAndResumes(t *testing.T) {
+	st, c := withContainers(t), Containers{restored: 2}
+	for i := range 2 * scanMax { // kept, and ordered before /used0
+		path := fmt.Sprint("/kept", i)
+		ops := []znode.Op{{Kind: znode.OpCreate, Path: path + "/a", Flags: znode.CreateContainers}, {Kind: znode.OpDelete, Path: path + "/a"}}
+		if _, _, err := st.Tree().Apply(znode.Txn{Zxid: 2}, ops, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		c.mark(st.Tree().Get(path), kazoo)
+	}
+	var got [6]int
+	for i := range got {
+		got[i] = len(c.Expired(st, Timing{GraceMS: 3, ZooKeeperPort: true}, session.Mono(i), 10))
+	}
+	if want := [6]int{5: 3}; got != want { // the first pass starts the delay, which the second finds elapsed
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
