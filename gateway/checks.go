@@ -170,7 +170,12 @@ func (c *checks) report(of sessionPath, health assessment) {
 func (c *checks) resume(s *shared, who caller) {
 	var nodes []string
 	c.persist(c.closing, s, func(ctx context.Context) (err error) {
-		nodes, err = s.client.Ephemerals(ctx, "/")
+		if nodes, err = s.client.Ephemerals(ctx, "/"); errors.Is(err, client.ErrNoAuth) {
+			err = c.asGateway(ctx, func(cl *client.Client) (err error) {
+				nodes, err = cl.EphemeralsOf(ctx, who.session.Session(), "/")
+				return err
+			})
+		}
 		return err
 	})
 	namespaced := access.Grant{Pattern: access.NamespacePath("*") + layout.ServicesRoot}
@@ -181,17 +186,23 @@ func (c *checks) resume(s *shared, who caller) {
 	}
 }
 
-// persist retries a read until it succeeds or s has ended. Giving up would leave an instance
-// passing without a check.
+// persist retries a read until it succeeds, fails permanently or s has ended. Giving up earlier
+// would leave an instance passing without a check.
 func (c *checks) persist(ctx context.Context, s *shared, read func(context.Context) error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, answerMax)
 		err := read(attempt)
 		cancel()
-		if err == nil || s.ended() || sleep.For(ctx, checkRetry) != nil {
+		if err == nil || isPermanent(err) || s.ended() || sleep.For(ctx, checkRetry) != nil {
 			return
 		}
 	}
+}
+
+// isPermanent reports whether retrying a read cannot help.
+func isPermanent(err error) bool {
+	return errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrBadArguments) ||
+		errors.Is(err, client.ErrUnimplemented) || errors.Is(err, client.ErrTooLarge)
 }
 
 // load starts the check that is stored in the session's instance at path, if there is one.

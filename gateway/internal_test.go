@@ -1,9 +1,12 @@
 package gateway
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -11,6 +14,19 @@ var _ fullServer = (*server.Server)(nil)
 
 // Serve lets the external tests use an in-memory network.
 var Serve = serve
+
+func TestPersistRetriesOnlyTransientErrors(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		results := []error{context.DeadlineExceeded, client.ErrNoAuth, nil}
+		new(checks).persist(t.Context(), &shared{}, func(context.Context) (err error) {
+			err, results = results[0], results[1:]
+			return err
+		})
+		if len(results) != 1 {
+			t.Errorf("got %d attempts, want 2", 3-len(results))
+		}
+	})
+}
 
 func TestSlotsAreFreed(t *testing.T) {
 	s := slots{active: map[sessionPath]*slot{}}
