@@ -37,9 +37,12 @@ var globalOptions = []parse.Option{
 func globalFlags() []cli.Flag {
 	flags := []cli.Flag{&cli.BoolFlag{Name: "help", Aliases: []string{"h"}}}
 	for _, o := range globalOptions {
-		if o.Value == "" {
+		switch {
+		case o.Value == "":
 			flags = append(flags, &cli.BoolFlag{Name: o.Long, Aliases: aliasesOf(o)})
-		} else {
+		case o.Env == namespaceVariable: // see configureNamespace
+			flags = append(flags, &cli.StringFlag{Name: o.Long, Aliases: aliasesOf(o)})
+		default:
 			flags = append(flags, &cli.StringFlag{Name: o.Long, Aliases: aliasesOf(o), Value: o.Default, EnvVars: strings.Fields(o.Env)})
 		}
 	}
@@ -61,11 +64,8 @@ func (s *shell) configure(c *cli.Context) error {
 	if s.servers, s.root, err = parse.Servers(c.String("servers")); err != nil {
 		return &parse.UsageError{Text: err.Error()}
 	}
-	// An empty variable is unset, but an empty option is a mistake.
-	if _, inEnv := os.LookupEnv(namespaceVariable); c.String("namespace") != "" || c.IsSet("namespace") && !inEnv {
-		if err := s.selectNamespace(c.String("namespace")); err != nil {
-			return err
-		}
+	if err := s.configureNamespace(c); err != nil {
+		return err
 	}
 	if s.tls, err = client.LoadTLS(c.String("ca"), c.String("cert"), c.String("key")); err != nil {
 		return &parse.UsageError{Text: "--ca, --cert and --key: " + err.Error()}
@@ -89,6 +89,21 @@ func (s *shell) configure(c *cli.Context) error {
 		s.shared = &sharedSession{path: path}
 	}
 	return nil
+}
+
+// configureNamespace applies --namespace or its variable. The parser cannot tell them apart, but an
+// empty variable is unset, whereas an empty option is a mistake.
+func (s *shell) configureNamespace(c *cli.Context) error {
+	switch name := os.Getenv(namespaceVariable); {
+	case c.IsSet("namespace"):
+		return s.selectNamespace(c.String("namespace"))
+	case name == "":
+		return nil
+	case s.root != "" && c.String("servers") != os.Getenv("COXSWAIN_SERVERS"):
+		return nil // a path on the command line overrides the environment
+	default:
+		return s.selectNamespace(name)
+	}
 }
 
 // reconfigure takes the options of a command line that is being typed.

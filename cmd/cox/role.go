@@ -20,7 +20,7 @@ setAcl), or "all". A grant covers the subtree at PATH, in which * matches one pa
 built-in admin role has every permission.
 
 With --namespace, paths are relative to the namespace, and only roles within it are listed or
-changed.
+changed. A path in the server address applies too; list prints paths outside it with "../".
 
   role set readers r /app
   role set operators r / cdrw /config cdrw /app/*/config
@@ -128,6 +128,15 @@ func runRole(c *call) error {
 	return c.print(newRoleRecord(name, grants))
 }
 
+// relativePattern is the inverse of [shell.wholePath]. A pattern outside root starts with "../",
+// which role set rejects.
+func relativePattern(pattern, root string) string {
+	if rest, ok := strings.CutPrefix(pattern, root); ok && (rest == "" || rest[0] == '/') {
+		return cmp.Or(rest, "/")
+	}
+	return strings.Repeat("../", strings.Count(root, "/")) + strings.TrimPrefix(pattern, "/")
+}
+
 func (c *call) listRoles(a *accounts) error {
 	all, err := a.roles.All(c.ctx)
 	if err != nil {
@@ -139,7 +148,7 @@ func (c *call) listRoles(a *accounts) error {
 			continue
 		}
 		for i, g := range role.Grants {
-			role.Grants[i].Pattern = cmp.Or(strings.TrimPrefix(g.Pattern, a.scope.Root()), "/")
+			role.Grants[i].Pattern = relativePattern(g.Pattern, c.shell.root)
 		}
 		r.Roles = append(r.Roles, newRoleRecord(role.Name, role.Grants))
 	}

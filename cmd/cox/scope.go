@@ -31,7 +31,7 @@ func (s *shell) selectNamespace(name string) error {
 }
 
 // view returns c as seen from the shell's root, and sets the scope. A root in the server address
-// selects a namespace if there is one, and may otherwise be an ordinary node.
+// selects the namespace that contains it, if any, and may otherwise be an ordinary node.
 func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, error) {
 	if s.scope = namespace.At(s.root); s.scope != "" {
 		view, err := s.scope.Enter(ctx, c)
@@ -41,6 +41,7 @@ func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, err
 			return nil, &parse.UsageError{Text: err.Error() + "; cox namespace list shows yours"}
 		case !selected && (unknown || errors.Is(err, client.ErrUnimplemented)):
 			s.scope = ""
+		case err == nil && s.root != s.scope.Root():
 		case selected || !errors.Is(err, client.ErrNoAuth):
 			return view, err
 		}
@@ -111,7 +112,8 @@ func (a *accounts) checkRoles(roles ...string) error {
 }
 
 // usersFor returns the users for a command that changes one and gives it the roles. It fails if
-// the user has, or would get, a role beyond the namespace.
+// the user has, or would get, a role beyond the namespace. An existing user without roles may be
+// named by ACLs anywhere, so it can only be given a role.
 func (c *call) usersFor(name string, roles ...string) (admin.Users, error) {
 	a, err := c.accounts()
 	if err != nil {
@@ -124,7 +126,7 @@ func (c *call) usersFor(name string, roles ...string) (admin.Users, error) {
 	if err != nil && !errors.Is(err, client.ErrNoNode) {
 		return a.users, err
 	}
-	if a.checkRoles(u.Roles...) != nil {
+	if a.checkRoles(u.Roles...) != nil || err == nil && len(u.Roles)+len(roles) == 0 {
 		return a.users, c.outside("user " + name)
 	}
 	return a.users, a.checkRoles(roles...)

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 
 	"github.com/peterh/liner"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
@@ -51,8 +54,11 @@ func newLogin(user, passwordFile, tokenFile string) (login, error) {
 // variables returns the environment variables with which a program that cox runs connects as cox does.
 func (s *shell) variables() []string {
 	variables := slices.Concat(s.tlsVariables, s.login.variables)
-	if s.namespace != "" {
-		variables = append(variables, namespaceVariable+"=") // COXSWAIN_SERVERS selects it
+	if name := cmp.Or(string(s.namespace), os.Getenv(namespaceVariable)); name != "" {
+		if s.root != access.NamespacePath(name) {
+			name = "" // it would conflict with the path in COXSWAIN_SERVERS
+		}
+		variables = append(variables, namespaceVariable+"="+name)
 	}
 	if s.shared != nil {
 		variables = append(variables, "COX_SESSION_FILE=") // while the program runs, cox itself uses the session

@@ -24,9 +24,10 @@ type UnknownError struct{ Name Scope }
 
 func (e *UnknownError) Error() string { return "there is no namespace " + string(e.Name) }
 
-// At returns the namespace that would have root as its root, or "".
-func At(root string) Scope {
-	if name, ok := strings.CutPrefix(root, access.NamespaceParent+"/"); ok && access.CheckNamespaceName(name) == nil {
+// At returns the namespace that would contain path, or "".
+func At(path string) Scope {
+	rest, ok := strings.CutPrefix(path, access.NamespaceParent+"/")
+	if name, _, _ := strings.Cut(rest, "/"); ok && access.CheckNamespaceName(name) == nil {
 		return Scope(name)
 	}
 	return ""
