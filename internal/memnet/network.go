@@ -18,7 +18,7 @@ type Config struct {
 	// Window is the number of unread bytes that one direction of a connection holds (default 4 MiB).
 	Window int
 	// InstantDial makes a dial take no time, and fail on a stalled path. A bubble's clock stops if
-	// one goroutine dials under a mutex, as the Raft transport does, and another waits for it.
+	// one goroutine dials under a mutex and another waits for that.
 	InstantDial bool
 	// Arrived, if set, is called under the network's lock with all data that arrives. Connections
 	// are numbered from 1; up is the direction from the dialer to the listener.

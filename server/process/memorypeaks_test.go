@@ -111,7 +111,7 @@ func TestMemoryLimitHoldsInEveryPhase(t *testing.T) {
 	check(fmt.Sprintf("%d native uploads", uploaded))
 
 	must(cluster.Pause(2))
-	burst(2*nodes, 4, overwrite)
+	burst(5*nodes, 4, overwrite) // more than a leader retains for a follower
 	must(cluster.Resume(2))
 	check("receiving a snapshot")
 	if log, err := os.ReadFile(cluster.LogFile(2)); !bytes.Contains(log, []byte("snapshot received")) {
