@@ -187,11 +187,7 @@ func TestRemovingAFollowerAndTheLeaderUnderLoad(t *testing.T) {
 		l.goesOn(t)
 
 		remove(t, last, follower.cfg.ReplicaID)
-		removed := time.Now()
 		refusedFor(t, <-ended[follower], ReasonRemoved, "was removed", "--join")
-		if took := time.Since(removed); took > 3*rosterTicks*follower.cfg.Tick {
-			t.Errorf("the removed follower ran for another %v", took)
-		}
 		l.goesOn(t)
 		ctx, cancel := testContext()
 		defer cancel()

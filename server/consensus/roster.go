@@ -61,8 +61,8 @@ func (r *roster) noteEnd(why error) {
 
 // run refreshes the roster and, on the leader, promotes new members.
 //
-// It also exits the process if this replica is removed. No leader tells a removed member of the
-// commit, so it queries the peers while its removal is pending, or after a period without a leader.
+// It also exits the process if this replica is removed. The removal entry may never reach a removed
+// member, so after a period without a leader it queries the peers.
 func (r *roster) run() {
 	ticker := time.NewTicker(rosterTicks * r.cfg.Tick)
 	defer ticker.Stop()
@@ -96,10 +96,9 @@ func (r *roster) run() {
 			r.promote(r.newest.Load())
 		}
 		limit := removalCheckTicks * r.cfg.Tick
-		leaving := r.durable.OwnRemoval() != 0
-		if leader == r.cfg.ReplicaID || !leaving && leader != 0 && r.transport.Silence() < limit {
+		if leader == r.cfg.ReplicaID || leader != 0 && r.transport.Silence() < limit {
 			led = time.Now()
-		} else if leaving || time.Since(led) > limit {
+		} else if time.Since(led) > limit {
 			if err := r.checkStillMember(); err != nil {
 				r.cfg.Fatal(err)
 				return

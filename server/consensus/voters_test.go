@@ -16,6 +16,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/vfs"
 
+	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
@@ -225,6 +226,30 @@ func TestConfirmedPromotionSurvivesTheLeader(t *testing.T) {
 		network.Stall(hosts[0].out)
 		leader.stop(t)
 		submit(t, nodes[1], "without the leader")
+	})
+}
+
+func TestRemovedMemberExitsWithoutTheCommit(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 2, 0)
+		leader, network := nodes[0], hosts[0].network
+		observer := newJoiner(t, 3, func(c *Config) { c.Listen, c.Dial = network.Host("third").Listen, network.Host("third").Dial })
+		ended := recordFatal(observer)
+		addBy(t, leader.log.AddObserver, observer)
+
+		hosts[0].setDelay(50 * time.Millisecond) // the commit is late, but the entry is not
+		result := make(chan error, 1)
+		go func() { result <- leader.log.RemoveMember(t.Context(), 3) }()
+		waitFor(t, "the entry", func() bool { return observer.log.durable.OwnRemoval() != 0 })
+		network.Stall(memnet.Path{From: hosts[0].out.From, To: "third"})
+		if err := <-result; err != nil {
+			t.Fatal(err)
+		}
+		removed := time.Now()
+		refusedFor(t, <-ended, ReasonRemoved)
+		if took := time.Since(removed); took > 3*rosterTicks*testTick {
+			t.Errorf("the removed member ran for another %v of virtual time", took)
+		}
 	})
 }
 
