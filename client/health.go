@@ -73,7 +73,7 @@ func (c *core) healthFrom(ctx context.Context, server string) (a healthAnswer) {
 	dialer := conn.NewDialer([]string{server}, c.cfg.DialContext)
 	defer dialer.Close()
 	dialer.TLS, dialer.Roots = c.cfg.TLS, c.cfg.roots
-	link, err := dialer.Connect(ctx, func(nc net.Conn) (link *conn.Conn, final bool, err error) {
+	link, err := dialer.Connect(ctx, func(nc net.Conn, _ string) (link *conn.Conn, final bool, err error) {
 		link, a.cluster, err = c.askHealth(nc)
 		return link, errors.Is(err, wire.CodeAuthFailed), err
 	})

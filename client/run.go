@@ -84,7 +84,7 @@ func (c *core) elsewhere() error {
 }
 
 // attach does the handshake on a fresh connection.
-func (c *core) attach(nc net.Conn) (link *conn.Conn, final bool, err error) {
+func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, err error) {
 	c.mu.Lock()
 	hello, timeout := c.session.Hello(time.Now()), c.session.Timeout()
 	c.deliver()
@@ -103,7 +103,7 @@ func (c *core) attach(nc net.Conn) (link *conn.Conn, final bool, err error) {
 		rejection, ok := err.(*machine.Rejection)
 		return nil, ok && (rejection.Code.EndsSession() || rejection.Code == wire.CodeAuthFailed), err
 	}
-	c.conn = link
+	link.Addr, c.conn = addr, link
 	c.deliver()
 	return link, false, nil
 }

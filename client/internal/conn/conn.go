@@ -15,7 +15,7 @@ import (
 
 // Conn is one connection to a server that has welcomed the client.
 type Conn struct {
-	Addr   string // as it was dialed
+	Addr   string // as it was dialed; set by the Attach function before it shares the connection
 	server int    // index in the dialer's list
 
 	nc     net.Conn

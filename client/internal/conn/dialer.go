@@ -24,9 +24,9 @@ type Attempt struct {
 	Err    error  // an [*addr.Error] if the server is no address
 }
 
-// An Attach function attaches a session to a new connection. It sets final if the error ends the
-// session, meaning that no other server would respond differently.
-type Attach func(nc net.Conn) (c *Conn, final bool, err error)
+// An Attach function attaches a session to a new connection to addr. It sets final if the error
+// ends the session, meaning that no other server would respond differently.
+type Attach func(nc net.Conn, addr string) (c *Conn, final bool, err error)
 
 // A Dialer rotates through the servers and records why each failed. It races connections, but runs
 // one handshake at a time, because a hello opens or moves a session. It is not safe for concurrent
@@ -109,7 +109,7 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 		c, final, responsive, err := d.handshake(ctx, nc, t, attach)
 		switch {
 		case err == nil:
-			c.server, c.Addr, d.tried[t.Index] = t.Index, t.Addr, nil
+			c.server, d.tried[t.Index] = t.Index, nil
 			d.next = (t.Index + 1) % len(d.servers)
 			for _, other := range d.rotation()[:len(d.servers)-1] {
 				d.Prefetch(other.Server) // the name servers may be down when it is needed
@@ -175,7 +175,7 @@ func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, att
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	stopProbing := d.probeIfSlow(ctx, t, func() { _ = nc.Close() })
-	c, final, err = attach(nc)
+	c, final, err = attach(nc, t.Addr)
 	responsive = stopProbing()
 	stop()
 	if err == nil {
