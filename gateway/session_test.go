@@ -121,7 +121,7 @@ func TestALockOfASessionThatMoves(t *testing.T) {
 			}
 		}
 		sites[0].run(t, []step{{"POST /v1/locks/a", "", one, 200, ""}})
-		changes := sites[1].follow(t, "/v1/watch/locks/a", two) // a stream goes on, too
+		changes := sites[1].follow(t, "/v1/watch/locks/a", two) // a stream also continues
 		waiting := make(chan answer, 1)
 		go func() { waiting <- sites[0].ask(t, "POST /v1/locks/a?wait=30s", "", two) }()
 		for e := changes.next(); !strings.Contains(e.data, "ChildrenChanged"); e = changes.next() {
@@ -146,7 +146,7 @@ func TestALockOfASessionThatMoves(t *testing.T) {
 			t.Error(a)
 		}
 		if a := sites[0].ask(t, "GET /v1/locks/a", ""); strings.Contains(a.body, `"waits_for"`) {
-			t.Errorf("nobody waits any more: %+v", a)
+			t.Errorf("after the last waiter left: %+v", a)
 		}
 	})
 }

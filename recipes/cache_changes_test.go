@@ -79,7 +79,7 @@ func TestCacheChangesLeadFromViewToView(t *testing.T) {
 			for range random.IntN(20) {
 				must(t, scribble(t.Context(), writer, random, "/t"))
 			}
-			// The end of the round is a node that is set by nobody else.
+			// A node with no other writer marks the end of the round.
 			var zxid client.Zxid
 			_, _, err := writer.Create(within(t), "/t/round", nil, client.WithZxid(&zxid))
 			must(t, err)

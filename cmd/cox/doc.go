@@ -94,7 +94,7 @@
 //	setAcl                the same, with -R also "nodes": how many, the stat being that of PATH
 //	acl                   {"user", "path", "verb", "allowed", "why"} for each verb
 //	whoami                {"user", "administrator", "others", "login_required", "roles", "namespaces"}: without user
-//	                      nobody has logged in; the last two are absent if empty
+//	                      no user is logged in; the last two are absent if empty
 //	login                 as session
 //	user                  add, role, password {"user", "roles", "password", "tokens": [{"name", "end_ms"}, …]}; list {"users"};
 //	                      token {"user", "name", "token"}; rotate {"token"}; delete {"user", "deleted"}

@@ -81,12 +81,12 @@ func TestDeadlines(t *testing.T) {
 		}
 		_ = client.SetWriteDeadline(time.Now().Add(time.Second))
 		if n, err := client.Write(make([]byte, 2*windowBytes)); n != windowBytes || !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("nobody reads: %d bytes were taken, %v", n, err)
+			t.Errorf("without a reader: wrote %d bytes, error %v", n, err)
 		}
 		_ = client.SetDeadline(time.Time{})
 		go func() { _, _ = io.Copy(io.Discard, server) }()
 		if n, err := client.Write(make([]byte, 3*windowBytes)); err != nil {
-			t.Errorf("somebody reads now: %d bytes were taken, %v", n, err)
+			t.Errorf("with a reader: wrote %d bytes, error %v", n, err)
 		}
 	})
 }

@@ -12,7 +12,7 @@ var contextBugs = []Bug{
 	},
 	{
 		Name:   "listing-ignores-context",
-		Breaks: "a blocking call returns when its context ends: NewCache waits for a page that nobody reads",
+		Breaks: "a blocking call returns when its context ends: NewCache blocks on an unread page",
 		Edits: []overlay.Replacement{edit("recipes/cache_list.go",
 			"			return err\n		case <-ctx.Done():\n			return contextError(ctx)\n", "			return err\n")},
 		Suite: Suite{Package: "./recipes", Run: "^TestEveryCallHonoursItsContext$", Words: `still blocked`},

@@ -18,7 +18,7 @@ import (
 // truth is a replica that applies each command just before the first server does. It therefore
 // knows at every moment what the service has decided.
 type truth struct {
-	// expires is called for each session that ends although nobody asked for that.
+	// expires is called for each session that ends without being closed.
 	expires func(id session.ID, zxid znode.Zxid)
 	broken  func(error)
 
