@@ -23,6 +23,7 @@ const (
 	LevelIncr                         // nodes can be incremented: see [znode.OpIncr]
 	LevelIdempotency                  // writes can carry a key: see [wire.Idempotency]
 	LevelMigration                    // a cluster can take over from a running ZooKeeper, and hand back
+	LevelAccounts                     // all replicated memory is charged to a namespace
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -32,7 +33,7 @@ const (
 
 	LevelNamespaces = LevelMigration // see [access.Namespace] and [wire.Rotation]
 
-	LevelNewest = LevelMigration // the newest one that this release knows
+	LevelNewest = LevelAccounts // the newest one that this release knows
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -52,6 +53,9 @@ var changes = [LevelNewest + 1]string{
 	LevelMigration: "teams can have namespaces, users can rotate their own tokens, " +
 		"writes are pipelined; " +
 		"the cluster can take over from a running ZooKeeper, and hand back",
+
+	LevelAccounts: "quotas also bound paths and ACLs, each namespace has its own allowance for sessions, " +
+		"write outcomes and idempotency keys, and a full cluster rejects larger paths and ACLs",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.
