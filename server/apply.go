@@ -89,7 +89,11 @@ func (r *replica) applyEntry(entry []byte) {
 }
 
 // touch wakes c's writer at the end of the update.
-func (r *replica) touch(c *conn) { r.touched = append(r.touched, c) }
+func (r *replica) touch(c *conn) {
+	if !c.touched {
+		c.touched, r.touched = true, append(r.touched, c)
+	}
+}
 
 // deliver carries out the local consequences of one effect.
 func (r *replica) deliver(e *state.Effect, w waiter) {
@@ -221,8 +225,12 @@ func (r *replica) deliverFired() {
 	if len(r.firing) == 0 {
 		return
 	}
+	var shared sharedEvents
+	if len(r.firing) >= fanOutMin {
+		shared = sharedEvents{}
+	}
 	for i := range r.firing {
-		if c := r.firing[i].conn; c.event(r.firing[i].notification) {
+		if c := r.firing[i].conn; c.event(r.firing[i].notification, shared) {
 			r.touch(c)
 		} else {
 			r.watches.dropSome(c) // so that a closed connection soon stops matching

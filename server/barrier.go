@@ -18,7 +18,7 @@ func (b *barrierState) needed() bool { return b.wanted > b.requested && len(b.ar
 // stalled reads. It reports whether it did either.
 func (c *conn) requestBarrier() bool {
 	c.mu.Lock()
-	stalled := c.stalled && len(c.out) < outHighBytes
+	stalled := c.stalled && c.outSpace() > 0
 	needed := c.barrier.needed() && !c.closing
 	if needed {
 		c.barrier.requested = c.barrier.wanted
@@ -57,5 +57,5 @@ func (c *conn) BarrierDone(last bool, err error) {
 func (c *conn) hasShortOut() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.out) < outKeepBytes
+	return c.backlog() < outKeepBytes
 }

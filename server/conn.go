@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/clientport"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
@@ -60,6 +61,9 @@ type conn struct {
 	writer    proposer.Writer
 	scheduled tenant.Client
 
+	holder     *budget.Holder
+	fixedBytes int // charged to holder regardless of watches
+
 	welcomed chan struct{} // closed when the handshake has been applied
 	wake     chan struct{} // capacity 1: the writer has work
 	written  chan struct{} // closed when the writer exits
@@ -71,7 +75,7 @@ type conn struct {
 
 	// Owned by the reader.
 	frames            *wire.FrameReader
-	frameReservation  func() // releases the reader's share of the frame budget; may be nil
+	frameReserved     bool // see [conn.reserveFrame]
 	request           *wire.Request
 	arrived           time.Duration // of request, by [measure.Now]
 	trace             *wire.Trace   // of request; may be nil
@@ -80,6 +84,7 @@ type conn struct {
 	credentialOmitted bool          // the replicated identity does not say which token logged in
 
 	sendingOutput bool // owned by the writer; see panic.go
+	touched       bool // guarded by the state lock; see [replica.touch]
 
 	// Set by the reader before it proposes the handshake. Afterwards only hello.Attempt changes,
 	// under mu.
@@ -95,12 +100,15 @@ type conn struct {
 	replacedAttempt session.Attempt // of the previous connection of a resumed session
 	attachTries     int
 	out             []byte
+	splices         []splice // shared data within out
+	spliced         int      // its total size
 	send            sender
 	queue           queue
 	barrier         barrierState
 	replay          *watch.Replay[*conn] // of a partly served AddWatches
 	withheld        []wire.Event         // hidden events whose one-shot watches must be rearmed
 	stalled         bool                 // queued reads are waiting for resume
+	reserved        bool                 // the first queued read has, or is waiting for, a reservation
 	closing         bool                 // out is final; the writer sends it and closes the socket
 	established     bool                 // the handshake succeeded
 	sawAllWrites    bool                 // each applied write got a response, and none applies after a reattach
@@ -110,7 +118,7 @@ type conn struct {
 
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {
 	c := &conn{
-		backend: b, socket: socket, request: new(wire.Request), queue: queue{work: b.work},
+		backend: b, socket: socket, request: new(wire.Request), queue: queue{work: b.work}, fixedBytes: connectionBytes,
 		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
 	c.policy.plaintext = b.config.ClientPlaintext
@@ -122,6 +130,7 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 	}}
 	c.capacity.L = &c.mu
 	c.send.init(socket)
+	c.holder = b.budget.NewHolder("", c.evict) // the login may move it to a namespace
 	return c
 }
 
@@ -129,8 +138,10 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 func (c *conn) admit() func() {
 	r := c.conns.register(c)
 	if r == nil {
+		c.holder.Set(budget.Resident, c.fixedBytes)
 		return c.run
 	}
+	c.holder.Close()
 	return func() {
 		c.goodbye(r.code, r.detail)
 		_ = c.socket.SetDeadline(time.Now().Add(goodbyeTimeout))
@@ -157,6 +168,7 @@ func (c *conn) run() {
 		c.socket.Close()
 	}
 	c.watches.drop(c)
+	c.holder.Close()
 	c.logins.forget(c)
 	c.protocol.closed()
 	c.conns.unregister(c)
@@ -166,7 +178,7 @@ func (c *conn) run() {
 func (c *conn) readLoop() {
 	defer c.containReader()
 	c.conns.startHelloTimeout(c)
-	c.frames = wire.NewFrameReader(c.socket, wire.HelloFrameMax) // allocated outside the accept loop
+	c.frames = wire.NewFrameReader(frameSource{c}, wire.HelloFrameMax) // allocated outside the accept loop
 	if c.handshake() {
 		c.readRequests()
 	}

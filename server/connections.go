@@ -83,6 +83,10 @@ func (cs *connections) register(c *conn) *rejection {
 		return cs.busy("connections_per_address", "the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
 			n, addr, limits.ConnectionsPerAddressMax)
 	}
+	if cs.budget.Exhausted() && !cs.evict() { // a namespace's share is checked after the login
+		cs.byAddr.Remove(addr)
+		return cs.busy("memory", "no memory for another connection (--memory-limit)")
+	}
 	if len(cs.entries)-cs.evicted >= limits.ConnectionsMax && !cs.evict() {
 		cs.byAddr.Remove(addr)
 		return cs.busy("connections", "connection limit (%d) reached", limits.ConnectionsMax)

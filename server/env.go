@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/problem"
@@ -22,6 +23,7 @@ type env struct {
 	started time.Duration          // on config.Clock
 	limits  atomic.Pointer[limits] // supersedes the limits in config
 	work    *overload.Work         // the requests in flight
+	budget  budget.Pool            // the memory of clients
 
 	log      zerolog.Logger
 	warned   sync.Map // messages logged by warnOnce

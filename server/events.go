@@ -7,21 +7,21 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// event appends a watch event to out. It returns false if c was already closing. The caller holds
-// the state lock exclusively.
-func (c *conn) event(n watch.Notification) bool {
+// event appends a watch event to out. It returns false if c was already closing. shared may be nil.
+// The caller holds the state lock exclusively.
+func (c *conn) event(n watch.Notification, shared sharedEvents) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closing {
 		return false
 	}
 	if c.filterEvent(&n) {
-		c.protocol.appendEvent(n)
+		mark := len(c.out)
+		if c.protocol.appendEvent(n); shared != nil {
+			shared.share(c, mark)
+		}
 	} else {
 		c.rearmWithheld()
-	}
-	if len(c.out) > outLowMemoryBytes && c.resources.memory.Low() {
-		c.goodbyeLocked(wire.CodeSlowConsumer, "this client reads events too slowly, and the server is low on memory")
 	}
 	c.boundOut()
 	return true

@@ -68,9 +68,11 @@ func (c *conn) optionalLogin() loginPurpose {
 // closes the connection and returns false.
 func (c *conn) checkUserLimits(user string, opensSession bool) bool {
 	if user == "" {
-		return true
+		return c.checkMemory()
 	}
-	c.charge(user)
+	if c.charge(user); !c.checkMemory() {
+		return false
+	}
 	if limit := c.limits.Load().SessionsPerUserMax; limit > 0 && opensSession {
 		var n int
 		c.replica.read(func(st *store) { n = st.SessionsOf(user) })
@@ -105,6 +107,7 @@ func (c *conn) beginAudit(who access.Identity) {
 // charge charges c's requests to user's home namespace. The caller holds no lock.
 func (c *conn) charge(user string) {
 	c.replica.read(func(st *store) { c.principal.Charge(user, st.State, &c.tenants.Accounts) })
+	c.holder.Move(c.principal.Membership().Namespace.Name)
 }
 
 // refreshMembership picks up changed roles and limits. Only the reader calls it.

@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"fmt"
+	"math"
 	"runtime"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -17,7 +19,7 @@ const (
 	historyShareMax = 8
 	historyShareMin = 64 // keeps paged lists and reconnecting watches working on a full server
 	requestsShare   = 8
-	framesShare     = 64 // a frame is copied several times before it is applied
+	clientsShare    = 16 // remains for clients when the data has used up its part
 	dropTreeShare   = 16 // a larger tree is freed before a snapshot is loaded
 	criticalShare   = 5  // with less than this free, the collector cannot hold the limit
 )
@@ -26,7 +28,8 @@ const (
 const collectPauseFactor = 20
 
 // measureMemory compares the memory in use with the limit. The change history does not count as
-// used: it shrinks to fit what the data leaves free.
+// used: it shrinks to fit what the data leaves free. Neither does the clients' reserved share, so
+// that they cannot make the server reject writes.
 func (r *resources) measureMemory() {
 	limit := r.limits.Load().MemoryLimit
 	if _, usable := r.memory.Used(); limit == 0 && usable == 0 {
@@ -41,8 +44,13 @@ func (r *resources) measureMemory() {
 		return
 	}
 	heap := r.config.readHeap()
-	heap.Live -= min(heap.Live, uint64(history))
+	if peak := uint64(r.budget.TakePeak() + r.budget.Held(budget.Input)); heap.Collections != r.collections {
+		r.collections, r.clientBytes = heap.Collections, peak
+	}
+	reserved := min(r.clientBytes, limit/clientsShare)
+	heap.Live -= min(heap.Live, uint64(history)+reserved)
 	changed := r.memory.Look(limit, uint64(data), heap)
+	r.budget.SetCapacity(r.clientBudget(limit, uint64(data), r.clientBytes-reserved))
 	if budget := r.historyBudget(limit); budget != historyMax {
 		r.replica.resizeHistory(budget)
 	}
@@ -58,6 +66,14 @@ func (r *resources) measureMemory() {
 		Do: "delete nodes, or give the server more memory and a higher --memory-limit",
 	}, "memory recovered; writes are accepted again")
 	r.proposer.Schedule(proposer.Beat)
+}
+
+// clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
+// free. borrowed is how much of the memory in use is theirs.
+func (r *resources) clientBudget(limit, data, borrowed uint64) int64 {
+	used, usable := r.memory.Used()
+	used = max(data, used-min(used, borrowed))
+	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8)) // package budget multiplies it
 }
 
 // historyBudget returns the size limit for the change history. It takes half of the free memory,

@@ -80,6 +80,7 @@ var constant = map[string]string{
 	"coxswain_requests_in_flight":                "0 whenever nobody waits: TestRequestsInFlight",
 	"coxswain_bytes_in_flight":                   "the same",
 	"coxswain_connections_per_address":           "without loopback: package overload",
+	"coxswain_slow_clients_evicted_total":        "TestBudgetEvictsOnlyClientsThatStopReading",
 	"coxswain_handshakes_ousted_total":           "TestTheSilentMakeRoom",
 	"coxswain_connection_panics_total":           "panic_test.go",
 	"coxswain_audit_log_failing":                 "audit_test.go",

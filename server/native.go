@@ -19,7 +19,7 @@ type nativeConn struct {
 }
 
 func newNativeConn(c *conn) protocol {
-	return &nativeConn{conn: c, responder: native.Responder{Watches: connWatches{c}, Tenants: c.tenants, Grow: growForPage}}
+	return &nativeConn{conn: c, responder: native.Responder{Watches: connWatches{c}, Tenants: c.tenants, Grow: growForPage, Share: c.spliceValue}}
 }
 
 func (*nativeConn) traits() traits {
@@ -172,11 +172,11 @@ func (c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code w
 	}
 	c.out, code, complete = c.responder.Respond(c.out, native.View{
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
-		Capacity: outHighBytes - len(c.out),
+		Capacity: c.outSpace(),
 	}, req)
 	return code, complete
 }
 
 func (c *nativeConn) appendEvent(n watch.Notification) {
-	c.out = native.AppendEvent(c.out, c.replica.locked().Tree(), c.access(), &n)
+	c.out = c.responder.AppendEvent(c.out, c.replica.locked().Tree(), c.access(), &n)
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/wire"
@@ -38,6 +39,7 @@ func (c *conn) containRespond(xid wire.Xid, mark int) {
 	if p := recover(); p != nil {
 		c.logPanic("answering", p)
 		c.out = c.out[:min(mark, len(c.out))]
+		c.splices = slices.DeleteFunc(c.splices, func(s splice) bool { return s.at > mark })
 		// Without a response the client would retry the request on the next server.
 		c.protocol.appendRejection(xid, &rejection{code: wire.CodeRuntimeInconsistency, detail: internalError}, responseForm{})
 		c.goodbyeLocked(wire.CodeRuntimeInconsistency, internalError)

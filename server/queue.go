@@ -44,6 +44,16 @@ func (p *pending) expensive() bool {
 	return p.replays() || p.read != nil && p.read.Kind == wire.MultiRead
 }
 
+// bulky reports whether the response to a read may need a large buffer of its own.
+func bulky(req *wire.Request) bool {
+	switch req.Kind {
+	case wire.Children, wire.List, wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage,
+		wire.MultiRead, wire.Outcomes, wire.SetWatches:
+		return true
+	}
+	return false
+}
+
 // queue holds the pending requests of a connection in arrival order.
 type queue struct {
 	items     []pending
@@ -54,6 +64,8 @@ type queue struct {
 	replays   int    // number of requests that need the change history
 	replies   int    // total estimated response bytes
 	estimated uint64 // position up to which replies were estimated
+	promised  int    // the part of replies that Apply must produce, because a write follows
+	lastBulky uint64 // position of the newest bulky read
 
 	work *overload.Work // the server-wide total
 }
@@ -69,6 +81,9 @@ func (q *queue) push(p pending) uint64 {
 	}
 	if p.replays() {
 		q.replays++
+	}
+	if p.read != nil && bulky(p.read) {
+		q.lastBulky = p.position
 	}
 	q.bytes += p.bytes
 	q.work.Add(1, p.bytes)
@@ -116,6 +131,7 @@ func (q *queue) pop() {
 	q.bytes -= p.bytes
 	q.work.Add(-1, -p.bytes)
 	q.replies -= p.reply
+	q.promised -= min(q.promised, p.reply)
 	if !p.isWrite() {
 		q.reads--
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -107,11 +108,11 @@ func (c *conn) resetIdleTimeout() bool {
 	return !c.done.Load()
 }
 
-// canQueue reports whether c may accept another request. An overloaded server allows each
-// connection only one. The caller holds c.mu.
+// canQueue reports whether c may accept another request. It may have only one while the server
+// is overloaded or its namespace has used up its memory. The caller holds c.mu.
 func (c *conn) canQueue() bool {
-	return c.queue.len() < pendingMax && c.queue.bytes < pendingBytesMax && len(c.out) < outHighBytes &&
-		(c.queue.len() == 0 || !c.work.OneByOne())
+	return c.queue.len() < pendingMax && c.queue.bytes < pendingBytesMax && c.outSpace() > 0 &&
+		(c.queue.len() == 0 || !c.work.OneByOne() && c.holder.Fits(budget.Input, 0))
 }
 
 // waitUntil applies backpressure by blocking the reader until ready returns true. It returns false
@@ -147,7 +148,7 @@ func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open
 		req.Level = wire.Linearizable // only a barrier can tell whether the zxid exists
 	}
 	c.mu.Lock()
-	if c.queue.len() == 0 && req.Level == wire.Session && len(c.out) < outHighBytes {
+	if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {
 		// Retake the locks in order. The queue stays empty, because only the reader adds to it.
 		c.mu.Unlock()
 		c.replica.read(func(*store) {
@@ -156,7 +157,9 @@ func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open
 			if open = !c.closing; !open {
 				return
 			}
-			if code, complete := c.respond(req.Xid, req, form); complete {
+			if !c.reserveResponse(req) {
+				c.enqueue(req, form, bytes)
+			} else if code, complete := c.respond(req.Xid, req, form); complete {
 				subject := c.subjectOf(req)
 				c.meter.served(c, &subject, code)
 			} else {
@@ -187,6 +190,7 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 		c.proposer.Flush()
 	}
 	c.writeDeferred = false
+	c.settle()
 	return position
 }
 
@@ -194,10 +198,11 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 func (c *conn) handlePing(xid wire.Xid) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.waitUntil(func() bool { return len(c.out) < outHighBytes }) {
+	if !c.waitUntil(func() bool { return c.outSpace() > 0 }) {
 		return false
 	}
 	c.protocol.appendPong(xid)
+	c.settle()
 	c.wakeIfLarge()
 	return true
 }
@@ -218,5 +223,6 @@ func (c *conn) handleRejected(p pending, code wire.Code, detail string) bool {
 		c.queue.push(p)
 		c.stalled = true
 	}
+	c.settle()
 	return true
 }

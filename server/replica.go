@@ -123,6 +123,7 @@ func (r *replica) update(f func()) {
 	}
 	r.publishStandby()
 	for _, c := range r.touched {
+		c.touched = false
 		c.wakeWriter()
 	}
 	clear(r.touched)

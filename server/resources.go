@@ -24,7 +24,10 @@ type resources struct {
 	freeDisk atomic.Uint64
 	lowDisk  atomic.Bool
 	memory   overload.Memory
-	frames   frameBudget
+
+	// Owned by measureMemory.
+	collections uint64 // garbage collections so far
+	clientBytes uint64 // what the budget held during the latest one
 }
 
 // WritesRefused returns why the cluster rejects writes that add data, or "" if it accepts them.

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // resume serves the queued reads that are ready. The caller holds no lock and wakes the writer.
@@ -16,8 +17,8 @@ func (c *conn) resume() {
 }
 
 // respondReady serves reads from the front of the queue until it reaches a write or a read that
-// needs a barrier, or out is full. In Apply it also stops at expensive reads. The caller holds the
-// state lock and c.mu.
+// needs a barrier or memory, or out is full. In Apply it also stops at expensive reads. The caller
+// holds the state lock and c.mu.
 func (c *conn) respondReady(inApply bool) {
 	c.stalled = false
 	for !c.closing {
@@ -26,8 +27,10 @@ func (c *conn) respondReady(inApply bool) {
 			return
 		}
 		expensive := p.expensive()
-		if len(c.out) >= outHighBytes || expensive && inApply || !c.respondFront(p) || expensive {
-			c.stalled = true
+		if c.stalled = c.outSpace() <= 0 || expensive && inApply; c.stalled || !c.reserveResponse(p.read) {
+			return
+		}
+		if c.stalled = !c.respondFront(p) || expensive; c.stalled {
 			return
 		}
 	}
@@ -99,8 +102,9 @@ func (c *conn) respond(xid wire.Xid, req *wire.Request, form responseForm) (code
 	defer c.containRespond(xid, len(c.out))
 	if code, complete = c.protocol.appendReadResult(req, form); complete {
 		c.rearmWithheld()
-		c.boundOut()
 	}
+	c.releaseResponse()
+	c.boundOut()
 	return code, complete
 }
 
@@ -108,36 +112,51 @@ func (c *conn) respond(xid wire.Xid, req *wire.Request, form responseForm) (code
 func (c *conn) estimateResponses(st *store) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	tree := st.Tree()
+	c.queue.estimate(func(req *wire.Request, written int) int { return c.estimateResponse(st.Tree(), req, written) })
+}
+
+// estimateResponse estimates the size of the response to a read. written is the largest node data
+// that an earlier write can produce.
+func (c *conn) estimateResponse(tree *znode.Tree, req *wire.Request, written int) int {
 	const (
-		head = 256 // response header and stat
-		name = 64  // typical child name
+		head  = 256 // response header and stat
+		name  = 64  // typical child name
+		entry = 256 // long path with a stat
 	)
-	c.queue.estimate(func(req *wire.Request, written int) int {
-		switch req.Kind {
-		case wire.Get:
-			if n := tree.Get(req.Path); n != nil {
-				written = max(written, len(n.Data()))
-			}
+	size := func(kind wire.Kind, path string) int {
+		switch n := tree.Get(path); {
+		case kind == wire.Get && n != nil:
+			return head + max(written, len(n.Data()))
+		case kind == wire.Get:
 			return head + written
-		case wire.Children, wire.List:
-			if !c.protocol.traits().pagedLists {
-				if n := tree.Get(req.Path); n != nil {
-					return head + int(n.Stat().NumChildren)*name
-				}
-				return head
-			}
-			if req.WithData {
-				return head + wire.PageBytesMax + wire.DataMax
-			}
-			return head + wire.PageBytesMax
-		case wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage:
-			return head + wire.PageBytesMax
-		case wire.MultiRead, wire.Outcomes:
-			return wire.FrameMax
-		case wire.SetWatches: // every path may have an event
-			return head + 2*(len(req.DataPaths)+len(req.ExistPaths)+len(req.ChildPaths))*head
+		case n == nil || kind == wire.Exists:
+			return head
+		case !c.protocol.traits().pagedLists:
+			return head + int(n.Stat().NumChildren)*name
+		case kind == wire.Children:
+			return head + min(int(n.Stat().NumChildren)*entry, wire.PageBytesMax)
 		}
-		return head
-	})
+		below, _ := tree.Descendants(path)
+		return head + min(int(below+1)*entry, wire.PageBytesMax)
+	}
+	switch req.Kind {
+	case wire.Get, wire.Children, wire.List:
+		if req.WithData || req.WithACL {
+			return head + wire.PageBytesMax + wire.DataMax
+		}
+		return size(req.Kind, req.Path)
+	case wire.MultiRead:
+		total := 0
+		for i := range req.Reads {
+			total += size(req.Reads[i].Kind, req.Reads[i].Path)
+		}
+		return total
+	case wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage:
+		return head + wire.PageBytesMax
+	case wire.Outcomes:
+		return wire.FrameMax
+	case wire.SetWatches: // every path may have an event
+		return head + 2*(len(req.DataPaths)+len(req.ExistPaths)+len(req.ChildPaths))*head
+	}
+	return head
 }

@@ -3,21 +3,25 @@ package server
 import (
 	"fmt"
 	"net"
-	"slices"
+	"os"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Thresholds for the size of conn.out.
+// Thresholds for a connection's unsent output.
 const (
-	outKeepBytes      = 16 << 10 // the largest buffer that an idle connection retains
-	outHighBytes      = 1 << 20  // requests wait until the client reads
-	outMaxBytes       = 64 << 20 // the client is disconnected, because Apply cannot wait for it
-	outLowMemoryBytes = 8 << 20  // replaces outMaxBytes for events while memory is low
+	outKeepBytes = 16 << 10 // the largest buffer that an idle connection retains
+	outHighBytes = 1 << 20  // requests wait until the client reads
+	outMaxBytes  = 64 << 20 // the client is disconnected, because Apply cannot wait for it
+
+	// While memory is tight, an idle connection retains only this much for output and requests.
+	outKeepTightBytes    = 1 << 10
+	queueKeepTightLength = 4
 )
 
 const (
@@ -26,6 +30,10 @@ const (
 	writeStepBytes = 256 << 10
 	writeTimeout   = 10 * time.Second
 	goodbyeTimeout = time.Second
+
+	// progressBytes is the size of a blocking write, and so the step in which the budget sees a
+	// client read.
+	progressBytes = 64 << 10
 
 	// lingerTimeout bounds how long a closing connection discards input. Closing a socket with
 	// unread data resets it, and the client could lose the last response.
@@ -46,6 +54,7 @@ type sender struct {
 
 	// Guarded by the connection's mu.
 	writing bool   // out was taken and is being sent
+	bytes   int    // its footprint
 	spare   []byte // the next buffer for out
 
 	// Owned by the goroutine that has set writing.
@@ -94,30 +103,46 @@ func (w *sender) hungUp() (gone bool) {
 	return gone
 }
 
-// beginSend takes out and the exclusive right to send, unless another goroutine is sending. The
-// caller holds c.mu.
-func (c *conn) beginSend() (sending []byte, ok bool) {
-	if c.send.writing {
-		return nil, false // the sending goroutine rechecks out
+// backlog returns the size of the output that has not been taken for sending. The caller holds c.mu.
+func (c *conn) backlog() int { return len(c.out) + c.spliced }
+
+// outSpace returns how much more output c may queue before its requests must wait. It may be
+// negative. The caller holds c.mu.
+func (c *conn) outSpace() int {
+	if !c.holder.Fits(budget.Output, 0) {
+		return budget.Quantum - c.backlog()
 	}
-	c.send.writing = true
-	sending = c.out
-	c.out, c.send.spare = c.send.spare[:0], nil
+	return outHighBytes - c.backlog()
+}
+
+// beginSend takes out, its splices and the exclusive right to send, unless another goroutine is
+// sending. The caller holds c.mu.
+func (c *conn) beginSend() (sending []byte, splices []splice, ok bool) {
+	if c.send.writing {
+		return nil, nil, false // the sending goroutine rechecks out
+	}
+	sending, splices = c.out, c.splices
+	c.send.writing, c.send.bytes = true, footprint(sending, splices)
+	c.out, c.send.spare, c.splices, c.spliced = c.send.spare[:0], nil, nil, 0
 	if len(sending) > 0 { // otherwise a blocked reader and the writer would wake each other forever
 		c.capacity.Broadcast()
 	}
-	return sending, true
+	return sending, splices, true
 }
 
 // endSend releases the right to send and recycles the buffer. The caller holds c.mu.
 func (c *conn) endSend(sending []byte) {
-	c.send.writing = false
+	c.send.writing, c.send.bytes = false, 0
 	switch size := cap(sending); {
-	case size <= outKeepBytes:
+	case size <= outKeepTightBytes, size <= outKeepBytes && !c.resources.memoryTight():
 		c.send.spare = sending[:0]
 	case size >= pageBufferBytes && size <= 2*pageBufferBytes:
-		pageBuffers.Put(&sending)
+		pageBuffers.Put(new(sending))
 	}
+	if q := &c.queue; q.len() == 0 && cap(q.items) > queueKeepTightLength && c.resources.memoryTight() {
+		q.items = nil
+	}
+	c.settle()
 }
 
 // pageBuffers pools list buffers, which are too large to retain per connection.
@@ -134,9 +159,10 @@ func growForPage(out []byte, entries int64) []byte {
 	return append((*pageBuffers.Get().(*[]byte))[:0], out...)
 }
 
-// boundOut disconnects a client that reads too slowly. The caller holds c.mu.
+// boundOut charges new output to the budget, and disconnects a client that reads too slowly. The
+// caller holds c.mu.
 func (c *conn) boundOut() {
-	if len(c.out) > outMaxBytes {
+	if c.settle(); c.backlog() > outMaxBytes {
 		c.goodbyeLocked(wire.CodeSlowConsumer, fmt.Sprintf("this client reads too slowly: more than %d MiB of replies and events are waiting", outMaxBytes>>20))
 	}
 }
@@ -145,8 +171,8 @@ func (c *conn) boundOut() {
 // lock.
 func (c *conn) flush() {
 	c.mu.Lock()
-	if len(c.out) > 0 && !c.closing {
-		if sending, ok := c.beginSend(); ok {
+	if len(c.out) > 0 && len(c.splices) == 0 && !c.closing {
+		if sending, _, ok := c.beginSend(); ok {
 			c.mu.Unlock()
 			began := measure.Now()
 			rest := c.send.try(sending)
@@ -154,12 +180,15 @@ func (c *conn) flush() {
 			c.mu.Lock()
 			if len(rest) > 0 {
 				c.out = append(rest, c.out...)
+				for i := range c.splices {
+					c.splices[i].at += len(rest)
+				}
 				sending = nil
 			}
 			c.endSend(sending)
 		}
 	}
-	more := len(c.out) > 0 || c.closing || c.stalled
+	more := len(c.out) > 0 || c.closing || c.stalled || c.reserved
 	c.mu.Unlock()
 	if more {
 		c.wakeWriter()
@@ -174,16 +203,18 @@ func (c *conn) writeLoop() {
 	defer c.containWriter()
 	for range c.wake {
 		c.mu.Lock()
-		sending, ok := c.beginSend()
-		closing, stalled := c.closing, c.stalled
+		c.settle()
+		sending, splices, ok := c.beginSend()
+		closing, stalled := c.closing, c.stalled || c.reserved
 		c.mu.Unlock()
 		if !ok {
 			continue
 		}
 		c.sendingOutput = true
 		began := measure.Now()
-		err := c.sendAll(sending, closing)
-		c.meter.sent(c, len(sending), measure.Now()-began)
+		sent, err := c.sendAll(sending, splices, closing)
+		c.meter.sent(c, sent, measure.Now()-began)
+		c.holder.Unpin(len(splices))
 		c.sendingOutput = false
 		c.mu.Lock()
 		c.endSend(sending)
@@ -196,7 +227,12 @@ func (c *conn) writeLoop() {
 		}
 		if stalled {
 			c.resume()
-			c.wakeWriter()
+			c.mu.Lock()
+			more := len(c.out) > 0 || c.closing || c.stalled // the budget signals a reservation
+			c.mu.Unlock()
+			if more {
+				c.wakeWriter()
+			}
 		}
 	}
 }
@@ -211,32 +247,42 @@ func (c *conn) hangUp() {
 	c.socket.Close()
 }
 
-// sendAll blocks until everything is sent or the client times out. Only the writer calls it.
-func (c *conn) sendAll(sending []byte, closing bool) error {
+// sendAll blocks until everything is sent, or the client times out or is evicted. It returns the
+// size of the output. Only the writer calls it.
+func (c *conn) sendAll(sending []byte, splices []splice, closing bool) (size int, err error) {
+	size = len(sending)
+	if size > 0 && len(splices) == 0 {
+		sending = c.send.try(sending)
+	}
 	if len(sending) == 0 {
-		return nil // woken for another reason
+		return size, nil
 	}
-	rest := c.send.try(sending)
-	if len(rest) == 0 {
-		return nil
-	}
-	timeout, step := writeTimeout, writeStepBytes
-	if closing {
-		timeout, step = goodbyeTimeout, len(rest)
+	for _, s := range splices {
+		size += len(s.data)
 	}
 	defer c.socket.SetWriteDeadline(time.Time{}) // an expired deadline would fail the next try
-	for piece := range slices.Chunk(rest, step) {
-		_ = c.socket.SetWriteDeadline(time.Now().Add(timeout))
-		if _, err := c.socket.Write(piece); err != nil {
-			return err
-		}
+	defer c.holder.Unblock(budget.Output)
+	if closing {
+		_ = c.socket.SetWriteDeadline(time.Now().Add(goodbyeTimeout))
 	}
-	return nil
+	for rest, step := pieces(sending, splices), 0; len(rest) > 0 && err == nil; step++ {
+		if !closing && step%(writeStepBytes/progressBytes) == 0 {
+			_ = c.socket.SetWriteDeadline(time.Now().Add(writeTimeout))
+		}
+		if c.holder.Evicted() { // the deadline that evict has set may have been replaced
+			return size, os.ErrDeadlineExceeded
+		}
+		var next net.Buffers
+		next, rest = cutPieces(rest, progressBytes)
+		c.holder.Block(budget.Output)
+		_, err = next.WriteTo(c.socket)
+	}
+	return size, err
 }
 
 // wakeIfLarge starts sending a large out early, before the reader flushes. The caller holds c.mu.
 func (c *conn) wakeIfLarge() {
-	if len(c.out) >= outKeepBytes || c.closing {
+	if c.backlog() >= outKeepBytes || c.closing {
 		c.wakeWriter()
 	}
 }

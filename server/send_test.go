@@ -22,7 +22,7 @@ import (
 // notStarted returns a backend that only supports sending.
 func notStarted() *backend {
 	e := testEnv(Config{})
-	return &backend{env: e, meter: newMeter(e), scheduler: tenant.NewScheduler(measure.Now)}
+	return &backend{env: e, resources: &resources{env: e}, meter: newMeter(e), scheduler: tenant.NewScheduler(measure.Now)}
 }
 
 // TestWhoeverSendsTheOrderStays: what is put into out arrives in that order and once, whoever sends it, while a client that

@@ -3,6 +3,7 @@ package server
 import (
 	"sync"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -20,7 +21,7 @@ type watchTable struct {
 
 func newWatchTable(limit int) *watchTable {
 	table := watch.NewTable[*conn]()
-	table.Max, table.GroupOf = limit, (*conn).watchGroup
+	table.Max, table.GroupOf, table.Charge = limit, (*conn).watchGroup, (*conn).chargeWatches
 	return &watchTable{table: table, leaving: map[*conn]*watch.Leaving[*conn]{}}
 }
 
@@ -148,6 +149,8 @@ func (w connWatches) countRejection(err error) error {
 	switch err.(type) {
 	case *watch.Full:
 		w.c.counters.Inc(metric.Refused.With("watches"))
+	case *budget.Full:
+		w.c.counters.Inc(metric.Refused.With("memory"))
 	case *watch.GroupFull:
 		w.c.principal.Membership().Account.Refused(tenant.Watches)
 	}

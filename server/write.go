@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
@@ -84,7 +85,7 @@ type proposal struct {
 // false if c is closing.
 func (c *conn) handleWrite(p pending, body []byte) bool {
 	c.mu.Lock()
-	if c.queue.reads > readsBeforeWriteMax {
+	if c.queue.reads > readsBeforeWriteMax || c.queue.reads > 0 && c.queue.lastBulky > c.queue.estimated {
 		c.mu.Unlock()
 		c.replica.read(c.estimateResponses)
 		c.mu.Lock()
@@ -105,6 +106,8 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	}
 	p.scheduled = c.scheduler.Applies(&c.scheduled)
 	c.queue.push(p)
+	c.queue.promised = c.queue.replies
+	c.settle()
 	c.mu.Unlock()
 	if c.principal.Audit != nil && p.rejection == nil && p.identity == nil {
 		w.audit = audit.WriteOf(c.principal.Audit, c.request)
@@ -123,7 +126,8 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 // canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The
 // caller holds c.mu.
 func (c *conn) canQueueWrite() bool {
-	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax)
+	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax) &&
+		(c.queue.replies < outKeepBytes || c.holder.Fits(budget.Output, c.queue.replies-c.queue.promised))
 }
 
 // schedule hands w to the scheduler, which may propose it after the reader has moved on.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/sasl"
+	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
@@ -36,8 +37,12 @@ type zookeeperConn struct {
 }
 
 func (*zookeeperConn) traits() traits { return traits{authAfterAttach: true} }
-func (c *zookeeperConn) opened()      { c.port.add(c) }
 func (c *zookeeperConn) closed()      { c.port.remove(c) }
+
+func (c *zookeeperConn) opened() {
+	c.view.Share = c.shareValue
+	c.port.add(c)
+}
 
 func (c *zookeeperConn) readHello(body []byte, err error) bool {
 	if err != nil && len(c.frames.Buffered()) == 0 {
@@ -218,7 +223,7 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 		c.closeLocked()
 		return wire.CodeOK, true
 	}
-	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), outHighBytes-mark
+	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), c.outSpace()
 	complete = c.append(c.client.Answer(c.out, v, req, form.zookeeper))
 	c.advanceCursor()
 	v.State = nil // an idle connection must not retain a replaced state
@@ -227,6 +232,15 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 		c.proposer.Add(func(b *batch) { b.Commands.Watching(path) })
 	}
 	return code, complete
+}
+
+// shareValue implements [zookeeper.View].Share.
+func (c *zookeeperConn) shareValue(at int, value []byte) bool {
+	large := len(value) >= native.SharedValueBytes
+	if large {
+		c.spliceValue(at, value)
+	}
+	return large
 }
 
 func (c *zookeeperConn) appendEvent(n watch.Notification) {

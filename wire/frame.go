@@ -15,8 +15,11 @@ func BeginFrame(dst []byte) ([]byte, FrameMark) {
 }
 
 // EndFrame fills in the length prefix at mark. The body is everything appended since [BeginFrame].
-func EndFrame(dst []byte, mark FrameMark) []byte {
-	binary.BigEndian.PutUint32(dst[mark:], uint32(len(dst)-int(mark)-frameHeadBytes))
+func EndFrame(dst []byte, mark FrameMark) []byte { return endFrameAround(dst, mark, 0) }
+
+// endFrameAround is like EndFrame for a body with omitted more bytes than were appended.
+func endFrameAround(dst []byte, mark FrameMark, omitted int) []byte {
+	binary.BigEndian.PutUint32(dst[mark:], uint32(len(dst)-int(mark)-frameHeadBytes+omitted))
 	return dst
 }
 

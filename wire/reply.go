@@ -55,6 +55,14 @@ func AppendGetReply(dst []byte, xid Xid, zxid znode.Zxid, data []byte, stat *zno
 	return EndFrame(AppendGetResult(dst, data, stat), mark)
 }
 
+// AppendGetReplyAround is like [AppendGetReply], but omits the data, of the given size. The caller
+// must send it at the returned offset.
+func AppendGetReplyAround(dst []byte, xid Xid, zxid znode.Zxid, size int, stat *znode.Stat) (_ []byte, at int) {
+	dst, mark := BeginReply(dst, xid, zxid)
+	dst = appendBytesHead(AppendArray(dst, 2), size)
+	return endFrameAround(AppendStat(dst, stat), mark, size), len(dst)
+}
+
 // AppendExistsReply appends an Exists reply frame for a node that exists. A missing node is
 // reported as a [CodeNoNode] failure instead.
 func AppendExistsReply(dst []byte, xid Xid, zxid znode.Zxid, stat *znode.Stat) []byte {
@@ -110,6 +118,16 @@ func AppendFailedPart(dst []byte, code Code, e *znode.Error) []byte {
 
 // AppendEvent appends an event frame, omitting unset trailing fields.
 func AppendEvent(dst []byte, e *Event) []byte {
+	dst, _ = appendEvent(dst, e, e.Data)
+	return dst
+}
+
+// AppendEventAround is like [AppendEvent], but omits e.Data. The caller must send it at the
+// returned offset.
+func AppendEventAround(dst []byte, e *Event) (_ []byte, at int) { return appendEvent(dst, e, nil) }
+
+// appendEvent appends data, which is e.Data or nil, in place of e.Data.
+func appendEvent(dst []byte, e *Event, data []byte) (_ []byte, at int) {
 	fields := 4
 	switch {
 	case e.First != 0:
@@ -136,15 +154,16 @@ func AppendEvent(dst []byte, e *Event) []byte {
 		dst = appendOptionalStat(dst, e.Stat)
 	}
 	if fields >= 7 {
-		dst = AppendBytes(dst, e.Data)
+		dst = append(appendBytesHead(dst, len(e.Data)), data...)
 	}
+	at = len(dst)
 	if fields >= 8 {
 		dst = AppendUint(dst, uint64(e.From))
 	}
 	if fields >= 9 {
 		dst = AppendUint(dst, uint64(e.First))
 	}
-	return EndFrame(dst, mark)
+	return endFrameAround(dst, mark, len(e.Data)-len(data)), at
 }
 
 func appendOptionalStat(dst []byte, s *znode.Stat) []byte {

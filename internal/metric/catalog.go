@@ -42,13 +42,14 @@ var (
 	Limit     = declare("gauge", "coxswain_limit", "Configured limits")
 	LimitUsed = declare("gauge", "coxswain_limit_used", "Usage of each limit; the highest usage for per-address and per-user limits")
 	Refused   = counterVec("coxswain_refused_total", "Connections, sessions, watches and writes rejected by a limit",
-		"limit", "connections", "connections_per_address", "connections_per_user", "sessions_per_user", "watches", "requests")
+		"limit", "connections", "connections_per_address", "connections_per_user", "sessions_per_user", "watches", "requests", "memory")
 	QuotaWarnings                 = counter("coxswain_quota_warnings_total", "Soft quota violations")
 	Logins                        = counterVec("coxswain_logins_total", "Login attempts by result: ok, failed or busy", "result", "ok", "failed", "busy")
 	TLSHandshakesFailed           = counter("coxswain_tls_handshakes_failed_total", "Failed client TLS handshakes")
 	TLSCertificateNotAfterSeconds = declare("gauge", "coxswain_tls_certificate_not_after_seconds", "Earliest expiry in each port's certificate chain, as Unix time")
 	AuditLogFailing               = declare("gauge", "coxswain_audit_log_failing", "1 while the audit log cannot be written")
 	HandshakesOusted              = counter("coxswain_handshakes_ousted_total", "Connections evicted before completing a handshake")
+	SlowClientsEvicted            = counter("coxswain_slow_clients_evicted_total", "Connections closed to free the memory of unread output or unfinished requests")
 	ConnectionPanics              = counter("coxswain_connection_panics_total", "Connections closed by a panic in the server")
 )
 

@@ -23,14 +23,14 @@ type Memory struct {
 // Heap is what the last garbage collection has found.
 type Heap struct {
 	Collections uint64 // number of them so far
-	Live        uint64 // bytes that were in use
+	Live        uint64 // bytes that were in use, and those of the stacks
 }
 
 // ReadHeap returns the Heap of this process.
 func ReadHeap() Heap {
-	samples := [...]metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}}
+	samples := [...]metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	metrics.Read(samples[:])
-	return Heap{samples[0].Value.Uint64(), samples[1].Value.Uint64()}
+	return Heap{samples[0].Value.Uint64(), samples[1].Value.Uint64() + samples[2].Value.Uint64()}
 }
 
 // Look compares the memory in use with the limit of the process, 0 for none. data is the size of the data, by estimate. Memory counts as low

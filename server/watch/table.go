@@ -27,6 +27,10 @@ type Table[W comparable] struct {
 	// GroupOf, if set, returns a watcher's group or nil. It is called when watches are added.
 	GroupOf func(W) *Group
 
+	// Charge, if set, is told how much memory a watcher's watches take, before they are added and
+	// after they are removed. An error prevents the addition, and is returned.
+	Charge func(w W, bytes int) error
+
 	index      index[W]
 	owned      map[W]*owned[W] // the same watches by watcher, for Drop and the limits
 	count      int
@@ -80,7 +84,7 @@ func (e *Full) Error() string {
 }
 
 // room returns an error if adding the given number of watches and path bytes would exceed a limit.
-func (t *Table[W]) room(mine *owned[W], watches, bytes int) error {
+func (t *Table[W]) room(w W, mine *owned[W], watches, bytes int) error {
 	switch g := mine.group; {
 	case !mine.fits(watches, bytes):
 		return ErrTooMany
@@ -89,7 +93,18 @@ func (t *Table[W]) room(mine *owned[W], watches, bytes int) error {
 	case t.Max > 0 && t.count+watches > t.Max:
 		return &Full{t.count, t.Max}
 	}
-	return nil
+	return t.charge(w, mine, watches, bytes)
+}
+
+// overheadBytes is the memory of a watch, excluding its path.
+const overheadBytes = 400
+
+// charge calls t.Charge for w's watches and the given number of further watches and path bytes.
+func (t *Table[W]) charge(w W, mine *owned[W], watches, bytes int) error {
+	if t.Charge == nil {
+		return nil
+	}
+	return t.Charge(w, (len(mine.keys)+len(mine.ids)+watches)*overheadBytes+mine.bytes+bytes)
 }
 
 // Add sets a one-shot watch on path, which need not exist. It fails with [ErrTooMany], a [*Full] or
@@ -100,7 +115,7 @@ func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
 	if _, ok := mine.keys[k]; ok {
 		return nil
 	}
-	if err := t.room(mine, 1, len(path)); err != nil {
+	if err := t.room(w, mine, 1, len(path)); err != nil {
 		if len(mine.keys)+len(mine.ids) == 0 {
 			delete(t.owned, w)
 		}
@@ -232,6 +247,7 @@ func (t *Table[W]) forgot(w W, mine *owned[W], path string) {
 	}
 	t.count--
 	mine.group.add(-1)
+	_ = t.charge(w, mine, 0, 0) // only additions fail
 }
 
 // Fire delivers the events for one transaction's changes (trigger table W-1), and removes the

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -16,6 +17,9 @@ import (
 // answerBytesMax is the longest answer to one request, in bytes. Lists of children have no pages. A longer one ends the connection.
 const answerBytesMax = 32 << 20
 
+// countBytes is the size of the length prefix of a frame or a buffer.
+const countBytes = 4
+
 // View is what an answer needs to know of the server. Nothing of it is kept.
 type View struct {
 	State    *state.State
@@ -26,6 +30,9 @@ type View struct {
 	Config   string          // the data of /zookeeper/config
 	Seen     znode.Zxid      // earlier connections of the session may have delivered events up to here
 	Room     int             // so many bytes of notifications may be appended at once
+
+	// Share, if set, may offer to send an immutable value at an offset of out, which saves a copy.
+	Share func(at int, value []byte) bool
 }
 
 // Answer answers a request that Take has told to Ask.
@@ -84,10 +91,16 @@ func (v *View) answerRead(out []byte, req *wire.Request, op jute.Op) ([]byte, Ne
 	case n == nil:
 		return appendHeader(out, req.Xid, zxid, jute.CodeNoNode), Go
 	}
+	before := len(out)
 	out, start := beginReply(out, req.Xid, zxid, jute.CodeOK)
 	stat := n.Stat()
 	switch op {
 	case jute.OpGetData:
+		if data := n.Data(); v.Share != nil && v.Share(len(out)+countBytes, data) {
+			out = appendStat(jute.AppendCount(out, len(data)), req.Path, &stat)
+			binary.BigEndian.PutUint32(out[before:], uint32(len(out)-before-countBytes+len(data)))
+			return out, Go
+		}
 		out = appendData(out, n)
 	case jute.OpGetACL:
 		list := n.ACL()

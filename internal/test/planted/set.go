@@ -132,8 +132,8 @@ var coreBugs = []Bug{
 		Name:   "local-read",
 		Breaks: "a read is linearizable by default: it is answered from the server's own state, however old that is",
 		Edits: []overlay.Replacement{edit("server/reader.go",
-			"if c.queue.len() == 0 && req.Level == wire.Session && len(c.out) < outHighBytes {",
-			"if c.queue.len() == 0 && len(c.out) < outHighBytes {")},
+			"if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {",
+			"if c.queue.len() == 0 && c.outSpace() > 0 {")},
 		Suite: simulated(`\bP1\b`),
 	},
 	{

@@ -17,10 +17,17 @@ func (r *Responder) get(n *znode.Node, req *wire.Request) {
 	}
 	if n == nil {
 		r.noNode(req.Path)
-	} else if stat := n.Stat(); req.Kind == wire.Get {
-		r.out = wire.AppendGetReply(r.out, r.xid, r.zxid, n.Data(), &stat)
-	} else {
+		return
+	}
+	switch stat, data := n.Stat(), n.Data(); {
+	case req.Kind == wire.Exists:
 		r.out = wire.AppendExistsReply(r.out, r.xid, r.zxid, &stat)
+	case len(data) < SharedValueBytes:
+		r.out = wire.AppendGetReply(r.out, r.xid, r.zxid, data, &stat)
+	default:
+		var at int
+		r.out, at = wire.AppendGetReplyAround(r.out, r.xid, r.zxid, len(data), &stat)
+		r.Share(at, data)
 	}
 }
 

@@ -12,6 +12,13 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
+// Values of at least these sizes are shared instead of copied. The limit for events is lower,
+// because one write can produce any number of them.
+const (
+	SharedValueBytes      = 16 << 10
+	sharedEventValueBytes = 1 << 10
+)
+
 // View is the state as one connection sees it during one read.
 type View struct {
 	State    *state.State
@@ -27,6 +34,7 @@ type Responder struct {
 	Watches Watches
 	Tenants Tenants
 	Grow    func(out []byte, entries int64) []byte // reserves space for a page of a list
+	Share   func(at int, value []byte)             // sends an immutable value at an offset of out
 
 	// Valid during Respond.
 	view View

@@ -75,11 +75,11 @@ func (r *Responder) removeWatch(req *wire.Request) {
 }
 
 func (r *Responder) appendEvent(n watch.Notification) {
-	r.out = AppendEvent(r.out, r.view.State.Tree(), r.view.Caller, &n)
+	r.out = r.AppendEvent(r.out, r.view.State.Tree(), r.view.Caller, &n)
 }
 
 // AppendEvent fills in the details that the watch requested and appends the event.
-func AppendEvent(out []byte, tree *znode.Tree, caller *access.Caller, n *watch.Notification) []byte {
+func (r *Responder) AppendEvent(out []byte, tree *znode.Tree, caller *access.Caller, n *watch.Notification) []byte {
 	if n.Node != nil {
 		if n.Options&wire.WithStat != 0 {
 			stat := n.Node.Stat()
@@ -94,5 +94,10 @@ func AppendEvent(out []byte, tree *znode.Tree, caller *access.Caller, n *watch.N
 			n.Event.First = next.Stat().Czxid
 		}
 	}
-	return wire.AppendEvent(out, &n.Event)
+	if len(n.Event.Data) < sharedEventValueBytes {
+		return wire.AppendEvent(out, &n.Event)
+	}
+	out, at := wire.AppendEventAround(out, &n.Event)
+	r.Share(at, n.Event.Data)
+	return out
 }

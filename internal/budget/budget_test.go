@@ -1,0 +1,127 @@
+package budget
+
+import (
+	"errors"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const mib = 1 << 20
+
+func newPool(capacity int64) *Pool {
+	p := new(Pool)
+	p.SetCapacity(capacity)
+	return p
+}
+
+func TestResidentShareLeavesMemoryForOthers(t *testing.T) {
+	p := newPool(100 * mib)
+	greedy, other := p.NewHolder("a", nil), p.NewHolder("b", nil)
+	n := 0
+	for greedy.Resize(n+mib) == nil {
+		n += mib
+	}
+	if full, _ := errors.AsType[*Full](greedy.Resize(n + mib)); n != 75*mib || full.Namespace != "a" {
+		t.Errorf("refused at %d MiB with %v", n/mib, full)
+	}
+	if err := other.Resize(18 * mib); err != nil {
+		t.Error(err)
+	}
+	if greedy.Check() == nil || greedy.Resize(n-mib) != nil {
+		t.Error("an account above its share must only be able to shrink")
+	}
+}
+
+func TestPinnedBufferIsChargedOnce(t *testing.T) {
+	p, value := newPool(100*mib), make([]byte, mib)
+	for range 1000 {
+		p.NewHolder("a", func() { t.Error("evicted") }).Pin(value)
+	}
+	if n := p.Held(Output); n != mib {
+		t.Errorf("%d bytes are held", n)
+	}
+}
+
+func TestWaiterOutlastsStalledHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(100 * mib)
+		stalled, slow, waiter := p.NewHolder("a", func() {}), p.NewHolder("a", func() {}), p.NewHolder("a", func() {})
+		stalled.Set(Output, 20*mib)
+		stalled.Block(Output)
+		slow.Set(Output, 40*mib)
+		if !p.NewHolder("b", nil).Reserve(Output, mib, nil) {
+			t.Error("another namespace has to wait")
+		}
+		go func() {
+			for range 4 {
+				slow.Block(Output)
+				time.Sleep(StallMax / 2)
+			}
+		}()
+		began := time.Now()
+		if !waiter.Await(nil, Output, mib) || time.Since(began) != StallMax || !stalled.Evicted() || slow.Evicted() {
+			t.Errorf("after %v: stalled evicted %t, slow evicted %t", time.Since(began), stalled.Evicted(), slow.Evicted())
+		}
+		time.Sleep(2 * StallMax)
+	})
+}
+
+// One namespace does anything. The sums stay exact and bounded, and a modest namespace is never
+// refused, delayed or evicted.
+func TestPoolIsolatesNamespaces(t *testing.T) {
+	const capacity = 200 * mib
+	values := [][]byte{make([]byte, mib), make([]byte, mib), make([]byte, mib/2)}
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			rng, p := rand.New(rand.NewPCG(seed, 0)), newPool(capacity)
+			modest := p.NewHolder("modest", func() { t.Error("the modest namespace was evicted") })
+			modest.Pin(values[0])
+			modest.Block(Output)
+			holders := make([]*Holder, 50)
+			for range 2000 {
+				i := rng.IntN(len(holders))
+				if holders[i] == nil || holders[i].closed {
+					holders[i] = p.NewHolder("", func() {})
+					holders[i].Move("greedy")
+				}
+				switch h, k := holders[i], Input+Kind(rng.IntN(2)); rng.IntN(9) {
+				case 0:
+					_ = h.Resize(rng.IntN(20 * mib)) // may be refused
+				case 1:
+					h.Set(Output, rng.IntN(8*mib))
+				case 2:
+					h.Reserve(k, 1+rng.IntN(4*mib), nil)
+				case 3:
+					h.Release(k)
+				case 4:
+					h.Pin(values[rng.IntN(len(values))])
+				case 5:
+					h.Unpin(rng.IntN(len(h.pins) + 1))
+				case 6:
+					h.Block(k)
+				case 7:
+					time.Sleep(reviewEvery)
+					synctest.Wait()
+				case 8:
+					h.Close()
+				}
+				if modest.Resize(mib) != nil || modest.Resize(0) != nil || p.total() > capacity+8*mib {
+					t.Fatalf("seed %d: %d MiB are held, %d of them resident", seed, p.total()/mib, p.Held(Resident)/mib)
+				}
+				if !modest.Reserve(Output, mib, nil) || !modest.Reserve(Input, mib, nil) {
+					t.Fatalf("seed %d: the modest namespace waits", seed)
+				}
+				modest.Release(Output)
+				modest.Release(Input)
+			}
+			for _, h := range append(holders, modest) {
+				h.Close()
+			}
+			if p.total() != 0 || len(p.accounts) != 0 {
+				t.Errorf("seed %d: %d bytes and %d accounts remain", seed, p.total(), len(p.accounts))
+			}
+		})
+	}
+}

@@ -1,0 +1,275 @@
+package budget
+
+import (
+	"container/list"
+	"io"
+	"sync/atomic"
+	"time"
+)
+
+// Holder is one user of a [Pool]. After it is closed or evicted, it is no longer charged.
+type Holder struct {
+	pool      *Pool
+	number    uint64
+	interrupt func()
+	blockedAt [kinds]atomic.Pointer[time.Time] // nil while not blocked
+
+	// Written under the pool's lock.
+	account atomic.Pointer[account]
+	used    [kinds]atomic.Int64 // see Set
+	evicted atomic.Bool
+
+	// Guarded by the pool's lock.
+	closed   bool
+	reserved [kinds]reservation
+	pins     [][]byte // oldest first
+	pinned   int64    // their total size
+}
+
+type reservation struct {
+	bytes   int64
+	waiting *list.Element // nil once granted
+	wake    chan<- struct{}
+}
+
+// NewHolder returns a holder that is charged to a namespace, or for "" to the clients outside
+// namespaces. interrupt is called on eviction and must make the owner drop its memory. It runs under
+// the pool's lock and must not block. If it is nil, the holder is never evicted.
+func (p *Pool) NewHolder(namespace string, interrupt func()) *Holder {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.holders++
+	h := &Holder{pool: p, number: p.holders, interrupt: interrupt}
+	h.account.Store(p.join(namespace))
+	return h
+}
+
+// update runs f under the pool's lock, unless h is closed.
+func (h *Holder) update(f func()) {
+	p := h.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !h.closed {
+		f()
+		h.index()
+		p.settle(h.account.Load())
+	}
+}
+
+// index keeps h's entry in its account's busy set current.
+func (h *Holder) index() {
+	if a := h.account.Load(); !h.closed && h.holds(Input)+h.holds(Output) > 0 {
+		a.busy[h] = struct{}{}
+	} else {
+		delete(a.busy, h)
+	}
+}
+
+// holds returns the bytes of one kind that h keeps alive, alone or with others.
+func (h *Holder) holds(k Kind) int64 {
+	n := h.used[k].Load()
+	if h.reserved[k].waiting == nil {
+		n += h.reserved[k].bytes
+	}
+	if k == Output {
+		n += h.pinned
+	}
+	return n
+}
+
+// Set records that h uses n bytes of one kind, whether or not they fit.
+func (h *Holder) Set(k Kind, n int) {
+	if n := int64(n &^ (Quantum - 1)); n != h.used[k].Load() {
+		h.update(func() { h.set(k, n) })
+	}
+}
+
+func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.used[k].Swap(n)) }
+
+// Resize is like Set for Resident memory, but returns a [*Full] instead of growing beyond the limit.
+func (h *Holder) Resize(n int) (err error) {
+	if n := int64(n &^ (Quantum - 1)); n != h.used[Resident].Load() {
+		h.update(func() {
+			if more := n - h.used[Resident].Load(); more > 0 {
+				err = h.pool.admit(h.account.Load(), more)
+			}
+			if err == nil {
+				h.set(Resident, n)
+			}
+		})
+	}
+	return err
+}
+
+// Check returns a [*Full] if h's account has exceeded its Resident limit.
+func (h *Holder) Check() error { return h.pool.admit(h.account.Load(), 0) }
+
+// Fits reports whether h's account is within its Input or Output limit with n more bytes.
+func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
+
+// Minor reports whether other accounts hold most of the pool's memory of one kind.
+func (h *Holder) Minor(k Kind) bool { return 2*h.account.Load().held[k].Load() < h.pool.Held(k) }
+
+// Reserve takes n bytes of Input or Output until Release, and reports whether h has them. If not,
+// h keeps its place in the queue, and wake is signaled when Reserve should be called again. A
+// holder has one reservation of each kind.
+func (h *Holder) Reserve(k Kind, n int, wake chan<- struct{}) (granted bool) {
+	granted = true // a closed holder must not wait
+	h.update(func() {
+		r, a := &h.reserved[k], h.account.Load()
+		switch {
+		case r.bytes > 0:
+		case a.waiting[k].Len() == 0 && h.pool.fits(a, k, 0):
+			h.take(k, int64(n))
+		default:
+			*r = reservation{int64(n), a.waiting[k].PushBack(h), wake}
+		}
+		granted = r.waiting == nil
+	})
+	return granted
+}
+
+// Await is like Reserve, but blocks. It gives up and returns false when done is closed.
+func (h *Holder) Await(done <-chan struct{}, k Kind, n int) bool {
+	for wake := make(chan struct{}, 1); !h.Reserve(k, n, wake); {
+		select {
+		case <-wake:
+		case <-done:
+			h.Release(k)
+			return false
+		}
+	}
+	return true
+}
+
+// Release returns or cancels the reservation of one kind, if any.
+func (h *Holder) Release(k Kind) { h.update(func() { h.cancel(k) }) }
+
+func (h *Holder) take(k Kind, n int64) {
+	if k == Output { // a mere estimate must not overdraw the account
+		n = min(n, max(h.pool.free()/generousShare, Quantum))
+	}
+	h.reserved[k] = reservation{bytes: n}
+	h.pool.charge(h.account.Load(), k, n)
+	h.index()
+}
+
+func (h *Holder) cancel(k Kind) {
+	if r, a := h.reserved[k], h.account.Load(); r.waiting != nil {
+		a.waiting[k].Remove(r.waiting)
+	} else {
+		h.pool.charge(a, k, -r.bytes)
+	}
+	h.reserved[k] = reservation{}
+}
+
+// Pin records that h keeps a shared, non-empty buffer alive as Output. Buffers that start at the
+// same address must have the same length.
+func (h *Holder) Pin(buffer []byte) {
+	h.update(func() {
+		h.pins = append(h.pins, buffer)
+		h.pinned += int64(len(buffer))
+		h.pool.pin(h.account.Load(), buffer)
+	})
+}
+
+// Unpin releases h's n oldest pins.
+func (h *Holder) Unpin(n int) {
+	if n > 0 {
+		h.update(func() { h.unpin(n) })
+	}
+}
+
+func (h *Holder) unpin(n int) {
+	for _, buffer := range h.pins[:n] {
+		h.pinned -= int64(len(buffer))
+		h.pool.unpin(h.account.Load(), buffer)
+	}
+	clear(h.pins[:n])
+	if h.pins = h.pins[n:]; len(h.pins) == 0 {
+		h.pins = nil
+	}
+}
+
+// Block records that h starts to wait for its client to send Input or to read Output. Calling it
+// again records progress.
+func (h *Holder) Block(k Kind) { h.blockedAt[k].Store(new(time.Now())) }
+
+// Unblock records the end of the wait.
+func (h *Holder) Unblock(k Kind) { h.blockedAt[k].Store(nil) }
+
+// stalled returns how long h's client has made no progress.
+func (h *Holder) stalled(now time.Time) (longest time.Duration) {
+	for k := range h.blockedAt {
+		if at := h.blockedAt[k].Load(); at != nil {
+			longest = max(longest, now.Sub(*at))
+		}
+	}
+	return longest
+}
+
+// Reader returns a reader of r that calls Block and Unblock around each read.
+func (h *Holder) Reader(r io.Reader) io.Reader { return blockingReader{h, r} }
+
+type blockingReader struct {
+	holder *Holder
+	source io.Reader
+}
+
+func (r blockingReader) Read(p []byte) (int, error) {
+	r.holder.Block(Input)
+	defer r.holder.Unblock(Input)
+	return r.source.Read(p)
+}
+
+// Move charges all that h holds to another namespace.
+func (h *Holder) Move(namespace string) {
+	h.update(func() {
+		p, from := h.pool, h.account.Load()
+		if from.namespace == namespace {
+			return
+		}
+		to := p.join(namespace)
+		for k := range kinds {
+			n, r := h.used[k].Load(), &h.reserved[k]
+			if r.waiting == nil {
+				n += r.bytes
+			} else {
+				r.waiting = to.waiting[k].PushBack(from.waiting[k].Remove(r.waiting))
+			}
+			p.charge(from, k, -n)
+			p.charge(to, k, n)
+		}
+		for _, buffer := range h.pins {
+			p.unpin(from, buffer)
+			p.pin(to, buffer)
+		}
+		delete(from.busy, h)
+		h.account.Store(to)
+		p.leave(from)
+		p.grant(from)
+	})
+}
+
+// Evicted reports whether h was evicted.
+func (h *Holder) Evicted() bool { return h.evicted.Load() }
+
+func (h *Holder) evict() {
+	h.evicted.Store(true)
+	h.close()
+	h.interrupt()
+}
+
+// Close releases all that h holds. interrupt is not called afterwards.
+func (h *Holder) Close() { h.update(h.close) }
+
+func (h *Holder) close() {
+	for k := range kinds {
+		h.cancel(k)
+		h.set(k, 0)
+	}
+	h.unpin(len(h.pins))
+	h.closed = true
+	h.index()
+	h.pool.leave(h.account.Load())
+}

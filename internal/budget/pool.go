@@ -1,0 +1,286 @@
+package budget
+
+import (
+	"cmp"
+	"container/list"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Kind classifies memory by what frees it.
+type Kind int
+
+const (
+	// Resident memory is held until the client gives it up: connections, watches and caches.
+	Resident Kind = iota
+	// Input is held until a request is complete.
+	Input
+	// Output is held until the client has read it.
+	Output
+
+	kinds
+)
+
+const (
+	// Quantum is the granularity of [Holder.Set], in bytes.
+	Quantum = 4 << 10
+
+	// RequestCopies is how often a large request is in memory on its way through the log.
+	RequestCopies = 4
+
+	// StallMax is how long a client may block a holder whose account is at a limit.
+	StallMax = time.Second
+
+	// generousShare is the multiple of the free memory at which Resident memory is refused and
+	// Output is reclaimed. An account that is alone gets three quarters of the pool.
+	generousShare = 3
+
+	// floorShare is the fraction of the pool that other accounts cannot take away, as a divisor.
+	floorShare = 64
+
+	// outputFloorBytes of Output are never reclaimed at once. They hold the largest native response.
+	outputFloorBytes = 8 << 20
+
+	// unlimitedBytes bounds Input and Output on a server without a memory limit.
+	unlimitedBytes = 1 << 30
+
+	// reviewEvery is how often a contended pool looks for stalled holders.
+	reviewEvery = 100 * time.Millisecond
+)
+
+// Pool is the memory available to the clients of one server. The zero value has no memory limit.
+type Pool struct {
+	capacity atomic.Int64
+	held     [kinds]atomic.Int64 // written under mu
+
+	mu        sync.Mutex
+	accounts  map[string]*account // those that have holders
+	holders   uint64              // created so far
+	peak      int64
+	reviewing bool // a review is scheduled
+}
+
+// account is one namespace's part of a pool. All but held is guarded by the pool's lock.
+type account struct {
+	namespace string
+	held      [kinds]atomic.Int64
+	holders   int
+	busy      map[*Holder]struct{} // those with Input or Output
+	pinned    map[*byte]int        // pins by the first byte of the buffer
+	waiting   [kinds]list.List     // of *Holder, in arrival order
+}
+
+// SetCapacity sets the size of the pool in bytes. 0 means that there is no memory limit.
+func (p *Pool) SetCapacity(bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.capacity.Store(bytes)
+	p.scheduleReview()
+}
+
+// Held returns the bytes of one kind that all accounts hold.
+func (p *Pool) Held(k Kind) int64 { return p.held[k].Load() }
+
+// TakePeak returns the highest sum of Resident and Output memory since the previous call.
+func (p *Pool) TakePeak() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	peak := p.peak
+	p.peak = p.Held(Resident) + p.Held(Output)
+	return peak
+}
+
+func (p *Pool) total() int64 { return p.Held(Resident) + p.Held(Input) + p.Held(Output) }
+
+func (p *Pool) free() int64 {
+	capacity := p.capacity.Load()
+	if capacity == 0 {
+		capacity = unlimitedBytes + p.Held(Resident)
+	}
+	return max(capacity-p.total(), 0)
+}
+
+// fits reports whether a is within its Input or Output limit after taking n more bytes.
+func (p *Pool) fits(a *account, k Kind, n int64) bool {
+	return a.held[k].Load()+n <= max(p.free()-n, p.floor())
+}
+
+// floor returns the Input and Output that an account may hold even if nothing is free.
+func (p *Pool) floor() int64 { return p.capacity.Load() / floorShare }
+
+func (p *Pool) overdrawn(a *account) bool {
+	return a.held[Output].Load() > max(generousShare*p.free(), generousShare*p.floor(), outputFloorBytes)
+}
+
+// Full is the error for Resident memory that exceeds a namespace's share.
+type Full struct {
+	Namespace string // empty for clients outside namespaces
+	Held      int64  // bytes
+}
+
+// Error implements error.
+func (e *Full) Error() string {
+	owner := "clients outside namespaces"
+	if e.Namespace != "" {
+		owner = "namespace " + e.Namespace
+	}
+	return fmt.Sprintf("the connections, watches and streams of %s take %d MiB, their share of --memory-limit; close some, or use another server", owner, e.Held>>20)
+}
+
+// admit returns a [*Full] unless a may take n more Resident bytes.
+func (p *Pool) admit(a *account, n int64) error {
+	capacity, held := p.capacity.Load(), a.held[Resident].Load()
+	if capacity > 0 && held+n > generousShare*(capacity-p.Held(Resident)-n) {
+		return &Full{a.namespace, held}
+	}
+	return nil
+}
+
+// Exhausted reports whether Resident memory has used up the pool.
+func (p *Pool) Exhausted() bool {
+	capacity := p.capacity.Load()
+	return capacity > 0 && p.Held(Resident) >= capacity
+}
+
+// join returns the account of a namespace for one more holder.
+func (p *Pool) join(namespace string) *account {
+	a := p.accounts[namespace]
+	if a == nil {
+		if p.accounts == nil {
+			p.accounts = map[string]*account{}
+		}
+		a = &account{namespace: namespace, busy: map[*Holder]struct{}{}, pinned: map[*byte]int{}}
+		p.accounts[namespace] = a
+	}
+	a.holders++
+	return a
+}
+
+func (p *Pool) leave(a *account) {
+	if a.holders--; a.holders == 0 {
+		delete(p.accounts, a.namespace)
+	}
+}
+
+func (p *Pool) charge(a *account, k Kind, n int64) {
+	a.held[k].Add(n)
+	p.held[k].Add(n)
+	p.peak = max(p.peak, p.Held(Resident)+p.Held(Output))
+}
+
+func (p *Pool) pin(a *account, buffer []byte) {
+	if a.pinned[&buffer[0]]++; a.pinned[&buffer[0]] == 1 {
+		p.charge(a, Output, int64(len(buffer)))
+	}
+}
+
+func (p *Pool) unpin(a *account, buffer []byte) {
+	if a.pinned[&buffer[0]]--; a.pinned[&buffer[0]] == 0 {
+		delete(a.pinned, &buffer[0])
+		p.charge(a, Output, -int64(len(buffer)))
+	}
+}
+
+// settle restores the limits after a's usage has changed.
+func (p *Pool) settle(a *account) {
+	if p.overdrawn(a) {
+		for _, a := range p.byOutput() { // a may be overdrawn only because another account is
+			p.reclaim(a)
+		}
+	}
+	p.grant(a)
+	p.scheduleReview()
+}
+
+// byOutput returns the accounts, starting with the one that holds most Output.
+func (p *Pool) byOutput() []*account {
+	return slices.SortedFunc(maps.Values(p.accounts), func(a, b *account) int {
+		return cmp.Or(cmp.Compare(b.held[Output].Load(), a.held[Output].Load()), cmp.Compare(a.namespace, b.namespace))
+	})
+}
+
+// grant serves a's waiting reservations until it is at its limits.
+func (p *Pool) grant(a *account) {
+	for k := Input; k <= Output; k++ {
+		for a.waiting[k].Len() > 0 && p.fits(a, k, 0) {
+			h := a.waiting[k].Front().Value.(*Holder)
+			r := h.reserved[k]
+			h.cancel(k)
+			h.take(k, r.bytes)
+			select {
+			case r.wake <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
+
+// reclaim evicts holders of an overdrawn account until it is within its Output limit. It spares the
+// last one, so that a response of any size can be sent to a client that reads.
+func (p *Pool) reclaim(a *account) {
+	if !p.overdrawn(a) {
+		return
+	}
+	suspects := a.suspects(Output)
+	for ; len(suspects) > 1 && !p.fits(a, Output, 0); suspects = suspects[1:] {
+		suspects[0].evict()
+	}
+}
+
+// suspect is a holder and how long its client has been blocking it.
+type suspect struct {
+	*Holder
+	stalled time.Duration
+}
+
+// suspects returns the evictable holders of one kind: those that have been blocked longest first,
+// then those that hold most.
+func (a *account) suspects(k Kind) (all []suspect) {
+	now := time.Now()
+	for h := range a.busy {
+		if h.interrupt != nil && h.holds(k) > 0 {
+			all = append(all, suspect{h, h.stalled(now).Truncate(reviewEvery)})
+		}
+	}
+	slices.SortFunc(all, func(x, y suspect) int {
+		return cmp.Or(cmp.Compare(y.stalled, x.stalled), cmp.Compare(y.holds(k), x.holds(k)), cmp.Compare(x.number, y.number))
+	})
+	return all
+}
+
+// scheduleReview starts the timer if any account may be at a limit.
+func (p *Pool) scheduleReview() {
+	if !p.reviewing && max(p.Held(Input), p.Held(Output)) > p.free() {
+		p.reviewing = true
+		time.AfterFunc(reviewEvery, p.review)
+	}
+}
+
+// review evicts stalled holders, and passes on the memory that other accounts have freed.
+func (p *Pool) review() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	accounts := p.byOutput()
+	for _, a := range accounts {
+		p.reclaim(a)
+		for k := Input; k <= Output; k++ {
+			if p.fits(a, k, 0) {
+				continue
+			}
+			for _, s := range a.suspects(k) {
+				if s.stalled >= StallMax {
+					s.evict()
+				}
+			}
+		}
+	}
+	for _, a := range accounts {
+		p.grant(a)
+	}
+	p.reviewing = false
+	p.scheduleReview()
+}

@@ -1,0 +1,135 @@
+package server
+
+import (
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// What a connection is charged to the memory budget, in bytes.
+const (
+	// connectionBytes covers the read buffer, two stacks, and the first watches, requests and
+	// responses: see [budget.Quantum].
+	connectionBytes = 32 << 10
+
+	// localConnectionBytes also covers the client in this process.
+	localConnectionBytes = 3 * connectionBytes
+
+	requestOverheadBytes = 512 // a queued request's structures
+	spliceOverheadBytes  = 96  // a splice and its pin
+)
+
+// checkMemory closes c and returns false if its namespace has no memory for another connection.
+// Administrators are exempt, so that they can intervene.
+func (c *conn) checkMemory() bool {
+	err := c.holder.Check()
+	if err == nil || c.principal.Fixed != nil || c.isAdministrator() {
+		return true
+	}
+	c.counters.Inc(metric.Refused.With("memory"))
+	c.disconnect(wire.CodeBusy, err.Error())
+	return false
+}
+
+func (c *conn) isAdministrator() (is bool) {
+	c.replica.read(func(*store) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		caller := c.access()
+		is = caller != nil && caller.Administrator()
+	})
+	return is
+}
+
+// chargeWatches implements [watch.Table].Charge.
+func (c *conn) chargeWatches(bytes int) error { return c.holder.Resize(c.fixedBytes + bytes) }
+
+// settle reports the size of c's queue and output to the budget, and closes c if it was evicted.
+// The caller holds c.mu.
+func (c *conn) settle() {
+	c.holder.Set(budget.Input, c.queue.len()*requestOverheadBytes+c.queue.bytes*budget.RequestCopies)
+	c.holder.Set(budget.Output, footprint(c.out, c.splices)+c.send.bytes+c.queue.promised)
+	if c.holder.Evicted() {
+		// A goodbye could be mistaken for the rest of a partly sent frame.
+		c.closeLocked()
+		c.out, c.splices, c.spliced = nil, nil, 0
+	}
+}
+
+// footprint returns the memory of an output buffer, excluding the shared bytes.
+func footprint(out []byte, splices []splice) int {
+	n := len(out)
+	if cap(out) > outKeepBytes {
+		n = cap(out)
+	}
+	return n + len(splices)*spliceOverheadBytes
+}
+
+// evict makes the writer drop the output and close the socket. It takes no lock.
+func (c *conn) evict() {
+	c.counters.Inc(metric.SlowClientsEvicted)
+	_ = c.socket.SetWriteDeadline(time.Now())
+	c.wakeWriter()
+}
+
+// reserveResponse reports whether there is memory for the response to req. If not, the writer
+// resumes the queue when there is. The caller holds the state lock and c.mu.
+func (c *conn) reserveResponse(req *wire.Request) bool {
+	// Responses to other requests are small or share the node's value.
+	if req == nil || !bulky(req) && !c.reserved && c.holder.Fits(budget.Output, 0) {
+		return true
+	}
+	size := c.estimateResponse(c.replica.locked().Tree(), req, 0)
+	if size < outKeepBytes && !c.reserved {
+		return true
+	}
+	c.reserved = true
+	return c.holder.Reserve(budget.Output, size, c.wake)
+}
+
+// releaseResponse ends the reservation of reserveResponse, if any. The caller holds c.mu.
+func (c *conn) releaseResponse() {
+	if c.reserved {
+		c.reserved = false
+		c.holder.Release(budget.Output)
+	}
+}
+
+// reserveFrame waits until there is memory for the next frame, which the queue would only count
+// once it has been read. It returns false if c is closing.
+func (c *conn) reserveFrame() bool {
+	if c.limits.Load().MemoryLimit == 0 {
+		return true
+	}
+	c.readingInput = true
+	length, err := c.frames.NextLength()
+	c.readingInput = false
+	if err != nil || length <= wire.FrameBufferBytes || length > wire.FrameMax {
+		return err == nil
+	}
+	c.backpressured.Store(true)
+	defer c.backpressured.Store(false)
+	c.frameReserved = c.holder.Await(c.written, budget.Input, int(length)*budget.RequestCopies)
+	return c.frameReserved
+}
+
+// releaseFrame returns the reservation of the previous frame, if any, and frees its decoded data.
+func (c *conn) releaseFrame() {
+	if c.frameReserved {
+		c.request.Reset()
+		c.holder.Release(budget.Input)
+		c.frameReserved = false
+	}
+}
+
+// frameSource reads from c's socket, and lets the budget see a large frame stall.
+type frameSource struct{ c *conn }
+
+func (s frameSource) Read(p []byte) (int, error) {
+	if s.c.frameReserved {
+		return s.c.holder.Reader(s.c.socket).Read(p)
+	}
+	return s.c.socket.Read(p)
+}
