@@ -21,6 +21,22 @@ type Quota struct {
 // are rejected. 0 means unlimited.
 type Limit struct{ Soft, Hard int64 }
 
+// These values are part of feature level 9.
+const (
+	allowanceShare   = 4 // divides the hard byte limit
+	allowanceMin     = 4 << 20
+	allowanceDefault = 64 << 20 // that of a namespace's default quota
+)
+
+// Allowance returns the bytes of memory that q grants besides data, for each kind of overhead. It
+// is a quarter of the hard byte limit and at least 4 MiB, or 64 MiB if there is no such limit.
+func (q Quota) Allowance() int64 {
+	if q.Bytes.Hard == 0 {
+		return allowanceDefault
+	}
+	return max(q.Bytes.Hard/allowanceShare, allowanceMin)
+}
+
 // None reports whether q sets no limits.
 func (q Quota) None() bool { return q.Nodes == Limit{} && q.Bytes == Limit{} }
 

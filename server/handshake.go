@@ -66,6 +66,9 @@ func (c *conn) handshake() bool {
 	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0) {
 		return false
 	}
+	if c.hello.SessionID == 0 && !c.checkSessionMemory() {
+		return false
+	}
 	if c.hello.SessionID != 0 && c.hello.Attempt == 0 {
 		c.assignAttempt()
 	}

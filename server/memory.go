@@ -38,7 +38,7 @@ func (r *resources) measureMemory() {
 	var data, history, historyMax int64
 	var loading bool
 	r.replica.read(func(st *store) {
-		data, history, historyMax, loading = st.Tree().Footprint(), st.history.Bytes(), st.history.MaxBytes(), st.emptied
+		data, history, historyMax, loading = st.Footprint(), st.history.Bytes(), st.history.MaxBytes(), st.emptied
 	})
 	if loading {
 		return

@@ -116,6 +116,7 @@ func (t *Table) Close(id ID) bool {
 	if e.replies.count > 1 {
 		t.keepTombstone(e)
 	}
+	e.replies = replies{} // see keepTombstone
 	return true
 }
 
@@ -124,6 +125,7 @@ func (t *Table) remove(e *entry) {
 	delete(t.sessions, e.id)
 	t.order.Delete(e)
 	t.replyBytes -= e.replies.bytes
+	t.chargeReplies(e.id, -e.replies.excess())
 	t.sum -= e.hash
 }
 

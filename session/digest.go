@@ -64,6 +64,9 @@ func hashTombstone(g *Grave) uint64 {
 	for i, reply := range g.Replies {
 		sum += hashReply(g.Acked+Seq(i)+1, reply)
 	}
+	if g.Payer != "" {
+		sum += xxhash.Sum64String(g.Payer)
+	}
 	at := b[33:]
 	for i, v := range [...]uint64{uint64(g.ID), uint64(g.Acked), uint64(g.Last), uint64(g.Buried), sum} {
 		binary.LittleEndian.PutUint64(at[8*i:], v)

@@ -103,9 +103,12 @@ const (
 	// timeout apart, so the oldest is dropped only when its response could not extend the belief.
 	marksMax = 128
 
-	// tombstoneReplyBytes is the overhead per reply in a tombstone: a 24-byte slice header plus
-	// allocator rounding.
+	// tombstoneReplyBytes is the overhead per reply, in a tombstone or a session: a 24-byte slice
+	// header plus allocator rounding.
 	tombstoneReplyBytes = 48
+
+	// tombstoneOverheadBytes is the memory of a tombstone without its replies.
+	tombstoneOverheadBytes = 256
 
 	// ringKeep is the number of 32-byte reply slots that a session may retain once all replies are
 	// acknowledged.

@@ -73,8 +73,6 @@ func Restore(clock Clock, servers []ServerRecord, sessions []Record, tombstones 
 		return nil, fmt.Errorf("%d servers, the limit is %d", len(servers), ServersMax)
 	case len(sessions) > SessionsMax:
 		return nil, fmt.Errorf("%d sessions, the limit is %d", len(sessions), SessionsMax)
-	case len(tombstones) > GravesMax:
-		return nil, fmt.Errorf("%d tombstones, the limit is %d", len(tombstones), GravesMax)
 	}
 	t.clock = clock
 	for i := range servers {
@@ -91,6 +89,9 @@ func Restore(clock Clock, servers []ServerRecord, sessions []Record, tombstones 
 		if err := t.restoreTombstone(&tombstones[i]); err != nil {
 			return nil, fmt.Errorf("tombstone of session %v: %w", tombstones[i].ID, err)
 		}
+	}
+	if n := t.evictable.Len(); n > GravesMax {
+		return nil, fmt.Errorf("%d tombstones, the limit is %d", n, GravesMax)
 	}
 	return t, nil
 }

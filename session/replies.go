@@ -18,6 +18,11 @@ type kept struct {
 // at most one reply.
 func (r *replies) full() bool { return r.count >= Window || r.bytes >= WindowBytes }
 
+// footprint estimates the memory of the replies.
+func (r *replies) footprint() int { return r.bytes + r.count*tombstoneReplyBytes }
+
+func (r *replies) excess() int64 { return int64(max(r.footprint()-WindowShareBytes, 0)) }
+
 // at returns the i'th oldest reply, for 0 <= i < count.
 func (r *replies) at(i int) []byte { return r.ring[(r.head+i)&(len(r.ring)-1)].reply }
 
@@ -35,7 +40,7 @@ func (r *replies) all() [][]byte {
 
 func (r *replies) add(seq Seq, reply []byte) {
 	if r.count == len(r.ring) {
-		r.grow()
+		r.resize(max(4, 2*len(r.ring)))
 	}
 	k := kept{reply: reply, hash: hashReply(seq, reply)}
 	r.ring[(r.head+r.count)&(len(r.ring)-1)] = k
@@ -53,12 +58,14 @@ func (r *replies) dropOldest() {
 	r.count--
 	if r.count == 0 && len(r.ring) > ringKeep {
 		r.ring, r.head = nil, 0
+	} else if r.count < len(r.ring)/4 && len(r.ring) > ringKeep {
+		r.resize(len(r.ring) / 2)
 	}
 }
 
-func (r *replies) grow() {
-	ring := make([]kept, max(4, 2*len(r.ring)))
-	n := copy(ring, r.ring[r.head:])
-	copy(ring[n:], r.ring[:r.head])
+func (r *replies) resize(slots int) {
+	ring := make([]kept, slots)
+	n := copy(ring[:r.count], r.ring[r.head:])
+	copy(ring[n:r.count], r.ring)
 	r.ring, r.head = ring, 0
 }

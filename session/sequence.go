@@ -36,11 +36,13 @@ func (t *Table) Admit(id ID, seq, ack Seq) (Verdict, []byte, Code) {
 		return Refuse, nil, CodeExpired
 	}
 	if upTo := min(ack, e.last); upTo > e.acked {
+		excess := e.replies.excess()
 		t.replyBytes -= e.replies.bytes
 		for ; e.acked < upTo; e.acked++ {
 			e.replies.dropOldest()
 		}
 		t.replyBytes += e.replies.bytes
+		t.chargeReplies(id, e.replies.excess()-excess)
 		t.seal(e)
 	}
 	switch {
@@ -68,7 +70,9 @@ func (t *Table) Record(id ID, seq Seq, reply []byte) {
 		panic(fmt.Sprintf("session %v: reply of write %d recorded, the last one is %d", id, seq, e.last))
 	}
 	e.last = seq
+	excess := e.replies.excess()
 	e.replies.add(seq, reply)
+	t.chargeReplies(id, e.replies.excess()-excess)
 	t.replyBytes += len(reply)
 	t.seal(e)
 }

@@ -18,6 +18,8 @@ type Table struct {
 	leases *btree.BTreeG[*replica]
 	// tombstonesByEnd holds all tombstones, by (end of the session, id).
 	tombstonesByEnd *btree.BTreeG[*tombstone]
+	// evictable holds the tombstones without a payer, in the same order.
+	evictable *btree.BTreeG[*tombstone]
 	// lowDisk is the number of servers with a live lease that have too little disk space or memory.
 	lowDisk int
 
@@ -30,9 +32,11 @@ type Table struct {
 	replyBytes    int // of all sessions
 	replyBytesMax int // WindowsBytes; a field so that tests can lower it
 
-	tombstoneBytes    int // of all tombstones, as GraveBytesMax counts them; not in replyBytes
+	tombstoneBytes    int // of the evictable tombstones, as GraveBytesMax counts them; not in replyBytes
 	tombstoneBytesMax int // GraveBytesMax; a field so that tests can lower it
 	tombstonesMax     int // GravesMax; likewise
+
+	ledger Ledger
 }
 
 // entry is one session.
@@ -75,7 +79,7 @@ type replica struct {
 func NewTable() *Table {
 	t := &Table{
 		sessions: map[ID]*entry{}, servers: map[Server]*replica{}, tombstones: map[ID]*tombstone{}, slack: MaxStepMS,
-		replyBytesMax: WindowsBytes, tombstoneBytesMax: GraveBytesMax, tombstonesMax: GravesMax,
+		replyBytesMax: WindowsBytes, tombstoneBytesMax: GraveBytesMax, tombstonesMax: GravesMax, ledger: noLedger{},
 	}
 	t.order = ordered(byID)
 	t.deadlines = ordered(func(a, b *entry) bool {
@@ -84,9 +88,7 @@ func NewTable() *Table {
 	t.leases = ordered(func(a, b *replica) bool {
 		return a.leaseEnd < b.leaseEnd || a.leaseEnd == b.leaseEnd && a.server < b.server
 	})
-	t.tombstonesByEnd = ordered(func(a, b *tombstone) bool {
-		return a.Buried < b.Buried || a.Buried == b.Buried && a.ID < b.ID
-	})
+	t.tombstonesByEnd, t.evictable = ordered(byEnd), ordered(byEnd)
 	return t
 }
 
@@ -99,6 +101,8 @@ func newReplica(s Server) *replica {
 }
 
 func byID(a, b *entry) bool { return a.id < b.id }
+
+func byEnd(a, b *tombstone) bool { return a.Buried < b.Buried || a.Buried == b.Buried && a.ID < b.ID }
 
 // Clock returns the cluster clock.
 func (t *Table) Clock() Clock { return t.clock }

@@ -9,14 +9,17 @@ type Grave struct {
 	Last    Seq      // no later write was applied, and none will be
 	Buried  Clock    // when the session ended
 	Replies [][]byte // to writes (Acked, Last], in order; shared and immutable
+	Payer   string   // see [Ledger]
 }
 
 // tombstone is a Grave with its share of the table's sums.
 type tombstone struct {
 	Grave
-	bytes int    // in Table.tombstoneBytes
+	bytes int    // of the replies, with their overhead
 	hash  uint64 // in Table.sum
 }
+
+func (g *tombstone) footprint() int64 { return int64(tombstoneOverheadBytes + g.bytes) }
 
 // Tomb is the state of a session's writes, without the recorded replies.
 type Tomb struct {
@@ -59,13 +62,20 @@ func (t *Table) Outcomes(id ID, secret Secret, from Seq, visit func(Seq, []byte)
 // Graves returns the number of tombstones.
 func (t *Table) Graves() int { return len(t.tombstones) }
 
-// keepTombstone adds a tombstone for a session that was just removed, evicting the oldest
-// tombstones to stay within the limits.
+// keepTombstone adds a tombstone for a session that was just removed, if the ledger allows it. It
+// evicts the oldest tombstones without a payer to stay within the limits.
 func (t *Table) keepTombstone(e *entry) {
-	g := &tombstone{Grave: Grave{ID: e.id, Secret: e.secret, Acked: e.acked, Last: e.last, Buried: t.clock, Replies: e.replies.all()}}
-	t.addTombstone(g)
-	for len(t.tombstones) > t.tombstonesMax || t.tombstoneBytes > t.tombstoneBytesMax {
-		oldest, _ := t.tombstonesByEnd.Min()
+	// The B-trees can retain stale pointers to removed items, which must not keep replies alive.
+	defer func() { e.replies = replies{} }()
+	payer, keep := t.ledger.Payer(e.id, int64(tombstoneOverheadBytes+e.replies.footprint()))
+	if !keep {
+		return
+	}
+	t.addTombstone(&tombstone{Grave: Grave{
+		ID: e.id, Secret: e.secret, Acked: e.acked, Last: e.last, Buried: t.clock, Replies: e.replies.all(), Payer: payer,
+	}})
+	for t.evictable.Len() > t.tombstonesMax || t.tombstoneBytes > t.tombstoneBytesMax {
+		oldest, _ := t.evictable.Min()
 		t.dropTombstone(oldest)
 	}
 }
@@ -77,15 +87,24 @@ func (t *Table) addTombstone(g *tombstone) {
 	g.hash = hashTombstone(&g.Grave)
 	t.tombstones[g.ID] = g
 	t.tombstonesByEnd.Set(g)
-	t.tombstoneBytes += g.bytes
+	if g.Payer == "" {
+		t.evictable.Set(g)
+		t.tombstoneBytes += g.bytes
+	}
+	t.ledger.ChargeGrave(g.Payer, g.footprint())
 	t.sum += g.hash
 }
 
 func (t *Table) dropTombstone(g *tombstone) {
 	delete(t.tombstones, g.ID)
 	t.tombstonesByEnd.Delete(g)
-	t.tombstoneBytes -= g.bytes
+	if g.Payer == "" {
+		t.evictable.Delete(g)
+		t.tombstoneBytes -= g.bytes
+	}
+	t.ledger.ChargeGrave(g.Payer, -g.footprint())
 	t.sum -= g.hash
+	g.Replies = nil // see keepTombstone
 }
 
 // dropOldTombstones removes tombstones that are older than GraveKeepMS, at most GravesPerAdvance of

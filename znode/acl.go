@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -41,24 +42,29 @@ func (t acls) get(list access.List) *acl {
 	if a := t[text]; a != nil {
 		return a
 	}
-	return &acl{list: list, text: text}
+	return &acl{list: slices.Clone(list), text: text} // list has capacity for its duplicates
 }
 
-// move follows a node from version old to version next, either of which may be nil.
-func (t acls) move(old, next *Node) {
+// move follows a node from version old to version next, either of which may be nil. It returns the
+// change in the lists' memory.
+func (t acls) move(old, next *Node) (grown int64) {
 	was, is := old.acl(), next.acl()
 	if was == is {
-		return
+		return 0
 	}
 	if is != nil {
-		is.used++
+		if is.used++; is.used == 1 {
+			grown += next.ACLFootprint()
+		}
 		t[is.text] = is
 	}
 	if was != nil {
 		if was.used--; was.used == 0 {
 			delete(t, was.text)
+			grown -= old.ACLFootprint()
 		}
 	}
+	return grown
 }
 
 func (n *Node) acl() *acl {

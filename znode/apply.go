@@ -34,6 +34,7 @@ import (
 //	set acl: path · guard · CodeNoNode · CodeBadVersion · CodeInvalidACL
 //	other:  CodeUnimplemented
 //	all that create or set: CodeNoSpace, CodeQuotaExceeded, after everything else
+//	all: CodeThrottled, last
 //
 // Where a node exists, CodeNoAuth comes right after the check that it does; for a
 // create it comes right after the check of its parent, with CodeInvalidACL before.
@@ -46,7 +47,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 			Detail: strconv.Itoa(len(ops)) + " operations in one transaction, the limit is " +
 				strconv.Itoa(limit) + "; split it"}
 	}
-	done, what := results, changes
+	done, what, aclBytes := results, changes, t.aclBytes
 	var overQuota *Error // from the operation since which a strict transaction has been over a quota
 	for i := range ops {
 		result, more, err := t.apply(txn, &ops[i], what)
@@ -59,13 +60,13 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 			return results, changes, err
 		}
 		done, what = append(done, result), more
-		if over := t.quotas.check(result.Path); over == nil {
+		if over := t.quotas.check(result.Path, txn.Metadata); over == nil {
 			overQuota = nil
 		} else if overQuota == nil {
 			overQuota, over.Index = over, i
 		}
 	}
-	if err := cmp.Or(t.checkSpace(&txn), overQuota); err != nil {
+	if err := cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), overQuota, txn.checkResults(done[len(results):])); err != nil {
 		t.rollBack()
 		return results, changes, err
 	}

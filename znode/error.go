@@ -27,6 +27,7 @@ const (
 	CodeNotEmpty                Code = -111 // the node to delete has children
 	CodeInvalidACL              Code = -114 // an invalid access control list
 	CodeQuotaExceeded           Code = -125 // a hard limit of a quota
+	CodeThrottled               Code = -127 // see Txn.ResultBytesMax
 	CodeTooLarge                Code = -200 // a path or data over the limit, or all that a transaction copies or reads
 	CodeTooMany                 Code = -201 // too many operations, nodes of a tree at once, or ephemerals of one owner
 	CodeMismatch                Code = -214 // the operation expects another czxid or mzxid, or other data
@@ -62,6 +63,8 @@ func (c Code) Error() string {
 		return "invalid acl"
 	case CodeQuotaExceeded:
 		return "quota exceeded"
+	case CodeThrottled:
+		return "throttled"
 	case CodeTooLarge:
 		return "too large"
 	case CodeTooMany:

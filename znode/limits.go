@@ -88,6 +88,9 @@ const (
 	// tree. A power of two, so that a hash selects a shard by masking.
 	shardCount = 256
 
+	// pinnedBytesMax is how much of deleted nodes a B-tree may keep alive for each of its items.
+	pinnedBytesMax = 512
+
 	// fewMax is the number of places up to which an ordered set is a sorted
 	// slice; beyond, it is a B-tree. At 64 an insertion moves at most 512 bytes.
 	fewMax = 64

@@ -40,7 +40,7 @@ func (l *Loader) Add(r Record) *Error {
 	t.dataBytes += int64(len(n.data))
 	t.pathBytes += int64(len(r.Path))
 	t.digest += n.hash
-	t.acls.move(nil, n)
+	t.aclBytes += t.acls.move(nil, n)
 	return nil
 }
 

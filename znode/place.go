@@ -36,6 +36,7 @@ func (d *dir) add(delta int64) {
 type places struct {
 	few  []*place              // all of them, if many is nil
 	many *btree.BTreeG[*place] // nil while there are at most fewMax
+	gone pinned
 }
 
 func before(a, b *place) bool { return a.path < b.path }
@@ -91,8 +92,29 @@ func (s *places) remove(p *place) {
 	s.many.Delete(p)
 	if s.many.Len() <= fewMax/2 { // half, so that it does not flip back and forth
 		s.few = s.many.Items()
-		s.many = nil
+		s.many, s.gone = nil, 0
+	} else {
+		unpin(s.many, &s.gone, p.node)
 	}
+}
+
+// pinned is the size of the deleted nodes that a B-tree may still keep alive. The halves of a split
+// B-tree node share one array, which retains stale items when one half outgrows it.
+type pinned int64
+
+// unpin records that n was removed from set, and rebuilds the set once it may pin more than
+// pinnedBytesMax per item. That keeps the amortized cost proportional to the deleted bytes.
+func unpin[T any](set *btree.BTreeG[T], gone *pinned, n *Node) {
+	*gone += pinned(max(int64(len(n.data))+n.metadata()-pinnedBytesMax, 0))
+	if *gone <= pinned(set.Len()*pinnedBytesMax) {
+		return
+	}
+	items := set.Items()
+	set.Clear()
+	for _, item := range items {
+		set.Load(item)
+	}
+	*gone = 0
 }
 
 // ascend visits the places whose path is greater than after, in order, until

@@ -40,6 +40,8 @@ type quota struct {
 	charged bool     // it is in quotas.charged
 	crossed bool     // it is in quotas.crossed
 	warned  bool     // a soft limit was exceeded when the last transaction was over
+
+	metadata, metadataBefore int64 // sum of Node.metadata, now and as of before
 }
 
 // quotas has all quotas of a tree. Without any, a step costs one comparison.
@@ -66,24 +68,25 @@ func (t *quotas) above(path string, visit func(*quota)) {
 }
 
 // charge counts a change of the node at path.
-func (t *quotas) charge(path string, nodes, bytes int64) {
-	if nodes == 0 && bytes == 0 {
+func (t *quotas) charge(path string, nodes, bytes, metadata int64) {
+	if nodes == 0 && bytes == 0 && metadata == 0 {
 		return
 	}
 	t.above(path, func(q *quota) {
 		if !q.charged {
-			q.charged, q.before = true, q.QuotaUse
+			q.charged, q.before, q.metadataBefore = true, q.QuotaUse, q.metadata
 			t.charged = append(t.charged, q)
 		}
 		q.UsedNodes += nodes
 		q.UsedBytes += bytes
+		q.metadata += metadata
 	})
 }
 
 // settle ends an operation. The error is CodeQuotaExceeded if it has used more of a quota than a hard limit allows. What only frees, or
 // moves nodes within a quota, never fails, even if the limit is exceeded already.
 func (t *quotas) settle(path string) *Error {
-	exceeded := t.check(path)
+	exceeded := t.check(path, false)
 	for _, q := range t.charged {
 		q.charged = false
 		t.note(q)
@@ -92,10 +95,10 @@ func (t *quotas) settle(path string) *Error {
 	return exceeded
 }
 
-// check returns the error that settle would return now.
-func (t *quotas) check(path string) *Error {
+// check returns the error that settle would return now. For metadata, see [Txn].Metadata.
+func (t *quotas) check(path string, metadata bool) *Error {
 	for _, q := range t.charged {
-		if exceeded := q.exceeded(path); exceeded != nil {
+		if exceeded := q.exceeded(path, metadata); exceeded != nil {
 			return exceeded
 		}
 	}
@@ -111,7 +114,7 @@ func (t *quotas) note(q *quota) {
 }
 
 // exceeded returns the error of an operation on the node at path that crosses a hard limit.
-func (q *quota) exceeded(path string) *Error {
+func (q *quota) exceeded(path string, metadata bool) *Error {
 	fail := func(what string, limit, before, use int64) *Error {
 		return &Error{Code: CodeQuotaExceeded, Path: path, Detail: "the quota of " + nodepath.Printable(q.Path) + " is " +
 			strconv.FormatInt(limit, 10) + " " + what + "; it has " + strconv.FormatInt(before, 10) + " and would have " +
@@ -122,6 +125,8 @@ func (q *quota) exceeded(path string) *Error {
 		return fail("nodes", q.Nodes.Hard, q.before.UsedNodes, q.UsedNodes)
 	case q.Bytes.Hard > 0 && q.UsedBytes > max(q.Bytes.Hard, q.before.UsedBytes):
 		return fail("bytes of data", q.Bytes.Hard, q.before.UsedBytes, q.UsedBytes)
+	case metadata && q.Bytes.Hard > 0 && q.metadata > max(q.Allowance(), q.metadataBefore):
+		return fail("bytes of long paths and ACLs", q.Allowance(), q.metadataBefore, q.metadata)
 	}
 	return nil
 }
@@ -158,6 +163,7 @@ func (t *Tree) SetQuotas(changed []access.Quota) {
 			fresh.above(n.at.path, func(q *quota) {
 				q.UsedNodes++
 				q.UsedBytes += int64(len(n.data))
+				q.metadata += n.metadata()
 			})
 			return true
 		})

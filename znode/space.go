@@ -16,23 +16,71 @@ const (
 	fullRewriteBytesMax = 64 << 10
 )
 
-// Footprint estimates the memory that the tree needs when it is loaded from a snapshot, in bytes.
-// It is the same on every replica.
+// These values are part of feature level 9.
+const (
+	// metadataFreeBytes of a node's path and ACL are covered by the limit on nodes.
+	metadataFreeBytes = 256
+
+	// aclEntryBytes and aclOverheadBytes estimate the memory of an ACL besides its text.
+	aclEntryBytes    = 32
+	aclOverheadBytes = 128
+
+	// pathStepBytes is the unit in which paths grow, so that a full cluster allows most renames.
+	pathStepBytes = 64
+
+	// resultOverheadBytes bounds a typical encoded result without its path and data.
+	resultOverheadBytes = 96
+)
+
+// Footprint estimates the memory that the tree needs when it is loaded from a snapshot, in bytes,
+// without [Tree.ACLFootprint]. It is the same on every replica.
 func (t *Tree) Footprint() int64 { return t.dataBytes + t.pathBytes + t.count*nodeOverheadBytes }
 
-// checkSpace applies txn.Full and txn.Capacity to the transaction in progress. Users, roles and
-// quotas are exempt, so that administrators can always change them.
-func (t *Tree) checkSpace(txn *Txn) *Error {
+// ACLFootprint estimates the memory of the tree's ACLs. Nodes with equal ACLs share one.
+func (t *Tree) ACLFootprint() int64 { return t.aclBytes }
+
+// ACLFootprint estimates the memory of n's ACL, which holds each name twice. n may be nil.
+func (n *Node) ACLFootprint() int64 {
+	if n.acl() == nil {
+		return 0
+	}
+	return aclOverheadBytes + 2*n.aclSize()
+}
+
+// aclSize is charged to each node that has an ACL, because snapshots do not share ACLs.
+func (n *Node) aclSize() int64 {
+	a := n.acl()
+	if a == nil {
+		return 0
+	}
+	return int64(len(a.text) + len(a.list)*aclEntryBytes)
+}
+
+// metadata returns what n, which may be nil, takes of a quota's allowance.
+func (n *Node) metadata() int64 {
+	if n == nil {
+		return 0
+	}
+	return max(int64(len(n.at.path))+n.aclSize()-metadataFreeBytes, 0)
+}
+
+// checkSpace applies txn.Full and txn.Capacity to the transaction in progress, which has added
+// aclBytes to [Tree.ACLFootprint]. Users, roles and quotas are exempt, so that administrators can
+// always change them.
+func (t *Tree) checkSpace(txn *Txn, aclBytes int64) *Error {
 	if !txn.Full && !t.exceedsCapacity(txn, 0) {
 		return nil
 	}
 	var grown, rewritten int64
+	if txn.Metadata {
+		grown = aclBytes
+	}
 	for _, s := range t.undo {
-		if access.Reserved(cmp.Or(s.new, s.old).at.path) || s.old != nil && s.new != nil && sameData(s.old, s.new) {
+		if access.Reserved(cmp.Or(s.new, s.old).at.path) {
 			continue
 		}
-		grown += s.new.weight() - s.old.weight()
-		if s.old != nil && s.new != nil && s.new.Kind() != Ephemeral {
+		grown += txn.weight(s.new) - txn.weight(s.old)
+		if s.old != nil && s.new != nil && !sameData(s.old, s.new) && s.new.Kind() != Ephemeral {
 			rewritten += int64(len(s.new.data))
 		}
 	}
@@ -44,18 +92,40 @@ func (t *Tree) checkSpace(txn *Txn) *Error {
 
 // exceedsCapacity reports whether the tree would exceed txn.Capacity with extra more bytes.
 func (t *Tree) exceedsCapacity(txn *Txn, extra int64) bool {
+	if txn.Metadata {
+		extra += t.aclBytes
+	}
 	return txn.Capacity > 0 && t.Footprint()+extra > txn.Capacity
 }
 
 // sameData reports whether two successive versions of a node differ only in metadata.
 func sameData(old, next *Node) bool { return old.version == next.version }
 
-// weight is the footprint of n, which may be nil. It omits the path so that a move is never growth.
-func (n *Node) weight() int64 {
+// weight is the space that n, which may be nil, takes in a full cluster.
+func (txn *Txn) weight(n *Node) int64 {
 	if n == nil {
 		return 0
 	}
-	return nodeOverheadBytes + int64(len(n.data))
+	weight := nodeOverheadBytes + int64(len(n.data))
+	if txn.Metadata {
+		weight += int64(len(n.at.path)/pathStepBytes*pathStepBytes) + n.aclSize()
+	}
+	return weight
+}
+
+// checkResults applies txn.ResultBytesMax.
+func (txn *Txn) checkResults(results []Result) *Error {
+	if txn.ResultBytesMax == 0 {
+		return nil
+	}
+	var bytes int64
+	for i := range results {
+		bytes += int64(resultOverheadBytes + len(results[i].Path) + len(results[i].Data))
+	}
+	if bytes > txn.ResultBytesMax {
+		return &Error{Code: CodeThrottled}
+	}
+	return nil
 }
 
 func (txn *Txn) noSpace() *Error {

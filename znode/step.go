@@ -37,8 +37,11 @@ func (t *Tree) put(s step) {
 	}
 	if n.extra != nil {
 		t.deadlines.move(s.old, s.new)
+		if s.new == nil && n.Kind().Expires() {
+			unpin(t.deadlines.set, &t.expired, n)
+		}
 	}
-	t.acls.move(s.old, s.new)
+	t.aclBytes += t.acls.move(s.old, s.new)
 	nodes, bytes := int64(0), int64(0)
 	if s.old != nil {
 		t.digest -= s.old.hash
@@ -51,7 +54,7 @@ func (t *Tree) put(s step) {
 	t.dataBytes += bytes
 	t.pathBytes += nodes * int64(len(at.path))
 	if len(t.quotas.byPath) > 0 {
-		t.quotas.charge(at.path, nodes, bytes)
+		t.quotas.charge(at.path, nodes, bytes, s.new.metadata()-s.old.metadata())
 	}
 }
 

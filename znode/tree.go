@@ -12,10 +12,12 @@ type Tree struct {
 	count     int64              // nodes, the root included
 	dataBytes int64              // sum of the lengths of all data
 	pathBytes int64              // sum of the lengths of all paths
+	aclBytes  int64              // memory of the distinct ACLs
 	digest    uint64             // sum of the hashes of all nodes
 	owners    map[uint64]*places // ephemeral nodes by owner; no set is empty
 	expiring  int64              // container and TTL nodes
 	deadlines deadlines          // those of them that expire by the clock
+	expired   pinned             // by deadlines
 	acls      acls               // the access control lists that nodes have
 	quotas    quotas             // limits of parts of the tree, with their use
 	snapshots []*Snapshot        // open ones

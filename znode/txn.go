@@ -30,6 +30,13 @@ type Txn struct {
 	Full bool
 	// Capacity, if not zero, does the same if the transaction grows [Tree.Footprint] beyond it.
 	Capacity int64
+
+	// Metadata enables the rules of feature level 9: paths and ACLs count as growth for Full and
+	// Capacity, and against the [access.Quota.Allowance] of quotas with a hard byte limit.
+	Metadata bool
+	// ResultBytesMax, if not zero, rejects the transaction with CodeThrottled if its encoded results
+	// may be larger.
+	ResultBytesMax int64
 }
 
 // version returns what a guard of this transaction is compared with.

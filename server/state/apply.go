@@ -182,7 +182,7 @@ func decodeName(d *wire.Decoder) string {
 func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.sessions.Clock() + session.MaxStepMS), Owner: uint64(owner),
-		Caller: s.caller(owner), Strict: s.level >= LevelStrict,
+		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
 	}
 }
 
@@ -202,6 +202,7 @@ func (s *State) endSession(id session.ID, why wire.Code, detail string) {
 	txn := s.txn(id)
 	from := len(s.changes)
 	s.changes = s.tree.CloseOwner(txn, uint64(id), s.changes)
+	s.chargeSession(id, -1)
 	s.callers.forget(id)
 	s.commit(txn, s.changes[from:len(s.changes):len(s.changes)])
 	s.effects = append(s.effects, Effect{Kind: Ended, Session: id, Zxid: txn.Zxid, Code: why, Detail: detail})
@@ -289,7 +290,7 @@ func (s *State) advance(from, to session.Clock, mark Mark) {
 	for _, id := range advanced.Expired {
 		s.endSession(id, wire.CodeSessionExpired, "not reattached within the session timeout")
 	}
-	s.keys.expire(s.sessions.Clock())
+	s.expireKeys()
 	s.mark = Mark{Clock: s.sessions.Clock(), Digest: s.Digest()}
 	s.effects = append(s.effects, Effect{Kind: Ticked})
 }

@@ -46,8 +46,8 @@ func (b *Batch) Identify(id session.ID, a session.Attempt, seq session.Seq, who 
 
 // identifyAs applies an Identify.
 func (s *State) identifyAs(id session.ID, seq session.Seq, who access.Identity) {
-	if s.admit(id, seq, seq-min(seq, 1), true) && !s.endOverLimit(id, seq, who.User) {
-		s.callers.identify(id, who, s.callers.owner(id))
+	if s.admit(id, seq, seq-min(seq, 1), true) && !s.endOverLimit(id, seq, &who) {
+		s.setIdentity(id, who, s.callers.owner(id))
 		s.results = s.results[:0]
 		s.recordBrief(id, seq, outcome{})
 	}

@@ -38,8 +38,15 @@ type caller struct {
 // identify sets a session's identity. It does nothing below [LevelAccess].
 func (s *State) identify(id session.ID, i access.Identity) {
 	if s.level >= LevelAccess {
-		s.callers.identify(id, i, i.User)
+		s.setIdentity(id, i, i.User)
 	}
+}
+
+// setIdentity also moves a session's charges to its new user.
+func (s *State) setIdentity(id session.ID, i access.Identity, owner string) {
+	s.chargeSession(id, -1)
+	s.callers.identify(id, i, owner)
+	s.chargeSession(id, 1)
 }
 
 func (c *callers) identify(id session.ID, i access.Identity, owner string) {
@@ -198,6 +205,7 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 // follow applies a transaction's changes to users, roles and quotas.
 func (s *State) follow(changes []znode.Change) {
 	var quotas []access.Quota
+	version := s.callers.table.Version()
 	for i := range changes {
 		switch change := &changes[i]; {
 		case !access.Concerns(change.Path):
@@ -212,6 +220,9 @@ func (s *State) follow(changes []znode.Change) {
 	}
 	if quotas != nil {
 		s.tree.SetQuotas(quotas)
+	}
+	if s.callers.table.Version() != version {
+		s.rehome()
 	}
 	s.tree.QuotasCrossed(func(u znode.QuotaUse) {
 		s.effects = append(s.effects, Effect{Kind: QuotaExceeded, Detail: fmt.Sprintf(

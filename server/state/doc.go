@@ -28,6 +28,8 @@
 //     old and the new level.
 //   - Replicas that applied the same entries have the same [State.Digest]. Advance carries the
 //     proposer's digest, and a replica that disagrees reports [Diverged].
+//   - All memory has an owner. Quotas count nodes, and a ledger charges the rest to users and their
+//     namespaces. Both follow from the rest of the state, so a restored replica has the same.
 //   - A snapshot captures one point in time, although writes continue while it is written. Older
 //     formats remain readable and keep their digest, because newer fields do not affect the digest
 //     while they are empty.

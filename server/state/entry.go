@@ -44,7 +44,7 @@ type Batch struct {
 	capacity int64
 }
 
-// SetCapacity limits the [znode.Tree.Footprint] that this entry's writes may grow the tree to; 0 is
+// SetCapacity limits the [State.Footprint] that this entry's writes may grow the state to; 0 is
 // no limit. Unlike a Beat that reports low memory, it cannot arrive too late for a burst of writes.
 // It has no effect below [LevelStrict].
 func (b *Batch) SetCapacity(bytes int64) { b.capacity = bytes }

@@ -1,7 +1,9 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"fmt"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -12,13 +14,12 @@ import (
 )
 
 // keyTable holds the outcomes of recent writes that carried an idempotency key. A key is never
-// evicted before it expires, because a retry would then apply twice: a full table rejects new keys.
+// evicted before it expires, because a retry would then apply twice: a full account rejects new keys.
 type keyTable struct {
-	records   map[keyID]*keyRecord
-	queue     []*keyRecord // in expiry order
-	bytes     int
-	userBytes map[string]int
-	digest    uint64 // sum of the record hashes
+	records map[keyID]*keyRecord
+	queue   []*keyRecord // in expiry order
+	bytes   int64
+	digest  uint64 // sum of the record hashes
 }
 
 type keyID struct {
@@ -72,61 +73,100 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		return first.reply, true
 	case first != nil:
 		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: "use a new key for each request"}), false
-	case s.keys.bytes >= keyBytesMax || s.keys.userBytes[r.user] >= userKeyBytesMax:
+	case s.level < LevelAccounts && (s.keys.bytes >= keyBytesMax || s.ledger.users[r.user][heldKeys] >= userKeyBytesMax):
 		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"}), false
 	}
+	limit, scarce := s.keyLimit(r.user)
+	if limit.bytes > 0 && limit.account.used >= limit.account.limit {
+		return s.encode(req.Kind, failure(s.reject(limit.account))), false
+	}
 	before := s.zxid
-	o := s.carryOut(id, req)
+	o := s.carryOut(id, req, cmp.Or(s.replyLimit(id), limit))
 	reply := s.encode(req.Kind, o)
 	switch operation := req.Idempotency.Operation != ""; {
 	case operation && s.zxid != before:
 		r.reply = s.encodeFailure(wire.CodeAlreadyApplied, &znode.Error{Actual: int64(s.zxid)})
-		s.keys.add(r)
-	case !operation && !o.code.Retryable():
+	case operation || o.code.Retryable():
+		return reply, false
+	case scarce && s.zxid == before:
+		return s.encode(req.Kind, failure(s.reject(limit.account))), false
+	default:
 		r.reply = reply
-		s.keys.add(r)
 	}
+	s.keys.add(r)
+	s.charge(r.user, heldKeys, r.size())
 	return reply, false
 }
 
-// ExceedsKeyShare reports whether recording a new idempotency key would take more than user's share
-// of the key table. A server rejects such writes before proposing them. The share is seven eighths
-// of the free space, so busy users can fill neither the table nor their own part of it, and both
-// keep capacity for lighter users and for releases.
-func (s *State) ExceedsKeyShare(user, key string) bool {
-	return s.keys.userBytes[user] >= (keyBytesMax-s.keys.bytes)/8*7 &&
-		s.keys.records[keyID{user, fingerprintOf([]byte(key))}] == nil
+// keyLimit returns the limit on a reply that is stored under one of user's keys. Capacity is scarce
+// once the user has half of the account, or only its reserve is left. It is then kept for writes
+// that change something and have small results, as releases do.
+func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
+	if s.level < LevelAccounts {
+		return resultLimit{}, false
+	}
+	a := s.account(user, heldKeys)
+	if a.unreserved() <= 0 || s.ledger.users[user][heldKeys] >= a.limit/2 || s.reserveSpent(a) {
+		return resultLimit{smallResultBytes, a}, true
+	}
+	return resultLimit{max(a.unreserved(), smallResultBytes), a}, false
+}
+
+// unreserved returns the bytes left in a key account before its last quarter.
+func (a account) unreserved() int64 { return a.limit/4*3 - a.used }
+
+// KeyRefusal returns why user may not record a new idempotency key, or "". A server rejects such
+// writes before proposing them, unless they free something. A user's share is seven eighths of the
+// account's free space, so that busy users leave capacity for lighter ones.
+func (s *State) KeyRefusal(user, key string) string {
+	a := account{holding: heldKeys, used: s.keys.bytes, limit: keyBytesMax}
+	if s.level >= LevelAccounts {
+		a = s.account(user, heldKeys)
+	}
+	switch overShare := s.ledger.users[user][heldKeys] >= (a.limit-a.used)/8*7; {
+	case !overShare && a.unreserved() > 0, s.HasKey(user, key):
+		return ""
+	case overShare:
+		return fmt.Sprintf("user %q has too many recent idempotency keys", user)
+	}
+	return a.describe()
+}
+
+// ExceedsKeyShare reports whether there is a [State.KeyRefusal].
+func (s *State) ExceedsKeyShare(user, key string) bool { return s.KeyRefusal(user, key) != "" }
+
+// HasKey reports whether a write with user's idempotency key would be replayed or rejected.
+func (s *State) HasKey(user, key string) bool {
+	return s.keys.records[keyID{user, fingerprintOf([]byte(key))}] != nil
 }
 
 func (t *keyTable) add(r *keyRecord) {
 	if t.records == nil {
-		t.records, t.userBytes = map[keyID]*keyRecord{}, map[string]int{}
+		t.records = map[keyID]*keyRecord{}
 	}
 	t.records[r.keyID] = r
 	t.queue = append(t.queue, r)
 	t.bytes += r.size()
-	t.userBytes[r.user] += r.size()
 	t.digest += r.hash()
 }
 
-// expire removes the records that expire at or before now.
-func (t *keyTable) expire(now session.Clock) {
-	for len(t.queue) > 0 && t.queue[0].expires <= now {
+// expireKeys removes the records that have expired on the cluster clock.
+func (s *State) expireKeys() {
+	t := &s.keys
+	for len(t.queue) > 0 && t.queue[0].expires <= s.sessions.Clock() {
 		r := t.queue[0]
 		t.queue[0], t.queue = nil, t.queue[1:]
 		delete(t.records, r.keyID)
 		t.bytes -= r.size()
-		if t.userBytes[r.user] -= r.size(); t.userBytes[r.user] == 0 {
-			delete(t.userBytes, r.user)
-		}
 		t.digest -= r.hash()
+		s.charge(r.user, heldKeys, -r.size())
 	}
 	if len(t.queue) == 0 {
 		*t = keyTable{} // maps do not shrink
 	}
 }
 
-func (r *keyRecord) size() int    { return keyOverheadBytes + len(r.reply) }
+func (r *keyRecord) size() int64  { return int64(keyOverheadBytes + len(r.reply)) }
 func (r *keyRecord) hash() uint64 { return xxhash.Sum64(r.appendTo(nil)) }
 
 func (r *keyRecord) appendTo(b []byte) []byte {

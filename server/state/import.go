@@ -45,7 +45,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 		return refuse(wire.CodeBadArguments, "the other service cannot have zxid "+p.Zxid.String())
 	case p.ID == i.id && p.Part < i.next:
 		return outcome{} // it was applied before
-	case s.level >= LevelStrict && s.capacity > 0 && s.tree.Footprint() > s.capacity:
+	case s.level >= LevelStrict && s.capacity > 0 && s.Footprint() > s.capacity:
 		return outcome{code: wire.CodeNoSpace}
 	case p.Part == 0 && !s.empty():
 		return refuse(wire.CodeNotEmpty, "an import needs a cluster without nodes; delete them first, or make a new cluster")

@@ -1,5 +1,7 @@
 package state
 
+import "github.com/coxswain-io/coxswain/znode"
+
 // Limits and versions. They are constants because all replicas must apply an entry alike.
 const (
 	// EntryVersion is the format of a log entry. An entry of another version has no effect.
@@ -24,10 +26,31 @@ const (
 	keyRetentionMS = 10 * 60 * 1000
 
 	// keyBytesMax and userKeyBytesMax bound the memory for idempotency keys, in total and per user.
+	// Since LevelAccounts they apply outside namespaces; see [State.keyLimit].
 	// A key costs its reply plus keyOverheadBytes, so a user can hold about 130,000 typical keys.
 	keyBytesMax      = 64 << 20
 	userKeyBytesMax  = 32 << 20
 	keyOverheadBytes = 192
+
+	// sessionOverheadBytes estimates the memory of a session with its name and permissions, and
+	// idOverheadBytes that of each of its identities.
+	sessionOverheadBytes = 512
+	idOverheadBytes      = 48
+
+	// grantedSessionBytes is the allowance for each session that a namespace's session limit permits.
+	grantedSessionBytes = 4 << 10
+
+	// smallResultBytes is the reply that a write may always leave behind. It fits any release, and
+	// any single operation that reads no data.
+	smallResultBytes = znode.MaxPathBytes + 512
+
+	// crowdedWindow and crowdedWindowBytes replace a session's window while its namespace retains
+	// too many replies.
+	crowdedWindow      = 16
+	crowdedWindowBytes = 1 << 10
+
+	// fullReserveBytes of replies, and as much of keys, let a namespace drain a full cluster.
+	fullReserveBytes = 1 << 20
 
 	// changesKeepMax is the number of changes for which memory is kept between two commands.
 	changesKeepMax = 1024

@@ -58,7 +58,7 @@ func (s *State) migrateData(c *migration.Command) error {
 // copyPart may apply some of c before it fails. That blocks later parts until the next Follow.
 func (s *State) copyPart(c *migration.Command) error {
 	s.tree.Prune(c.Deleted) // even if the cluster is full
-	full := len(c.Nodes) > 0 && (s.sessions.LowDisk() || s.capacity > 0 && s.tree.Footprint() > s.capacity)
+	full := len(c.Nodes) > 0 && (s.sessions.LowDisk() || s.capacity > 0 && s.Footprint() > s.capacity)
 	switch {
 	case c.Zxid > zxidMax:
 		return fmt.Errorf("zxid %v is too high", c.Zxid)

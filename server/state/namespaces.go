@@ -26,10 +26,7 @@ func (s *State) Namespaces(after string) iter.Seq[access.Namespace] {
 }
 
 // NamespaceOf returns the namespace that a session is charged to, or "".
-func (s *State) NamespaceOf(id session.ID) string {
-	home, _ := s.callers.table.Home(s.UserOf(id))
-	return home.Name
-}
+func (s *State) NamespaceOf(id session.ID) string { return s.homeOf(s.UserOf(id)) }
 
 // LastWrite returns the write that [State.Step] decoded most recently, whether or not it succeeded.
 // It is valid until the next Step.
@@ -48,20 +45,35 @@ func (s *State) SessionsIn(n access.Namespace) (sessions int64) {
 // sessionLimit returns why a session cannot be charged to user's namespace, or "". previous is the
 // session's current user, if any.
 func (s *State) sessionLimit(user, previous string) string {
-	home, _ := s.callers.table.Home(user)
-	if before, _ := s.callers.table.Home(previous); home.Sessions == 0 || before == home || s.SessionsIn(home) < home.Sessions {
+	if s.homeOf(user) == s.homeOf(previous) {
 		return ""
 	}
-	return fmt.Sprintf("namespace %s reached its session limit (%d); close a session, or raise --sessions with cox namespace set", home.Name, home.Sessions)
+	return s.sessionsFull(user, 1)
+}
+
+// sessionsFull returns which limit the sessions of user's namespace have reached that many times
+// over, or "".
+func (s *State) sessionsFull(user string, times int64) string {
+	home, _ := s.callers.table.Home(user)
+	if home.Sessions > 0 && s.SessionsIn(home)/times >= home.Sessions {
+		return fmt.Sprintf("namespace %s reached its session limit (%d); close a session, or raise --sessions with cox namespace set", home.Name, home.Sessions)
+	}
+	if a := s.account(user, heldSessions); s.level >= LevelAccounts && a.namespace != "" && a.used/times >= a.limit {
+		return a.describe() + "; close a session"
+	}
+	return ""
 }
 
 // endOverLimit applies the session limit to a ZooKeeper client, which logs in after opening its
 // session, and reports whether it ended the session. A reattached session logs in again and must
-// not lose its place, so it is admitted up to twice the limit.
-func (s *State) endOverLimit(id session.ID, seq session.Seq, user string) bool {
-	full := s.sessionLimit(user, s.UserOf(id))
-	home, _ := s.callers.table.Home(user)
-	if info, _ := s.sessions.Get(id); full == "" || info.Attempt > 1 && s.SessionsIn(home)/2 < home.Sessions {
+// not lose its place, so it is admitted up to twice the limit. So is a large further identity.
+func (s *State) endOverLimit(id session.ID, seq session.Seq, who *access.Identity) bool {
+	full := s.sessionLimit(who.User, s.UserOf(id))
+	if info, _ := s.sessions.Get(id); full != "" && info.Attempt > 1 ||
+		full == "" && s.level >= LevelAccounts && sessionFootprint(who) > 2*sessionOverheadBytes {
+		full = s.sessionsFull(who.User, 2)
+	}
+	if full == "" {
 		return false
 	}
 	s.recordBrief(id, seq, outcome{code: wire.CodeThrottled})

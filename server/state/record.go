@@ -11,7 +11,7 @@ import (
 const (
 	serverFields    = 8
 	sessionFields   = 12 // and the name, if there is one
-	tombstoneFields = 7
+	tombstoneFields = 7  // and the payer, if there is one
 	identityFields  = 3
 	importedFields  = 4
 	observersFields = 3
@@ -75,14 +75,22 @@ func appendTombstone(dst []byte, g *session.Grave) []byte {
 	dst = wire.AppendUint(dst, uint64(g.Acked))
 	dst = wire.AppendUint(dst, uint64(g.Last))
 	dst = wire.AppendInt(dst, int64(g.Buried))
-	return appendReplies(dst, g.Replies)
+	dst = appendReplies(dst, g.Replies)
+	if g.Payer != "" {
+		dst = wire.AppendString(dst, g.Payer)
+	}
+	return dst
 }
 
-func decodeTombstone(d *wire.Decoder) session.Grave {
-	return session.Grave{
+func decodeTombstone(d *wire.Decoder, fields int) session.Grave {
+	g := session.Grave{
 		ID: session.ID(d.Uint()), Secret: decodeSecret(d), Acked: session.Seq(d.Uint()), Last: session.Seq(d.Uint()),
 		Buried: session.Clock(d.Int()), Replies: decodeReplies(d),
 	}
+	if fields > tombstoneFields {
+		g.Payer = d.String()
+	}
+	return g
 }
 
 func appendReplies(dst []byte, replies [][]byte) []byte {

@@ -67,6 +67,7 @@ func (s *State) Refound() error {
 	if s.sessions, err = session.Restore(clock, nil, nil, tombstones); err != nil {
 		return err
 	}
+	s.recount()
 	s.imported, s.observers = imported{}, observers{}
 	s.migration = s.migration.Restored()
 	s.refoundCluster()

@@ -149,7 +149,11 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 		}
 	}
 	for i := range n.tombstones {
-		out.end(appendTombstone(out.begin(tombstoneFields, sectionTombstone), &n.tombstones[i]))
+		fields := tombstoneFields
+		if n.tombstones[i].Payer != "" {
+			fields++
+		}
+		out.end(appendTombstone(out.begin(fields, sectionTombstone), &n.tombstones[i]))
 	}
 	if i := &n.imported; i.id != 0 {
 		b := wire.AppendUint(out.begin(importedFields, sectionImported), i.id)
@@ -320,8 +324,10 @@ func (l *restorer) value(d *wire.Decoder) error {
 	case section == sectionMigration && l.state.level >= LevelMigration:
 		want, l.state.migration = 2, migration.DecodeState(d)
 	case section == sectionTombstone:
-		want = tombstoneFields
-		l.tombstones = append(l.tombstones, decodeTombstone(d))
+		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
+			want++
+		}
+		l.tombstones = append(l.tombstones, decodeTombstone(d, want))
 	case section == sectionZnode:
 		want = fields
 		r := d.Record(fields - 1)
@@ -373,6 +379,7 @@ func (l *restorer) finish() (*State, error) {
 	if s.level >= LevelAccess {
 		s.load()
 	}
+	s.recount()
 	if got := s.Digest(); got != l.digest {
 		return nil, &Damaged{fmt.Sprintf("its digest is %016x, what was read has %016x", l.digest, got)}
 	}

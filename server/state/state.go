@@ -22,6 +22,7 @@ type State struct {
 
 	observers observers
 	keys      keyTable
+	ledger    ledger
 	positions positions
 	migration migration.State
 
@@ -51,7 +52,9 @@ type Mark struct {
 
 // New returns the empty state of a new cluster.
 func New() *State {
-	return &State{tree: znode.NewTree(), sessions: session.NewTable(), level: LevelFirst}
+	s := &State{tree: znode.NewTree(), sessions: session.NewTable(), level: LevelFirst}
+	s.recount()
+	return s
 }
 
 // Tree returns the tree of znodes, for reading.

@@ -46,7 +46,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	}
 	o := outcome{code: refusal}
 	if refusal == wire.CodeOK {
-		o = s.carryOut(id, req)
+		o = s.carryOut(id, req, s.replyLimit(id))
 	} else {
 		o.failed = &znode.Error{Detail: detail}
 	}
@@ -67,6 +67,9 @@ func (s *State) record(id session.ID, seq session.Seq, reply []byte) {
 // duplicate or out of sequence, admit replies to it.
 func (s *State) admit(id session.ID, seq, ack session.Seq, brief bool) bool {
 	verdict, reply, code := s.sessions.Admit(id, seq, ack)
+	if verdict == session.Apply && s.mustAcknowledge(id) {
+		verdict, code = session.Refuse, session.CodeWindowFull
+	}
 	switch {
 	case verdict == session.Apply:
 		return true
@@ -106,7 +109,7 @@ func (s *State) close(id session.ID, seq session.Seq, brief bool) {
 }
 
 // carryOut applies an admitted write as one transaction.
-func (s *State) carryOut(id session.ID, req *wire.Request) outcome {
+func (s *State) carryOut(id session.ID, req *wire.Request, limit resultLimit) outcome {
 	s.results = s.results[:0]
 	switch {
 	case !req.Kind.Write():
@@ -122,9 +125,9 @@ func (s *State) carryOut(id session.ID, req *wire.Request) outcome {
 	case req.Kind == wire.Import:
 		return s.importPart(id, &req.Import)
 	case req.Kind == wire.Txn:
-		return s.choose(id, req)
+		return s.choose(id, req, limit)
 	}
-	return failure(s.operate(id, req.Ops))
+	return failure(s.operate(id, req.Ops, limit))
 }
 
 // failure returns the outcome for an error from the tree, or success if failed is nil.
@@ -136,11 +139,17 @@ func failure(failed *znode.Error) outcome {
 }
 
 // operate applies operations as one transaction and leaves their results in s.results.
-func (s *State) operate(id session.ID, ops []znode.Op) *znode.Error {
+func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode.Error {
 	txn := s.txn(id)
 	txn.ZooKeeper = s.request.ZooKeeper
 	if txn.Strict {
 		txn.Full, txn.Capacity = s.sessions.LowDisk(), s.capacity
+	}
+	if txn.Metadata && txn.Capacity > 0 {
+		txn.Capacity = max(txn.Capacity-s.ledger.total.sum(), 1)
+	}
+	if !txn.ZooKeeper { // its results are not retained
+		txn.ResultBytesMax = limit.bytes
 	}
 	if s.level >= LevelAccess {
 		if failed := cmp.Or(s.checkAccess(ops), s.checkNamespacesUnused(txn.Caller, ops)); failed != nil {
@@ -152,6 +161,8 @@ func (s *State) operate(id session.ID, ops []znode.Op) *znode.Error {
 	s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results[:0], s.changes)
 	if failed != nil && failed.Code == znode.CodeNoSpace {
 		failed.Path = onlyPath(&s.request)
+	} else if failed != nil && failed.Code == znode.CodeThrottled {
+		failed = s.reject(limit.account)
 	}
 	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions
 		s.commit(txn, s.changes)
@@ -176,7 +187,7 @@ func (s *State) aclTargets(ops []znode.Op) (nodes []*znode.Node) {
 func isSetACL(r znode.Result) bool { return r.Kind == znode.OpSetACL }
 
 // choose applies the branch of a Txn that its conditions select.
-func (s *State) choose(id session.ID, req *wire.Request) outcome {
+func (s *State) choose(id session.ID, req *wire.Request, limit resultLimit) outcome {
 	// An invalid condition is an error regardless of the tree, and must not be mistaken for a false
 	// one.
 	for i := range req.If {
@@ -196,7 +207,7 @@ func (s *State) choose(id session.ID, req *wire.Request) outcome {
 			break
 		}
 	}
-	if failed := s.operate(id, branch); failed != nil {
+	if failed := s.operate(id, branch, limit); failed != nil {
 		failed.Index += before // counted through conditions and both branches
 		return failure(failed)
 	}

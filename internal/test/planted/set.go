@@ -18,7 +18,7 @@ func simulated(words string) Suite {
 }
 
 // Bugs is the set.
-var Bugs = slices.Concat(coreBugs, raftBugs, pipelineBugs, protocolBugs, identityBugs, contextBugs)
+var Bugs = slices.Concat(coreBugs, raftBugs, pipelineBugs, protocolBugs, identityBugs, accountBugs, contextBugs)
 
 var coreBugs = []Bug{
 	{

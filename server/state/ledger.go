@@ -1,0 +1,208 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// A holding is a kind of memory that a user's requests occupy outside the tree. Each has its own
+// limit, so that a namespace that runs out of one can still open sessions and repair its data.
+type holding int
+
+const (
+	heldSessions holding = iota // with their names and identities
+	heldReplies                 // see [session.Table.Excess]
+	heldGraves
+	heldKeys
+	holdings
+)
+
+// usage is in bytes.
+type usage [holdings]int64
+
+func (u usage) sum() (bytes int64) {
+	for _, held := range u {
+		bytes += held
+	}
+	return bytes
+}
+
+// ledger charges all replicated memory outside the tree to a user, and to that user's current home
+// namespace. The namespace "" stands for everyone else. The ledger follows from the rest of the
+// state and is not stored. It is kept at every level, and enforced since [LevelAccounts].
+type ledger struct {
+	users, namespaces map[string]usage // no value is zero
+	total             usage
+}
+
+func (s *State) charge(user string, h holding, bytes int64) {
+	s.ledger.total[h] += bytes
+	add(s.ledger.users, user, h, bytes)
+	add(s.ledger.namespaces, s.homeOf(user), h, bytes)
+}
+
+func add(accounts map[string]usage, name string, h holding, bytes int64) {
+	u := accounts[name]
+	if u[h] += bytes; u == (usage{}) {
+		delete(accounts, name)
+	} else {
+		accounts[name] = u
+	}
+}
+
+func (s *State) homeOf(user string) string {
+	home, _ := s.callers.table.Home(user)
+	return home.Name
+}
+
+// chargeSession charges a session to its current user if sign is 1, and refunds it if sign is -1.
+func (s *State) chargeSession(id session.ID, sign int64) {
+	if k := s.callers.known[id]; k != nil {
+		s.charge(k.identity.User, heldSessions, sign*sessionFootprint(&k.identity))
+	}
+	s.charge(s.UserOf(id), heldReplies, sign*s.sessions.Excess(id))
+}
+
+func sessionFootprint(who *access.Identity) int64 {
+	bytes := sessionOverheadBytes + len(who.User) + len(who.Credential)
+	for _, id := range who.IDs {
+		bytes += idOverheadBytes + len(id.Name)
+	}
+	return int64(bytes)
+}
+
+// recount builds the ledger from the rest of the state.
+func (s *State) recount() {
+	s.ledger = ledger{users: map[string]usage{}, namespaces: map[string]usage{}}
+	for _, k := range s.callers.known {
+		s.charge(k.identity.User, heldSessions, sessionFootprint(&k.identity))
+	}
+	for _, r := range s.keys.queue {
+		s.charge(r.user, heldKeys, r.size())
+	}
+	s.sessions.SetLedger(sessionLedger{s})
+}
+
+// rehome moves users' charges to their homes after users or namespaces have changed.
+func (s *State) rehome() {
+	clear(s.ledger.namespaces)
+	for user, u := range s.ledger.users {
+		home := s.homeOf(user)
+		for h := range holdings {
+			add(s.ledger.namespaces, home, h, u[h])
+		}
+	}
+}
+
+// Footprint estimates the memory of the state, in bytes. It is the same on every replica. Below
+// [LevelAccounts] it covers only nodes, without their ACLs.
+func (s *State) Footprint() int64 {
+	if s.level < LevelAccounts {
+		return s.tree.Footprint()
+	}
+	return s.tree.Footprint() + s.tree.ACLFootprint() + s.ledger.total.sum()
+}
+
+// SessionsFootprint estimates the memory of the sessions that have an identity, in bytes.
+func (s *State) SessionsFootprint() int64 { return s.ledger.total[heldSessions] }
+
+// Allowance returns the [access.Quota.Allowance] of a namespace.
+func (s *State) Allowance(namespace string) int64 {
+	return s.tree.Quota(access.NamespacePath(namespace)).Allowance()
+}
+
+// account is a namespace's usage of one holding.
+type account struct {
+	namespace   string
+	holding     holding
+	used, limit int64
+}
+
+// account returns the account that user's holding is charged to.
+func (s *State) account(user string, h holding) account {
+	home, _ := s.callers.table.Home(user)
+	a := account{home.Name, h, s.ledger.namespaces[home.Name][h], sharedLimits[h]}
+	if home.Name == "" {
+		return a
+	}
+	switch a.limit = s.Allowance(home.Name); h {
+	case heldSessions: // each session can also hold replies that are not charged
+		a.limit = max(a.limit/4, min(home.Sessions, session.SessionsMax)*grantedSessionBytes)
+	case heldKeys: // one user may take half
+		a.limit *= 2
+	}
+	return a
+}
+
+// sharedLimits apply to all users outside namespaces together. The session table bounds their
+// sessions and tombstones.
+var sharedLimits = usage{heldReplies: session.WindowsBytes, heldKeys: keyBytesMax}
+
+// describe names the limit that a has reached. The text is recorded.
+func (a account) describe() string {
+	what := [holdings]string{heldSessions: "sessions", heldReplies: "unacknowledged responses", heldKeys: "recent idempotency keys"}
+	text := fmt.Sprintf("too many %s (%d of %d KiB)", what[a.holding], a.used>>10, a.limit>>10)
+	if a.namespace == "" {
+		return text
+	}
+	return fmt.Sprintf("namespace %s has %s for its --bytes limit", a.namespace, text)
+}
+
+// resultLimit bounds the reply that a write may leave behind. The zero value is unlimited.
+type resultLimit struct {
+	bytes   int64
+	account account // that imposes the limit
+}
+
+// reserveSpent reports whether the cluster is full and a has used what it is granted for repairs.
+func (s *State) reserveSpent(a account) bool {
+	return s.sessions.LowDisk() && a.used >= fullReserveBytes
+}
+
+// replyLimit returns the limit on the next reply of a session.
+func (s *State) replyLimit(id session.ID) resultLimit {
+	if s.level < LevelAccounts || s.ledger.total[heldReplies] < fullReserveBytes {
+		return resultLimit{}
+	}
+	if a := s.account(s.UserOf(id), heldReplies); a.used >= a.limit || s.reserveSpent(a) {
+		return resultLimit{smallResultBytes, a}
+	}
+	return resultLimit{}
+}
+
+// mustAcknowledge reports whether a session has to acknowledge its replies before it writes again.
+func (s *State) mustAcknowledge(id session.ID) bool {
+	if s.replyLimit(id).bytes == 0 {
+		return false
+	}
+	info, _ := s.sessions.Get(id)
+	return info.ReplyBytes >= crowdedWindowBytes || info.Replies >= crowdedWindow
+}
+
+// reject returns the error for a write whose outcome cannot be retained in a.
+func (s *State) reject(a account) *znode.Error {
+	if s.reserveSpent(a) {
+		return &znode.Error{Code: znode.CodeNoSpace, Detail: "the write's outcome cannot be retained"}
+	}
+	return &znode.Error{Code: znode.CodeThrottled, Detail: a.describe() + "; retry later"}
+}
+
+// sessionLedger implements [session.Ledger].
+type sessionLedger struct{ *State }
+
+func (l sessionLedger) ChargeReplies(id session.ID, bytes int64) {
+	l.charge(l.UserOf(id), heldReplies, bytes)
+}
+
+func (l sessionLedger) ChargeGrave(payer string, bytes int64) { l.charge(payer, heldGraves, bytes) }
+
+func (l sessionLedger) Payer(id session.ID, bytes int64) (string, bool) {
+	a := l.account(l.UserOf(id), heldGraves)
+	if l.level < LevelAccounts || a.namespace == "" {
+		return "", true
+	}
+	return l.UserOf(id), a.used+bytes <= a.limit
+}

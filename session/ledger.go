@@ -1,0 +1,49 @@
+package session
+
+// A Ledger accounts for the replies and tombstones that a [Table] retains. Its results must be the
+// same on every replica. Negative sizes are refunds.
+type Ledger interface {
+	// ChargeReplies reports a change in a session's [Table.Excess].
+	ChargeReplies(id ID, bytes int64)
+
+	// Payer returns who is charged for the tombstone of a session that has just ended, or false if
+	// it must not be kept. Tombstones with a payer other than "" are not subject to [GravesMax] and
+	// [GraveBytesMax], so nobody else can evict them.
+	Payer(id ID, bytes int64) (payer string, keep bool)
+
+	// ChargeGrave reports that a tombstone was added or removed.
+	ChargeGrave(payer string, bytes int64)
+}
+
+// noLedger is the ledger of a new table.
+type noLedger struct{}
+
+func (noLedger) ChargeReplies(ID, int64)        {}
+func (noLedger) Payer(ID, int64) (string, bool) { return "", true }
+func (noLedger) ChargeGrave(string, int64)      {}
+
+// SetLedger charges l with everything that t retains, now and in future.
+func (t *Table) SetLedger(l Ledger) {
+	t.ledger = l
+	for _, e := range t.sessions {
+		t.chargeReplies(e.id, e.replies.excess())
+	}
+	for _, g := range t.tombstones {
+		l.ChargeGrave(g.Payer, g.footprint())
+	}
+}
+
+// Excess returns the memory of a session's unacknowledged replies beyond [WindowShareBytes], below
+// which an idle client does not acknowledge them.
+func (t *Table) Excess(id ID) int64 {
+	if e := t.sessions[id]; e != nil {
+		return e.replies.excess()
+	}
+	return 0
+}
+
+func (t *Table) chargeReplies(id ID, bytes int64) {
+	if bytes != 0 {
+		t.ledger.ChargeReplies(id, bytes)
+	}
+}
