@@ -20,9 +20,9 @@ type pastNode struct {
 }
 
 // Past reconstructs the subtree at root as of zxid asOf; tree is at zxid now. It returns false if
-// asOf is before the ring's floor or after now. It scans all changes since asOf.
+// asOf is after now, or changes it needs were evicted. It scans all changes since asOf.
 func (r *Ring) Past(tree *znode.Tree, root string, asOf, now znode.Zxid) (*Past, bool) {
-	if asOf < r.floor || asOf > now {
+	if asOf < r.floorAt(root) || asOf > now {
 		return nil, false
 	}
 	// Scan backwards, so that the last version found for a node is the earliest.

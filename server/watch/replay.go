@@ -131,7 +131,7 @@ func (r *Replay[W]) start(ring *Ring, now znode.Zxid) {
 		}
 		from := max(s.spec.Since, r.done)
 		s.spec.Since = from
-		if from < ring.floor {
+		if from < ring.floorAt(s.spec.Path) {
 			s.spec.Since = now
 			r.deliveries = append(r.deliveries, delivery[W]{watch: s, event: wire.EventGap, from: from})
 		}

@@ -3,7 +3,11 @@ package watch
 import (
 	"fmt"
 	"sort"
+	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -24,6 +28,30 @@ type Ring struct {
 	floor  znode.Zxid // all later transactions are held
 	newest znode.Zxid // of what was appended
 	bytes  int64
+
+	// evicted holds the newest evicted change of each namespace, by [slotOf], so that a busy team
+	// causes no gaps for quiet ones. Namespaces that share a slot only see more gaps.
+	evicted [namespaceSlots]znode.Zxid
+}
+
+const namespaceSlots = 1024
+
+// slotOf returns the slot in Ring.evicted for a path at or below the root of a namespace.
+func slotOf(path string) (slot uint64, ok bool) {
+	rest, ok := strings.CutPrefix(path, access.NamespaceParent+"/")
+	if !ok {
+		return 0, false
+	}
+	name, _, _ := strings.Cut(rest, "/")
+	return xxhash.Sum64String(name) % namespaceSlots, true
+}
+
+// floorAt returns the zxid after which the ring holds all changes at and below path.
+func (r *Ring) floorAt(path string) znode.Zxid {
+	if slot, ok := slotOf(path); ok {
+		return r.evicted[slot]
+	}
+	return r.floor
 }
 
 // entry is one change. It is compact because a server holds hundreds of thousands: the change type
@@ -136,6 +164,9 @@ func (r *Ring) Reset(zxid znode.Zxid) {
 	r.end++ // the changes in between count as one that was evicted
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
+	for slot := range r.evicted {
+		r.evicted[slot] = zxid
+	}
 }
 
 // push adds a change.
@@ -163,6 +194,9 @@ func (r *Ring) evict() {
 			break
 		}
 		r.bytes -= e.weight()
+		if slot, ok := slotOf(e.path); ok {
+			r.evicted[slot] = zxid
+		}
 		*e = entry{} // release the nodes
 		r.first++
 		if r.first-r.base == chunkLen {
@@ -188,7 +222,7 @@ func (r *Ring) after(zxid znode.Zxid) uint64 {
 // weight returns the bytes charged for e: the entry and the old node version. The new version is
 // either in the tree or charged to the node's next change.
 func (e *entry) weight() int64 {
-	n := entryBytes
+	n := entryBytes + aclWeight(e.old) + aclWeight(e.new)
 	if e.old != nil {
 		data := int64(len(e.old.Data()))
 		n += versionBytes + data + data/allocatorWaste
@@ -197,4 +231,11 @@ func (e *entry) weight() int64 {
 		}
 	}
 	return n
+}
+
+// aclWeight charges each version for a large ACL, which the tree may have dropped. Small ones are
+// nearly always shared.
+func aclWeight(n *znode.Node) int64 {
+	const sharedBytesMax = 512
+	return max(n.ACLFootprint()-sharedBytesMax, 0)
 }
