@@ -85,3 +85,45 @@ func TestNamespaceMember(t *testing.T) {
 		s.expect(t, 200, "PUT /v1/session", "", rotated, session)
 	})
 }
+
+// Each request may take several writes, and must succeed on an idle namespace at the lowest rate.
+func TestRequestsSucceedAtLowestWriteRate(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
+		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		spec := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", WriteRate: 1}}
+		setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), admin.UsersOf(root).Put(ctx, "bob", "pay"))
+		token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
+		if err := cmp.Or(setup, err); err != nil {
+			t.Fatal(err)
+		}
+		s, bob := serve(t, cluster, 0), "Authorization: Bearer "+token.Reveal()
+		session := "Coxswain-Session: " + s.expect(t, 201, "POST /v1/sessions?ttl=10m", "", bob).field(t, "session")
+		for _, r := range []struct {
+			status             int
+			request, body, key string
+		}{
+			{201, "PUT /v1/nodes/a", "x", "a"},
+			{201, "PUT /v1/nodes/a", "x", "a"}, // a replay of both writes
+			{200, "PUT /v1/nodes/a", "y", "b"},
+			{200, "PUT /v1/config/c", "1", "c"},
+			{200, "PUT /v1/config/c", "2", "d"},
+			{200, "POST /v1/locks/l", "", "e"},
+			{201, "PUT /v1/services/db/a", `{"address":"10.0.0.1:1"}`, "f"},
+			{200, "PUT /v1/services/db/a", `{"address":"10.0.0.1:2"}`, "g"},
+		} {
+			time.Sleep(10 * time.Second) // virtual; a configuration write has several operations
+			s.expect(t, r.status, r.request+"?namespace=pay", r.body, bob, session, "Idempotency-Key: "+r.key)
+		}
+		// The rate is used up.
+		s.expect(t, 429, "PUT /v1/nodes/a?namespace=pay", "z", bob)
+		s.expect(t, 200, "PUT /v1/nodes/a?namespace=pay", "", bob)
+		s.expect(t, 200, "PUT /v1/services/db/a/health?namespace=pay", `{"health":"critical","note":"draining"}`, bob, session)
+		s.expect(t, 429, "PUT /v1/services/db/a/health?namespace=pay", `{"health":"passing"}`, bob, session)
+		s.expect(t, 200, "DELETE /v1/nodes/config?namespace=pay&recursive=true", "", bob)
+	})
+}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"fmt"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -28,42 +27,43 @@ func (c *conn) shed(req *wire.Request, size int) string {
 	return reason
 }
 
-// throttle returns why a write of the given size must be rejected under overload or a rate limit,
-// or "". Releases are exempt because they free locks and memory.
+// throttle returns why a write of the given size must be rejected under overload, at a key share or
+// at a write rate, or "". Its [tenant.Effect] may exempt it.
 func (c *conn) throttle(req *wire.Request, size int) string {
-	if tenant.Releases(req, size) {
+	m := c.principal.Membership()
+	overload, rate := c.work.Full(), m.Namespace.WriteRate
+	var keys string
+	var replay bool
+	if key := req.Idempotency.Key; key != "" {
+		c.replica.read(func(st *store) { keys, replay = st.KeyRefusal(m.User, key), rate > 0 && st.HasKey(m.User, key) })
+	}
+	if overload == "" && keys == "" && rate == 0 {
 		return ""
 	}
-	if reason := c.work.Full(); reason != "" {
+	switch effect := tenant.EffectOf(req, size, c.lookup); {
+	case effect == tenant.Relieves:
+		return ""
+	case overload != "":
 		c.counters.Inc(metric.Refused.With("requests"))
-		return reason
+		return overload
+	case keys != "":
+		return keys
+	case (replay || effect == tenant.Probes) && m.Account.Probe(measure.Now(), rate):
+		return ""
 	}
-	m := c.principal.Membership()
-	if key := req.Idempotency.Key; key != "" && c.exceedsKeyShare(m.User, key) {
-		return fmt.Sprintf("user %q has too many recent idempotency keys", m.User)
-	}
-	if m.Namespace.WriteRate > 0 && !c.renewsLease(req) {
-		return m.Account.Throttle(measure.Now(), m.Namespace.WriteRate, operations(req))
-	}
-	return ""
+	return m.Account.Throttle(measure.Now(), rate, operations(req))
 }
 
-func (c *conn) exceedsKeyShare(user, key string) (exceeds bool) {
-	c.replica.read(func(st *store) { exceeds = st.ExceedsKeyShare(user, key) })
-	return exceeds
-}
-
-// renewsLease reports whether req only restarts the TTL of a node, which is a lease's heartbeat.
-func (c *conn) renewsLease(req *wire.Request) (renews bool) {
-	if req.Kind == wire.Set && len(req.Ops) == 1 {
-		c.replica.read(func(st *store) {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			n := st.Tree().Get(req.Ops[0].Path)
-			renews = n != nil && n.Kind() == znode.TTL && visible.Node(c.access(), n) && bytes.Equal(n.Data(), req.Ops[0].Data)
-		})
-	}
-	return renews
+// lookup returns the node at path, or nil if it is absent or the client may not read it.
+func (c *conn) lookup(path string) (n *znode.Node) {
+	c.replica.read(func(st *store) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if n = st.Tree().Get(path); n != nil && !visible.Node(c.access(), n) {
+			n = nil
+		}
+	})
+	return n
 }
 
 func operations(req *wire.Request) int { return max(len(req.Ops), len(req.Else)) }

@@ -37,9 +37,8 @@ type Account struct {
 	requests, latency atomic.Int64 // totals; latency is in nanoseconds
 	traffic           traffic      // guarded by Accounts.mu
 
-	mu     sync.Mutex
-	rate   int64
-	refill time.Duration // when the rate limiter's bucket will be full again
+	mu             sync.Mutex
+	writes, probes bucket
 }
 
 // Of returns the account of a namespace, creating it if necessary.
@@ -134,20 +133,21 @@ func (a *Account) Refused(l Limit) {
 	}
 }
 
-// Throttle charges operations to a token bucket that holds one second at the given positive rate.
-// It returns why the write is rejected, or "". A transaction may overdraw a non-empty bucket, so
-// none is too large to ever pass.
+// Throttle charges operations to the namespace's write rate, which must be positive. It returns why
+// the write is rejected, or "".
 func (a *Account) Throttle(now time.Duration, rate int64, operations int) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	each := time.Second / time.Duration(rate)
-	if rate != a.rate { // debt from another rate would outlast a raised limit
-		a.rate, a.refill = rate, min(a.refill, now+time.Second-each)
+	if a.writes.take(now, rate, operations) {
+		return ""
 	}
-	if a.refill+each > now+time.Second {
-		a.Refused(WriteRate)
-		return fmt.Sprintf("namespace %s exceeded its write-rate limit (%d per second and server)", a.name, rate)
-	}
-	a.refill = max(a.refill, now) + each*time.Duration(max(operations, 1))
-	return ""
+	a.Refused(WriteRate)
+	return fmt.Sprintf("namespace %s exceeded its write-rate limit (%d per second and server)", a.name, rate)
+}
+
+// Probe reports whether a write that [Probes] fits their separate rate. If not, it is ordinary.
+func (a *Account) Probe(now time.Duration, rate int64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.probes.take(now, rate, 1)
 }

@@ -1,0 +1,28 @@
+package tenant
+
+import "time"
+
+// bucket is a token bucket that holds one second's worth of operations.
+//
+// A transaction may overdraw it, so that none is too large to ever pass. The debt blocks only the
+// next overdraft: writes that fit resume at once, and a batch cannot stall its team's locks. They
+// postpone the repayment, so the long-term rate still holds.
+type bucket struct {
+	rate   int64
+	full   time.Duration // when the bucket will be full again; at most a second ahead
+	repaid time.Duration // when all operations so far will have been paid for
+}
+
+func (b *bucket) take(now time.Duration, rate int64, operations int) bool {
+	each, empty := time.Second/time.Duration(rate), now+time.Second
+	if rate != b.rate { // debt from another rate would outlast a raised limit
+		b.rate, b.full, b.repaid = rate, min(b.full, empty-each), min(b.repaid, empty-each)
+	}
+	cost := each * time.Duration(max(operations, 1))
+	full := max(b.full, now) + cost
+	if full > empty && b.repaid+each > empty {
+		return false
+	}
+	b.full, b.repaid = min(full, empty), max(b.repaid, now)+cost
+	return true
+}

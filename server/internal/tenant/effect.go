@@ -1,0 +1,132 @@
+package tenant
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// releaseBytesMax keeps bulk deletes from passing as lock releases.
+	releaseBytesMax = 8 << 10
+
+	// shrinkShare is the fraction of a value that a write must free to count as shrinking it. With
+	// single bytes, one large value would pay for a million exempt writes.
+	shrinkShare = 16
+
+	// noteBytesMax is how much a health note can add to an instance record.
+	noteBytesMax = znode.MaxDataBytes - layout.InstanceBytesMax
+)
+
+// Effect is what a write would do to the current tree. It alone decides whether the write is exempt
+// from overload shedding, key shares and the write rate. An exemption only admits a write to the
+// log: the state machine still applies quotas and hard limits to its actual growth.
+type Effect int
+
+const (
+	// Ordinary writes are subject to every limit.
+	Ordinary Effect = iota
+	// Probes change nothing, and precede the write that does: a set of an absent node, which a
+	// create follows, or the replay of an idempotency key. They have a write rate of their own.
+	Probes
+	// Relieves is the effect of a write that only deletes nodes, ends sessions, shrinks values,
+	// renews leases or marks service instances unhealthy. It is exempt.
+	Relieves
+)
+
+// EffectOf returns the effect of a write of the given encoded size. lookup returns the node at a
+// path, or nil if it is absent or the client may not read it.
+func EffectOf(req *wire.Request, size int, lookup func(path string) *znode.Node) Effect {
+	if Releases(req, size) {
+		return Relieves
+	}
+	effect, sets := Ordinary, map[string]bool{}
+	for _, branch := range [...][]znode.Op{req.Ops, req.Else} {
+		clear(sets)
+		for i := range branch {
+			op := &branch[i]
+			if op.Kind == znode.OpCheck {
+				continue
+			}
+			isSet := op.Kind == znode.OpSet
+			if !isSet && op.Kind != znode.OpDelete && op.Kind != znode.OpDeleteTree || effect == Probes || sets[op.Path] {
+				return Ordinary
+			}
+			switch n := lookup(op.Path); {
+			case n == nil && isSet && effect == Ordinary:
+				effect = Probes
+			case n == nil, isSet && !relievedBy(n, op.Data):
+				return Ordinary
+			default:
+				effect = Relieves
+			}
+			if isSet { // a second set would be compared with an outdated value
+				sets[op.Path] = true
+			}
+		}
+	}
+	return effect
+}
+
+// relievedBy reports whether replacing n's value by data shrinks it, renews its lease or marks it
+// unhealthy.
+func relievedBy(n *znode.Node, data []byte) bool {
+	old := n.Data()
+	if len(data) > len(old)+noteBytesMax {
+		return false
+	}
+	if bytes.Equal(old, data) {
+		return n.Kind() == znode.TTL
+	}
+	was, is := healthOf(old), healthOf(data)
+	if is == passing && was != passing { // or an instance could flap without limit
+		return false
+	}
+	return was == passing && is == unhealthy || len(old)-len(data) > len(old)/shrinkShare
+}
+
+type health int
+
+const (
+	noInstance health = iota
+	passing
+	unhealthy
+)
+
+func healthOf(data []byte) health {
+	var record struct{ Address, Health string } // of a [layout.Instance]
+	switch {
+	case !bytes.Contains(data, []byte(`"address"`)), json.Unmarshal(data, &record) != nil, !layout.ValidAddress(record.Address):
+		return noInstance
+	case record.Health == "" || record.Health == "passing":
+		return passing
+	}
+	return unhealthy
+}
+
+// Releases reports whether a write of the given encoded size can only free locks and sessions,
+// whatever the tree holds. Recipes release with guarded deletes; a queue item is deleted together
+// with its claim.
+func Releases(req *wire.Request, bytes int) bool {
+	switch req.Kind {
+	case wire.CloseSession, wire.KillSession, wire.Delete:
+		return true
+	case wire.Multi, wire.Txn:
+		return bytes <= releaseBytesMax && onlyDeletes(req.Ops) && onlyDeletes(req.Else)
+	}
+	return false
+}
+
+func onlyDeletes(ops []znode.Op) bool {
+	for i := range ops {
+		kind := ops[i].Kind
+		_, guarded := ops[i].Guard.Czxid()
+		if kind != znode.OpDelete && kind != znode.OpCheck && (kind != znode.OpDeleteTree || !guarded) {
+			return false
+		}
+	}
+	return true
+}
