@@ -508,3 +508,28 @@ func TestTokenLoginFromBeforeUpgradeRotatesOnlyItself(t *testing.T) {
 		}
 	})
 }
+
+// Clients acknowledge a large outcome with their next write, or once they are idle.
+func TestRetainedOutcomesThrottleOnlyLargeResults(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root, pay := withNamespaces(t, 1)
+		ctx := t.Context()
+		wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", func(s *admin.NamespaceSpec) { s.Bytes = 2 << 20 }), nil)
+		created(t, pay, "/big", strings.Repeat("x", 1<<20))
+		for range 5 {
+			_, _ = cluster.Client(t, as("pay")).Multi(ctx, client.GetOp("/namespaces/pay/big"))
+		}
+		wantError(t, errorOf(pay.Multi(ctx, client.GetOp("/big"))), client.ErrThrottled, "namespace pay", "unacknowledged")
+		var pipeline sync.WaitGroup
+		for i := range 100 {
+			pipeline.Go(func() {
+				if _, err := pay.Multi(ctx, client.CreateOp(fmt.Sprint("/", i), nil)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		pipeline.Wait()
+		time.Sleep(10 * time.Second) // virtual
+		wantError(t, errorOf(pay.Multi(ctx, client.GetOp("/big"))), nil)
+	})
+}
