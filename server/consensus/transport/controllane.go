@@ -21,11 +21,10 @@ type controlLane struct {
 	responseDue atomic.Bool   // Raft has sent a heartbeat since the last response
 	confirmed   atomic.Uint64 // the last ReadIndex context in a response
 
-	mu           ioLock
-	lane         lane
-	acknowledged acknowledged
-	heartbeat    raftpb.MessageBatch // contains the message to repeat
-	heartbeatAt  time.Time           // when Raft produced it
+	mu          ioLock
+	lane        lane
+	heartbeat   raftpb.MessageBatch // contains the message to repeat
+	heartbeatAt time.Time           // when Raft produced it
 }
 
 // open connects unless the lane is connected already.
@@ -42,9 +41,6 @@ func (c *controlLane) open() error {
 func (c *controlLane) send(batch raftpb.MessageBatch, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if batch.Requests = c.acknowledged.withoutRepeats(batch.Requests, now); len(batch.Requests) == 0 {
-		return
-	}
 	after := c.lane.t.cfg.HeartbeatOverdue
 	for _, m := range batch.Requests {
 		if m.Type == raftpb.Heartbeat {

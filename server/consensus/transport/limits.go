@@ -80,9 +80,6 @@ const (
 	// leader before it campaigns. A connection that outlasts the maximum resets the pause.
 	reconnectAfter    = 20 * time.Millisecond
 	reconnectAfterMax = 200 * time.Millisecond
-	// repeatAfter is how long duplicate acknowledgements are suppressed. It is shorter than the
-	// heartbeat interval, after which a leader retries unacknowledged appends.
-	repeatAfter = 10 * time.Millisecond
 	// keepAliveEvery is how often TCP probes an idle connection.
 	keepAliveEvery = 10 * time.Second
 	// unacknowledgedMax is how long sent data may stay unacknowledged before the connection is
