@@ -185,6 +185,9 @@ func (r *roster) promote(m *membership) {
 // removed, runs at a former address or does not support the cluster's feature level.
 func (r *roster) checkStillMember() error {
 	ask := r.transport.KnownReplicas()
+	for id, server := range r.book.Entries() { // all that a replica with an empty log knows after a restart
+		ask[id] = server.Name
+	}
 	maps.Copy(ask, r.raft.voters())
 	if m := r.newest.Load(); m != nil {
 		maps.Copy(ask, m.voters)
