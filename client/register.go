@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/patience"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -33,6 +34,9 @@ func (s RegistrationState) Final() bool { return s >= RegistrationLost }
 type Registration struct {
 	client *Client
 	op     Op // the create; its data apart
+
+	began    time.Time
+	retryFor time.Duration // for how long the first create is retried if it is throttled
 
 	setting chan struct{} // held by the caller of Set, so that the newest data are written last
 
@@ -71,6 +75,7 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 	r := &Registration{
 		client: c, op: CreateOp(path, nil, append(slices.Clone(opts), Ephemeral())...), setting: make(chan struct{}, 1),
 		data: slices.Clone(data), generation: 1, changed: make(chan struct{}), path: path,
+		began: time.Now(), retryFor: patience.Of(ctx).RetryFor(c.cfg.RetryFor),
 	}
 	r.op.op.Data, r.op.op.ACL = r.data, c.protect(&r.op).op.ACL
 	r.op.op.Flags &^= znode.CreateIfAbsent // its answer does not say who owns the node

@@ -118,6 +118,8 @@ func (r *Registration) tried(err error, s *registerCall, path string, stat Stat)
 		r.next(stepExamine)
 	case errors.Is(err, ErrNodeExists) && !r.op.op.Mode.Sequential(): // for a sequential one another path is taken
 		r.next(stepExamine)
+	case errors.Is(err, ErrThrottled) && time.Since(r.began)+registerRetry <= r.retryFor:
+		r.refused(err)
 	case !r.created && NotApplied(err):
 		r.client.registrations.finish(r, RegistrationLost, err)
 	default:

@@ -196,6 +196,21 @@ func TestThrottledWritesAreRepeated(t *testing.T) {
 	})
 }
 
+func TestRegisterRetriesThrottledCreate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService("one:1")
+		c, _ := connectFor(t, s, time.Minute)
+		throttle(s, c, func() bool { return true })
+		for _, retryFor := range []time.Duration{0, 10 * time.Second} {
+			began := time.Now()
+			_, err := c.Register(WithRetryFor(t.Context(), retryFor), "/a", nil)
+			if took := time.Since(began); !errors.Is(err, ErrThrottled) || took != retryFor {
+				t.Errorf("with RetryFor %v: %v after %v", retryFor, err, took)
+			}
+		}
+	})
+}
+
 // A call that waits belongs to the session in which it was made, also while it has no number.
 func TestAWaitingCallEndsWithItsSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
