@@ -11,13 +11,16 @@ import (
 
 // carryOut makes the changes, in one transaction if they fit.
 func (p *importPlan) carryOut() error {
-	cl, err := p.call.client()
-	if err != nil {
+	if _, err := p.call.client(); err != nil {
 		return err
 	}
+	opsMax := importOpsMax
+	if !p.fitsOne() {
+		opsMax = p.call.batchOps()
+	}
 	for done := 0; done < len(p.steps); {
-		n := p.nextPart(done)
-		if err := p.write(cl, p.steps[done:done+n]); err != nil {
+		n := p.nextPart(done, opsMax)
+		if err := p.write(p.steps[done : done+n]); err != nil {
 			if done > 0 {
 				p.call.out.ShowProgress("")
 				p.call.out.Note("%d of %d changes were applied before the failure; rerun the import to resume", done, len(p.steps))
@@ -35,16 +38,16 @@ func (p *importPlan) carryOut() error {
 }
 
 // fitsOne reports whether one transaction takes all changes.
-func (p *importPlan) fitsOne() bool { return p.nextPart(0) == len(p.steps) }
+func (p *importPlan) fitsOne() bool { return p.nextPart(0, importOpsMax) == len(p.steps) }
 
 // nextPart returns how many steps from first on fit into one transaction.
-func (p *importPlan) nextPart(first int) int {
+func (p *importPlan) nextPart(first, opsMax int) int {
 	n, ops, bytes := 0, 0, 0
 	for _, step := range p.steps[first:] {
 		if ops++; step.acl {
 			ops++
 		}
-		if bytes += step.bytes; ops > importOpsMax || n > 0 && bytes > importBytesMax {
+		if bytes += step.bytes; ops > opsMax || n > 0 && bytes > importBytesMax {
 			break
 		}
 		n++
@@ -53,7 +56,7 @@ func (p *importPlan) nextPart(first int) int {
 }
 
 // write makes changes in one transaction.
-func (p *importPlan) write(cl *client.Client, steps []importStep) error {
+func (p *importPlan) write(steps []importStep) error {
 	ops := make([]client.Op, 0, len(steps))
 	for i := range steps {
 		more, err := p.operations(&steps[i])
@@ -62,9 +65,7 @@ func (p *importPlan) write(cl *client.Client, steps []importStep) error {
 		}
 		ops = append(ops, more...)
 	}
-	ctx, cancel := p.call.requestContext()
-	defer cancel()
-	_, err := cl.Multi(ctx, ops...)
+	_, err := p.call.commitBatch(ops)
 	rejected, ok := errors.AsType[*client.Error](err)
 	for _, changed := range []error{
 		client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch, client.ErrNotEmpty, client.ErrNoChildrenForEphemerals,

@@ -126,14 +126,16 @@ func (c *call) setACLs(root string, list access.List) error {
 	}
 	slices.Reverse(paths)
 	done, stat := 0, client.Stat{}
+	opsMax := importOpsMax
+	if len(paths) > opsMax {
+		opsMax = c.batchOps()
+	}
 	for len(paths) > 0 {
-		ops := make([]client.Op, 0, importOpsMax)
-		for _, path := range paths[:min(len(paths), importOpsMax)] {
+		ops := make([]client.Op, 0, opsMax)
+		for _, path := range paths[:min(len(paths), opsMax)] {
 			ops = append(ops, client.SetACLOp(path, list))
 		}
-		ctx, cancel := c.requestContext()
-		results, err := c.shell.client.Multi(ctx, ops...)
-		cancel()
+		results, err := c.commitBatch(ops)
 		if gone, ok := errors.AsType[*client.Error](err); ok && errors.Is(gone, client.ErrNoNode) && gone.Path != root {
 			paths = slices.Delete(paths, gone.Index, gone.Index+1)
 			continue
