@@ -309,7 +309,7 @@ func (s *shared) dial(ctx context.Context, config client.Config, pause time.Dura
 	ctx, cancel := context.WithTimeout(ctx, openMax)
 	defer cancel()
 	began := time.Now()
-	s.client, s.err = client.Dial(ctx, config)
+	s.client, s.err = dial(ctx, config)
 	s.took = time.Since(began)
 }
 

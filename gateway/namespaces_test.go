@@ -26,6 +26,44 @@ func (e *events) until(t *testing.T, text string) {
 	}
 }
 
+func TestNamespaceLimitsAreImmediateAndRetryable(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
+		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		spec, users := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Watches: 1, Sessions: 3}}, admin.UsersOf(root)
+		setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), users.Put(ctx, "bob", "pay"), users.Put(ctx, "eve", "pay"))
+		bobs, err1 := users.NewToken(ctx, "bob", "t", time.Hour)
+		eves, err2 := users.NewToken(ctx, "eve", "t", time.Hour)
+		if err := cmp.Or(setup, err1, err2); err != nil {
+			t.Fatal(err)
+		}
+		s, bob := serve(t, cluster, 0), "Authorization: Bearer "+bobs.Reveal()
+		open := func() string {
+			return "Coxswain-Session: " + strings.TrimSpace(s.expect(t, 201, "POST /v1/sessions", "", bob, "Accept: text/plain").body)
+		}
+		holder, waiter := open(), open()
+		s.follow(t, "/v1/watch/a?namespace=pay", bob)
+		s.expect(t, 200, "POST /v1/locks/l?namespace=pay", "", bob, holder)
+
+		began := time.Now()
+		s.expect(t, 429, "POST /v1/locks/l?namespace=pay&wait=1m", "", bob, waiter)
+		s.run(t, []step{
+			{"GET /v1/watch/b?namespace=pay", "", bob, 429, "watch limit"},
+			{"GET /v1/config/c?namespace=pay&follow=true", "", bob, 429, "watch limit"},
+			{"GET /v1/services/s?namespace=pay&follow=true", "", bob, 429, "watch limit"},
+			{"POST /v1/sessions", "", bob, 429, "session limit"},
+			{"GET /v1/nodes/?namespace=pay", "", "Authorization: Bearer " + eves.Reveal(), 429, "session limit"},
+		})
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the rejections took %v of virtual time", took)
+		}
+	})
+}
+
 func TestNamespaceMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")

@@ -128,7 +128,7 @@ func postSession(r *request) error {
 	if name := r.query.Get("name"); name != "" {
 		config.Name = name
 	}
-	c, err := client.Dial(r.ctx, config)
+	c, err := dial(r.ctx, config)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -35,6 +36,12 @@ type problem struct {
 const outcomeUnknown = "unknown"
 
 func (p *problem) Error() string { return p.Detail }
+
+// Is reports whether p is a rejection at a limit with the service code target.
+func (p *problem) Is(target error) bool {
+	code, ok := target.(client.Code)
+	return ok && p.Status == http.StatusTooManyRequests && code.Name() == p.Code
+}
 
 // write answers with the problem.
 func (p *problem) write(w http.ResponseWriter, r *http.Request) {
@@ -120,9 +127,6 @@ func (r *request) classify(err error) *problem {
 			}
 		}
 	}
-	if _, dialing := errors.AsType[*client.DialError](err); dialing && errors.Is(err, client.ErrTooMany) { // a session limit
-		return &problem{Status: http.StatusTooManyRequests, Code: wire.CodeTooMany.Name(), Detail: err.Error(), retryAfter: 1}
-	}
 	if wait, ok := errors.AsType[*client.WaitError](err); ok && outcome(wait) != "" {
 		return unanswered(wait) // its chain may contain the errors of connection attempts
 	}
@@ -186,6 +190,14 @@ func problemOf(code client.Code, detail string) *problem {
 	return p
 }
 
+// limitProblem returns the problem of a request that may succeed once others use less.
+func limitProblem(code client.Code, detail string) *problem {
+	return &problem{Status: http.StatusTooManyRequests, Code: code.Name(), Detail: detail, retryAfter: 1}
+}
+
+// watchOps are the calls that fail with [client.ErrTooMany] only at a watch limit.
+var watchOps = []string{"add watch", "get", "exists", "children"}
+
 // rejected returns the answer for a request that the service has rejected.
 func (r *request) rejected(e *client.Error) *problem {
 	detail := e.Code.Error() + ": " + cmp.Or(e.Path, e.Op)
@@ -198,6 +210,9 @@ func (r *request) rejected(e *client.Error) *problem {
 		detail += " (" + e.Detail + ")"
 	}
 	p := problemOf(e.Code, detail)
+	if e.Code == wire.CodeTooMany && slices.Contains(watchOps, e.Op) {
+		p = limitProblem(e.Code, detail)
+	}
 	p.Path, p.Outcome = e.Path, outcome(e)
 	if r.parted && e.Branch != "" {
 		p.Branch, p.Operation = string(e.Branch), &e.Index

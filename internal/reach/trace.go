@@ -9,6 +9,8 @@ type Trace struct {
 	Connected func(server string)
 	// Unreachable is called when no address accepted a connection and no lookup is pending.
 	Unreachable func()
+	// Failed is called with the reason when a connection attempt fails. Calls are sequential.
+	Failed func(error)
 }
 
 type traceKey struct{}

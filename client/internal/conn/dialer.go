@@ -93,6 +93,9 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 		if d.Progress != nil {
 			d.Progress()
 		}
+		if d.Trace.Failed != nil {
+			d.Trace.Failed(err)
+		}
 	}
 	for handshakes := 1; ; handshakes++ {
 		// The head start grows so that a nearby server that rejects the client cannot hide a
