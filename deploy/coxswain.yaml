@@ -140,6 +140,9 @@
 # maximum NUMBER of watches across all clients
 #max-watches: 5000000
 
+# maximum NUMBER of watches per connection
+#max-watches-per-connection: 100000
+
 # maximum NUMBER of in-flight requests across all clients
 #max-requests-in-flight: 500000
 

@@ -25,6 +25,8 @@ const (
 	BackupFailing      Code = "backup-failing"      // the newest periodic backup has failed
 	ConnectionsFull    Code = "connections-full"    // nearly as many clients are connected as the server takes
 	HTTPFull           Code = "http-full"           // the HTTP port rejects requests at one of its limits
+	LimitReached       Code = "limit-reached"       // the server rejects clients or requests at one of its limits
+	QuotaReached       Code = "quota-reached"       // the server rejects requests at a quota or a namespace limit
 	UnsafeLockMix      Code = "unsafe-lock-mix"     // a ZooKeeper library ignores the native holders of a shared lock
 
 	NotReady             Code = "not-ready"              // the server responds but does not serve clients
@@ -40,7 +42,7 @@ const (
 // Codes are all kinds of problems, the gravest first.
 var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
-	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, ConnectionsFull, HTTPFull, UnsafeLockMix,
+	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix, QuotaReached,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are

@@ -22,6 +22,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // Config configures a server. A zero field selects the documented default.
@@ -93,6 +94,8 @@ type Config struct {
 	SessionsPerUserMax int
 	// WatchesMax limits the watches of all connections (default 5 million).
 	WatchesMax int
+	// WatchesPerConnectionMax limits the watches of one connection (default 100,000).
+	WatchesPerConnectionMax int
 	// RequestsInFlightMax and BytesInFlightMax limit the pending requests of all connections
 	// (default 500,000 and 1 GiB). Package overload describes how load is shed.
 	RequestsInFlightMax, BytesInFlightMax int64
@@ -261,10 +264,18 @@ func (c *Config) ofLog() consensus.Config {
 	return consensus.Config{
 		DataDir: c.DataDir, ReplicaID: c.ID, RaftAddr: c.AdvertiseRaftAddr, ListenAddr: c.RaftAddr, Members: c.Members, Join: c.Join,
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
-		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries,
+		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
 		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), Release: c.release(),
 		Interrupt: c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
 	}
+}
+
+// raftQueueBytes returns the memory for log entries that are not yet applied, or 0 for the default.
+func (c *Config) raftQueueBytes() uint64 {
+	if c.MemoryLimit == 0 {
+		return 0
+	}
+	return min(max(c.MemoryLimit/requestsShare, consensus.CommandBytesMax+wire.FrameMax), consensus.QueueBytesDefault)
 }
 
 // release returns the version for display.

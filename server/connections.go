@@ -99,8 +99,9 @@ func (cs *connections) register(c *conn) *rejection {
 
 // busy counts and describes a rejection at the named limit.
 func (cs *connections) busy(limit, format string, args ...any) *rejection {
-	cs.counters.Inc(metric.Refused.With(limit))
-	return &rejection{code: wire.CodeBusy, detail: fmt.Sprintf(format, args...) + "; try another server"}
+	reason := fmt.Sprintf(format, args...)
+	cs.refused(limit, reason)
+	return &rejection{code: wire.CodeBusy, detail: reason + "; try another server"}
 }
 
 // remoteAddr returns the IP address of a client, or zero if it has none.

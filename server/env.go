@@ -29,6 +29,7 @@ type env struct {
 	warned   sync.Map // messages logged by warnOnce
 	counters metric.Counters
 	problems *problem.List
+	refusals *problem.Refusals
 }
 
 // newEnv returns the environment for a validated configuration.
@@ -38,6 +39,7 @@ func newEnv(config Config) *env {
 		work: overload.NewWork(config.RequestsInFlightMax, config.BytesInFlightMax),
 		log:  *config.Log, counters: metric.NewCounters(), problems: problem.New(*config.Log),
 	}
+	e.refusals = problem.NewRefusals(e.problems, config.ID)
 	e.limits.Store(config.limits())
 	return e
 }

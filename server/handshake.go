@@ -172,7 +172,6 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		return
 	}
 	if e.Code != wire.CodeOK {
-		c.countSessionLimit(e)
 		c.goodbyeLocked(e.Code, cmp.Or(e.Detail, attachFailure(e)))
 		return
 	}
@@ -194,10 +193,12 @@ func (c *conn) finishHandshake(e *state.Effect) {
 			password = session.ZooKeeperPassword(e.Session)
 		}
 	}
+	limits := wire.DefaultLimits()
+	limits.Watches = int64(c.limits.Load().WatchesPerConnectionMax)
 	c.protocol.appendWelcome(&wire.Welcome{
 		Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, SessionID: e.Session, Password: password,
 		Capabilities: c.hello.Capabilities & wire.CanReportHidden,
-		TimeoutMS:    e.TimeoutMS, Zxid: e.Zxid, LastSeq: e.Last, Limits: wire.DefaultLimits(), Cluster: c.replica.clusterID(),
+		TimeoutMS:    e.TimeoutMS, Zxid: e.Zxid, LastSeq: e.Last, Limits: limits, Cluster: c.replica.clusterID(),
 	})
 }
 

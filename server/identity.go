@@ -6,7 +6,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
-	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -77,8 +76,9 @@ func (c *conn) checkUserLimits(user string, opensSession bool) bool {
 		var n int
 		c.replica.read(func(st *store) { n = st.SessionsOf(user) })
 		if n >= limit {
-			c.counters.Inc(metric.Refused.With("sessions_per_user"))
-			c.disconnect(wire.CodeTooMany, fmt.Sprintf("user %s has %d sessions in the cluster, and the limit is %d (--max-sessions-per-user): close one first", user, n, limit))
+			reason := fmt.Sprintf("user %s has %d sessions in the cluster, and the limit is %d (--max-sessions-per-user): close one first", user, n, limit)
+			c.refused("sessions_per_user", reason)
+			c.disconnect(wire.CodeTooMany, reason)
 			return false
 		}
 	}
@@ -119,13 +119,6 @@ func (c *conn) refreshMembership() {
 
 // watchGroup implements [watch.Table].GroupOf.
 func (c *conn) watchGroup() *watch.Group { return c.principal.Membership().WatchGroup(c.watchExempt) }
-
-// countSessionLimit counts e if it rejects c's session at the namespace limit.
-func (c *conn) countSessionLimit(e *state.Effect) {
-	if e.Code == wire.CodeTooMany && e.Detail != "" {
-		c.principal.Membership().Account.Refused(tenant.Sessions)
-	}
-}
 
 // access returns the client's permissions. The caller holds the state lock and c.mu.
 func (c *conn) access() *access.Caller { return c.principal.Access(c.replica.locked().State) }

@@ -37,7 +37,7 @@ const (
 // is proposed; packages znode, session and state define the limits that Apply enforces.
 type limits struct {
 	ConnectionsMax, ConnectionsPerAddressMax, ConnectionsPerUserMax int
-	SessionsPerUserMax, WatchesMax                                  int
+	SessionsPerUserMax, WatchesMax, WatchesPerConnectionMax         int
 	RequestsInFlightMax, BytesInFlightMax                           int64
 	DiskWatermark, MemoryLimit                                      uint64
 	SlowLog                                                         time.Duration
@@ -47,14 +47,14 @@ type limits struct {
 func (c *Config) limits() *limits {
 	return &limits{
 		c.ConnectionsMax, c.ConnectionsPerAddressMax, c.ConnectionsPerUserMax, c.SessionsPerUserMax, c.WatchesMax,
-		c.RequestsInFlightMax, c.BytesInFlightMax, c.DiskWatermark, c.MemoryLimit, c.SlowLog, c.leaderRank(),
+		c.WatchesPerConnectionMax, c.RequestsInFlightMax, c.BytesInFlightMax, c.DiskWatermark, c.MemoryLimit, c.SlowLog, c.leaderRank(),
 	}
 }
 
 // SetLimits applies these fields of config to a running server: ConnectionsMax,
 // ConnectionsPerAddressMax, ConnectionsPerUserMax, SessionsPerUserMax, WatchesMax,
-// RequestsInFlightMax, BytesInFlightMax, DiskWatermark, MemoryLimit, SlowLog and PreferredLeaders.
-// Lowering a limit does not revoke what clients already hold.
+// WatchesPerConnectionMax, RequestsInFlightMax, BytesInFlightMax, DiskWatermark, MemoryLimit,
+// SlowLog and PreferredLeaders. Lowering a limit does not revoke what clients already hold.
 func (s *Server) SetLimits(config Config) error {
 	if err := config.validateLimits(); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (s *Server) SetLimits(config Config) error {
 	}
 	s.limits.Store(config.limits())
 	s.work.SetLimits(config.RequestsInFlightMax, config.BytesInFlightMax)
-	s.watches.with(func(t *watch.Table[*conn]) { t.Max = config.WatchesMax })
+	s.watches.with(func(t *watch.Table[*conn]) { t.Max, t.PerWatcher = config.WatchesMax, config.WatchesPerConnectionMax })
 	return nil
 }
 
@@ -78,11 +78,12 @@ func (c *Config) validateLimits() error {
 	if c.ConnectionsMax < 0 {
 		return fmt.Errorf("invalid limit of %d client connections; use a positive number, or 0 for the default", c.ConnectionsMax)
 	}
-	if min(c.ConnectionsPerAddressMax, c.ConnectionsPerUserMax, c.SessionsPerUserMax, c.WatchesMax, int(c.RequestsInFlightMax), int(c.BytesInFlightMax)) < 0 {
+	if min(c.ConnectionsPerAddressMax, c.ConnectionsPerUserMax, c.SessionsPerUserMax, c.WatchesMax, c.WatchesPerConnectionMax, int(c.RequestsInFlightMax), int(c.BytesInFlightMax)) < 0 {
 		return errors.New("a server limit is negative; use a positive number, or 0 for the default")
 	}
 	c.ConnectionsMax = cmp.Or(c.ConnectionsMax, connectionsMaxDefault)
 	c.WatchesMax = cmp.Or(c.WatchesMax, watchesMaxDefault)
+	c.WatchesPerConnectionMax = cmp.Or(c.WatchesPerConnectionMax, watch.MaxPerWatcher)
 	c.RequestsInFlightMax = cmp.Or(c.RequestsInFlightMax, requestsInFlightMaxDefault)
 	c.BytesInFlightMax = cmp.Or(c.BytesInFlightMax, bytesInFlightMaxDefault)
 	c.DiskWatermark = cmp.Or(c.DiskWatermark, diskWatermarkDefault)

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -23,9 +22,8 @@ type monitor struct {
 	ports   *listeners
 	archive *archive.Archive // may be nil
 
-	stalls       stallDetector
-	overview     overviewCache
-	httpRejected atomic.Pointer[httpRejection] // the latest, or nil
+	stalls   stallDetector
+	overview overviewCache
 }
 
 func (m *monitor) run(ctx context.Context) {
@@ -35,7 +33,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkCapacity(now)
 		m.checkCertificates(now)
 		m.checkBackups(now)
-		m.checkHTTPLimits(now)
+		m.refusals.Check(now)
 		m.checkLockMixes(now)
 		m.checkStalls(now)
 		m.checkMigration(now)

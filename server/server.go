@@ -41,7 +41,7 @@ func newServer(e *env, ports *listeners) *Server {
 	s := &Server{ports: ports, zookeeper: newZooKeeperPort(ports)}
 	s.backend = backend{
 		env: e, cluster: s, raft: new(raftLog), lease: new(lease), proposer: proposer.New[waiter](),
-		conns: newConnections(e), watches: newWatchTable(e.config.WatchesMax), meter: newMeter(e),
+		conns: newConnections(e), watches: newWatchTable(e.limits.Load()), meter: newMeter(e),
 		scheduler: tenant.NewScheduler(measure.Now),
 	}
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})

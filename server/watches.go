@@ -19,9 +19,10 @@ type watchTable struct {
 	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
 }
 
-func newWatchTable(limit int) *watchTable {
+func newWatchTable(l *limits) *watchTable {
 	table := watch.NewTable[*conn]()
-	table.Max, table.GroupOf, table.Charge = limit, (*conn).watchGroup, (*conn).chargeWatches
+	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*conn).watchGroup
+	table.Charge = (*conn).chargeWatches
 	return &watchTable{table: table, leaving: map[*conn]*watch.Leaving[*conn]{}}
 }
 
@@ -148,11 +149,15 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 func (w connWatches) countRejection(err error) error {
 	switch err.(type) {
 	case *watch.Full:
-		w.c.counters.Inc(metric.Refused.With("watches"))
+		w.c.refused("watches", err.Error())
 	case *budget.Full:
-		w.c.counters.Inc(metric.Refused.With("memory"))
+		w.c.refused("memory", err.Error())
 	case *watch.GroupFull:
-		w.c.principal.Membership().Account.Refused(tenant.Watches)
+		w.c.refusedInNamespace(tenant.Watches, err.Error())
+	default:
+		if err == watch.ErrTooMany {
+			w.c.refused("watches_per_connection", err.Error())
+		}
 	}
 	return err
 }

@@ -44,14 +44,19 @@ func (c *conn) throttle(req *wire.Request, size int) string {
 	case effect == tenant.Relieves:
 		return ""
 	case overload != "":
-		c.counters.Inc(metric.Refused.With("requests"))
+		c.refused("requests", overload)
 		return overload
 	case keys != "":
+		c.refusedAtQuota("idempotency_keys", keys)
 		return keys
 	case (replay || effect == tenant.Probes) && m.Account.Probe(measure.Now(), rate):
 		return ""
 	}
-	return m.Account.Throttle(measure.Now(), rate, operations(req))
+	reason := m.Account.Throttle(measure.Now(), rate, operations(req))
+	if reason != "" {
+		c.refusedInNamespace(tenant.WriteRate, reason)
+	}
+	return reason
 }
 
 // lookup returns the node at path, or nil if it is absent or the client may not read it.

@@ -59,7 +59,7 @@ const (
 	// Servers retain those replies, in memory and in snapshots, in case the writes are resent.
 	WindowDefault = session.Window
 
-	// WatchesMax is the maximum number of watches per connection, one-shot and persistent combined.
+	// WatchesMax is the default limit on watches per connection, one-shot and persistent combined.
 	WatchesMax = 100_000
 
 	// WatchPathsPerFrameMax is the maximum number of paths across the three lists of a SetWatches,

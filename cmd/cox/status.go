@@ -49,7 +49,8 @@ func runStatus(c *call) error {
 		}
 		return &openError{cause: err, reached: !onlyRefused(err), ended: context.Cause(c.ctx)}
 	}
-	if len(cluster.Problems) > 0 {
+	// A team at its quota is no failure of the cluster.
+	if slices.ContainsFunc(cluster.Problems, func(p health.Problem) bool { return p.Code != health.QuotaReached }) {
 		c.shell.status = exitFailed
 	}
 	return c.print(&clusterAnswer{cluster, c.Has("timing")})

@@ -110,6 +110,8 @@ func (o *options) settings() []setting {
 			"maximum `NUMBER` of sessions per user across the cluster; 0 means unlimited"),
 		reloadable("max-watches", &o.WatchesMax, integer, "5000000",
 			"maximum `NUMBER` of watches across all clients"),
+		reloadable("max-watches-per-connection", &o.WatchesPerConnectionMax, integer, "100000",
+			"maximum `NUMBER` of watches per connection"),
 		reloadable("max-requests-in-flight", &o.RequestsInFlightMax, usertext.Int, "500000",
 			"maximum `NUMBER` of in-flight requests across all clients"),
 		reloadable("max-bytes-in-flight", &o.BytesInFlightMax, signedSize, "1GiB",

@@ -137,7 +137,7 @@ func (c Config) complete() (Config, error) {
 	}
 	c.Cluster = cmp.Or(c.Cluster, "coxswain")
 	c.Tick = cmp.Or(c.Tick, tickDefault)
-	c.QueueBytes = cmp.Or(c.QueueBytes, queueBytesMax)
+	c.QueueBytes = cmp.Or(c.QueueBytes, QueueBytesDefault)
 	c.Release = peerquery.ReleaseName(c.Release)
 	if c.Listen == nil {
 		c.Listen = net.Listen

@@ -20,7 +20,7 @@ func (c Config) hostConfig(t *transport.Transport, l *Log, newestSnapshot string
 	host := c.storeConfig(disk.LogDBFactory(newestSnapshot, &l.durable), l.snapshots.fail)
 	host.RaftEventListener, host.SystemEventListener = raftEvents{l}, systemEvents{l}
 	host.EnableMetrics = true
-	host.MaxSendQueueSize, host.MaxReceiveQueueSize = queueBytesMax, queueBytesMax
+	host.MaxSendQueueSize, host.MaxReceiveQueueSize = QueueBytesDefault, QueueBytesDefault
 	host.Expert.TransportFactory = t
 	l.files = host.Expert.FS.(*disk.RaftFS)
 	return host

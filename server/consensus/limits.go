@@ -20,10 +20,10 @@ const (
 	// entry allows for: 4 Mbit/s shared by four followers.
 	bandwidthMin = 125_000
 
-	// queueBytesMax bounds, in bytes, the messages queued to and from each peer, and the log
-	// entries that are not yet applied: several times what a fast network carries between two
-	// elections.
-	queueBytesMax = 256 << 20
+	// QueueBytesDefault is the default for Config.QueueBytes: several times what a fast network
+	// carries between two elections. It is also a backstop for Dragonboat's message queues, which
+	// the transport's window keeps far smaller.
+	QueueBytesDefault = 256 << 20
 )
 
 // Counts.

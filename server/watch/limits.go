@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// MaxPerWatcher bounds one connection's watches of all kinds. Beyond it, both the registration
-	// and its read fail with [ErrTooMany].
+	// MaxPerWatcher is the default limit on one connection's watches of all kinds. Beyond it, both
+	// the registration and its read fail with [ErrTooMany].
 	MaxPerWatcher = wire.WatchesMax
 
 	// MaxPathBytesPerWatcher bounds the total size of those watches' paths. With up to about 400

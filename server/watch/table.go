@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// ErrTooMany is returned when a watcher would exceed [MaxPerWatcher] or [MaxPathBytesPerWatcher].
-var ErrTooMany = errors.New("too many watches on this connection: let some fire or remove them first")
+// ErrTooMany is returned when a watcher would exceed [Table].PerWatcher.
+var ErrTooMany = errors.New("too many watches on this connection (--max-watches-per-connection): let some fire or remove them first")
 
 // key identifies a one-shot watch: a node's data and existence, or its children.
 type key struct {
@@ -23,6 +24,10 @@ type key struct {
 // Table holds one server's watches. W identifies a watcher, that is, a connection.
 type Table[W comparable] struct {
 	Max int // largest number of watches; 0 is no limit
+
+	// PerWatcher replaces [MaxPerWatcher] unless it is 0. A higher value also raises
+	// [MaxPathBytesPerWatcher] in proportion.
+	PerWatcher int
 
 	// GroupOf, if set, returns a watcher's group or nil. It is called when watches are added.
 	GroupOf func(W) *Group
@@ -71,8 +76,9 @@ func (t *Table[W]) ownedBy(w W) *owned[W] {
 }
 
 // fits reports whether the given number of watches and path bytes fit the watcher's limits.
-func (o *owned[W]) fits(watches, bytes int) bool {
-	return len(o.keys)+len(o.ids)+watches <= MaxPerWatcher && o.bytes+bytes <= MaxPathBytesPerWatcher
+func (o *owned[W]) fits(watches, bytes, limit int) bool {
+	scale := max(1, float64(limit)/MaxPerWatcher)
+	return len(o.keys)+len(o.ids)+watches <= limit && float64(o.bytes+bytes) <= scale*MaxPathBytesPerWatcher
 }
 
 // Full is returned when a table has [Table.Max] watches.
@@ -86,7 +92,7 @@ func (e *Full) Error() string {
 // room returns an error if adding the given number of watches and path bytes would exceed a limit.
 func (t *Table[W]) room(w W, mine *owned[W], watches, bytes int) error {
 	switch g := mine.group; {
-	case !mine.fits(watches, bytes):
+	case !mine.fits(watches, bytes, cmp.Or(t.PerWatcher, MaxPerWatcher)):
 		return ErrTooMany
 	case g != nil && g.Max > 0 && g.count+int64(watches) > g.Max:
 		return new(GroupFull(*g))

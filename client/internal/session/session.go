@@ -263,6 +263,9 @@ func foreignWrites(last, sent session.Seq) string {
 // usable replaces missing or out-of-range limits with the protocol defaults.
 func usable(l wire.Limits) wire.Limits {
 	own := wire.DefaultLimits()
+	if l.Watches > 0 {
+		own.Watches = l.Watches // configurable on the server
+	}
 	for _, pair := range [...][2]*int64{
 		{&l.FrameBytes, &own.FrameBytes}, {&l.DataBytes, &own.DataBytes}, {&l.Ops, &own.Ops},
 		{&l.Window, &own.Window}, {&l.Watches, &own.Watches}, {&l.Page, &own.Page},

@@ -141,7 +141,6 @@ func (a *Account) Throttle(now time.Duration, rate int64, operations int) string
 	if a.writes.take(now, rate, operations) {
 		return ""
 	}
-	a.Refused(WriteRate)
 	return fmt.Sprintf("namespace %s exceeded its write-rate limit (%d per second and server)", a.name, rate)
 }
 

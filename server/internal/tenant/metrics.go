@@ -34,6 +34,9 @@ var (
 	resourceNames = [...]string{"nodes", "bytes", "sessions", "watches"}
 )
 
+// String returns the metric label of l.
+func (l Limit) String() string { return limitNames[l] }
+
 // series holds the counters of one namespace label.
 type series struct {
 	label    string // empty for otherLabel

@@ -115,8 +115,8 @@ func (c *checker) member(ctx context.Context) string {
 		c.add("watches", preflight.Warning, "not counted; add mntr to 4lw.commands.whitelist to compare them with the limits")
 	case watches*len(c.local.Ensemble) > c.config.WatchesMax:
 		c.add("watches", preflight.Problem, "%d on this member, and one server may receive those of all; raise --max-watches", watches)
-	case watches > watch.MaxPerWatcher:
-		c.add("watches", preflight.Warning, "%d on this member; no single client may have more than %d", watches, watch.MaxPerWatcher)
+	case watches > cmp.Or(c.config.WatchesPerConnectionMax, watch.MaxPerWatcher):
+		c.add("watches", preflight.Warning, "%d on this member; no single client may have more than --max-watches-per-connection", watches)
 	default:
 		c.add("watches", preflight.OK, "%d on this member", watches)
 	}

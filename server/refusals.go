@@ -1,0 +1,70 @@
+package server
+
+import (
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/problem"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// Every rejection at a limit is reported through this file, so that each is counted, logged and
+// shown in the cluster status.
+
+// refused reports a rejection at a server limit. limit is a label of [metric.Refused].
+func (e *env) refused(limit, reason string) {
+	e.counters.Inc(metric.Refused.With(limit))
+	e.refusals.Add(time.Now(), problem.Refusal{Code: health.LimitReached, Limit: limitTitle("", limit)}, reason)
+}
+
+// refusedInNamespace reports a rejection at a limit of c's namespace.
+func (c *conn) refusedInNamespace(limit tenant.Limit, reason string) {
+	m := c.principal.Membership()
+	m.Account.Refused(limit)
+	r := problem.Refusal{Code: health.QuotaReached, Limit: limitTitle("namespace ", limit.String()), Namespace: m.Namespace.Name}
+	c.refusals.Add(time.Now(), r, reason)
+}
+
+// refusedAtQuota reports a rejection at a limit that applies to one subtree, user or namespace.
+// limit is a label of [metric.Refused].
+func (c *conn) refusedAtQuota(limit, reason string) {
+	c.counters.Inc(metric.Refused.With(limit))
+	r := problem.Refusal{Code: health.QuotaReached, Limit: limitTitle("", limit), Namespace: c.principal.Membership().Namespace.Name}
+	c.refusals.Add(time.Now(), r, reason)
+}
+
+func limitTitle(scope, label string) string {
+	return scope + strings.ReplaceAll(label, "_", " ") + " limit"
+}
+
+// reportRefusal reports e if Apply rejected c's write or session at a limit.
+func (c *conn) reportRefusal(e *state.Effect) {
+	if e.Code == wire.CodeOK || e.Replayed {
+		return
+	}
+	reason := e.Detail
+	if e.Failed != nil {
+		reason = e.Failed.Error()
+	}
+	switch {
+	case e.Code == wire.CodeNoSpace: // already a problem of the server that is full
+		c.counters.Inc(metric.Refused.With("space"))
+	case e.Code == wire.CodeQuotaExceeded:
+		c.refusedAtQuota("quota", reason)
+	case e.Code == wire.CodeThrottled:
+		c.refusedAtQuota("idempotency_keys", reason)
+	case e.Code == wire.CodeTooMany && e.Kind != state.Replied && e.Detail != "":
+		c.refusedInNamespace(tenant.Sessions, reason)
+	case e.Code == wire.CodeTooMany && e.Kind != state.Replied:
+		c.refused("sessions", attachFailure(e))
+	}
+}
+
+// ReportHTTPLimit raises the problem [health.HTTPFull] for a minute. reason names the limit.
+func (s *Server) ReportHTTPLimit(reason string) {
+	s.refusals.Add(time.Now(), problem.Refusal{Code: health.HTTPFull, Limit: reason}, reason)
+}
