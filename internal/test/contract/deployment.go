@@ -26,7 +26,8 @@ import (
 const (
 	Administrator = "administrator"
 	Confined      = "confined"
-	Member        = "member" // of Namespace
+	Member        = "member"  // of Namespace
+	Limited       = "limited" // has a SASL password; a test creates the user and its namespace
 )
 
 // Namespace is the namespace of Member.
@@ -77,8 +78,8 @@ func NewDeployment(cox, dir string, places []process.Place) (*Deployment, error)
 			"COXSWAIN_RAFT_CA="+d.file("raft-ca"), "COXSWAIN_SUPER_USER_FILE="+d.file("super-user"),
 			"COXSWAIN_TLS_ALLOW_PLAINTEXT=true") // process.Cluster polls the admin port without TLS
 	}
-	jaas := fmt.Appendf(nil, "Server { DigestLoginModule required user_%s=%q user_%s=%[2]q user_%[4]s=%[2]q; };",
-		Administrator, d.password, Confined, Member)
+	jaas := fmt.Appendf(nil, "Server { DigestLoginModule required user_%s=%q user_%s=%[2]q user_%[4]s=%[2]q user_%[5]s=%[2]q; };",
+		Administrator, d.password, Confined, Member, Limited)
 	err := errors.Join(d.issue("tls", hosts), d.issue("raft", hosts), d.write("jaas", jaas),
 		d.write("super-user", []byte("root:"+d.password)))
 	if err != nil {

@@ -20,6 +20,9 @@ import (
 // errUnavailable marks a failure that another attempt or server may not have.
 var errUnavailable = errors.New("server unavailable")
 
+// errLimited marks a rejection that waiting may resolve.
+var errLimited = errors.New("limit reached")
+
 // httpClient sends each request to the next server, as a round-robin load balancer would.
 type httpClient struct {
 	options   Options
@@ -89,6 +92,9 @@ func (c *httpClient) send(ctx context.Context, r httpRequest) (*http.Response, e
 	if problem.Outcome == "unknown" || problem.Code == "SessionMoved" ||
 		response.StatusCode == http.StatusServiceUnavailable {
 		return nil, errors.Join(errUnavailable, err)
+	}
+	if response.StatusCode == http.StatusTooManyRequests {
+		err = errors.Join(errLimited, err)
 	}
 	return nil, classify(problem.Code, err)
 }

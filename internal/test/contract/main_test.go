@@ -69,6 +69,11 @@ func runWithCluster(m *testing.M) error {
 	if operator, err = deployment.DialAdministrator(ctx, client.Config{SessionTimeout: long}); err != nil {
 		return err
 	}
+	stop, err := startNeighbour(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	m.Run()
 	return nil
 }
@@ -91,7 +96,7 @@ func newScenario(t *testing.T, user string) *scenario {
 	name := "/" + rand.Text()
 	s := &scenario{T: t, ctx: ctx, user: user, node: DataRoot + name, lock: LockRoot + name, election: ElectionRoot + name}
 	if s.deployment, s.operator = deployment, operator; user == Member {
-		s.deployment, s.operator = deployment.inNamespace(operator)
+		s.deployment, s.operator = deployment.inNamespace(operator, Namespace)
 	}
 	results, err := s.operator.Multi(ctx, client.CreateOp(s.node, nil), client.CreateOp(s.lock, nil), client.CreateOp(s.election, nil))
 	s.ok("create", err)

@@ -9,11 +9,11 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// inNamespace returns a copy of d whose clients are rooted in Namespace, and that view of operator.
-func (d *Deployment) inNamespace(operator *client.Client) (*Deployment, *client.Client) {
+// inNamespace returns a copy of d whose clients are rooted in a namespace, and that view of operator.
+func (d *Deployment) inNamespace(operator *client.Client, name string) (*Deployment, *client.Client) {
 	rooted := *d
-	rooted.namespace = Namespace
-	view, _ := operator.Chroot(access.NamespacePath(Namespace)) // the path is valid
+	rooted.namespace = name
+	view, _ := operator.Chroot(access.NamespacePath(name)) // the path is valid
 	return &rooted, view
 }
 

@@ -65,7 +65,7 @@ func (w Workload) Run(ctx context.Context) (*Result, error) {
 	r.user, r.users = Confined, admin.UsersOf(w.Operator)
 	if w.Seed%2 == 1 {
 		r.user = Member
-		r.Deployment, r.Operator = w.Deployment.inNamespace(w.Operator)
+		r.Deployment, r.Operator = w.Deployment.inNamespace(w.Operator, Namespace)
 	}
 	r.result.Completed = map[string]int{}
 	created, err := r.administer(ctx, client.CreateOp(r.register, nil, client.IfAbsent()),
