@@ -28,7 +28,7 @@ func (c *conn) checkMemory() bool {
 	if err == nil || c.principal.Fixed != nil || c.isAdministrator() {
 		return true
 	}
-	c.counters.Inc(metric.Refused.With("memory"))
+	c.refused("memory", err.Error())
 	c.disconnect(wire.CodeBusy, err.Error())
 	return false
 }
