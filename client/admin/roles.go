@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // Roles manages a cluster's roles, excluding the built-in [access.AdminRole].
@@ -45,6 +46,10 @@ func (r Roles) Put(ctx context.Context, name string, grants ...access.Grant) err
 	}
 	if _, err := access.ParseRole(name, text.String()); err != nil {
 		return err
+	}
+	path := access.RoleRoot + "/" + name
+	if err := access.CheckStrict(path, []byte(text.String())); err != nil {
+		return &client.Error{Code: wire.CodeBadArguments, Op: "set", Path: path, Detail: err.Error()}
 	}
 	return change(ctx, r.c, access.RoleRoot, name, true, func(string) (string, error) { return text.String(), nil })
 }

@@ -37,7 +37,15 @@ func TestConfinedUser(t *testing.T) {
 			apply(t, team, nil, client.CreateOp("/services/api", nil))
 			apply(t, team, client.ErrNoAuth, client.CreateOp("/services/api", nil, client.Sequential()))
 			apply(t, team, client.ErrNoAuth, client.CreateOp("/services/web/a", nil, client.Parents()))
-			apply(t, root, client.ErrBadArguments, client.CreateOp(access.RoleRoot+"/glob", []byte("r /pay-*")))
+		})
+		bubble.Step(t, "gets an imported pattern's literal meaning", func(t *testing.T) {
+			glob := access.Grant{Perms: access.Read, Pattern: "/pay-*"}
+			if err := admin.RolesOf(root).Put(ctx, "glob", glob); !errors.Is(err, client.ErrBadArguments) {
+				t.Errorf("a new role with a glob: %v", err)
+			}
+			apply(t, root, nil, client.SetOp(access.RoleRoot+"/team", []byte("cdrwa /services/api\ncdrwa /pay-*")))
+			apply(t, team, nil, client.CreateOp("/pay-*", nil))
+			apply(t, team, client.ErrNoAuth, client.CreateOp("/pay-eu", nil))
 		})
 		bubble.Step(t, "pings and lists its sessions", func(t *testing.T) {
 			sessions, second := 0, cluster.Client(t, as("team"))

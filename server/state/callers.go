@@ -189,7 +189,10 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 		if !access.Concerns(op.Path) || op.Kind != znode.OpCreate && op.Kind != znode.OpSet {
 			continue
 		}
-		detail := ""
+		check, detail := check, ""
+		if s.level >= LevelAccounts && nodepath.Parent(op.Path) == access.RoleRoot {
+			check = access.Check // exports from before level 7 may contain any literal pattern
+		}
 		if err := check(op.Path, op.Data); err != nil {
 			detail = err.Error()
 		} else if op.Kind == znode.OpCreate && (op.Mode != znode.ModePersistent || op.Flags&znode.CreateContainers != 0) {

@@ -55,7 +55,8 @@ var changes = [LevelNewest + 1]string{
 		"the cluster can take over from a running ZooKeeper, and hand back",
 
 	LevelAccounts: "quotas also bound paths and ACLs, each namespace has its own allowance for sessions, " +
-		"write outcomes and idempotency keys, and a full cluster rejects larger paths and ACLs",
+		"write outcomes and idempotency keys, a full cluster rejects larger paths and ACLs, " +
+		"and roles with a literal * in a path can be imported",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.
