@@ -15,8 +15,6 @@ const (
 	periodicEvery = 100 * time.Millisecond // lease renewal and session expiry
 	advanceEvery  = 500 * time.Millisecond // cluster clock steps
 	diskEvery     = time.Second            // free disk space measurements
-	reapEvery     = time.Second            // scans for expired containers and TTL nodes
-	reapMax       = 500                    // nodes deleted per scan
 )
 
 // housekeeper runs the server's timers. All its changes go through the log, so it is harmless if
@@ -27,7 +25,7 @@ type housekeeper struct {
 }
 
 func (h *housekeeper) run(ctx context.Context) {
-	var advanced, reaped, measured, checked, probed session.Mono
+	var advanced, measured, checked, probed session.Mono
 	var still standstill
 	var grace freezeGrace
 	paused := false // see standstill
@@ -56,12 +54,17 @@ func (h *housekeeper) run(ctx context.Context) {
 			next |= proposer.Beat
 		}
 		leader := h.raft.IsLeader()
-		if leader && !paused && due(&advanced, now, advanceEvery) {
-			next |= proposer.Advance
-		}
-		if leader && !h.replica.standby() && due(&reaped, now, reapEvery) {
-			next |= proposer.Reap
-		}
+		h.replica.read(func(st *store) {
+			if leader && !paused && (due(&advanced, now, advanceEvery) || st.Sessions().Overdue()) {
+				next |= proposer.Advance
+			}
+			steady := !paused && now-st.appliedAt <= session.MaxStepMS // an idle cluster applies clock steps
+			if !leader || h.replica.standby() {
+				h.replica.reaper.StepDown()
+			} else if h.replica.reaper.Tick(st.State, h.now(), steady) {
+				next |= proposer.Reap
+			}
+		})
 		h.proposer.Schedule(next)
 	})
 }
@@ -154,10 +157,10 @@ func (h *housekeeper) finishBatch(b *batch) {
 	}
 	if b.Periodic&proposer.Reap != 0 {
 		// A node that changes before the command is applied survives.
-		h.replica.read(func(st *store) {
-			for _, e := range h.replica.containers.Expired(st.State, h.config.containerTiming(), h.now(), reapMax) {
-				b.Commands.Reap(e)
-			}
-		})
+		behind := false
+		h.replica.read(func(st *store) { behind = h.replica.reaper.Round(st.State, h.now(), &b.Commands) })
+		if behind {
+			h.proposer.Schedule(proposer.Reap)
+		}
 	}
 }

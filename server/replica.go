@@ -45,7 +45,7 @@ type replica struct {
 	applyTargets
 	lockMixes  mixDetector
 	relogins   principal.Relogins
-	containers reaper.Containers
+	reaper     reaper.Reaper
 	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 
 	registered chan struct{} // closed when the state has recorded this boot
@@ -73,6 +73,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 		tookOver: make(chan struct{}),
 		st:       store{State: state.New(), history: watch.NewRing(watch.RingBytes, watch.RingAgeMS)},
 	}
+	r.reaper.Timing = e.config.containerTiming()
 	r.published.level.Store(uint64(r.st.Level()))
 	r.published.cluster.Store(new(wire.Cluster))
 	r.published.standby.Store(e.config.ZooKeeper.TakeOver)

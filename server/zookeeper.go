@@ -228,7 +228,7 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 	c.advanceCursor()
 	v.State = nil // an idle connection must not retain a replaced state
 	code = zookeeper.FailureIn(c.out[mark:])
-	if path := req.Path; code == wire.CodeOK && req.Kind == wire.Children && req.Watch && !c.stale && c.replica.containers.Watch(st.Tree().Get(path)) {
+	if path := req.Path; code == wire.CodeOK && req.Kind == wire.Children && req.Watch && !c.stale && c.replica.reaper.Watch(st.Tree().Get(path)) {
 		c.proposer.Add(func(b *batch) { b.Commands.Watching(path) })
 	}
 	return code, complete

@@ -113,6 +113,12 @@ func (t *Table) Len() int { return len(t.sessions) }
 // Detached returns the number of sessions that are attached to no server.
 func (t *Table) Detached() int { return t.deadlines.Len() }
 
+// Overdue reports whether the last Advance left expired sessions for the next: see [ExpirePerAdvance].
+func (t *Table) Overdue() bool {
+	e, ok := t.deadlines.Min()
+	return ok && e.deadline <= t.clock
+}
+
 // Booted reports whether any Beat from server s has been applied.
 func (t *Table) Booted(s Server) bool { return t.servers[s] != nil }
 

@@ -1,14 +1,18 @@
 package znode
 
 import (
+	"cmp"
+	"iter"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
+
+	"github.com/coxswain-io/coxswain/access"
 )
 
-// deadlines orders the container and TTL nodes that have no children by the
+// deadlines orders the container and TTL nodes that have no children by lane, then by the
 // cluster time that they live until, and then by path. Nodes with children are
 // not in it, nor are nodes of other kinds: these pay nothing.
 type deadlines struct {
@@ -16,16 +20,44 @@ type deadlines struct {
 }
 
 type deadline struct {
+	Lane
 	lastMS int64 // the node is due when the cluster clock is past this
 	at     *place
 }
 
+// A Lane is a set of nodes that can be scanned for expiry without visiting those of other lanes.
+type Lane struct {
+	Kind      Kind
+	Namespace string // empty outside namespaces
+}
+
+// Lane returns the lane of a container or TTL node.
+func (n *Node) Lane() Lane {
+	lane := Lane{Kind: n.Kind()}
+	if rest, ok := strings.CutPrefix(n.at.path, access.NamespaceParent+"/"); ok {
+		if name, _, below := strings.Cut(rest, "/"); below {
+			lane.Namespace = name
+		}
+	}
+	return lane
+}
+
+func (a *deadline) compareTime(b *deadline) int {
+	if a.lastMS != b.lastMS {
+		return cmp.Compare(a.lastMS, b.lastMS)
+	}
+	return strings.Compare(a.at.path, b.at.path)
+}
+
 func newDeadlines() deadlines {
 	return deadlines{btree.NewBTreeGOptions(func(a, b deadline) bool {
-		if a.lastMS != b.lastMS {
-			return a.lastMS < b.lastMS
+		switch {
+		case a.Kind != b.Kind:
+			return a.Kind < b.Kind
+		case a.Namespace != b.Namespace:
+			return a.Namespace < b.Namespace
 		}
-		return a.at.path < b.at.path
+		return a.compareTime(&b) < 0
 	}, btree.Options{NoLocks: true})}
 }
 
@@ -37,10 +69,10 @@ func (d deadlines) move(old, next *Node) {
 		return
 	}
 	if had {
-		d.set.Delete(deadline{was, old.at})
+		d.set.Delete(deadline{old.Lane(), was, old.at})
 	}
 	if has {
-		d.set.Set(deadline{is, next.at})
+		d.set.Set(deadline{next.Lane(), is, next.at})
 	}
 }
 
@@ -52,7 +84,11 @@ func lastMS(n *Node) (int64, bool) {
 	if n == nil || n.extra == nil || n.children > 0 {
 		return 0, false
 	}
-	switch x := n.extra; x.kind {
+	return n.lastChildlessMS()
+}
+
+func (n *Node) lastChildlessMS() (int64, bool) {
+	switch x := n.rare(); x.kind {
 	case Container:
 		if n.created > 0 { // it has served
 			return math.MinInt64, true
@@ -81,48 +117,74 @@ type Expiry struct {
 	Created int64 // children ever created (C)
 }
 
+// Expiry returns the [Expiry] of n. It stays valid when children of n are deleted.
+func (n *Node) Expiry() Expiry {
+	return Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.created}
+}
+
+// ExpiredIfChildless reports whether only its children, if any, keep n alive at clockMS.
+func (n *Node) ExpiredIfChildless(clockMS int64) bool {
+	last, mortal := n.lastChildlessMS()
+	return mortal && last < clockMS
+}
+
 // Expired returns up to limit nodes that have expired at cluster time clockMS, those that
 // expired first, in bytewise order of their paths. Expired nodes are containers whose
 // last child was deleted, containers that had no child for ContainerUnusedMS since they
 // were created or set, and TTL nodes without children that were not set for their TTL.
-// The size of the tree does not matter.
+// Its cost does not depend on the nodes that have not expired.
 func (t *Tree) Expired(clockMS int64, limit int) []Expiry {
-	var due []Expiry
-	t.ScanExpired(clockMS, ExpiryCursor{}, func(e Expiry, _ Kind) bool {
-		if len(due) >= limit {
-			return false
+	var first []deadline
+	for lane := range t.Lanes() {
+		start := len(first)
+		for at, n := range t.ScanExpired(lane, clockMS, ExpiryCursor{}) {
+			if len(first)-start >= limit {
+				break
+			}
+			first = append(first, deadline{lane, at.lastMS, n.at})
 		}
-		due = append(due, e)
-		return true
-	})
+	}
+	slices.SortFunc(first, func(a, b deadline) int { return a.compareTime(&b) })
+	var due []Expiry
+	for _, d := range first[:min(len(first), max(limit, 0))] {
+		due = append(due, d.at.node.Expiry())
+	}
 	slices.SortFunc(due, func(a, b Expiry) int {
 		return strings.Compare(a.Path, b.Path)
 	})
 	return due
 }
 
-// ExpiryCursor is a position among the expired nodes. The zero value is the start.
+// Lanes iterates over the lanes that contain childless nodes, each with the earliest cluster time
+// that one of them lives until.
+func (t *Tree) Lanes() iter.Seq2[Lane, int64] {
+	return func(yield func(Lane, int64) bool) {
+		for from, more := (Lane{}), true; more; {
+			more = false
+			t.deadlines.set.Ascend(deadline{from, math.MinInt64, new(place)}, func(d deadline) bool {
+				from, more = Lane{d.Kind, d.Namespace + "\x00"}, yield(d.Lane, d.lastMS)
+				return false
+			})
+		}
+	}
+}
+
+// ExpiryCursor is a position among the expired nodes of a lane. The zero value is the start.
 type ExpiryCursor struct {
 	lastMS int64
 	path   string
 }
 
-// ScanExpired visits the expired nodes in the order of their expiry, starting at from. It returns
-// the position of the node for which visit returned false, or the zero value if it reached the end.
-func (t *Tree) ScanExpired(clockMS int64, from ExpiryCursor, visit func(Expiry, Kind) bool) (next ExpiryCursor) {
+// ScanExpired iterates over the expired nodes of a lane in the order of their expiry, starting at from.
+func (t *Tree) ScanExpired(lane Lane, clockMS int64, from ExpiryCursor) iter.Seq2[ExpiryCursor, *Node] {
 	if from.path == "" {
 		from.lastMS = math.MinInt64
 	}
-	t.deadlines.set.Ascend(deadline{from.lastMS, &place{path: from.path}}, func(d deadline) bool {
-		if d.lastMS >= clockMS {
-			return false
-		}
-		if n := d.at.node; !visit(Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.created}, n.Kind()) {
-			next = ExpiryCursor{d.lastMS, d.at.path}
-		}
-		return next.path == ""
-	})
-	return next
+	return func(yield func(ExpiryCursor, *Node) bool) {
+		t.deadlines.set.Ascend(deadline{lane, from.lastMS, &place{path: from.path}}, func(d deadline) bool {
+			return d.Lane == lane && d.lastMS < clockMS && yield(ExpiryCursor{d.lastMS, d.at.path}, d.at.node)
+		})
+	}
 }
 
 // Reap deletes the node of e and appends the change. If the node has changed, or has not

@@ -1,6 +1,8 @@
 package servertest_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,5 +48,30 @@ func TestReaping(t *testing.T) {
 		must(t, c.Delete(t.Context(), "/parent/child"))
 		reaped("/parent")
 		cluster.Agree()
+	})
+}
+
+// A backlog of containers delays a lease by nothing, and is gone long before the next sweep.
+func TestReapingKeepsUp(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+		var ops []client.Op
+		for i := range 500 {
+			path := fmt.Sprint("/locks/", i, strings.Repeat("/a", 10))
+			ops = append(ops, client.CreateOp(path, nil, client.ContainerParents()), client.DeleteOp(path))
+		}
+		_, err := c.Multi(t.Context(), ops...)
+		must(t, err)
+		for range 5 { // in different phases of the cluster clock
+			time.Sleep(130 * time.Millisecond)
+			_, _, err = c.Create(t.Context(), "/lease", nil, client.TTL(time.Second))
+			must(t, err)
+			time.Sleep(1300 * time.Millisecond)
+			still(t, c, "/lease")
+			time.Sleep(600 * time.Millisecond)
+			if names, _, err := c.Children(t.Context(), "/"); len(names) > 0 || err != nil {
+				t.Fatalf("%v remain, error %v", names, err)
+			}
+		}
 	})
 }

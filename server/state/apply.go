@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -15,6 +16,7 @@ import (
 // cannot be decoded or violates its [Order] has no commands.
 func (s *State) Begin(entry []byte) (Header, int) {
 	s.decoder.Reset(entry)
+	s.reaped = ""
 	var err error
 	s.header, s.left, s.capacity, err = decodeHeader(&s.decoder)
 	if err != nil {
@@ -121,8 +123,18 @@ func (s *State) Step() []Effect {
 	case commandReap:
 		want = 5
 		e := znode.Expiry{Path: d.String(), Czxid: znode.Zxid(d.Uint()), Mzxid: znode.Zxid(d.Uint()), Created: d.Int()}
+		timed := false
+		if s.level >= LevelPromptReap {
+			if fields > want {
+				want, timed = 6, d.Bool()
+			}
+			if e.Path == "" && s.reaped != "" {
+				e.Path = nodepath.Parent(s.reaped)
+			}
+			s.reaped = e.Path
+		}
 		if d.Err() == nil && s.serves() {
-			s.reap(e)
+			s.reap(e, timed)
 		}
 	case commandRaise:
 		want = 4
@@ -295,7 +307,7 @@ func (s *State) advance(from, to session.Clock, mark Mark) {
 	s.effects = append(s.effects, Effect{Kind: Ticked})
 }
 
-func (s *State) reap(e znode.Expiry) {
+func (s *State) reap(e znode.Expiry, timed bool) {
 	if e.Created < 0 {
 		s.effects = append(s.effects, Effect{Kind: Watched, Detail: e.Path})
 		return
@@ -304,7 +316,9 @@ func (s *State) reap(e znode.Expiry) {
 		return
 	}
 	txn := s.txn(0)
-	txn.ClockMS = int64(s.sessions.Clock())
+	if txn.ClockMS = int64(s.sessions.Clock()); timed {
+		txn.ClockMS += TimedReapAheadMS
+	}
 	var ok bool
 	if s.changes, ok = s.tree.Reap(txn, e, s.changes); ok {
 		s.commit(txn, s.changes)

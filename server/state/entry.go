@@ -177,9 +177,19 @@ func (b *Batch) Advance(from, to session.Clock, mark Mark) {
 	b.commands = wire.AppendUint(b.commands, Revision)
 }
 
-// Reap adds the removal of a container or TTL node that has expired.
-func (b *Batch) Reap(e znode.Expiry) {
-	b.begin(commandReap, 4)
+// Reap adds the removal of a container or TTL node that has expired. Since [LevelPromptReap], an
+// empty path denotes the parent of the node that the entry's previous Reap names.
+func (b *Batch) Reap(e znode.Expiry) { b.reap(e, 4) }
+
+// ReapTimed is Reap for a node whose TTL the proposer has seen elapse on its own clock. It may be up
+// to [TimedReapAheadMS] ahead of the cluster clock, and requires [LevelPromptReap].
+func (b *Batch) ReapTimed(e znode.Expiry) {
+	b.reap(e, 5)
+	b.commands = wire.AppendBool(b.commands, true)
+}
+
+func (b *Batch) reap(e znode.Expiry, fields int) {
+	b.begin(commandReap, fields)
 	b.commands = wire.AppendString(b.commands, e.Path)
 	b.commands = wire.AppendUint(b.commands, uint64(e.Czxid))
 	b.commands = wire.AppendUint(b.commands, uint64(e.Mzxid))

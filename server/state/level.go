@@ -33,6 +33,8 @@ const (
 
 	LevelNamespaces = LevelMigration // see [access.Namespace] and [wire.Rotation]
 
+	LevelPromptReap = LevelAccounts // see [Batch.Reap] and [Batch.ReapTimed]
+
 	LevelNewest = LevelAccounts // the newest one that this release knows
 )
 
@@ -56,7 +58,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelAccounts: "quotas also bound paths and ACLs, each namespace has its own allowance for sessions, " +
 		"write outcomes and idempotency keys, a full cluster rejects larger paths and ACLs, " +
-		"and roles with a literal * in a path can be imported",
+		"short TTLs expire promptly, and roles with a literal * in a path can be imported",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.

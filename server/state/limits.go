@@ -22,6 +22,10 @@ const (
 	// CommandsMax is the largest number of commands in one entry.
 	CommandsMax = 1 << 20
 
+	// TimedReapAheadMS covers the padding of a TTL and the lag of the cluster clock, which are
+	// session.MaxStepMS each.
+	TimedReapAheadMS = 2000
+
 	// keyRetentionMS is how long an idempotency key is kept, on the cluster clock.
 	keyRetentionMS = 10 * 60 * 1000
 

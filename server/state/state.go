@@ -32,7 +32,8 @@ type State struct {
 	header   Header
 	capacity int64 // see [Batch.SetCapacity]
 	decoder  wire.Decoder
-	left     int // number of commands that are not applied yet
+	left     int    // number of commands that are not applied yet
+	reaped   string // the path that its latest Reap named
 	request  wire.Request
 	body     wire.Decoder // for the request
 	results  []znode.Result

@@ -1,0 +1,195 @@
+package reaper
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// leader runs a reaper against a state, with a cluster clock that stays at 0.
+type leader struct {
+	*testing.T
+	Reaper
+	st      *state.State
+	now     session.Mono
+	entries uint64
+}
+
+func newLeader(t *testing.T, level state.Level) *leader {
+	l := &leader{T: t, st: state.New()}
+	var b state.Batch
+	b.Raise(state.LevelFirst, level, state.ClusterID{1})
+	if l.apply(&b); l.st.Level() != level {
+		t.Fatalf("level %d, want %d", l.st.Level(), level)
+	}
+	return l
+}
+
+func (l *leader) apply(b *state.Batch) {
+	l.entries++
+	_, commands := l.st.Begin(b.Entry(nil, state.Header{Server: 1, Boot: 1, Number: l.entries}))
+	for range commands {
+		l.Observe(l.st, l.st.Step())
+	}
+}
+
+// write applies ops as if at an earlier or later cluster time.
+func (l *leader) write(clockMS int64, ops ...znode.Op) {
+	for ops := range slices.Chunk(ops, znode.MaxOps) {
+		_, changes, err := l.st.Tree().Apply(znode.Txn{Zxid: max(1, l.st.Zxid()), ClockMS: clockMS}, ops, nil, nil)
+		if err != nil {
+			l.Fatal(err)
+		}
+		l.Observe(l.st, []state.Effect{{Kind: state.Changed, Changes: changes}})
+	}
+}
+
+// emptied returns operations that leave n chains of empty containers.
+func emptied(prefix string, n, depth int) (ops []znode.Op) {
+	for i := range n {
+		child := fmt.Sprint(prefix, i, strings.Repeat("/a", depth))
+		ops = append(ops, znode.Op{Kind: znode.OpCreate, Path: child, Flags: znode.CreateContainers}, znode.Op{Kind: znode.OpDelete, Path: child})
+	}
+	return ops
+}
+
+func leases(prefix string, n int) (ops []znode.Op) {
+	for i := range n {
+		ops = append(ops, znode.Op{Kind: znode.OpCreate, Path: fmt.Sprint(prefix, i), Mode: znode.ModePersistentTTL, TTLMS: 1000, Flags: znode.CreateParents})
+	}
+	return ops
+}
+
+// round runs one round and returns the number of nodes that it deleted.
+func (l *leader) round() (deleted int64, behind bool) {
+	var b state.Batch
+	before := l.st.Tree().Len()
+	behind = l.Round(l.st, l.now, &b)
+	l.apply(&b)
+	return before - l.st.Tree().Len(), behind
+}
+
+// sweep runs one round, a second after the last.
+func (l *leader) sweep() int64 {
+	l.now += sweepEveryMS
+	l.Tick(l.st, l.now, false)
+	deleted, _ := l.round()
+	return deleted
+}
+
+// However much is created between two rounds, the backlog stays within a few times that.
+func TestDeletionKeepsUpWithCreation(t *testing.T) {
+	for _, level := range []state.Level{state.LevelPromptReap - 1, state.LevelPromptReap} {
+		for _, shape := range []struct{ n, depth int }{{3000, 1}, {15, 200}} {
+			l, created := newLeader(t, level), int64(shape.n*shape.depth)
+			for i := range 5 {
+				l.write(0, emptied(fmt.Sprint("/", i, "-"), shape.n, shape.depth)...)
+				if l.sweep(); l.st.Tree().Len() > 2*created {
+					t.Fatalf("level %d, %+v: %d nodes remain after round %d", level, shape, l.st.Tree().Len(), i)
+				}
+			}
+		}
+	}
+}
+
+func TestLanesDoNotWaitForEachOther(t *testing.T) {
+	l := newLeader(t, state.LevelNewest)
+	l.write(-9000, leases("/namespaces/busy/result-", 3000)...)
+	l.write(-2000, slices.Concat(leases("/namespaces/quiet/lease-", 1), leases("/lease-", 1))...)
+	l.write(0, slices.Concat(emptied("/namespaces/busy/lock-", 3000, 1), emptied("/namespaces/quiet/lock-", 1, 1), emptied("/lock-", 3000, 1))...)
+	if deleted := l.sweep(); deleted > 2000 {
+		t.Errorf("one round deleted %d nodes", deleted)
+	}
+	for _, path := range []string{"/lease-0", "/namespaces/quiet/lease-0", "/namespaces/quiet/lock-0"} {
+		if l.st.Tree().Get(path) != nil {
+			t.Errorf("%s waits behind a backlog", path)
+		}
+	}
+	for behind := true; behind; {
+		_, behind = l.round()
+	}
+	if left := l.st.Tree().Len(); left != 3 { // the namespaces and their parent
+		t.Errorf("%d nodes remain after the last round", left)
+	}
+}
+
+func TestParentSurvivesLateChild(t *testing.T) {
+	l := newLeader(t, state.LevelNewest)
+	l.write(0, emptied("/c", 1, 3)...)
+	var b state.Batch
+	l.Tick(l.st, sweepEveryMS, false)
+	l.Round(l.st, sweepEveryMS, &b)
+	l.write(0, emptied("/c0/a/b", 1, 0)...)
+	if l.apply(&b); l.st.Tree().Get("/c0/a/a") != nil || l.st.Tree().Get("/c0/a") == nil {
+		t.Errorf("%d nodes remain, want /c0 and /c0/a", l.st.Tree().Len())
+	}
+}
+
+// A TTL is timed from a mark at or after the node's last write, whatever the order of writes and ticks.
+func TestMarksNeverCutTTLShort(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	var m marks
+	var now session.Mono
+	writtenAt := []session.Mono{0} // by zxid
+	for range 5 * marksMax {
+		for range random.IntN(3) {
+			now += session.Mono(random.IntN(40))
+			writtenAt = append(writtenAt, now)
+		}
+		now += session.Mono(random.IntN(20))
+		if m.add(znode.Zxid(len(writtenAt)-1), now); len(m) > marksMax {
+			t.Fatalf("%d marks", len(m))
+		}
+		zxid, ttl := max(0, len(writtenAt)-1-random.IntN(100)), random.Int64N(time.Second.Milliseconds())
+		age, elapsed := int64(now-writtenAt[zxid]), m.elapsed(znode.Stat{Mzxid: znode.Zxid(zxid), TTLMS: ttl}, now)
+		if elapsed && age < ttl+renewalGraceMS || !elapsed && age > ttl+renewalGraceMS+100 {
+			t.Fatalf("TTL %d at age %d: elapsed is %t", ttl, age, elapsed)
+		}
+	}
+}
+
+func TestRestoredContainers(t *testing.T) {
+	const grace, unused = 2 * sweepEveryMS, znode.ContainerUnusedMS + 4*sweepEveryMS
+	for _, tt := range []struct {
+		timing Timing
+		want   [5]int64 // deleted by each sweep
+	}{
+		{Timing{GraceMS: grace}, [5]int64{0: 4}},
+		{Timing{GraceMS: grace, ZooKeeperPort: true}, [5]int64{2: 3}},
+		{Timing{GraceMS: grace, UnusedMS: unused, ZooKeeperPort: true}, [5]int64{2: 3, 4: 1}},
+	} {
+		l := newLeader(t, state.LevelNewest)
+		l.write(-2*znode.ContainerUnusedMS, append(emptied("/used", 3, 1), znode.Op{Kind: znode.OpCreate, Path: "/unused", Mode: znode.ModeContainer})...)
+		l.Timing, l.restored = tt.timing, 1
+		var got [5]int64
+		for i := range got {
+			got[i] = l.sweep()
+		}
+		if got != tt.want {
+			t.Errorf("%+v: got %v, want %v", tt.timing, got, tt.want)
+		}
+	}
+}
+
+func TestScanIsBoundedAndResumes(t *testing.T) {
+	l := newLeader(t, state.LevelNewest)
+	l.write(0, slices.Concat(emptied("/kept", 2*scanMax+100, 1), emptied("/used", 3, 1))...)
+	for i := range 2*scanMax + 100 {
+		l.mark(l.st.Tree().Get(fmt.Sprint("/kept", i)), kazoo)
+	}
+	l.Timing, l.restored = Timing{GraceMS: 3 * sweepEveryMS, ZooKeeperPort: true}, 1
+	var got [6]int64
+	for i := range got {
+		got[i] = l.sweep()
+	}
+	if want := [6]int64{5: 3}; got != want { // the first pass starts the delay, which the second finds elapsed
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
