@@ -286,7 +286,7 @@ func (c *checks) assess(ctx context.Context, k *runningCheck) assessment {
 	case c.prober == nil:
 		wrong = "its session has moved to a server without --check-networks"
 	default:
-		wrong = c.prober.Probe(ctx, &k.plan)
+		wrong = c.prober.ProbeFor(ctx, nodepath.Parent(nodepath.Parent(k.path)), &k.plan)
 	}
 	if wrong == "" {
 		return assessment{health: recipes.HealthPassing}

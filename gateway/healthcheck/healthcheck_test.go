@@ -1,6 +1,7 @@
 package healthcheck
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // networks parses a list that is right.
@@ -182,5 +184,28 @@ func TestSpecs(t *testing.T) {
 		if _, err := test.spec.Plan(); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%+v: %v, want %s", test.spec, err, test.want)
 		}
+	}
+}
+
+func TestProbeGroupsDoNotWaitForEachOther(t *testing.T) {
+	arrived := make(chan struct{})
+	service := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/hangs" {
+			arrived <- struct{}{}
+			<-r.Context().Done()
+		}
+	}))
+	defer service.Close()
+	p := NewProber(networks(t, "127.0.0.0/8"), nil)
+	var hanging sync.WaitGroup
+	defer hanging.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	for range probesMax {
+		hanging.Go(func() { p.ProbeFor(ctx, "busy", &Plan{url: service.URL + "/hangs", timeout: time.Hour}) })
+		<-arrived
+	}
+	if why := p.ProbeFor(ctx, "quiet", &Plan{url: service.URL, timeout: time.Hour}); why != "" {
+		t.Error(why)
 	}
 }

@@ -7,10 +7,11 @@ import (
 	"net/http"
 	"net/netip"
 	"strconv"
+	"sync"
 	"syscall"
 )
 
-// probesMax is how many services are asked at the same time.
+// probesMax is how many services are asked at the same time for one group.
 const probesMax = 64
 
 // Prober asks services. A nil Prober asks nothing.
@@ -19,7 +20,7 @@ type Prober struct {
 	serverPorts []uint16
 	dialer      net.Dialer
 	http        http.Client
-	turns       chan struct{} // has a value for each question under way
+	turns       sync.Map // by group, a channel with a value for each probe in progress
 }
 
 // NewProber returns a prober for some networks; nil if there are none. serverPorts are the ports of this server, which its neighbours usually have,
@@ -28,7 +29,7 @@ func NewProber(networks Networks, serverPorts []uint16) *Prober {
 	if networks.Empty() {
 		return nil
 	}
-	p := &Prober{networks: networks, serverPorts: serverPorts, turns: make(chan struct{}, probesMax)}
+	p := &Prober{networks: networks, serverPorts: serverPorts}
 	p.dialer.Control = p.control
 	p.http = http.Client{
 		Transport: &http.Transport{
@@ -52,10 +53,16 @@ func (p *Prober) control(_, address string, _ syscall.RawConn) error {
 }
 
 // Probe asks a service once. It returns "" if the service is well, and otherwise why not: "refused", "timed out", "status 503".
-func (p *Prober) Probe(ctx context.Context, plan *Plan) string {
+func (p *Prober) Probe(ctx context.Context, plan *Plan) string { return p.ProbeFor(ctx, "", plan) }
+
+// ProbeFor is like Probe, but waits only for the probes of the same group. Services that do not
+// respond then delay no other group's checks.
+func (p *Prober) ProbeFor(ctx context.Context, group string, plan *Plan) string {
+	stored, _ := p.turns.LoadOrStore(group, make(chan struct{}, probesMax))
+	turns := stored.(chan struct{})
 	select {
-	case p.turns <- struct{}{}:
-		defer func() { <-p.turns }()
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
 	case <-ctx.Done():
 		return timedOut
 	}
