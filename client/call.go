@@ -64,7 +64,7 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 
 // carryOut is do without an observer.
 func (c *Client) carryOut(ctx context.Context, cl *machine.Call, op, path string) error {
-	if p := patience.Of(ctx); p.RetryFor(c.cfg.RetryFor) > 0 || p.Caller != nil {
+	if p := patience.Of(ctx); p.RetryFor(c.cfg.RetryFor) > 0 || p.Caller != nil || p.Droppable {
 		return c.retry(ctx, cl, op, path, p)
 	}
 	if err := c.submit(ctx, cl, op, path); err != nil {
@@ -94,7 +94,7 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p
 	cl.Renewals = c.session.Renewals()
 	c.mu.Unlock()
 	for backoff := (conn.Backoff{}); ; cl.Again() {
-		if err := c.submitReached(reached, cl, op, path); err != nil {
+		if err := c.submitReached(reached, cl, op, path, p); err != nil {
 			return err
 		}
 		if p.Caller != nil {
@@ -136,8 +136,8 @@ func (c *core) withdrawUnnumbered(ctx context.Context, cl *machine.Call, op, pat
 
 // submitReached submits cl once a server is reachable, so that a call canceled before then is never
 // numbered and has no effect. It fails if the session ends while it waits.
-func (c *core) submitReached(ctx context.Context, cl *machine.Call, op, path string) error {
-	endless := patience.Of(ctx).Endless // the write is to be applied even if its caller stops waiting
+func (c *core) submitReached(ctx context.Context, cl *machine.Call, op, path string, p patience.Patience) error {
+	endless := p.Endless && p.Caller == nil // the write is to be applied even if its caller stops waiting
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for !endless && c.status.state != Connected && c.session.Renewals() == cl.Renewals && c.accepts(op, path) == nil && ctx.Err() == nil {

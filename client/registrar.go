@@ -83,7 +83,7 @@ func (c *core) registrar() {
 			return
 		}
 		due, pause := c.registrations.due(time.Now())
-		if c.status.state == Renewing { // the next session wakes it
+		if c.status.state != Connected { // the next connection wakes it
 			due, pause = nil, 0
 		}
 		for _, r := range due {

@@ -43,6 +43,15 @@ func (x atomicNode) compareAndSet(ctx context.Context, old client.Zxid, data []b
 	return x.write(ctx, txn, data)
 }
 
+// afterConflict backs off after a compareAndSet that returned now, and returns the content for the
+// next attempt.
+func (x atomicNode) afterConflict(ctx context.Context, retry *backoff, now content) (content, error) {
+	if slept, err := retry.wait(ctx); !slept {
+		return now, err
+	}
+	return x.read(ctx)
+}
+
 // set replaces the data, or creates the node.
 func (x atomicNode) set(ctx context.Context, data []byte) (content, error) {
 	now, set, err := x.write(ctx, client.If(client.CheckOp(x.path)).
@@ -55,7 +64,7 @@ func (x atomicNode) set(ctx context.Context, data []byte) (content, error) {
 }
 
 func (x atomicNode) write(ctx context.Context, txn client.Txn, data []byte) (now content, held bool, err error) {
-	r, err := x.c.Txn(ctx, txn)
+	r, err := x.c.Txn(droppable(ctx), txn)
 	if err != nil {
 		return content{}, false, err
 	}

@@ -32,7 +32,7 @@ func NewBarrier(c *client.Client, path string) *Barrier { return &Barrier{c: c, 
 // Raise raises the barrier if it is not already raised. It fails with ctx's cause or an error from
 // [client.Client.Create].
 func (b *Barrier) Raise(ctx context.Context) error {
-	_, _, err := b.c.Create(ctx, b.path, nil, client.IfAbsent(), client.ContainerParents())
+	_, _, err := b.c.Create(droppable(ctx), b.path, nil, client.IfAbsent(), client.ContainerParents())
 	return failed("raise", b.path, err)
 }
 

@@ -189,6 +189,10 @@ var blockingCalls = []subject{
 		s.unblock = func() { _, _ = recipes.NewQueue(s.rival, "/r").Put(s.ctx, nil) }
 		return recipes.NewQueue(s.c, "/r")
 	}, calls{"Take": {}}},
+	{"Queue/contended", func(s *scene) any {
+		s.check(s.rival.Create(s.ctx, "/r/tickets", nil, client.Parents()))
+		return filledQueue(s)
+	}, calls{"Take": {}}},
 	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}}},
 	{"RateLimiter", func(s *scene) any {
 		s.check(recipes.NewRateLimiter(s.rival, "/r", 20, 1).Wait(s.ctx, 1))

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/tap"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 const (
@@ -105,35 +107,6 @@ func hasContext(fields *ast.FieldList) bool {
 	return fields != nil && slices.ContainsFunc(fields.List, func(f *ast.Field) bool { return types.ExprString(f.Type) == "context.Context" })
 }
 
-// Acquisitions that time out during an outage were never sent, so nothing of them may be retained
-// or replayed.
-func TestAbandonedAcquisitionsAreNotReplayed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
-		c := cluster.Client(t)
-		cluster.RefuseClients(0)
-		time.Sleep(10 * time.Millisecond)
-		goroutines, zxid := runtime.NumGoroutine(), c.LastZxid()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		var calls sync.WaitGroup
-		for range 100 {
-			calls.Go(func() { _, _ = recipes.NewLock(c, "/lock").Acquire(ctx) })
-			calls.Go(func() { _, _ = recipes.NewLease(c, "/lease").TryAcquire(ctx, nil, time.Minute) })
-			calls.Go(func() { _, _ = recipes.NewDoubleBarrier(c, "/barrier", 2).Enter(ctx) })
-		}
-		calls.Wait()
-		synctest.Wait()
-		if left := runtime.NumGoroutine() - goroutines; left > 10 {
-			t.Errorf("%d goroutines remain", left)
-		}
-		cluster.AdmitClients(0)
-		if err := c.Sync(t.Context()); err != nil || c.LastZxid() > zxid+10 {
-			t.Errorf("%d writes after the outage, error %v", c.LastZxid()-zxid, err)
-		}
-	})
-}
-
 // A subject is a receiver in some state, and the methods to call on it.
 type subject struct {
 	name    string           // the type or package, optionally followed by /state
@@ -159,7 +132,8 @@ type stage struct {
 	observed *client.Client
 	plain    *client.Client
 	scenes   int
-	idle     int // goroutines in the bubble before the first scene
+	idle     int          // goroutines in the bubble before the first scene
+	writes   atomic.Int64 // sent by the observed clients
 
 	mu     sync.Mutex
 	onStep func()        // nil outside the call under test
@@ -189,7 +163,13 @@ func (s *stage) config() client.Config {
 				return nil, err
 			}
 			open, closed := context.WithCancel(context.Background())
-			up := func(body []byte) []byte { s.step(); return tap.Pass(body) }
+			count := tap.Requests(func(r *wire.Request, frame []byte) []byte {
+				if r.Kind.Write() {
+					s.writes.Add(1)
+				}
+				return frame
+			})
+			up := func(body []byte) []byte { s.step(); return count(body) }
 			down := func(body []byte) []byte {
 				if silent := s.step(); silent != nil {
 					select {
@@ -227,6 +207,16 @@ type scene struct {
 	c, rival *client.Client
 	unblock  func() // runs at unblockAt, if set
 	opened   []any  // released when the scene ends
+}
+
+func (s *stage) newScene() *scene {
+	s.scenes++
+	root := fmt.Sprint("/scene", s.scenes)
+	sc := &scene{stage: s, ctx: context.Background()}
+	sc.c, _ = s.observed.Chroot(root) // the path is valid
+	sc.rival, _ = s.plain.Chroot(root)
+	sc.check(s.plain.Create(sc.ctx, root+"/node/child", []byte("1"), client.Parents()))
+	return sc
 }
 
 // keep returns the result of a preparation, which must succeed, and releases it after the call.
@@ -275,12 +265,7 @@ func (s *stage) try(subject subject, method string, step int, silent bool) (reac
 	what := fmt.Sprintf("%s.%s cancelled at step %d (silent server: %t)", subject.name, method, step, silent)
 	synctest.Wait()
 	goroutines := runtime.NumGoroutine()
-	s.scenes++
-	root := fmt.Sprint("/scene", s.scenes)
-	sc := &scene{stage: s, ctx: context.Background()}
-	sc.c, _ = s.observed.Chroot(root) // the path is valid
-	sc.rival, _ = s.plain.Chroot(root)
-	sc.check(s.plain.Create(sc.ctx, root+"/node/child", []byte("1"), client.Parents()))
+	sc := s.newScene()
 	call, wantRejected := sc.bind(subject, method)
 
 	ctx, cancel := context.WithCancel(sc.ctx)

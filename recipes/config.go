@@ -257,7 +257,8 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 	if err != nil && !errors.Is(err, client.ErrUnimplemented) {
 		return Versioned[T]{}, err
 	}
-	for ch.user = who.User; ; {
+	ch.user = who.User
+	for retry := newBackoff(); ; {
 		r, err := readRevision(ctx, cf.c, cf.path, linearizable)
 		if err != nil {
 			return Versioned[T]{}, err
@@ -279,6 +280,9 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 				return Versioned[T]{}, err
 			}
 			return Versioned[T]{Value: value, Version: r.next(), Zxid: stat.Mzxid, Time: time.UnixMilli(stat.MtimeMS)}, nil
+		}
+		if _, err := retry.wait(ctx); err != nil {
+			return Versioned[T]{}, err
 		}
 	}
 }

@@ -131,6 +131,13 @@ func (n *Counter) Set(ctx context.Context, number int64) error {
 // submit queues u for the writer goroutine, starting it if needed, and waits for the result.
 func (n *Counter) submit(u *counterUpdate) (int64, error) {
 	ctx := u.ctx
+	// A batch is written even if its callers give up, so none may start during an outage.
+	for offline, changed := isOffline(n.node.c); offline && ctx.Err() == nil; offline, changed = isOffline(n.node.c) {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
 	if ctx.Err() != nil {
 		return 0, contextError(ctx)
 	}
@@ -192,6 +199,7 @@ func (n *Counter) applyBatch(batch []*counterUpdate) error {
 	}
 	var t counterTurn
 	defer func() { t.leave(ctx, n.node.c) }()
+	retry := newBackoff()
 	for fresh, lost := false, 0; ; {
 		if !n.known {
 			now, err := n.node.read(ctx)
@@ -219,12 +227,22 @@ func (n *Counter) applyBatch(batch []*counterUpdate) error {
 			case err != nil:
 				return err
 			}
-			lost++
-			lineExists := now.mzxid == n.seen.mzxid // the number has not changed, so the write failed because others are in line
-			if n.seen, fresh = now, true; (lineExists || lost == counterConflictsMax) && !t.taken {
-				if err := t.await(ctx, n.node.c, n.turns); err != nil {
+			if n.seen.mzxid == 0 && lost == 0 { // another process has created the node
+				if done, err := n.increment(ctx, batch); done || err != nil {
 					return err
 				}
+			}
+			lost++
+			lineExists := now.mzxid == n.seen.mzxid // the number has not changed, so the write failed because others are in line
+			switch n.seen, fresh = now, true; {
+			case t.taken: // it is writing out of turn, or another process is
+				n.seen, err = n.node.afterConflict(ctx, &retry, now)
+			case lineExists || lost == counterConflictsMax:
+				err = t.await(ctx, n.node.c, n.turns)
+				retry = newBackoff()
+			}
+			if err != nil {
+				return err
 			}
 		case fresh:
 			return err

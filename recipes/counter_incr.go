@@ -87,14 +87,12 @@ func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done b
 // awaitLine waits up to [counterTurnMax] for every queued process to take its turn. Queued
 // processes use compare-and-set and would starve under continuous increments.
 func awaitLine(ctx context.Context, c *client.Client, line string) error {
-	names, _, err := c.Children(ctx, line, local)
-	if names = contenderNames(names); errors.Is(err, client.ErrNoNode) || err == nil && len(names) == 0 {
-		return nil
-	} else if err != nil {
+	queued, err := sampleLine(ctx, c, line, "", local)
+	if err != nil || queued.last() == "" {
 		return err
 	}
 	var w *client.Watch
-	_, there, err := c.Exists(ctx, nodepath.Join(line, names[len(names)-1]), local, client.WithWatch(&w))
+	_, there, err := c.Exists(ctx, nodepath.Join(line, queued.last()), local, client.WithWatch(&w))
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,10 @@ import (
 // detach returns a copy of ctx that is never canceled and is exempt from client.Config.RetryFor.
 func detach(ctx context.Context) context.Context { return patience.Endless(context.WithoutCancel(ctx)) }
 
+// droppable returns a context for a write that releases nothing. If its caller gives up during an
+// outage, it is not sent afterwards.
+func droppable(ctx context.Context) context.Context { return patience.Droppable(ctx) }
+
 type graceKey struct{}
 
 // withSharedGrace returns a context for a call that may have to withdraw several nodes in turn.
@@ -104,15 +108,66 @@ func contextForRelease(ctx context.Context, end func()) (context.Context, contex
 	return ctx, func() {}
 }
 
-// releaseWhileAlive runs f, which releases the resource at path, detached from ctx. If ctx is done
-// or the session becomes suspect first, it returns an error saying that the release is pending;
-// later describes when it will happen.
-func releaseWhileAlive(ctx context.Context, c *client.Client, path, later string, f func(context.Context) error) error {
+// A releaser lets the Release calls of one resource share an attempt, so that calls that give up
+// during an outage leave one goroutine and one write between them.
+type releaser struct {
+	mu      sync.Mutex
+	attempt *releaseAttempt // running or successful; nil otherwise
+}
+
+type releaseAttempt struct {
+	done chan struct{}
+	err  error
+}
+
+// start returns the current attempt, after starting f detached from ctx if there is none.
+func (r *releaser) start(ctx context.Context, f func(context.Context) error) *releaseAttempt {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.attempt == nil {
+		a := &releaseAttempt{done: make(chan struct{})}
+		r.attempt = a
+		go func() {
+			defer close(a.done)
+			a.err = f(detach(ctx))
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			if a.err != nil && r.attempt == a {
+				r.attempt = nil
+			}
+		}()
+	}
+	return r.attempt
+}
+
+// finish records that the resource is gone, so later calls need no request.
+func (r *releaser) finish() {
+	a := &releaseAttempt{done: make(chan struct{})}
+	close(a.done)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.attempt = a
+}
+
+// releaseWhileAlive has r run f, which releases the resource at path. If ctx is done or the session
+// becomes suspect first, it returns an error saying that the release is pending; later describes
+// when it will happen.
+func releaseWhileAlive(ctx context.Context, c *client.Client, path, later string, r *releaser, f func(context.Context) error) error {
+	a := r.start(ctx, f)
 	alive, cancel := c.WhileAlive(ctx)
 	defer cancel()
-	err := runDetached(alive, f)
-	if err == nil || alive.Err() == nil {
-		return err
+	select {
+	case <-a.done:
+	case <-alive.Done():
+	}
+	var err error
+	select {
+	case <-a.done:
+		if err = a.err; err == nil || alive.Err() == nil {
+			return err
+		}
+	default:
+		err = contextError(alive)
 	}
 	if ctx.Err() == nil {
 		err = context.Cause(alive)
@@ -122,6 +177,13 @@ func releaseWhileAlive(ctx context.Context, c *client.Client, path, later string
 		detail += " (" + unreached.Error() + ")"
 	}
 	return &Error{Op: "release", Path: path, Err: err, Detail: detail}
+}
+
+// isOffline reports whether a request would wait for a server, and returns a channel that is closed
+// when that may have changed.
+func isOffline(c *client.Client) (bool, <-chan struct{}) {
+	state, changed := c.State()
+	return state != client.Connected && !state.Final(), changed
 }
 
 // retryDuringExport retries f while the client rejects writes because it is being exported. If the

@@ -90,14 +90,22 @@ func (b *DoubleBarrier) enter(ctx context.Context) (*Hold, error) {
 
 // queue creates the member's node under a unique name. Only the name can identify the node, because
 // moving it changes its czxid and sequence numbers restart after the barrier falls idle.
-func (b *DoubleBarrier) queue(ctx context.Context) (contender, error) {
-	path, stat, err := b.c.Create(ctx, nodepath.Join(b.path, barrierPrefix+rand.Text()+"-"), nil,
-		client.Ephemeral(), client.Sequential(), client.ContainerParents())
-	return newContender(b.path, client.Result{Path: path, Stat: stat}), err
+func (b *DoubleBarrier) queue(ctx context.Context) (barrierMember, error) {
+	results, err := b.c.Multi(ctx, client.CreateOp(nodepath.Join(b.path, barrierPrefix+rand.Text()+"-"), nil,
+		client.Ephemeral(), client.Sequential(), client.ContainerParents()), client.GetOp(b.path))
+	if err != nil {
+		return barrierMember{}, err
+	}
+	return barrierMember{newContender(b.path, results[0]), results[1].Stat.NumChildren < int64(b.n)}, nil
+}
+
+type barrierMember struct {
+	contender
+	early bool // among the first n-1, which never need to list the others
 }
 
 // withdraw deletes the member's node, which may have been moved inside but is never moved back.
-func (b *DoubleBarrier) withdraw(ctx context.Context, me contender) error {
+func (b *DoubleBarrier) withdraw(ctx context.Context, me barrierMember) error {
 	err := b.c.Delete(ctx, me.path)
 	if errors.Is(err, client.ErrNoNode) {
 		err = b.c.Delete(ctx, b.in(me.name))
@@ -109,7 +117,7 @@ func (b *DoubleBarrier) withdraw(ctx context.Context, me contender) error {
 }
 
 // wait returns when the member is inside.
-func (b *DoubleBarrier) wait(ctx context.Context, me contender) (*Hold, error) {
+func (b *DoubleBarrier) wait(ctx context.Context, me barrierMember) (*Hold, error) {
 	for {
 		// The watch is set first: any later change of what is read below wakes the member.
 		var own *client.Watch
@@ -119,9 +127,13 @@ func (b *DoubleBarrier) wait(ctx context.Context, me contender) (*Hold, error) {
 		}
 		if !waiting {
 			own.Close()
-			return b.inside(ctx, me)
+			return b.inside(ctx, me.contender)
 		}
-		err = b.advance(ctx, me.name, own)
+		if me.early {
+			err = b.await(ctx, own, nil)
+		} else {
+			err = b.advance(ctx, me.name, own)
+		}
 		own.Close()
 		if err != nil {
 			return nil, err

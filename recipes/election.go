@@ -98,7 +98,7 @@ func (e *Election) await(ctx context.Context, me contender, alone bool) (*Leader
 // election has no leader. Errors come from [client.Client.List].
 func (e *Election) Leader(ctx context.Context) (Term, bool, error) {
 	line := termTracker{path: e.path}
-	at, err := line.load(ctx, e.c, freshest(e.c))
+	at, err := line.loadFirst(ctx, e.c)
 	if err != nil {
 		return Term{}, false, failed("leader", e.path, err)
 	}
@@ -123,7 +123,7 @@ func (l *Leadership) Proclaim(ctx context.Context, value []byte) error {
 	if cause := context.Cause(l.ctx); errors.Is(cause, ErrReleased) {
 		return failed("proclaim", l.path, cause)
 	}
-	_, err := l.c.Multi(ctx, l.node.setOps(value)...)
+	_, err := l.c.Multi(droppable(ctx), l.node.setOps(value)...)
 	if err != nil && isGone(err) && !errors.Is(err, client.ErrSessionExpired) {
 		err = ErrLost
 	}

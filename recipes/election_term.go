@@ -66,6 +66,31 @@ func (s *termTracker) load(ctx context.Context, c *client.Client, options ...cli
 	return at, nil
 }
 
+// loadFirst is like load, but reads only the first candidate of a long line.
+func (s *termTracker) loadFirst(ctx context.Context, c *client.Client) (client.Zxid, error) {
+	for c.Level() != client.Stale { // whose reads may go back in time
+		var listed, at client.Zxid
+		parent, _, err := c.Exists(ctx, s.path, linearizable, client.WithZxid(&listed))
+		if err != nil || parent.NumChildren <= linePage {
+			break
+		}
+		line, err := sampleLine(ctx, c, s.path, "", local)
+		if err != nil || len(line.names) == 0 {
+			break
+		}
+		path := nodepath.Join(s.path, line.names[0])
+		first, err := c.Get(ctx, path, local, client.WithZxid(&at))
+		if errors.Is(err, client.ErrNoNode) {
+			continue
+		} else if err != nil || first.Stat.Czxid > listed { // the line may have been recreated
+			break
+		}
+		s.line = []candidate{{path, first.Data, first.Stat}}
+		return at, nil
+	}
+	return s.load(ctx, c, freshest(c))
+}
+
 // apply applies an event of a recursive watch with nodes.
 func (s *termTracker) apply(e *client.Event) {
 	switch e.Type {

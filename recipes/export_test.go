@@ -11,3 +11,9 @@ func Settle(ctx context.Context, l *Lock, path string, stat client.Stat) error {
 	n := node{path: path, czxid: stat.Czxid, owner: client.SessionID(stat.Owner)}
 	return l.passLockDelay(ctx, []contender{{node: n, line: l.paths[0]}}, true, false)
 }
+
+// SampleLine returns the names that sampleLine finds ahead of before.
+func SampleLine(ctx context.Context, c *client.Client, line, before string) ([]string, error) {
+	s, err := sampleLine(ctx, c, line, before, local)
+	return s.names, err
+}

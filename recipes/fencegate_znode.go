@@ -49,7 +49,7 @@ func (g *ZnodeGate) AdmitShared(ctx context.Context, resource string, token clie
 
 func (g *ZnodeGate) check(ctx context.Context, resource string, token client.Zxid, shared bool) error {
 	path := nodepath.Join(g.path, escapeName(resource))
-	for {
+	for retry := newBackoff(); ; {
 		known, guard, err := g.read(ctx, path)
 		if err != nil {
 			return failed("admit", path, err)
@@ -71,6 +71,9 @@ func (g *ZnodeGate) check(ctx context.Context, resource string, token client.Zxi
 			return failed("admit", path, err)
 		}
 		// Another token, possibly a higher one, was admitted concurrently.
+		if _, err := retry.wait(ctx); err != nil {
+			return failed("admit", path, err)
+		}
 	}
 }
 

@@ -35,8 +35,7 @@ type Hold struct {
 	watchers sync.WaitGroup  // the goroutines that watch the nodes
 	watches  []*client.Watch // what they leave to a Release, for each node; nil: none
 
-	releasing chan struct{} // holds a value while a Release is running
-	released  bool          // owned by the running Release
+	releaser releaser
 
 	finalCommit sync.Mutex // held during commitAndEnd, which deletes the node: that is no loss
 }
@@ -53,7 +52,7 @@ func newHold(ctx context.Context, c *client.Client, op, path string, nodes []nod
 	if session.Err() != nil {
 		return nil, context.Cause(session)
 	}
-	h := &Hold{c: c, op: op, path: path, nodes: nodes, releasing: make(chan struct{}, 1)}
+	h := &Hold{c: c, op: op, path: path, nodes: nodes}
 	h.ended, h.cancel = context.WithCancelCause(session)
 	h.ctx = withValues{h.ended, ctx}
 	h.watches = make([]*client.Watch, len(nodes))
@@ -173,6 +172,10 @@ func (h *Hold) Checks() []client.Op {
 // context is canceled if the lock has not been reassigned. Other errors come from
 // [client.Client.Multi], with Index relative to ops.
 func (h *Hold) Commit(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+	return h.commit(droppable(ctx), ops)
+}
+
+func (h *Hold) commit(ctx context.Context, ops []client.Op) ([]client.Result, error) {
 	if cause := context.Cause(h.ctx); errors.Is(cause, ErrReleased) {
 		return nil, &Error{Op: "commit", Path: h.path, Err: ErrReleased}
 	}
@@ -204,15 +207,10 @@ func commit(ctx context.Context, c *client.Client, path string, checks, ops []cl
 func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
 	h.finalCommit.Lock()
 	defer h.finalCommit.Unlock()
-	results, err := h.Commit(ctx, ops...)
+	results, err := h.commit(ctx, ops)
 	if err == nil {
 		h.cancel(ErrReleased)
-		select {
-		case h.releasing <- struct{}{}:
-			h.released = true
-			<-h.releasing
-		default: // a running Release will find the node deleted
-		}
+		h.releaser.finish()
 	}
 	return results, err
 }
@@ -240,20 +238,7 @@ func (h *Hold) cancelHold(ctx context.Context) (context.Context, context.CancelF
 }
 
 func (h *Hold) release(ctx context.Context) error {
-	select {
-	case h.releasing <- struct{}{}: // even if ctx has ended: the node must be deleted in any case
-	default:
-		select {
-		case h.releasing <- struct{}{}:
-		case <-ctx.Done():
-			return contextError(ctx)
-		}
-	}
-	defer func() { <-h.releasing }()
-	if h.released {
-		return nil
-	}
-	err := releaseWhileAlive(ctx, h.c, h.path, "it will be once a server is reachable or the session ends", func(ctx context.Context) error {
+	err := releaseWhileAlive(ctx, h.c, h.path, "it will be once a server is reachable or the session ends", &h.releaser, func(ctx context.Context) error {
 		h.watchers.Wait()
 		defer func() {
 			for _, w := range h.watches {
@@ -268,8 +253,8 @@ func (h *Hold) release(ctx context.Context) error {
 		})
 	})
 	if h.c.Session().ID != h.nodes[0].owner {
-		err = nil // the session has ended, which has deleted the nodes
+		h.releaser.finish() // the session has ended, which has deleted the nodes
+		return nil
 	}
-	h.released = err == nil
 	return err
 }

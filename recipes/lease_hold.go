@@ -21,6 +21,8 @@ type LeaseHold struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
+	releaser releaser
+
 	mu    sync.Mutex
 	until time.Time // this process is sure of the lease until then
 	timer *time.Timer
@@ -105,7 +107,7 @@ func (h *LeaseHold) Commit(ctx context.Context, ops ...client.Op) ([]client.Resu
 	if errors.Is(context.Cause(h.ctx), ErrReleased) {
 		return nil, &Error{Op: "commit", Path: h.lease.path, Err: ErrReleased}
 	}
-	return commit(ctx, h.lease.c, h.lease.path, h.Checks(), ops)
+	return commit(droppable(ctx), h.lease.c, h.lease.path, h.Checks(), ops)
 }
 
 // Renew restarts the lease's original duration. It returns the cause of the hold's context if the
@@ -153,7 +155,7 @@ func (h *LeaseHold) Release(ctx context.Context) error {
 	ctx, cancel := contextForRelease(ctx, func() { h.cancel(ErrReleased) })
 	defer cancel()
 	h.timer.Stop()
-	err := releaseWhileAlive(ctx, h.lease.c, h.lease.path, "it will be once a server is reachable or the lease expires",
+	err := releaseWhileAlive(ctx, h.lease.c, h.lease.path, "it will be once a server is reachable or the lease expires", &h.releaser,
 		func(ctx context.Context) error { return h.lease.deleteNode(ctx, h.fence) })
 	return failed("release", h.lease.path, err)
 }

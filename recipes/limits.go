@@ -11,6 +11,19 @@ const (
 	// exportRetryPause is the delay between delete attempts while the client is being exported.
 	exportRetryPause = 50 * time.Millisecond
 
+	// linePage is the number of names that one read of a wait queue returns. Pages grow up to
+	// linePageMax while the names are foreign.
+	linePage    = 32
+	linePageMax = 1 << 12
+
+	// sequenceDigits is the width of sequence numbers below ten billion.
+	sequenceDigits = 10
+
+	// backoffFactor is how much each conflict lengthens the delay before a retry, up to backoffMax.
+	// That is enough for a few thousand writers with a round trip of a millisecond.
+	backoffFactor = 4
+	backoffMax    = 5 * time.Second
+
 	// Cache
 
 	// cacheNodesMax is the default for [WithMaxNodes]. With 100-byte values that many nodes take
@@ -73,8 +86,12 @@ const (
 	queuePageMin = 16
 	queuePageMax = 1 << 12
 
+	// queueTicketWaits is how often a consumer backs off before it claims an item that an earlier
+	// ticket should have. It amounts to a few dozen round trips.
+	queueTicketWaits = 4
+
 	// queuePollInterval bounds how long an item waits if the first idle consumer has died. Each
-	// other idle consumer makes one local read per interval.
+	// other idle consumer makes one or two local reads per interval.
 	queuePollInterval = time.Second
 )
 
@@ -141,6 +158,10 @@ const (
 	// node version, which stays below a quarter of this for many years, so the sum fits in an
 	// int64.
 	rangesMax = 1 << 62
+
+	// rangeIncrMax is the largest range that is reserved by an increment, which cannot check
+	// rangesMax. Concurrent ones exceed it by too little to overflow.
+	rangeIncrMax = 1 << 32
 
 	// bucketMargin allows for clock drift: a [RateLimiter] does not credit 1/100 of elapsed time. A
 	// slewing clock gains a twentieth of that. A larger margin would lower everyone's rate.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
@@ -118,21 +117,16 @@ func withdraw(ctx context.Context, c *client.Client, contenders []contender) {
 	runWithGrace(ctx, func(ctx context.Context) error { return withdrawNodes(ctx, c, nodesOf(contenders)) })
 }
 
-// A waitRule picks the contender to wait for from the ordered list of those ahead. It returns "" if
-// there is no need to wait, and an error if waiting is futile.
-type waitRule func(ahead []string) (name string, err error)
+// A waitRule picks the contender to wait for from those ahead. It returns "" if there is no need to
+// wait, and an error if waiting is futile.
+type waitRule func(ahead lineSample) (name string, err error)
 
-func waitForPrevious(ahead []string) (string, error) {
-	if len(ahead) == 0 {
-		return "", nil
-	}
-	return ahead[len(ahead)-1], nil
-}
+func waitForPrevious(ahead lineSample) (string, error) { return ahead.last(), nil }
 
 // failIfOccupied is the rule of callers that do not wait.
-func failIfOccupied(ahead []string) (string, error) {
-	if len(ahead) > 0 {
-		return "", heldError(len(ahead))
+func failIfOccupied(ahead lineSample) (string, error) {
+	if len(ahead.names) > 0 {
+		return "", heldError(ahead.length)
 	}
 	return "", nil
 }
@@ -167,7 +161,11 @@ func (me contender) waitKeepingWatch(
 			own = nil
 		}
 	}()
-	for guess := previousName(me.name); ; guess = "" {
+	guess := previousName(me.name)
+	if me.alias != "" { // the predecessor probably has one too
+		guess = previousName(guess)
+	}
+	for ; ; guess = "" {
 		if err := me.ensureWatch(ctx, c, &own); err != nil { // before the line is read, so that no later change is missed
 			return own, err
 		}
@@ -193,26 +191,21 @@ func (me contender) waitKeepingWatch(
 }
 
 // find returns the name that rule picks. If rule would wait for guess, find returns guess without
-// checking that it exists. The previous sequence number usually does, which avoids listing a long
-// line.
+// checking that it exists. The previous sequence number usually does, which avoids reading the line.
 func (me contender) find(ctx context.Context, c *client.Client, rule waitRule, guess string) (string, error) {
 	if guess != "" {
-		if name, err := rule([]string{guess}); err == nil && name == guess {
+		if name, err := rule(lineSample{names: []string{guess}}); err == nil && name == guess {
 			return name, nil
 		}
 	}
 	// This server has applied the contender's join, so it lists every predecessor. It may still
-	// list some that have left, in which case the watch on them fires.
-	names, _, err := c.Children(ctx, me.line, local)
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
+	// list some that have left, in which case the watch on them fires. So does the contender's own
+	// watch if its node is gone.
+	ahead, err := sampleLine(ctx, c, me.line, me.name, local)
+	if err != nil {
 		return "", err
 	}
-	names = contenderNames(names)
-	at := slices.Index(names, me.name)
-	if at < 0 {
-		return "", me.lossError(c)
-	}
-	return rule(names[:at])
+	return rule(ahead)
 }
 
 // ensureWatch watches the contender's node unless *own is already set. It fails if it finds the

@@ -61,7 +61,7 @@ func previousName(name string) string {
 	if err != nil || n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s%010d", strings.TrimSuffix(name, digits), n-1)
+	return sequentialName(strings.TrimSuffix(name, digits), n-1)
 }
 
 // compareSequences compares sequence numbers, which are zero-padded to ten digits. Longer numbers

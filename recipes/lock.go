@@ -187,12 +187,12 @@ func (l *Lock) leaveLines(ctx context.Context, contenders []contender) error {
 // checkFree fails if another process is in one of the lines. It does not join them.
 func (l *Lock) checkFree(ctx context.Context) error {
 	for _, path := range l.paths {
-		names, _, err := l.c.Children(ctx, path, linearizable)
-		if err != nil && !errors.Is(err, client.ErrNoNode) {
+		line, err := sampleLine(ctx, l.c, path, "", linearizable)
+		if err != nil {
 			return err
 		}
-		if n := len(contenderNames(names)); n > 0 {
-			return &Error{Op: "lock", Path: path, Err: heldError(n)}
+		if _, err := failIfOccupied(line); err != nil {
+			return &Error{Op: "lock", Path: path, Err: err}
 		}
 	}
 	return nil

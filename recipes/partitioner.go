@@ -34,7 +34,7 @@ import (
 //
 // All members must list the same partitions; a partition assigned to a member that does not list it
 // remains unowned. Names are arbitrary and are stored URL-escaped with the prefix "p-". A
-// membership change costs each member a wakeup, a read, and one write per partition gained or
+// membership change costs each member one event, and one write per partition gained or
 // released.
 //
 // By comparison, kazoo's SetPartitioner waits for 30 seconds of stable membership and then
@@ -61,8 +61,8 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 	if member == "" {
 		return nil, &Error{Op: "join", Path: p.path, Err: client.ErrBadArguments, Detail: "a member needs a unique name"}
 	}
-	members := nodepath.Join(p.path, "members")
-	watch, err := p.c.AddWatch(ctx, members)
+	members := p.membersPath()
+	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.ReportHidden())
 	if err != nil {
 		return nil, failed("join", p.path, err)
 	}
@@ -73,6 +73,8 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 	}
 	return newPartitions(p, member, watch, registration), nil
 }
+
+func (p *Partitioner) membersPath() string { return nodepath.Join(p.path, "members") }
 
 // assigned returns the partitions of a member; none if it is not among the members.
 func assigned(partitions, members []string, member string) map[string]bool {

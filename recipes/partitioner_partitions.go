@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -33,8 +34,10 @@ type Partitions struct {
 	assignments sync.WaitGroup
 
 	// Owned by the goroutine that assigns.
-	held  map[string]*assignment
-	ready []*Partition // owned partitions that the user has not received yet
+	members map[string]bool
+	listed  client.Zxid // members reflects all changes up to it
+	held    map[string]*assignment
+	ready   []*Partition // owned partitions that the user has not received yet
 }
 
 // assignment is a partition that this member waits for or owns.
@@ -187,11 +190,19 @@ func (p *Partitions) assign(ctx context.Context) error {
 				wanted, err = p.readAssigned(ctx)
 			}
 		case <-over:
-		case _, open := <-p.watch.C():
+		case e, open := <-p.watch.C():
 			if !open {
 				return p.endReason()
 			}
-			wanted, err = p.readAssigned(ctx)
+			current := p.apply(e) && err == nil
+			for len(p.watch.C()) > 0 {
+				current = p.apply(<-p.watch.C()) && current
+			}
+			if current {
+				wanted = p.assigned()
+			} else {
+				wanted, err = p.readAssigned(ctx)
+			}
 		case <-retry:
 			wanted, err = p.readAssigned(ctx)
 		case out <- first:
@@ -207,17 +218,37 @@ func (p *Partitions) assign(ctx context.Context) error {
 
 // readAssigned returns the partitions that belong to this member now.
 func (p *Partitions) readAssigned(ctx context.Context) (map[string]bool, error) {
-	for len(p.watch.C()) > 0 { // one read covers all waiting events
-		<-p.watch.C()
+	members := map[string]bool{}
+	var at, listed client.Zxid
+	for child, err := range p.of.c.ChildrenSeq(ctx, p.of.membersPath(), local, client.WithZxid(&at)) {
+		if err == nil {
+			members[unescapeName(child.Name)] = true
+		} else if !errors.Is(err, client.ErrNoNode) {
+			return nil, err
+		}
+		listed = cmp.Or(listed, at) // of the first page
 	}
-	names, _, err := p.of.c.Children(ctx, nodepath.Join(p.of.path, "members"), local)
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
-		return nil, err
+	p.members, p.listed = members, listed
+	return p.assigned(), nil
+}
+
+// apply updates the members. It returns false if they must be read again.
+func (p *Partitions) apply(e client.Event) bool {
+	switch {
+	case e.Zxid <= p.listed:
+	case p.members == nil || e.Type == client.EventGap:
+		return false
+	case nodepath.Parent(e.Path) != p.of.membersPath():
+	case e.Type == client.EventCreated:
+		p.members[unescapeName(nodepath.Name(e.Path))] = true
+	case e.Type == client.EventDeleted:
+		delete(p.members, unescapeName(nodepath.Name(e.Path)))
 	}
-	for i := range names {
-		names[i] = unescapeName(names[i])
-	}
-	return assigned(p.of.partitions, names, p.member), nil
+	return true
+}
+
+func (p *Partitions) assigned() map[string]bool {
+	return assigned(p.of.partitions, slices.Collect(maps.Keys(p.members)), p.member)
 }
 
 // reconcile starts acquiring wanted partitions that are not held, and revokes held partitions that

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -19,6 +20,7 @@ import (
 //	/jobs/items/500-0000000007        persistent: an item and its data
 //	/jobs/items/500-0000000007/claim  ephemeral: the item is being processed
 //	/jobs/consumers/take-0000000003   a waiting consumer
+//	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
 //
 // Only the first waiting consumer watches the items. The others poll once a second, so a dead
 // consumer does not stall the queue.
@@ -35,16 +37,19 @@ import (
 // Ordering holds for the first 10 billion items. Do not create children under an item; they mark it
 // as taken.
 //
-// Put, Take and Ack cost one write each, plus one whenever Take loses a race. Many consumers with
-// millisecond tasks therefore contend; batch such work into larger items. Every server keeps all
-// items in memory, so a queue suits thousands of items, not millions. The service deletes an empty
-// queue's nodes.
+// Put, Take and Ack cost one write each. Consumers that take at the same time spend a second write
+// on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may wait
+// until its session expires, as if it had been claimed. Take reads about 60 bytes for each item in
+// progress. Every server keeps all items in memory, so a queue suits thousands of items, not
+// millions. The service deletes an empty queue's nodes.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.
 type Queue struct {
 	c    *client.Client
 	path string
+
+	claimed atomic.Int64 // the claimed items that the last read skipped; sizes the next read
 }
 
 const (
@@ -92,7 +97,7 @@ func (q *Queue) Put(ctx context.Context, data []byte, options ...PutOption) (str
 		detail := fmt.Sprintf("priority %d is not between 0 and %d", priority, priorityMax)
 		return "", &Error{Op: "put", Path: q.path, Err: client.ErrBadArguments, Detail: detail}
 	}
-	results, err := q.c.Multi(ctx, q.PutOp(data, options...))
+	results, err := q.c.Multi(droppable(ctx), q.PutOp(data, options...))
 	if err != nil {
 		return "", failed("put", q.path, err)
 	}
@@ -110,15 +115,11 @@ func (q *Queue) TryTake(ctx context.Context) (*Delivery, error) {
 	if err := q.c.Sync(ctx); err != nil { // so that it sees every earlier Put
 		return nil, failed("take", q.path, err)
 	}
-	for {
-		d, again, err := q.take(ctx)
-		if d == nil && err == nil && !again {
-			err = ErrEmpty
-		}
-		if d != nil || err != nil {
-			return d, failedWaiting(q.c, "take", q.path, err)
-		}
+	d, err := q.take(withSharedGrace(ctx))
+	if d == nil && err == nil {
+		err = ErrEmpty
 	}
+	return d, failedWaiting(q.c, "take", q.path, err)
 }
 
 // Take blocks until it claims an item. The caller must acknowledge the item with [Delivery.Ack] or
@@ -126,7 +127,8 @@ func (q *Queue) TryTake(ctx context.Context) (*Delivery, error) {
 // ctx's cause. Take can also fail with [client.ErrSessionExpired], or [ErrLost] if the consumer's
 // node is deleted.
 func (q *Queue) Take(ctx context.Context) (*Delivery, error) {
-	d, _, err := q.take(ctx)
+	ctx = withSharedGrace(ctx)
+	d, err := q.take(ctx)
 	if d == nil && err == nil {
 		d, err = q.await(ctx)
 	}
@@ -135,7 +137,6 @@ func (q *Queue) Take(ctx context.Context) (*Delivery, error) {
 
 // await joins the line of consumers and takes an item when it is the first there.
 func (q *Queue) await(ctx context.Context) (*Delivery, error) {
-	ctx = withSharedGrace(ctx)
 	entered, err := joinLines(ctx, q.c, []string{nodepath.Join(q.path, consumersName)}, takePrefix, nil, "")
 	if err != nil {
 		return nil, err
@@ -155,11 +156,11 @@ func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	}
 	defer changes.Close()
 	for {
-		d, found, err := q.take(ctx)
+		d, err := q.take(ctx)
 		if err != nil || d != nil {
 			return d, err
 		}
-		for !found {
+		for found := false; !found; {
 			select {
 			case e, open := <-changes.C():
 				if !open {
@@ -193,11 +194,23 @@ func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) 
 			return nil, err
 		case <-poll.C:
 			// An outage does not fail a waiting Take.
-			if d, _, err := q.take(patience.Endless(ctx)); d != nil || err != nil && !client.Retryable(err) {
+			if d, err := q.poll(patience.Endless(ctx)); d != nil || err != nil && !client.Retryable(err) {
 				return d, err
 			}
 		}
 	}
+}
+
+// poll is take for the many idle consumers. It counts the claims instead of listing them.
+func (q *Queue) poll(ctx context.Context) (*Delivery, error) {
+	items, _, err := q.c.Exists(ctx, q.items(), local)
+	if err != nil || items.NumChildren == 0 {
+		return nil, err
+	}
+	if itemsAndClaims, err := q.c.Descendants(ctx, q.items(), local); err == nil && itemsAndClaims == 2*items.NumChildren {
+		return nil, nil
+	}
+	return q.take(ctx)
 }
 
 // concerns reports whether there may be an item to take after an event.
@@ -209,55 +222,6 @@ func (q *Queue) concerns(e client.Event) bool {
 		return nodepath.Parent(nodepath.Parent(e.Path)) == q.items()
 	}
 	return e.Type == client.EventGap
-}
-
-// take claims the first unclaimed item, or returns nil if there is none. again reports that it lost
-// a race for an item, which the other consumer may yet release.
-func (q *Queue) take(ctx context.Context) (d *Delivery, again bool, err error) {
-	for after, limit := "", queuePageMin; ; limit = min(4*limit, queuePageMax) {
-		page, err := q.c.ChildrenPage(ctx, q.items(), after, limit, local, client.WithStats())
-		if errors.Is(err, client.ErrNoNode) {
-			return nil, false, nil
-		} else if err != nil {
-			return nil, false, err
-		}
-		for _, item := range page.Children {
-			after = item.Name
-			if item.Stat.NumChildren > 0 || sequence(item.Name) == "" {
-				continue
-			}
-			if isUnreadable(item) {
-				return nil, false, unreadableError(q.items())
-			}
-			d, err := q.claim(ctx, node{path: nodepath.Join(q.items(), item.Name), czxid: item.Stat.Czxid})
-			if isConflict(err) {
-				again = true // another consumer was faster
-				continue
-			}
-			return d, false, err
-		}
-		if !page.More {
-			return nil, again, nil
-		}
-	}
-}
-
-// claim makes this consumer the owner of an item.
-func (q *Queue) claim(ctx context.Context, item node) (*Delivery, error) {
-	return acquireOrUndo(ctx, func(committed context.Context) (*Delivery, error) {
-		results, err := q.c.Multi(committed, item.checkOp(),
-			client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))
-		if err != nil {
-			return nil, err
-		}
-		made, read := results[1], results[2]
-		claimed := []contender{newContender(item.path, made)}
-		h, err := confirmHold(context.WithoutCancel(ctx), q.c, "take", q.path, claimed)
-		if err != nil {
-			return nil, errors.Join(err, withdrawNodes(detach(ctx), q.c, nodesOf(claimed)))
-		}
-		return &Delivery{Hold: h, item: item, data: read.Data, attempt: (read.Stat.Cversion + 1) / 2}, nil
-	}, func(ctx context.Context, d *Delivery) error { return d.Release(ctx) })
 }
 
 func (q *Queue) items() string { return nodepath.Join(q.path, itemsName) }

@@ -320,3 +320,39 @@ func TestQueueSkipsDeadIdleConsumers(t *testing.T) {
 		must(t, <-taken)
 	})
 }
+
+// Consumers that take at the same time get the first items between them, also beside a dead
+// consumer's ticket, which must not strand an item.
+func TestQueueContendedTakesKeepOrder(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		const consumers = 30
+		c, path := dial(t), tree(t)
+		q := recipes.NewQueue(c, path)
+		for i := range 2 * consumers {
+			put(t, q, fmt.Sprint(i), recipes.Priority(2*consumers-i))
+		}
+		for _, first := range []int{consumers, 0} {
+			got, want := make([]string, consumers), make([]string, consumers)
+			var all sync.WaitGroup
+			for i := range consumers {
+				want[i] = fmt.Sprint(first + i)
+				all.Go(func() {
+					d, err := recipes.NewQueue(c, path).TryTake(within(t))
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					got[i] = string(d.Data())
+				})
+			}
+			all.Wait()
+			if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+				t.Errorf("took %v, want %v", got, want)
+			}
+			if left := countContenders(t, c, path+"/tickets"); left > 0 && first > 0 {
+				t.Errorf("%d tickets remain", left)
+			}
+			createSequential(t, c, path+"/tickets/ticket-")
+		}
+	})
+}

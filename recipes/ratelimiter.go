@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -36,7 +37,7 @@ import (
 //
 // Taking tokens costs one write, plus one per conflict with another process. The first request and
 // each denial also cost a read. Concurrent calls share a write. A waiter retries when it expects
-// enough tokens, and at least every ten seconds.
+// enough tokens, later if other processes keep taking them, and at least every ten seconds.
 //
 // A RateLimiter is safe for concurrent use. It runs a goroutine until shortly after the last call
 // completes or is canceled. It corresponds to scripted Redis token buckets, which use the Redis
@@ -62,6 +63,7 @@ type tokenRequest struct {
 	ctx   context.Context
 	n     int
 	waits bool
+	began time.Time
 
 	decided bool
 	err     error
@@ -151,7 +153,7 @@ func (l *RateLimiter) submit(ctx context.Context, n int, patient bool) error {
 	case n == 0:
 		return nil
 	}
-	r := &tokenRequest{ctx: ctx, n: n, waits: patient, done: make(chan struct{})}
+	r := &tokenRequest{ctx: ctx, n: n, waits: patient, began: time.Now(), done: make(chan struct{})}
 	l.mu.Lock()
 	if l.short && !patient {
 		l.mu.Unlock()
@@ -196,6 +198,14 @@ func (l *RateLimiter) serve() {
 		select {
 		case <-l.wake: // it is for a request that is read now
 		default:
+		}
+		if offline, changed := isOffline(l.node.c); offline && len(l.line) > 0 {
+			l.mu.Unlock() // a write would be applied even if all callers gave up
+			select {
+			case <-changed:
+			case <-l.wake:
+			}
+			continue
 		}
 		batch := slices.Clone(l.line)
 		l.serving = len(batch) > 0
@@ -251,7 +261,7 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
 	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
 	isNew := l.bucket.at.IsZero()
-	for fresh := false; ; {
+	for retry, fresh, lost := newBackoff(), false, false; ; {
 		if !l.known {
 			now, err := l.node.read(ctx)
 			if err == nil {
@@ -280,19 +290,43 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 			if err := l.observe(now); err != nil {
 				return 0, err
 			}
-			fresh = true
+			if fresh, lost = true, true; l.bucket.level >= float64(total) {
+				slept, _ := retry.wait(ctx) // ctx is never done
+				l.known = !slept
+			}
 		case fresh && mayProbe && l.bucket.level < float64(l.bucket.state.Burst) && (isNew || l.bucket.state.Taken != taken):
 			mayProbe = false
 			if err := l.probe(ctx); err != nil {
 				l.known = false
 				return 0, err
 			}
+		case fresh && lost && pause > 0:
+			l.known = false
+			return pause + spread(batch, pause), nil
 		case fresh:
 			return pause, nil
 		default:
 			l.known = false
 		}
 	}
+}
+
+// spread returns a random addition to the pause after another process took the tokens first.
+// Without it every waiter would write for every token. It adds at most half of the wait so far,
+// and leaves half of the time to a deadline.
+func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
+	var waited time.Duration
+	most := bucketPauseMax
+	for _, r := range batch {
+		if r.decided {
+			continue
+		}
+		waited = max(waited, time.Since(r.began))
+		if deadline, limited := r.ctx.Deadline(); limited {
+			most = min(most, time.Until(deadline)/2-pause)
+		}
+	}
+	return rand.N(max(min(waited/2, most), 1))
 }
 
 // probe rewrites the node without taking tokens. The new mtime shows how long the bucket was idle.

@@ -112,11 +112,11 @@ func (l *RWLock) read(ctx context.Context, wait bool) (*Hold, error) {
 
 // writing fails if a reader would have to wait. It does not join the line.
 func (l *RWLock) writing(ctx context.Context) error {
-	names, _, err := l.lock.c.Children(ctx, l.lock.name(), linearizable)
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
+	line, err := sampleLine(ctx, l.lock.c, l.lock.name(), "", linearizable)
+	if err != nil {
 		return err
 	}
-	writer, err := waitForWriter(contenderNames(names))
+	writer, err := waitForWriter(line)
 	if err != nil || writer == "" {
 		return err
 	}
@@ -134,8 +134,8 @@ var errWriting = fmt.Errorf("%w: a writer is ahead", ErrHeld)
 
 // waitForWriter picks the nearest writer ahead. If that writer has downgraded, earlier contenders
 // can be ignored, because it held the lock exclusively.
-func waitForWriter(ahead []string) (string, error) {
-	for _, name := range slices.Backward(ahead) {
+func waitForWriter(ahead lineSample) (string, error) {
+	for _, name := range slices.Backward(ahead.names) {
 		if !isReader(name) {
 			return name, nil
 		}

@@ -106,7 +106,7 @@ func (s *Semaphore) SetPermits(ctx context.Context, n int) error {
 		return failed("semaphore", s.path, fmt.Errorf("%w: a semaphore needs at least 1 permit, not %d", client.ErrBadArguments, n))
 	}
 	data := []byte(strconv.Itoa(n))
-	_, err := s.c.Multi(ctx, client.CreateOp(s.path, data, client.Parents(), client.IfAbsent()), client.SetOp(s.path, data))
+	_, err := s.c.Multi(droppable(ctx), client.CreateOp(s.path, data, client.Parents(), client.IfAbsent()), client.SetOp(s.path, data))
 	if err == nil && s.permits.Load() > 0 {
 		s.permits.Store(int64(n))
 	}
@@ -197,12 +197,12 @@ func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 
 // checkAvailable fails if n permits would have to be waited for. It does not join the queue.
 func (s *Semaphore) checkAvailable(ctx context.Context, n int) error {
-	queue, _, err := s.c.Children(ctx, nodepath.Join(s.path, queueName), linearizable)
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
+	queue, err := sampleLine(ctx, s.c, nodepath.Join(s.path, queueName), "", linearizable)
+	if err != nil {
 		return err
 	}
-	if waiting := len(contenderNames(queue)); waiting > 0 {
-		return heldError(waiting)
+	if _, err := failIfOccupied(queue); err != nil {
+		return err
 	}
 	out, err := permitsInUse(ctx, s.c, s.path, linearizable)
 	if err != nil {

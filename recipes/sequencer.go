@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -23,7 +24,7 @@ import (
 // directly shifts it.
 //
 // Single numbers derive from a node's version, so each costs one write and concurrent requests
-// never conflict. Only range requests can conflict.
+// never conflict. Ranges cost a read and a write, and can conflict only below feature level 6.
 //
 // A Sequencer is stateless and safe for concurrent use. It corresponds to Redis INCR and to
 // ZooKeeper's sequential nodes, without leaving a node per number. If gaps are acceptable, any
@@ -43,7 +44,7 @@ func NewSequencer(c *client.Client, path string) *Sequencer {
 // overwrote the node, each call skips a number and returns [ErrInvalid] until it is repaired. Other
 // errors come from [client.Client.Create] or [client.Client.Set].
 func (s *Sequencer) Next(ctx context.Context) (int64, error) {
-	results, err := s.ranges.c.Multi(ctx, s.make(), client.GetOp(s.ranges.path), client.SetOp(s.next, nil))
+	results, err := s.ranges.c.Multi(droppable(ctx), s.make(), client.GetOp(s.ranges.path), client.SetOp(s.next, nil))
 	if err != nil {
 		return 0, failed("next", s.ranges.path, err)
 	}
@@ -63,17 +64,28 @@ func (s *Sequencer) NextN(ctx context.Context, n int64) (first int64, err error)
 }
 
 func (s *Sequencer) reserve(ctx context.Context, n int64) (int64, error) {
+	retry, canIncr := newBackoff(), n <= rangeIncrMax
 	now, err := s.ranges.read(ctx, local) // may be outdated: the transaction checks it
 	for err == nil {
-		given, err := parseNumber(now.data)
-		if err != nil {
+		var given int64
+		if given, err = parseNumber(now.data); err != nil {
 			return 0, err
 		}
 		if n > rangesMax-given {
 			return 0, fmt.Errorf("%w: %d numbers were given out in ranges, and %d more are requested", ErrOverflow, given, n)
 		}
+		if canIncr {
+			results, err := s.ranges.c.Multi(ctx, s.make(), client.IncrOp(s.ranges.path, n), client.GetOp(s.next))
+			if err == nil {
+				return results[1].Count - n + results[2].Stat.Version + 1, nil
+			} else if !errors.Is(err, client.ErrUnimplemented) && !errors.Is(err, client.ErrNotNumber) && !errors.Is(err, client.ErrOverflow) {
+				return 0, err
+			}
+			canIncr = false
+		}
 		// No node has a zxid of 0, so if there is none yet, the Else branch creates it.
-		r, err := s.ranges.c.Txn(ctx, client.If(client.CheckOp(s.ranges.path, client.IfMzxid(now.mzxid)), client.CheckOp(s.next)).
+		var r client.TxnResult
+		r, err = s.ranges.c.Txn(ctx, client.If(client.CheckOp(s.ranges.path, client.IfMzxid(now.mzxid)), client.CheckOp(s.next)).
 			Then(client.SetOp(s.ranges.path, formatNumber(given+n)), client.GetOp(s.next)).
 			Else(s.make(), client.GetOp(s.ranges.path)))
 		if err != nil {
@@ -82,7 +94,7 @@ func (s *Sequencer) reserve(ctx context.Context, n int64) (int64, error) {
 		if r.Held {
 			return given + r.Results[1].Stat.Version + 1, nil
 		}
-		now = content{data: r.Results[1].Data, mzxid: r.Results[1].Stat.Mzxid}
+		now, err = s.ranges.afterConflict(ctx, &retry, content{data: r.Results[1].Data, mzxid: r.Results[1].Stat.Mzxid})
 	}
 	return 0, err
 }

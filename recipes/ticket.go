@@ -136,9 +136,9 @@ func (l *Lock) enter(ctx context.Context, purpose Purpose, prefix string, queue 
 
 // checkLastReadable fails if a new ticket could neither watch its predecessor nor withdraw.
 func (l *Lock) checkLastReadable(ctx context.Context) error {
-	names, _, err := l.c.Children(ctx, l.name(), local)
-	if names = contenderNames(names); len(names) > 0 {
-		_, _, err = l.c.Exists(ctx, nodepath.Join(l.name(), names[len(names)-1]), local)
+	line, err := sampleLine(ctx, l.c, l.name(), "", local)
+	if last := line.last(); err == nil && last != "" {
+		_, _, err = l.c.Exists(ctx, nodepath.Join(l.name(), last), local)
 	}
 	if errors.Is(err, client.ErrNoNode) {
 		return nil
@@ -158,8 +158,8 @@ func (t Ticket) predecessor(ctx context.Context) (string, error) {
 	if t.Shared {
 		return "", fmt.Errorf("%w: a shared ticket can only be released", client.ErrBadArguments)
 	}
-	names, _, err := t.c.Children(ctx, t.me.line, linearizable)
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
+	ahead, err := sampleLine(ctx, t.c, t.me.line, t.me.name, linearizable)
+	if err != nil {
 		return "", err
 	}
 	// Names repeat after the queue's node is recreated, so compare the czxid after listing.
@@ -167,12 +167,10 @@ func (t Ticket) predecessor(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	names = contenderNames(names)
-	at := slices.Index(names, t.me.name)
-	if at < 0 || stat.Czxid != t.me.czxid {
+	if stat.Czxid != t.me.czxid {
 		return "", ErrLost
 	}
-	return waitForPrevious(names[:at])
+	return ahead.last(), nil
 }
 
 // Wait blocks until [Ticket.Held] is true or fails. If ctx is done first, the ticket stays queued.
@@ -233,7 +231,7 @@ func (t Ticket) Set(ctx context.Context, data []byte, commit CommitFunc) error {
 	if t.Purpose == PurposeSemaphore {
 		return failed("set", t.me.line, fmt.Errorf("%w: a semaphore's nodes have no label", client.ErrBadArguments))
 	}
-	_, err := commit(ctx, t.me.setOps(data)...)
+	_, err := commit(droppable(ctx), t.me.setOps(data)...)
 	if isConflict(err) {
 		err = ErrLost
 	}

@@ -28,7 +28,7 @@ import (
 // be stale by the time it is used; protect time-sensitive actions with a [Hold].
 //
 // Get costs one read, and Set and CompareAndSet one write. Update costs a read and a write, plus a
-// write per conflict.
+// read and a write per conflict, after a growing random delay.
 //
 // A Value is stateless and safe for concurrent use. It corresponds to single-key STM in etcd and to
 // Curator's SharedValue, whose version resets when the node is recreated. See [Config] for history,
@@ -81,6 +81,7 @@ func (v *Value[T]) Update(ctx context.Context, change func(T) (T, error)) (T, cl
 }
 
 func (v *Value[T]) update(ctx context.Context, change func(T) (T, error)) (none T, version client.Zxid, err error) {
+	retry := newBackoff()
 	now, err := v.node.read(ctx)
 	for {
 		var value T
@@ -98,6 +99,9 @@ func (v *Value[T]) update(ctx context.Context, change func(T) (T, error)) (none 
 		now, swapped, err = v.node.compareAndSet(ctx, version, data, nil, nil)
 		if swapped || err != nil {
 			return value, now.mzxid, err
+		}
+		if now, err = v.node.afterConflict(ctx, &retry, now); err != nil {
+			return none, 0, err
 		}
 	}
 }

@@ -13,6 +13,9 @@ type Patience struct {
 	// Endless calls wait for a server as long as their context lasts.
 	Endless bool
 
+	// Droppable writes are not queued during an outage, so they are never sent if their context ends first.
+	Droppable bool
+
 	// Caller, if set, cancels the calls that have not been numbered yet. See [Committed].
 	Caller context.Context
 }
@@ -34,6 +37,13 @@ func With(ctx context.Context, d time.Duration) context.Context {
 func Endless(ctx context.Context) context.Context {
 	p := Of(ctx)
 	p.Endless = true
+	return context.WithValue(ctx, key{}, p)
+}
+
+// Droppable returns a context whose writes are [Patience.Droppable].
+func Droppable(ctx context.Context) context.Context {
+	p := Of(ctx)
+	p.Droppable = true
 	return context.WithValue(ctx, key{}, p)
 }
 

@@ -1,0 +1,111 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
+)
+
+// A lineSample is the part of a line that decides whom to wait for. For each kind of name, such as
+// "lock-" or "read-", it contains at least the first contender and the last one before a position.
+// Its size does not grow with the number of native contenders.
+type lineSample struct {
+	names   []string // in queue order
+	length  int      // of the line; includes other children if partial is set
+	partial bool
+}
+
+// last returns the last contender, or "".
+func (s lineSample) last() string {
+	if len(s.names) == 0 {
+		return ""
+	}
+	return s.names[len(s.names)-1]
+}
+
+// sampleLine reads the contenders ahead of the one named before, or all if before is empty. It
+// takes several reads if the line is long, so it may include contenders that have left since.
+func sampleLine(ctx context.Context, c *client.Client, line, before string, level client.ReadOption) (s lineSample, err error) {
+	_, own := layout.SplitSequence(before)
+	for after, limit := "", linePage; ; level = local {
+		page, err := c.ChildrenPage(ctx, line, after, limit, level)
+		if errors.Is(err, client.ErrNoNode) {
+			break
+		} else if err != nil {
+			return s, err
+		}
+		for _, child := range page.Children {
+			s.names, after = append(s.names, child.Name), child.Name
+		}
+		if !page.More {
+			break
+		}
+		prefix, digits := layout.SplitSequence(after)
+		end := (page.Stat.Cversion + page.Stat.NumChildren) / 2 // the next sequence number
+		if own != "" {
+			end, _ = strconv.ParseInt(own, 10, 64)
+		}
+		// Foreign contenders have unique prefixes, and longer numbers do not sort bytewise.
+		if len(digits) != sequenceDigits || end >= 1e10 || !strings.HasPrefix(page.Children[len(page.Children)/2].Name, prefix) {
+			limit = min(4*limit, linePageMax)
+			continue
+		}
+		s.partial, s.length = true, int(page.Stat.NumChildren)
+		if isContender(after) {
+			known, _ := strconv.ParseInt(digits, 10, 64)
+			last, err := lastInRange(ctx, c, line, prefix, known, end)
+			if err != nil {
+				return s, err
+			}
+			if last != known {
+				s.names = append(s.names, sequentialName(prefix, last))
+			}
+		}
+		after = prefix + ":" // follows all digits
+	}
+	s.names = contenderNames(s.names)
+	if own != "" {
+		s.names = slices.DeleteFunc(s.names, func(name string) bool { return compareContenders(name, before) >= 0 })
+	}
+	if !s.partial {
+		s.length = len(s.names)
+	}
+	return s, nil
+}
+
+// lastInRange returns the highest sequence number in (known, end) that a child with the prefix has,
+// or known. It looks just before end, where a busy line has one, and then bisects.
+func lastInRange(ctx context.Context, c *client.Client, line, prefix string, known, end int64) (int64, error) {
+	for from := max(known, end-linePage); known+1 < end; from = known + (end-known-1)/2 {
+		page, err := c.ChildrenPage(ctx, line, sequentialName(prefix, from), linePage, local)
+		if err != nil && !errors.Is(err, client.ErrNoNode) {
+			return 0, err
+		}
+		more, bound := page.More, sequentialName(prefix, end)
+		for _, child := range page.Children {
+			if more = page.More && child.Name < bound; child.Name >= bound {
+				break
+			}
+			if n, err := strconv.ParseInt(child.Name[len(prefix):], 10, 64); err == nil && n < end && child.Name == sequentialName(prefix, n) {
+				known = n
+			}
+		}
+		switch {
+		case known <= from:
+			end = from + 1
+		case !more:
+			return known, nil
+		}
+	}
+	return known, nil
+}
+
+func sequentialName(prefix string, n int64) string {
+	return fmt.Sprintf("%s%0*d", prefix, sequenceDigits, n)
+}
