@@ -26,12 +26,14 @@ POINTS ?= 4500
 OPERATIONS ?= 10000000
 COUNT ?= 1
 SCENARIO ?=
+SIZES ?= 100,1000
+LOAD ?= 10s
 
 # In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
 
 .PHONY: simulate chaos chaos-mixed soak kills watches schedules reconnects children imports locks
-.PHONY: elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach microbench
+.PHONY: elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
 
 ##@ Fault suites
 
@@ -130,6 +132,9 @@ stability: binaries ## measure slow disks and links, COUNT=1 times each; SCENARI
 
 reach: binaries ## measure cox and lock holders with a silent server or name server; SCENARIO=locks selects (root)
 	$(GO) test ./internal/test/chaos -exec 'unshare --net --mount' -run '^$$' -bench 'Reach/$(SCENARIO)' -benchtime 1x -count $(COUNT) -timeout 0
+
+scale: ## report each cost with SIZES=100,1000 participants; SCENARIO=Queue selects, LOAD=10s times the runs on processes
+	@cd internal/test/scale && $(GO) test -run 'TestReport/$(SCENARIO)' -timeout 0 -scale.sizes $(SIZES) -scale.for $(LOAD)
 
 bench-neighbour: ## measure a team's write latency beside a neighbour with 2,000 writes in flight
 	$(GO) test ./server/process -run '^$$' -bench NoisyNeighbour -benchtime 5x
