@@ -5,9 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -60,5 +64,26 @@ func TestFullObserverStopsOnlyItsOwnWrites(t *testing.T) {
 		})
 		p.ask(create("/a"))
 		p.want("1 NoSpace /a")
+	})
+}
+
+func TestSessionsCannotBreakMemoryLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory, func(c *Config) {
+			c.readHeap = func() overload.Heap { return overload.Heap{Collections: 1, Live: overload.MemoryLimitMin} }
+		})
+		open(t, s) // the repair of a full cluster needs a session
+		large := access.Identity{IDs: []access.ID{{Scheme: access.SASL, Name: strings.Repeat("x", 64<<10)}}}
+		var b state.Batch
+		for range overload.MemoryLimitMin / sessionsShare / (64 << 10) {
+			b.Open(s.attacher.opens.Add(1), session.Secret{1}, sessionMS, "", &large)
+		}
+		if err := s.submit(t.Context(), &b); err != nil {
+			t.Fatal(err)
+		}
+		w := connect(t, s).hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1})
+		if w.Code != wire.CodeTooMany || !strings.Contains(w.Detail, "--memory-limit") {
+			t.Errorf("another session: %v %s", w.Code, w.Detail)
+		}
 	})
 }

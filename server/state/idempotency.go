@@ -14,7 +14,7 @@ import (
 )
 
 // keyTable holds the outcomes of recent writes that carried an idempotency key. A key is never
-// evicted before it expires, because a retry would then apply twice: a full account rejects new keys.
+// evicted before it expires, because a retry would then apply twice: new keys are rejected.
 type keyTable struct {
 	records map[keyID]*keyRecord
 	queue   []*keyRecord // in expiry order

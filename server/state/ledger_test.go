@@ -128,7 +128,9 @@ func (g *greedyTeam) step() {
 		op = znode.Op{Kind: znode.OpCreate, Path: fresh, Mode: mode, ACL: acl(), Data: make([]byte, pick(0, 100, 200<<10))}
 	case 2:
 		op = znode.Op{Kind: znode.OpSet, Path: old, Data: make([]byte, pick(0, 100, 200<<10))}
-	case 3, 4:
+	case 3:
+		op = znode.Op{Kind: znode.OpCreate, Path: fresh, ACL: largeACL(g.serial, 60, 990)}
+	case 4:
 		op = znode.Op{Kind: znode.OpSetACL, Path: old, ACL: acl()}
 	case 5:
 		op = znode.Op{Kind: znode.OpKind(pick(int(znode.OpCopyTree), int(znode.OpMoveTree))), Path: old, To: fresh}
@@ -181,6 +183,9 @@ func TestGreedyTeamStaysWithinItsMemoryAndRefusesNobody(t *testing.T) {
 			if used := liveHeap() - heap; used > peak {
 				peak, estimate = used, c.s.Footprint()-footprint
 			}
+			if used, most := c.s.tree.ACLFootprint(), 2*c.s.Allowance("ads")+c.s.tree.Len()<<10; used > most {
+				t.Errorf("seed %d: ACLs take %d bytes, the bound is %d", seed, used, most)
+			}
 			c.checkLedger()
 		}
 		c.quietTeamWorks(-1)
@@ -189,8 +194,9 @@ func TestGreedyTeamStaysWithinItsMemoryAndRefusesNobody(t *testing.T) {
 			t.Errorf("seed %d: %d bytes of heap and %d estimated, the bound is %d", seed, peak, estimate, teamMemoryMax)
 		}
 		for h, used := range c.s.ledger.namespaces["ads"] {
-			if limit := c.s.account("ads0", holding(h)).limit; used < limit/2 {
-				t.Errorf("seed %d: holding %d reached only %d of %d bytes", seed, h, used, limit)
+			// The lower bound checks the generator. The last reply may overshoot the limit.
+			if limit := c.s.account("ads0", holding(h)).limit; used < limit/2 || used > limit+znode.MaxDataBytes {
+				t.Errorf("seed %d: holding %d has %d bytes, its limit is %d", seed, h, used, limit)
 			}
 		}
 		before := c.s
@@ -206,6 +212,9 @@ func TestGreedyTeamStaysWithinItsMemoryAndRefusesNobody(t *testing.T) {
 func (c *cluster) quietTeamWorks(round int) session.ID {
 	c.t.Helper()
 	id := c.tryOpen(access.Identity{User: "pay0"})
+	if id == 0 {
+		c.t.Fatalf("round %d: the quiet team's session was refused", round)
+	}
 	lock := fmt.Sprint("/namespaces/pay/", round, strings.Repeat("p", 1000))
 	for i, op := range []znode.Op{
 		{Kind: znode.OpCreate, Path: lock, Mode: znode.ModeEphemeral, ACL: largeACL(round, 5, 100)},
