@@ -208,6 +208,7 @@ type readOptions struct {
 	withStat bool
 	withData bool
 	withACL  bool
+	leaves   bool
 
 	stale bool // the client has level Stale
 	mixed bool // and the call another one, or the other way round
@@ -250,6 +251,11 @@ func WithStats() ReadOption { return readOption(func(o *readOptions) { o.withSta
 
 // WithData includes each node's data in ChildrenPage, ChildrenSeq, List and ListPage results.
 func WithData() ReadOption { return readOption(func(o *readOptions) { o.withData = true }) }
+
+// PreferLeaves lets the server omit children that have children from Children, ChildrenPage and
+// ChildrenSeq results. It only saves bytes: the server may include any of them, as older ones do, so
+// check each child's stat. Other reads ignore it.
+func PreferLeaves() ReadOption { return readOption(func(o *readOptions) { o.leaves = true }) }
 
 // AsOf makes List or ListPage read the tree as of transaction z. The call fails with [ErrCompacted]
 // if z predates the retained history, or [ErrNotReached] if z is in the future.

@@ -83,15 +83,15 @@ const (
 	// queuePageMin is the size of a consumer's first page. Pages grow to queuePageMax while all
 	// items are claimed. An unclaimed item is almost always near the front, however long the queue
 	// is.
-	queuePageMin = 16
+	queuePageMin = 8
 	queuePageMax = 1 << 12
 
-	// queueTicketWaits is how often a consumer backs off before it claims an item that an earlier
-	// ticket should have. It amounts to a few dozen round trips.
-	queueTicketWaits = 4
+	// queueTicketAttempts is how often a consumer looks for its ticket's item before it claims the
+	// first free one instead. With backoff that takes a few dozen round trips.
+	queueTicketAttempts = 4
 
 	// queuePollInterval bounds how long an item waits if the first idle consumer has died. Each
-	// other idle consumer makes one or two local reads per interval.
+	// other idle consumer makes one local read per interval.
 	queuePollInterval = time.Second
 )
 

@@ -58,6 +58,7 @@ func findContender(ctx context.Context, c *client.Client, line, path string, lib
 type lineEntry struct {
 	contenders []contender // one in each line
 	alone      bool        // no line has another contender
+	ahead      int         // the other children of the last line
 }
 
 // joinLines adds a contender to each line in one transaction, so processes that join the same lines
@@ -106,7 +107,8 @@ func createContenders(ctx context.Context, commit CommitFunc, lines []string, pr
 			me.alias = created[1].Path
 		}
 		entry.contenders = append(entry.contenders, me)
-		entry.alone = entry.alone && parent.Stat.NumChildren == int64(len(prefixes))
+		entry.ahead = int(parent.Stat.NumChildren) - len(prefixes)
+		entry.alone = entry.alone && entry.ahead == 0
 	}
 	return entry, nil
 }

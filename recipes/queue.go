@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -39,17 +38,15 @@ import (
 //
 // Put, Take and Ack cost one write each. Consumers that take at the same time spend a second write
 // on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may wait
-// until its session expires, as if it had been claimed. Take reads about 60 bytes for each item in
-// progress. Every server keeps all items in memory, so a queue suits thousands of items, not
-// millions. The service deletes an empty queue's nodes.
+// until its session expires, as if it had been claimed. Take reads about 100 bytes for each
+// consumer that takes at the same instant. Every server keeps all items in memory, so a queue suits
+// thousands of items, not millions. The service deletes an empty queue's nodes.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.
 type Queue struct {
 	c    *client.Client
 	path string
-
-	claimed atomic.Int64 // the claimed items that the last read skipped; sizes the next read
 }
 
 const (
@@ -194,23 +191,11 @@ func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) 
 			return nil, err
 		case <-poll.C:
 			// An outage does not fail a waiting Take.
-			if d, err := q.poll(patience.Endless(ctx)); d != nil || err != nil && !client.Retryable(err) {
+			if d, err := q.take(patience.Endless(ctx)); d != nil || err != nil && !client.Retryable(err) {
 				return d, err
 			}
 		}
 	}
-}
-
-// poll is take for the many idle consumers. It counts the claims instead of listing them.
-func (q *Queue) poll(ctx context.Context) (*Delivery, error) {
-	items, _, err := q.c.Exists(ctx, q.items(), local)
-	if err != nil || items.NumChildren == 0 {
-		return nil, err
-	}
-	if itemsAndClaims, err := q.c.Descendants(ctx, q.items(), local); err == nil && itemsAndClaims == 2*items.NumChildren {
-		return nil, nil
-	}
-	return q.take(ctx)
 }
 
 // concerns reports whether there may be an item to take after an event.

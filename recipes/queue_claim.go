@@ -20,7 +20,7 @@ const (
 
 // take claims the first item that is neither claimed nor about to be, or returns nil if there is none.
 func (q *Queue) take(ctx context.Context) (*Delivery, error) {
-	item, after, err := q.firstFree(ctx)
+	item, err := q.firstFree(ctx)
 	if item == nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	d, err := q.takeWithTicket(ctx, entered.contenders[0], after)
+	d, err := q.takeWithTicket(ctx, entered, *item)
 	switch {
 	case err != nil:
 		withdraw(ctx, q.c, entered.contenders)
@@ -58,7 +58,7 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 // takeWithoutTicket serves a consumer whose permissions cover only the items.
 func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	for retry := newBackoff(); ; {
-		item, _, err := q.firstFree(ctx)
+		item, err := q.firstFree(ctx)
 		if item == nil {
 			return nil, err
 		}
@@ -71,86 +71,91 @@ func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// firstFree returns the first unclaimed item, or nil, and the path of the item before it.
-func (q *Queue) firstFree(ctx context.Context) (free *node, before string, err error) {
-	claimed := int64(0)
-	for after, limit := "", queuePageMin+int(q.claimed.Load()); ; limit *= 2 {
-		page, err := q.c.ChildrenPage(ctx, q.items(), after, min(limit, queuePageMax), local, client.WithStats())
+// firstFree returns the first unclaimed item, or nil.
+func (q *Queue) firstFree(ctx context.Context) (*node, error) {
+	for after, limit := "", queuePageMin; ; limit = min(4*limit, queuePageMax) {
+		page, err := q.c.ChildrenPage(ctx, q.items(), after, limit, local, client.WithStats(), client.PreferLeaves())
 		if errors.Is(err, client.ErrNoNode) {
-			return nil, "", nil
+			return nil, nil
 		} else if err != nil {
-			return nil, "", err
+			return nil, err
 		}
 		for _, item := range page.Children {
-			if item.Stat.NumChildren > 0 || sequence(item.Name) == "" {
-				after, claimed = item.Name, claimed+1
+			if after = item.Name; item.Stat.NumChildren > 0 || sequence(item.Name) == "" {
 				continue
 			}
 			if isUnreadable(item) {
-				return nil, "", unreadableError(q.items())
+				return nil, unreadableError(q.items())
 			}
-			if q.claimed.Store(claimed); after != "" {
-				before = nodepath.Join(q.items(), after)
-			}
-			return &node{path: nodepath.Join(q.items(), item.Name), czxid: item.Stat.Czxid}, before, nil
+			return &node{path: nodepath.Join(q.items(), item.Name), czxid: item.Stat.Czxid}, nil
 		}
 		if !page.More {
-			return nil, "", nil
+			return nil, nil
 		}
 	}
 }
 
-// takeWithTicket claims the ticket's item, which follows the path after unless some were released
-// since. It returns nil, and leaves the ticket, if all items are claimed.
-func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, after string) (*Delivery, error) {
-	for retry, waits := newBackoff(), 0; ; after = "" {
-		free, ahead, err := q.assignment(ctx, ticket, after)
-		switch {
-		case errors.Is(err, client.ErrCompacted):
-		case err != nil || len(free) == 0 && after == "":
-			return nil, err
-		case len(free) == 0:
-			continue
-		case ahead >= len(free) && waits < queueTicketWaits: // the owners of the tickets ahead may be dead
-			waits++
-		default:
-			d, err := q.claim(ctx, free[ahead%len(free)], ticket.deleteOp())
-			if !isConflict(err) {
+// takeWithTicket claims the item that belongs to a new ticket. first was the first unclaimed one
+// before. It returns nil, and leaves the ticket, if all items are claimed.
+func (q *Queue) takeWithTicket(ctx context.Context, entered lineEntry, first node) (*Delivery, error) {
+	ticket := entered.contenders[0]
+	ahead, at := entered.ahead, ticket.czxid
+	for retry, attempts := newBackoff(), 1; ; attempts++ {
+		item, err := &first, error(nil)
+		if attempts <= queueTicketAttempts { // after that, the owners of the tickets ahead may be dead
+			item, err = q.freeAt(ctx, first, ahead, at)
+		}
+		if item != nil {
+			if d, err := q.claim(ctx, *item, ticket.deleteOp()); !isConflict(err) {
 				return d, err
 			}
+		} else if err != nil && !errors.Is(err, client.ErrCompacted) {
+			return nil, err
 		}
 		if _, err := retry.wait(ctx); err != nil {
 			return nil, err
 		}
+		if item, err = q.firstFree(ctx); item == nil {
+			return nil, err
+		}
+		first = *item
+		if ahead, at, err = q.position(ctx, ticket); err != nil {
+			return nil, err
+		}
 	}
 }
 
-// assignment returns the number of tickets ahead of ticket and, as of the same transaction, the
-// unclaimed items after a path, up to the ticket's own.
-func (q *Queue) assignment(ctx context.Context, ticket contender, after string) (free []node, ahead int, err error) {
-	var at client.Zxid
-	var tickets []string
-	for e, err := range q.c.List(ctx, ticket.line, local, client.WithZxid(&at)) {
-		if err != nil && !errors.Is(err, client.ErrNoNode) {
-			return nil, 0, err
-		}
-		tickets = append(tickets, e.Path)
+// position returns the number of tickets ahead of ticket, and the transaction that it reflects.
+func (q *Queue) position(ctx context.Context, ticket contender) (ahead int, at client.Zxid, err error) {
+	names, _, err := q.c.Children(ctx, ticket.line, local, client.WithZxid(&at))
+	if err != nil && !errors.Is(err, client.ErrNoNode) {
+		return 0, 0, err
 	}
-	if ahead = slices.Index(tickets, ticket.path) - 1; ahead < 0 { // the first entry is the line
-		return nil, 0, ticket.lossError(q.c)
+	if ahead = slices.Index(names, ticket.name); ahead < 0 {
+		return 0, 0, ticket.lossError(q.c)
 	}
-	for limit := ahead + queuePageMin; ; limit *= 4 {
+	return ahead, at, nil
+}
+
+// freeAt returns the item that was unclaimed at a transaction and had skip such items ahead,
+// counting from first. It returns nil if there were too few.
+func (q *Queue) freeAt(ctx context.Context, first node, skip int, at client.Zxid) (*node, error) {
+	after := previousName(first.path)
+	for limit := skip + queuePageMin; ; limit *= 2 {
 		page, err := q.c.ListPage(ctx, q.items(), after, min(limit, queuePageMax), local, client.WithStats(), client.AsOf(at))
 		if err != nil && !errors.Is(err, client.ErrNoNode) {
-			return nil, 0, err
+			return nil, err
 		}
 		for _, e := range page.Entries {
-			if after = e.Path; e.Stat.NumChildren == 0 && nodepath.Parent(e.Path) == q.items() && sequence(nodepath.Name(e.Path)) != "" {
-				free = append(free, node{path: e.Path, czxid: e.Stat.Czxid})
+			if after = e.Path; e.Stat.NumChildren > 0 || nodepath.Parent(e.Path) != q.items() || sequence(nodepath.Name(e.Path)) == "" {
+				continue
+			}
+			if skip--; skip < 0 {
+				return &node{path: e.Path, czxid: e.Stat.Czxid}, nil
 			}
 		}
-		if len(free) > ahead || !page.More {
-			return free, ahead, nil
+		if !page.More {
+			return nil, nil
 		}
 	}
 }

@@ -136,6 +136,7 @@ func drawRequest(t *rapid.T) Request {
 	}
 	if r.Kind == Children || r.Kind == List {
 		r.WithStat, r.WithData = rapid.Bool().Draw(t, "stat"), rapid.Bool().Draw(t, "data")
+		r.Leaves = r.Kind == Children && rapid.Bool().Draw(t, "leaves")
 	}
 	if r.Kind.Single() {
 		r.Ops = []znode.Op{drawOp(t, znode.OpKind(r.Kind))}

@@ -73,6 +73,7 @@ type Request struct {
 	AtLeast  znode.Zxid // reads at level AtLeast: the minimum zxid
 	AsOf     znode.Zxid // List: the zxid returned with the first page; 0 means now
 	WithData bool       // Children, List: include each node's data
+	Leaves   bool       // Children: the server may omit children that have children
 	WithACL  bool       // List: include each node's stat, data and ACL
 
 	Target    session.ID  // KillSession, Outcomes, OwnedBy: the other session

@@ -179,6 +179,9 @@ func decodeRead(d *Decoder, r *Request) error {
 	if r.Kind == Children && f.Next() {
 		r.WithData = d.Bool()
 	}
+	if r.Kind == Children && f.Next() {
+		r.Leaves = d.Bool()
+	}
 	if r.Kind == List && f.Next() {
 		r.AsOf = znode.Zxid(d.Uint())
 	}

@@ -83,15 +83,18 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 		dst = AppendString(dst, r.Path)
 		return appendAtLeast(AppendBool(dst, r.Watch), r)
 	case Children:
-		dst = AppendArray(dst, optional(6, 2, r.AtLeast != 0 || r.WithData))
+		dst = AppendArray(dst, optional(optional(6, 2, r.AtLeast != 0 || r.WithData || r.Leaves), 1, r.Leaves))
 		dst = AppendUint(dst, uint64(r.Level))
 		dst = AppendString(dst, r.Path)
 		dst = AppendBool(dst, r.Watch)
 		dst = AppendString(dst, r.After)
 		dst = AppendUint(dst, uint64(r.Limit))
 		dst = AppendBool(dst, r.WithStat)
-		if r.AtLeast != 0 || r.WithData {
+		if r.AtLeast != 0 || r.WithData || r.Leaves {
 			dst = AppendBool(AppendUint(dst, uint64(r.AtLeast)), r.WithData)
+		}
+		if r.Leaves {
+			dst = AppendBool(dst, true)
 		}
 		return dst
 	case List:

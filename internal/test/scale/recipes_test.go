@@ -190,11 +190,18 @@ var scenarios = []scenario{
 		c.ok(recipes.NewPartitioner(cl, "/r", nil).Join(c.ctx, fmt.Sprint("m", i)))
 		return func() {}
 	}, func(c *crowd) { c.ok(recipes.NewPartitioner(c.admin, "/r", numbered("p", 10)).Join(c.ctx, "new")) })},
-	{name: "Queue, backlog", run: func(c *crowd) int {
+	{name: "Queue, all take at once", run: func(c *crowd) int {
 		for batch := range slices.Chunk(slices.Repeat([]client.Op{recipes.NewQueue(c.admin, "/r").PutOp(nil)}, 3*c.n), 1000) {
 			c.ok(c.admin.Multi(c.ctx, batch...))
 		}
 		return 2 * c.each(func(_ int, cl *client.Client) { c.work(recipes.NewQueue(cl, "/r"), 2) })
+	}},
+	{name: "Queue, all in progress", run: func(c *crowd) int {
+		for _, cl := range c.clients {
+			c.ok(recipes.NewQueue(c.admin, "/r").Put(c.ctx, nil))
+			c.ok(recipes.NewQueue(cl, "/r").Take(c.ctx))
+		}
+		return c.n
 	}},
 	{name: "Queue, idle workers", run: func(c *crowd) int {
 		var producer sync.WaitGroup

@@ -11,6 +11,9 @@ import (
 // HiddenMax limits the unreadable nodes that one List page skips while holding the state lock.
 const HiddenMax = 100_000
 
+// skipMax limits the children that one page omits for [wire.Request].Leaves, and so its cost.
+const skipMax = 10_000
+
 // page counts the entries of one page of a list.
 type page struct {
 	limit   int
@@ -48,7 +51,12 @@ func (r *Responder) children(tree *znode.Tree, n *znode.Node, req *wire.Request)
 	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
 	out, list := wire.BeginChildrenResult(out)
 	p, start := newPage(req.Limit), len(out)
+	skipped := 0
 	tree.Children(req.Path, req.After, func(name string, child *znode.Node) bool {
+		if req.Leaves && skipped < skipMax && child.Stat().NumChildren > 0 && visible.Node(r.view.Caller, child) {
+			skipped++
+			return true
+		}
 		if p.full(len(out) - start) {
 			return false
 		}
