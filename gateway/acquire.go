@@ -37,7 +37,7 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 		return hold{}, err
 	}
 	if wait > 0 {
-		release, err := r.gateway.limits.admitStream()
+		release, err := r.admitStream()
 		if err != nil {
 			return hold{}, err
 		}

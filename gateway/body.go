@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -20,19 +21,19 @@ const (
 	jsonBytesMax = 4 << 20
 )
 
-// body is a request body and its share of requestBytesMax. It is read once, even if the request is
-// retried after its session has moved.
+// body is a request body and its memory. It is read once, even if the request is retried after its
+// session has moved.
 type body struct {
-	limits   *limits
-	data     []byte
-	loaded   bool
-	reserved int64
+	data   []byte
+	loaded bool
+	holder *budget.Holder // nil for a small body
 }
 
-// release drops the data and returns its reservation.
+// release drops the data and returns its memory.
 func (b *body) release() {
-	b.limits.requests.Release(b.reserved)
-	b.data, b.reserved = nil, 0
+	if b.data = nil; b.holder != nil {
+		b.holder.Close()
+	}
 }
 
 // readBody loads r.body. The time that takes does not count towards the request's deadline.
@@ -54,7 +55,7 @@ func (r *request) readBody() error {
 		}
 	}
 	start := time.Now()
-	err := r.body.read(r.ctx, http.MaxBytesReader(r.w, r.Body, limit), r.ContentLength, limit)
+	err := r.body.read(r, http.MaxBytesReader(r.w, r.Body, limit), r.ContentLength, limit)
 	r.began = r.began.Add(time.Since(start))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return problemOf(wire.CodeTooLarge, fmt.Sprintf("the body is too large: the limit is %d bytes", limit))
@@ -74,7 +75,7 @@ func (r *request) readBody() error {
 }
 
 // read reads a body of the announced size, -1 if unknown. source must fail after limit bytes.
-func (b *body) read(ctx context.Context, source io.Reader, size, limit int64) (err error) {
+func (b *body) read(r *request, source io.Reader, size, limit int64) (err error) {
 	if b.data, err = io.ReadAll(io.LimitReader(source, smallBodyBytes)); err != nil || len(b.data) < smallBodyBytes {
 		return err
 	}
@@ -82,19 +83,24 @@ func (b *body) read(ctx context.Context, source io.Reader, size, limit int64) (e
 	if size >= 0 {
 		reserve = min(size, limit)
 	}
-	ctx, cancel := context.WithTimeout(ctx, budgetWaitMax)
+	ctx, cancel := context.WithTimeout(r.ctx, budgetWaitMax)
 	defer cancel()
-	if b.limits.requests.Acquire(ctx, reserve) != nil {
+	control := http.NewResponseController(r.w)
+	b.holder = r.shared.peer().NewHolder(func() { _ = control.SetReadDeadline(time.Now()) }) // unsupported without a connection
+	if !b.holder.Await(ctx.Done(), budget.Input, int(reserve)*budget.RequestCopies) {
 		_, _ = io.Copy(io.Discard, source) // most clients read the response only after sending the body
-		return b.limits.reject(limitBodies, "HTTP request body limit (%d MiB in total) reached", requestBytesMax>>20)
+		return r.gateway.limits.rejectBodies("request bodies")
 	}
 	buffer := bytes.NewBuffer(b.data)
 	if size >= 0 {
 		buffer.Grow(int(reserve))
 	}
-	_, err = buffer.ReadFrom(source)
-	b.data, b.reserved = buffer.Bytes(), min(reserve, int64(buffer.Len()))
-	b.limits.requests.Release(reserve - b.reserved)
+	if _, err = buffer.ReadFrom(b.holder.Reader(source)); b.holder.Evicted() {
+		return r.gateway.limits.rejectBodies("request bodies")
+	}
+	b.data = buffer.Bytes()
+	b.holder.Set(budget.Input, len(b.data)*budget.RequestCopies)
+	b.holder.Release(budget.Input)
 	return err
 }
 

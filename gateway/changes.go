@@ -57,6 +57,9 @@ type changesJSON struct {
 }
 
 func (r *request) streamChanges(paths, unreadable []string, options []client.WatchOption) error {
+	if err := r.keep(streamBytes + len(paths)*watchBytes); err != nil {
+		return err
+	}
 	var watches []*client.PersistentWatch
 	defer func() {
 		for _, w := range watches {
@@ -71,7 +74,6 @@ func (r *request) streamChanges(paths, unreadable []string, options []client.Wat
 		watches = append(watches, w)
 	}
 	s := r.stream()
-	defer s.end()
 	for changed := []string{}; changed != nil; changed = nextChanges(r, watches) {
 		complete := watches[0].Zxid() // the transaction up to which nothing is missing
 		for _, watch := range watches[1:] {

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/sleep"
@@ -96,6 +97,13 @@ func (c *checks) checkCapacity(of sessionPath) error {
 	return nil
 }
 
+// has reports whether an instance has a running check.
+func (c *checks) has(of sessionPath) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.running[of] != nil
+}
+
 // start runs a check in place of the one that the instance had. One that runs already goes on, and takes it for a report that the instance passes.
 func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.Plan) {
 	c.mu.Lock()
@@ -115,6 +123,9 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	c.running[of] = k
 	c.mu.Unlock()
 	started := c.clients.attend(s, func() {
+		holder := s.peer().NewHolder(nil)
+		defer holder.Close()
+		holder.Set(budget.Resident, checkBytes)
 		c.run(ctx, k)
 		c.end(k)
 	})

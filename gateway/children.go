@@ -47,6 +47,9 @@ func getChildren(r *request) error {
 	if !only {
 		options = append(options, client.WithStats())
 	}
+	if err := r.expectPage(r.node(), limit, false); err != nil {
+		return err
+	}
 	page, err := r.client.ChildrenPage(r.ctx, r.node(), r.query.Get("after"), limit, options...)
 	if err != nil {
 		return err

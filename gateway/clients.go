@@ -14,9 +14,11 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -37,6 +39,10 @@ type caller struct {
 	stale   bool            // it reads without a session, so without a quorum, too
 
 	gateway bool // the gateway itself, with every permission
+
+	// If delegator is set, the gateway reads on behalf of the users of a namespace: see [feed].
+	delegator peer
+	namespace string
 }
 
 // theGateway is the caller that marks instances critical when their user no longer can.
@@ -100,6 +106,8 @@ type clients struct {
 	closing context.Context       // ends the opening of clients
 	resume  func(*shared, caller) // called when a client has attached a session
 
+	foreignPool budget.Pool // see [foreignPeer]
+
 	mu     sync.Mutex
 	open   map[key]*shared
 	closed bool
@@ -112,8 +120,9 @@ type shared struct {
 	opened  chan struct{} // closed when client or err is set
 	client  *client.Client
 	err     error
-	took    time.Duration // to open it
-	lasting bool          // the session is to live on when the client is closed
+	took    time.Duration        // to open it
+	lasting bool                 // the session is to live on when the client is closed
+	end     atomic.Pointer[peer] // see [shared.peer]
 
 	// Guarded by the mutex of clients.
 	users int         // the requests that use it
@@ -130,7 +139,7 @@ func (c *clients) init(s Server, closing context.Context) {
 // keyOf returns the key of a caller.
 func (c *clients) keyOf(who caller) (k key) {
 	h := hmac.New(sha256.New, c.secret[:])
-	fmt.Fprintf(h, "%d %s %s %t %t %t %s", len(who.user), who.user, who.secret, who.bearer, who.stale, who.gateway, who.token)
+	fmt.Fprintf(h, "%d %s %s %t %t %t %s %t %s", len(who.user), who.user, who.secret, who.bearer, who.stale, who.gateway, who.token, who.delegator != nil, who.namespace)
 	h.Sum(k.login[:0])
 	if who.certificate != nil {
 		k.certificate = sha256.Sum256(who.certificate.Raw)
@@ -203,7 +212,7 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 		s = &shared{key: k, opened: make(chan struct{}), lasting: !who.session.IsZero()}
 		c.open[k] = s
 		c.work.Go(func() {
-			if s.dial(c.closing, c.configOf(who), pause); s.lasting && s.err == nil {
+			if s.dial(c.closing, c.recordPeer(s, c.configOf(who)), pause); s.lasting && s.err == nil {
 				c.resume(s, who)
 			}
 		})
@@ -342,17 +351,14 @@ func (s *shared) close(ctx context.Context) {
 // configOf returns the configuration of a caller's client.
 func (c *clients) configOf(who caller) client.Config {
 	name := "HTTP health checks"
-	if !who.gateway {
-		name = "HTTP client at " + who.from.(*net.TCPAddr).IP.String()
+	if addr, ok := who.from.(*net.TCPAddr); ok {
+		name = "HTTP client at " + addr.IP.String()
+	} else if !who.gateway || who.delegator != nil {
+		name = "HTTP event streams"
 	}
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,
-		DialContext: func(context.Context, string, string) (net.Conn, error) {
-			if s, ok := c.server.(administeredServer); ok && who.gateway {
-				return s.ConnectAdministrator()
-			}
-			return c.server.Connect(who.from, who.certificate)
-		},
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return c.connect(who) },
 	}
 	if who.stale {
 		config.Level = client.Stale

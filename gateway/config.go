@@ -102,9 +102,12 @@ func getConfig(r *request) error {
 	case follow && (history || chosen || r.match.given):
 		return badRequest("follow cannot be combined with version, history or If-Match")
 	case follow:
-		return r.followNode(path, func() error { return r.followConfig(config, path) })
+		return r.followNode(path, func() error { return r.followConfig(path) })
 	case history:
 		return r.replyHistory(config, path)
+	}
+	if err := r.expectValue(path); err != nil {
+		return err
 	}
 	var v configVersion
 	if chosen {
@@ -130,18 +133,32 @@ func getConfig(r *request) error {
 
 // followConfig streams the latest valid value. An event has an error while the stored value is
 // absent or invalid.
-func (r *request) followConfig(config *jsonConfig, path string) error {
-	watch, err := config.Watch(r.ctx)
-	if err != nil {
-		return err
-	}
-	defer watch.Close()
-	r.streamLatest(watch.Done(), func() (any, <-chan struct{}) {
-		v, changed := watch.Value()
-		v.Err = watch.Err()
-		return newVersion(path, &v), changed
+func (r *request) followConfig(path string) error {
+	return r.followLatest(path, "config", instanceFilter{}, func(reader *client.Client, opened client.Stat) (*snapshots, error) {
+		watch, err := recipes.NewConfig[json.RawMessage](reader, path).Watch(r.ctx)
+		if err != nil {
+			return nil, err
+		}
+		return configSnapshots(watch, path, opened.Mzxid), nil
 	})
-	return nil
+}
+
+// configSnapshots returns the source for a watch that started when the node had the given mzxid.
+func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, opened client.Zxid) *snapshots {
+	return &snapshots{
+		watched: watch,
+		load: func() snapshot {
+			v, changed := watch.Value()
+			v.Err = watch.Err()
+			value := func(instanceFilter) any { return newVersion(path, &v) }
+			return snapshot{value: value, bytes: len(v.Value), err: v.Err, changed: changed}
+		},
+		// A watch outlives the deletion of its value, which a new follower must not see.
+		current: func(_ *request, node client.Stat, _ client.Zxid) bool {
+			v, _ := watch.Value()
+			return node.Mzxid == opened && v.Zxid <= opened || node.Mzxid != 0 && v.Zxid >= node.Mzxid
+		},
+	}
 }
 
 type historyJSON struct {
@@ -152,6 +169,9 @@ type historyJSON struct {
 func (r *request) replyHistory(config *jsonConfig, path string) error {
 	if r.query.Has("version") {
 		return badRequest("version and history are mutually exclusive")
+	}
+	if err := r.expectSubtree(path); err != nil {
+		return err
 	}
 	versions, err := config.History(r.ctx)
 	if err != nil {

@@ -8,6 +8,10 @@
 // password, a token or a certificate, or nobody, at one address, has a client that its requests share. It is opened when it is needed, and
 // closed when it was idle for a while.
 //
+// Event streams that follow the same thing share a [feed], which reads and encodes it once. Large
+// bodies and responses, streams and feeds are charged to the server's memory budget (package budget)
+// in the caller's namespace.
+//
 // # Adding a resource
 //
 // Each resource has a file with a table of its routes; [routes] joins the tables. A route declares its parameters and
@@ -17,5 +21,5 @@
 //
 // # Concurrency
 //
-// A request runs in the goroutine of the HTTP server. The gateway has one goroutine for each client that it closes; Close waits for them.
+// A request runs in the goroutine of the HTTP server. The gateway has one goroutine for each client that it closes, and each [journal] has one; Close waits for them.
 package gateway

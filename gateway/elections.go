@@ -1,9 +1,12 @@
 package gateway
 
 import (
+	"cmp"
+	"context"
 	"net/http"
-	"time"
 
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -81,7 +84,7 @@ func getElection(r *request) error {
 	if r.query.Has("since") {
 		return badRequest("since requires ?follow=true")
 	}
-	term, _, err := recipes.NewElection(r.client, path).Leader(r.ctx)
+	term, err := r.leader(path)
 	if err != nil {
 		return err
 	}
@@ -89,39 +92,66 @@ func getElection(r *request) error {
 	return r.reply(http.StatusOK, newTerm(path, &term))
 }
 
+// leader reads the current term.
+func (r *request) leader(path string) (recipes.Term, error) {
+	if err := r.expectSubtree(path); err != nil {
+		return recipes.Term{}, err
+	}
+	term, _, err := recipes.NewElection(r.client, path).Leader(r.ctx)
+	return term, err
+}
+
 // followElection reports who leads, and each change.
 func (r *request) followElection(path string) error {
-	since, given, err := r.since()
+	zxid, resumed, err := r.position()
 	if err != nil {
 		return err
 	}
-	var options []recipes.ObserveOption
-	if given {
-		options = append(options, recipes.ObserveAfter(recipes.Term{At: since}))
+	from := &journalReader{cursor: cursor{zxid: zxid}, idle: (*stream).addNothing}
+	from.visible = func(seat *seat, _ *entry) ([]bool, bool, error) { return nil, true, seat.authorized() }
+	sendLeader := func(missed bool) error {
+		term, err := r.leader(path)
+		if err != nil {
+			return err
+		}
+		from.zxid, term.Missed = term.At, missed
+		line := encodeJSON(newTerm(path, &term))
+		defer r.stream().share(line)()
+		r.endExpecting()
+		r.events.addEncoded("", from.zxid, line)
+		return r.events.err
 	}
-	terms, err := recipes.NewElection(r.client, path).Observe(r.ctx, options...)
-	if err != nil {
-		return err
-	}
-	defer terms.Close()
-	s := r.stream()
-	defer s.end()
-	silent := time.NewTicker(streamAlive)
-	defer silent.Stop()
-	for s.flush() {
-		select {
-		case term, open := <-terms.C():
-			if !open {
-				return nil // the answer to the next request says why
-			}
-			s.add("", term.At, newTerm(path, &term))
-		case <-silent.C:
-			s.addNothing()
-		case <-r.ctx.Done():
-			return nil
+	from.missed = func(client.Zxid) error { return sendLeader(true) }
+	if !resumed {
+		if err := sendLeader(false); err != nil {
+			return err
 		}
 	}
-	return nil
+	return subscribe(r, subscription[*journal]{
+		path: path, kind: "election",
+		open: func(reader *client.Client, holder *budget.Holder) (*journal, error) {
+			if err := holder.Resize(feedBytes + r.subtreeBytes(path)); err != nil {
+				return nil, err
+			}
+			terms, err := recipes.NewElection(reader, path).Observe(r.ctx, recipes.ObserveAfter(recipes.Term{At: from.zxid}))
+			if err != nil {
+				return nil, err
+			}
+			return openJournal(&from.cursor, holder, termsOf(terms, path), terms.Close), nil
+		},
+		join:  func(j *journal) bool { return j.attach(&from.cursor, false) },
+		serve: func(j *journal, seat *seat) error { return r.streamJournal(j, seat, from) },
+	})
+}
+
+// termsOf returns a function that encodes the next term of an election.
+func termsOf(terms *recipes.Observation, path string) func(context.Context) (*entry, error) {
+	return func(ctx context.Context) (*entry, error) {
+		for term := range client.Until(ctx, terms.C()) {
+			return &entry{zxid: term.At, data: encodeJSON(newTerm(path, &term))}, nil
+		}
+		return nil, cmp.Or(ctx.Err(), terms.Err())
+	}
 }
 
 func postElection(r *request) error {

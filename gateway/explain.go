@@ -31,6 +31,9 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
+	if err := r.expectSubtree(r.node()); err != nil {
+		return err
+	}
 	var found []recipes.Explanation
 	if recursive {
 		found, err = recipes.ExplainTree(r.ctx, r.client, r.node())

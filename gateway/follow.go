@@ -1,14 +1,15 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -27,7 +28,7 @@ func (r *request) follow(paths []string, serve func() error) error {
 		return badRequest("an event stream cannot use level=stale")
 	}
 	r.body.release()
-	done, err := r.gateway.limits.admitStream()
+	done, err := r.admitStream()
 	if err != nil {
 		return err
 	}
@@ -54,7 +55,21 @@ func (r *request) follow(paths []string, serve func() error) error {
 	defer cancel(nil)
 	r.ctx = ctx
 	monitor.Go(func() { cancel(r.monitor(ctx, paths)) })
-	return serve()
+	if err := serve(); r.events == nil {
+		return err
+	}
+	r.events.end() // the response to the client's next request reports any error
+	return nil
+}
+
+// position returns the zxid after which a stream starts, and whether the request has named it.
+func (r *request) position() (zxid client.Zxid, resumed bool, err error) {
+	if zxid, resumed, err = r.since(); resumed && err == nil {
+		return zxid, true, r.client.Ping(r.ctx, client.AtLeast(zxid))
+	} else if err == nil { // the probe has made this server current
+		err = r.client.Ping(r.ctx, client.AtLevel(client.Session), client.WithZxid(&zxid))
+	}
+	return zxid, false, err
 }
 
 // followNode is follow for a single node. A new stream is also rejected if the node is absent and
@@ -70,34 +85,47 @@ func (r *request) followNode(path string, serve func() error) error {
 	})
 }
 
-// streamLatest sends the value that latest returns, and again whenever it changes, until done is
-// closed. Each event is complete, so a reconnecting client needs no position.
-func (r *request) streamLatest(done <-chan struct{}, latest func() (value any, changed <-chan struct{})) {
-	s := r.stream()
-	defer s.end()
+// streamLatest sends the latest state of from, and again whenever it changes. Each event is
+// complete, so a reconnecting client needs no position.
+func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilter) error {
 	silent := time.NewTicker(streamAlive)
 	defer silent.Stop()
-	for sent := []byte(nil); ; {
-		value, changed := latest()
-		select {
-		case <-done: // value may describe the shutdown
-			return
-		default:
+	var sent [sha256.Size]byte
+	for size := 0; ; {
+		// Waiting merges changes, so that slow followers do not each keep a different state.
+		if memory := r.memory(); size >= largeResponseBytes && !memory.Fits(budget.Output, 0) {
+			r.expecting = memory.Await(r.ctx.Done(), budget.Output, size)
 		}
-		if encoded := encodeJSON(value); !bytes.Equal(encoded, sent) {
-			s.add("", 0, value)
-			sent = encoded
+		e, changed, stale, err := from.latest(filter)
+		switch {
+		case err != nil:
+			return err
+		case isClosed(from.Done()): // the state may describe the shutdown
+			return from.Err()
+		case seat.borrowed && errors.Is(stale, client.ErrNoAuth):
+			return stale
 		}
-		if !s.flush() {
-			return
+		s := r.events
+		if e.digest != sent {
+			if err := seat.authorized(); err != nil {
+				return err
+			}
+			s, sent, size = r.stream(), e.digest, len(e.data)
+			done := s.share(e.data)
+			r.endExpecting()
+			s.addEncoded("", 0, e.data)
+			done()
+		}
+		if r.endExpecting(); !s.flush() {
+			return nil
 		}
 		select {
 		case <-changed:
-		case <-done:
+		case <-from.Done():
 		case <-silent.C:
 			s.addNothing()
 		case <-r.ctx.Done():
-			return
+			return nil
 		}
 	}
 }

@@ -36,6 +36,7 @@ type Gateway struct {
 	clients     clients
 	checks      checks
 	slots       slots
+	feeds       feeds
 	limits      *limits
 	mux         *http.ServeMux
 	origins     *http.CrossOriginProtection
@@ -52,6 +53,7 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g := &Gateway{limits: newLimits(s, streams), mux: http.NewServeMux(), origins: http.NewCrossOriginProtection()}
 	g.closing, g.close = context.WithCancel(context.Background())
 	g.slots.active = map[sessionPath]*slot{}
+	g.feeds.topics = map[topicKey]*topic{}
 	g.clients.init(s, g.closing)
 	g.checks.init(g.closing, &g.clients, prober)
 	g.clients.resume = g.checks.resume
@@ -153,7 +155,7 @@ const (
 // answer answers a request to a route. If another server takes the session of the request meanwhile, the request takes it back and is carried out
 // again, but for a write that may have been applied.
 func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
-	began, body := time.Now(), &body{limits: g.limits}
+	began, body := time.Now(), new(body)
 	defer body.release()
 	for {
 		r := &request{Request: hr, w: w, gateway: g, route: to, began: began, body: body}

@@ -97,8 +97,8 @@ func putInstance(r *request) error {
 	}
 	checks := &r.gateway.checks
 	spec, plan, err := r.instanceSpec()
-	if err == nil && plan != nil {
-		err = checks.checkCapacity(key)
+	if err == nil && plan != nil && !checks.has(key) {
+		err = cmp.Or(checks.checkCapacity(key), r.keep(checkBytes))
 	}
 	if err != nil {
 		return err

@@ -1,28 +1,22 @@
 package gateway
 
 import (
+	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
 const (
-	// requestBytesMax limits the request bodies in memory. A body is copied several times on its
-	// way to the log, so this is a small fraction of any reasonable --memory-limit.
-	requestBytesMax = 16 << 20
-
-	// responseBytesMax limits the read responses that are waiting for slow clients.
-	responseBytesMax = 64 << 20
-
 	// smallBodyBytes is the size up to which a body is bounded only by the connection limit, so
 	// that uploads cannot starve renewals and lock requests.
 	smallBodyBytes = 4 << 10
 
-	// budgetWaitMax is how long a request waits for its share of requestBytesMax.
+	// budgetWaitMax is how long a request waits for memory.
 	budgetWaitMax = 5 * time.Second
 
 	// streamsDefault limits the event streams and lock waits of a gateway without a Listener.
@@ -42,35 +36,76 @@ var limitNames = [...]string{"connections", "streams", "bodies"}
 
 // limits accounts for the resources that requests use.
 type limits struct {
-	server                       Server
-	streamsMax                   int
-	requests, responses, streams *semaphore.Weighted
-	rejected                     [len(limitNames)]atomic.Uint64
+	server     Server
+	streamsMax int
+	rejected   [len(limitNames)]atomic.Uint64
+
+	mu          sync.Mutex
+	streams     int
+	byNamespace map[string]int // streams
 }
 
 func newLimits(s Server, streams int) *limits {
-	return &limits{
-		server: s, streamsMax: streams, streams: semaphore.NewWeighted(int64(streams)),
-		requests: semaphore.NewWeighted(requestBytesMax), responses: semaphore.NewWeighted(responseBytesMax),
-	}
+	return &limits{server: s, streamsMax: streams, byNamespace: map[string]int{}}
 }
 
 // reject counts and reports a request that exceeds a limit, and returns its response.
-func (l *limits) reject(which limit, format string, value int) *problem {
+func (l *limits) reject(which limit, format string, args ...any) *problem {
 	l.rejected[which].Add(1)
-	reason := fmt.Sprintf(format, value)
+	reason := fmt.Sprintf(format, args...)
 	if s, ok := l.server.(fullServer); ok {
 		s.ReportHTTPLimit(reason)
 	}
 	return problemOf(wire.CodeBusy, reason+"; retry later or use another server")
 }
 
-// admitStream reserves a slot for an event stream or a lock wait.
-func (l *limits) admitStream() (release func(), err error) {
-	if !l.streams.TryAcquire(1) {
-		p := l.reject(limitStreams, "HTTP stream and wait limit (%d) reached", l.streamsMax)
+// rejectBodies is reject for request bodies or responses that have found no memory.
+func (l *limits) rejectBodies(what string) *problem {
+	return l.reject(limitBodies, "HTTP %s have used up their share of --memory-limit", what)
+}
+
+// rejectIfFull is reject if err is a [*budget.Full], and otherwise returns err.
+func (l *limits) rejectIfFull(err error) error {
+	if full, ok := errors.AsType[*budget.Full](err); ok {
+		return l.reject(limitStreams, "%s", full.Reason())
+	}
+	return err
+}
+
+// admitStream reserves a slot and memory for an event stream or a lock wait.
+func (r *request) admitStream() (release func(), err error) {
+	l, namespace := r.gateway.limits, r.shared.peer().Namespace()
+	if err := r.keep(streamBytes); err != nil {
+		return nil, err
+	}
+	if limit, ok := l.addStream(namespace); !ok {
+		p := l.reject(limitStreams, "HTTP stream and wait limit (%d) reached", limit)
 		p.disconnect = true
 		return nil, p
 	}
-	return func() { l.streams.Release(1) }, nil
+	return func() { l.removeStream(namespace) }, nil
+}
+
+// addStream counts a stream unless it exceeds the returned limit. A namespace may use seven eighths
+// of what the others leave.
+func (l *limits) addStream(namespace string) (limit int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	own := l.byNamespace[namespace]
+	if limit = l.streamsMax - (l.streams - own); namespace != "" {
+		limit -= limit / 8
+	}
+	if ok = own < limit; ok {
+		l.streams, l.byNamespace[namespace] = l.streams+1, own+1
+	}
+	return limit, ok
+}
+
+func (l *limits) removeStream(namespace string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.streams--
+	if l.byNamespace[namespace]--; l.byNamespace[namespace] == 0 {
+		delete(l.byNamespace, namespace)
+	}
 }

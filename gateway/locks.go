@@ -49,6 +49,9 @@ func getLock(r *request) error {
 	if err != nil {
 		return err
 	}
+	if err := r.expectSubtree(path); err != nil {
+		return err
+	}
 	e, err := recipes.Explain(r.ctx, r.client, path)
 	if err != nil {
 		return err

@@ -70,6 +70,16 @@ func (r *request) inSession(path string) sessionPath {
 	return sessionPath{r.caller.session.Session(), r.scope.Root() + path}
 }
 
+// absolute returns the path of a node in the request's namespace as the server knows it.
+func (r *request) absolute(path string) string { return absolute(r.scope, path) }
+
+func absolute(scope namespace.Scope, path string) string {
+	if scope != "" && path == "/" {
+		return scope.Root()
+	}
+	return scope.Root() + path
+}
+
 // link returns the URL of a resource in the request's namespace.
 func (r *request) link(path string) string {
 	if r.scope == "" {

@@ -53,6 +53,9 @@ func getNode(r *request) error {
 	if err != nil {
 		return err
 	}
+	if err := r.expectValue(r.node()); err != nil {
+		return err
+	}
 	node, err := r.client.Get(r.ctx, r.node(), options...)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
@@ -39,6 +40,10 @@ type request struct {
 
 	scope namespace.Scope
 
+	holder    *budget.Holder // nil until [request.memory] is called
+	expecting bool           // see [request.expect]
+	events    *stream        // nil until the response has begun as an event stream
+
 	parted       bool  // the caller has named the operations of the transaction, and errors refer to them
 	precondition error // what the service answers if a condition in the header of the request does not hold; nil: there is none
 }
@@ -51,6 +56,11 @@ func (r *request) run() error {
 	if err := cmp.Or(r.readQuery(), r.checkGuards()); err != nil {
 		return err
 	}
+	defer func() {
+		if r.holder != nil {
+			r.holder.Close()
+		}
+	}()
 	traced := context.WithValue(r.Context(), traceKey{}, traceOf(r.Header.Get("Traceparent")))
 	lifetime, stop := context.WithCancel(traced)
 	defer stop()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
 // A client that takes longer than writeTimeout to read writeChunk bytes is disconnected.
@@ -44,13 +46,14 @@ func (r *request) replyEmpty(status int) error {
 // been applied.
 func (r *request) send(status int, contentType string, data []byte) error {
 	r.body.release()
-	if size := int64(min(len(data), responseBytesMax)); size > smallBodyBytes && r.Method == http.MethodGet {
-		limits := r.gateway.limits
-		if !limits.responses.TryAcquire(size) {
-			return limits.reject(limitBodies, "HTTP response body limit (%d MiB in total) reached", responseBytesMax>>20)
+	if len(data) > smallBodyBytes && r.shared != nil {
+		memory := r.memory()
+		if len(data) >= largeResponseBytes && r.Method == http.MethodGet && !r.expecting && !memory.Fits(budget.Output, 0) {
+			return r.gateway.limits.rejectBodies("responses")
 		}
-		defer limits.responses.Release(size)
+		memory.Set(budget.Output, cap(data))
 	}
+	r.endExpecting()
 	r.describe()
 	write(r.w, r.Request, status, contentType, data)
 	return nil

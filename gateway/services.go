@@ -87,6 +87,9 @@ func getServices(r *request) error {
 	}
 	list := r.serviceNames
 	if withInstances {
+		if err := r.expectSubtree(layout.ServicesRoot); err != nil {
+			return err
+		}
 		list = r.allInstances
 	}
 	services, err := list()
@@ -153,15 +156,19 @@ func getService(r *request) error {
 	if err != nil {
 		return err
 	}
-	name := r.PathValue("name")
+	name, filter := r.PathValue("name"), instanceFilter{passing, r.query.Has("tag"), r.query.Get("tag")}
+	path := layout.ServicesRoot + "/" + name
 	if follow {
-		return r.followNode(layout.ServicesRoot+"/"+name, func() error { return r.followService(name, passing) })
+		return r.followNode(path, func() error { return r.followService(name, path, filter) })
+	}
+	if err := r.expectSubtree(path); err != nil {
+		return err
 	}
 	instances, err := registry(r.client).Lookup(r.ctx, name)
 	if err != nil {
 		return err
 	}
-	service := r.selectInstances(instances, passing)
+	service := filter.apply(name, instances)
 	if !r.prefers(mediaText, mediaJSON) {
 		return r.reply(http.StatusOK, service)
 	}
@@ -172,11 +179,16 @@ func getService(r *request) error {
 	return r.replyText(http.StatusOK, addresses.String())
 }
 
-// selectInstances applies the request's health and tag filters.
-func (r *request) selectInstances(instances []recipes.ServiceInstance, passing bool) serviceJSON {
-	service := serviceJSON{Name: r.PathValue("name"), Instances: []instanceJSON{}}
+// instanceFilter selects instances by health and tag.
+type instanceFilter struct {
+	passing, tagged bool
+	tag             string
+}
+
+func (f instanceFilter) apply(name string, instances []recipes.ServiceInstance) serviceJSON {
+	service := serviceJSON{Name: name, Instances: []instanceJSON{}}
 	for i, instance := range instances {
-		if passing && instance.Health != recipes.HealthPassing || r.query.Has("tag") && !slices.Contains(instance.Tags, r.query.Get("tag")) {
+		if f.passing && instance.Health != recipes.HealthPassing || f.tagged && !slices.Contains(instance.Tags, f.tag) {
 			continue
 		}
 		service.add(&instances[i])
@@ -184,15 +196,40 @@ func (r *request) selectInstances(instances []recipes.ServiceInstance, passing b
 	return service
 }
 
-func (r *request) followService(name string, passing bool) error {
-	discovery, err := registry(r.client).Watch(r.ctx, name)
-	if err != nil {
-		return err
-	}
-	defer discovery.Close()
-	r.streamLatest(discovery.Done(), func() (any, <-chan struct{}) {
-		instances, changed := discovery.Instances()
-		return r.selectInstances(instances, passing), changed
+func (r *request) followService(name, path string, filter instanceFilter) error {
+	return r.followLatest(path, "service", filter, func(reader *client.Client, _ client.Stat) (*snapshots, error) {
+		discovery, err := registry(reader).Watch(r.ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		return serviceSnapshots(discovery, name), nil
 	})
-	return nil
+}
+
+func serviceSnapshots(discovery *recipes.Discovery, name string) *snapshots {
+	return &snapshots{
+		watched: discovery,
+		load: func() snapshot {
+			instances, changed := discovery.Instances()
+			value := func(f instanceFilter) any { return f.apply(name, instances) }
+			return snapshot{value: value, bytes: cacheBytes(instances), changed: changed}
+		},
+		current: func(r *request, _ client.Stat, zxid client.Zxid) bool { return discovery.Wait(r.ctx, zxid) == nil },
+	}
+}
+
+// cacheBytes estimates the memory of a [recipes.Discovery], which holds each instance both as a node
+// and decoded.
+func cacheBytes(instances []recipes.ServiceInstance) (n int) {
+	const stringBytes = 16
+	for i := range instances {
+		n += entryBytes + len(instances[i].Note)
+		for _, tag := range instances[i].Tags {
+			n += stringBytes + len(tag)
+		}
+		for key, value := range instances[i].Metadata {
+			n += 2*stringBytes + len(key) + len(value)
+		}
+	}
+	return 2 * n
 }

@@ -20,29 +20,44 @@ const (
 	// reconnectDelay is the retry field that EventSource receives after a transient error.
 	reconnectDelay = time.Second
 
-	// streamBufferKept is the largest buffer that is kept for the next events.
-	streamBufferKept = 64 << 10
+	// streamBufferBytes is how much a stream collects before it writes. Larger events are not copied.
+	streamBufferBytes = 4 << 10
+
+	gapEvent = "gap"
 )
 
-// stream is an answer of server-sent events. What is added goes out with flush.
+// stream is a response of server-sent events. What is added is sent by flush at the latest.
 type stream struct {
-	r       *request
-	control *http.ResponseController
-	buffer  bytes.Buffer
+	r      *request
+	buffer bytes.Buffer
+	err    error // of the first write that failed
 }
 
-// stream begins the answer, after which no error can be reported any more.
+// stream begins the response, if it has not begun. No error can be reported afterwards.
 func (r *request) stream() *stream {
-	h := r.w.Header()
-	h.Set("Content-Type", mediaEvents)
-	h.Set("X-Accel-Buffering", "no") // nginx would keep events back
-	h.Set("Connection", "close")     // the deadlines of the stream are not for other requests
-	return &stream{r: r, control: http.NewResponseController(r.w)}
+	if r.events == nil {
+		h := r.w.Header()
+		h.Set("Content-Type", mediaEvents)
+		h.Set("X-Accel-Buffering", "no") // nginx would keep events back
+		h.Set("Connection", "close")     // the deadlines of the stream are not for other requests
+		r.events = &stream{r: r}
+		if r.Method == http.MethodHead {
+			r.events.err = http.ErrBodyNotAllowed
+		}
+	}
+	return r.events
 }
 
 // add adds an event with data in JSON. Without a name it is a message, which is what most events are. The id is where the client can continue;
 // 0 if it cannot after this event.
 func (s *stream) add(name string, id client.Zxid, data any) {
+	line := encodeJSON(data)
+	defer s.share(line)()
+	s.addEncoded(name, id, line)
+}
+
+// addEncoded is like add for a line of JSON.
+func (s *stream) addEncoded(name string, id client.Zxid, line []byte) {
 	if name != "" {
 		fmt.Fprintf(&s.buffer, "event: %s\n", name)
 	}
@@ -50,8 +65,28 @@ func (s *stream) add(name string, id client.Zxid, data any) {
 		fmt.Fprintf(&s.buffer, "id: %s\n", id)
 	}
 	s.buffer.WriteString("data: ")
-	s.buffer.Write(encodeJSON(data))
+	if s.buffer.Len()+len(line) < streamBufferBytes {
+		s.buffer.Write(line)
+	} else {
+		s.write(s.buffer.Next(s.buffer.Len()))
+		s.write(line)
+	}
 	s.buffer.WriteByte('\n')
+}
+
+// share charges data, which other streams may be sending too, until done is called.
+func (s *stream) share(data []byte) (done func()) {
+	if len(data) < streamBufferBytes {
+		return func() {}
+	}
+	s.r.memory().Pin(data)
+	return func() { s.r.memory().Unpin(1) }
+}
+
+func (s *stream) write(data []byte) {
+	if s.err == nil {
+		s.err = writeChunks(s.r.w, data)
+	}
 }
 
 // addID adds no event, only where the client can continue.
@@ -62,16 +97,10 @@ func (s *stream) addNothing() { s.buffer.WriteString(":\n\n") }
 
 // flush sends what was added, and reports whether the stream goes on.
 func (s *stream) flush() bool {
-	if s.r.Method == http.MethodHead {
-		return false
+	if s.write(s.buffer.Next(s.buffer.Len())); s.err == nil {
+		s.err = http.NewResponseController(s.r.w).Flush()
 	}
-	if writeChunks(s.r.w, s.buffer.Next(s.buffer.Len())) != nil || s.control.Flush() != nil {
-		return false
-	}
-	if s.buffer.Cap() > streamBufferKept {
-		s.buffer = bytes.Buffer{}
-	}
-	return true
+	return s.err == nil
 }
 
 // end says why the stream ends, if the client still reads it.

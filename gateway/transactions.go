@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 var transactionRoutes = []route{{
@@ -161,6 +162,7 @@ func postTransaction(r *request) error {
 		return err
 	}
 	var parts [3][]client.Op
+	read := 0 // bytes
 	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
 		for at := range part {
 			op, err := part[at].op(r)
@@ -171,7 +173,13 @@ func postTransaction(r *request) error {
 				return err
 			}
 			parts[i] = append(parts[i], op)
+			if get := part[at].Get; get != nil {
+				read += r.shared.peer().ValueBytes(r.absolute(get.Path))
+			}
 		}
+	}
+	if err := r.expect(min(read, wire.DataMax)); err != nil {
+		return err
 	}
 	r.parted = true
 	done, err := r.write(parts[0], parts[1], parts[2])

@@ -50,6 +50,9 @@ func getTree(r *request) error {
 	} else if after != "" || r.query.Get("after") != "" {
 		return badRequest("after: want the next field of the previous page, not %q", r.query.Get("after"))
 	}
+	if err := r.expectPage(r.node(), limit, withData); err != nil {
+		return err
+	}
 	page, err := r.client.ListPage(r.ctx, r.node(), after, limit, options...)
 	if err != nil {
 		return err

@@ -3,10 +3,15 @@ package gateway
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/internal/nodejson"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 var watchRoutes = []route{{
@@ -24,79 +29,110 @@ type eventJSON struct {
 	From string `json:"from,omitempty"` // of a gap: changes after it and up to zxid are missing
 }
 
-// getWatch follows a node. Only the last event of a transaction has an id, so a client that continues gets a transaction again if it has got a
-// part of it.
+// watchIdleEvery is how often the position of a watch advances while its nodes do not change.
+const watchIdleEvery = 5 * time.Second
+
 func getWatch(r *request) error {
-	var options []client.WatchOption
 	recursive, err := r.flag("recursive")
 	if err != nil {
 		return err
-	}
-	if recursive {
-		options = append(options, client.Recursive())
 	}
 	data, err := r.flag("data")
 	if err != nil {
 		return err
 	}
-	if data {
-		options = append(options, client.WithNode())
-	}
-	since, given, err := r.since()
-	if err != nil {
+	if _, _, err := r.since(); err != nil {
 		return err
 	}
-	if given {
-		options = append(options, client.Since(since))
-	}
-	return r.followNode(r.node(), func() error { return r.streamEvents(options, data) })
+	return r.followNode(r.node(), func() error { return r.followChanges(r.node(), recursive, data) })
 }
 
-func (r *request) streamEvents(options []client.WatchOption, data bool) error {
-	changes, err := r.client.WatchTransactions(r.ctx, r.node(), options...)
+func (r *request) followChanges(path string, recursive, data bool) error {
+	zxid, resumed, err := r.position()
 	if err != nil {
 		return err
 	}
-	defer changes.Close()
-	s := r.stream()
-	defer s.end()
-	for s.addID(changes.Zxid()); s.flush(); {
-		events, err := r.nextTransaction(changes)
-		switch {
-		case r.ctx.Err() != nil:
-			return nil
-		case errors.Is(err, context.DeadlineExceeded): // nothing has changed for a while
-			s.addID(changes.Zxid())
-		case err != nil:
-			return nil // the answer to the next request says why
+	from := &journalReader{cursor: cursor{zxid: zxid}, visible: visibleChanges}
+	from.idle = func(s *stream) { s.addID(from.zxid) }
+	from.missed = func(to client.Zxid) error {
+		gap := client.Event{Type: client.EventGap, Path: path, Zxid: to, From: from.zxid}
+		from.zxid = to
+		r.events.add(gapEvent, to, newEvent(&gap, false))
+		return r.events.err
+	}
+	return subscribe(r, subscription[*journal]{
+		path: path, kind: fmt.Sprint("watch ", recursive, data), filters: true,
+		open: func(reader *client.Client, holder *budget.Holder) (*journal, error) {
+			options := []client.WatchOption{client.Since(from.zxid)}
+			if recursive {
+				options = append(options, client.Recursive())
+			}
+			if data {
+				options = append(options, client.WithNode())
+			}
+			if err := holder.Resize(feedBytes); err != nil {
+				return nil, err
+			}
+			changes, err := reader.WatchTransactions(r.ctx, path, options...)
+			if err != nil {
+				return nil, err
+			}
+			return openJournal(&from.cursor, holder, transactionsOf(changes, r.scope, data), changes.Close), nil
+		},
+		join: func(j *journal) bool { return j.attach(&from.cursor, !resumed && r.events == nil) },
+		serve: func(j *journal, seat *seat) error {
+			if r.events == nil {
+				from.idle(r.stream())
+			}
+			return r.streamJournal(j, seat, from)
+		},
+	})
+}
+
+// visibleChanges implements [journalReader].visible.
+func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) {
+	if seat.authorized() == nil {
+		return nil, true, nil
+	}
+	visible, known = seat.r.shared.peer().Visible(e.zxid, e.events)
+	return visible, known, nil
+}
+
+// transactionsOf returns a function that encodes the next transaction of changes.
+func transactionsOf(changes *client.TransactionWatch, scope namespace.Scope, data bool) func(context.Context) (*entry, error) {
+	last := changes.Zxid()
+	return func(ctx context.Context) (*entry, error) {
+		limited, cancel := context.WithTimeout(ctx, watchIdleEvery)
+		defer cancel()
+		events, err := changes.Next(limited)
+		if errors.Is(err, context.DeadlineExceeded) {
+			if changes.Zxid() <= last {
+				return nil, nil
+			}
+			last = changes.Zxid()
+			return &entry{zxid: last}, nil
+		} else if err != nil {
+			return nil, err
 		}
+		last = events[0].Zxid
+		e := &entry{zxid: last, events: make([]wire.Event, len(events))}
 		for i := range events {
-			s.addChange(&events[i], i == len(events)-1, data)
+			e.events[i] = wire.Event{Type: events[i].Type, Path: absolute(scope, events[i].Path)}
+			e.data = append(e.data, encodeJSON(newEvent(&events[i], data))...)
 		}
+		return e, nil
 	}
-	return nil
 }
 
-// nextTransaction waits for a change, but no longer than a stream may be silent.
-func (r *request) nextTransaction(changes *client.TransactionWatch) ([]client.Event, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, streamAlive)
-	defer cancel()
-	return changes.Next(ctx)
-}
-
-// addChange adds an event, with the node if data is set.
-func (s *stream) addChange(e *client.Event, last, data bool) {
+// newEvent converts an event, with the node if data is set.
+func newEvent(e *client.Event, data bool) eventJSON {
 	event := eventJSON{Type: e.Type.String(), nodeJSON: nodeJSON{Path: e.Path}, Zxid: e.Zxid.String()}
 	if data && (e.Type == client.EventCreated || e.Type == client.EventDataChanged) {
 		event.Stat = nodejson.NewStat(e.Stat)
 		event.valueJSON = newValue(e.Data)
 	}
-	name, id := "", client.Zxid(0)
 	if e.Type == client.EventGap {
-		name, event.From = "gap", e.From.String()
+		event.From = e.From.String()
 	}
-	if last {
-		id = e.Zxid
-	}
-	s.add(name, id, event)
+	return event
 }

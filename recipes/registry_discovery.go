@@ -11,6 +11,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/dgryski/go-rendezvous"
+
+	"github.com/coxswain-io/coxswain/client"
 )
 
 // ErrNoInstance means that the service has no passing instance.
@@ -71,6 +73,9 @@ func (d *Discovery) Choose(strategy Strategy) (ServiceInstance, error) {
 	}
 	return live.passing[i], nil
 }
+
+// Wait blocks until d includes all transactions through z. See [Cache.Wait].
+func (d *Discovery) Wait(ctx context.Context, z client.Zxid) error { return d.cache.Wait(ctx, z) }
 
 // Err returns the reason d stopped, or nil. See [Cache.Err].
 func (d *Discovery) Err() error { return d.cache.Err() }

@@ -21,6 +21,14 @@ const (
 	spliceOverheadBytes  = 96  // a splice and its pin
 )
 
+// fixedBytes returns what c is charged regardless of its watches.
+func (c *conn) fixedBytes() int {
+	if c.local {
+		return localConnectionBytes
+	}
+	return connectionBytes
+}
+
 // checkMemory closes c and returns false if its namespace has no memory for another connection.
 // Administrators are exempt, so that they can intervene.
 func (c *conn) checkMemory() bool {
@@ -44,7 +52,7 @@ func (c *conn) isAdministrator() (is bool) {
 }
 
 // chargeWatches implements [watch.Table].Charge.
-func (c *conn) chargeWatches(bytes int) error { return c.holder.Resize(c.fixedBytes + bytes) }
+func (c *conn) chargeWatches(bytes int) error { return c.holder.Resize(c.fixedBytes() + bytes) }
 
 // settle reports the size of c's queue and output to the budget, and closes c if it was evicted.
 // The caller holds c.mu.
@@ -78,7 +86,7 @@ func (c *conn) evict() {
 // resumes the queue when there is. The caller holds the state lock and c.mu.
 func (c *conn) reserveResponse(req *wire.Request) bool {
 	// Responses to other requests are small or share the node's value.
-	if req == nil || !bulky(req) && !c.reserved && c.holder.Fits(budget.Output, 0) {
+	if req == nil || c.local || !bulky(req) && !c.reserved && c.holder.Fits(budget.Output, 0) {
 		return true
 	}
 	size := c.estimateResponse(c.replica.locked().Tree(), req, 0)
@@ -100,7 +108,7 @@ func (c *conn) releaseResponse() {
 // reserveFrame waits until there is memory for the next frame, which the queue would only count
 // once it has been read. It returns false if c is closing.
 func (c *conn) reserveFrame() bool {
-	if c.limits.Load().MemoryLimit == 0 {
+	if c.limits.Load().MemoryLimit == 0 || c.local {
 		return true
 	}
 	c.readingInput = true

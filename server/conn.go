@@ -61,8 +61,8 @@ type conn struct {
 	writer    proposer.Writer
 	scheduled tenant.Client
 
-	holder     *budget.Holder
-	fixedBytes int // charged to holder regardless of watches
+	holder *budget.Holder
+	local  bool // the client is in this process, and has reserved the memory for what it sends and reads
 
 	welcomed chan struct{} // closed when the handshake has been applied
 	wake     chan struct{} // capacity 1: the writer has work
@@ -118,7 +118,7 @@ type conn struct {
 
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {
 	c := &conn{
-		backend: b, socket: socket, request: new(wire.Request), queue: queue{work: b.work}, fixedBytes: connectionBytes,
+		backend: b, socket: socket, request: new(wire.Request), queue: queue{work: b.work},
 		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
 	c.policy.plaintext = b.config.ClientPlaintext
@@ -138,7 +138,7 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 func (c *conn) admit() func() {
 	r := c.conns.register(c)
 	if r == nil {
-		c.holder.Set(budget.Resident, c.fixedBytes)
+		c.holder.Set(budget.Resident, c.fixedBytes())
 		return c.run
 	}
 	c.holder.Close()

@@ -13,20 +13,24 @@ import (
 // treated as a client port connection from that address with that verified certificate, which may
 // be nil.
 func (s *Server) Connect(from net.Addr, certificate *x509.Certificate) (net.Conn, error) {
-	return s.connect(from, certificate, nil)
+	return s.connect(from, certificate, nil, "")
 }
 
 // ConnectReader opens an in-process connection for a component that publishes a subtree, such as
 // the DNS server. It can read path and its descendants without a login, regardless of their ACLs.
 // It can also read the namespace records and that path in each namespace, but nothing else.
 func (s *Server) ConnectReader(path string) (net.Conn, error) {
-	return s.connect(thisServer, nil, access.NamespacesReader(path))
+	return s.connect(thisServer, nil, access.NamespacesReader(path), "")
 }
 
 // ConnectAdministrator opens an in-process connection with every permission, for a component that
 // must clean up after a client that has lost its own.
 func (s *Server) ConnectAdministrator() (net.Conn, error) {
-	return s.connect(thisServer, nil, new(access.Table).StrictCaller(access.Identity{Super: true}))
+	return s.connectAdministrator("")
+}
+
+func (s *Server) connectAdministrator(payer string) (net.Conn, error) {
+	return s.connect(thisServer, nil, new(access.Table).StrictCaller(access.Identity{Super: true}), payer)
 }
 
 var thisServer = &net.UnixAddr{Name: "this server", Net: "unix"}
@@ -39,17 +43,22 @@ func (s *Server) pipe(from net.Addr, certificate *x509.Certificate) (net.Conn, *
 	return client, clientport.NewInside(socket, from, certificate), nil
 }
 
-func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *access.Caller) (net.Conn, error) {
+// connect charges the connection to the namespace of the user payer, unless the client logs in.
+func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *access.Caller, payer string) (net.Conn, error) {
 	client, socket, err := s.pipe(from, certificate)
 	if err != nil {
 		return nil, err
 	}
 	c := newConn(&s.backend, socket, newNativeConn)
-	c.principal.Fixed = caller
+	c.principal.Fixed, c.local = caller, true
+	if payer != "" {
+		c.charge(payer)
+	}
 	// Close drains before it waits, so no task can start after the wait has begun.
 	if !s.conns.unlessDraining(func() { s.tasks.Go(func() { c.admit()() }) }) {
 		_, _ = client.Close(), socket.Close()
+		c.holder.Close()
 		return nil, errors.New(drainingDetail)
 	}
-	return client, nil
+	return &localConn{client, s, c}, nil
 }

@@ -123,12 +123,15 @@ type Full struct {
 }
 
 // Error implements error.
-func (e *Full) Error() string {
+func (e *Full) Error() string { return e.Reason() + "; close some, or use another server" }
+
+// Reason describes the limit that was reached.
+func (e *Full) Reason() string {
 	owner := "clients outside namespaces"
 	if e.Namespace != "" {
 		owner = "namespace " + e.Namespace
 	}
-	return fmt.Sprintf("the connections, watches and streams of %s take %d MiB, their share of --memory-limit; close some, or use another server", owner, e.Held>>20)
+	return fmt.Sprintf("the connections, watches and streams of %s take %d MiB, their share of --memory-limit", owner, e.Held>>20)
 }
 
 // admit returns a [*Full] unless a may take n more Resident bytes.

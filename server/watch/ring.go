@@ -2,6 +2,7 @@ package watch
 
 import (
 	"fmt"
+	"iter"
 	"sort"
 	"strings"
 
@@ -206,6 +207,17 @@ func (r *Ring) evict() {
 		}
 	}
 	r.floor = zxid
+}
+
+// Changes returns the changes of transaction zxid in order, or false if the ring does not hold it.
+func (r *Ring) Changes(zxid znode.Zxid) (iter.Seq[znode.Change], bool) {
+	return func(yield func(znode.Change) bool) {
+		for at := r.after(zxid - 1); at != r.end && r.at(at).zxid == zxid; at++ {
+			if e := r.at(at); !e.aclOnly() && !yield(e.change()) {
+				return
+			}
+		}
+	}, zxid > r.floor
 }
 
 // at returns the change at a position that is held.

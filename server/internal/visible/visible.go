@@ -1,6 +1,8 @@
 package visible
 
 import (
+	"cmp"
+
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -47,6 +49,40 @@ func Event(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool 
 		return Node(caller, n.Subject)
 	}
 	return n.Event.Type == wire.EventGap || znode.MayRead(caller, n.Event.Path, tree.Get(n.Event.Path)) == nil
+}
+
+// Events reports which events of transaction zxid caller may see. events must be all that one
+// persistent watch has matched, in order. known is false if the transaction is no longer available.
+func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid znode.Zxid, events []wire.Event) (visible []bool, known bool) {
+	visible = make([]bool, 0, len(events))
+	// add decides the next event, and any that follow it and are not about a changed node.
+	add := func(subject *znode.Node) {
+		if subject != nil {
+			visible = append(visible, Node(caller, subject))
+		}
+		for _, e := range events[len(visible):] {
+			if e.Type != wire.EventChildrenChanged && e.Type != wire.EventGap {
+				return
+			}
+			visible = append(visible, Event(caller, tree, &watch.Notification{Event: e}))
+		}
+	}
+	add(nil)
+	if changes, ok := history.Changes(zxid); ok {
+		for c := range changes {
+			if len(visible) == len(events) {
+				break
+			}
+			if e := &events[len(visible)]; e.Path == c.Path && e.Type == wire.EventType(c.Type) {
+				add(cmp.Or(c.New, c.Old))
+			}
+		}
+	} else if len(events) == 1 && len(visible) == 0 { // a small history cannot hold a large value
+		if n := tree.Get(events[0].Path); n != nil && n.Stat().Mzxid == zxid {
+			add(n)
+		}
+	}
+	return visible, len(visible) == len(events)
 }
 
 // Redact reduces an event about an unreadable node to what caller may still learn, and reports

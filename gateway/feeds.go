@@ -1,0 +1,223 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
+)
+
+// A feed reads and encodes something once for all streams that follow it. Followers share a feed if
+// they share its reader, the client through which it reads. There are three kinds of reader:
+//
+//   - A delegate may read everything, and serves all users of one namespace. Before each event, the
+//     server confirms that the follower may see it.
+//   - The anonymous reader has no login and no address. Any follower without a login may read at
+//     least what it can.
+//   - The follower's own client, which it shares with requests of the same login and address.
+//
+// A follower falls back on its own client if another reader will not do.
+type feed struct {
+	source    source
+	holder    *budget.Holder
+	followers int // guarded by feeds.mu
+}
+
+// source is the content of a feed: a [*snapshots] or a [*journal].
+type source interface{ close() }
+
+// feeds holds the open feeds by topic.
+type feeds struct {
+	mu     sync.Mutex
+	topics map[topicKey]*topic
+}
+
+type topicKey struct {
+	reader     *shared
+	path, kind string
+}
+
+// topic holds the feeds of the same content. It has several only if a follower could not join the
+// others, for example because it resumed from an earlier position.
+type topic struct {
+	opening chan struct{} // capacity 1; full while a feed is being opened
+
+	// Guarded by feeds.mu.
+	refs  int
+	feeds []*feed // oldest first
+}
+
+// subscription describes how a stream uses a feed with a source of type S.
+type subscription[S source] struct {
+	path, kind string // identify the content, together with the request's namespace
+	filters    bool   // serve checks each event with [peer].Visible if the reader is a delegate
+
+	// open creates a source, which must not retain the request.
+	open func(reader *client.Client, holder *budget.Holder) (S, error)
+	// join reports whether a source that another stream has opened can serve this one.
+	join func(S) bool
+	// serve streams events. It returns errRejoin to continue with an older feed.
+	serve func(S, *seat) error
+}
+
+var errRejoin = errors.New("an older feed can serve this stream")
+
+// seat is one stream's use of a feed.
+type seat struct {
+	r                   *request
+	path                string // absolute
+	topic               *topic
+	borrowed, delegated bool // the reader is not the follower's own client; it is a delegate
+}
+
+// authorized returns [client.ErrNoAuth] unless the follower may see all that the feed has read so
+// far. The caller then loses the seat.
+func (s *seat) authorized() error {
+	if s.delegated && !s.r.shared.peer().Granted(s.path) {
+		return client.ErrNoAuth
+	}
+	return nil
+}
+
+// oldest returns the source of the topic's oldest feed.
+func (s *seat) oldest() source {
+	s.r.gateway.feeds.mu.Lock()
+	defer s.r.gateway.feeds.mu.Unlock()
+	return s.topic.feeds[0].source
+}
+
+// nowhere is the address of the anonymous reader.
+var nowhere = &net.UnixAddr{Name: "this server", Net: "unix"}
+
+// subscribe serves a stream from the most widely shared feed that it may use.
+func subscribe[S source](r *request, sub subscription[S]) error {
+	end, path := r.shared.peer(), r.absolute(sub.path)
+	var who caller
+	switch _, foreign := end.(foreignPeer); {
+	case foreign:
+	case sub.filters || end.Granted(path):
+		who = caller{gateway: true, delegator: end, namespace: end.Namespace()}
+	case r.caller.user == "" && r.caller.certificate == nil:
+		who = caller{from: nowhere}
+	}
+	if who.gateway || who.from != nil {
+		if reader, release, err := r.gateway.clients.share(r.ctx, who); err == nil {
+			err = sub.run(&seat{r: r, path: path, borrowed: true, delegated: who.gateway}, reader)
+			if release(); !errors.Is(err, client.ErrNoAuth) {
+				return err
+			}
+		}
+	}
+	return sub.run(&seat{r: r, path: path}, r.shared)
+}
+
+// run serves a stream from the feeds of one reader.
+func (sub subscription[S]) run(s *seat, reader *shared) error {
+	all := &s.r.gateway.feeds
+	key := topicKey{reader, s.path, string(s.r.scope) + " " + sub.kind}
+	s.topic = all.enter(key)
+	defer all.exit(key)
+	join := func(from source) bool { return sub.join(from.(S)) }
+	open := func() (*feed, error) {
+		holder := s.r.shared.peer().NewHolder(nil)
+		from, err := sub.open(s.r.rooted(reader), holder)
+		if s.r.endExpecting(); err != nil {
+			holder.Close()
+			return nil, s.r.gateway.limits.rejectIfFull(err)
+		}
+		return &feed{source: from, holder: holder, followers: 1}, nil
+	}
+	for {
+		f, err := all.follow(s.r.ctx, s.topic, join, open)
+		if err != nil {
+			return err
+		}
+		err = sub.serve(f.source.(S), s)
+		if all.unfollow(s.topic, f); err != errRejoin {
+			return s.r.gateway.limits.rejectIfFull(err)
+		}
+	}
+}
+
+func (fs *feeds) enter(key topicKey) *topic {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	t := fs.topics[key]
+	if t == nil {
+		t = &topic{opening: make(chan struct{}, 1)}
+		fs.topics[key] = t
+	}
+	t.refs++
+	return t
+}
+
+func (fs *feeds) exit(key topicKey) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if fs.topics[key].refs--; fs.topics[key].refs == 0 {
+		delete(fs.topics, key)
+	}
+}
+
+// follow returns the oldest feed that join accepts, or opens one. Feeds of a topic are opened one at
+// a time, so that followers who arrive together share the first.
+func (fs *feeds) follow(ctx context.Context, t *topic, join func(source) bool, open func() (*feed, error)) (*feed, error) {
+	tried := map[*feed]bool{}
+	if f := fs.tryEach(t, tried, join); f != nil {
+		return f, nil
+	}
+	select {
+	case t.opening <- struct{}{}:
+		defer func() { <-t.opening }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if f := fs.tryEach(t, tried, join); f != nil {
+		return f, nil
+	}
+	f, err := open()
+	if err == nil {
+		fs.mu.Lock()
+		defer fs.mu.Unlock()
+		t.feeds = append(t.feeds, f)
+	}
+	return f, err
+}
+
+// tryEach follows the oldest untried feed that join accepts, or returns nil.
+func (fs *feeds) tryEach(t *topic, tried map[*feed]bool, join func(source) bool) *feed {
+	for {
+		fs.mu.Lock()
+		i := slices.IndexFunc(t.feeds, func(f *feed) bool { return !tried[f] })
+		if i < 0 {
+			fs.mu.Unlock()
+			return nil
+		}
+		f := t.feeds[i]
+		f.followers++
+		fs.mu.Unlock()
+		if tried[f] = true; join(f.source) {
+			return f
+		}
+		fs.unfollow(t, f)
+	}
+}
+
+// unfollow closes f after its last follower.
+func (fs *feeds) unfollow(t *topic, f *feed) {
+	fs.mu.Lock()
+	f.followers--
+	last := f.followers == 0
+	if last {
+		t.feeds = slices.DeleteFunc(t.feeds, func(other *feed) bool { return other == f })
+	}
+	fs.mu.Unlock()
+	if last {
+		f.source.close()
+		f.holder.Close()
+	}
+}

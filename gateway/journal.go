@@ -1,0 +1,244 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// A journal keeps entries for a slow follower until both their number and their size exceed these
+// limits. The lower ones apply while the namespace has used up its memory for output.
+const (
+	journalEntries, journalBytes           = 16, 4 << 20
+	journalEntriesTight, journalBytesTight = 2, 1 << 20
+
+	eventBytes = 128 // a [wire.Event] with a typical path
+)
+
+// journal is a source whose followers want every change. It holds the encoded transactions that
+// some follower has yet to take. A follower that falls too far behind skips the oldest.
+type journal struct {
+	holder  *budget.Holder
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	mu        sync.Mutex
+	entries   []*entry
+	first     uint64      // position of entries[0]
+	floor     client.Zxid // entries contains all later transactions that have arrived
+	events    int         // in entries
+	bytes     int         // of their data
+	followers int
+	grown     chan struct{} // closed and replaced when an entry is added or err is set
+	err       error
+}
+
+// entry is one transaction. Without data, it only states that nothing has changed through zxid.
+type entry struct {
+	zxid   client.Zxid
+	data   []byte       // one line of JSON per event
+	events []wire.Event // the type and absolute path of each; nil if they are not changes to nodes
+
+	unread int // followers that have yet to take it; guarded by journal.mu
+}
+
+// cursor is a follower's position in a journal.
+type cursor struct {
+	next uint64
+	zxid client.Zxid // the follower has everything through this transaction
+}
+
+// openJournal returns a journal of the transactions after c.zxid, with c attached. It calls next
+// for each entry until that fails, and then done. next may return nil.
+func openJournal(c *cursor, holder *budget.Holder, next func(context.Context) (*entry, error), done func()) *journal {
+	ctx, stop := context.WithCancel(context.Background())
+	j := &journal{holder: holder, stop: stop, floor: c.zxid, grown: make(chan struct{})}
+	j.attach(c, false)
+	j.running.Go(func() {
+		defer done()
+		for err := error(nil); err == nil; {
+			var e *entry
+			if e, err = next(ctx); e != nil || err != nil {
+				j.add(e, err)
+			}
+		}
+	})
+	return j
+}
+
+func (j *journal) close() {
+	j.stop()
+	j.running.Wait()
+}
+
+// add appends e, or ends the journal with err.
+func (j *journal) add(e *entry, err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.err = err; err == nil {
+		if len(e.data) > 0 {
+			j.holder.Pin(e.data)
+		}
+		e.unread, j.entries = j.followers, append(j.entries, e)
+		j.events, j.bytes = j.events+len(e.events), j.bytes+len(e.data)
+		j.trim()
+	}
+	close(j.grown)
+	j.grown = make(chan struct{})
+}
+
+// trim drops the entries that are no longer needed or exceed the limits. The caller holds mu.
+func (j *journal) trim() {
+	entriesMax, bytesMax := journalEntries, journalBytes
+	if !j.holder.Fits(budget.Output, 0) {
+		entriesMax, bytesMax = journalEntriesTight, journalBytesTight
+	}
+	for len(j.entries) > 0 && (j.entries[0].unread == 0 || len(j.entries) > entriesMax && j.bytes+j.events*eventBytes > bytesMax) {
+		e := j.entries[0]
+		if len(e.data) > 0 {
+			j.holder.Unpin(1)
+		}
+		j.entries[0], j.entries = nil, j.entries[1:]
+		j.first, j.floor = j.first+1, e.zxid
+		j.events, j.bytes = j.events-len(e.events), j.bytes-len(e.data)
+	}
+	j.holder.Set(budget.Output, j.events*eventBytes)
+}
+
+// covers reports whether j can serve a follower that has everything through zxid.
+func (j *journal) covers(zxid client.Zxid) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.err == nil && j.floor <= zxid
+}
+
+// attach adds a follower if j covers its position. If mayAdvance is set, any later position will do.
+func (j *journal) attach(c *cursor, mayAdvance bool) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.err != nil || j.floor > c.zxid && !mayAdvance {
+		return false
+	}
+	c.next, c.zxid = j.first, max(c.zxid, j.floor)
+	j.followers++
+	for _, e := range j.entries {
+		e.unread++
+	}
+	return true
+}
+
+func (j *journal) detach(c *cursor) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.followers--
+	for _, e := range j.entries[max(c.next, j.first)-j.first:] {
+		e.unread--
+	}
+	j.trim()
+}
+
+// take returns the follower's next entry. If missed is set, the entry is empty and stands for
+// transactions that were dropped. Without an entry, it returns the journal's error or a channel to
+// wait for. The caller advances c.zxid.
+func (j *journal) take(c *cursor) (_ *entry, missed bool, grown <-chan struct{}, _ error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if c.next < j.first {
+		if c.next = j.first; j.floor > c.zxid {
+			return &entry{zxid: j.floor}, true, nil, nil
+		}
+	}
+	defer j.trim()
+	for _, e := range j.entries[c.next-j.first:] {
+		c.next++
+		if e.unread--; e.zxid > c.zxid {
+			return e, false, nil, nil
+		}
+	}
+	return nil, false, j.grown, j.err
+}
+
+// journalReader contains what differs between the streams of journals.
+type journalReader struct {
+	cursor
+	// visible returns which events of e the follower may see, or nil for all. If known is false,
+	// e counts as missed.
+	visible func(*seat, *entry) (visible []bool, known bool, err error)
+	// missed reports that the transactions after zxid and through to are lost, and advances zxid at
+	// least that far.
+	missed func(to client.Zxid) error
+	// idle adds something to a silent stream.
+	idle func(*stream)
+}
+
+// streamJournal sends the entries of j, to which from is attached, and detaches it.
+func (r *request) streamJournal(j *journal, seat *seat, from *journalReader) error {
+	defer j.detach(&from.cursor)
+	s := r.stream()
+	silent := time.NewTicker(streamAlive)
+	defer silent.Stop()
+	for r.ctx.Err() == nil {
+		e, missed, grown, err := j.take(&from.cursor)
+		if e != nil {
+			if err := from.send(s, seat, e, missed); err != nil {
+				return err
+			}
+			continue
+		}
+		if !s.flush() || err != nil {
+			return err
+		}
+		if oldest := seat.oldest().(*journal); oldest != j && oldest.covers(from.zxid) {
+			return errRejoin
+		}
+		select {
+		case <-grown:
+		case <-silent.C:
+			from.idle(s)
+		case <-r.ctx.Done():
+		}
+	}
+	return nil
+}
+
+// send adds the visible events of e to s. Only the last has an ID, so a client that resumes after
+// part of a transaction gets all of it again.
+func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) error {
+	if missed {
+		return from.missed(e.zxid)
+	}
+	if len(e.data) > 0 {
+		visible, known, err := from.visible(seat, e)
+		if err != nil {
+			return err
+		}
+		if !known {
+			return from.missed(e.zxid)
+		}
+		last, i := max(len(e.events), 1)-1, -1
+		for visible != nil && last >= 0 && !visible[last] {
+			last--
+		}
+		defer s.share(e.data)()
+		for line := range bytes.Lines(e.data) {
+			if i++; visible != nil && !visible[i] {
+				continue
+			}
+			name, id := "", client.Zxid(0)
+			if e.events != nil && e.events[i].Type == wire.EventGap {
+				name = gapEvent
+			}
+			if i == last {
+				id = e.zxid
+			}
+			s.addEncoded(name, id, line)
+		}
+	}
+	from.zxid = e.zxid
+	return s.err
+}

@@ -1,0 +1,123 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// What the gateway charges to the server's memory budget, in bytes.
+const (
+	streamBytes = 48 << 10 // a stream or lock wait: three goroutines and net/http's buffers
+	watchBytes  = 4 << 10  // a watch of the Go client
+	checkBytes  = 16 << 10 // a health check
+	feedBytes   = 32 << 10 // a feed without its data
+	entryBytes  = 512      // a listed node without its value, decoded and as JSON
+
+	// responseCopies is how often data is in memory between the server and an encoded response.
+	responseCopies = 4
+
+	// largeResponseBytes is the size from which a response needs free memory. Smaller ones pass, so
+	// that large reads cannot starve renewals and lock requests.
+	largeResponseBytes = 64 << 10
+)
+
+// memory returns the request's account with the server's memory budget. If it is evicted, writing
+// the response fails.
+func (r *request) memory() *budget.Holder {
+	if r.holder == nil {
+		control := http.NewResponseController(r.w)
+		r.holder = r.shared.peer().NewHolder(func() {
+			r.gateway.limits.rejected[limitBodies].Add(1)
+			_ = control.SetWriteDeadline(time.Now()) // unsupported without a connection
+		})
+		r.w = &meteredWriter{r.w, r.holder}
+	}
+	return r.holder
+}
+
+// keep charges memory that lasts until the request ends, in place of any earlier charge.
+func (r *request) keep(bytes int) error {
+	return r.gateway.limits.rejectIfFull(r.memory().Resize(bytes))
+}
+
+// expect waits until there is memory to read and encode a response of about the given size. The
+// reservation lasts until the response has been encoded.
+func (r *request) expect(bytes int) error {
+	if bytes < largeResponseBytes {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, budgetWaitMax)
+	defer cancel()
+	if r.expecting = r.memory().Await(ctx.Done(), budget.Output, bytes*responseCopies); !r.expecting {
+		return r.gateway.limits.rejectBodies("responses")
+	}
+	return nil
+}
+
+// endExpecting returns the reservation of expect, if any.
+func (r *request) endExpecting() {
+	if r.expecting {
+		r.expecting = false
+		r.holder.Release(budget.Output)
+	}
+}
+
+// expectValue is expect for the value of a node.
+func (r *request) expectValue(path string) error {
+	return r.expect(r.shared.peer().ValueBytes(r.absolute(path)))
+}
+
+// expectSubtree is expect for a node and its descendants, with their values.
+func (r *request) expectSubtree(path string) error { return r.expect(r.subtreeBytes(path)) }
+
+// expectPage is expect for one page of the descendants of a node.
+func (r *request) expectPage(path string, limit int, withData bool) error {
+	nodes, bytes := r.shared.peer().SubtreeBytes(r.absolute(path))
+	if limit > 0 {
+		nodes = min(nodes, limit)
+	}
+	size := min(nodes*entryBytes, 2*wire.PageBytesMax)
+	if withData {
+		size += min(bytes, wire.PageBytesMax+wire.DataMax)
+	}
+	return r.expect(size)
+}
+
+func (r *request) subtreeBytes(path string) int {
+	nodes, bytes := r.shared.peer().SubtreeBytes(r.absolute(path))
+	return nodes*entryBytes + bytes
+}
+
+// meteredWriter lets the budget see whether a client reads its response.
+type meteredWriter struct {
+	http.ResponseWriter
+	holder *budget.Holder
+}
+
+func (w *meteredWriter) Write(p []byte) (n int, err error) {
+	err = w.block(func() error {
+		n, err = w.ResponseWriter.Write(p)
+		return err
+	})
+	return n, err
+}
+
+// FlushError and Unwrap are for [http.ResponseController].
+func (w *meteredWriter) FlushError() error {
+	return w.block(http.NewResponseController(w.ResponseWriter).Flush)
+}
+
+func (w *meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *meteredWriter) block(write func() error) error {
+	if w.holder.Evicted() { // the deadline that the eviction has set may have been extended
+		return http.ErrAbortHandler
+	}
+	w.holder.Block(budget.Output)
+	defer w.holder.Unblock(budget.Output)
+	return write()
+}

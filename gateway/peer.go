@@ -1,0 +1,67 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// peer is the server's end of a client's connection. The connections that package server returns
+// from Connect implement it, and document its methods. Paths are absolute.
+type peer interface {
+	Namespace() string
+	NewHolder(interrupt func()) *budget.Holder
+	ValueBytes(path string) int
+	SubtreeBytes(path string) (nodes, bytes int)
+	Granted(path string) bool
+	Visible(zxid client.Zxid, events []wire.Event) (visible []bool, known bool)
+	Delegate() (net.Conn, error)
+}
+
+// foreignPeer stands in for a [Server] whose connections do not implement peer.
+type foreignPeer struct{ pool *budget.Pool }
+
+func (foreignPeer) Namespace() string { return "" }
+func (p foreignPeer) NewHolder(interrupt func()) *budget.Holder {
+	return p.pool.NewHolder("", interrupt)
+}
+func (foreignPeer) ValueBytes(string) int                            { return 0 }
+func (foreignPeer) SubtreeBytes(string) (nodes, bytes int)           { return 0, 0 }
+func (foreignPeer) Granted(string) bool                              { return false }
+func (foreignPeer) Visible(client.Zxid, []wire.Event) ([]bool, bool) { return nil, false }
+func (foreignPeer) Delegate() (net.Conn, error)                      { return nil, errors.ErrUnsupported }
+
+// peer returns the server's end of the latest connection of an open client.
+func (s *shared) peer() peer { return *s.end.Load() }
+
+// recordPeer returns a configuration for s that keeps [shared.peer] current.
+func (c *clients) recordPeer(s *shared, config client.Config) client.Config {
+	dial := config.DialContext
+	config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err == nil {
+			end, ok := conn.(peer)
+			if !ok {
+				end = foreignPeer{&c.foreignPool}
+			}
+			s.end.Store(&end)
+		}
+		return conn, err
+	}
+	return config
+}
+
+// connect opens a connection to the server for a caller.
+func (c *clients) connect(who caller) (net.Conn, error) {
+	if who.delegator != nil {
+		return who.delegator.Delegate()
+	}
+	if s, ok := c.server.(administeredServer); ok && who.gateway {
+		return s.ConnectAdministrator()
+	}
+	return c.server.Connect(who.from, who.certificate)
+}

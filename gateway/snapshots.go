@@ -1,0 +1,102 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
+)
+
+// watched is a recipe that tracks some state, such as a [recipes.Discovery].
+type watched interface {
+	Done() <-chan struct{}
+	Err() error
+	Close()
+}
+
+// snapshots is a source whose followers want only the latest state. Each state is encoded once per
+// filter, by the first follower that asks for it.
+type snapshots struct {
+	watched
+	holder *budget.Holder
+	load   func() snapshot
+	// current reports whether the state is at least as new as a read that saw the followed node at
+	// the given zxid. It may wait for that.
+	current func(r *request, node client.Stat, zxid client.Zxid) bool
+
+	mu      sync.Mutex
+	state   snapshot
+	encoded map[instanceFilter]*encoding // of state; nil before the first load
+	bytes   int                          // of state and its encodings
+}
+
+// snapshot is one immutable state.
+type snapshot struct {
+	value   func(instanceFilter) any
+	bytes   int
+	err     error // why the state may be out of date
+	changed <-chan struct{}
+}
+
+// encoding is a line of JSON. Followers remember its digest, which saves keeping it.
+type encoding struct {
+	data   []byte
+	digest [sha256.Size]byte
+}
+
+func (s *snapshots) close() { s.Close() }
+
+// latest returns the encoding of the current state, and that state's changed and err.
+func (s *snapshots) latest(filter instanceFilter) (_ *encoding, changed <-chan struct{}, stale, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.encoded == nil || isClosed(s.state.changed) {
+		s.state, s.encoded = s.load(), map[instanceFilter]*encoding{}
+		s.bytes = s.state.bytes
+	}
+	e := s.encoded[filter]
+	if e == nil {
+		data := encodeJSON(s.state.value(filter))
+		if err := s.holder.Resize(feedBytes + s.bytes + cap(data)); err != nil {
+			return nil, nil, nil, err
+		}
+		e = &encoding{data, sha256.Sum256(data)}
+		s.encoded[filter], s.bytes = e, s.bytes+cap(data)
+	}
+	return e, s.state.changed, s.state.err, nil
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// followLatest streams the latest state of the node at path from a shared source. open gets the
+// node's stat from before the call.
+func (r *request) followLatest(path, kind string, filter instanceFilter, open func(*client.Client, client.Stat) (*snapshots, error)) error {
+	var zxid client.Zxid // the probe has made this server current
+	node, _, err := r.client.Exists(r.ctx, path, client.AtLevel(client.Session), client.WithZxid(&zxid))
+	if err != nil {
+		return err
+	}
+	return subscribe(r, subscription[*snapshots]{
+		path: path, kind: kind,
+		open: func(reader *client.Client, holder *budget.Holder) (*snapshots, error) {
+			if err := r.expectSubtree(path); err != nil {
+				return nil, err
+			}
+			s, err := open(reader, node)
+			if err == nil {
+				s.holder = holder
+			}
+			return s, err
+		},
+		join:  func(s *snapshots) bool { return !isClosed(s.Done()) && s.current(r, node, zxid) },
+		serve: func(s *snapshots, seat *seat) error { return r.streamLatest(s, seat, filter) },
+	})
+}

@@ -1,0 +1,94 @@
+package server
+
+import (
+	"net"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// sampledNodes is how many nodes [localConn.SubtreeBytes] inspects.
+const sampledNodes = 32
+
+// localConn is the client's end of an in-process connection. Its methods let the gateway use the
+// memory budget, and share what it has read among clients.
+type localConn struct {
+	net.Conn
+	server *Server
+	conn   *conn
+}
+
+// Namespace returns the namespace that the client is charged to, or "".
+func (l *localConn) Namespace() string { return l.conn.principal.Membership().Namespace.Name }
+
+// NewHolder returns a holder of memory in that namespace.
+func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
+	return l.server.budget.NewHolder(l.Namespace(), interrupt)
+}
+
+// Delegate opens a connection with every permission that is charged to that namespace.
+func (l *localConn) Delegate() (net.Conn, error) {
+	return l.server.connectAdministrator(l.conn.principal.Membership().User)
+}
+
+// ValueBytes returns the size of a node's value. It ignores permissions.
+func (l *localConn) ValueBytes(path string) (bytes int) {
+	l.server.replica.read(func(st *store) {
+		if n := st.Tree().Get(path); n != nil {
+			bytes = len(n.Data())
+		}
+	})
+	return bytes
+}
+
+// SubtreeBytes returns the number of nodes in a subtree, and estimates the size of their paths and
+// values. It ignores permissions.
+func (l *localConn) SubtreeBytes(path string) (nodes, bytes int) {
+	l.server.replica.read(func(st *store) {
+		below, exists := st.Tree().Descendants(path)
+		if !exists {
+			return
+		}
+		sampled := 0
+		st.Tree().Walk(path, "", func(n *znode.Node) bool {
+			sampled, bytes = sampled+1, bytes+len(n.Path())+len(n.Data())
+			return sampled < sampledNodes
+		})
+		nodes = int(below) + 1
+		bytes = bytes / max(sampled, 1) * nodes
+	})
+	return nodes, bytes
+}
+
+// Granted reports whether the client may read path and all its descendants, whatever their ACLs.
+func (l *localConn) Granted(path string) (granted bool) {
+	l.asClient(func(_ *store, caller *access.Caller) {
+		// Grants cover subtrees, except for the reserved one below the root.
+		granted = caller.Administrator() || path != "/" && !access.Reserved(path) && caller.Allowed(access.Read, path, access.List{})
+	})
+	return granted
+}
+
+// Visible is [visible.Events] for the client.
+func (l *localConn) Visible(zxid znode.Zxid, events []wire.Event) (seen []bool, known bool) {
+	l.asClient(func(st *store, caller *access.Caller) {
+		seen, known = visible.Events(caller, st.Tree(), st.history, zxid, events)
+	})
+	return seen, known
+}
+
+// asClient calls f with the client's permissions, unless the client is not logged in: its handshake
+// may be incomplete, or its credentials revoked.
+func (l *localConn) asClient(f func(*store, *access.Caller)) {
+	l.server.replica.read(func(st *store) {
+		c := l.conn
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.established && !c.closing {
+			f(st, c.access())
+		}
+	})
+}
