@@ -48,6 +48,9 @@ type caller struct {
 // theGateway is the caller that marks instances critical when their user no longer can.
 var theGateway = caller{gateway: true}
 
+// isReader reports whether c is a delegate or the anonymous reader: see [feed].
+func (c caller) isReader() bool { return c.delegator != nil || c.from == net.Addr(nowhere) }
+
 // withoutSession returns the same caller, who acts in no session of his own.
 func (c caller) withoutSession() caller {
 	c.session, c.token = client.Handover{}, ""
@@ -122,6 +125,7 @@ type shared struct {
 	err     error
 	took    time.Duration        // to open it
 	lasting bool                 // the session is to live on when the client is closed
+	reader  bool                 // it only serves feeds, and is closed with the last
 	end     atomic.Pointer[peer] // see [shared.peer]
 
 	// Guarded by the mutex of clients.
@@ -209,7 +213,7 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 		if len(c.open) >= clientsMax && !c.dropIdle() {
 			return nil, problemOf(wire.CodeBusy, fmt.Sprintf("HTTP client limit (%d) reached; try another server", clientsMax))
 		}
-		s = &shared{key: k, opened: make(chan struct{}), lasting: !who.session.IsZero()}
+		s = &shared{key: k, opened: make(chan struct{}), lasting: !who.session.IsZero(), reader: who.isReader()}
 		c.open[k] = s
 		c.work.Go(func() {
 			if s.dial(c.closing, c.recordPeer(s, c.configOf(who)), pause); s.lasting && s.err == nil {
@@ -257,6 +261,10 @@ func (c *clients) leave(k key, s *shared) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.users--; s.users > 0 || c.open[k] != s {
+		return
+	}
+	if s.reader {
+		c.drop(k, s)
 		return
 	}
 	s.since = time.Now()
@@ -351,10 +359,10 @@ func (s *shared) close(ctx context.Context) {
 // configOf returns the configuration of a caller's client.
 func (c *clients) configOf(who caller) client.Config {
 	name := "HTTP health checks"
-	if addr, ok := who.from.(*net.TCPAddr); ok {
-		name = "HTTP client at " + addr.IP.String()
-	} else if !who.gateway || who.delegator != nil {
+	if who.isReader() {
 		name = "HTTP event streams"
+	} else if !who.gateway {
+		name = "HTTP client at " + who.from.(*net.TCPAddr).IP.String()
 	}
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,

@@ -104,7 +104,7 @@ func subscribe[S source](r *request, sub subscription[S]) error {
 	case r.caller.user == "" && r.caller.certificate == nil:
 		who = caller{from: nowhere}
 	}
-	if who.gateway || who.from != nil {
+	if who.isReader() {
 		if reader, release, err := r.gateway.clients.share(r.ctx, who); err == nil {
 			err = sub.run(&seat{r: r, path: path, borrowed: true, delegated: who.gateway}, reader)
 			if release(); !errors.Is(err, client.ErrNoAuth) {

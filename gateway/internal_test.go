@@ -79,3 +79,13 @@ func TestCheckLimitIsPerNamespace(t *testing.T) {
 		t.Error("the total is not limited")
 	}
 }
+
+func TestNamespaceLeavesStreamsForOthers(t *testing.T) {
+	l, n := newLimits(nil, 80), 0
+	for _, ok := l.addStream("greedy"); ok; _, ok = l.addStream("greedy") {
+		n++
+	}
+	if _, ok := l.addStream("other"); n != 70 || !ok {
+		t.Errorf("one namespace got %d streams; another got one: %t", n, ok)
+	}
+}

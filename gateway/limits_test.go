@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/gateway"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
 
@@ -54,21 +55,49 @@ func TestFullPortRejectsAndReports(t *testing.T) {
 	}
 }
 
+// useUp takes all the memory of one kind from the clients outside namespaces, until release is
+// called.
+func (s *site) useUp(t *testing.T, kind budget.Kind) (release func()) {
+	conn, err := s.server.ConnectAdministrator()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	holder := conn.(interface{ NewHolder(func()) *budget.Holder }).NewHolder(nil)
+	holder.Set(kind, 600<<20)
+	t.Cleanup(holder.Close)
+	return holder.Close
+}
+
 func TestUploadsShareABudget(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, sites := upToDate(t, 1)
 		s, large := sites[0], strings.Repeat("x", 8<<10)
-		var uploads []net.Conn
-		for range 4 {
-			uploads = append(uploads, s.dialRaw(t, "POST /v1/transactions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4194304\r\n\r\n"+large))
+		s.expect(t, 201, "PUT /v1/nodes/first", "x")
+		stalled := s.dialRaw(t, "POST /v1/transactions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4194304\r\n\r\n"+large)
+		s.expect(t, 201, "PUT /v1/nodes/second", large)
+		release := s.useUp(t, budget.Input)
+		s.run(t, []step{{"PUT /v1/nodes/large", large, "", 429, "--memory-limit"}, {"PUT /v1/nodes/small", "x", "", 201, ""}})
+		var status int
+		if _, err := fmt.Fscanf(stalled, "HTTP/1.1 %d", &status); status != 429 {
+			t.Errorf("the stalled upload got status %d, %v", status, err)
 		}
-		for deadline := time.Now().Add(patience); s.ask(t, "PUT /v1/nodes/a", large).status != 429; {
-			if time.Now().After(deadline) {
-				t.Fatal("large bodies are still accepted")
-			}
-		}
-		s.expect(t, 201, "PUT /v1/nodes/small", "x")
-		uploads[0].Close()
+		release()
 		s.expect(t, 201, "PUT /v1/nodes/large", large)
+	})
+}
+
+func TestLargeResponsesShareABudget(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s := sites[0]
+		s.expect(t, 201, "PUT /v1/nodes/large", strings.Repeat("x", 100<<10))
+		release := s.useUp(t, budget.Output)
+		s.run(t, []step{
+			{"GET /v1/nodes/large", "", "", 429, "--memory-limit"}, {"GET /v1/tree/?data=true", "", "", 429, "--memory-limit"},
+			{"GET /v1/children/", "", "", 200, "large"},
+		})
+		time.AfterFunc(time.Second, release)
+		s.expect(t, 200, "GET /v1/nodes/large", "")
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -48,6 +49,7 @@ func Listen(addr string, connections int, config *tls.Config) (*Listener, error)
 	if err != nil {
 		return nil, fmt.Errorf("HTTP address %s: %w: choose another --http-addr", addr, err)
 	}
+	budget.LimitSockets(socket)
 	return serve(socket, connections, config), nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/clientport"
@@ -96,8 +97,11 @@ func inUseHint(err error, owner string) string {
 
 func openPort(config *Config, addr string, secure *tls.Config) (net.Listener, error) {
 	listener, err := config.Listen("tcp", addr)
-	if err != nil || secure == nil {
-		return listener, err
+	if err != nil {
+		return nil, err
+	}
+	if budget.LimitSockets(listener); secure == nil {
+		return listener, nil
 	}
 	return clientport.Listen(listener, secure), nil
 }

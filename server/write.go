@@ -32,6 +32,9 @@ func (c *conn) shed(req *wire.Request, size int) string {
 func (c *conn) throttle(req *wire.Request, size int) string {
 	m := c.principal.Membership()
 	overload, rate := c.work.Full(), m.Namespace.WriteRate
+	if overload != "" && c.holder.Minor(budget.Input) { // other namespaces have caused it
+		overload = ""
+	}
 	var keys string
 	var replay bool
 	if key := req.Idempotency.Key; key != "" {

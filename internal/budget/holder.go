@@ -107,8 +107,8 @@ func (h *Holder) Check() error { return h.pool.admit(h.account.Load(), 0) }
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
-// Minor reports whether other accounts hold most of the pool's memory of one kind.
-func (h *Holder) Minor(k Kind) bool { return 2*h.account.Load().held[k].Load() < h.pool.Held(k) }
+// Minor reports whether h's account holds less than an eighth of all memory of one kind.
+func (h *Holder) Minor(k Kind) bool { return 8*h.account.Load().held[k].Load() < h.pool.Held(k) }
 
 // Reserve takes n bytes of Input or Output until Release, and reports whether h has them. If not,
 // h keeps its place in the queue, and wake is signaled when Reserve should be called again. A

@@ -78,7 +78,7 @@ type fanOut struct {
 }
 
 func startFanOut(t *testing.T) *fanOut {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	addrs, err := ports.Free(2)
 	require(t, err)
@@ -86,7 +86,12 @@ func startFanOut(t *testing.T) *fanOut {
 	f.cluster, err = process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), loopback(t, 1),
 		"--memory-limit", strconv.Itoa(fanOutLimit), "--http-addr", f.web, "--zookeeper-addr", f.zookeeper)
 	require(t, err)
-	t.Cleanup(func() { require(t, f.cluster.Close()) })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(f.cluster.LogTail(0))
+		}
+		require(t, f.cluster.Close())
+	})
 	f.c, err = client.Dial(ctx, client.Config{Servers: f.cluster.Addrs(), SessionTimeout: time.Minute})
 	require(t, err)
 	t.Cleanup(func() { f.c.Detach() })
@@ -254,6 +259,8 @@ func (c *rawClient) skipLine(size int) error {
 		switch n += len(part); {
 		case err == nil && n >= size:
 			return nil
+		case bytes.HasPrefix(part, []byte("event: gap")), bytes.HasPrefix(part, []byte(": {")):
+			return fmt.Errorf("the stream says %q", part)
 		case err == nil:
 			n = 0
 		case !errors.Is(err, bufio.ErrBufferFull):
@@ -314,7 +321,10 @@ func (f *fanOut) readValue(i int) error {
 			return err
 		}
 		if status, err := c.readHeader(); status != http.StatusTooManyRequests {
-			return errors.Join(err, c.skipLine(fanOutValue))
+			if err = errors.Join(err, c.skipLine(fanOutValue)); err != nil {
+				return fmt.Errorf("HTTP status %d: %w", status, err)
+			}
+			return nil
 		}
 		c.Close()
 	}
