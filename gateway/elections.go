@@ -109,21 +109,28 @@ func (r *request) followElection(path string) error {
 	}
 	from := &journalReader{cursor: cursor{zxid: zxid}, idle: (*stream).addNothing}
 	from.visible = func(seat *seat, _ *entry) ([]bool, bool, error) { return nil, true, seat.authorized() }
-	sendLeader := func(missed bool) error {
+	var pending []byte // a term that was read and not sent yet
+	read := func(missed bool) error {
 		term, err := r.leader(path)
-		if err != nil {
-			return err
+		if err == nil {
+			from.zxid, term.Missed = term.At, missed
+			pending = encodeJSON(newTerm(path, &term))
+			r.memory().Set(budget.Output, len(pending))
+			r.endExpecting()
 		}
-		from.zxid, term.Missed = term.At, missed
-		line := encodeJSON(newTerm(path, &term))
-		defer r.stream().share(line)()
-		r.endExpecting()
-		r.events.addEncoded("", from.zxid, line)
-		return r.events.err
+		return err
 	}
-	from.missed = func(client.Zxid) error { return sendLeader(true) }
+	send := func() error {
+		if pending != nil {
+			r.stream().addEncoded("", from.zxid, pending)
+			r.memory().Set(budget.Output, 0)
+			pending = nil
+		}
+		return r.stream().err
+	}
+	from.missed = func(client.Zxid) error { return cmp.Or(read(true), send()) }
 	if !resumed {
-		if err := sendLeader(false); err != nil {
+		if err := read(false); err != nil {
 			return err
 		}
 	}
@@ -139,8 +146,11 @@ func (r *request) followElection(path string) error {
 			}
 			return openJournal(&from.cursor, holder, termsOf(terms, path), terms.Close), nil
 		},
-		join:  func(j *journal) bool { return j.attach(&from.cursor, false) },
-		serve: func(j *journal, seat *seat) error { return r.streamJournal(j, seat, from) },
+		join: func(j *journal) bool { return j.attach(&from.cursor, false) },
+		serve: func(j *journal, seat *seat) error {
+			_ = send() // streamJournal sees the error too
+			return r.streamJournal(j, seat, from)
+		},
 	})
 }
 

@@ -154,5 +154,13 @@ func TestSharedFeedsRespectEachFollowersPermissions(t *testing.T) {
 				anonymousTree.want(t, id)
 			}
 		}
+		must(admin.UsersOf(root).DeleteToken(ctx, "ann", "t"))
+		revoked := time.Now()
+		create("afterwards")
+		for _, e := range []*events{anns, annsTree} {
+			if got := e.next(); got.data != "" && !strings.Contains(got.data, "last") || e.next().data != "" || time.Since(revoked) > 500*time.Millisecond {
+				t.Errorf("%v after the revocation: %+v", time.Since(revoked), got)
+			}
+		}
 	})
 }

@@ -130,11 +130,21 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 	}
 }
 
-// monitor returns the first probe failure, or nil when ctx is done.
+// monitor returns the first probe failure, or nil when ctx is done. It probes at once when the
+// client ends, as on revocation, because a feed may be reading through another client.
 func (r *request) monitor(ctx context.Context, paths []string) error {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
-	for range client.Until(ctx, ticker.C) {
+	for {
+		if state, changed := r.client.State(); !state.Final() {
+			select {
+			case <-ticker.C:
+			case <-changed:
+				continue
+			case <-ctx.Done():
+				return nil
+			}
+		}
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		err := r.probe(limited, paths)
 		cancel()
@@ -142,7 +152,6 @@ func (r *request) monitor(ctx context.Context, paths []string) error {
 			return r.problem(err)
 		}
 	}
-	return nil
 }
 
 // probe makes a linearizable read, which proves that this server is up to date.

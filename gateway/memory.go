@@ -99,6 +99,9 @@ type meteredWriter struct {
 }
 
 func (w *meteredWriter) Write(p []byte) (n int, err error) {
+	if len(p) >= budget.PacedBytes {
+		w.holder.Pace()
+	}
 	err = w.block(func() error {
 		n, err = w.ResponseWriter.Write(p)
 		return err

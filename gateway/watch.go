@@ -94,7 +94,14 @@ func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) 
 	if seat.authorized() == nil {
 		return nil, true, nil
 	}
-	visible, known = seat.r.shared.peer().Visible(e.zxid, e.events)
+	r := seat.r
+	if visible, known = r.shared.peer().Visible(e.zxid, e.events); !known {
+		// The follower's client may be reconnecting, or have lost its login.
+		if err := r.probe(r.ctx, []string{r.node()}); err != nil {
+			return nil, false, err
+		}
+		visible, known = r.shared.peer().Visible(e.zxid, e.events)
+	}
 	return visible, known, nil
 }
 

@@ -22,10 +22,10 @@
 //
 // # Files
 //
-//   - Wiring: server, config, env, listen, inprocess, limits.
+//   - Wiring: server, config, env, listen, inprocess, localconn, limits.
 //   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
 //   - Connections: conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
-//     send, watches, events; protocol, with native and zookeeper*.
+//     send, splice, budget, watches, events; protocol, with native and zookeeper*.
 //   - Identity: identity, loginpolicy, authenticator, openaccess, audit, tenants. Package principal
 //     holds the identity, permissions and namespace of a connection.
 //   - Timers and health: housekeeper, lease, resources, monitor, status, metrics.
@@ -56,6 +56,12 @@
 // arrive in zxid order, and before any response that reveals their change (W-9). Responses are sent
 // in request order (C-3), except for pings. The server stops reading from a client whose buffer is
 // full and eventually disconnects it, but never drops an event.
+//
+// # Memory
+//
+// Large values and the events of many watchers are spliced into output buffers by reference. Each
+// connection reports its watches, queue and output to the memory budget (package budget), which
+// delays its large requests and responses, refuses its watches or evicts it.
 //
 // # History
 //

@@ -266,6 +266,9 @@ func (c *conn) sendAll(sending []byte, splices []splice, closing bool) (size int
 		_ = c.socket.SetWriteDeadline(time.Now().Add(goodbyeTimeout))
 	}
 	for rest, step := pieces(sending, splices), 0; len(rest) > 0 && err == nil; step++ {
+		if size >= budget.PacedBytes && !closing {
+			c.holder.Pace()
+		}
 		if !closing && step%(writeStepBytes/progressBytes) == 0 {
 			_ = c.socket.SetWriteDeadline(time.Now().Add(writeTimeout))
 		}

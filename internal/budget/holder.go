@@ -3,6 +3,7 @@ package budget
 import (
 	"container/list"
 	"io"
+	"runtime"
 	"sync/atomic"
 	"time"
 )
@@ -38,7 +39,9 @@ type reservation struct {
 func (p *Pool) NewHolder(namespace string, interrupt func()) *Holder {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.holders++
+	if p.holders++; p.turns == nil {
+		p.turns = make(chan struct{}, 1)
+	}
 	h := &Holder{pool: p, number: p.holders, interrupt: interrupt}
 	h.account.Store(p.join(namespace))
 	return h
@@ -189,6 +192,16 @@ func (h *Holder) unpin(n int) {
 	if h.pins = h.pins[n:]; len(h.pins) == 0 {
 		h.pins = nil
 	}
+}
+
+// Pace lets large writes start one at a time, each after the goroutines that are already runnable.
+// Otherwise thousands of writers fill the run queues at once, and each step of a commit or a lease
+// renewal waits for all of them. The wait does not count as being blocked.
+func (h *Holder) Pace() {
+	h.Unblock(Output)
+	h.pool.turns <- struct{}{}
+	runtime.Gosched()
+	<-h.pool.turns
 }
 
 // Block records that h starts to wait for its client to send Input or to read Output. Calling it

@@ -48,6 +48,9 @@ const (
 	// unlimitedBytes bounds Input and Output on a server without a memory limit.
 	unlimitedBytes = 1 << 30
 
+	// PacedBytes is the size from which a write should call [Holder.Pace].
+	PacedBytes = 16 << 10
+
 	// reviewEvery is how often a contended pool looks for stalled holders.
 	reviewEvery = 100 * time.Millisecond
 )
@@ -62,6 +65,8 @@ type Pool struct {
 	holders   uint64              // created so far
 	peak      int64
 	reviewing bool // a review is scheduled
+
+	turns chan struct{} // see [Holder.Pace]; made with the first holder
 }
 
 // account is one namespace's part of a pool. All but held is guarded by the pool's lock.
