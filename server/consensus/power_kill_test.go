@@ -13,11 +13,19 @@ import (
 // is accepted, and all that it has acknowledged.
 func TestAKilledServerIsNotRefused(t *testing.T) {
 	t.Parallel()
-	const rounds = 4
+	const roundsMin, roundsMax = 4, 40
 	o := newOutage(t, 1)
 	random := rand.New(rand.NewPCG(*powerSeed, 11))
 	killed := 0
-	for round := range rounds {
+	// A round continues from a random kill, which may precede nearly all of its writes.
+	hasFirstFile := func() bool {
+		found, err := filepath.Glob(filepath.Join(o.before[0], "data/raft/*/*/tandb/node-1-1/000002.log"))
+		return err != nil || len(found) > 0
+	}
+	for round := 0; round < roundsMin || hasFirstFile(); round++ {
+		if round == roundsMax {
+			t.Fatal("no log file was removed")
+		}
 		o.run(t, fmt.Sprint("round ", round), func(_ []*Log, write func(int, string) bool) {
 			for i := 0; i < 30 && write(0, fmt.Sprintf("writer 0 write %d", i)); i++ {
 			}
@@ -39,9 +47,6 @@ func TestAKilledServerIsNotRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.before, o.kept = left, kept
-	}
-	if found, err := filepath.Glob(filepath.Join(o.before[0], "data/raft/*/*/tandb/node-1-1/000002.log")); err != nil || len(found) > 0 {
-		t.Errorf("no log file was removed, %v %v", found, err)
 	}
 	t.Logf("%d kills", killed)
 }
