@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,9 +29,10 @@ type contact struct {
 
 	mu           sync.Mutex
 	promise      peerquery.Promise
-	term         uint64 // of acknowledged
-	acknowledged uint64 // the last entry that it has acknowledged
-	snapshot     uint64 // index of the latest snapshot sent to it
+	term         uint64          // of acknowledged
+	acknowledged uint64          // the last entry that it has acknowledged
+	snapshot     uint64          // index of the latest snapshot sent to it
+	transfer     context.Context // done once that is no longer being sent
 }
 
 func (c *contact) progress(term uint64) (acknowledged, snapshot uint64) {
@@ -42,10 +44,17 @@ func (c *contact) progress(term uint64) (acknowledged, snapshot uint64) {
 	return c.acknowledged, c.snapshot
 }
 
-func (c *contact) sendingSnapshot(index uint64) {
+// beginSnapshot records that a snapshot is being sent until finish is called. If one is being sent
+// already, it only returns a channel that is closed when that ends.
+func (c *contact) beginSnapshot(index uint64) (finish func(), earlier <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.transfer != nil && c.transfer.Err() == nil {
+		return nil, c.transfer.Done()
+	}
 	c.snapshot = index
+	c.transfer, finish = context.WithCancel(context.Background())
+	return finish, nil
 }
 
 func newContacts(reads *readindex.Record) contacts {

@@ -47,7 +47,7 @@ func (t *Transport) GetSnapshotConnection(ctx context.Context, target string) (r
 		return nil, err
 	}
 	l.allowStalls()
-	return snapshotLink{l, &t.contacts}, nil
+	return &snapshotLink{link: l, contacts: &t.contacts}, nil
 }
 
 // link connects to target. The connection closes with ctx, which Dragonboat cancels before it waits
@@ -111,13 +111,27 @@ func hungUp(err error) bool {
 type snapshotLink struct {
 	*link
 	contacts *contacts
+	finish   func() // set once this link is the member's one transfer
+	skipped  bool
 }
 
 // SendChunk writes one chunk of a snapshot, which is not retained. After the last one it waits for
 // the peer to read everything and close. Raft would otherwise take the snapshot for delivered while
 // it is still in socket buffers, find the follower behind, and send another.
-func (l snapshotLink) SendChunk(chunk raftpb.Chunk) error {
-	l.contacts.of(chunk.ReplicaID).sendingSnapshot(chunk.Index)
+//
+// Raft also takes a late report about one snapshot for the delivery of the next, and starts a third
+// beside it. That one is dropped, like any that is lost: Raft then asks the follower what it has.
+func (l *snapshotLink) SendChunk(chunk raftpb.Chunk) error {
+	if l.finish == nil && !l.skipped {
+		var earlier <-chan struct{}
+		if l.finish, earlier = l.contacts.of(chunk.ReplicaID).beginSnapshot(chunk.Index); earlier != nil {
+			l.skipped = true
+			<-earlier // or Raft would retry every second
+		}
+	}
+	if l.skipped {
+		return nil
+	}
 	if err := l.send(frameChunk, chunk.Size(), &chunk); err != nil || !chunk.IsLastChunk() {
 		return err
 	}
@@ -134,7 +148,11 @@ func (l snapshotLink) SendChunk(chunk raftpb.Chunk) error {
 }
 
 // Close implements ISnapshotConnection.
-func (l snapshotLink) Close() { l.once.Do(l.close) }
+func (l *snapshotLink) Close() {
+	if l.once.Do(l.close); l.finish != nil {
+		l.finish()
+	}
+}
 
 var errTooLarge = errors.New("message exceeds the frame size limit")
 

@@ -56,7 +56,7 @@ func TestTheNetworkMayBeSilentForTwoSeconds(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer snapshot.Close()
-			if ms := userTimeout(t, snapshot.(snapshotLink).conn); ms != 30_000 {
+			if ms := userTimeout(t, snapshot.(*snapshotLink).conn); ms != 30_000 {
 				t.Errorf("a connection for a snapshot is given up after %d ms in which a slow disk keeps the peer from reading", ms)
 			}
 		})
