@@ -72,7 +72,9 @@ func (c *conn) checkSessionMemory() bool {
 		allowed = uint64(st.SessionsFootprint()) < limit/sessionsShare || st.CallerOf(c.principal.Who()).Administrator()
 	})
 	if !allowed {
-		c.disconnect(wire.CodeTooMany, "too many sessions for the memory limit: "+c.resources.memoryLeft())
+		reason := "too many sessions for the memory limit: " + c.resources.memoryLeft()
+		c.refused("memory", reason)
+		c.disconnect(wire.CodeTooMany, reason)
 	}
 	return allowed
 }

@@ -55,8 +55,8 @@ func (c *conn) reportRefusal(e *state.Effect) {
 		c.counters.Inc(metric.Refused.With("space"))
 	case e.Code == wire.CodeQuotaExceeded:
 		c.refusedAtQuota("quota", reason)
-	case e.Code == wire.CodeThrottled:
-		c.refusedAtQuota("idempotency_keys", reason)
+	case e.Code == wire.CodeThrottled: // for idempotency keys or write outcomes
+		c.refusedAtQuota("allowance", reason)
 	case e.Code == wire.CodeTooMany && e.Kind != state.Replied && e.Detail != "":
 		c.refusedInNamespace(tenant.Sessions, reason)
 	case e.Code == wire.CodeTooMany && e.Kind != state.Replied:

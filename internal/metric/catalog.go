@@ -43,7 +43,7 @@ var (
 	LimitUsed = declare("gauge", "coxswain_limit_used", "Usage of each limit; the highest usage for per-address and per-user limits")
 	Refused   = counterVec("coxswain_refused_total", "Connections, sessions, watches and writes rejected by a limit",
 		"limit", "connections", "connections_per_address", "connections_per_user", "sessions_per_user", "watches", "requests",
-		"memory", "sessions", "watches_per_connection", "quota", "space", "idempotency_keys")
+		"memory", "sessions", "watches_per_connection", "quota", "space", "idempotency_keys", "allowance")
 	QuotaWarnings                 = counter("coxswain_quota_warnings_total", "Soft quota violations")
 	Logins                        = counterVec("coxswain_logins_total", "Login attempts by result: ok, failed or busy", "result", "ok", "failed", "busy")
 	TLSHandshakesFailed           = counter("coxswain_tls_handshakes_failed_total", "Failed client TLS handshakes")
