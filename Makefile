@@ -96,9 +96,10 @@ lint-scripts: ## lint and type-check shell, Java, Python and JavaScript sources
 
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = $(addprefix ./,znode session wire server/state server/watch client/internal/session)
-# The compiler is faster without debug information, and gcc without optimization.
+# The compiler is faster without debug information, and gcc without optimization. Password hashing
+# takes three times as long if the standard library's primitives are instrumented.
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
-RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false
+RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false'
 
 race: ## run the full in-process tests, and the contract suite's servers, under the race detector (needs gcc)
 	@$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
