@@ -1,17 +1,25 @@
 package gateway_test
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/gateway"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // dialRaw opens a connection and sends the start of a request.
@@ -55,15 +63,15 @@ func TestFullPortRejectsAndReports(t *testing.T) {
 	}
 }
 
-// useUp takes all the memory of one kind from the clients outside namespaces, until release is
-// called.
-func (s *site) useUp(t *testing.T, kind budget.Kind) (release func()) {
+// useUp takes all the memory of one kind from a namespace, until release is called.
+func (s *site) useUp(t *testing.T, namespace string, kind budget.Kind) (release func()) {
 	conn, err := s.server.ConnectAdministrator()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	holder := conn.(interface{ NewHolder(func()) *budget.Holder }).NewHolder(nil)
+	holder.Move(namespace)
 	holder.Set(kind, 600<<20)
 	t.Cleanup(holder.Close)
 	return holder.Close
@@ -76,7 +84,7 @@ func TestUploadsShareABudget(t *testing.T) {
 		s.expect(t, 201, "PUT /v1/nodes/first", "x")
 		stalled := s.dialRaw(t, "POST /v1/transactions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4194304\r\n\r\n"+large)
 		s.expect(t, 201, "PUT /v1/nodes/second", large)
-		release := s.useUp(t, budget.Input)
+		release := s.useUp(t, "", budget.Input)
 		s.run(t, []step{{"PUT /v1/nodes/large", large, "", 429, "--memory-limit"}, {"PUT /v1/nodes/small", "x", "", 201, ""}})
 		var status int
 		if _, err := fmt.Fscanf(stalled, "HTTP/1.1 %d", &status); status != 429 {
@@ -87,17 +95,41 @@ func TestUploadsShareABudget(t *testing.T) {
 	})
 }
 
-func TestLargeResponsesShareABudget(t *testing.T) {
+func TestMemoryIsChargedToTheCallersNamespace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		_, sites := upToDate(t, 1)
-		s := sites[0]
-		s.expect(t, 201, "PUT /v1/nodes/large", strings.Repeat("x", 100<<10))
-		release := s.useUp(t, budget.Output)
+		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
+		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		s, large := serve(t, cluster, 0), strings.Repeat("x", 100<<10)
+		team := func(name string) (header string, native *client.Client) {
+			setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}), admin.UsersOf(root).Put(ctx, name, name))
+			token, err := admin.UsersOf(root).NewToken(ctx, name, "t", time.Hour)
+			if err := cmp.Or(setup, err); err != nil {
+				t.Fatal(err)
+			}
+			header = "Authorization: Bearer " + token.Reveal()
+			s.expect(t, 201, "PUT /v1/nodes/large?namespace="+name, large, header)
+			return header, cluster.Client(t, func(c *client.Config) { c.Token = token })
+		}
+		greedy, greedyNative := team("greedy")
+		other, otherNative := team("other")
+		release := s.useUp(t, "greedy", budget.Output)
 		s.run(t, []step{
-			{"GET /v1/nodes/large", "", "", 429, "--memory-limit"}, {"GET /v1/tree/?data=true", "", "", 429, "--memory-limit"},
-			{"GET /v1/children/", "", "", 200, "large"},
+			{"GET /v1/nodes/large?namespace=greedy", "", greedy, 429, "--memory-limit"},
+			{"GET /v1/tree/?data=true&namespace=greedy", "", greedy, 429, "--memory-limit"},
+			{"GET /v1/children/?namespace=greedy", "", greedy, 200, "large"},
+			{"GET /v1/nodes/large?namespace=other", "", other, 200, "xxx"},
 		})
+		began := time.Now()
 		time.AfterFunc(time.Second, release)
-		s.expect(t, 200, "GET /v1/nodes/large", "")
+		if _, err := otherNative.Get(ctx, "/namespaces/other/large"); err != nil || time.Since(began) >= time.Second {
+			t.Errorf("the other team's read took %v: %v", time.Since(began), err)
+		}
+		if _, err := greedyNative.Get(ctx, "/namespaces/greedy/large"); err != nil || time.Since(began) < time.Second {
+			t.Errorf("the greedy team's read took %v: %v", time.Since(began), err)
+		}
 	})
 }

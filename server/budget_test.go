@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -134,5 +135,27 @@ func TestBudgetBoundsWatchesAndConnections(t *testing.T) {
 		p.done(create("/a"))
 		p.socket.Close()
 		poll.Eventually(t, "the memory is returned", func() bool { return s.budget.Held(budget.Resident) == 35<<20 })
+	})
+}
+
+func TestZooKeeperReadersShareAValue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startZooKeeper(t)
+		c, value := openJute(t, s), bytes.Repeat([]byte("0123456789"), 10_000)
+		do(t, c, jute.Request{Op: jute.OpCreate, Path: "/large", Data: value, ACL: openToAll}, jute.CodeOK)
+		reads := slices.Repeat([]jute.Request{{Op: jute.OpGetData, Path: "/large"}}, 8)
+		for i := range reads {
+			if err := c.Send(&reads[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i := range reads {
+			if r, err := c.Receive(&reads[i]); err != nil || !bytes.Equal(r.Data, value) || int(r.Stat.DataLength) != len(value) {
+				t.Fatalf("read %d differs: %v", i, err)
+			}
+		}
+		if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak != len(value) {
+			t.Errorf("reading %d bytes took %d", len(value), peak)
+		}
 	})
 }
