@@ -30,15 +30,23 @@ func (c *conn) fixedBytes() int {
 }
 
 // checkMemory closes c and returns false if its namespace has no memory for another connection.
-// Administrators are exempt, so that they can intervene.
 func (c *conn) checkMemory() bool {
 	err := c.holder.Check()
-	if err == nil || c.principal.Fixed != nil || c.isAdministrator() {
+	if err == nil || c.mayExceedShare() {
 		return true
 	}
 	c.refused("memory", err.Error())
 	c.disconnect(wire.CodeBusy, err.Error())
 	return false
+}
+
+// mayExceedShare reports whether c is admitted beyond its namespace's share: to intervene, to keep a
+// session alive, or to delete data from a full server.
+func (c *conn) mayExceedShare() bool {
+	used, _ := c.resources.memory.Used()
+	return c.principal.Fixed != nil || c.isAdministrator() ||
+		c.hello.SessionID != 0 && !c.budget.Exhausted() ||
+		c.resources.memory.Low() && !critical(used, c.limits.Load().MemoryLimit)
 }
 
 func (c *conn) isAdministrator() (is bool) {

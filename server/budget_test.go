@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
@@ -134,6 +135,11 @@ func TestBudgetBoundsWatchesAndConnections(t *testing.T) {
 		}
 		p.done(create("/a"))
 		p.socket.Close()
+		p, resume := connect(t, s), wire.Hello{SessionID: p.welcome.SessionID, Password: p.welcome.Password, Attempt: 2}
+		if w := p.hello(resume); w.Code != wire.CodeOK {
+			t.Errorf("resuming the session: %v %s", w.Code, w.Detail)
+		}
+		p.socket.Close()
 		poll.Eventually(t, "the memory is returned", func() bool { return s.budget.Held(budget.Resident) == 35<<20 })
 	})
 }
@@ -157,5 +163,18 @@ func TestZooKeeperReadersShareAValue(t *testing.T) {
 		if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak != len(value) {
 			t.Errorf("reading %d bytes took %d", len(value), peak)
 		}
+	})
+}
+
+func TestFullServerAdmitsClientsForRepair(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, func(c *Config) {
+			c.MemoryLimit, c.readHeap = 300<<20, func() overload.Heap { return overload.Heap{Collections: 1, Live: 210 << 20} }
+		})
+		s.budget.NewHolder("", nil).Set(budget.Resident, 20<<20)
+		if !s.budget.Exhausted() || !s.Status().LowMemory {
+			t.Fatal("memory is left")
+		}
+		open(t, s).done(get("/", wire.Linearizable, true))
 	})
 }

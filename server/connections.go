@@ -83,7 +83,7 @@ func (cs *connections) register(c *conn) *rejection {
 		return cs.busy("connections_per_address", "the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
 			n, addr, limits.ConnectionsPerAddressMax)
 	}
-	if cs.budget.Exhausted() && !cs.evict() { // a namespace's share is checked after the login
+	if cs.budget.Exhausted() && cs.awaitingHello.Len() >= evictedMax && !cs.evict() { // see also checkMemory
 		cs.byAddr.Remove(addr)
 		return cs.busy("memory", "no memory for another connection (--memory-limit)")
 	}

@@ -148,10 +148,10 @@ func (p *Pool) admit(a *account, n int64) error {
 	return nil
 }
 
-// Exhausted reports whether Resident memory has used up the pool.
+// Exhausted reports whether Resident memory takes seven eighths of the pool.
 func (p *Pool) Exhausted() bool {
 	capacity := p.capacity.Load()
-	return capacity > 0 && p.Held(Resident) >= capacity
+	return capacity > 0 && p.Held(Resident) >= capacity-capacity/8
 }
 
 // join returns the account of a namespace for one more holder.

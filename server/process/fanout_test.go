@@ -320,7 +320,7 @@ func (f *fanOut) readValue(i int) error {
 		if err != nil {
 			return err
 		}
-		if status, err := c.readHeader(); status != http.StatusTooManyRequests {
+		if status, err := c.readHeader(); status != http.StatusTooManyRequests && status != http.StatusServiceUnavailable {
 			if err = errors.Join(err, c.skipLine(fanOutValue)); err != nil {
 				return fmt.Errorf("HTTP status %d: %w", status, err)
 			}
