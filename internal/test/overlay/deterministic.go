@@ -35,6 +35,15 @@ func isolated() []Replacement {
 			Old:  "	if debug.disablethp != 0 {\n",
 			New:  "	madvise(v, n, _MADV_HUGEPAGE)\n	if debug.disablethp != 0 {\n",
 		},
+		{ // Dragonboat's large buffers stay nearly empty, so clearing huge pages for them is wasted.
+			File: "GOROOT/runtime/malloc.go",
+			Old:  "	span := c.allocLarge(size, typ == nil || !typ.Pointers())\n",
+			New: `	span := c.allocLarge(size, typ == nil || !typ.Pointers())
+	if size >= 512<<10 {
+		sysNoHugePage(unsafe.Pointer(span.base()), span.npages*pageSize)
+	}
+`,
+		},
 		{ // Heap addresses must not order maps with interface keys, such as a context's children.
 			File: "GOROOT/runtime/alg.go",
 			Old:  "	t := tab.Type\n	if t.Equal == nil {\n",
