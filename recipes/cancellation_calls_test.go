@@ -32,6 +32,10 @@ var (
 		}), nil)
 		return s.c.Multi
 	})
+	uncachedZxid = late(func(s *scene) any {
+		s.check(s.rival.Create(s.ctx, "/uncached", nil))
+		return s.rival.LastZxid()
+	})
 	spareSession = late(func(s *scene) any {
 		return s.keep(client.Dial(s.ctx, client.Config{Servers: s.cluster.Addrs(), DialContext: s.cluster.DialContext})).(*client.Client).Session().ID
 	})
@@ -88,12 +92,7 @@ var blockingCalls = []subject{
 		s.unblock = func() { _ = recipes.NewBarrier(s.rival, "/r").Lift(s.ctx) }
 		return recipes.NewBarrier(s.c, "/r")
 	}, calls{"Raise": {}, "Lift": {}, "Wait": {}}},
-	{"Cache", func(s *scene) any { return s.keep(recipes.NewCache(s.ctx, s.c, "/node")) }, calls{
-		"Wait": {late(func(s *scene) any {
-			s.check(s.rival.Create(s.ctx, "/uncached", nil))
-			return s.rival.LastZxid()
-		})},
-	}},
+	{"Cache", func(s *scene) any { return s.keep(recipes.NewCache(s.ctx, s.c, "/node")) }, calls{"Wait": {uncachedZxid}}},
 	{"Config", func(s *scene) any {
 		config := recipes.NewConfig[int](s.c, "/r")
 		s.check(config.Set(s.ctx, 1))
@@ -202,6 +201,7 @@ var blockingCalls = []subject{
 		s.keep(recipes.NewRegistry(s.rival, "/r").Register(s.ctx, recipes.Service{Name: "web", Address: "b:80"}))
 		return recipes.NewRegistry(s.c, "/r")
 	}, calls{"Services": {}, "Lookup": {"web"}, "LookupAll": {}, "Watch": {"web"}, "Register": {someService}}},
+	{"Discovery", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Watch(s.ctx, "web")) }, calls{"Wait": {uncachedZxid}}},
 	{"Instance", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Register(s.ctx, someService)) }, calls{"Close": {}}},
 	{"InstanceRecord", func(s *scene) any {
 		record, err := recipes.NewRegistry(s.c, "/r").Record("web", "a", 0)

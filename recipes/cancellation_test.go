@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +35,8 @@ const (
 	// the grace period for deleting the call's nodes.
 	returnWithin = 600 * time.Millisecond
 
-	// repeats is how often a step is tried again, because a select chooses among ready cases at random.
+	// repeats is how often a step is tried again, because a select chooses among ready cases at
+	// random. The runs without the race detector do that, at a fifth of the cost.
 	repeats = 3
 
 	// A call that waits for a rival is idle at idleAt, and unblocked at unblockAt. One that has not
@@ -51,6 +53,8 @@ const (
 //
 // It counts goroutines, so it must not run in parallel with other tests.
 func TestEveryCallHonoursItsContext(t *testing.T) {
+	build, _ := debug.ReadBuildInfo()
+	raceDetector := build != nil && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 	for _, subject := range blockingCalls {
 		t.Run(subject.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -58,7 +62,7 @@ func TestEveryCallHonoursItsContext(t *testing.T) {
 				for _, method := range slices.Sorted(maps.Keys(subject.calls)) {
 					for step := 0; s.try(subject, method, step, false); step++ {
 						s.try(subject, method, step, true)
-						for i := 0; i < repeats && !testing.Short(); i++ {
+						for i := 0; i < repeats && !raceDetector; i++ {
 							s.try(subject, method, step, false)
 						}
 					}

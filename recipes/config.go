@@ -50,7 +50,7 @@ var (
 // few thousand cause [client.ErrTooMany].
 //
 // Get costs two reads, the second served from the connected server's memory. Set adds a write and
-// repeats all three on conflict; it also reads the client's identity once.
+// repeats all three on conflict, after a growing random delay; it also reads the client's identity once.
 // A watch costs one event and two reads per change. The service
 // keeps the current value in memory twice and older values once. Values are limited to 1 MiB minus
 // a few hundred bytes.

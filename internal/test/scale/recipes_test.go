@@ -67,6 +67,19 @@ func following(follow func(c *crowd, i int, cl *client.Client) (stop func()), ch
 	}
 }
 
+// among makes every participant a member and runs a scenario for ten of them. If all followed each
+// other's arrival, the preparation would be quadratic.
+func among(prefix string, run func(*crowd) int) func(*crowd) int {
+	return func(c *crowd) int {
+		c.each(func(_ int, cl *client.Client) {
+			c.ok(cl.Create(c.ctx, prefix, nil, client.Ephemeral(), client.Sequential(), client.Parents()))
+		})
+		c.n = min(c.n, 10)
+		c.clients = c.clients[:c.n]
+		return run(c)
+	}
+}
+
 func (c *crowd) fails(want, err error) {
 	if !errors.Is(err, want) {
 		c.Helper()
@@ -105,7 +118,7 @@ var scenarios = []scenario{
 			c.fails(context.DeadlineExceeded, err)
 		})
 	}},
-	{name: "Lock.TryAcquire, long queue", run: queued(func(c *crowd, _ recipes.Ticket, cl *client.Client) {
+	{name: "Lock.TryAcquire, long queue", most: cost{3, 0, 1400}, run: queued(func(c *crowd, _ recipes.Ticket, cl *client.Client) {
 		_, err := recipes.NewLock(cl, "/r").TryAcquire(c.ctx)
 		c.fails(recipes.ErrHeld, err)
 	})},
@@ -133,7 +146,7 @@ var scenarios = []scenario{
 		}
 	})},
 	{name: "Election.Campaign", run: all(func(c *crowd, _ int, cl *client.Client) { c.use(recipes.NewElection(cl, "/r").Campaign(c.ctx, nil)) })},
-	{name: "Election.Leader", run: queued(func(c *crowd, _ recipes.Ticket, cl *client.Client) {
+	{name: "Election.Leader", most: cost{5, 0, 1600}, run: queued(func(c *crowd, _ recipes.Ticket, cl *client.Client) {
 		c.ok(recipes.NewElection(cl, "/r").Leader(c.ctx))
 	})},
 	{name: "Election.Observe, per change", run: following(func(c *crowd, _ int, cl *client.Client) func() {
@@ -150,7 +163,7 @@ var scenarios = []scenario{
 		time.AfterFunc(time.Second, func() { c.ok(barrier.Lift(c.ctx)) })
 		return c.each(func(_ int, cl *client.Client) { c.ok(recipes.NewBarrier(cl, "/r").Wait(c.ctx)) })
 	}},
-	{name: "DoubleBarrier", max: 1000, run: func(c *crowd) int {
+	{name: "DoubleBarrier", most: cost{8, 3.5, 1500}, max: 1000, run: func(c *crowd) int {
 		n := min(c.n, 999)
 		return c.each(func(i int, cl *client.Client) {
 			if i < n {
@@ -172,12 +185,9 @@ var scenarios = []scenario{
 		})
 	}},
 	{name: "Group.Join", run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewGroup(cl, "/r").Join(c.ctx, "", nil)) })},
-	{name: "Group.Watch, per change", max: 1000, run: func(c *crowd) int {
-		c.each(func(_ int, cl *client.Client) { c.ok(recipes.NewGroup(cl, "/r").Join(c.ctx, "", nil)) })
-		return following(func(c *crowd, _ int, cl *client.Client) func() {
-			return c.closer(recipes.NewGroup(cl, "/r").Watch(c.ctx))
-		}, func(c *crowd) { c.ok(recipes.NewGroup(c.admin, "/r").Join(c.ctx, "", nil)) })(c)
-	}},
+	{name: "Group.Watch, per change", run: among("/r/member-", following(func(c *crowd, _ int, cl *client.Client) func() {
+		return c.closer(recipes.NewGroup(cl, "/r").Watch(c.ctx))
+	}, func(c *crowd) { c.ok(recipes.NewGroup(c.admin, "/r").Join(c.ctx, "", nil)) }))},
 	{name: "Registry.Register", run: all(func(c *crowd, i int, cl *client.Client) {
 		c.ok(recipes.NewRegistry(cl, "/r").Register(c.ctx, recipes.Service{Name: "web", Address: fmt.Sprint("host:", i+1)}))
 	})},
@@ -186,17 +196,17 @@ var scenarios = []scenario{
 	}, func(c *crowd) {
 		c.ok(recipes.NewRegistry(c.admin, "/r").Register(c.ctx, recipes.Service{Name: "web", Address: "host:1"}))
 	})},
-	{name: "Partitioner, per change", max: 1000, run: following(func(c *crowd, i int, cl *client.Client) func() {
+	{name: "Partitioner, per change", most: cost{0, 0, 50}, run: among("/r/members/m-", following(func(c *crowd, i int, cl *client.Client) func() {
 		c.ok(recipes.NewPartitioner(cl, "/r", nil).Join(c.ctx, fmt.Sprint("m", i)))
 		return func() {}
-	}, func(c *crowd) { c.ok(recipes.NewPartitioner(c.admin, "/r", numbered("p", 10)).Join(c.ctx, "new")) })},
-	{name: "Queue, all take at once", run: func(c *crowd) int {
+	}, func(c *crowd) { c.ok(recipes.NewPartitioner(c.admin, "/r", numbered("p", 10)).Join(c.ctx, "new")) }))},
+	{name: "Queue, all take at once", most: cost{11, 4, 7000}, run: func(c *crowd) int {
 		for batch := range slices.Chunk(slices.Repeat([]client.Op{recipes.NewQueue(c.admin, "/r").PutOp(nil)}, 3*c.n), 1000) {
 			c.ok(c.admin.Multi(c.ctx, batch...))
 		}
 		return 2 * c.each(func(_ int, cl *client.Client) { c.work(recipes.NewQueue(cl, "/r"), 2) })
 	}},
-	{name: "Queue, all in progress", run: func(c *crowd) int {
+	{name: "Queue, all in progress", most: cost{5, 1, 800}, run: func(c *crowd) int {
 		for _, cl := range c.clients {
 			c.ok(recipes.NewQueue(c.admin, "/r").Put(c.ctx, nil))
 			c.ok(recipes.NewQueue(cl, "/r").Take(c.ctx))
@@ -220,20 +230,24 @@ var scenarios = []scenario{
 			return nil, nil, nil
 		}))
 	})},
-	{name: "RateLimiter, tokens to spare", run: all(func(c *crowd, _ int, cl *client.Client) {
+	{name: "RateLimiter, tokens to spare", most: cost{16, 8, 3000}, run: all(func(c *crowd, _ int, cl *client.Client) {
 		c.ok(recipes.NewRateLimiter(cl, "/r", 1000, c.n).Wait(c.ctx, 1))
 	})},
-	{name: "RateLimiter, all wait", max: 1000, run: all(func(c *crowd, _ int, cl *client.Client) {
+	{name: "RateLimiter, all wait", most: cost{32, 18, 6000}, max: 1000, run: all(func(c *crowd, _ int, cl *client.Client) {
 		c.ok(recipes.NewRateLimiter(cl, "/r", 100, 1).Wait(c.ctx, 1))
 	})},
-	{name: "Counter.Add", run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewCounter(cl, "/r").Add(c.ctx, 1)) })},
+	{name: "Counter.Add", most: cost{5, 3, 400}, run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewCounter(cl, "/r").Add(c.ctx, 1)) })},
 	{name: "Sequencer.Next", run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewSequencer(cl, "/r").Next(c.ctx)) })},
-	{name: "Sequencer.NextN", run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewSequencer(cl, "/r").NextN(c.ctx, 10)) })},
-	{name: "Value.Update", run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewValue[int](cl, "/r").Update(c.ctx, increment)) })},
+	{name: "Sequencer.NextN", most: cost{2, 1, 300}, run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewSequencer(cl, "/r").NextN(c.ctx, 10)) })},
+	{name: "Value.Update", most: cost{16, 8, 1200}, run: all(func(c *crowd, _ int, cl *client.Client) {
+		c.ok(recipes.NewValue[int](cl, "/r").Update(c.ctx, increment))
+	})},
 	{name: "Value.Watch, per change", run: following(func(c *crowd, _ int, cl *client.Client) func() {
 		return c.closer(recipes.NewValue[int](cl, "/r").Watch(c.ctx))
 	}, func(c *crowd) { c.ok(recipes.NewValue[int](c.admin, "/r").Set(c.ctx, 1)) })},
-	{name: "Config.Update", run: all(func(c *crowd, _ int, cl *client.Client) { c.ok(recipes.NewConfig[int](cl, "/r").Update(c.ctx, increment)) })},
+	{name: "Config.Update", run: all(func(c *crowd, _ int, cl *client.Client) {
+		c.ok(recipes.NewConfig[int](cl, "/r").Update(c.ctx, increment))
+	})},
 	{name: "Config.Watch, per change", run: following(func(c *crowd, _ int, cl *client.Client) func() {
 		return c.closer(recipes.NewConfig[int](cl, "/r").Watch(c.ctx))
 	}, func(c *crowd) { c.ok(recipes.NewConfig[int](c.admin, "/r").Set(c.ctx, 1)) })},
