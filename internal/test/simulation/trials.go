@@ -87,6 +87,7 @@ func (r *logRun) busy(applyTime time.Duration) {
 
 func (r *logRun) transfersUnderLoad(*node) {
 	const rtt = 40 * time.Millisecond
+	time.Sleep(time.Second) // after their restart, followers connect to each other with the first probes
 	r.peers.SetDelay(rtt / 2)
 	r.busy(2 * time.Millisecond)
 	defer r.load(r.leader, 7*time.Millisecond, 0)()
@@ -109,7 +110,11 @@ func (r *logRun) slowLeader(*node) {
 	defer r.load(r.follower(nil), 50*time.Millisecond, 0)()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
-	if n := r.await(ctx, elected); n == nil || n == slow {
+	n := slow
+	for n == slow { // the successor may lose its election, and the leader then tries again
+		n = r.await(ctx, elected)
+	}
+	if n == nil {
 		r.fail("L2: server %d still leads after %v with a slow disk", slow.id, within)
 	}
 	slow.syncTime = 0
