@@ -198,7 +198,7 @@ func (r *logRun) replacedTail(*node) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if r.await(ctx, raftcheck.Installed) == old {
-		time.Sleep(3 * trialDelay / 2)
+		time.Sleep(4 * trialDelay) // after its acknowledgement, before it saves the next append
 		old.kill()
 	}
 }
