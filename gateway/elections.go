@@ -157,10 +157,15 @@ func (r *request) followElection(path string) error {
 // termsOf returns a function that encodes the next term of an election.
 func termsOf(terms *recipes.Observation, path string) func(context.Context) (*entry, error) {
 	return func(ctx context.Context) (*entry, error) {
-		for term := range client.Until(ctx, terms.C()) {
+		select {
+		case term, open := <-terms.C():
+			if !open {
+				return nil, terms.Err()
+			}
 			return &entry{zxid: term.At, data: encodeJSON(newTerm(path, &term))}, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
 		}
-		return nil, cmp.Or(ctx.Err(), terms.Err())
 	}
 }
 

@@ -82,7 +82,7 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 			holders := make([]*Holder, 50)
 			for range 2000 {
 				i := rng.IntN(len(holders))
-				if holders[i] == nil || holders[i].closed {
+				if holders[i] == nil || holders[i].Evicted() {
 					holders[i] = p.NewHolder("", func() {})
 					holders[i].Move("greedy")
 				}
@@ -98,7 +98,9 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 				case 4:
 					h.Pin(values[rng.IntN(len(values))])
 				case 5:
-					h.Unpin(rng.IntN(len(h.pins) + 1))
+					pins := 0
+					h.update(func() { pins = len(h.pins) })
+					h.Unpin(rng.IntN(pins + 1))
 				case 6:
 					h.Block(k)
 				case 7:
@@ -106,6 +108,7 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 					synctest.Wait()
 				case 8:
 					h.Close()
+					holders[i] = nil
 				}
 				if modest.Resize(mib) != nil || modest.Resize(0) != nil || p.total() > capacity+8*mib {
 					t.Fatalf("seed %d: %d MiB are held, %d of them resident", seed, p.total()/mib, p.Held(Resident)/mib)
@@ -117,7 +120,9 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 				modest.Release(Input)
 			}
 			for _, h := range append(holders, modest) {
-				h.Close()
+				if h != nil {
+					h.Close()
+				}
 			}
 			if p.total() != 0 || len(p.accounts) != 0 {
 				t.Errorf("seed %d: %d bytes and %d accounts remain", seed, p.total(), len(p.accounts))
