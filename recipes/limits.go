@@ -80,10 +80,9 @@ const (
 
 // Queue
 const (
-	// queuePageMin is the size of a consumer's first page. Pages grow to queuePageMax while all
-	// items are claimed. An unclaimed item is almost always near the front, however long the queue
-	// is.
-	queuePageMin = 8
+	// queuePageMin is the least size of a consumer's second page, which is needed only if the server
+	// lists claimed items. Pages grow to queuePageMax.
+	queuePageMin = 16
 	queuePageMax = 1 << 12
 
 	// queueTicketAttempts is how often a consumer looks for its ticket's item before it claims the

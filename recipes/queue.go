@@ -38,7 +38,7 @@ import (
 //
 // Put, Take and Ack cost one write each. Consumers that take at the same time spend a second write
 // on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may wait
-// until its session expires, as if it had been claimed. Take reads about 100 bytes for each
+// until its session expires, as if it had been claimed. Take reads about 70 bytes for each
 // consumer that takes at the same instant. Every server keeps all items in memory, so a queue suits
 // thousands of items, not millions. The service deletes an empty queue's nodes.
 //

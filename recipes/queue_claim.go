@@ -1,9 +1,11 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
@@ -20,8 +22,8 @@ const (
 
 // take claims the first item that is neither claimed nor about to be, or returns nil if there is none.
 func (q *Queue) take(ctx context.Context) (*Delivery, error) {
-	item, err := q.firstFree(ctx)
-	if item == nil {
+	free, _, err := q.free(ctx, 1)
+	if len(free) == 0 {
 		return nil, err
 	}
 	tickets := nodepath.Join(q.path, ticketsName)
@@ -30,7 +32,7 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 		return nil, err
 	}
 	if err == nil && !contended {
-		if d, err := q.claim(ctx, *item, client.AbsentOp(tickets)); !isConflict(err) {
+		if d, err := q.claim(ctx, free[0], client.AbsentOp(tickets)); !isConflict(err) {
 			return d, err
 		}
 	}
@@ -40,7 +42,7 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	d, err := q.takeWithTicket(ctx, entered, *item)
+	d, err := q.takeWithTicket(ctx, entered.contenders[0], entered.ahead)
 	switch {
 	case err != nil:
 		withdraw(ctx, q.c, entered.contenders)
@@ -58,11 +60,11 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 // takeWithoutTicket serves a consumer whose permissions cover only the items.
 func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	for retry := newBackoff(); ; {
-		item, err := q.firstFree(ctx)
-		if item == nil {
+		free, _, err := q.free(ctx, 1)
+		if len(free) == 0 {
 			return nil, err
 		}
-		if d, err := q.claim(ctx, *item); !isConflict(err) {
+		if d, err := q.claim(ctx, free[0]); !isConflict(err) {
 			return d, err
 		}
 		if _, err := retry.wait(ctx); err != nil {
@@ -71,91 +73,79 @@ func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// firstFree returns the first unclaimed item, or nil.
-func (q *Queue) firstFree(ctx context.Context) (*node, error) {
-	for after, limit := "", queuePageMin; ; limit = min(4*limit, queuePageMax) {
-		page, err := q.c.ChildrenPage(ctx, q.items(), after, limit, local, client.WithStats(), client.PreferLeaves())
+// free returns the first n unclaimed items, or all if there are fewer, and the transaction that it read.
+func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _ error) {
+	for after, limit := "", n; ; limit = max(4*limit, queuePageMin) {
+		page, err := q.c.ChildrenPage(ctx, q.items(), after, min(limit, queuePageMax),
+			local, client.WithStats(), client.PreferLeaves(), client.WithZxid(&at))
 		if errors.Is(err, client.ErrNoNode) {
-			return nil, nil
+			return nil, at, nil
 		} else if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		for _, item := range page.Children {
-			if after = item.Name; item.Stat.NumChildren > 0 || sequence(item.Name) == "" {
-				continue
+			switch after = item.Name; {
+			case item.Stat.NumChildren > 0 || sequence(item.Name) == "":
+			case !isUnreadable(item):
+				free = append(free, node{path: nodepath.Join(q.items(), item.Name), czxid: item.Stat.Czxid})
+			case len(free) == 0:
+				return nil, 0, unreadableError(q.items())
 			}
-			if isUnreadable(item) {
-				return nil, unreadableError(q.items())
+			if len(free) == n {
+				return free, at, nil
 			}
-			return &node{path: nodepath.Join(q.items(), item.Name), czxid: item.Stat.Czxid}, nil
 		}
 		if !page.More {
-			return nil, nil
+			return free, at, nil
 		}
 	}
 }
 
-// takeWithTicket claims the item that belongs to a new ticket. first was the first unclaimed one
-// before. It returns nil, and leaves the ticket, if all items are claimed.
-func (q *Queue) takeWithTicket(ctx context.Context, entered lineEntry, first node) (*Delivery, error) {
-	ticket := entered.contenders[0]
-	ahead, at := entered.ahead, ticket.czxid
+// takeWithTicket claims the item of a ticket that was drawn behind ahead others. It returns nil,
+// and leaves the ticket, if all items are claimed.
+func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int) (*Delivery, error) {
 	for retry, attempts := newBackoff(), 1; ; attempts++ {
-		item, err := &first, error(nil)
-		if attempts <= queueTicketAttempts { // after that, the owners of the tickets ahead may be dead
-			item, err = q.freeAt(ctx, first, ahead, at)
+		var free []node
+		var err error
+		if attempts > queueTicketAttempts { // the owners of the tickets ahead may be dead
+			ahead = 0
 		}
-		if item != nil {
-			if d, err := q.claim(ctx, *item, ticket.deleteOp()); !isConflict(err) {
+		if free, ahead, err = q.assignment(ctx, ticket, ahead); len(free) == 0 {
+			return nil, err
+		}
+		if ahead < len(free) {
+			if d, err := q.claim(ctx, free[ahead], ticket.deleteOp()); !isConflict(err) {
 				return d, err
 			}
-		} else if err != nil && !errors.Is(err, client.ErrCompacted) {
-			return nil, err
 		}
 		if _, err := retry.wait(ctx); err != nil {
 			return nil, err
 		}
-		if item, err = q.firstFree(ctx); item == nil {
-			return nil, err
-		}
-		first = *item
-		if ahead, at, err = q.position(ctx, ticket); err != nil {
-			return nil, err
-		}
 	}
 }
 
-// position returns the number of tickets ahead of ticket, and the transaction that it reflects.
-func (q *Queue) position(ctx context.Context, ticket contender) (ahead int, at client.Zxid, err error) {
-	names, _, err := q.c.Children(ctx, ticket.line, local, client.WithZxid(&at))
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
-		return 0, 0, err
-	}
-	if ahead = slices.Index(names, ticket.name); ahead < 0 {
-		return 0, 0, ticket.lossError(q.c)
-	}
-	return ahead, at, nil
-}
-
-// freeAt returns the item that was unclaimed at a transaction and had skip such items ahead,
-// counting from first. It returns nil if there were too few.
-func (q *Queue) freeAt(ctx context.Context, first node, skip int, at client.Zxid) (*node, error) {
-	after := previousName(first.path)
-	for limit := skip + queuePageMin; ; limit *= 2 {
-		page, err := q.c.ListPage(ctx, q.items(), after, min(limit, queuePageMax), local, client.WithStats(), client.AsOf(at))
-		if err != nil && !errors.Is(err, client.ErrNoNode) {
-			return nil, err
+// assignment returns the unclaimed items up to that of ticket, and how many tickets are ahead of it
+// now, which is at most the given number.
+func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]node, int, error) {
+	// A claim between the two reads shifts the result. They are sent together, so that is rare.
+	for attempts := 1; ; attempts++ {
+		var names []string
+		var namesAt client.Zxid
+		var namesErr error
+		var reading sync.WaitGroup
+		reading.Go(func() { names, _, namesErr = q.c.Children(ctx, ticket.line, local, client.WithZxid(&namesAt)) })
+		free, at, err := q.free(ctx, ahead+1)
+		if reading.Wait(); errors.Is(namesErr, client.ErrNoNode) {
+			namesErr = nil
 		}
-		for _, e := range page.Entries {
-			if after = e.Path; e.Stat.NumChildren > 0 || nodepath.Parent(e.Path) != q.items() || sequence(nodepath.Name(e.Path)) == "" {
-				continue
-			}
-			if skip--; skip < 0 {
-				return &node{path: e.Path, czxid: e.Stat.Czxid}, nil
-			}
+		if err = cmp.Or(err, namesErr); err != nil {
+			return nil, 0, err
 		}
-		if !page.More {
-			return nil, nil
+		if ahead = min(ahead, slices.Index(names, ticket.name)); ahead < 0 {
+			return nil, 0, ticket.lossError(q.c)
+		}
+		if at == namesAt || ahead == 0 || attempts == queueTicketAttempts {
+			return free, ahead, nil
 		}
 	}
 }
