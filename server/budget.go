@@ -127,16 +127,19 @@ func (c *conn) reserveFrame() bool {
 	}
 	c.backpressured.Store(true)
 	defer c.backpressured.Store(false)
-	c.frameReserved = c.holder.Await(c.written, budget.Input, int(length)*budget.RequestCopies)
-	return c.frameReserved
+	if !c.holder.Await(c.written, budget.Input, int(length)*budget.RequestCopies) {
+		return false
+	}
+	c.reservedFrame = c.holder.Reader(c.socket)
+	return true
 }
 
 // releaseFrame returns the reservation of the previous frame, if any, and frees its decoded data.
 func (c *conn) releaseFrame() {
-	if c.frameReserved {
+	if c.reservedFrame != nil {
 		c.request.Reset()
 		c.holder.Release(budget.Input)
-		c.frameReserved = false
+		c.reservedFrame = nil
 	}
 }
 
@@ -144,8 +147,8 @@ func (c *conn) releaseFrame() {
 type frameSource struct{ c *conn }
 
 func (s frameSource) Read(p []byte) (int, error) {
-	if s.c.frameReserved {
-		return s.c.holder.Reader(s.c.socket).Read(p)
+	if s.c.reservedFrame != nil {
+		return s.c.reservedFrame.Read(p)
 	}
 	return s.c.socket.Read(p)
 }

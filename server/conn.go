@@ -75,7 +75,7 @@ type conn struct {
 
 	// Owned by the reader.
 	frames            *wire.FrameReader
-	frameReserved     bool // see [conn.reserveFrame]
+	reservedFrame     io.Reader // of a frame that has a reservation; see [conn.reserveFrame]
 	request           *wire.Request
 	arrived           time.Duration // of request, by [measure.Now]
 	trace             *wire.Trace   // of request; may be nil

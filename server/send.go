@@ -31,10 +31,6 @@ const (
 	writeTimeout   = 10 * time.Second
 	goodbyeTimeout = time.Second
 
-	// progressBytes is the size of a blocking write, and so the step in which the budget sees a
-	// client read.
-	progressBytes = 64 << 10
-
 	// lingerTimeout bounds how long a closing connection discards input. Closing a socket with
 	// unread data resets it, and the client could lose the last response.
 	lingerTimeout = time.Second
@@ -269,14 +265,14 @@ func (c *conn) sendAll(sending []byte, splices []splice, closing bool) (size int
 		if size >= budget.PacedBytes && !closing {
 			c.holder.Pace()
 		}
-		if !closing && step%(writeStepBytes/progressBytes) == 0 {
+		if !closing && step%(writeStepBytes/budget.ProgressBytes) == 0 {
 			_ = c.socket.SetWriteDeadline(time.Now().Add(writeTimeout))
 		}
 		if c.holder.Evicted() { // the deadline that evict has set may have been replaced
 			return size, os.ErrDeadlineExceeded
 		}
 		var next net.Buffers
-		next, rest = cutPieces(rest, progressBytes)
+		next, rest = cutPieces(rest, budget.ProgressBytes)
 		c.holder.Block(budget.Output)
 		_, err = next.WriteTo(c.socket)
 	}

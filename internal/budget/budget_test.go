@@ -68,6 +68,31 @@ func TestWaiterOutlastsStalledHolder(t *testing.T) {
 	})
 }
 
+// link delivers a number of bytes ten times a second.
+type link int
+
+func (l link) Read([]byte) (int, error) {
+	time.Sleep(time.Second / 10)
+	return int(l), nil
+}
+
+func TestTricklingSenderCannotKeepOthersWaiting(t *testing.T) {
+	for rate, evicted := range map[link]bool{1: true, ProgressBytes / 5: false} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newPool(100*mib).NewHolder("a", func() {})
+			h.Reserve(Input, 60*mib, nil)
+			for r, began := h.Reader(rate), time.Now(); time.Since(began) < 2*StallMax; {
+				_, _ = r.Read(nil)
+			}
+			if h.Evicted() != evicted {
+				t.Errorf("at %d bytes per second, evicted is %t", 10*rate, h.Evicted())
+			}
+			h.Close()
+			time.Sleep(2 * reviewEvery)
+		})
+	}
+}
+
 // One namespace does anything. The sums stay exact and bounded, and a modest namespace is never
 // refused, delayed or evicted.
 func TestPoolIsolatesNamespaces(t *testing.T) {

@@ -221,18 +221,26 @@ func (h *Holder) stalled(now time.Time) (longest time.Duration) {
 	return longest
 }
 
-// Reader returns a reader of r that calls Block and Unblock around each read.
-func (h *Holder) Reader(r io.Reader) io.Reader { return blockingReader{h, r} }
+// Reader returns a reader of one request from r. h is blocked during each read, and only every
+// [ProgressBytes] count as progress, so that a trickle cannot keep a reservation.
+func (h *Holder) Reader(r io.Reader) io.Reader { return &blockingReader{holder: h, source: r} }
 
 type blockingReader struct {
 	holder *Holder
 	source io.Reader
+	since  *time.Time // of the latest progress
+	due    int        // bytes until the next
 }
 
-func (r blockingReader) Read(p []byte) (int, error) {
-	r.holder.Block(Input)
+func (r *blockingReader) Read(p []byte) (int, error) {
+	if r.due <= 0 {
+		r.since, r.due = new(time.Now()), ProgressBytes
+	}
+	r.holder.blockedAt[Input].Store(r.since)
 	defer r.holder.Unblock(Input)
-	return r.source.Read(p)
+	n, err := r.source.Read(p)
+	r.due -= n
+	return n, err
 }
 
 // Move charges all that h holds to another namespace.

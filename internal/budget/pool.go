@@ -32,8 +32,9 @@ const (
 	// RequestCopies is how often a large request is in memory on its way through the log.
 	RequestCopies = 4
 
-	// StallMax is how long a client may block a holder whose account is at a limit.
-	StallMax = time.Second
+	// While its account is at a limit, a client must send or read ProgressBytes within StallMax.
+	ProgressBytes = 64 << 10
+	StallMax      = time.Second
 
 	// generousShare is the multiple of the free memory at which Resident memory is refused and
 	// Output is reclaimed. An account that is alone gets three quarters of the pool.
