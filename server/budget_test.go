@@ -178,3 +178,23 @@ func TestFullServerAdmitsClientsForRepair(t *testing.T) {
 		open(t, s).done(get("/", wire.Linearizable, true))
 	})
 }
+
+// A shared event that follows other output must not take a new block.
+func TestInterleavedEventsFillTheirBlock(t *testing.T) {
+	for name, other := range map[string]func(*conn){
+		"private event": func(c *conn) { c.out = append(c.out, "private"...) },
+		"shared value":  func(c *conn) { c.out = append(c.out, "head"...); c.spliceValue(len(c.out), make([]byte, 100)) },
+	} {
+		b := notStarted()
+		c := newConn(b, &idleSocket{}, newNativeConn)
+		for change := range 1000 {
+			other(c)
+			mark := len(c.out)
+			c.out = fmt.Appendf(c.out, "%050d", change)
+			sharedEvents{}.share(c, mark)
+		}
+		if held := int(b.budget.Held(budget.Output)); held > 2*c.backlog() {
+			t.Errorf("%s: %d bytes of output hold %d", name, c.backlog(), held)
+		}
+	}
+}

@@ -1,6 +1,9 @@
 package server
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 const (
 	// Connections share the events of a change that has at least fanOutMin watchers, once their
@@ -73,13 +76,28 @@ func (shared sharedEvents) share(c *conn, mark int) {
 			return
 		}
 	}
-	b := shared[string(event)]
-	if b == nil {
-		b = &eventBlock{append(make([]byte, 0, eventBlockBytes), event...)}
-		shared[string(event)] = b
+	next := afterLastRun(c.splices)
+	if !next.extend(event) {
+		b := shared[string(event)]
+		if b == nil {
+			b = &eventBlock{append(make([]byte, 0, eventBlockBytes), event...)}
+			shared[string(event)] = b
+		}
+		next = splice{data: b.events[:len(event)], block: b}
 	}
-	c.out = c.out[:mark]
-	c.addSplice(splice{at: mark, data: b.events[:len(event)], block: b}, b.events[:eventBlockBytes])
+	next.at, c.out = mark, c.out[:mark]
+	c.addSplice(next, next.block.events[:eventBlockBytes])
+}
+
+// afterLastRun returns an empty splice that continues the last run of events in its block, if there
+// is one. Otherwise each event that follows other output would take a block.
+func afterLastRun(splices []splice) splice {
+	for _, s := range slices.Backward(splices) {
+		if s.block != nil {
+			return splice{block: s.block, start: s.start + len(s.data)}
+		}
+	}
+	return splice{}
 }
 
 // pieces returns out with its splices, in sending order.
