@@ -88,6 +88,7 @@ func (r *request) followNode(path string, serve func() error) error {
 // streamLatest sends the latest state of from, and again whenever it changes. Each event is
 // complete, so a reconnecting client needs no position.
 func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilter) error {
+	defer from.use(filter)()
 	silent := time.NewTicker(streamAlive)
 	defer silent.Stop()
 	var sent [sha256.Size]byte

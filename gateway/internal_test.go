@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 )
@@ -38,6 +39,29 @@ func TestSlotsAreFreed(t *testing.T) {
 	}
 	if doneB(); len(s.active) != 0 {
 		t.Errorf("%d slots remain", len(s.active))
+	}
+}
+
+func TestEncodingEndsWithItsLastFollower(t *testing.T) {
+	var pool budget.Pool
+	s := &snapshots{holder: pool.NewHolder("", nil), followers: map[instanceFilter]int{}, load: func() snapshot {
+		return snapshot{value: func(instanceFilter) any { return make([]byte, 4*budget.Quantum) }}
+	}}
+	follow := func(tag string) (done func()) {
+		filter := instanceFilter{tagged: true, tag: tag}
+		done = s.use(filter)
+		if _, _, _, err := s.latest(filter); err != nil {
+			t.Fatal(err)
+		}
+		return done
+	}
+	follow("0")
+	before := pool.Held(budget.Resident)
+	for i := range 10 {
+		follow(fmt.Sprint(i))()
+	}
+	if held := pool.Held(budget.Resident); len(s.encoded) != 1 || len(s.followers) != 1 || held != before {
+		t.Errorf("one follower is left, with %d encodings and %d bytes instead of %d", len(s.encoded), held, before)
 	}
 }
 

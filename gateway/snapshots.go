@@ -25,10 +25,11 @@ type snapshots struct {
 	// the given zxid. It may wait for that.
 	current func(r *request, node client.Stat, zxid client.Zxid) bool
 
-	mu      sync.Mutex
-	state   snapshot
-	encoded map[instanceFilter]*encoding // of state; nil before the first load
-	bytes   int                          // of state and its encodings
+	mu        sync.Mutex
+	state     snapshot
+	encoded   map[instanceFilter]*encoding // of state; nil before the first load
+	bytes     int                          // of state and its encodings
+	followers map[instanceFilter]int
 }
 
 // snapshot is one immutable state.
@@ -46,6 +47,26 @@ type encoding struct {
 }
 
 func (s *snapshots) close() { s.Close() }
+
+// use registers a follower of filter. The filter's encoding is dropped after the last one is done.
+func (s *snapshots) use(filter instanceFilter) (done func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.followers[filter]++
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.followers[filter]--; s.followers[filter] > 0 {
+			return
+		}
+		if e := s.encoded[filter]; e != nil {
+			s.bytes -= cap(e.data)
+			s.holder.Set(budget.Resident, feedBytes+s.bytes)
+		}
+		delete(s.followers, filter)
+		delete(s.encoded, filter)
+	}
+}
 
 // latest returns the encoding of the current state, and that state's changed and err.
 func (s *snapshots) latest(filter instanceFilter) (_ *encoding, changed <-chan struct{}, stale, _ error) {
@@ -92,7 +113,7 @@ func (r *request) followLatest(path, kind string, filter instanceFilter, open fu
 			}
 			s, err := open(reader, node)
 			if err == nil {
-				s.holder = holder
+				s.holder, s.followers = holder, map[instanceFilter]int{}
 			}
 			return s, err
 		},
