@@ -138,7 +138,10 @@ func (c *cluster) present() []*node {
 
 // members returns the nodes that were added and whose removal is not committed.
 func (c *cluster) members() []*node {
-	return slices.DeleteFunc(c.present(), func(n *node) bool { return !n.member || c.raft.Removed(n.id) })
+	return slices.DeleteFunc(c.present(), func(n *node) bool {
+		// An addition may take effect after the operator has given up.
+		return !n.member && !slices.Contains(c.raft.Voters(), n.id) || c.raft.Removed(n.id)
+	})
 }
 
 func (c *cluster) anyNode() *node { return oneOf(c.rng, c.present()...) }

@@ -210,11 +210,15 @@ func (r *logRun) shrinkAndGrow(*node) {
 	for range 4 {
 		readers.Go(func() { r.pollMembership(ctx, r.leader, time.Millisecond) })
 	}
+	// These reads keep heartbeats from non-voters, which then learn of a commit only with the next
+	// entry. Servers write one regularly, to renew their leases.
+	stopWrites := r.load(r.leader, time.Second, 0)
 	for _, n := range r.members() {
 		if n != r.leader {
 			r.leave(n)
 		}
 	}
+	stopWrites()
 	stop()
 	readers.Wait()
 	r.join(r.rng.IntN(2) == 0)
