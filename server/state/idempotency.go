@@ -77,7 +77,7 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"}), false
 	}
 	limit, scarce := s.keyLimit(r.user)
-	if limit.bytes > 0 && limit.account.used >= limit.account.limit {
+	if limit.bytes > 0 && s.keysExhausted(r.user, limit.account) {
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
 	}
 	before := s.zxid
@@ -99,14 +99,14 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 }
 
 // keyLimit returns the limit on a reply that is stored under one of user's keys. Capacity is scarce
-// once the user has half of the account, or only its reserve is left. It is then kept for writes
+// once the user has half of the account, or its share of the reserve. It is then kept for writes
 // that change something and have small results, as releases do.
 func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 	if s.level < LevelAccounts {
 		return resultLimit{}, false
 	}
 	a := s.account(user, heldKeys)
-	if a.unreserved() <= 0 || s.ledger.users[user][heldKeys] >= a.limit/2 || s.reserveSpent(a) {
+	if s.exceedsReserveShare(user, a) || s.ledger.users[user][heldKeys] >= a.limit/2 || s.reserveSpent(a) {
 		return resultLimit{smallResultBytes, a}, true
 	}
 	return resultLimit{max(a.unreserved(), smallResultBytes), a}, false
@@ -114,6 +114,18 @@ func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 
 // unreserved returns the bytes left in a key account before its last quarter.
 func (a account) unreserved() int64 { return a.limit/4*3 - a.used }
+
+// exceedsReserveShare reports whether only the reserve of a key account is left, and user holds a
+// sixteenth as much as is free. Lighter users go on, so that a few busy ones cannot lock them out.
+func (s *State) exceedsReserveShare(user string, a account) bool {
+	return a.unreserved() <= 0 && s.ledger.users[user][heldKeys] >= (a.limit-a.used)/16
+}
+
+// keysExhausted reports whether not even user's releases may record a key. Users outside namespaces
+// are unrelated, so none of them can fill the account that they share.
+func (s *State) keysExhausted(user string, a account) bool {
+	return a.used >= a.limit || a.namespace == "" && s.ledger.users[user][heldKeys] >= a.limit/8*5
+}
 
 // KeyRefusal returns why user may not record a new idempotency key, or "". A server rejects such
 // writes before proposing them, unless they free something. A user's share is seven eighths of the
@@ -124,7 +136,7 @@ func (s *State) KeyRefusal(user, key string) string {
 		a = s.account(user, heldKeys)
 	}
 	switch overShare := s.ledger.users[user][heldKeys] >= (a.limit-a.used)/8*7; {
-	case !overShare && a.unreserved() > 0, s.HasKey(user, key):
+	case !overShare && !s.exceedsReserveShare(user, a), s.HasKey(user, key):
 		return ""
 	case overShare:
 		return fmt.Sprintf("user %q has too many recent idempotency keys", user)

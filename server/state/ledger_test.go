@@ -340,3 +340,28 @@ func TestFullClusterRetainsOnlyAReserveOfOutcomes(t *testing.T) {
 		t.Errorf("a full cluster grew by %d bytes", grown)
 	}
 }
+
+func TestBusyUsersLeaveKeysForOthersOutsideNamespaces(t *testing.T) {
+	for _, level := range []Level{LevelAccounts - 1, LevelAccounts} {
+		for _, busy := range [][]int64{{13 << 20, 13 << 20, 13 << 20, 13 << 20}, {40 << 20}} {
+			c := newTeams(t, level)
+			c.must(made(access.RoleRoot+"/all", access.Grant{Perms: access.All, Pattern: "/"}.String()), made("/a", ""), made("/b", ""))
+			for i, bytes := range busy {
+				r := &keyRecord{keyID: keyID{user: fmt.Sprint("busy", i)}, reply: make([]byte, bytes)}
+				c.s.keys.add(r)
+				c.s.charge(r.user, heldKeys, r.size())
+			}
+			c.setRole("busy0", "all")
+			c.setRole("light", "all")
+			light := c.tryOpen(access.Identity{User: "light"})
+			refusal, code := c.s.KeyRefusal("light", "k"), c.try(light, true, multi("k", made("/a", "")))
+			if refusal != "" || code == wire.CodeThrottled || c.s.KeyRefusal("busy0", "k") == "" {
+				t.Errorf("level %d, %v: the light user gets %q and %v, a busy one %q", level, busy, refusal, code, c.s.KeyRefusal("busy0", "k"))
+			}
+			code = c.try(c.tryOpen(access.Identity{User: "busy0"}), true, multi("k", znode.Op{Kind: znode.OpDelete, Path: "/b"}))
+			if (code == wire.CodeThrottled) != (len(busy) == 1) {
+				t.Errorf("level %d, %v: a busy user's delete gets %v", level, busy, code)
+			}
+		}
+	}
+}
