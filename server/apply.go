@@ -104,7 +104,6 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
 	case state.Replied:
 		if w.conn != nil && !w.hello {
-			w.conn.reportRefusal(e)
 			w.conn.respondWrite(e)
 			r.touch(w.conn)
 		}
@@ -120,7 +119,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		}
 		switch {
 		case w.conn != nil && w.hello:
-			w.conn.reportRefusal(e)
+			w.conn.reportSessionRefusal(e)
 			w.conn.finishHandshake(e)
 			r.touch(w.conn)
 		case e.Code == wire.CodeOK && e.Server == r.me && e.Boot == r.boot:
@@ -130,7 +129,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 	case state.Ended:
 		r.lease.forget(e.Session)
 		if c := r.conns.bound(e.Session); c != nil {
-			c.reportRefusal(e)
+			c.reportSessionRefusal(e)
 			c.goodbye(e.Code, e.Detail)
 			r.touch(c)
 		}

@@ -41,25 +41,29 @@ func limitTitle(scope, label string) string {
 	return scope + strings.ReplaceAll(label, "_", " ") + " limit"
 }
 
-// reportRefusal reports e if Apply rejected c's write or session at a limit.
-func (c *conn) reportRefusal(e *state.Effect) {
-	if e.Code == wire.CodeOK || e.Replayed {
+// reportWriteRefusal reports e if Apply rejected c's write at a limit.
+func (c *conn) reportWriteRefusal(e *state.Effect) {
+	if e.Replayed {
 		return
 	}
-	reason := e.Detail
-	if e.Failed != nil {
-		reason = e.Failed.Error()
-	}
-	switch {
-	case e.Code == wire.CodeNoSpace: // already a problem of the server that is full
+	code, detail := e.Rejection()
+	switch code {
+	case wire.CodeNoSpace: // already a problem of the server that is full
 		c.counters.Inc(metric.Refused.With("space"))
-	case e.Code == wire.CodeQuotaExceeded:
-		c.refusedAtQuota("quota", reason)
-	case e.Code == wire.CodeThrottled: // for idempotency keys or write outcomes
-		c.refusedAtQuota("allowance", reason)
-	case e.Code == wire.CodeTooMany && e.Kind != state.Replied && e.Detail != "":
-		c.refusedInNamespace(tenant.Sessions, reason)
-	case e.Code == wire.CodeTooMany && e.Kind != state.Replied:
+	case wire.CodeQuotaExceeded:
+		c.refusedAtQuota("quota", detail)
+	case wire.CodeThrottled: // for idempotency keys or write outcomes
+		c.refusedAtQuota("allowance", detail)
+	}
+}
+
+// reportSessionRefusal reports e if Apply rejected or ended c's session at a limit.
+func (c *conn) reportSessionRefusal(e *state.Effect) {
+	switch {
+	case e.Code != wire.CodeTooMany:
+	case e.Detail != "":
+		c.refusedInNamespace(tenant.Sessions, e.Detail)
+	default:
 		c.refused("sessions", attachFailure(e))
 	}
 }

@@ -81,6 +81,9 @@ func (c *conn) respondWrite(e *state.Effect) {
 	if c.closing || p == nil {
 		return
 	}
+	if p.rejection == nil && p.identity == nil { // reported already, or when the session ends
+		c.reportWriteRefusal(e)
+	}
 	c.protocol.appendWriteResult(p, e)
 	c.meter.applied(c, p, e)
 	if c.closing { // closing has emptied the queue

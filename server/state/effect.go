@@ -77,3 +77,18 @@ type Effect struct {
 	Failed    *znode.Error   // the error and its operation; not nil unless Code is OK
 	Detail    string
 }
+
+// Rejection returns the code and detail of a [Replied] effect, whether or not its reply is encoded.
+// The code is OK if the write succeeded.
+func (e *Effect) Rejection() (wire.Code, string) {
+	if e.Failed != nil {
+		return e.Code, e.Failed.Detail
+	}
+	if e.Reply == nil || wire.OutcomeCode(e.Reply) == wire.CodeOK {
+		return wire.CodeOK, ""
+	}
+	d := wire.NewDecoder(e.Reply)
+	code, _ := wire.Code(d.Int()), d.Uint()
+	failure, _ := wire.DecodeFailure(d.Rest())
+	return code, failure.Detail
+}
