@@ -22,6 +22,8 @@ type Cluster struct {
 	Problems []Problem `json:"problems"` // of all servers, the gravest first
 	Servers  []Server  `json:"servers"`  // by id
 
+	Notices []Problem `json:"notices,omitempty"` // of all servers; see [Report]
+
 	Migration *Migration `json:"migration,omitempty"` // nil unless the cluster was created to take over from ZooKeeper
 }
 
@@ -48,6 +50,10 @@ type Report struct {
 	Connections int       `json:"connections"`
 	Problems    []Problem `json:"problems,omitempty"`
 	Timing      *Timing   `json:"timing,omitempty"` // nil if its release does not measure
+
+	// Notices concern one team and not the cluster. They are separate from Problems, because scripts
+	// and older clients treat any problem as a failure.
+	Notices []Problem `json:"notices,omitempty"`
 }
 
 // Marshal encodes a report for other servers.
@@ -77,7 +83,7 @@ func UnmarshalReport(text []byte) (*Report, error) {
 // Complete fills in the fields derived from the servers' reports: the cluster's problems, how far
 // each server lags, and when each silent member was first reported.
 func (c *Cluster) Complete() {
-	c.Problems = []Problem{}
+	c.Problems, c.Notices = []Problem{}, nil
 	var newest uint64
 	silent := map[uint64]time.Time{}
 	for i := range c.Servers {
@@ -86,6 +92,7 @@ func (c *Cluster) Complete() {
 			continue
 		}
 		newest = max(newest, s.Report.Applied)
+		c.Notices = append(c.Notices, s.Report.Notices...)
 		for _, p := range s.Report.Problems {
 			if p.Code == MemberSilent {
 				if since, known := silent[p.Server]; known && !p.Since.Before(since) {

@@ -84,10 +84,18 @@ func (m *monitor) report() *health.Report {
 	}
 	raft := m.raft.Status()
 	sessions, _, _ := m.conns.usage()
-	return &health.Report{
+	r := &health.Report{
 		Ready: m.ready(), Leader: raft.Leader, Applied: raft.Applied, FreeDisk: m.resources.freeDisk.Load(),
-		Sessions: sessions, Connections: m.conns.count(), Problems: m.problems.Current(), Timing: m.raft.timing(),
+		Sessions: sessions, Connections: m.conns.count(), Timing: m.raft.timing(),
 	}
+	for _, p := range m.problems.Current() {
+		if p.Code == health.QuotaReached {
+			r.Notices = append(r.Notices, p)
+		} else {
+			r.Problems = append(r.Problems, p)
+		}
+	}
+	return r
 }
 
 func (m *monitor) encodedReport() []byte {

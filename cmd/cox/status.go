@@ -49,8 +49,7 @@ func runStatus(c *call) error {
 		}
 		return &openError{cause: err, reached: !onlyRefused(err), ended: context.Cause(c.ctx)}
 	}
-	// A team at its quota is no failure of the cluster.
-	if slices.ContainsFunc(cluster.Problems, func(p health.Problem) bool { return p.Code != health.QuotaReached }) {
+	if len(cluster.Problems) > 0 {
 		c.shell.status = exitFailed
 	}
 	return c.print(&clusterAnswer{cluster, c.Has("timing")})
@@ -77,7 +76,7 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 	default:
 		o.Printf("All is well.\n")
 	}
-	for _, p := range a.Problems {
+	for _, p := range slices.Concat(a.Problems, a.Notices) {
 		o.PrintSentence("%s, for %s", p.Attributed(), health.Lasted(now.Sub(p.Since)))
 		o.PrintSentence("    %s", p.Do)
 	}

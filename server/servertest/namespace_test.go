@@ -191,7 +191,7 @@ func TestNamespaceLimits(t *testing.T) {
 		wantError(t, err, nil)
 		created(t, pay, "/lease", "holder", client.TTL(time.Hour))
 		limit(func(s *admin.NamespaceSpec) { s.WriteRate, s.Sessions = 1, 2 })
-		// The bucket stays overdrawn for 1,000 s.
+		// This empties the bucket.
 		wantError(t, errorOf(pay.Multi(ctx, slices.Repeat([]client.Op{client.SetOp("/", nil)}, 1000)...)), nil)
 		wantError(t, errorOf(pay.Set(ctx, "/", nil)), client.ErrThrottled, "namespace pay", "write-rate limit (1 ")
 		wantError(t, cmp.Or(pay.Ping(ctx), hold.Release(ctx), errorOf(pay.Set(ctx, "/lease", []byte("holder")))), nil)
@@ -230,6 +230,31 @@ func TestNamespaceLimits(t *testing.T) {
 			if !strings.Contains(metrics, "coxswain_namespace_"+want+"\n") {
 				t.Errorf("the metrics lack %s", want)
 			}
+		}
+	})
+}
+
+func TestRejectedWritesAreCountedOnceAndDoNotFailStatus(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root, pay := withNamespaces(t, 1)
+		ctx := t.Context()
+		wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", func(s *admin.NamespaceSpec) { s.Bytes = 1 }), nil)
+		for _, ctx := range []context.Context{ctx, client.WithIdempotencyKey(ctx, "k")} {
+			wantError(t, errorOf(pay.Set(ctx, "/", []byte("data"))), client.ErrQuotaExceeded)
+		}
+		wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", func(s *admin.NamespaceSpec) { s.WriteRate = 1 }), nil)
+		wantError(t, errorOf(pay.Set(ctx, "/", nil)), nil)
+		wantError(t, errorOf(pay.Set(ctx, "/", nil)), client.ErrThrottled)
+		time.Sleep(2 * time.Second) // virtual
+		var metrics strings.Builder
+		cluster.Server(0).WriteMetrics(&metrics)
+		for _, want := range []string{`coxswain_refused_total{limit="quota"} 2`, `coxswain_refused_total{limit="allowance"} 0`} {
+			if !strings.Contains(metrics.String(), want) {
+				t.Errorf("the metrics lack %s", want)
+			}
+		}
+		if status := cluster.Server(0).Cluster(ctx); len(status.Problems) > 0 || len(status.Notices) != 1 || !strings.Contains(status.Notices[0].What, "quota limit") {
+			t.Errorf("problems %v, notices %v", status.Problems, status.Notices)
 		}
 	})
 }

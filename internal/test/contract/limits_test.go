@@ -196,7 +196,7 @@ func TestLimitsKeepGuarantees(t *testing.T) {
 	for reported := false; !reported && pause(s.ctx, pollInterval); {
 		status, err := client.Health(s.ctx, client.Config{Servers: config.Servers, TLS: config.TLS, Token: deployment.Tokens[Administrator]})
 		s.ok("status", err)
-		reported = slices.ContainsFunc(status.Problems, func(p health.Problem) bool {
+		reported = slices.ContainsFunc(status.Notices, func(p health.Problem) bool {
 			return p.Code == health.QuotaReached && strings.Contains(p.What, "namespace sessions limit")
 		})
 	}
