@@ -60,7 +60,12 @@ func (c *conn) isAdministrator() (is bool) {
 }
 
 // chargeWatches implements [watch.Table].Charge.
-func (c *conn) chargeWatches(bytes int) error { return c.holder.Resize(c.fixedBytes() + bytes) }
+func (c *conn) chargeWatches(bytes int) error {
+	if c.watchExempt {
+		return c.holder.Overdraw(c.fixedBytes() + bytes)
+	}
+	return c.holder.Resize(c.fixedBytes() + bytes)
+}
 
 // settle reports the size of c's queue and output to the budget, and closes c if it was evicted.
 // The caller holds c.mu.

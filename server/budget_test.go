@@ -144,6 +144,33 @@ func TestBudgetBoundsWatchesAndConnections(t *testing.T) {
 	})
 }
 
+// A holder that cannot watch its node, or restore that watch, has to give up its lock.
+func TestFullShareCostsNoHolderItsWatches(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p, restore := open(t, s), wire.Request{Kind: wire.SetWatches}
+		s.budget.NewHolder("", nil).Set(budget.Resident, 36<<20) // of about 47, so beyond the share
+		for i := range 20 {
+			lock := create(fmt.Sprint("/lock", i))
+			lock.Ops[0].Mode = znode.ModeEphemeral
+			restore.Since = p.done(lock).Zxid
+			p.done(get(lock.Ops[0].Path, wire.Session, true))
+			restore.DataPaths = append(restore.DataPaths, lock.Ops[0].Path)
+		}
+		p.socket.Close()
+		p, resume := connect(t, s), wire.Hello{SessionID: p.welcome.SessionID, Password: p.welcome.Password, Attempt: 2}
+		p.hello(resume)
+		p.done(restore)
+		for i := range 2000 {
+			restore.ExistPaths = append(restore.ExistPaths, fmt.Sprintf("/%01000d", i))
+		}
+		s.budget.NewHolder("", nil).Set(budget.Resident, 4<<20)
+		if p.ask(restore); p.frame().Code != wire.CodeTooMany {
+			t.Error("restored watches take the memory of other namespaces")
+		}
+	})
+}
+
 func TestZooKeeperReadersShareAValue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startZooKeeper(t)

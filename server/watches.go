@@ -63,7 +63,7 @@ func (w connWatches) with(f func(*watch.Table[*conn])) {
 	w.c.inWatches = false
 }
 
-// restore is like with, but lifts the namespace limit for a session that has just reattached.
+// restore is like with, but lifts the namespace's limits for a session that has just reattached.
 // Otherwise a failover could drop watches that lock waiters depend on.
 func (w connWatches) restore(f func(*watch.Table[*conn])) {
 	c := w.c
@@ -71,7 +71,7 @@ func (w connWatches) restore(f func(*watch.Table[*conn])) {
 	w.exemptIf(c.hello.SessionID != 0 && int64(c.now()-c.helloAt) < info.TimeoutMS, f)
 }
 
-// exemptIf is like with, but lifts the namespace limit if exempt is set.
+// exemptIf is like with, but lifts the namespace's watch limit and memory share if exempt is set.
 func (w connWatches) exemptIf(exempt bool, f func(*watch.Table[*conn])) {
 	w.c.watchExempt = exempt
 	w.with(f)
@@ -83,10 +83,10 @@ func (w connWatches) Add(kind wire.WatchKind, path string) (err error) {
 	return w.countRejection(err)
 }
 
-// guardsOwnNode reports whether a session with a watch limit owns the ephemeral node at path. A
+// guardsOwnNode reports whether a session under a limit owns the ephemeral node at path. A
 // holder that cannot watch its node has to give up its lock. The node quota bounds these watches.
 func (w connWatches) guardsOwnNode(path string) bool {
-	if w.c.principal.Membership().Namespace.Watches == 0 {
+	if w.c.principal.Membership().Namespace.Watches == 0 && w.c.limits.Load().MemoryLimit == 0 {
 		return false
 	}
 	n := w.c.replica.locked().Tree().Get(path)

@@ -90,10 +90,15 @@ func (h *Holder) Set(k Kind, n int) {
 func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.used[k].Swap(n)) }
 
 // Resize is like Set for Resident memory, but returns a [*Full] instead of growing beyond the limit.
-func (h *Holder) Resize(n int) (err error) {
+func (h *Holder) Resize(n int) error { return h.resize(n, false) }
+
+// Overdraw is like Resize, but may exceed the account's limit until the pool is [Pool.Exhausted].
+func (h *Holder) Overdraw(n int) error { return h.resize(n, true) }
+
+func (h *Holder) resize(n int, overdraw bool) (err error) {
 	if n := int64(n &^ (Quantum - 1)); n != h.used[Resident].Load() {
 		h.update(func() {
-			if more := n - h.used[Resident].Load(); more > 0 {
+			if more := n - h.used[Resident].Load(); more > 0 && (!overdraw || h.pool.exhaustedBy(more)) {
 				err = h.pool.admit(h.account.Load(), more)
 			}
 			if err == nil {

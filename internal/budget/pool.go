@@ -150,9 +150,11 @@ func (p *Pool) admit(a *account, n int64) error {
 }
 
 // Exhausted reports whether Resident memory takes seven eighths of the pool.
-func (p *Pool) Exhausted() bool {
+func (p *Pool) Exhausted() bool { return p.exhaustedBy(0) }
+
+func (p *Pool) exhaustedBy(more int64) bool {
 	capacity := p.capacity.Load()
-	return capacity > 0 && p.Held(Resident) >= capacity-capacity/8
+	return capacity > 0 && p.Held(Resident)+more >= capacity-capacity/8
 }
 
 // join returns the account of a namespace for one more holder.
