@@ -72,6 +72,7 @@ type seat struct {
 	path                string // absolute
 	topic               *topic
 	borrowed, delegated bool // the reader is not the follower's own client; it is a delegate
+	filtered            bool // the feed has had an event that the follower may not see
 }
 
 // authorized returns [client.ErrNoAuth] unless the follower may see all that the feed has read so

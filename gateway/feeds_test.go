@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,6 +84,28 @@ func TestResumedWatchesJoinTheLiveFeed(t *testing.T) {
 				e.want(t, fmt.Sprint("v", next))
 			}
 		}
+	})
+}
+
+func TestHiddenChangesCauseNoGap(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, sites := upToDate(t, 1)
+		s, path, owner := sites[0], "/v1/watch/n?recursive=true", cluster.Client(t)
+		acl := client.WithACL(access.List{{ID: access.Anyone, Perms: access.Write}})
+		live := s.follow(t, path)
+		s.expect(t, 201, "PUT /v1/nodes/n", "")
+		since := live.want(t, "/n").id
+		_, _, err := owner.Create(t.Context(), "/n/hidden", nil, acl)
+		for range 12 { // more than a watch buffers
+			_, failed := owner.Multi(t.Context(), slices.Repeat([]client.Op{client.SetOp("/n/hidden", nil)}, 1000)...)
+			err = cmp.Or(err, failed)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.expect(t, 201, "PUT /v1/nodes/n/visible", "")
+		live.want(t, "/n/visible")
+		s.follow(t, path, "Last-Event-ID: "+since).want(t, "/n/visible")
 	})
 }
 

@@ -3,6 +3,7 @@ package gateway
 import (
 	"bytes"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -209,6 +210,9 @@ func (r *request) streamJournal(j *journal, seat *seat, from *journalReader) err
 // send adds the visible events of e to s. Only the last has an ID, so a client that resumes after
 // part of a transaction gets all of it again.
 func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) error {
+	if seat.filtered && (missed || len(e.events) > 0 && e.events[0].Type == wire.EventGap) {
+		return client.ErrNoAuth // hidden changes may be the cause, and the follower's own client gets none
+	}
 	if missed {
 		return from.missed(e.zxid)
 	}
@@ -220,6 +224,7 @@ func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) er
 		if !known {
 			return from.missed(e.zxid)
 		}
+		seat.filtered = seat.filtered || slices.Contains(visible, false)
 		last, i := max(len(e.events), 1)-1, -1
 		for visible != nil && last >= 0 && !visible[last] {
 			last--
