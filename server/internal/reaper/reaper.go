@@ -57,6 +57,10 @@ type lane struct {
 func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool) (needed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if st.Importing() { // every tick would propose the whole backlog in vain
+		r.lanes = nil
+		return false
+	}
 	if steady && st.Level() >= state.LevelPromptReap {
 		r.marks.add(st.Zxid(), now)
 	} else {

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -117,6 +119,26 @@ func TestLanesDoNotWaitForEachOther(t *testing.T) {
 	}
 	if left := l.st.Tree().Len(); left != 3 { // the namespaces and their parent
 		t.Errorf("%d nodes remain after the last round", left)
+	}
+}
+
+func TestNothingIsProposedDuringImport(t *testing.T) {
+	l := newLeader(t, state.LevelNewest)
+	var open state.Batch
+	open.Beat(1, false)
+	open.Open(1, session.Secret{1}, session.MaxTimeoutMS, "", &access.Identity{Super: true})
+	l.apply(&open)
+	id := session.ID(l.st.Zxid())
+	for i, last := range []bool{false, true} {
+		var b state.Batch
+		part := wire.ImportPart{ID: 1, Part: uint64(i), Last: last}
+		b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Import, Xid: 1, Seq: session.Seq(i + 1), Import: part})[4:])
+		if l.apply(&b); !last {
+			l.write(0, emptied("/c", 1, 1)...)
+		}
+		if l.now += sweepEveryMS; l.Tick(l.st, l.now, true) != last {
+			t.Errorf("after part %d, a round is needed: %t", i, !last)
+		}
 	}
 }
 
