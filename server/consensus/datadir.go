@@ -84,7 +84,7 @@ func CheckUnused(path string) error {
 	if err != nil {
 		return nil
 	}
-	defer lock.Close() // which unlocks it
+	defer unlock(lock)
 	if errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
 		return locked(path)
 	}
@@ -101,7 +101,14 @@ func makePrivate(path string) {
 }
 
 // close releases the lock.
-func (d *dataDir) close() error { return d.lock.Close() }
+func (d *dataDir) close() error { return unlock(d.lock) }
+
+// unlock releases and closes a lock file. Closing is not enough, because a child process that
+// another goroutine has forked shares the lock until it calls exec.
+func unlock(lock *os.File) error {
+	_ = syscall.Flock(int(lock.Fd()), syscall.LOCK_UN) // fails only if lock is closed, as Close reports
+	return lock.Close()
+}
 
 func (d *dataDir) file(name string) string { return filepath.Join(d.path, name) }
 
