@@ -159,6 +159,7 @@ func TestPlaces(t *testing.T) {
 	for step := range 5000 {
 		growing := step/500%2 == 0
 		p := &place{path: fmt.Sprintf("/%03d", r.IntN(400))}
+		p.node = &Node{at: p}
 		i, found := slices.BinarySearchFunc(want, p.path, comparePath)
 		switch {
 		case found && (!growing || r.IntN(3) == 0):
