@@ -35,7 +35,7 @@ func (c *conn) checkMemory() bool {
 	if err == nil || c.mayExceedShare() {
 		return true
 	}
-	c.refused("memory", err.Error())
+	c.refusedForMemory(err)
 	c.disconnect(wire.CodeBusy, err.Error())
 	return false
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/problem"
@@ -35,6 +36,16 @@ func (c *conn) refusedAtQuota(limit, reason string) {
 	c.counters.Inc(metric.Refused.With(limit))
 	r := problem.Refusal{Code: health.QuotaReached, Limit: limitTitle("", limit), Namespace: c.principal.Membership().Namespace.Name}
 	c.refusals.Add(time.Now(), r, reason)
+}
+
+// refusedForMemory reports a rejection by the memory budget. A namespace that has used its share is
+// no problem of the server.
+func (c *conn) refusedForMemory(err error) {
+	if full, ok := err.(*budget.Full); ok && full.Namespace != "" {
+		c.refusedAtQuota("memory", err.Error())
+	} else {
+		c.refused("memory", err.Error())
+	}
 }
 
 func limitTitle(scope, label string) string {

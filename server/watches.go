@@ -151,7 +151,7 @@ func (w connWatches) countRejection(err error) error {
 	case *watch.Full:
 		w.c.refused("watches", err.Error())
 	case *budget.Full:
-		w.c.refused("memory", err.Error())
+		w.c.refusedForMemory(err)
 	case *watch.GroupFull:
 		w.c.refusedInNamespace(tenant.Watches, err.Error())
 	default:
