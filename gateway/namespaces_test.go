@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"cmp"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,7 +35,7 @@ func TestNamespaceLimitsAreImmediateAndRetryable(t *testing.T) {
 		}
 		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
 		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
-		spec, users := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Watches: 1, Sessions: 3}}, admin.UsersOf(root)
+		spec, users := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Watches: 1, Sessions: 3, WriteRate: 5}}, admin.UsersOf(root)
 		setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), users.Put(ctx, "bob", "pay"), users.Put(ctx, "eve", "pay"))
 		bobs, err1 := users.NewToken(ctx, "bob", "t", time.Hour)
 		eves, err2 := users.NewToken(ctx, "eve", "t", time.Hour)
@@ -60,6 +61,17 @@ func TestNamespaceLimitsAreImmediateAndRetryable(t *testing.T) {
 		})
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the rejections took %v of virtual time", took)
+		}
+
+		if _, _, err := root.Create(ctx, "/namespaces/pay/big", make([]byte, 40<<10)); err != nil {
+			t.Fatal(err)
+		}
+		status := http.StatusPreconditionFailed
+		for i := 0; i < 30 && status == http.StatusPreconditionFailed; i++ {
+			status = s.ask(t, "PUT /v1/nodes/big?namespace=pay&version=7", strings.Repeat("x", 20<<10), bob).status
+		}
+		if status != http.StatusTooManyRequests {
+			t.Errorf("shrinking writes that fail on their guard ended with %d", status)
 		}
 	})
 }

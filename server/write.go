@@ -44,8 +44,8 @@ func (c *conn) throttle(req *wire.Request, size int) string {
 		return ""
 	}
 	switch effect := tenant.EffectOf(req, size, c.lookup); {
-	case effect == tenant.Relieves:
-		return ""
+	case effect == tenant.Relieves && (size <= tenant.ReleaseBytesMax || rate == 0 || m.Account.Probe(measure.Now(), rate)):
+		return "" // a large one may fail on a guard, and could then be repeated without limit
 	case overload != "":
 		c.refused("requests", overload)
 		return overload

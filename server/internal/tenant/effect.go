@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// releaseBytesMax keeps bulk deletes from passing as lock releases.
-	releaseBytesMax = 8 << 10
+	// ReleaseBytesMax keeps bulk deletes from passing as lock releases.
+	ReleaseBytesMax = 8 << 10
 
 	// shrinkShare is the fraction of a value that a write must free to count as shrinking it. With
 	// single bytes, one large value would pay for a million exempt writes.
@@ -115,7 +115,7 @@ func Releases(req *wire.Request, bytes int) bool {
 	case wire.CloseSession, wire.KillSession, wire.Delete:
 		return true
 	case wire.Multi, wire.Txn:
-		return bytes <= releaseBytesMax && onlyDeletes(req.Ops) && onlyDeletes(req.Else)
+		return bytes <= ReleaseBytesMax && onlyDeletes(req.Ops) && onlyDeletes(req.Else)
 	}
 	return false
 }

@@ -51,7 +51,7 @@ func TestEffectOf(t *testing.T) {
 		"probe and delete":      {then: []znode.Op{set("/absent", ""), op(znode.OpDelete, "/up")}},
 	} {
 		req := wire.Request{Kind: wire.Txn, Ops: c.then, Else: c.otherwise}
-		if got := EffectOf(&req, releaseBytesMax+1, tree.Get); got != c.want {
+		if got := EffectOf(&req, ReleaseBytesMax+1, tree.Get); got != c.want {
 			t.Errorf("%s: effect %d, want %d", name, got, c.want)
 		}
 	}
