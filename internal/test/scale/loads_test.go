@@ -2,6 +2,7 @@ package scale
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"path/filepath"
@@ -100,7 +101,8 @@ func churn(t *testing.T, chains, depth int, report func(string, float64)) {
 	})
 	var longest time.Duration
 	repeat(ctx, t, func() error {
-		if _, err := recipes.NewLease(observer, "/lease").TryAcquire(ctx, nil, time.Second); err != nil {
+		// A lease can lapse before its response arrives if the commit takes most of a second.
+		if _, err := recipes.NewLease(observer, "/lease").TryAcquire(ctx, nil, time.Second); err != nil && !errors.Is(err, recipes.ErrLapsed) {
 			return err
 		}
 		acquired := time.Now()
