@@ -39,10 +39,11 @@ const (
 	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
 )
 
-// Codes are all kinds of problems, the gravest first.
+// Codes are all kinds of problems, the gravest first. [QuotaReached] is only a notice, and has no
+// series in coxswain_problem.
 var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
-	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix, QuotaReached,
+	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are
