@@ -51,7 +51,7 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 			return withdrawNodes(ctx, q.c, nodesOf(entered.contenders))
 		})
 		if errors.Is(err, client.ErrSuspect) {
-			err = nil // an outage does not fail a Take that goes on to wait
+			err = nil // Take keeps waiting through an outage
 		}
 	}
 	return d, err

@@ -8,7 +8,7 @@ type Ledger interface {
 
 	// Payer returns who is charged for the tombstone of a session that has just ended, or false if
 	// it must not be kept. Tombstones with a payer other than "" are not subject to [GravesMax] and
-	// [GraveBytesMax], so nobody else can evict them.
+	// [GraveBytesMax], so other payers' tombstones cannot evict them.
 	Payer(id ID, bytes int64) (payer string, keep bool)
 
 	// ChargeGrave reports that a tombstone was added or removed.

@@ -115,8 +115,8 @@ func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 // unreserved returns the bytes left in a key account before its last quarter.
 func (a account) unreserved() int64 { return a.limit/4*3 - a.used }
 
-// exceedsReserveShare reports whether only the reserve of a key account is left, and user holds a
-// sixteenth as much as is free. Lighter users go on, so that a few busy ones cannot lock them out.
+// exceedsReserveShare reports whether only the reserve of a key account is left, and user's keys
+// take at least a sixteenth of its free space. This keeps a few busy users from starving the rest.
 func (s *State) exceedsReserveShare(user string, a account) bool {
 	return a.unreserved() <= 0 && s.ledger.users[user][heldKeys] >= (a.limit-a.used)/16
 }

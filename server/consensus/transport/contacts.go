@@ -32,7 +32,7 @@ type contact struct {
 	term         uint64          // of acknowledged
 	acknowledged uint64          // the last entry that it has acknowledged
 	snapshot     uint64          // index of the latest snapshot sent to it
-	transfer     context.Context // done once that is no longer being sent
+	transfer     context.Context // done when that snapshot's transfer ends
 }
 
 func (c *contact) progress(term uint64) (acknowledged, snapshot uint64) {
