@@ -143,10 +143,23 @@ func simRestore(state uint64) { simState = state }
 			Old:  "randomizeHeapBase = goexperiment.RandomizedHeapBase64 && ",
 			New:  "randomizeHeapBase = false && goexperiment.RandomizedHeapBase64 && ",
 		},
-		{ // A goroutine runs until it waits. One that is in a system call keeps its processor.
+		{ // A goroutine runs until it blocks, and keeps its processor during a system call. GOGC=off
+			// enables this from the start, because an extra thread would shift heap addresses.
 			File: "GOROOT/runtime/proc.go",
 			Old:  "		if retake(now) != 0 {\n",
-			New:  "		if !simOn && retake(now) != 0 {\n",
+			New:  "		if gcController.gcPercent.Load() >= 0 && retake(now) != 0 {\n",
+		},
+		{ // A thread is created if none has become idle in time. Spare ones take that race out of the heap.
+			File: "GOROOT/runtime/proc.go",
+			Old:  "			newm(sysmon, nil, -1)\n",
+			New: `			newm(sysmon, nil, -1)
+			for spare := int32(0); spare < 8 && gcController.gcPercent.Load() < 0; spare++ {
+				newm(func() { stopm(); schedule() }, nil, -1)
+				for sched.nmidle <= spare {
+					osyield()
+				}
+			}
+`,
 		},
 		{ // Memory is given back between runs.
 			File: "GOROOT/runtime/proc.go",
