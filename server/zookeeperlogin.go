@@ -73,7 +73,7 @@ func (c *zookeeperConn) continueSASL(a zookeeper.Action) bool {
 	case c.replica.level() < state.LevelStrict:
 		return c.rejectLogin(a, fmt.Sprintf("SASL requires a newer feature level; run coxswain members level %d", state.LevelStrict))
 	case c.exchange == nil:
-		c.exchange = server.Begin(remoteAddr(c.socket.RemoteAddr()))
+		c.exchange = server.Begin()
 	}
 	challenge, name, err := c.exchange.Step(a.Credentials)
 	a.Challenge(challenge)

@@ -2,7 +2,6 @@ package sasl
 
 import (
 	"errors"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,7 +58,7 @@ func TestDigestLogin(t *testing.T) {
 	for _, test := range []struct{ user, password, want string }{
 		{"bob", "café", "bob"}, {"bob", "caf\xe9", "bob"}, {"bob", "cafe", ""}, {"unknown", "", ""},
 	} {
-		e, other := s.Begin(netip.Addr{}), s.Begin(netip.Addr{})
+		e, other := s.Begin(), s.Begin()
 		challenge, _, err := e.Step(nil)
 		if _, _, otherErr := other.Step(nil); err != nil || otherErr != nil {
 			t.Fatal(err, otherErr)
@@ -77,7 +76,7 @@ func TestDigestLogin(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := s.Begin(netip.Addr{}).Step(nil); !errors.Is(err, ErrUnavailable) {
+	if _, _, err := s.Begin().Step(nil); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("missing JAAS file: got %v", err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -111,14 +110,13 @@ func (s *secrets) add(m loginModule) (err error) {
 // Exchange is one login attempt.
 type Exchange struct {
 	server   *Server
-	from     netip.Addr
 	step     func(token []byte) (challenge []byte, name string, err error)
 	finished bool
 	digest   *digestExchange // nil for Kerberos
 }
 
-// Begin starts an exchange with the client at from.
-func (s *Server) Begin(from netip.Addr) *Exchange { return &Exchange{server: s, from: from} }
+// Begin starts an exchange.
+func (s *Server) Begin() *Exchange { return &Exchange{server: s} }
 
 // Step consumes a client token and returns the server's. name is empty until the client is
 // authenticated. Errors contain no secrets, but are meant for the log rather than the client.
@@ -187,7 +185,7 @@ func (e *Exchange) selectMechanism(first []byte) error {
 	case secrets.keytab == nil:
 		return errors.New("the client does not use DIGEST-MD5, and the JAAS file has no Krb5LoginModule")
 	}
-	acceptor := kerberos.NewAcceptor(secrets.keytab, &e.server.replays, e.from)
+	acceptor := kerberos.NewAcceptor(secrets.keytab, &e.server.replays)
 	e.step = func(token []byte) ([]byte, string, error) {
 		challenge, client, err := acceptor.Step(token)
 		if errors.Is(err, kerberos.ErrCacheFull) {

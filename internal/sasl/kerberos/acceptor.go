@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -48,7 +47,6 @@ type Principal struct {
 type Acceptor struct {
 	keytab  *Keytab
 	replays *ReplayCache
-	from    netip.Addr
 
 	client   *Principal // nil until the ticket is verified
 	key      types.EncryptionKey
@@ -56,9 +54,9 @@ type Acceptor struct {
 	offered  bool // the security layer offer was sent
 }
 
-// NewAcceptor returns an acceptor for the client at from.
-func NewAcceptor(keytab *Keytab, replays *ReplayCache, from netip.Addr) *Acceptor {
-	return &Acceptor{keytab: keytab, replays: replays, from: from}
+// NewAcceptor returns an acceptor for one login.
+func NewAcceptor(keytab *Keytab, replays *ReplayCache) *Acceptor {
+	return &Acceptor{keytab: keytab, replays: replays}
 }
 
 // Step consumes a client token. It returns either the next challenge or the authenticated client.
@@ -85,8 +83,13 @@ func (a *Acceptor) acceptTicket(token []byte) ([]byte, error) {
 	if err != nil || !ok || request.Unmarshal(body) != nil {
 		return nil, errMalformed
 	}
-	from := types.HostAddressFromNetIP(a.from.AsSlice())
-	if ok, err := request.Verify(&a.keytab.keys, clockSkewMax, from, nil); !ok || err != nil {
+	keys := a.keytab.open(&request.Ticket)
+	// Like Java, ignore the ticket's addresses, which differ from the peer's behind NAT.
+	var from types.HostAddress
+	if listed := request.Ticket.DecryptedEncPart.CAddr; len(listed) > 0 {
+		from = listed[0]
+	}
+	if ok, err := request.Verify(keys, clockSkewMax, from, nil); !ok || err != nil {
 		return nil, fmt.Errorf("invalid Kerberos ticket: %.512q", fmt.Sprint(err))
 	}
 	ticket, authenticator := &request.Ticket.DecryptedEncPart, &request.Authenticator

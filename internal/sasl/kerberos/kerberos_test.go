@@ -3,7 +3,6 @@ package kerberos
 import (
 	"errors"
 	"math/rand/v2"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -50,7 +49,7 @@ func clientTokens(t testing.TB, keys *keytab.Keytab, service string, ticketAge, 
 }
 
 func logIn(k *Keytab, replays *ReplayCache, first, last []byte) (*Principal, error) {
-	a := NewAcceptor(k, replays, netip.IPv6Loopback())
+	a := NewAcceptor(k, replays)
 	if _, client, err := a.Step(first); err != nil {
 		return client, err
 	}
@@ -86,6 +85,20 @@ func TestAcceptor(t *testing.T) {
 		first, _ := clientTokens(t, test.keys, test.service, test.age, test.offset)
 		if p, err := logIn(k, replays, first, foreignLast); p != nil || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %+v, %v; want %s", p, err, want)
+		}
+	}
+}
+
+func TestAcceptorIgnoresKeyVersions(t *testing.T) {
+	issuer := newKeys(t, "right")
+	for _, version := range []uint8{0, 1, 7} {
+		keys := newKeys(t, "wrong") // has the ticket's version
+		if err := keys.AddEntry(service, "HOME", "right", time.Unix(0, 0), version, aesTypes[1]); err != nil {
+			t.Fatal(err)
+		}
+		first, last := clientTokens(t, issuer, service, 0, 0)
+		if _, err := logIn(must(parseKeytab(must(keys.Marshal()), service)), new(ReplayCache), first, last); err != nil {
+			t.Errorf("version %d: %v", version, err)
 		}
 	}
 }

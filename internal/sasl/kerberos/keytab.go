@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
+	"github.com/jcmturner/gokrb5/v8/messages"
 )
 
 // Keytab holds the keys of a service.
@@ -42,6 +44,21 @@ func parseKeytab(data []byte, principal string) (_ *Keytab, err error) {
 		return nil, fmt.Errorf("no key for principal %q; list the keys with klist -k", principal)
 	}
 	return k, nil
+}
+
+// open decrypts ticket and returns a keytab with the key that fits, or all keys if none does. It
+// ignores key versions, because keytabs made for Active Directory often have the wrong one.
+func (k *Keytab) open(ticket *messages.Ticket) *keytab.Keytab {
+	for _, e := range k.keys.Entries {
+		if e.Key.KeyType == ticket.EncPart.EType && e.Principal.Realm == ticket.Realm &&
+			slices.Equal(e.Principal.Components, ticket.SName.NameString) && ticket.Decrypt(e.Key) == nil {
+			one := keytab.New()
+			e.KVNO = uint32(ticket.EncPart.KVNO)
+			one.Entries = append(one.Entries, e)
+			return one
+		}
+	}
+	return &k.keys
 }
 
 var errMalformed = errors.New("malformed Kerberos data")
