@@ -56,6 +56,9 @@ func loadSnapshot(data, logs fs.FS) (*builder, []file, error) {
 			continue
 		}
 		b.zxid, b.snapshot = s.zxid, s.zxid
+		if i > 0 {
+			b.previous = snapshots[i-1].zxid
+		}
 		if newest := snapshots[len(snapshots)-1].zxid; counter(newest) > 0 {
 			b.expected = max(b.expected, newest)
 		}

@@ -10,13 +10,14 @@ import (
 // ErrNoLogs is returned by [Tree.Verify] if there was a snapshot but no transaction log.
 var ErrNoLogs = errors.New("no transaction log (log.*), so all writes since the snapshot are missing")
 
-// inFlightMax is how far a snapshot's name can lag behind the log roll that accompanies it:
+// inFlightMax is how far a snapshot's name can be from the log roll that accompanies it:
 // ZooKeeper's default globalOutstandingLimit.
 const inFlightMax = 1000
 
 // evidence records what the files reveal about their completeness.
 type evidence struct {
 	snapshot znode.Zxid // in the name of the snapshot that was loaded
+	previous znode.Zxid // likewise for the one before it, if any
 	expected znode.Zxid // the newest transaction that a snapshot refers to
 	lastLog  file
 	padded   bool        // lastLog ends with preallocated zeros
@@ -48,10 +49,22 @@ func (t *Tree) Verify() (digestMatches bool, err error) {
 		return false, fmt.Errorf("%s is truncated: its preallocated end is missing", e.lastLog.name)
 	case e.last.zxid < e.expected:
 		return false, fmt.Errorf("a log is missing: a snapshot contains transaction %v, but %s ends at %v", e.expected, e.lastLog.name, e.last.zxid)
-	case counter(e.snapshot) > 0 && e.lastLog.zxid <= e.snapshot && t.Zxid > e.snapshot && t.Zxid-e.snapshot <= inFlightMax:
-		return false, fmt.Errorf("log.%x is probably missing: ZooKeeper starts a new log with each snapshot", uint64(t.Zxid+1))
 	}
-	return e.verifyDigest(t.Nodes(), t.Zxid)
+	// The guess comes last, so that overriding it hides no other error.
+	if digestMatches, err = e.verifyDigest(t.Nodes(), t.Zxid); err == nil && e.lacksRoll(t.Zxid) {
+		return false, fmt.Errorf("log.%x is probably missing: ZooKeeper starts a new log with each snapshot; all other checks passed", uint64(t.Zxid+1))
+	}
+	return digestMatches, err
+}
+
+// lacksRoll reports whether the logs end where the roll that accompanied the snapshot should be.
+// ZooKeeper names a snapshot in another thread, so that roll can also precede it slightly. A log
+// that starts closer to the previous snapshot belongs to that one.
+func (e *evidence) lacksRoll(end znode.Zxid) bool {
+	if counter(e.snapshot) == 0 || e.lastLog.zxid > e.snapshot || end <= e.snapshot || end-e.snapshot > inFlightMax {
+		return false
+	}
+	return e.snapshot-e.lastLog.zxid > min(inFlightMax, (e.snapshot-e.previous)/2)
 }
 
 // LastWriteMS returns the time of the last logged transaction in Unix milliseconds, or 0.

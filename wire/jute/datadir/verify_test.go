@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/wire/jute"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func realFiles(t *testing.T) files {
@@ -75,6 +76,21 @@ func TestVerifyNamesMissingTransactions(t *testing.T) {
 		}
 		if _, err := tree.Verify(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestVerifyAttributesLastLogToNearestSnapshot(t *testing.T) {
+	for _, test := range []struct {
+		previous, log, snapshot znode.Zxid
+		missing                 bool
+	}{
+		{100, 141, 140, false}, {100, 138, 140, false}, {100, 102, 140, true}, {100, 98, 140, true},
+		{0, 99_500, 100_000, false}, {0, 930_000, 1_000_000, true}, {5, 7, 1<<32 | 9, true},
+	} {
+		e := evidence{previous: test.previous, snapshot: test.snapshot, lastLog: file{zxid: test.log}}
+		if got := e.lacksRoll(test.snapshot + 2); got != test.missing {
+			t.Errorf("%+v: got %v", test, got)
 		}
 	}
 }
