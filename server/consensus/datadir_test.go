@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
@@ -217,6 +218,39 @@ func TestANumberOfStartsThatIsTooSmallIsMended(t *testing.T) {
 		n.start(t)
 		if boot := n.log.Boot(); boot < 3 {
 			t.Errorf("boot %d after two starts", boot)
+		}
+	})
+}
+
+func TestLogStopsWhenItsDataDirectoryVanishes(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		for name, damage := range map[string]func(dir string) error{
+			"deleted":          os.RemoveAll,
+			"moved":            func(dir string) error { return os.Rename(dir, dir+".old") },
+			"log deleted":      func(dir string) error { return os.RemoveAll(filepath.Join(dir, "raft")) },
+			"identity deleted": func(dir string) error { return os.Remove(filepath.Join(dir, identityName)) },
+			"replaced by a copy": func(dir string) error {
+				return errors.Join(os.Rename(dir, dir+".old"), os.CopyFS(dir, os.DirFS(dir+".old")))
+			},
+		} {
+			bubble.Step(t, name, func(t *testing.T) {
+				n := newNode(t, 1, freeAddrs(t, 1))
+				ended := recordFatal(n)
+				n.start(t)
+				submit(t, n, "acknowledged")
+				if err := damage(n.cfg.DataDir); err != nil {
+					t.Fatal(err)
+				}
+				select {
+				case err := <-ended:
+					if !strings.Contains(err.Error(), n.cfg.DataDir+" was deleted, moved or replaced") {
+						t.Error(err)
+					}
+				case <-time.After(2 * monitorEvery):
+					t.Error("the log keeps running")
+				}
+				n.stop(t)
+			})
 		}
 	})
 }

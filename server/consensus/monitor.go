@@ -70,10 +70,23 @@ func (l *Log) runMonitor() {
 		select {
 		case <-v.changed:
 		case <-ticker.C:
+			if err := l.checkFiles(); err != nil {
+				l.roster.noteEnd(err)
+			}
 		case <-l.closing:
 			return
 		}
 	}
+}
+
+// checkFiles returns an error if the data directory has been deleted, moved or unmounted. The
+// replica must then stop, because its votes and acknowledgements would not survive a restart.
+func (l *Log) checkFiles() error {
+	_, err := l.cfg.fileSystem.Stat(l.dir.file(identityName))
+	if err = cmp.Or(err, l.files.CheckSegments()); err != nil {
+		return fmt.Errorf("data directory %s was deleted, moved or replaced while in use; put it back, or replace this server: %w", l.dir.path, err)
+	}
+	return nil
 }
 
 func (m *monitor) observe(now time.Time, s observation) {

@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -124,6 +125,24 @@ func (fs *RaftFS) RemoveAll(name string) error {
 		err = fs.FileSystem.RemoveAll(markOf(name))
 	}
 	return err
+}
+
+// CheckSegments returns an error if a segment that is being written is no longer at its path.
+// Writes and syncs of a deleted file succeed, but a restart would not find them.
+func (fs *RaftFS) CheckSegments() error {
+	fs.mu.Lock()
+	open := maps.Clone(fs.open)
+	fs.mu.Unlock()
+	for name, s := range open {
+		err := s.checkLinked()
+		fs.mu.Lock()
+		active := fs.open[name] == s // otherwise it was closed, and may have been compacted
+		fs.mu.Unlock()
+		if err != nil && active {
+			return err
+		}
+	}
+	return nil
 }
 
 func (fs *RaftFS) forget(s *segment) {

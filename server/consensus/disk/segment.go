@@ -106,6 +106,19 @@ func (s *segment) mark() error {
 	return nil
 }
 
+// checkLinked returns an error unless the segment's path still names the open file.
+func (s *segment) checkLinked() error {
+	named, err := s.fs.FileSystem.Stat(s.Name())
+	if err != nil {
+		return err
+	}
+	// os.SameFile is false for all files of a simulated file system.
+	if open, err := s.Stat(); err == nil && os.SameFile(open, open) && !os.SameFile(open, named) {
+		return fmt.Errorf("%s was replaced", s.Name())
+	}
+	return nil
+}
+
 // markOf returns the path of a segment's marker.
 func markOf(segment string) string { return strings.TrimSuffix(segment, segmentSuffix) + ".used" }
 
