@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -37,7 +38,11 @@ func (a *attacher) propose(c *conn) bool {
 			}
 			b.Commands.Open(a.opens.Add(1), secret, h.TimeoutMS, h.Name, c.principal.Identity())
 		} else {
-			b.Commands.Attach(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.principal.Identity())
+			name := ""
+			if hasDerivedPassword(h) && c.replica.level() >= state.LevelAccounts {
+				name = h.Name
+			}
+			b.Commands.AttachNamed(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.principal.Identity(), name)
 		}
 		b.Await(&c.writer, waiter{conn: c, hello: true})
 	})

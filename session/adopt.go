@@ -38,12 +38,23 @@ func (t *Table) Adopt(id ID, timeoutMS int64, s Server) Code {
 	}
 	e := &entry{
 		id: id, secret: ZooKeeperSecret(id), timeoutMS: min(max(timeoutMS, MinTimeoutMS), MaxTimeoutMS),
-		name: "taken over from ZooKeeper", server: s, attempt: 1,
+		name: adoptedName, server: s, attempt: 1,
 	}
 	t.sessions[id] = e
 	t.order.Set(e)
 	t.detach(e, 0)
 	return CodeOK
+}
+
+// adoptedName stands in for the client's address, which ZooKeeper does not store.
+const adoptedName = "taken over from ZooKeeper"
+
+// NameAdopted names a session that came from [Table.Adopt], unless it has been named before.
+func (t *Table) NameAdopted(id ID, name string) {
+	if e := t.sessions[id]; e != nil && e.name == adoptedName {
+		e.name = name
+		t.seal(e)
+	}
 }
 
 // GrantGrace restarts the timeouts of all sessions, which must have come from [Table.Adopt], and

@@ -90,8 +90,13 @@ func (s *State) Step() []Effect {
 			want++
 			who = d.Identity()
 		}
+		var name string
+		if fields > want && s.level >= LevelAccounts {
+			want++
+			name = decodeName(d)
+		}
 		if d.Err() == nil {
-			s.attach(id, secret, attempt, who)
+			s.attach(id, secret, attempt, who, name)
 		}
 	case commandExpire:
 		want = 3
@@ -251,7 +256,7 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 	s.effects = append(s.effects, e)
 }
 
-func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, who access.Identity) {
+func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, who access.Identity, name string) {
 	code := wire.CodeSessionExpired // as for a wrong password
 	before, exists := s.sessions.Get(id)
 	if full := s.sessionLimit(who.User, s.UserOf(id)); full != "" && exists && s.MayUse(id, who) { // adopting an anonymous session
@@ -272,6 +277,9 @@ func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, 
 		}
 		if before.Attempt != a || s.level < LevelPipelined { // a duplicate must not undo a later login
 			s.identify(id, who)
+		}
+		if name != "" {
+			s.sessions.NameAdopted(id, name)
 		}
 	}
 	s.effects = append(s.effects, e)

@@ -140,8 +140,17 @@ func (b *Batch) Open(number uint64, secret session.Secret, timeoutMS int64, name
 // Attach adds a command that attaches an open session to the proposing server. who is nil below
 // [LevelAccess].
 func (b *Batch) Attach(id session.ID, secret session.Secret, a session.Attempt, who *access.Identity) {
+	b.AttachNamed(id, secret, a, who, "")
+}
+
+// AttachNamed is like [Batch.Attach], and also names a session that was adopted from ZooKeeper. A
+// non-empty name requires who and [LevelAccounts].
+func (b *Batch) AttachNamed(id session.ID, secret session.Secret, a session.Attempt, who *access.Identity, name string) {
 	fields := 3
 	if who != nil {
+		fields++
+	}
+	if name != "" {
 		fields++
 	}
 	b.begin(commandAttach, fields)
@@ -150,6 +159,9 @@ func (b *Batch) Attach(id session.ID, secret session.Secret, a session.Attempt, 
 	b.commands = wire.AppendUint(b.commands, uint64(a))
 	if who != nil {
 		b.commands = wire.AppendIdentity(b.commands, who)
+	}
+	if name != "" {
+		b.commands = wire.AppendString(b.commands, name)
 	}
 }
 

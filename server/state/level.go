@@ -58,7 +58,8 @@ var changes = [LevelNewest + 1]string{
 
 	LevelAccounts: "quotas also bound paths and ACLs, each namespace has its own allowance for sessions, " +
 		"write outcomes and idempotency keys, a full cluster rejects larger paths and ACLs, " +
-		"short TTLs expire promptly, and roles with a literal * in a path can be imported",
+		"short TTLs expire promptly, roles with a literal * in a path can be imported, " +
+		"and sessions adopted from ZooKeeper are named after their client's address",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -137,5 +138,20 @@ func TestMigrationNeedsItsLevelAndANewCluster(t *testing.T) {
 		if r.do(func(b *Batch) { b.Migrate(&migration.Command{Op: migration.Begin}) }); r.s.Digest() != digest {
 			t.Errorf("a take-over began at level %d", level)
 		}
+	}
+}
+
+func TestAdoptedSessionIsNamedByItsFirstAttach(t *testing.T) {
+	r := aboutToSwitch(t)
+	r.migrate(migration.Command{Op: migration.Open})
+	for i, name := range []string{"impostor", "first", "second"} {
+		secret := session.ZooKeeperSecret(adopted)
+		if name == "impostor" {
+			secret = session.Secret{1}
+		}
+		r.do(func(b *Batch) { b.AttachNamed(adopted, secret, session.Attempt(2+i), &access.Identity{}, name) })
+	}
+	if info, _ := r.s.Sessions().Get(adopted); info.Name != "first" || info.Attempt != 4 {
+		t.Errorf("got %+v", info)
 	}
 }
