@@ -145,6 +145,9 @@ func (c *conn) admit() func() {
 	return func() {
 		c.goodbye(r.code, r.detail)
 		_ = c.socket.SetDeadline(time.Now().Add(goodbyeTimeout))
+		if z, ok := c.protocol.(*zookeeperConn); ok && r.code == wire.CodeNoQuorum {
+			z.serveWordWhileStarting()
+		}
 		_, _ = c.socket.Write(c.out) // best effort
 		_ = c.socket.Close()
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io"
 	"io/fs"
 	"math"
 	"net"
@@ -28,6 +29,18 @@ func (c *zookeeperConn) serveWord() {
 			c.lingers.Store(true) // many tools send a newline after the word
 			c.out = zookeeper.AppendWord(c.out, word, c.config.ZooKeeperWords, &f)
 		})
+	}
+}
+
+// serveWordWhileStarting responds to a four-letter word on a connection that a first start has
+// rejected. Probes expect imok without a quorum, and may delay the other members until they get it.
+func (c *zookeeperConn) serveWordWhileStarting() {
+	var first [64]byte // with any line ending, because closing with unread input resets the connection
+	if _, err := io.ReadAtLeast(c.socket, first[:], 4); err != nil || c.plaintextRefused() {
+		return
+	}
+	if word, ok := zookeeper.Word([4]byte(first[:])); ok && word != "conf" && word != "envi" { // those need figures
+		c.out = zookeeper.AppendWord(c.out[:0], word, c.config.ZooKeeperWords, &zookeeper.Figures{})
 	}
 }
 

@@ -49,3 +49,15 @@ func TestWordsTellWhatTheServerDoes(t *testing.T) {
 		}
 	})
 }
+
+func TestWordsAreServedDuringFirstStart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startZooKeeper(t)
+		s.conns.setStarting("waiting for server 2")
+		for request, want := range map[string]string{"ruok\r\n": "imok", "srvr": "not currently serving", "wchs": "whitelist"} {
+			if got := word(t, s, request); !strings.Contains(got, want) {
+				t.Errorf("%q: got %q, want %q", request, got, want)
+			}
+		}
+	})
+}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/zookeeper"
 )
 
 // Times and sizes of the HTTP server.
@@ -162,10 +163,20 @@ func condition(s *server.Server) *http.ServeMux {
 			replyJSON(w, http.StatusNotFound, response)
 		}
 	})
+	mux.HandleFunc("GET /commands", listCommands)
+	mux.HandleFunc("GET /commands/{$}", listCommands)
 	mux.HandleFunc("GET /cluster", func(w http.ResponseWriter, r *http.Request) {
 		replyJSON(w, http.StatusOK, s.Cluster(r.Context()))
 	})
 	return mux
+}
+
+// listCommands serves the index of ZooKeeper's AdminServer.
+func listCommands(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	for _, name := range zookeeper.Commands() {
+		reply(w, `<a href="/commands/`+name+`">`+name+"</a><br/>\n")
+	}
 }
 
 // problems lists what is wrong with a server, a line each.
@@ -181,6 +192,10 @@ func problems(st server.Status) string {
 func starting(what string) http.Handler {
 	mux := alive()
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { notReady(w, what) })
+	mux.HandleFunc("GET /commands/ruok", func(w http.ResponseWriter, _ *http.Request) { // a liveness probe
+		response, _ := zookeeper.Command("ruok", func(string) zookeeper.Figures { return zookeeper.Figures{} })
+		replyJSON(w, http.StatusOK, response)
+	})
 	return mux
 }
 

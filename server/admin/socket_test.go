@@ -169,6 +169,7 @@ func TestAliveBeforeTheServer(t *testing.T) {
 	answers(map[string]string{
 		"/": "/readyz", "/livez": "200 alive", "/healthz": "200 alive",
 		"/readyz": "503 not ready: the server is starting", "/status": "503", "/metrics": "503",
+		"/commands/ruok": "200 {",
 	})
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
 		c.Version, c.Commit, c.CommitDate = "v1.2.3", "0123456789ab", "2026-01-02T03:04:05Z"
@@ -176,7 +177,7 @@ func TestAliveBeforeTheServer(t *testing.T) {
 	l.Started(cluster.Server(0))
 	answers(map[string]string{
 		"/": "/readyz", "/livez": "200 alive", "/healthz": "200 alive",
-		"/readyz": "200 ready", "/status": `"commit": "0123456789ab"`,
+		"/readyz": "200 ready", "/status": `"commit": "0123456789ab"`, "/commands": `href="/commands/monitor"`,
 		"/metrics": `coxswain_build_info{version="v1.2.3",commit="0123456789ab",commit_date="2026-01-02T03:04:05Z"} 1`,
 	})
 }

@@ -3,6 +3,7 @@ package zookeeper
 import (
 	"fmt"
 	"maps"
+	"slices"
 )
 
 // commandNames maps the short names of the supported AdminServer commands to their long names.
@@ -10,6 +11,9 @@ var commandNames = map[string]string{
 	"conf": "configuration", "cons": "connections", "dirs": "dirs", "envi": "environment", "isro": "is_read_only",
 	"lead": "leader", "mntr": "monitor", "ruok": "ruok", "srvr": "server_stats", "stat": "stats", "wchs": "watch_summary",
 }
+
+// Commands returns the long names of the supported AdminServer commands, sorted.
+func Commands() []string { return slices.Sorted(maps.Values(commandNames)) }
 
 type object = map[string]any
 
