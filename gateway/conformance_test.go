@@ -166,7 +166,7 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 			"POST /v1/elections/e x", "PUT /v1/elections/e y", "GET /v1/elections/e", "DELETE /v1/elections/e",
 			"PUT /v1/config/c 1", "POST /v1/config/c?rollback=1", "GET /v1/config/c", "GET /v1/config/c?history=true",
 			`PUT /v1/services/s/i {"address":"127.0.0.1:1","tags":["t"],"check":{"ttl":"1h"}}`, "PUT /v1/services/s/i/health",
-			"GET /v1/services?instances=true", "GET /v1/services/s", "DELETE /v1/services/s/i",
+			"GET /v1/services?instances=true", "GET /v1/services/s", "GET /v1/prometheus/targets", "DELETE /v1/services/s/i",
 			"GET /v1/sessions", "GET /v1/sessions/" + other, "DELETE /v1/sessions/" + other,
 			"GET /v1/session", "PUT /v1/session", "DELETE /v1/session",
 		} {

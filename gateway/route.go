@@ -44,7 +44,7 @@ var (
 func routes() []route {
 	all := slices.Concat(indexRoutes, openapiRoutes, nodeRoutes, childRoutes, treeRoutes, transactionRoutes, ownSessionRoutes, lockRoutes,
 		clusterRoutes, accessRoutes, explainRoutes, sessionRoutes, changeRoutes,
-		watchRoutes, serviceRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes)
+		watchRoutes, serviceRoutes, prometheusRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes)
 	for i := range all {
 		all[i].params = append(slices.Clip(all[i].params), namespaceParam)
 	}

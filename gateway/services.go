@@ -23,7 +23,7 @@ var serviceRoutes = []route{
 	},
 	{
 		method: "GET", path: "/v1/services/{name}", summary: "list a service's instances, healthy first; Accept: text/plain returns only addresses",
-		params: []param{{"passing", "return only healthy instances", booleanSchema}, {"tag", "return only instances with this tag", stringSchema}, followParam, staleParam},
+		params: []param{passingParam, tagParam, followParam, staleParam},
 		id:     "getService", answer: getService,
 		returns: []response{{http.StatusOK, mediaJSON, serviceJSON{}}, {http.StatusOK, mediaText, ""}, {http.StatusOK, mediaEvents, serviceJSON{}}},
 	},
@@ -46,7 +46,11 @@ var serviceRoutes = []route{
 	},
 }
 
-var persistentParam = param{"persistent", "the instance has no session and stays until it is deregistered; otherwise a session is required", booleanSchema}
+var (
+	persistentParam = param{"persistent", "the instance has no session and stays until it is deregistered; otherwise a session is required", booleanSchema}
+	passingParam    = param{"passing", "return only healthy instances", booleanSchema}
+	tagParam        = param{"tag", "return only instances with this tag", stringSchema}
+)
 
 const instancePath = "/v1/services/{name}/{id}"
 
@@ -148,7 +152,7 @@ func getService(r *request) error {
 	if err := r.queryLevel(); err != nil {
 		return err
 	}
-	passing, err := r.flag("passing")
+	filter, err := r.instanceFilter()
 	if err != nil {
 		return err
 	}
@@ -156,15 +160,12 @@ func getService(r *request) error {
 	if err != nil {
 		return err
 	}
-	name, filter := r.PathValue("name"), instanceFilter{passing, r.query.Has("tag"), r.query.Get("tag")}
-	path := layout.ServicesRoot + "/" + name
+	name := r.PathValue("name")
 	if follow {
+		path := layout.ServicesRoot + "/" + name
 		return r.followNode(path, func() error { return r.followService(name, path, filter) })
 	}
-	if err := r.expectSubtree(path); err != nil {
-		return err
-	}
-	instances, err := registry(r.client).Lookup(r.ctx, name)
+	instances, err := r.lookup(name)
 	if err != nil {
 		return err
 	}
@@ -179,19 +180,34 @@ func getService(r *request) error {
 	return r.replyText(http.StatusOK, addresses.String())
 }
 
+func (r *request) lookup(service string) ([]recipes.ServiceInstance, error) {
+	if err := r.expectSubtree(layout.ServicesRoot + "/" + service); err != nil {
+		return nil, err
+	}
+	return registry(r.client).Lookup(r.ctx, service)
+}
+
 // instanceFilter selects instances by health and tag.
 type instanceFilter struct {
 	passing, tagged bool
 	tag             string
 }
 
+func (r *request) instanceFilter() (instanceFilter, error) {
+	passing, err := r.flag(passingParam.name)
+	return instanceFilter{passing, r.query.Has(tagParam.name), r.query.Get(tagParam.name)}, err
+}
+
+func (f instanceFilter) matches(i *recipes.ServiceInstance) bool {
+	return (!f.passing || i.Health == recipes.HealthPassing) && (!f.tagged || slices.Contains(i.Tags, f.tag))
+}
+
 func (f instanceFilter) apply(name string, instances []recipes.ServiceInstance) serviceJSON {
 	service := serviceJSON{Name: name, Instances: []instanceJSON{}}
-	for i, instance := range instances {
-		if f.passing && instance.Health != recipes.HealthPassing || f.tagged && !slices.Contains(instance.Tags, f.tag) {
-			continue
+	for i := range instances {
+		if f.matches(&instances[i]) {
+			service.add(&instances[i])
 		}
-		service.add(&instances[i])
 	}
 	return service
 }
