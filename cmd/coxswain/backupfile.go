@@ -70,7 +70,11 @@ func withBackup(c *cli.Context, operands int, do func(io.Reader) error) error {
 	if c.NArg() != operands {
 		return usageError{fmt.Errorf("usage: coxswain backup %s %s", c.Command.Name, c.Command.ArgsUsage)}
 	}
-	name := c.Args().First()
+	return withBackupFile(c.Args().First(), do)
+}
+
+// withBackupFile opens a backup for do, and adds the file name to its error.
+func withBackupFile(name string, do func(io.Reader) error) error {
 	f, err := openBackup(name)
 	if err != nil {
 		return err

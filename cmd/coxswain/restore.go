@@ -5,12 +5,17 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/internal/buildinfo"
 	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/server/backup/archive"
+	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 func restoreCommand(stderr *logQueue) *cli.Command {
@@ -24,7 +29,8 @@ func restoreCommand(stderr *logQueue) *cli.Command {
        --members 1=a:7182,2=b:7182,3=c:7182
 
 Then start each server with the same --id, --members and Raft address. The
-new cluster can differ from the old one in size and hosts.
+new cluster can differ from the old one in size and hosts. If FILE is a
+--backup-dir, its newest backup is restored.
 
 Sessions and ephemeral nodes are not restored; existing clients must open new
 sessions. Never restart a server from the old cluster.`,
@@ -33,6 +39,7 @@ sessions. Never restart a server from the old cluster.`,
 			envFlag("id", "1", "server ID in the new cluster, a positive `NUMBER`"),
 			envFlag("members", "", "the new cluster's Raft addresses as `1=HOST:PORT,2=…`, identical on every server; omit for a single-server cluster"),
 			envFlag("raft-addr", "127.0.0.1:7182", "`HOST:PORT` that peers dial; not needed with --members"),
+			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, rename it to DIR.until-TIME first"},
 		},
 		OnUsageError: wrongUsage,
 		Action:       func(c *cli.Context) error { return restore(c, stderr) },
@@ -55,13 +62,48 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if addr, ok := config.Members[config.ID]; ok && !c.IsSet("raft-addr") {
 		config.RaftAddr = addr
 	}
-	return withBackup(c, 1, func(in io.Reader) error {
-		header, err := server.Restore(config, in)
-		if err != nil {
+	name := c.Args().First()
+	if info, err := os.Stat(name); name != "-" && err == nil && info.IsDir() {
+		if name, err = archive.Newest(name); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(os.Stdout, "%s has the data of %s (%s), for server %d: start it when all servers of the new cluster are restored\n",
-			config.DataDir, header.Time.Local().Format("2006-01-02 15:04:05"), nodesText(header.Nodes), config.ID)
+	}
+	undo := func() error { return nil }
+	if c.Bool("replace") {
+		if undo, err = moveDataAside(config.DataDir); err != nil {
+			return err
+		}
+	}
+	var header backup.Header
+	err = withBackupFile(name, func(in io.Reader) (err error) {
+		header, err = server.Restore(config, in)
 		return err
 	})
+	if err != nil {
+		return errors.Join(err, undo())
+	}
+	_, err = fmt.Fprintf(os.Stdout, "%s has the data of %s (%s), for server %d: start it when all servers of the new cluster are restored\n",
+		config.DataDir, header.Time.Local().Format("2006-01-02 15:04:05"), nodesText(header.Nodes), config.ID)
+	return err
+}
+
+// moveDataAside renames dir if a stopped server's data is in it, even damaged. undo deletes whatever
+// has taken its place and renames it back.
+func moveDataAside(dir string) (undo func() error, _ error) {
+	if err := consensus.CheckUnused(dir); err != nil {
+		return nil, err
+	}
+	if id, err := consensus.StoredID(dir); id == 0 && !errors.Is(err, consensus.ReasonIdentity) {
+		return func() error { return nil }, err
+	}
+	aside := filepath.Clean(dir) + time.Now().UTC().Format(".until-20060102T150405Z")
+	if err := os.Rename(dir, aside); err != nil {
+		return nil, err
+	}
+	return func() error {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+		return os.Rename(aside, dir)
+	}, nil
 }

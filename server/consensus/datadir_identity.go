@@ -84,6 +84,15 @@ func (d *dataDir) writeMarked(id identity, level uint64) error {
 	return nil
 }
 
+// StoredID returns the ID of the replica that owns a data directory, or 0 if none has run there.
+func StoredID(dataDirectory string) (uint64, error) {
+	id, err := (&dataDir{path: dataDirectory}).readIdentity()
+	if id == nil {
+		return 0, err
+	}
+	return id.Replica, nil
+}
+
 // readIdentity returns nil if the replica has never run.
 func (d *dataDir) readIdentity() (*identity, error) {
 	text, err := os.ReadFile(d.file(identityName))

@@ -64,6 +64,18 @@ func (a *Archive) list() ([]entry, error) {
 	return found, nil
 }
 
+// Newest returns the path of the newest scheduled backup in dir.
+func Newest(dir string) (string, error) {
+	found, err := (&Archive{config: Config{Dir: dir}}).list()
+	if err != nil {
+		return "", err
+	}
+	if len(found) == 0 {
+		return "", fmt.Errorf("directory %s contains no scheduled backup", dir)
+	}
+	return filepath.Join(dir, found[0].name), nil
+}
+
 // CheckDirectory returns why backups cannot be kept in dir; nil: they can. It changes nothing.
 func CheckDirectory(dir string) error {
 	if _, err := (&Archive{config: Config{Dir: dir}}).list(); err != nil {
