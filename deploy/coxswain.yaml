@@ -79,6 +79,10 @@
 # add
 #join: false
 
+# make the membership follow the replica count of the Kubernetes StatefulSet
+# NAME; set by the Helm chart
+#stateful-set: ""
+
 # server certificate FILE (PEM); enables TLS for clients
 #tls-cert: ""
 

@@ -41,6 +41,7 @@ type processLog interface {
 	AddObserver(ctx context.Context, id uint64, raftAddr string) error
 	PromoteObserver(ctx context.Context, id uint64) error
 	UpdateMember(ctx context.Context, id uint64, raftAddr string) error
+	Candidate(ctx context.Context, raftAddr string) (uint64, error)
 	MemberLevels(ctx context.Context) []consensus.MemberLevel
 	PrepareLevel(ctx context.Context, level uint64) error
 	Founded() bool

@@ -20,6 +20,14 @@ func (s *Server) AddMember(ctx context.Context, id uint64, raftAddr string) erro
 	return s.raft.AddMember(ctx, id, raftAddr)
 }
 
+// Candidate returns the ID of the server that is waiting to join at raftAddr, or 0 if none is.
+func (s *Server) Candidate(ctx context.Context, raftAddr string) (uint64, error) {
+	if raft := s.raft.process; raft != nil {
+		return raft.Candidate(ctx, raftAddr)
+	}
+	return 0, errors.ErrUnsupported
+}
+
 // AddObserver is like AddMember for a non-voting server, which replicates all data and serves
 // clients but is part of no quorum. It requires [state.LevelObservers].
 func (s *Server) AddObserver(ctx context.Context, id uint64, raftAddr string) error {

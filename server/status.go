@@ -31,6 +31,8 @@ type Status struct {
 	Sessions    int               `json:"sessions"`
 	Connections int               `json:"connections"`
 	Watches     int               `json:"watches"`
+	// UsedIDs lists the current and former members, whose IDs a new server cannot have.
+	UsedIDs []uint64 `json:"used_ids,omitempty"`
 	// The ZooKeeper share of Connections, and its requests and replies (including events) since
 	// startup.
 	ZooKeeperConnections int    `json:"zookeeper_connections"`
@@ -87,7 +89,7 @@ func (s *Server) Status() Status {
 		Members: decimalKeys(raft.Members), Joining: decimalKeys(raft.Joining), Observers: decimalKeys(raft.Observers),
 		Connections: s.conns.count(), FreeDisk: s.resources.freeDisk.Load(), LowDisk: s.resources.lowDisk.Load(),
 		WritesRefused: s.WritesRefused(), MemoryLimit: s.limits.Load().MemoryLimit, LowMemory: s.resources.memory.Low(),
-		Problems: s.problems.Current(), Timing: s.raft.timing(), Migration: s.replica.migrationHealth(),
+		Problems: s.problems.Current(), Timing: s.raft.timing(), Migration: s.replica.migrationHealth(), UsedIDs: raft.UsedIDs,
 	}
 	v.MemoryUsed, _ = s.resources.memory.Used()
 	v.ZooKeeperConnections, v.ZooKeeperRequests, v.ZooKeeperReplies = s.zookeeper.stats()

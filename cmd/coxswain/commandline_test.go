@@ -57,7 +57,7 @@ func TestHelp(t *testing.T) {
 			check(sub)
 		}
 	}
-	for _, c := range []*cli.Command{serveCommand(nil), membersCommand(nil), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(), restoreCommand(nil), importCommand(), tlsCommand()} {
+	for _, c := range []*cli.Command{serveCommand(nil), membersCommand(nil), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(), restoreCommand(nil), importCommand(), tlsCommand(), rolloutCommand(nil)} {
 		check(c)
 	}
 }

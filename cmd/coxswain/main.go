@@ -36,13 +36,13 @@ func run(args []string, stderr *logQueue) int {
 		Usage:       "a Raft-replicated coordination service: znodes, sessions, watches and locks",
 		Description: "Start a server with defaults, keeping its data in ./coxswain-data:\n\n   coxswain serve\n\nand connect with the shell:\n\n   cox",
 		Version:     buildinfo.Read().String(),
-		Commands:    []*cli.Command{serveCommand(stderr), membersCommand(stderr), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(), restoreCommand(stderr), importCommand(), zooKeeperCommand(), tlsCommand(), versionCommand()},
+		Commands:    []*cli.Command{serveCommand(stderr), membersCommand(stderr), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(), restoreCommand(stderr), importCommand(), zooKeeperCommand(), tlsCommand(), rolloutCommand(stderr), versionCommand()},
 		// Errors are printed here, once, and not by the library.
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   wrongUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return usageError{fmt.Errorf("unknown command %q: want serve, members, health, check, config, reload, backup, restore, import, zookeeper, tls or version (see coxswain help)", c.Args().First())}
+				return usageError{fmt.Errorf("unknown command %q: want serve, members, health, check, config, reload, backup, restore, import, zookeeper, tls, rollout or version (see coxswain help)", c.Args().First())}
 			}
 			return cli.ShowAppHelp(c)
 		},

@@ -54,7 +54,7 @@ func TestRefusals(t *testing.T) {
 		status int
 		want   string // in the message
 	}{
-		{"unknown command", "start", 2, `unknown command "start": want serve, members, health, check, config, reload, backup, restore, import, zookeeper, tls or version`},
+		{"unknown command", "start", 2, `unknown command "start": want serve, members, health, check, config, reload, backup, restore, import, zookeeper, tls, rollout or version`},
 		{"unknown flag", "serve --port 1", 2, "flag provided but not defined: -port"},
 		{"beginning of a flag", "serve --data d", 2, "flag provided but not defined: -data: did you mean --data-dir?"},
 		{"mistyped flag", "members list --data-dri d", 2, "did you mean --data-dir?"},

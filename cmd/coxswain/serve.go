@@ -139,6 +139,10 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	limitHeap(config.MemoryLimit)
 	config.Log, config.Interrupt, config.NewestLevel = &log, starting.Done(), true
 	config.Version, config.Commit, config.CommitDate = build.Version, build.Commit, build.Date
+	pod, err := preparePod(starting, o.statefulSet, &config, log)
+	if err != nil {
+		return err
+	}
 	if tracing.Wanted() {
 		traces, err := tracing.New(context.Background(), build.Version, config.ID, log)
 		if err != nil {
@@ -171,6 +175,12 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	current := &reloader{given: given, server: s, log: log, texts: o.texts}
 	if err := ports.control(s, current.reload, agent.Handler(s)); err != nil {
 		return err
+	}
+	if pod != nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		go pod.Reconcile(ctx, s)
+		stop = pod.DelayStop(ctx, s, stop)
 	}
 	return serveUntil(s, ready, stop, hangups, current, adminListens, gateways)
 }

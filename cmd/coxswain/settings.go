@@ -19,6 +19,7 @@ type options struct {
 
 	configFile    string
 	zooCfgFile    string
+	statefulSet   string
 	storePassword string
 	adminAddr     string
 	httpAddr      string
@@ -69,6 +70,8 @@ func (o *options) settings() []setting {
 			"initial Raft addresses as `1=HOST:PORT,2=…`, identical on every server; read only on first start; omit for a single-server cluster"),
 		boolean("join", &o.Join,
 			"on first start, wait to be added to an existing cluster with coxswain members add"),
+		fixed("stateful-set", &o.statefulSet, verbatim, "",
+			"make the membership follow the replica count of the Kubernetes StatefulSet `NAME`; set by the Helm chart"),
 
 		fixed("tls-cert", &o.ClientTLS.Cert, path, "",
 			"server certificate `FILE` (PEM); enables TLS for clients"),

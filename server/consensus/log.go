@@ -78,6 +78,8 @@ type Status struct {
 	Members   map[uint64]string
 	Joining   map[uint64]string
 	Observers map[uint64]string
+	// UsedIDs lists the current and former members. It is nil until a leader has been reached.
+	UsedIDs []uint64
 	// OpenToAll warns that other machines can modify data through the Raft port, and says how to
 	// prevent it. It is empty otherwise.
 	OpenToAll string
@@ -93,7 +95,7 @@ func (l *Log) Status() Status {
 	return Status{
 		Replica: l.cfg.ReplicaID, Leader: v.leader, Term: v.term, Applied: l.applied.Load(),
 		Boot: l.boot, Ready: l.ready.Load(), Members: l.book.Addrs(voters), Joining: l.book.Addrs(joining), Observers: l.book.Addrs(observers),
-		OpenToAll: l.cfg.openToAll(),
+		UsedIDs: l.roster.usedIDs(), OpenToAll: l.cfg.openToAll(),
 	}
 }
 

@@ -209,6 +209,15 @@ func (c *Config) checkNewMember(id uint64, addr string) error {
 	return nil
 }
 
+// Candidate returns the ID of the replica that is waiting to join at raftAddr, or 0 if none is.
+func (l *Log) Candidate(ctx context.Context, raftAddr string) (uint64, error) {
+	answer, err := l.transport.Ask(ctx, raftAddr)
+	if err != nil || !answer.WaitsToJoin || answer.Cluster != l.cfg.Cluster {
+		return 0, err
+	}
+	return answer.Replica, nil
+}
+
 // askCandidate verifies that a new member is running and waiting to join, and returns its
 // advertised address.
 func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string, error) {

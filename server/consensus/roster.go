@@ -252,6 +252,17 @@ func (r *roster) observers() map[uint64]string {
 	return observers
 }
 
+func (r *roster) usedIDs() []uint64 {
+	m := r.newest.Load()
+	if m == nil {
+		return nil
+	}
+	ids := slices.Collect(maps.Keys(m.removed))
+	ids = slices.AppendSeq(slices.AppendSeq(ids, maps.Keys(m.voters)), maps.Keys(m.learners))
+	slices.Sort(ids)
+	return ids
+}
+
 // read is like query, but retries.
 func (r *roster) read(ctx context.Context) (*membership, error) {
 	for {

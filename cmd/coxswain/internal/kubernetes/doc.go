@@ -1,0 +1,15 @@
+// Package kubernetes keeps a cluster's membership and pods in step with the StatefulSet of
+// deploy/chart. The only input is the StatefulSet itself, so Helm, kubectl and GitOps tools all get
+// the same protection. The package stores nothing in Kubernetes.
+//
+//	Set.Prepare    each server, at startup   picks the ID, and whether to bootstrap or join
+//	Pod.Reconcile  the leader                adds and removes members to match the replica count
+//	Pod.DelayStop  each server, on SIGTERM   keeps a surplus voter running until it is removed
+//	Rollout        a separate pod            replaces outdated pods one at a time
+//
+// Kubernetes deletes all surplus pods at once, whatever the state of the others, and its rolling
+// update of parallel pods ignores failures at lower ordinals. DelayStop and Rollout exist to keep
+// either from ending the quorum. Their decisions are pure functions, which TestModel checks.
+//
+// A server with data starts and serves without the API server.
+package kubernetes

@@ -1,0 +1,120 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/rs/zerolog"
+
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/consensus"
+)
+
+const (
+	// removedName marks a data directory whose server has learned of its removal.
+	removedName = "removed"
+	// idStep separates the successive IDs of one pod, so that an ID's last digit is the ordinal.
+	idStep = 10
+)
+
+// Pod is the pod in which this process serves.
+type Pod struct {
+	set     *Set
+	ordinal int
+}
+
+// Prepare sets the ID, Join and Fatal of the server that is about to start in this pod.
+//
+// A server with data keeps its ID. One without data joins under an unused ID if another pod runs a
+// server, and otherwise bootstraps with config.Members. A wrong guess is harmless: bootstrapping
+// needs the consent of all those members, and the pod restarts if one refuses.
+func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) {
+	p := &Pod{s, ordinalIn(config.AdvertiseRaftAddr, s.raftAddr)}
+	if p.ordinal == 0 {
+		return nil, fmt.Errorf("--stateful-set %s requires an --advertise-raft-addr from %s to %s", s.name, s.raftAddr(1), s.raftAddr(replicasMax))
+	}
+	dir := filepath.Clean(config.DataDir)
+	wasRemoved, err := p.moveRemovedData(dir)
+	if err != nil {
+		return nil, err
+	}
+	config.Fatal = func(err error) {
+		if errors.Is(err, consensus.ReasonRemoved) {
+			// If this fails, the peers report the removal again after the next start.
+			_ = os.WriteFile(filepath.Join(dir, removedName), []byte(err.Error()+"\n"), 0o600)
+		}
+	}
+	id, err := consensus.StoredID(dir)
+	if err == nil && id == 0 {
+		id, err = p.unusedID(ctx, len(config.Members) > 0 && !config.Join && !wasRemoved)
+	}
+	if id != 0 {
+		config.ID, config.Join, config.Members = id, true, nil // stored data overrides Join
+	}
+	return p, err
+}
+
+// moveRemovedData renames the data directory of a removed server. It is kept until the next
+// removal, because after a recovery from quorum loss it may hold writes that the cluster lacks.
+func (p *Pod) moveRemovedData(dir string) (moved bool, _ error) {
+	if _, err := os.Stat(filepath.Join(dir, removedName)); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	aside := dir + "." + removedName
+	p.set.log.Info().Str("to", aside).Msg("this pod's previous server was removed from the cluster; moving its data")
+	if err := os.RemoveAll(aside); err != nil {
+		return false, err
+	}
+	return true, os.Rename(dir, aside)
+}
+
+// unusedID waits for a ready server and returns an ID that its cluster has never used. If
+// mayBootstrap is set and no other pod runs a server, it returns 0.
+func (p *Pod) unusedID(ctx context.Context, mayBootstrap bool) (uint64, error) {
+	progress := changeLog{log: p.set.log}
+	for {
+		statuses := make([]server.Status, replicasMax+1)
+		var queries sync.WaitGroup
+		for n := 1; n <= replicasMax; n++ {
+			if n == p.ordinal {
+				continue
+			}
+			queries.Go(func() {
+				if err := p.set.admin(ctx, n, "/status", &statuses[n]); err != nil {
+					p.set.log.Debug().Err(err).Msg("no status from another pod") // most do not exist
+				}
+			})
+		}
+		queries.Wait()
+		var used []uint64
+		for _, status := range statuses {
+			mayBootstrap = mayBootstrap && status.Server == 0
+			if status.Ready {
+				used = append(used, status.UsedIDs...)
+			}
+		}
+		if len(used) > 0 {
+			id := uint64(p.ordinal)
+			for slices.Contains(used, id) {
+				id += idStep
+			}
+			return id, nil
+		}
+		if mayBootstrap {
+			return 0, ctx.Err()
+		}
+		progress.print(zerolog.InfoLevel, "waiting to join: no other pod reports a ready server that can add members")
+		if err := sleep.For(ctx, pollEvery); err != nil {
+			return 0, fmt.Errorf("interrupted while waiting to join: %w", err)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/urfave/cli/v2"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/kubernetes"
+	"github.com/coxswain-io/coxswain/server"
+)
+
+// statefulSet returns the named StatefulSet of this pod's namespace. Requests to the servers' admin
+// ports use the certificate of cox.
+func statefulSet(name string, log zerolog.Logger) *kubernetes.Set {
+	return kubernetes.InCluster(name, log, func() (*tls.Config, error) {
+		return client.LoadTLS(os.Getenv("COX_CA"), os.Getenv("COX_CERT"), os.Getenv("COX_KEY"))
+	})
+}
+
+// preparePod completes config for a server of the named StatefulSet. Without a name it returns nil.
+func preparePod(ctx context.Context, name string, config *server.Config, log zerolog.Logger) (*kubernetes.Pod, error) {
+	if name == "" {
+		return nil, nil
+	}
+	return statefulSet(name, log).Prepare(ctx, config)
+}
+
+func rolloutCommand(stderr *logQueue) *cli.Command {
+	return &cli.Command{
+		Name:  "rollout",
+		Usage: "replace outdated Kubernetes pods without losing the quorum",
+		Description: `The Helm chart runs this command in a pod beside the servers. It evicts one
+outdated pod at a time, and only while all other servers are healthy. It
+needs the variables COX_CA, COX_CERT and COX_KEY to query the servers.
+
+GET /readyz returns 200 while all servers are up to date and healthy.
+Otherwise it returns 503 and what the rollout is waiting for.`,
+		Flags: []cli.Flag{
+			envFlag("stateful-set", "", "`NAME` of the servers' StatefulSet"),
+			envFlag("admin-addr", "127.0.0.1:7183", "serve /readyz on `HOST:PORT`"),
+			&cli.StringFlag{Name: "checksum", Usage: "act only while the StatefulSet's annotation " + kubernetes.ChecksumAnnotation + " is `TEXT`"},
+		},
+		OnUsageError: wrongUsage,
+		Action: func(c *cli.Context) error {
+			if c.NArg() > 0 || c.String("stateful-set") == "" {
+				return usageError{errors.New("usage: coxswain rollout --stateful-set NAME")}
+			}
+			listener, err := net.Listen("tcp", c.String("admin-addr"))
+			if err != nil {
+				return err
+			}
+			log := newLogger(zerolog.InfoLevel, styleJSON, stderr)
+			rollout := statefulSet(c.String("stateful-set"), log).Rollout(c.String("checksum"))
+			mux := http.NewServeMux()
+			mux.Handle("GET /readyz", rollout)
+			probes := &http.Server{Handler: mux, ReadTimeout: 10 * time.Second}
+			ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+			defer cancel()
+			go func() {
+				rollout.Run(ctx)
+				probes.Close()
+			}()
+			if err := probes.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+				return err
+			}
+			return nil
+		},
+	}
+}
