@@ -19,6 +19,6 @@ ENV PATH=/bin COXSWAIN_DATA_DIR=/data COXSWAIN_CLIENT_ADDR=:7181 COXSWAIN_ADMIN_
 EXPOSE 7181 7182 7183
 VOLUME /data
 # A first start waits for the other members.
-HEALTHCHECK --interval=10s --timeout=6s --start-period=10m --start-interval=1s CMD ["/bin/coxswain", "health"]
+HEALTHCHECK --interval=10s --timeout=6s --start-period=10m CMD ["/bin/coxswain", "health"]
 ENTRYPOINT ["/bin/coxswain"]
 CMD ["serve"]

@@ -1,6 +1,7 @@
 # The Debian package. deploy/release sets the variables and the directory to which the sources are relative.
 name: coxswain
 version: ${VERSION}
+version_schema: none
 arch: ${ARCH}
 section: net
 maintainer: coxswain-io <coxswain-io@users.noreply.github.com>
@@ -20,6 +21,9 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/coxswain/copyright, file_info: {mode: 0644}}
   - {src: THIRD_PARTY_LICENSES, dst: /usr/share/doc/coxswain/THIRD_PARTY_LICENSES, file_info: {mode: 0644}}
   - {src: changelog.gz, dst: /usr/share/doc/coxswain/changelog.gz, file_info: {mode: 0644}}
+  - {src: changelog.Debian.gz, dst: /usr/share/doc/coxswain/changelog.Debian.gz, file_info: {mode: 0644}}
+  - {src: man/*, dst: /usr/share/man/man1/, file_info: {mode: 0644}}
+  - {src: deploy, dst: /usr/share/doc/coxswain/deploy, file_info: {mode: 0644}}
   - {src: docs/*, dst: /usr/share/doc/coxswain/docs/, file_info: {mode: 0644}}
   - {src: alerts.yml, dst: /usr/share/coxswain/alerts.yml, file_info: {mode: 0644}}
   - {src: completion/cox.bash, dst: /usr/share/bash-completion/completions/cox, file_info: {mode: 0644}}
