@@ -69,7 +69,7 @@ ci: ## run all of them, installing what they need
 # Directories with a go.mod of their own.
 MODULES = bench/peers bench/peers/etcd console/browser deploy/validate
 
-TAGS = interop,planted,deterministic
+TAGS = interop,planted,deterministic,engines
 
 lint: ## gofmt, go vet and staticcheck; build the client for other systems
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "not gofmt-ed"; exit 1; }
@@ -84,7 +84,7 @@ PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py')
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
 lint-scripts: ## lint and type-check shell, Java, Python and JavaScript sources
-	shellcheck .ci/run deploy/licenses deploy/release deploy/debian/p*
+	shellcheck .ci/run deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	[ -x bin/python/bin/mypy ] || { python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY); }
 	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES)

@@ -114,6 +114,10 @@ migration-test: ## run the migration model, 20 switches, kills in every phase, c
 	$(GO) test -vet=off -count=1 -v ./internal/migration -run TestModel -schedules 100000
 	$(GO) test -vet=off -tags interop -count=1 -timeout 60m -v -run TestMigration ./internal/test/dropin
 
+.PHONY: test-engines
+test-engines: ## run the image, the chart and the Debian package on real engines; TESTS=TestDocker selects (root)
+	$(TEST) -tags engines -count=1 -timeout 60m -v -run '^($(TESTS))$$' ./internal/test/engines
+
 ##@ Benchmarks
 
 migration-bench: ## measure a switch and a hand-back of 1,000,000 nodes beside a ZooKeeper election
