@@ -29,7 +29,8 @@ type Machine struct {
 
 	t      testing.TB
 	nspawn *exec.Cmd
-	init   int // host PID of its systemd
+	exited chan struct{} // closed when nspawn has exited
+	init   int           // host PID of its systemd
 }
 
 // Boot starts a new machine with additional Debian packages, and stops it when the test ends.
@@ -94,6 +95,12 @@ func (m *Machine) start() {
 	}
 	ctx, cancel := context.WithTimeout(m.t.Context(), bootTimeout)
 	defer cancel()
+	m.exited = make(chan struct{})
+	go func() {
+		_ = m.nspawn.Wait() // the console shows why a boot failed
+		cancel()
+		close(m.exited)
+	}()
 	err = poll.Wait(ctx, func() bool {
 		if m.init = findSystemd(m.nspawn.Process.Pid); m.init == 0 {
 			return false
@@ -130,15 +137,13 @@ func (m *Machine) stop() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), bootTimeout)
 	defer cancel()
-	victim := m.nspawn.Process.Pid
-	if m.init != 0 {
-		victim = m.init
+	if init := m.init; init != 0 {
+		defer context.AfterFunc(ctx, func() { _ = syscall.Kill(init, syscall.SIGKILL) })()
 		_ = m.command(ctx, "systemctl poweroff").Run() // the shutdown may kill the command
 	} else {
-		cancel()
+		_ = m.nspawn.Process.Kill() // it has usually exited
 	}
-	defer context.AfterFunc(ctx, func() { _ = syscall.Kill(victim, syscall.SIGKILL) })()
-	_ = m.nspawn.Wait() // fails if it was killed
+	<-m.exited
 	m.nspawn, m.init = nil, 0
 }
 

@@ -9,7 +9,7 @@ mount -t tmpfs tmpfs /run
 (
 	echo 0 >"$cgroup/cgroup.procs"
 	# shellcheck disable=SC2016 # the inner shell expands $0
-	exec unshare --cgroup --mount sh -ec '
+	exec unshare --cgroup --pid --fork --kill-child --mount-proc sh -ec '
 		umount --recursive /sys/fs/cgroup
 		mount -t cgroup2 cgroup2 /sys/fs/cgroup
 		exec systemd-nspawn --directory="$0" --boot --machine=machine --register=no --keep-unit \
