@@ -55,6 +55,7 @@ var blockingCalls = []subject{
 		"Ephemerals": {"/"}, "EphemeralsOf": {spareSession, "/"}, "Exists": {"/node"}, "Get": {"/node"}, "List": {"/"},
 		"ListPage": {"/", "", 1}, "May": {"", access.Read, "/node"}, "MultiRead": {[]client.ReadOp{client.ExistsOf("/node")}},
 		"Ping": {}, "Quotas": {"/"}, "Sessions": {}, "SessionsAfter": {1}, "Sync": {}, "Usage": {}, "WhoAmI": {},
+		"Mirrors": {"/"}, "MirrorBatch": {"/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
 		"AddWatch": {"/node"}, "WatchTransactions": {"/node"}, "Namespace": {"none", rejected{}},
 		"Outcome": {late(func(s *scene) any {
 			ctx, cancel := context.WithTimeout(s.ctx, time.Nanosecond) // shorter than a round trip
@@ -71,6 +72,7 @@ var blockingCalls = []subject{
 		"DeleteTree": {"/node"}, "CopyTree": {"/node", "/new"}, "MoveTree": {"/node", "/new"}, "Multi": {someWrite},
 		"Txn": {client.If().Then(someWrite)}, "SetACL": {"/node", access.List{}}, "KillSession": {spareSession},
 		"Register": {"/registered", someData}, "ImportPart": {&wire.ImportPart{}, rejected{}},
+		"Mirror":      {wire.MirrorCommand{Action: wire.MirrorForget, Path: "/node"}, rejected{}},
 		"RotateToken": {"none", time.Hour, time.Minute, rejected{}},
 		"Once": {late(func(s *scene) any { return "key" + time.Now().Format(time.StampNano) }), someData, late(func(s *scene) any {
 			return func(ctx context.Context) error { _, err := s.c.Multi(ctx, someWrite); return err }

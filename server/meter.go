@@ -44,6 +44,8 @@ func (c *conn) subjectOf(req *wire.Request) subject {
 	r := subject{kind: req.Kind, path: req.Path, arrived: c.arrived, trace: c.trace}
 	if len(req.Ops) > 0 {
 		r.path = req.Ops[0].Path
+	} else if req.Mirror != nil {
+		r.path = req.Mirror.Path
 	}
 	return r
 }

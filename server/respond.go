@@ -154,9 +154,9 @@ func (c *conn) estimateResponse(tree *znode.Tree, req *wire.Request, written int
 			total += size(req.Reads[i].Kind, req.Reads[i].Path)
 		}
 		return total
-	case wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage:
+	case wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage, wire.Mirrors:
 		return head + wire.PageBytesMax
-	case wire.Outcomes:
+	case wire.Outcomes, wire.Changes:
 		return wire.FrameMax
 	case wire.SetWatches: // every path may have an event
 		return head + 2*(len(req.DataPaths)+len(req.ExistPaths)+len(req.ChildPaths))*head

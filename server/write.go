@@ -74,7 +74,12 @@ func (c *conn) lookup(path string) (n *znode.Node) {
 	return n
 }
 
-func operations(req *wire.Request) int { return max(len(req.Ops), len(req.Else)) }
+func operations(req *wire.Request) int {
+	if req.Mirror != nil {
+		return len(req.Mirror.Batch.Deltas)
+	}
+	return max(len(req.Ops), len(req.Else))
+}
 
 // proposal is a write on its way to the proposer.
 type proposal struct {
@@ -109,6 +114,8 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	p.bytes, p.dataBytes, p.subject = len(body), min(len(body), wire.DataMax), c.subjectOf(c.request)
 	if p.rejection != nil {
 		w.code = p.rejection.code
+	} else if c.request.Mirror != nil {
+		w.cost, p.dataBytes = proposer.TreeCost, wire.DataMax // it may delete or promote a subtree
 	} else if w.cost = max(proposer.Cost(c.request.Ops), proposer.Cost(c.request.Else)); w.cost == proposer.TreeCost {
 		p.dataBytes = wire.DataMax
 	}

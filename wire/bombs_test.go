@@ -50,6 +50,8 @@ var decoders = map[string]func(body []byte) error{
 	"descendants":   func(b []byte) error { _, err := DecodeDescendants(b); return err },
 	"ephemerals":    func(b []byte) error { _, err := DecodeEphemerals(b, func(string) {}); return err },
 	"namespaces":    func(b []byte) error { _, err := DecodeNamespaces(b, func(NamespaceEntry) {}); return err },
+	"changes":       func(b []byte) error { _, err := DecodeMirrorBatch(b); return err },
+	"mirrors":       func(b []byte) error { _, err := DecodeMirrors(b, func(MirrorState) {}); return err },
 	"usage":         func(b []byte) error { _, err := DecodeUsage(b); return err },
 	"quotas":        func(b []byte) error { _, err := DecodeQuotas(b); return err },
 	"multi-read":    func(b []byte) error { return DecodeMultiRead(b, func(Code, []byte) {}) },

@@ -114,6 +114,7 @@
 //	15 Incr         [s path, i delta, guard, u mode, i ttl ms, acl, u flags]
 //	16 Keyed        [s key, s operation, u kind, body]; see Idempotency
 //	18 RotateToken  [s name, b32 hash, i lifetime ms, i grace ms]; see Rotation
+//	19 Mirror       [u action, s path, …]; see MirrorCommand
 //	32 Get          [u level, s path, t watch, u at least]
 //	33 Exists       [u level, s path, t watch, u at least]
 //	34 Children     [u level, s path, t watch, s after, u limit, t with stat, u at least, t with data]
@@ -131,6 +132,8 @@
 //	45 OwnedBy      [u level, s prefix, s after, u limit, u at least, u session id]
 //	47 Namespaces   [u level, s path, s after, u limit, u at least]   containing path; all for "/"
 //	48 Usage        [u level, s path, u at least]
+//	49 Changes      [s path, b16 cluster, checkpoint]   always linearizable; see MirrorBatch
+//	50 Mirrors      [u level, s path, s after, u limit, u at least]   overlapping path
 //	64 Ping         []
 //	65 SetWatches   [u since zxid, [s data path…], [s exist path…], [s child path…]]
 //	66 RemoveWatch  [u watch kind 1 data|2 child|3 persistent, s path, u watch id]
@@ -273,6 +276,8 @@
 //	Namespaces   [[[s name, t no dns, i write rate, i watches, i sessions, i nodes, i bytes,
 //	              i used nodes, i used bytes, i used sessions, i used watches]…], t more]
 //	Usage        [[[s path, nodes, bytes]…], [[i interval ms, i requests, i mean latency µs]…]]
+//	Changes      batch                            see MirrorBatch
+//	Mirrors      [[mirror…], t more]              see MirrorState
 //	others       []
 //	op result    [u op, s path, stat?, t existed, i count, b data]   as of that operation
 //	stat         [u czxid, u mzxid, u pzxid, i ctime ms, i mtime ms, i version, i cversion,

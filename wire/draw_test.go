@@ -119,7 +119,7 @@ func drawRequest(t *rapid.T) Request {
 		Ack:  session.Seq(rapid.Uint64().Draw(t, "ack")),
 	}
 	zxid := func(name string) znode.Zxid { return znode.Zxid(rapid.Uint64().Draw(t, name)) }
-	if r.Kind.Read() && r.Kind != Sync && r.Kind != Outcomes {
+	if r.Kind.Read() && r.Kind != Sync && r.Kind != Outcomes && r.Kind != Changes {
 		r.Level = Level(rapid.IntRange(0, 2).Draw(t, "level"))
 		if r.Level == AtLeast {
 			r.AtLeast = zxid("at least")
@@ -159,6 +159,16 @@ func drawRequest(t *rapid.T) Request {
 			}
 			r.Import.Nodes = append(r.Import.Nodes, n)
 		}
+	case Changes:
+		r.Path, r.Since, r.After = anyText.Draw(t, "path"), zxid("since"), anyText.Draw(t, "next")
+	case Mirror:
+		s := drawStat(t)
+		r.Mirror = &MirrorCommand{Action: MirrorAction(rapid.Uint8().Draw(t, "action")), Path: anyText.Draw(t, "path"), Batch: MirrorBatch{
+			Fence: zxid("fence"), To: Checkpoint{zxid("to"), anyText.Draw(t, "next")},
+			Deltas: []znode.Delta{{Op: znode.DeltaPut, Record: znode.Record{
+				Path: anyText.Draw(t, "node"), Data: anyData.Draw(t, "data"), Version: s.Version, Created: s.Cversion, Kind: s.Kind, ACL: drawACL(t),
+			}}},
+		}}
 	case KillSession, OwnedBy:
 		r.Target = session.ID(rapid.Uint64().Draw(t, "target"))
 	case List:

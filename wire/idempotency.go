@@ -29,7 +29,7 @@ func AppendKeyedBody(dst []byte, id Idempotency, kind Kind, body []byte) []byte 
 
 // TakesKey reports whether a request of kind k can carry an idempotency key.
 func (k Kind) TakesKey() bool {
-	return k.Write() && k != CloseSession && k != Import && k != RotateToken
+	return k.Write() && k != CloseSession && k != Import && k != RotateToken && k != Mirror
 }
 
 // decodeKeyed decodes the body of a Keyed request and replaces r.Kind with the wrapped kind.

@@ -28,6 +28,7 @@ const (
 	Keyed Kind = 16
 
 	RotateToken Kind = 18
+	Mirror      Kind = 19
 
 	Get         Kind = 32
 	Exists      Kind = 33
@@ -45,6 +46,8 @@ const (
 	OwnedBy     Kind = 45
 	Namespaces  Kind = 47
 	Usage       Kind = 48
+	Changes     Kind = 49
+	Mirrors     Kind = 50
 
 	Ping        Kind = 64
 	SetWatches  Kind = 65
@@ -58,7 +61,7 @@ var kindNames = [...]string{
 	DeleteTree: "delete tree", CopyTree: "copy tree", MoveTree: "move tree", Txn: "transaction", KillSession: "kill session",
 	MultiRead: "multi-read", Sync: "sync", List: "list", Sessions: "sessions", Outcomes: "outcomes",
 	Import: "import", Incr: "incr", SetACL: "set acl", GetACL: "get acl", Access: "access", Quotas: "quotas",
-	RotateToken: "rotate token", Namespaces: "namespaces", Usage: "usage",
+	RotateToken: "rotate token", Namespaces: "namespaces", Usage: "usage", Mirror: "mirror", Changes: "changes", Mirrors: "mirrors",
 	OwnedBy: "owned by", AddWatches: "add watches", Ping: "ping", SetWatches: "set watches", RemoveWatch: "remove watch",
 }
 
@@ -78,7 +81,7 @@ func (k Kind) Read() bool { return k.Known() && k >= Get && k < Ping }
 
 // Stale reports whether k needs no session and is thus allowed on a [StaleVersion] connection.
 func (k Kind) Stale() bool {
-	return k == Ping || k.Read() && k != Ephemerals && k != Sync && k != Outcomes
+	return k == Ping || k.Read() && k != Ephemerals && k != Sync && k != Outcomes && k != Changes
 }
 
 // String returns the kind's name in lower case.

@@ -149,6 +149,21 @@ func requestMessages() []message {
 		requestMessage("owned-by", Request{Kind: OwnedBy, Xid: 44, Level: AtLeast, Path: "/", Target: 0x1122, After: "/a", Limit: 50, AtLeast: 0x1234}),
 		requestMessage("namespaces", Request{Kind: Namespaces, Xid: 47, Path: "/", After: "ads", Limit: 50}),
 		requestMessage("usage", Request{Kind: Usage, Xid: 48, Level: Session, Path: "/namespaces/pay"}),
+		requestMessage("changes", Request{Kind: Changes, Xid: 50, Path: "/app", Source: Cluster{1, 15: 2}, Since: 7, After: "/b"}),
+		requestMessage("mirrors", Request{Kind: Mirrors, Xid: 51, Path: "/", After: "/app", Limit: 50}),
+		requestMessage("mirror", Request{Kind: Mirror, Xid: 52, Seq: 4, Mirror: &MirrorCommand{
+			Action: MirrorApply, Path: "/standby", AgeMS: 80, Batch: MirrorBatch{
+				Source: Cluster{1, 15: 2}, Path: "/app", Upstream: []Cluster{{3}}, Fence: 9,
+				From: Checkpoint{7, "/b"}, To: Checkpoint{Zxid: 9}, Listed: "/b", Current: true,
+				Deltas: []znode.Delta{
+					{Op: znode.DeltaCount, Record: znode.Record{Path: "/", Created: 3}},
+					{Op: znode.DeltaDelete, Record: znode.Record{Path: "/a"}},
+					{Op: znode.DeltaPut, Private: true, Record: znode.Record{
+						Path: "/b", Data: []byte("x"), Version: 1, Aversion: 2, CtimeMS: 3, MtimeMS: 4, Kind: znode.TTL, TTLMS: 5, ACL: access.Open(),
+					}},
+				},
+			},
+		}}),
 		requestMessage("rotate-token", Request{Kind: RotateToken, Xid: 49, Seq: 3, Rotation: Rotation{"ci", [32]byte{1, 31: 2}, 60_000, 1000}}),
 		requestMessage("access", Request{Kind: Access, Xid: 42, Path: "/a", User: "alice", Want: access.Write}),
 		requestMessage("remove-persistent-watch", Request{Kind: RemoveWatch, Xid: 37, WatchKind: WatchPersistent, WatchID: 1 << 40}),

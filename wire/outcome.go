@@ -10,8 +10,8 @@ import (
 
 // AppendOutcome appends the outcome of an applied write. results holds one element for
 // [Kind.Single] kinds and one per operation for Multi. It is ignored for Delete, CloseSession,
-// KillSession, RotateToken and Import. AppendOutcome panics if kind is not a write or is Txn; use
-// [AppendTxnOutcome] for that.
+// KillSession, RotateToken, Import and Mirror. AppendOutcome panics if kind is not a write or is
+// Txn; use [AppendTxnOutcome] for that.
 func AppendOutcome(dst []byte, kind Kind, zxid znode.Zxid, results []znode.Result) []byte {
 	dst = AppendInt(dst, int64(CodeOK))
 	dst = AppendUint(dst, uint64(zxid))
@@ -28,7 +28,7 @@ func AppendOutcome(dst []byte, kind Kind, zxid znode.Zxid, results []znode.Resul
 		return AppendStat(AppendArray(dst, 1), &results[0].Stat)
 	case Incr:
 		return AppendStat(AppendInt(AppendArray(dst, 2), results[0].Count), &results[0].Stat)
-	case Delete, CloseSession, KillSession, RotateToken, Import:
+	case Delete, CloseSession, KillSession, RotateToken, Import, Mirror:
 		return AppendArray(dst, 0)
 	case DeleteTree:
 		return AppendInt(AppendArray(dst, 1), results[0].Count)

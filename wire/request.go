@@ -46,7 +46,12 @@ type Request struct {
 	// NoNamespaces makes Decode treat RotateToken, Namespaces and Usage as unknown. Reset keeps it.
 	NoNamespaces bool
 
-	Rotation Rotation // RotateToken
+	// NoMirror makes Decode treat Mirror, Changes and Mirrors as unknown. Reset keeps it.
+	NoMirror bool
+
+	Rotation Rotation       // RotateToken
+	Mirror   *MirrorCommand // Mirror
+	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
 
 	Idempotency Idempotency // writes; see [Kind.TakesKey]
 
@@ -99,10 +104,13 @@ type WatchSpec struct {
 	Since   znode.Zxid // start with the changes after this zxid
 }
 
-// Known reports whether r.Kind is known, taking NoAccess, NoZooKeeper, NoIncr and NoNamespaces into
-// account.
+// Known reports whether r.Kind is known, taking NoAccess, NoZooKeeper, NoIncr, NoNamespaces and
+// NoMirror into account.
 func (r *Request) Known() bool {
 	if r.NoNamespaces && (r.Kind == RotateToken || r.Kind == Namespaces || r.Kind == Usage) {
+		return false
+	}
+	if r.NoMirror && (r.Kind == Mirror || r.Kind == Changes || r.Kind == Mirrors) {
 		return false
 	}
 	if r.NoAccess && (r.Kind == SetACL || r.Kind == GetACL || r.Kind == Access || r.Kind == Quotas) {
@@ -146,6 +154,7 @@ func (r *Request) Reset() {
 		NoIncr:       r.NoIncr,
 		NoKeys:       r.NoKeys,
 		NoNamespaces: r.NoNamespaces,
+		NoMirror:     r.NoMirror,
 		ZooKeeper:    r.ZooKeeper,
 		Ops:          emptied(r.Ops),
 		Reads:        emptied(r.Reads),

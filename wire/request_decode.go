@@ -108,6 +108,11 @@ func decodeRequestBody(d *Decoder, r *Request) error {
 	case RotateToken:
 		r.Rotation = decodeRotation(d)
 		return nil
+	case Mirror:
+		return decodeMirrorCommand(d, r)
+	case Changes:
+		decodeChanges(d, r)
+		return nil
 	case KillSession:
 		f := d.Fields(1)
 		if f.Next() {
@@ -146,7 +151,7 @@ func decodeRead(d *Decoder, r *Request) error {
 	if f.Next() {
 		r.Path = d.String()
 	}
-	paged := r.Kind == Children || r.Kind == Ephemerals || r.Kind == List || r.Kind == OwnedBy || r.Kind == Namespaces
+	paged := r.Kind == Children || r.Kind == Ephemerals || r.Kind == List || r.Kind == OwnedBy || r.Kind == Namespaces || r.Kind == Mirrors
 	if r.Kind == Access {
 		if f.Next() {
 			r.User = d.String()

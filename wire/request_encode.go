@@ -65,6 +65,10 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 		return AppendUint(AppendArray(dst, 1), uint64(r.Target))
 	case RotateToken:
 		return appendRotation(dst, &r.Rotation)
+	case Mirror:
+		return appendMirrorCommand(dst, r.Mirror)
+	case Changes:
+		return appendChanges(dst, r)
 	case GetACL, Quotas, Usage:
 		dst = AppendArray(dst, 3)
 		dst = AppendUint(dst, uint64(r.Level))
@@ -115,7 +119,7 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 		dst = AppendArray(dst, optional(2, 1, r.AtLeast != 0))
 		dst = AppendUint(dst, uint64(r.Level))
 		return appendAtLeast(AppendString(dst, r.Path), r)
-	case Ephemerals, Namespaces:
+	case Ephemerals, Namespaces, Mirrors:
 		dst = AppendArray(dst, optional(4, 1, r.AtLeast != 0))
 		dst = AppendUint(dst, uint64(r.Level))
 		dst = AppendString(dst, r.Path)

@@ -2,7 +2,10 @@ package znode
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 // Apply runs ops in order as one transaction (rules T-1 to T-6): each sees what
@@ -70,8 +73,37 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 		t.rollBack()
 		return results, changes, err
 	}
+	if txn.Veto != nil {
+		if err := veto(txn.Veto, done[len(results):], what[len(changes):]); err != nil {
+			t.rollBack()
+			return results, changes, err
+		}
+	}
 	t.keep()
 	return done, what, nil
+}
+
+// veto applies [Txn].Veto to the effects of a transaction.
+func veto(check func(path string) *Error, results []Result, changes []Change) *Error {
+	for i := range changes {
+		if err := check(changes[i].Path); err != nil {
+			// A tree operation's result names only one of the nodes that it changes.
+			err.Index = max(0, slices.IndexFunc(results, func(r Result) bool {
+				return r.Kind != OpCheck && r.Kind != OpRead && (nodepath.Within(err.Path, r.Path) || nodepath.Within(r.Path, err.Path))
+			}))
+			return err
+		}
+	}
+	for i := range results {
+		if results[i].Kind != OpSetACL {
+			continue
+		}
+		if err := check(results[i].Path); err != nil {
+			err.Index = i
+			return err
+		}
+	}
+	return nil
 }
 
 // Holds evaluates an OpCheck without changing anything: nil if it holds, otherwise

@@ -88,6 +88,9 @@ func lastMS(n *Node) (int64, bool) {
 }
 
 func (n *Node) lastChildlessMS() (int64, bool) {
+	if n.rare().touchMS == replicatedMS {
+		return 0, false
+	}
 	switch x := n.rare(); x.kind {
 	case Container:
 		if n.created > 0 { // it has served

@@ -37,6 +37,10 @@ type Txn struct {
 	// ResultBytesMax, if not zero, rejects the transaction with CodeThrottled if its encoded results
 	// may be larger.
 	ResultBytesMax int64
+
+	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
+	// path of each node that is created, deleted, set or given an ACL.
+	Veto func(path string) *Error
 }
 
 // version returns what a guard of this transaction is compared with.

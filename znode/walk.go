@@ -3,6 +3,7 @@ package znode
 import (
 	"strings"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -64,4 +65,13 @@ func (p *place) walkChildren(after string, visit func(*place) bool) bool {
 		return on
 	})
 	return on
+}
+
+// WalkFrom is like [Tree.Walk], but starts at the path from rather than after it, and skips the
+// reserved nodes.
+func (t *Tree) WalkFrom(root, from string, visit func(*Node) bool) {
+	unreserved := func(n *Node) bool { return access.Reserved(n.at.path) || visit(n) }
+	if n := t.Get(from); n == nil || unreserved(n) {
+		t.Walk(root, from, unreserved)
+	}
 }

@@ -56,3 +56,11 @@ func Printable(path string) string {
 	}
 	return path
 }
+
+// Rebase returns the path that is to the root to what path is to the root from.
+func Rebase(path, from, to string) string {
+	if rest := Relative(path, from); rest != "" {
+		return Join(to, rest)
+	}
+	return to
+}

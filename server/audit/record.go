@@ -30,6 +30,8 @@ type Write struct {
 	target         session.ID
 	conditions     int
 	ops, otherwise []operation
+	mirrorAction   wire.MirrorAction
+	mirrorPath     string
 }
 
 type operation struct {
@@ -40,7 +42,11 @@ type operation struct {
 
 // WriteOf returns what the log needs to know of a request, which can be reused afterwards.
 func WriteOf(c *Client, r *wire.Request) *Write {
-	return &Write{client: c, kind: r.Kind, target: r.Target, conditions: len(r.If), ops: operationsOf(r.Ops), otherwise: operationsOf(r.Else)}
+	w := &Write{client: c, kind: r.Kind, target: r.Target, conditions: len(r.If), ops: operationsOf(r.Ops), otherwise: operationsOf(r.Else)}
+	if r.Mirror != nil {
+		w.mirrorAction, w.mirrorPath = r.Mirror.Action, r.Mirror.Path
+	}
+	return w
 }
 
 func operationsOf(ops []znode.Op) []operation {
@@ -129,6 +135,9 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte) {
 	l.Operation = w.kind.String()
 	if w.kind == wire.RotateToken && l.User != "" {
 		l.Path = nodepath.Join(access.UserRoot, l.User)
+	}
+	if w.kind == wire.Mirror {
+		l.Operation, l.Path = "mirror "+w.mirrorAction.String(), w.mirrorPath
 	}
 	if w.target != 0 {
 		l.Target = w.target.String()

@@ -35,6 +35,8 @@ const (
 
 	LevelPromptReap = LevelAccounts // see [Batch.Reap] and [Batch.ReapTimed]
 
+	LevelMirror = LevelAccounts // see [wire.MirrorCommand]
+
 	LevelNewest = LevelAccounts // the newest one that this release knows
 )
 
@@ -58,7 +60,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelAccounts: "quotas also bound paths and ACLs, each namespace has its own allowance for sessions, " +
 		"write outcomes and idempotency keys, a full cluster rejects larger paths and ACLs, " +
-		"short TTLs expire promptly, roles with a literal * in a path can be imported, " +
+		"short TTLs expire promptly, subtrees can mirror another cluster, roles with a literal * in a path can be imported, " +
 		"and sessions adopted from ZooKeeper are named after their client's address",
 }
 

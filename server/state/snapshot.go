@@ -41,6 +41,7 @@ type Snapshot struct {
 	positions  positions
 	refounding bool
 	migration  migration.State
+	mirrors    []wire.MirrorState
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -51,7 +52,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = slices.Clone(s.keys.queue), s.refounding
 	n.positions = slices.Clone(s.positions)
-	n.migration = s.migration
+	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
 	return n
 }
 
@@ -95,6 +96,7 @@ const (
 	sectionRefounding = 11 // [11]: the next entry is the first of a restored cluster
 	sectionPosition   = 14 // [14, server, boot, number]: see [Order]
 	sectionMigration  = 12 // [12, state], if the cluster was created for a take-over
+	sectionMirror     = 15 // [15, mirror]: see [wire.MirrorState]; in path order
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It briefly holds shared for
@@ -173,6 +175,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	if n.migration.Phase != migration.None {
 		out.end(n.migration.AppendTo(out.begin(2, sectionMigration)))
+	}
+	for i := range n.mirrors {
+		out.end(wire.AppendMirrorState(out.begin(2, sectionMirror), &n.mirrors[i]))
 	}
 	nodes := 0
 	for shard := range n.tree.Shards() {
@@ -323,6 +328,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want, l.state.refounding = 1, true
 	case section == sectionMigration && l.state.level >= LevelMigration:
 		want, l.state.migration = 2, migration.DecodeState(d)
+	case section == sectionMirror && l.state.level >= LevelMirror:
+		want, l.state.mirrors = 2, append(l.state.mirrors, d.MirrorState())
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
 			want++

@@ -25,6 +25,7 @@ type State struct {
 	ledger    ledger
 	positions positions
 	migration migration.State
+	mirrors   []wire.MirrorState
 
 	refounding bool // between Refound and the first entry
 
@@ -70,8 +71,8 @@ func (s *State) Zxid() znode.Zxid { return s.zxid }
 // Mark returns the digest at the last step of the cluster clock. The next Advance carries it.
 func (s *State) Mark() Mark { return s.mark }
 
-// ReplacedACLs returns the nodes whose ACL the last [State.Step] set, as they were before it. ACL
-// changes fire no watches, so they are not among the effects.
+// ReplacedACLs returns the nodes whose ACL the last [State.Step] set, or whose metadata a mirror
+// changed, as they were before it. Such changes fire no watches, so they are not among the effects.
 func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 
 // NeedsClock reports whether the cluster clock must run: there are sessions, containers, TTL nodes
@@ -109,6 +110,9 @@ func (s *State) Digest() uint64 {
 	}
 	if s.migration.Phase != migration.None {
 		b = s.migration.AppendTo(b)
+	}
+	for i := range s.mirrors {
+		b = wire.AppendMirrorState(b, &s.mirrors[i])
 	}
 	if s.refounding {
 		b = wire.AppendBool(b, true)

@@ -27,6 +27,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req.NoAccess, req.NoZooKeeper, req.NoIncr, req.ZooKeeper = s.level < LevelAccess, s.level < LevelZooKeeper, s.level < LevelIncr, brief
 	req.NoKeys = brief || s.level < LevelIdempotency
 	req.NoNamespaces = brief || s.level < LevelNamespaces
+	req.NoMirror = brief || s.level < LevelMirror
 	var detail string
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)
@@ -124,6 +125,8 @@ func (s *State) carryOut(id session.ID, req *wire.Request, limit resultLimit) ou
 		return s.kill(id, req.Target)
 	case req.Kind == wire.Import:
 		return s.importPart(id, &req.Import)
+	case req.Kind == wire.Mirror:
+		return failure(s.mirror(id, req.Mirror))
 	case req.Kind == wire.Txn:
 		return s.choose(id, req, limit)
 	}
@@ -142,11 +145,9 @@ func failure(failed *znode.Error) outcome {
 func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode.Error {
 	txn := s.txn(id)
 	txn.ZooKeeper = s.request.ZooKeeper
-	if txn.Strict {
-		txn.Full, txn.Capacity = s.sessions.LowDisk(), s.capacity
-	}
-	if txn.Metadata && txn.Capacity > 0 {
-		txn.Capacity = max(txn.Capacity-s.ledger.total.sum(), 1)
+	s.limitSpace(&txn)
+	if len(s.mirrors) > 0 {
+		txn.Veto = s.vetoDirectWrite(id)
 	}
 	if !txn.ZooKeeper { // its results are not retained
 		txn.ResultBytesMax = limit.bytes
@@ -169,6 +170,16 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 		s.replacedACLs = replaced
 	}
 	return failed
+}
+
+// limitSpace sets the limits on the growth of the tree.
+func (s *State) limitSpace(txn *znode.Txn) {
+	if txn.Strict {
+		txn.Full, txn.Capacity = s.sessions.LowDisk(), s.capacity
+	}
+	if txn.Metadata && txn.Capacity > 0 {
+		txn.Capacity = max(txn.Capacity-s.ledger.total.sum(), 1)
+	}
 }
 
 // aclTargets returns the existing nodes whose ACL ops would set.

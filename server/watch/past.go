@@ -22,7 +22,7 @@ type pastNode struct {
 // Past reconstructs the subtree at root as of zxid asOf; tree is at zxid now. It returns false if
 // asOf is after now, or changes it needs were evicted. It scans all changes since asOf.
 func (r *Ring) Past(tree *znode.Tree, root string, asOf, now znode.Zxid) (*Past, bool) {
-	if asOf < r.floorAt(root) || asOf > now {
+	if !r.Covers(root, asOf) || asOf > now {
 		return nil, false
 	}
 	// Scan backwards, so that the last version found for a node is the earliest.
@@ -131,4 +131,12 @@ func (p *Past) Walk(tree *znode.Tree, root, after string, visit func(path string
 // find returns where path is in p.nodes or would be, and whether it is there.
 func (p *Past) find(path string) (int, bool) {
 	return slices.BinarySearchFunc(p.nodes, path, func(n pastNode, path string) int { return znode.ComparePaths(n.path, path) })
+}
+
+// Get returns the earlier version of a node within p's root, or nil if it was absent.
+func (p *Past) Get(tree *znode.Tree, path string) *znode.Node {
+	if i, differs := p.find(path); differs {
+		return p.nodes[i].node
+	}
+	return tree.Get(path)
 }

@@ -220,6 +220,29 @@ func (r *Ring) Changes(zxid znode.Zxid) (iter.Seq[znode.Change], bool) {
 	}, zxid > r.floor
 }
 
+// Covers reports whether the ring holds all changes at and below path after zxid.
+func (r *Ring) Covers(path string, zxid znode.Zxid) bool { return zxid >= r.floorAt(path) }
+
+// Since iterates over the held transactions after zxid. Unlike [Ring.Changes], it includes the nodes
+// from [Ring.AppendACLs], as leading changes whose Old and New are the same.
+func (r *Ring) Since(zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Change]] {
+	return func(yield func(znode.Zxid, iter.Seq[znode.Change]) bool) {
+		first, end := r.after(zxid), uint64(0)
+		changes := func(yield func(znode.Change) bool) {
+			for at := first; at != end && yield(r.at(at).change()); at++ {
+			}
+		}
+		for ; first != r.end; first = end {
+			for end = first; end != r.end && r.at(end).zxid == r.at(first).zxid; {
+				end++
+			}
+			if !yield(r.at(first).zxid, changes) {
+				return
+			}
+		}
+	}
+}
+
 // at returns the change at a position that is held.
 func (r *Ring) at(position uint64) *entry {
 	i := position - r.base

@@ -93,6 +93,10 @@ func (r *Responder) dispatch(tree *znode.Tree, req *wire.Request) (complete bool
 		r.namespaces(req)
 	case wire.Usage:
 		r.usage(tree, req.Path)
+	case wire.Changes:
+		r.changes(tree, req)
+	case wire.Mirrors:
+		r.mirrors(tree, req)
 	case wire.Sessions:
 		r.sessions(req)
 	case wire.Outcomes:
@@ -115,7 +119,8 @@ func (r *Responder) dispatch(tree *znode.Tree, req *wire.Request) (complete bool
 
 // readsNode reports whether a request requires read permission on its path.
 func readsNode(k wire.Kind) bool {
-	return k == wire.Get || k == wire.Exists || k == wire.Children || k == wire.Descendants || k == wire.List || k == wire.Quotas
+	return k == wire.Get || k == wire.Exists || k == wire.Children || k == wire.Descendants || k == wire.List || k == wire.Quotas ||
+		k == wire.Changes
 }
 
 // validatePaths checks the paths of a read. MultiRead checks each of its parts separately.

@@ -1,0 +1,271 @@
+package native
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// batchBytes is the usual size of a full batch. A mirror fetches one per round trip, so it allows
+	// 12 MB/s at 80 ms. Only a single transaction or node makes a batch larger.
+	batchBytes = 1 << 20
+
+	// deltaBytes estimates a delta's size without its path, data and ACL. Charging it for skipped
+	// nodes too bounds the time that a batch holds the state lock.
+	deltaBytes = 64
+)
+
+// mirrors serves one page of the visible mirrors that overlap a path.
+func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
+	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
+	out, list := wire.BeginEphemeralsResult(out)
+	p, start := newPage(req.Limit), len(out)
+	for _, m := range r.view.State.Mirrors() {
+		if nodepath.Compare(m.Path, req.After) <= 0 || !overlap(m.Path, req.Path) || !visible.Path(r.view.Caller, tree, m.Path) {
+			continue
+		}
+		if p.full(len(out) - start) {
+			break
+		}
+		out = wire.AppendMirrorState(out, &m)
+	}
+	r.out = wire.EndFrame(wire.EndEphemeralsResult(out, list, p.entries, p.more), frame)
+}
+
+func overlap(a, b string) bool { return nodepath.Within(a, b) || nodepath.Within(b, a) }
+
+// changes serves the batch that follows a mirror's checkpoint.
+func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
+	b := batcher{View: &r.view, tree: tree, anonymous: r.view.State.CallerOf(access.Identity{}), MirrorBatch: wire.MirrorBatch{
+		Source: wire.Cluster(r.view.State.Cluster()), Path: req.Path, Fence: r.zxid, From: wire.Checkpoint{Zxid: req.Since, Next: req.After},
+	}}
+	var err *znode.Error
+	switch {
+	case b.Source == wire.Cluster{}:
+		err = &znode.Error{Code: znode.CodeUnimplemented, Detail: "the source cluster has no identity yet"}
+	case req.Source != b.Source && req.Source != wire.Cluster{}:
+		err = &znode.Error{Code: znode.CodeMismatch, Path: req.Path, Detail: "the source is now cluster " + b.Source.String()}
+	case req.Since > r.zxid:
+		r.notReached(req.Since)
+		return
+	default:
+		err = cmp.Or(znode.ValidateCreatePath(req.Path, znode.ModePersistent), znode.ValidatePath(cmp.Or(req.After, "/")))
+	}
+	if err == nil {
+		err = b.fill()
+	}
+	if err != nil {
+		r.fail(wire.Code(err.Code), err)
+		return
+	}
+	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
+	r.out = wire.EndFrame(wire.AppendMirrorBatch(out, &b.MirrorBatch), frame)
+}
+
+// A batcher builds one batch. It first brings the nodes before the checkpoint's Next up to date from
+// the history, and then lists further nodes at the same zxid. A copy of any size therefore needs only
+// enough history for one round trip.
+type batcher struct {
+	*View
+	wire.MirrorBatch
+	tree      *znode.Tree
+	anonymous *access.Caller
+
+	bytes   int    // of the encoded deltas
+	scratch []byte // for measuring them
+}
+
+func (b *batcher) fill() *znode.Error {
+	b.To = b.From
+	settled, resyncing := b.addUpstream()
+	switch {
+	case len(b.Upstream) > wire.MirrorUpstreamMax:
+		return &znode.Error{Code: znode.CodeTooMany, Path: b.Path, Detail: "too many clusters feed this subtree; shorten the chain of mirrors"}
+	case resyncing:
+		return nil // the subtree matches no state of its own source
+	case b.From.Next == "/" || b.From.Zxid < settled || !b.History.Covers(b.Path, b.From.Zxid):
+		b.To = wire.Checkpoint{Zxid: b.State.Zxid(), Next: "/"}
+	default:
+		if err := b.addHistory(); err != nil {
+			return err
+		}
+		if b.To.Next != b.From.Next {
+			return nil // the batch is full
+		}
+	}
+	if b.Current = b.To.Zxid == b.State.Zxid(); !b.Current || b.To.Complete() {
+		return nil
+	}
+	return b.addListing()
+}
+
+// addUpstream describes the mirrors that feed the subtree. It returns the zxid at which their last
+// resynchronization ended, and whether one is under way.
+func (b *batcher) addUpstream() (settled znode.Zxid, resyncing bool) {
+	for _, m := range b.State.Mirrors() {
+		if m.Phase != wire.MirrorStandby || !overlap(m.Path, b.Path) {
+			continue
+		}
+		for _, cluster := range append([]wire.Cluster{m.Source}, m.Upstream...) {
+			if !slices.Contains(b.Upstream, cluster) {
+				b.Upstream = append(b.Upstream, cluster)
+			}
+		}
+		b.Fence, settled, resyncing = max(b.Fence, m.Fence), max(settled, m.Settled), resyncing || !m.Checkpoint.Complete()
+	}
+	return settled, resyncing
+}
+
+// touch describes how a node has changed since the checkpoint.
+type touch struct {
+	own bool        // the node itself has changed, not only its children
+	old *znode.Node // if own: the node at the checkpoint, or nil
+}
+
+// scan returns the copied nodes that the next transactions touch, and advances To.Zxid past them.
+func (b *batcher) scan() map[string]touch {
+	next := nodepath.Rebase(b.From.Next, "/", b.Path)
+	copied := func(path string) bool {
+		return nodepath.Within(path, b.Path) && !access.Reserved(path) && (b.From.Complete() || nodepath.Compare(path, next) < 0)
+	}
+	touched, bytes := map[string]touch{}, 0
+	for zxid, changes := range b.History.Since(b.From.Zxid) {
+		earlier := bytes
+		for c := range changes {
+			if copied(c.Path) || copied(nodepath.Parent(c.Path)) {
+				bytes += 2 * (deltaBytes + len(c.Path)) // with its parent
+				if c.New != nil {
+					bytes += len(c.New.Data()) + int(c.New.ACLFootprint())
+				}
+			}
+		}
+		if earlier > 0 && bytes > batchBytes {
+			return touched
+		}
+		b.To.Zxid = zxid
+		for c := range changes {
+			if copied(c.Path) && !touched[c.Path].own {
+				touched[c.Path] = touch{own: true, old: c.Old}
+			}
+			if parent := nodepath.Parent(c.Path); c.Type == znode.Created && copied(parent) && !touched[parent].own {
+				touched[parent] = touch{}
+			}
+		}
+	}
+	b.To.Zxid = b.State.Zxid()
+	return touched
+}
+
+// addHistory adds the net effect of whole transactions. If one does not fit, it moves To.Next back
+// to the first node that is missing.
+func (b *batcher) addHistory() *znode.Error {
+	touched := b.scan()
+	past, _ := b.History.Past(b.tree, b.Path, b.To.Zxid, b.State.Zxid()) // fill has checked the range
+	deleted := ""
+	for _, path := range slices.SortedFunc(maps.Keys(touched), nodepath.Compare) {
+		t, n := touched[path], durable(past.Get(b.tree, path))
+		var deltas []znode.Delta
+		if old := durable(t.old); old != nil && (n == nil || n.Stat().Czxid > b.From.Zxid) && (deleted == "" || !nodepath.Within(path, deleted)) {
+			if !visible.Node(b.Caller, old) {
+				return b.unreadable(old)
+			}
+			deleted, deltas = path, append(deltas, znode.Delta{Op: znode.DeltaDelete, Record: znode.Record{Path: path}})
+		}
+		if n != nil {
+			if err := b.mayCopy(n); err != nil {
+				return err
+			}
+			if t.own {
+				deltas = append(deltas, b.put(n))
+			} else {
+				deltas = append(deltas, znode.Delta{Op: znode.DeltaCount, Record: znode.Record{Path: path, Created: n.Created()}})
+			}
+		}
+		if !b.add(wire.MirrorBatchBytesMax, deltas...) {
+			b.To.Next = nodepath.Rebase(path, b.Path, "/")
+			break
+		}
+	}
+	return nil
+}
+
+// addListing adds the current nodes from To.Next onward, as far as they fit.
+func (b *batcher) addListing() (err *znode.Error) {
+	b.Listed, b.To.Next = b.To.Next, ""
+	visited := 0
+	b.tree.WalkFrom(b.Path, nodepath.Rebase(b.Listed, "/", b.Path), func(n *znode.Node) bool {
+		limit, fits := batchBytes, visited < batchBytes/deltaBytes
+		if visited++; visited == 1 {
+			limit = wire.MirrorBatchBytesMax
+		}
+		if durable(n) == nil {
+			fits = fits || !visible.Node(b.Caller, n) // To.Next must not reveal its name
+		} else if err = b.mayCopy(n); err != nil {
+			return false
+		} else {
+			fits = fits && b.add(limit, b.put(n))
+		}
+		if !fits {
+			b.To.Next = nodepath.Rebase(n.Path(), b.Path, "/")
+		}
+		return fits
+	})
+	return err
+}
+
+// durable returns n, or nil if it is ephemeral.
+func durable(n *znode.Node) *znode.Node {
+	if n == nil || n.Kind() == znode.Ephemeral {
+		return nil
+	}
+	return n
+}
+
+func (b *batcher) put(n *znode.Node) znode.Delta {
+	return znode.Delta{
+		Op: znode.DeltaPut, Record: n.Record(),
+		Private: !b.anonymous.Allowed(access.Read, n.Path(), n.ACL()), Namespaced: b.State.Access().NamespaceAt(n.Path()) != "",
+	}
+}
+
+// add appends deltas with absolute paths, unless the batch would exceed limit bytes.
+func (b *batcher) add(limit int, deltas ...znode.Delta) bool {
+	b.scratch = b.scratch[:0]
+	for i := range deltas {
+		deltas[i].Path = nodepath.Rebase(deltas[i].Path, b.Path, "/")
+		b.scratch = wire.AppendDelta(b.scratch, &deltas[i])
+	}
+	if b.bytes+len(b.scratch) > limit || len(b.Deltas)+len(deltas) > wire.MirrorDeltasMax {
+		return false
+	}
+	b.bytes, b.Deltas = b.bytes+len(b.scratch), append(b.Deltas, deltas...)
+	return true
+}
+
+// mayCopy fails unless the client may read all of n. Omitting it would delete it from the standby.
+func (b *batcher) mayCopy(n *znode.Node) *znode.Error {
+	acl := n.ACL()
+	switch {
+	case !visible.Node(b.Caller, n):
+		return b.unreadable(n)
+	case !slices.Equal(acl, acl.WithoutHashes()) && !b.Caller.Allowed(access.Admin, n.Path(), n.Newest().ACL()):
+		return &znode.Error{Code: znode.CodeNoAuth, Path: n.Path(), Detail: "copying its digest ACL needs permission to administer it"}
+	}
+	return nil
+}
+
+// unreadable names n only if the client could learn the name from its parent.
+func (b *batcher) unreadable(n *znode.Node) *znode.Error {
+	path := b.Path
+	if parent := b.tree.Get(nodepath.Parent(n.Path())); parent != nil && visible.Node(b.Caller, parent) {
+		path = n.Path()
+	}
+	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: "a mirror needs permission to read every node of its source"}
+}

@@ -1,0 +1,316 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// These values are part of feature level 9.
+const (
+	// mirrorsMax and namespaceMirrorsMax bound the mirror records outside namespaces and in each
+	// namespace. Every clock step hashes all of them.
+	mirrorsMax, namespaceMirrorsMax = 64, 8
+
+	// SequenceGapMax keeps the first sequence numbers after a promotion within ten digits and
+	// ZooKeeper's 32-bit counter.
+	SequenceGapMax = 1_000_000_000
+)
+
+// Mirrors returns the records of the mirrored subtrees, which are disjoint, in the order of
+// [nodepath.Compare]. The caller must not modify them.
+func (s *State) Mirrors() []wire.MirrorState { return s.mirrors }
+
+func (s *State) findMirror(path string) (int, bool) {
+	return slices.BinarySearchFunc(s.mirrors, path, func(m wire.MirrorState, path string) int { return nodepath.Compare(m.Path, path) })
+}
+
+// standbyAt returns the read-only subtree that contains path, or nil.
+func (s *State) standbyAt(path string) *wire.MirrorState {
+	i, found := s.findMirror(path)
+	if !found {
+		i--
+	}
+	if i < 0 || s.mirrors[i].Phase == wire.MirrorPromoted || !nodepath.Within(path, s.mirrors[i].Path) || access.Reserved(path) {
+		return nil
+	}
+	return &s.mirrors[i]
+}
+
+func (s *State) hasStandby() bool {
+	return slices.ContainsFunc(s.mirrors, func(m wire.MirrorState) bool { return m.Phase != wire.MirrorPromoted })
+}
+
+// vetoDirectWrite returns the [znode.Txn].Veto that rejects and counts writes to standby subtrees.
+func (s *State) vetoDirectWrite(by session.ID) func(string) *znode.Error {
+	return func(path string) *znode.Error {
+		m := s.standbyAt(path)
+		if m == nil {
+			return nil
+		}
+		// Namespaces are not mirrored, so administrators must be able to create and delete them here.
+		if m.Phase == wire.MirrorStandby && s.caller(by).Administrator() && slices.ContainsFunc(s.request.Ops, definesNamespace) &&
+			(path == access.NamespaceParent || nodepath.Parent(path) == access.NamespaceParent) {
+			rewind(m, path)
+			return nil
+		}
+		m.Rejected++
+		m.RejectedPath, m.RejectedUser, m.RejectedMS = path, s.UserOf(by), s.header.TimeMS
+		return &znode.Error{Code: znode.CodeNoAuth, Path: path,
+			Detail: "this subtree is a read-only standby; write to its source, or run cox mirror promote"}
+	}
+}
+
+func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
+
+// rewind makes the mirror copy the nodes from path onward again.
+func rewind(m *wire.MirrorState, path string) {
+	next := nodepath.Rebase(path, m.Path, "/")
+	if m.Checkpoint.Complete() {
+		m.Resyncs++
+	} else if nodepath.Compare(m.Checkpoint.Next, next) < 0 {
+		return
+	}
+	m.Checkpoint.Next = next
+}
+
+func mirrorError(code wire.Code, path, format string, args ...any) *znode.Error {
+	return &znode.Error{Code: znode.Code(code), Path: path, Detail: fmt.Sprintf(format, args...)}
+}
+
+// mirror applies a Mirror request.
+func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
+	if err := znode.ValidateCreatePath(c.Path, znode.ModePersistent); err != nil {
+		return err
+	}
+	txn := s.txn(by)
+	s.limitSpace(&txn)
+	var acl access.List
+	if root := s.tree.Get(c.Path); root != nil {
+		acl = root.ACL()
+	}
+	if !txn.Caller.Allowed(access.Admin, c.Path, acl) {
+		return mirrorError(wire.CodeNoAuth, c.Path, "managing a mirror needs permission to administer its root")
+	}
+	if c.Action == wire.MirrorStart || c.Action == wire.MirrorReset {
+		return s.startMirror(txn, c)
+	}
+	i, found := s.findMirror(c.Path)
+	if !found {
+		return mirrorError(wire.CodeNoNode, c.Path, "no mirror has this root")
+	}
+	switch m := &s.mirrors[i]; {
+	case c.Action == wire.MirrorPromote:
+		return s.promote(txn, m, c)
+	case c.Action == wire.MirrorForget && m.Phase != wire.MirrorPromoted:
+		return mirrorError(wire.CodeBadArguments, c.Path, "promote the standby first")
+	case c.Action == wire.MirrorForget:
+		s.mirrors = slices.Delete(s.mirrors, i, i+1)
+	case c.Action != wire.MirrorApply && c.Action != wire.MirrorReport:
+		return mirrorError(wire.CodeUnimplemented, c.Path, "unknown mirror action %d", c.Action)
+	case m.Phase != wire.MirrorStandby:
+		return mirrorError(wire.CodeMismatch, c.Path, "the standby was promoted")
+	case c.Action == wire.MirrorReport:
+		m.Problem = c.Problem
+	default:
+		return s.applyBatch(txn, m, c)
+	}
+	return nil
+}
+
+// startMirror records a new mirror, provided that its first batch applies.
+func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
+	i, found := s.findMirror(c.Path)
+	namespace, siblings, limit := s.Access().NamespaceAt(c.Path), 0, mirrorsMax
+	if namespace != "" {
+		limit = namespaceMirrorsMax
+	}
+	for j := range s.mirrors {
+		switch path := s.mirrors[j].Path; {
+		case path == c.Path && c.Action == wire.MirrorReset:
+		case nodepath.Within(path, c.Path) || nodepath.Within(c.Path, path):
+			return mirrorError(wire.CodeNodeExists, c.Path, "it overlaps the mirror at %s", path)
+		case s.Access().NamespaceAt(path) == namespace:
+			siblings++
+		}
+	}
+	if siblings >= limit {
+		return mirrorError(wire.CodeTooMany, c.Path, "mirror limit (%d) reached; mirror a common ancestor, or run cox mirror forget", limit)
+	}
+	if err := cmp.Or(s.checkLoop(c), s.checkReplaceable(txn.Caller, c)); err != nil {
+		return err
+	}
+	m := wire.MirrorState{
+		Path: c.Path, Phase: wire.MirrorStandby, Source: c.Batch.Source, SourcePath: c.Batch.Path, Checkpoint: wire.Checkpoint{Next: "/"},
+	}
+	if found {
+		m.Fence = s.mirrors[i].Fence // the previous source's fences may still be in use
+	}
+	if err := s.applyBatch(txn, &m, c); err != nil {
+		return err
+	}
+	if found {
+		s.mirrors[i] = m
+	} else {
+		s.mirrors = slices.Insert(s.mirrors, i, m)
+	}
+	return nil
+}
+
+// checkReplaceable checks that the caller may make the existing nodes read-only and overwrite them.
+func (s *State) checkReplaceable(caller *access.Caller, c *wire.MirrorCommand) (err *znode.Error) {
+	if c.Action == wire.MirrorReset && caller.Administrator() {
+		return nil
+	}
+	s.tree.WalkFrom(c.Path, c.Path, func(n *znode.Node) bool {
+		switch {
+		case !caller.Allowed(access.Admin, n.Path(), n.ACL()):
+			err = mirrorError(wire.CodeNoAuth, c.Path, "replacing a subtree needs permission to administer all its nodes")
+		case c.Action == wire.MirrorStart && (n.Path() != c.Path || len(n.Data()) > 0):
+			err = mirrorError(wire.CodeNotEmpty, c.Path, "the target contains data")
+		}
+		return err == nil
+	})
+	return err
+}
+
+func (s *State) checkLoop(c *wire.MirrorCommand) *znode.Error {
+	switch self := wire.Cluster(s.cluster); {
+	case c.Batch.Source == self:
+		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source and the target are the same cluster")
+	case slices.Contains(c.Batch.Upstream, self):
+		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source is itself a standby of this cluster; promote it first")
+	}
+	return nil
+}
+
+// applyBatch applies c.Batch and advances m's checkpoint in one transaction.
+func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
+	b := &c.Batch
+	if b.Source != m.Source || b.Path != m.SourcePath || b.From != m.Checkpoint {
+		return mirrorError(wire.CodeMismatch, m.Path, "the batch does not start at the checkpoint")
+	}
+	r, err := s.replication(m.Path, b)
+	if err = cmp.Or(s.checkLoop(c), s.checkFence(txn.Caller, m.Path, max(b.Fence, b.To.Zxid)), err); err != nil {
+		return err
+	}
+	done, err := s.tree.Replicate(txn, r)
+	if err != nil {
+		return err
+	}
+	if len(done.Changes)+len(done.Before) > 0 {
+		s.commit(txn, done.Changes)
+		s.replacedACLs = done.Before
+	}
+	m.Upstream, m.Fence, m.Problem = b.Upstream, max(m.Fence, b.Fence, b.To.Zxid), ""
+	if done.Unfinished != "" {
+		rewind(m, done.Unfinished)
+		return nil
+	}
+	if b.From.Complete() && (b.Listed != "" || !b.To.Complete()) {
+		m.Resyncs++
+	}
+	if m.Checkpoint = b.To; b.To.Complete() && !b.From.Complete() {
+		m.Settled = s.zxid
+	}
+	if b.To.Complete() && b.Current {
+		m.SyncedMS = max(txn.TimeMS-max(c.AgeMS, 0), 0)
+	}
+	return nil
+}
+
+// replication validates b and moves its paths to the subtree at root.
+func (s *State) replication(root string, b *wire.MirrorBatch) (*znode.Replication, *znode.Error) {
+	var err *znode.Error
+	rebase := func(path string) string {
+		if err = cmp.Or(err, znode.ValidatePath(path)); err != nil {
+			return root
+		}
+		return nodepath.Rebase(path, "/", root)
+	}
+	table := s.Access()
+	r := &znode.Replication{Root: root, Deltas: b.Deltas, Pinned: func(path string) bool {
+		return path == "/" || nodepath.Parent(path) == access.NamespaceParent && table.NamespaceAt(path) != ""
+	}}
+	if b.Listed != "" {
+		r.From = rebase(b.Listed)
+	}
+	if !b.To.Complete() {
+		r.To = rebase(b.To.Next)
+	}
+	anonymous := s.CallerOf(access.Identity{})
+	for i := range r.Deltas {
+		d := &r.Deltas[i]
+		d.Path = rebase(d.Path)
+		if d.Op < znode.DeltaPut || d.Op > znode.DeltaCount {
+			return nil, mirrorError(wire.CodeUnimplemented, root, "unknown delta %d", d.Op)
+		}
+		if d.Op == znode.DeltaPut {
+			err = cmp.Or(err, checkExposure(d, anonymous, table.NamespaceAt(d.Path) != ""))
+		}
+	}
+	return r, cmp.Or(err, znode.ValidatePath(b.Path))
+}
+
+// checkExposure rejects a node that this cluster would protect less than its source does.
+func checkExposure(d *znode.Delta, anonymous *access.Caller, namespaced bool) *znode.Error {
+	var why string
+	switch {
+	case d.Namespaced && !namespaced:
+		why = "it is in a namespace only in the source; create the namespace in the target"
+	case !d.Namespaced && namespaced && d.ACL != nil && !slices.Equal(d.ACL, access.Open()):
+		why = "its ACL would have no effect in the target's namespace; mirror it outside namespaces"
+	case d.Private && anonymous.Allowed(access.Read, d.Path, d.ACL):
+		why = "anonymous clients could read it, unlike in the source; run cox access required on the target"
+	default:
+		return nil
+	}
+	return mirrorError(wire.CodeInvalidACL, d.Path, "the copy would be less protected: %s", why)
+}
+
+// checkFence checks that caller may have the cluster's zxid advanced to z. Zxids beyond the current
+// era affect all tenants, because they are not exact as JSON numbers.
+func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *znode.Error {
+	switch {
+	case z > zxidMax/2:
+		return mirrorError(wire.CodeBadArguments, path, "the source cannot have zxid %v", z)
+	case z/zxidEra > s.zxid/zxidEra && !caller.Administrator() && (s.Access().Required() || s.Access().NamespaceAt(path) != ""):
+		return mirrorError(wire.CodeNoAuth, path, "the source's zxids are ahead of this cluster's clock; check the clocks, or log in as an administrator")
+	}
+	return nil
+}
+
+// promote performs one step of a promotion. The first stops the mirror and advances the zxid as a
+// restore does, because the source may have issued fences that the mirror never saw. The subtree
+// becomes writable with the last.
+func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
+	switch {
+	case m.Phase == wire.MirrorPromoted:
+		return nil
+	case m.Phase == wire.MirrorPromoting:
+	case c.SequenceGap < 0 || c.SequenceGap > SequenceGapMax:
+		return mirrorError(wire.CodeBadArguments, m.Path, "the sequence gap must be between 0 and %d", SequenceGapMax)
+	case !m.Checkpoint.Complete() && !c.Force:
+		return mirrorError(wire.CodeNotReached, m.Path, "the standby is resynchronizing and matches no state of its source")
+	default:
+		txn.Zxid = max(txn.Zxid, clockZxid(m.Fence, txn.TimeMS))
+		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
+			return err
+		}
+		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
+		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
+	}
+	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap)
+	s.commit(txn, nil)
+	s.replacedACLs = done.Before
+	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
+		m.Phase = wire.MirrorPromoted
+	}
+	return nil
+}

@@ -1,0 +1,299 @@
+package wire
+
+import (
+	"fmt"
+
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Limits of a [MirrorBatch].
+const (
+	// MirrorBatchBytesMax bounds the encoded deltas, so that a batch fits in a request.
+	MirrorBatchBytesMax = FrameMax - 64<<10
+
+	// MirrorDeltasMax bounds the deltas, and so the time to apply them, like a tree operation.
+	MirrorDeltasMax = znode.MaxTreeNodes
+
+	// MirrorUpstreamMax bounds the length of a chain of mirrors.
+	MirrorUpstreamMax = 16
+)
+
+// A Checkpoint states how much of its source a mirrored subtree holds: all nodes before Next, as of
+// the source's transaction Zxid.
+//
+//	checkpoint [u zxid, s next]
+type Checkpoint struct {
+	Zxid znode.Zxid
+	Next string // "/" if nothing has been copied, and "" if everything has
+}
+
+// Complete reports whether the subtree equals its source as of c.Zxid.
+func (c Checkpoint) Complete() bool { return c.Next == "" }
+
+// A MirrorBatch advances a mirrored subtree from one checkpoint to the next. It is the result of a
+// Changes request. Its checkpoints, Listed and deltas have paths in which "/" is the subtree's root.
+//
+//	batch [b16 source, s path, [b16 upstream…], u fence, from, to, s listed, t current, [delta…]]
+//	delta [u op, s path, i created, b? data, i version, i aversion, i ctime, i mtime, u kind,
+//	       i ttl, acl, t private, t namespaced]
+type MirrorBatch struct {
+	Source   Cluster
+	Path     string     // the subtree's root in Source
+	Upstream []Cluster  // the clusters that Source itself mirrors there, directly or not
+	Fence    znode.Zxid // the highest zxid known of Source and Upstream
+
+	From, To Checkpoint
+	Listed   string // unless empty, Deltas include every node from Listed up to To.Next
+	Current  bool   // To.Zxid was the source's latest transaction
+	Deltas   []znode.Delta
+}
+
+// MirrorAction is what a [MirrorCommand] does. The values are part of the log format.
+type MirrorAction uint8
+
+// The actions, with the fields of [MirrorCommand] that they use.
+const (
+	MirrorStart   MirrorAction = 1 // makes an empty subtree a standby and applies Batch
+	MirrorReset   MirrorAction = 2 // likewise, but replaces any nodes and any mirror at the path
+	MirrorApply   MirrorAction = 3 // applies Batch; fails with Mismatch unless it starts at the checkpoint
+	MirrorReport  MirrorAction = 4 // stores Problem until the next batch
+	MirrorPromote MirrorAction = 5 // starts or continues a promotion: Force, SequenceGap
+	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
+)
+
+// String returns the action's name in lower case.
+func (a MirrorAction) String() string {
+	if a < MirrorStart || a > MirrorForget {
+		return fmt.Sprintf("action(%d)", uint8(a))
+	}
+	return [...]string{"start", "reset", "apply", "report", "promote", "forget"}[a-MirrorStart]
+}
+
+// MirrorCommand is the body of a Mirror request.
+//
+//	[u action, s path, i age ms, s problem, t force, i sequence gap, batch]
+type MirrorCommand struct {
+	Action      MirrorAction
+	Path        string // the standby subtree's root
+	AgeMS       int64  // time since Batch was requested from the source
+	Problem     string
+	Force       bool // promote even an incomplete copy
+	SequenceGap int64
+	Batch       MirrorBatch
+}
+
+// MirrorPhase is the phase of a mirrored subtree. The values are stored.
+type MirrorPhase uint8
+
+// The phases, in order. The subtree is read-only until it is promoted.
+const (
+	MirrorStandby   MirrorPhase = 1
+	MirrorPromoting MirrorPhase = 2 // accepts no more batches
+	MirrorPromoted  MirrorPhase = 3
+)
+
+// MirrorState is a target cluster's record of a mirrored subtree. Times are in milliseconds since
+// 1970 on the target's clock.
+//
+//	mirror [s path, u phase, b16 source, s source path, [b16 upstream…], u fence, checkpoint,
+//	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
+//	        i resyncs, i sequence gap, i rejected, i rejected at]
+type MirrorState struct {
+	Path       string
+	Phase      MirrorPhase
+	Source     Cluster
+	SourcePath string
+	Upstream   []Cluster
+	Fence      znode.Zxid // see [MirrorBatch]; after a promotion, the zxid that it advanced to
+	Checkpoint Checkpoint
+	Settled    znode.Zxid // the target's zxid when the checkpoint last became complete
+	SyncedMS   int64      // the subtree holds all source writes before this time; 0 if unknown
+	Resyncs    int64      // how often a complete checkpoint became incomplete
+	Problem    string     // why the mirror last failed, unless it has recovered
+
+	Unreleased  string // MirrorPromoting: the first node that is still to be promoted
+	SequenceGap int64
+
+	// Direct writes to the subtree are rejected and counted. The other fields describe the latest.
+	Rejected, RejectedMS       int64
+	RejectedPath, RejectedUser string
+}
+
+func appendCheckpoint(dst []byte, c Checkpoint) []byte {
+	return AppendString(AppendUint(AppendArray(dst, 2), uint64(c.Zxid)), c.Next)
+}
+
+func decodeCheckpoint(d *Decoder) Checkpoint {
+	fields := d.Array(2, FieldsMax)
+	c := Checkpoint{znode.Zxid(d.Uint()), d.String()}
+	d.skipFields(fields - 2)
+	return c
+}
+
+// skipFields skips the n unknown fields at the end of a message.
+func (d *Decoder) skipFields(n int) {
+	for range n {
+		d.Skip()
+	}
+}
+
+func appendClusters(dst []byte, all []Cluster) []byte {
+	dst = AppendArray(dst, len(all))
+	for i := range all {
+		dst = AppendBytes(dst, all[i][:])
+	}
+	return dst
+}
+
+func decodeClusters(d *Decoder) (all []Cluster) {
+	for range d.Array(0, MirrorUpstreamMax) {
+		all = append(all, decodeCluster(d))
+	}
+	return all
+}
+
+const (
+	deltaFieldsMin, deltaFields = 3, 13
+	batchFields                 = 9
+	mirrorCommandFields         = 7
+	mirrorStateFields           = 17
+)
+
+// AppendDelta appends one delta of a batch.
+func AppendDelta(dst []byte, v *znode.Delta) []byte {
+	put := v.Op == znode.DeltaPut
+	dst = AppendArray(dst, optional(deltaFieldsMin, deltaFields-deltaFieldsMin, put))
+	dst = AppendInt(AppendString(AppendUint(dst, uint64(v.Op)), v.Path), v.Created)
+	if !put {
+		return dst
+	}
+	dst = appendData(dst, v.Data, v.Null)
+	for _, n := range [...]int64{v.Version, v.Aversion, v.CtimeMS, v.MtimeMS} {
+		dst = AppendInt(dst, n)
+	}
+	dst = AppendACL(AppendInt(AppendUint(dst, uint64(v.Kind)), v.TTLMS), v.ACL)
+	return AppendBool(AppendBool(dst, v.Private), v.Namespaced)
+}
+
+func decodeDelta(d *Decoder) (v znode.Delta) {
+	fields := d.Array(deltaFieldsMin, FieldsMax)
+	v.Op, v.Path, v.Created = znode.DeltaKind(d.Choice()), d.String(), d.Int()
+	if v.Op != znode.DeltaPut {
+		d.skipFields(fields - deltaFieldsMin)
+		return v
+	}
+	if fields < deltaFields {
+		d.Fail("a delta with too few fields")
+	}
+	if v.Null = d.Nil(); !v.Null {
+		v.Data = d.BytesCopy()
+	}
+	v.Version, v.Aversion, v.CtimeMS, v.MtimeMS = d.Int(), d.Int(), d.Int(), d.Int()
+	v.Kind, v.TTLMS, v.ACL, v.Private, v.Namespaced = znode.Kind(d.Choice()), d.Int(), d.ACL(), d.Bool(), d.Bool()
+	d.skipFields(fields - deltaFields)
+	return v
+}
+
+// AppendMirrorBatch appends b, which is also the result of a Changes request.
+func AppendMirrorBatch(dst []byte, b *MirrorBatch) []byte {
+	dst = AppendString(AppendBytes(AppendArray(dst, batchFields), b.Source[:]), b.Path)
+	dst = AppendUint(appendClusters(dst, b.Upstream), uint64(b.Fence))
+	dst = appendCheckpoint(appendCheckpoint(dst, b.From), b.To)
+	dst = AppendArray(AppendBool(AppendString(dst, b.Listed), b.Current), len(b.Deltas))
+	for i := range b.Deltas {
+		dst = AppendDelta(dst, &b.Deltas[i])
+	}
+	return dst
+}
+
+// DecodeMirrorBatch decodes the result of a Changes request.
+func DecodeMirrorBatch(result []byte) (b MirrorBatch, err error) {
+	d := NewDecoder(result)
+	if err := decodeMirrorBatch(&d, &b); err != nil {
+		d.Fail(err.Error())
+	}
+	return b, d.End()
+}
+
+func decodeMirrorBatch(d *Decoder, b *MirrorBatch) error {
+	fields := d.Array(batchFields, FieldsMax)
+	b.Source, b.Path, b.Upstream, b.Fence = decodeCluster(d), d.String(), decodeClusters(d), znode.Zxid(d.Uint())
+	b.From, b.To, b.Listed, b.Current = decodeCheckpoint(d), decodeCheckpoint(d), d.String(), d.Bool()
+	n, _ := d.arrayLength()
+	if n > MirrorDeltasMax {
+		return &Refusal{CodeTooMany, fmt.Sprintf("%d deltas in one batch, the limit is %d", n, MirrorDeltasMax)}
+	}
+	for range n {
+		v := decodeDelta(d)
+		if d.Err() != nil {
+			return nil
+		}
+		b.Deltas = append(b.Deltas, v)
+	}
+	d.skipFields(fields - batchFields)
+	return nil
+}
+
+func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
+	dst = AppendString(AppendUint(AppendArray(dst, mirrorCommandFields), uint64(c.Action)), c.Path)
+	dst = AppendString(AppendInt(dst, c.AgeMS), cut(c.Problem, DetailBytesMax))
+	return AppendMirrorBatch(AppendInt(AppendBool(dst, c.Force), c.SequenceGap), &c.Batch)
+}
+
+func decodeMirrorCommand(d *Decoder, r *Request) error {
+	fields := d.Array(mirrorCommandFields, FieldsMax)
+	r.Mirror = &MirrorCommand{
+		Action: MirrorAction(d.Choice()), Path: d.String(), AgeMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
+		Force: d.Bool(), SequenceGap: d.Int(),
+	}
+	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch); refusal != nil {
+		return refusal
+	}
+	d.skipFields(fields - mirrorCommandFields)
+	return nil
+}
+
+func appendChanges(dst []byte, r *Request) []byte {
+	dst = AppendBytes(AppendString(AppendArray(dst, 3), r.Path), r.Source[:])
+	return appendCheckpoint(dst, Checkpoint{r.Since, r.After})
+}
+
+func decodeChanges(d *Decoder, r *Request) {
+	fields := d.Array(3, FieldsMax)
+	r.Path, r.Source = d.String(), decodeCluster(d)
+	from := decodeCheckpoint(d)
+	r.Since, r.After = from.Zxid, from.Next
+	d.skipFields(fields - 3)
+}
+
+// AppendMirrorState appends m, as listed by a Mirrors request and stored in snapshots.
+func AppendMirrorState(dst []byte, m *MirrorState) []byte {
+	dst = AppendUint(AppendString(AppendArray(dst, mirrorStateFields), m.Path), uint64(m.Phase))
+	dst = appendClusters(AppendString(AppendBytes(dst, m.Source[:]), m.SourcePath), m.Upstream)
+	dst = AppendUint(appendCheckpoint(AppendUint(dst, uint64(m.Fence)), m.Checkpoint), uint64(m.Settled))
+	for _, s := range [...]string{m.Problem, m.Unreleased, m.RejectedPath, m.RejectedUser} {
+		dst = AppendString(dst, s)
+	}
+	for _, n := range [...]int64{m.SyncedMS, m.Resyncs, m.SequenceGap, m.Rejected, m.RejectedMS} {
+		dst = AppendInt(dst, n)
+	}
+	return dst
+}
+
+// MirrorState reads what [AppendMirrorState] has appended.
+func (d *Decoder) MirrorState() MirrorState {
+	fields := d.Array(mirrorStateFields, FieldsMax)
+	m := MirrorState{
+		Path: d.String(), Phase: MirrorPhase(d.Choice()), Source: decodeCluster(d), SourcePath: d.String(),
+		Upstream: decodeClusters(d), Fence: znode.Zxid(d.Uint()), Checkpoint: decodeCheckpoint(d), Settled: znode.Zxid(d.Uint()),
+		Problem: d.String(), Unreleased: d.String(), RejectedPath: d.String(), RejectedUser: d.String(),
+		SyncedMS: d.Int(), Resyncs: d.Int(), SequenceGap: d.Int(), Rejected: d.Int(), RejectedMS: d.Int(),
+	}
+	d.skipFields(fields - mirrorStateFields)
+	return m
+}
+
+// DecodeMirrors decodes the result of a Mirrors request and calls visit for each mirror.
+func DecodeMirrors(result []byte, visit func(MirrorState)) (more bool, err error) {
+	return decodePage(result, (*Decoder).MirrorState, visit)
+}

@@ -1,0 +1,313 @@
+package znode
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// These values are part of feature level 9.
+const (
+	// replicateDeletesMax bounds the nodes that one [Tree.Replicate] deletes. It exceeds what one
+	// source transaction and the rest of its batch can delete.
+	replicateDeletesMax = 2 * MaxTreeNodes
+
+	// releaseNodesMax bounds the nodes that one [Tree.Release] rewrites, to about 20 ms.
+	releaseNodesMax = 10_000
+
+	// replicatedMS is the touch time of a replicated container or TTL node. Only its source may
+	// expire it.
+	replicatedMS = math.MaxInt64
+)
+
+// DeltaKind is the kind of a [Delta]. The values are part of the log format.
+type DeltaKind uint8
+
+// The kinds of deltas.
+const (
+	DeltaPut    DeltaKind = 1 // creates or overwrites a node
+	DeltaDelete DeltaKind = 2 // deletes a subtree, if present
+	DeltaCount  DeltaKind = 3 // raises a node's sequence counter to Created
+)
+
+// A Delta brings one node up to date with its counterpart in another cluster. The record's zxids,
+// TouchMS, Owner and NumChildren are ignored, because they have no meaning in this cluster.
+type Delta struct {
+	Op DeltaKind
+	Record
+
+	Private    bool // anonymous clients cannot read the source node
+	Namespaced bool // the source node is in a namespace, where its ACL has no effect
+}
+
+// A Replication is one update of a subtree that follows another cluster.
+type Replication struct {
+	Root   string
+	Deltas []Delta // at or below Root, in the order of [ComparePaths]
+
+	// Unless From is empty, Deltas list every node from From up to but excluding To, and other nodes
+	// in that range are deleted. An empty To is the end of the subtree.
+	From, To string
+
+	// Pinned reports whether a node must outlive its counterpart. Its descendants are still deleted.
+	Pinned func(path string) bool
+}
+
+// Replicated is the result of [Tree.Replicate] or [Tree.Release].
+type Replicated struct {
+	Changes []Change
+	Before  []*Node // earlier versions of the nodes whose metadata changed, which fires no watch
+
+	// Unfinished is the first path that needs another call, or "".
+	Unfinished string
+}
+
+// replicator holds the state of one Replicate or Release.
+type replicator struct {
+	*Tree
+	Replicated
+	txn     Txn
+	pinned  func(path string) bool
+	deletes int // remaining budget
+}
+
+// Replicate applies r as one transaction, with the permissions of txn.Caller and subject to quotas.
+// Changed nodes get txn's zxid, but keep the source's versions, times and sequence counters.
+//
+// If there is too much to delete, Replicate only deletes some of it, and reports in Unfinished where
+// the subtree is no longer up to date.
+func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
+	p := replicator{Tree: t, txn: txn, pinned: r.Pinned, deletes: replicateDeletesMax}
+	aclBytes := t.aclBytes
+	err := p.prune(r)
+	for i := 0; i < len(r.Deltas) && err == nil && p.Unfinished == ""; i++ {
+		switch d := &r.Deltas[i]; d.Op {
+		case DeltaPut:
+			err = p.overwrite(r.Root, d)
+		case DeltaCount:
+			if t.Get(d.Path) == nil {
+				err = &Error{Code: CodeNoNode, Path: d.Path}
+			}
+		}
+	}
+	for i := 0; i < len(r.Deltas) && err == nil && p.Unfinished == ""; i++ {
+		err = p.count(&r.Deltas[i])
+	}
+	if err == nil {
+		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(r.Root, txn.Metadata))
+	}
+	if err != nil {
+		t.rollBack()
+		return Replicated{}, err
+	}
+	return p.finish(), nil
+}
+
+// finish ends the transaction.
+func (p *replicator) finish() Replicated {
+	seen := map[*place]bool{}
+	for _, s := range p.undo {
+		at := cmp.Or(s.old, s.new).at
+		if seen[at] {
+			continue
+		}
+		seen[at] = true
+		if was, is := s.old, at.node; was != nil && (was.created != is.created || was.pzxid != is.pzxid ||
+			was.acl() != is.acl() || was.rare().aversion != is.rare().aversion || was.mzxid == is.mzxid && p.Get(at.path) == is) {
+			p.Before = append(p.Before, was)
+		}
+	}
+	p.keep()
+	return p.Replicated
+}
+
+// prune deletes the nodes that r removes, omits from its listing or replaces by another kind.
+func (p *replicator) prune(r *Replication) *Error {
+	var doomed []*Node
+	listed := map[string]bool{}
+	for i := range r.Deltas {
+		d := &r.Deltas[i]
+		if err := validateWritePath(d.Path, false, false); err != nil {
+			return err
+		}
+		listed[d.Path] = d.Op == DeltaPut
+		if n := p.Get(d.Path); n != nil && (d.Op == DeltaDelete || d.Op == DeltaPut && d.Kind != n.Kind() && !p.pinned(d.Path)) {
+			doomed = append(doomed, n)
+		}
+	}
+	complete := true
+	if r.From != "" {
+		stale := 0
+		p.WalkFrom(r.Root, r.From, func(n *Node) bool {
+			path := n.at.path
+			if r.To != "" && ComparePaths(path, r.To) >= 0 {
+				return false
+			}
+			if listed[path] {
+				return true
+			}
+			if stale++; len(doomed) == 0 || !nodepath.Within(path, doomed[len(doomed)-1].at.path) {
+				doomed = append(doomed, n)
+			}
+			complete = stale <= replicateDeletesMax
+			return complete
+		})
+	}
+	for _, n := range doomed {
+		all, err := p.drop(n.at.path)
+		if err != nil {
+			return err
+		}
+		if complete = complete && all; !all {
+			break
+		}
+	}
+	if !complete {
+		p.Unfinished = slices.MinFunc(doomed, func(a, b *Node) int { return ComparePaths(a.at.path, b.at.path) }).at.path
+	}
+	return nil
+}
+
+// drop deletes the subtree at path, leaves first, and reports whether the budget sufficed.
+func (p *replicator) drop(path string) (all bool, _ *Error) {
+	var places []*place
+	all = true
+	p.WalkFrom(path, path, func(n *Node) bool {
+		if all = p.deletes > 0; all {
+			places, p.deletes = append(places, n.at), p.deletes-1
+		}
+		return all
+	})
+	for _, at := range slices.Backward(places) {
+		if at.node.children > 0 || p.pinned(at.path) {
+			continue
+		}
+		if err := permit(p.txn.Caller, access.Delete, p.Get(nodepath.Parent(at.path))); err != nil {
+			return false, err
+		}
+		p.Changes = append(p.Changes, p.unlink(p.txn.Zxid, at.node))
+	}
+	return all, nil
+}
+
+// overwrite applies a [DeltaPut], except for its counter.
+func (p *replicator) overwrite(root string, d *Delta) *Error {
+	r, old := d.Record, p.Get(d.Path)
+	r.Czxid, r.Mzxid, r.Pzxid = p.txn.Zxid, p.txn.Zxid, p.txn.Zxid
+	r.Owner, r.NumChildren, r.Created, r.TouchMS, r.ACL = 0, 0, 0, 0, nil
+	if p.pinned(r.Path) {
+		r.Kind, r.TTLMS = Persistent, 0
+	}
+	if r.Kind.Expires() {
+		r.TouchMS = replicatedMS
+	}
+	if broken := r.fault(); broken != "" {
+		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: " + broken}
+	}
+	list, err := p.resolve(p.txn.Caller, &Op{Path: r.Path, ACL: d.ACL})
+	if err != nil {
+		return err
+	}
+	n := nodeOf(&r)
+	if list != nil {
+		x := *n.rare()
+		x.acl = list
+		n.extra = &x
+	}
+	if old == nil {
+		n.hash = n.contentHash() + n.metaHash()
+		return p.insert(root, n)
+	}
+	n.at, n.czxid, n.pzxid, n.created, n.children = old.at, old.czxid, old.pzxid, old.created, old.children
+	set := n.version != old.version || n.mtimeMS != old.mtimeMS || n.Null() != old.Null() || !bytes.Equal(n.data, old.data)
+	if !set {
+		n.mzxid, n.data = old.mzxid, old.data
+		if n.ctimeMS == old.ctimeMS && *n.rare() == *old.rare() {
+			return nil
+		}
+	}
+	if err := permit(p.txn.Caller, access.Write, old); err != nil {
+		return err
+	}
+	if list != old.acl() {
+		if err := permit(p.txn.Caller, access.Admin, old); err != nil {
+			return err
+		}
+	}
+	n.hash = n.contentHash() + n.metaHash()
+	if p.do(step{old: old, new: n}); set {
+		p.Changes = append(p.Changes, Change{Type: DataChanged, Path: n.at.path, Old: old, New: n})
+	}
+	return nil
+}
+
+// insert links a new node. Only the root's ancestors are created on demand.
+func (p *replicator) insert(root string, n *Node) (err *Error) {
+	path := n.at.path
+	above := nodepath.Parent(path)
+	if parent := p.Get(above); parent == nil && path == root {
+		if _, p.Changes, err = p.makeParents(p.txn, &Op{Path: path}, above, nil, p.Changes); err != nil {
+			return err
+		}
+	} else if parent != nil && !p.txn.grantCreates(path, path) {
+		if err := permit(p.txn.Caller, access.Create, parent); err != nil {
+			return err
+		}
+	}
+	if path == root && p.Get(above).Kind() != Ephemeral { // the parent's counter is local
+		p.Changes = append(p.Changes, p.link(p.txn.Zxid, p.Get(above), n))
+		return nil
+	}
+	change, err := p.linkForeign(p.txn.Zxid, n)
+	p.Changes = append(p.Changes, change)
+	return err
+}
+
+// count raises a node's sequence counter to that of d.
+func (p *replicator) count(d *Delta) *Error {
+	old := p.Get(d.Path)
+	switch {
+	case old == nil || d.Created <= old.created:
+		return nil
+	case d.Created > maxCounter/2 || old.Kind() == Ephemeral:
+		return &Error{Code: CodeBadArguments, Path: d.Path, Detail: "its sequence counter is out of range"}
+	}
+	p.do(step{old: old, new: old.withChildren(0, d.Created, old.children)})
+	return nil
+}
+
+// Release turns replicated nodes of the subtree at root into ordinary ones, starting at the path
+// from. Their lifetimes restart, and their sequence counters skip gap values. A container that has
+// never had a child keeps its counter, because it would otherwise be deleted at once.
+func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
+	p := replicator{Tree: t, txn: txn}
+	var nodes []*Node
+	t.WalkFrom(root, from, func(n *Node) bool {
+		if len(nodes) == releaseNodesMax {
+			p.Unfinished = n.at.path
+			return false
+		}
+		nodes = append(nodes, n)
+		return true
+	})
+	for _, old := range nodes {
+		n, kind := *old, old.Kind()
+		if kind != Ephemeral && (kind != Container || n.created > 0) {
+			n.created = min(n.created+gap, maxCounter)
+		}
+		if kind.Expires() {
+			x := *n.extra
+			x.touchMS = txn.ClockMS
+			n.extra = &x
+		} else if n.created == old.created {
+			continue
+		}
+		n.hash = n.contentHash() + n.metaHash()
+		t.do(step{old: old, new: &n})
+	}
+	return p.finish()
+}
