@@ -74,6 +74,14 @@ locks: ## pause a lock holder past its timeout LOCKS=200 times and check the fen
 elections: ## check ELECTIONS=200 leader changes of the election recipe under faults
 	$(GO) test ./recipes -run 'TestElections$$' -v -timeout 30m -args -elections $(ELECTIONS)
 
+.PHONY: mirror-kills mirror-lag
+mirror-kills: ## check the mirror model, then kill mirrors and both leaders under load, FOR=10m; SEED=n repeats the faults
+	$(GO) test ./server/internal/native -run TestMirrorModel -timeout 0 -args -mirror.seeds 200
+	$(GO) test ./internal/mirror -run TestKillsOfProcesses -count=1 -v -timeout 0 -args -mirror.for $(FOR) -mirror.seed $(SEED)
+
+mirror-lag: ## measure a mirror's lag at 80 ms RTT and 5,000 writes per second for SECONDS=60
+	$(GO) test ./internal/mirror -run TestLag -count=1 -v -timeout 0 -args -mirror.for $(SECONDS)s
+
 dns: ## check 10,000 DNS queries per second for SECONDS=60 beside 64 writers
 	$(GO) test ./gateway/nameserver -run 'TestLoad$$' -v -args -dns.rate 10000 -dns.for $(SECONDS)s
 

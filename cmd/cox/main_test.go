@@ -52,12 +52,18 @@ func TestScripts(t *testing.T) {
 			if err := os.WriteFile(super, []byte("root:rootpass\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-			servers := strings.Join(cluster.Addrs(), ",")
+			start := func() string {
+				return servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super }).Addrs()[0]
+			}
+			servers, source := start(), ""
+			if strings.HasPrefix(filepath.Base(file), "mirror") {
+				source = start()
+			}
 			testscript.Run(t, testscript.Params{
 				Files: []string{file}, RequireExplicitExec: true, UpdateScripts: *update,
 				Setup: func(e *testscript.Env) error {
 					e.Setenv("COXSWAIN_SERVERS", servers)
+					e.Setenv("SOURCE", source)
 					nobody := ports.Refusing(t, 2)
 					e.Setenv("NOBODY", nobody[0])
 					e.Setenv("NOBODY_ELSE", nobody[1])

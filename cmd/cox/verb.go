@@ -49,7 +49,7 @@ func allVerbs() []*verb {
 	verbs := []*verb{
 		createVerb(), getVerb(), setVerb(), putVerb(), touchVerb(), incrVerb(), deleteVerb(), deleteallVerb(), existsVerb(), statVerb(),
 		lsVerb(), treeVerb(), findVerb(), grepVerb(), duVerb(), cpVerb(), mvVerb(), getAllChildrenNumberVerb(), getEphemeralsVerb(),
-		exportVerb(), importVerb(), diffVerb(),
+		exportVerb(), importVerb(), diffVerb(), mirrorVerb(),
 		setQuotaVerb(), listQuotaVerb(), delQuotaVerb(),
 		watchVerb(), addWatchVerb(), removewatchesVerb(), printwatchesVerb(),
 		lockVerb(), unlockVerb(), semaphoreVerb(), electVerb(), observeVerb(), barrierVerb(), groupVerb(), serviceVerb(), configVerb(), whyVerb(),
@@ -113,6 +113,8 @@ var foreignCommands = map[string]string{
 	"snapshot": seeBackup, "backup": seeBackup, "dump": "export prints a node and all below it as text",
 	"restore": "coxswain restore makes a new cluster from a backup; import reads what export printed",
 	"compact": automatic, "compaction": automatic, "defrag": automatic,
+
+	"make-mirror": "mirror run keeps a standby cluster in step with its source", "promote": "mirror promote makes a standby writable",
 
 	"release": "unlock releases what lock --lease took", "resign": "unlock /elections/NAME resigns after elect --lease",
 

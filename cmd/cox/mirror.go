@@ -1,0 +1,226 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+func mirrorVerb() *verb {
+	return &verb{
+		Syntax: parse.Syntax{
+			Name: "mirror", Args: "run|status|promote|reset|forget [PATH]", ArgsMin: 1, ArgsMax: 2, Paths: 2,
+			Options: []parse.Option{
+				parse.Setting("", "from", "ADDRESSES", "run, reset: the source cluster's comma-separated HOST:PORT list"),
+				parse.Setting("", "from-path", "PATH", "the subtree in the source (default PATH)"),
+				parse.Setting("", "from-namespace", "NAME", "the source's namespace (default --namespace; / for none)"),
+				parse.Setting("", "from-ca", "FILE", "use TLS and verify the source with this PEM CA"),
+				parse.Setting("", "from-cert", "FILE", "client certificate for the source"),
+				parse.Setting("", "from-key", "FILE", "private key for --from-cert"),
+				parse.Setting("", "from-user", "NAME", "log in to the source"),
+				parse.Setting("", "from-password-file", "FILE", "the password of --from-user"),
+				parse.Setting("", "from-token-file", "FILE", "log in to the source with a token"),
+				parse.Flag("", "from-insecure-login", "allow sending credentials to the source without TLS"),
+				parse.Setting("", "max-lag", "DURATION", "status: exit with status 1 unless every standby is following within this lag"),
+				parse.Setting("", "sequence-gap", "N", "promote: sequence numbers to skip under each node (default 1000000)"),
+				parse.Flag("", "force", "promote: proceed during a resynchronization; reset: replace the nodes at PATH"),
+			},
+		},
+		timeoutPerRequest: true, actions: []string{"run", "status", "promote", "reset", "forget"}, group: "Trees",
+		summary: "keep a subtree in step with another cluster",
+		details: `cox connects to the standby cluster as usual, and to the source with the --from options. No
+credentials are shared between the two.
+
+run copies the source to the empty subtree at PATH, then follows it until Ctrl-C or a promotion. The
+subtree is read-only meanwhile. Ephemeral nodes, users, roles and quotas are not copied. status shows
+the lag and any rejected writes. promote stops the mirror for good and makes the subtree writable,
+with fences above the source's; it does not need the source. reset --force turns a subtree that has
+data, was promoted or follows another source into a new standby. forget removes the record of a
+promoted mirror.
+
+  cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181
+  cox -s standby:7181 mirror status --max-lag 10s
+  cox -s standby:7181 mirror promote /app`,
+		run: runMirror, readOnly: actionIs("status"),
+	}
+}
+
+// mirrorOptions lists the actions that take each option. Those of the source count as "from".
+var mirrorOptions = map[string][]string{
+	"from": {"run", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"}, "force": {"promote", "reset"},
+}
+
+func runMirror(c *call) error {
+	action, path := c.Args[0], cmp.Or(c.Arg(1), "/")
+	if !slices.Contains(c.verb.actions, action) {
+		return c.Misuse("mirror subcommand must be run, status, promote, reset or forget, not %q", action)
+	}
+	for _, o := range c.verb.Options {
+		name := o.Long
+		if strings.HasPrefix(name, "from-") {
+			name = "from"
+		}
+		if c.Has(o.Long) && !slices.Contains(mirrorOptions[name], action) {
+			return c.Misuse("--%s applies only to mirror %s", o.Long, strings.Join(mirrorOptions[name], " and "))
+		}
+	}
+	if action != "status" && c.Arg(1) == "" {
+		return c.Misuse("mirror %s: PATH is missing", action)
+	}
+	if err := znode.ValidatePath(path); err != nil {
+		return c.Misuse("PATH %q: %s", path, err.Detail)
+	}
+	switch action {
+	case "status":
+		return c.mirrorStatus(c.shell.wholePath(path))
+	case "promote":
+		return c.promoteMirror(c.shell.wholePath(path))
+	case "forget":
+		return c.forgetMirror(c.shell.wholePath(path))
+	}
+	m, err := c.newMirror(path)
+	if err != nil {
+		return err
+	}
+	if action == "run" {
+		return c.explainMirror(m.Run(c.ctx))
+	}
+	if !c.Has("force") {
+		return c.Misuse("mirror reset discards the nodes at %s in the target; add --force to confirm", parse.Quote(path))
+	}
+	if err := m.Reset(c.ctx); err != nil {
+		return c.explainMirror(err)
+	}
+	return c.mirrorStatus(m.Target.Path)
+}
+
+// explainMirror adds advice to the error of mirror run or reset.
+func (c *call) explainMirror(err error) error {
+	_, ofSource := errors.AsType[*mirror.SourceError](err)
+	switch {
+	case err == nil:
+		return nil
+	case ofSource:
+		c.shell.hint = "check the --from options"
+	case errors.Is(err, mirror.ErrOtherSource):
+		c.shell.hint = "mirror promote keeps the standby's data; mirror reset --force replaces it with this source's"
+	case errors.Is(err, mirror.ErrPromoted), errors.Is(err, client.ErrNotEmpty):
+		c.shell.hint = "mirror reset --force replaces the target's data with the source's"
+	default:
+		return err
+	}
+	return errors.New(err.Error()) // the usual hints would concern the wrong cluster or command
+}
+
+func (c *call) newMirror(path string) (*mirror.Mirror, error) {
+	source, err := c.mirrorSource()
+	if err != nil {
+		return nil, err
+	}
+	from := path
+	if c.Has("from-path") {
+		from = c.Values["from-path"]
+	}
+	if err := znode.ValidatePath(from); err != nil {
+		return nil, c.Misuse("--from-path %q: %s", from, err.Detail)
+	}
+	return &mirror.Mirror{
+		Source: source.mirrorSide(from), Target: c.shell.mirrorSide(path), Timeout: c.timeout,
+		Notify: func(e mirror.Event) { _ = c.print(mirrorEventRecord(e)) }, // a lost log must not stop the mirror
+	}, nil
+}
+
+// mirrorSource returns a shell that is configured by the --from options.
+func (c *call) mirrorSource() (_ *shell, err error) {
+	from := func(option string) string { return c.Values["from-"+option] }
+	if c.Values["from"] == "" {
+		return nil, c.Misuse("mirror %s needs --from HOST:PORT, the source cluster", c.Args[0])
+	}
+	s := &shell{in: c.shell.in, out: c.out, caFile: from("ca"), patient: c.shell.patient}
+	if s.servers, s.root, err = parse.Servers(c.Values["from"]); err != nil {
+		return nil, c.Misuse("--from: %v", err)
+	}
+	switch {
+	case c.Has("from-namespace") && from("namespace") != "/":
+		err = s.selectNamespace(from("namespace"))
+	case !c.Has("from-namespace") && s.root == "" && c.shell.namespace != "":
+		err = s.selectNamespace(string(c.shell.namespace))
+	}
+	if err == nil {
+		s.tls, err = client.LoadTLS(from("ca"), from("cert"), from("key"))
+	}
+	if err == nil {
+		s.login, err = newLogin(from("user"), from("password-file"), from("token-file"))
+	}
+	if s.login.insecure = c.Has("from-insecure-login"); err == nil {
+		err = s.askPassword()
+	}
+	if err != nil {
+		return nil, c.Misuse("--from options: %v", err)
+	}
+	return s, nil
+}
+
+// mirrorSide returns the subtree at path in s's cluster. Its sessions are separate from s's.
+func (s *shell) mirrorSide(path string) mirror.Side {
+	return mirror.Side{Path: s.wholePath(path), Dial: func(ctx context.Context) (*client.Client, error) {
+		cl, err := s.dial(ctx, s.config())
+		if err != nil {
+			return nil, err
+		}
+		if _, err := s.view(ctx, cl); err != nil { // the namespace must exist
+			_ = cl.Close(ctx) // the unused session expires if this fails
+			return nil, err
+		}
+		return cl, nil
+	}}
+}
+
+type mirrorEventRecord mirror.Event
+
+func (r mirrorEventRecord) PrintText(o *render.Output) {
+	o.Printf("%s %s: %s\n", time.Now().UTC().Format(time.RFC3339), r.Kind, r.Message)
+}
+
+func (c *call) promoteMirror(path string) error {
+	gap := int64(mirror.SequenceGapDefault)
+	if text, given := c.Values["sequence-gap"]; given {
+		var err error
+		if gap, err = usertext.Int(text); err != nil || gap < 0 {
+			return c.Misuse("--sequence-gap takes a number of at least 0, not %q", text)
+		}
+	}
+	cl, _, err := c.scopedCluster()
+	if err != nil {
+		return err
+	}
+	m, err := mirror.Promote(c.ctx, cl, path, gap, c.Has("force"), c.timeout)
+	if e, ok := errors.AsType[*client.Error](err); ok && errors.Is(e, client.ErrNotReached) {
+		c.shell.hint = "let mirror run finish, or add --force to accept a mix of older and newer nodes"
+		return errors.New(e.Detail)
+	} else if err != nil {
+		return err
+	}
+	return c.print(newMirrorsRecord(m))
+}
+
+func (c *call) forgetMirror(path string) error {
+	cl, _, err := c.scopedCluster()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	return cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
+}

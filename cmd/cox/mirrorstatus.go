@@ -1,0 +1,124 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+type mirrorsRecord struct {
+	Mirrors []mirrorRecord `json:"mirrors"`
+}
+
+type mirrorRecord struct {
+	Path            string             `json:"path"`
+	State           mirror.State       `json:"state"`
+	SourceCluster   string             `json:"source_cluster"`
+	SourcePath      string             `json:"source_path"`
+	SourceZxid      string             `json:"source_zxid"`
+	LagMS           *int64             `json:"lag_ms,omitempty"`
+	Resyncs         int64              `json:"resynchronizations"`
+	Problem         string             `json:"problem,omitempty"`
+	Fence           string             `json:"fence,omitempty"`
+	DirectWrites    int64              `json:"direct_writes"`
+	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
+
+	of wire.MirrorState
+}
+
+type directWriteRecord struct {
+	Path   string `json:"path"`
+	User   string `json:"user,omitempty"`
+	TimeMS int64  `json:"time_ms"`
+}
+
+func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
+	all, now := &mirrorsRecord{[]mirrorRecord{}}, time.Now()
+	for _, m := range mirrors {
+		r := mirrorRecord{
+			Path: m.Path, State: mirror.StateOf(&m, now), SourceCluster: m.Source.String(), SourcePath: m.SourcePath,
+			SourceZxid: m.Checkpoint.Zxid.String(), Resyncs: m.Resyncs, Problem: m.Problem, DirectWrites: m.Rejected, of: m,
+		}
+		if lag, known := mirror.Lag(&m, now); known {
+			r.LagMS = new(lag.Milliseconds())
+		}
+		if m.Phase != wire.MirrorStandby {
+			r.Fence = m.Fence.String()
+		}
+		if m.Rejected > 0 {
+			r.LastDirectWrite = &directWriteRecord{m.RejectedPath, m.RejectedUser, m.RejectedMS}
+		}
+		all.Mirrors = append(all.Mirrors, r)
+	}
+	return all
+}
+
+func (all *mirrorsRecord) PrintText(o *render.Output) {
+	if len(all.Mirrors) == 0 {
+		o.Printf("No mirrors\n")
+	}
+	for _, r := range all.Mirrors {
+		o.Printf("%s: %s\n", r.Path, string(r.State))
+		line := func(shown bool, name, format string, args ...any) {
+			if shown {
+				o.Printf("  %-15s%s\n", name, fmt.Sprintf(format, args...))
+			}
+		}
+		line(true, "source", "%s in cluster %s", r.SourcePath, r.SourceCluster)
+		line(true, "source zxid", "%s", r.SourceZxid)
+		line(!r.of.Checkpoint.Complete(), "copied up to", "%s", r.of.Checkpoint.Next)
+		if r.LagMS != nil {
+			line(true, "lag", "%v", time.Duration(*r.LagMS)*time.Millisecond)
+		}
+		line(r.Resyncs > 0, "resyncs", "%d", r.Resyncs)
+		line(r.Problem != "", "problem", "%s", r.Problem)
+		line(r.Problem == "" && r.State == mirror.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
+		line(r.State == mirror.Promoting, "problem", "the promotion is unfinished; run cox mirror promote again")
+		line(r.Fence != "", "fences above", "%s", r.Fence)
+		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))
+	}
+}
+
+// mirrorStatus prints the mirrors that overlap path, and applies --max-lag.
+func (c *call) mirrorStatus(path string) error {
+	var maxLag time.Duration
+	text, checked := c.Values["max-lag"]
+	if checked {
+		var err error
+		if maxLag, err = parse.Duration(text); err != nil {
+			return c.Misuse("--max-lag: %v", err)
+		}
+	}
+	cl, _, err := c.scopedCluster()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	mirrors, err := cl.Mirrors(ctx, path)
+	if err != nil {
+		return err
+	}
+	all := newMirrorsRecord(mirrors...)
+	if err := c.print(all); err != nil || !checked {
+		return err
+	}
+	err = errors.New("there is no standby")
+	for _, r := range all.Mirrors {
+		switch {
+		case r.State == mirror.Promoted:
+		case r.LagMS != nil && *r.LagMS > maxLag.Milliseconds():
+			return fmt.Errorf("%s lags by more than %v", r.Path, maxLag)
+		case r.LagMS == nil || r.State == mirror.Resynchronizing || r.Problem != "":
+			return fmt.Errorf("%s is %s", r.Path, r.State)
+		default:
+			err = nil
+		}
+	}
+	return err
+}

@@ -1,0 +1,21 @@
+// Package mirror keeps a subtree of a standby cluster in step with a source cluster. It implements
+// cox mirror.
+//
+//	source                       Mirror                      target
+//	history, tree ── Changes ──▶ fetch ──▶ apply ── Mirror ──▶ nodes and checkpoint
+//
+// The source builds each batch (see wire.MirrorBatch), and the target applies it together with its
+// checkpoint. A Mirror only carries batches, fetching one while the previous one is applied. It has
+// no state, so it may be killed or frozen at any time, and several may run at once.
+//
+// # Invariants
+//
+// The target's state machine enforces these, and TestMirrorModel in server/internal/native checks
+// them:
+//
+//   - The nodes before the checkpoint's Next equal the source's as of the checkpoint's zxid, apart
+//     from ephemeral nodes and zxids. If Next is empty, that is the whole subtree.
+//   - A batch applies only at the checkpoint where it starts, and so at most once.
+//   - Nothing else changes the subtree until it is promoted, and no batch applies afterwards.
+//   - Zxids after a promotion exceed the source's, under the same conditions as after a restore.
+package mirror

@@ -1,0 +1,126 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	// pollInterval is the minimum time between fetches once the mirror has caught up. It bounds the
+	// load on both clusters, and adds to the lag only on links that are faster.
+	pollInterval = 25 * time.Millisecond
+
+	// heartbeatInterval is how often an idle mirror advances its checkpoint, which keeps the reported
+	// lag current and the checkpoint within the source's history.
+	heartbeatInterval = time.Second
+)
+
+// batch is a fetched batch.
+type batch struct {
+	wire.MirrorBatch
+	requested time.Time // the source's state is at least as new
+}
+
+// follow applies the batches after state's checkpoint until one fails.
+func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
+	if state.SourcePath != l.Source.Path {
+		return fmt.Errorf("%w: it mirrors %s, not %s", ErrOtherSource, state.SourcePath, l.Source.Path)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	batches := make(chan batch)
+	var fetcher errgroup.Group
+	defer func() {
+		cancel()
+		_ = fetcher.Wait() // it uses l.source
+	}()
+	fetcher.Go(func() error {
+		defer close(batches)
+		return l.fetchAll(ctx, state, batches)
+	})
+	checked := time.Now()
+	for b := range batches {
+		if err := l.apply(ctx, wire.MirrorApply, b); err != nil {
+			return err
+		}
+		l.announceProgress(&b.MirrorBatch)
+		if time.Since(checked) >= heartbeatInterval {
+			checked = time.Now()
+			if _, err := l.standby(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return fetcher.Wait()
+}
+
+// fetchAll sends consecutive batches to out. It merges empty batches into the next one.
+func (l *link) fetchAll(ctx context.Context, state wire.MirrorState, out chan<- batch) error {
+	var sentAt time.Time
+	for sent, fetched := state.Checkpoint, state.Checkpoint; ; {
+		b, err := l.fetch(ctx, state.Source, fetched)
+		if err != nil {
+			return err
+		}
+		fetched = b.To
+		idle := len(b.Deltas) == 0 && b.To.Next == b.From.Next && b.Listed == ""
+		if !idle || time.Since(sentAt) >= heartbeatInterval {
+			b.From, sent, sentAt = sent, b.To, time.Now()
+			select {
+			case out <- b:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		if idle || b.Current && b.To.Complete() {
+			if err := sleep.For(ctx, pollInterval-time.Since(b.requested)); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpoint) (b batch, err error) {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	if l.source == nil {
+		if l.source, err = l.Source.Dial(ctx); err != nil {
+			return b, &SourceError{err}
+		}
+	}
+	b.requested = time.Now()
+	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
+		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
+	} else if err != nil {
+		return b, &SourceError{err}
+	}
+	return b, nil
+}
+
+func (l *link) apply(ctx context.Context, action wire.MirrorAction, b batch) error {
+	return l.send(ctx, wire.MirrorCommand{Action: action, AgeMS: time.Since(b.requested).Milliseconds(), Batch: b.MirrorBatch})
+}
+
+// announceProgress reports the state in which b has left the standby.
+func (l *link) announceProgress(b *wire.MirrorBatch) {
+	resyncing := func(why string) { l.announce(Event{string(Resynchronizing), why}) }
+	switch {
+	case b.Listed == "/" && b.From.Next != "/":
+		resyncing("the source's history no longer reaches back to the checkpoint; comparing all nodes")
+	case b.From.Complete() && !b.To.Complete():
+		resyncing("a source transaction exceeds one request; copying it in parts")
+	case !b.To.Complete() && l.last.Kind != string(Resynchronizing):
+		resyncing("copying the subtree")
+	}
+	if b.To.Complete() && l.last.Kind != string(Following) {
+		l.announce(Event{string(Following), fmt.Sprintf("the standby equals the source as of zxid %v", b.To.Zxid)})
+	}
+}

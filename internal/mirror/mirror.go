@@ -1,0 +1,196 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	// retryPause follows a failure, or a batch that another mirror has overtaken.
+	retryPause = time.Second
+
+	// closeMax bounds closing a session, which holds nothing and may as well expire.
+	closeMax = time.Second
+)
+
+var (
+	// ErrPromoted means that the target is no longer a standby.
+	ErrPromoted = errors.New("the standby was promoted")
+
+	// ErrOtherSource means that the target follows another cluster or path. A restored source counts
+	// as another cluster, because it may have lost writes that the standby holds.
+	ErrOtherSource = errors.New("the source is not the one that the standby follows")
+
+	// ErrNoMirror means that no mirror has its root at a path.
+	ErrNoMirror = errors.New("no mirror has this root")
+)
+
+// A Side is a subtree of one cluster.
+type Side struct {
+	Path string
+	Dial func(context.Context) (*client.Client, error) // returns a new client that is not a view
+}
+
+// A Mirror copies Source to Target.
+type Mirror struct {
+	Source, Target Side
+	Timeout        time.Duration // for each dial and request
+	Notify         func(Event)   // called on the goroutine of Run
+
+	started  bool  // the target is known to be a standby
+	last     Event // the latest event about the mirror's state
+	rejected int64 // direct writes that have been reported
+}
+
+// An Event is a change in a mirror's state, or a warning.
+type Event struct {
+	Kind    string `json:"event"` // a [State], "problem" or "direct-write"
+	Message string `json:"message"`
+}
+
+// A SourceError is a failure of the source rather than the target.
+type SourceError struct{ Err error }
+
+func (e *SourceError) Error() string { return "source: " + e.Err.Error() }
+func (e *SourceError) Unwrap() error { return e.Err }
+
+// Run makes the target a standby if it is empty, and follows the source until ctx is done or the
+// standby is promoted. Once the target is a standby, Run retries all failures except
+// [ErrOtherSource], [ErrNoMirror] and loops. It returns [ErrPromoted] only if the standby had
+// already been promoted.
+func (m *Mirror) Run(ctx context.Context) error {
+	for {
+		err := m.connected(ctx, (*link).run)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case m.started && errors.Is(err, ErrPromoted):
+			m.announce(Event{string(Promoted), "the standby was promoted; stopping"})
+			return nil
+		case !m.started, errors.Is(err, ErrOtherSource), errors.Is(err, ErrNoMirror), errors.Is(err, client.ErrBadArguments):
+			return err
+		}
+		m.announce(Event{"problem", err.Error() + "; retrying"})
+		if sleep.For(ctx, retryPause) != nil {
+			return nil
+		}
+	}
+}
+
+// Reset makes the target a standby of the source, replacing its nodes and any earlier mirror. It
+// applies the first batch; [Mirror.Run] copies the rest.
+func (m *Mirror) Reset(ctx context.Context) error {
+	return m.connected(ctx, func(l *link, ctx context.Context) error { return l.start(ctx, wire.MirrorReset) })
+}
+
+// announce reports e unless it repeats the previous event.
+func (m *Mirror) announce(e Event) {
+	if e != m.last {
+		m.last = e
+		m.Notify(e)
+	}
+}
+
+// A link is a Mirror with open sessions. Each attempt has its own, because a client cannot follow a
+// cluster that was restored or replaced.
+type link struct {
+	*Mirror
+	target *client.Client
+	source *client.Client // nil until the first fetch, so that its absence can be reported
+}
+
+func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) error) error {
+	dialing, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	target, err := m.Target.Dial(dialing)
+	if err != nil {
+		return err
+	}
+	l := &link{Mirror: m, target: target}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeMax)
+		defer cancel()
+		if _ = l.target.Close(ctx); l.source != nil {
+			_ = l.source.Close(ctx)
+		}
+	}()
+	return f(l, ctx)
+}
+
+// run follows the source until a failure, which it records in the target.
+func (l *link) run(ctx context.Context) error {
+	state, err := l.standby(ctx)
+	if errors.Is(err, ErrNoMirror) && !l.started {
+		failed := l.start(ctx, wire.MirrorStart)
+		if state, err = l.standby(ctx); failed != nil && err != nil { // another mirror may have been faster
+			return failed
+		}
+	}
+	for ; err == nil; state, err = l.standby(ctx) {
+		l.started = true
+		if err = l.follow(ctx, state); !errors.Is(err, client.ErrMismatch) {
+			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()}) // Run reports it too
+			return err
+		}
+		// The standby was promoted, or another mirror has moved the checkpoint.
+		if err = sleep.For(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// start sends the first batch.
+func (l *link) start(ctx context.Context, action wire.MirrorAction) error {
+	b, err := l.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Next: "/"})
+	if err != nil {
+		return err
+	}
+	if b.To.Complete() && len(b.Deltas) == 0 { // a mistyped path must not empty the target
+		return &SourceError{&client.Error{Code: wire.CodeNoNode, Op: "mirror", Path: l.Source.Path}}
+	}
+	return l.apply(ctx, action, b)
+}
+
+// standby returns the target's record, and reports new direct writes.
+func (l *link) standby(ctx context.Context) (wire.MirrorState, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	state, err := Find(ctx, l.target, l.Target.Path)
+	if err != nil {
+		return state, err
+	}
+	if state.Phase != wire.MirrorStandby {
+		return state, ErrPromoted
+	}
+	if state.Rejected > l.rejected {
+		l.Notify(Event{"direct-write", DirectWrites(&state)})
+	}
+	l.rejected = state.Rejected
+	return state, nil
+}
+
+// Find returns the record of the mirror whose root is path, or [ErrNoMirror].
+func Find(ctx context.Context, c *client.Client, path string) (wire.MirrorState, error) {
+	all, err := c.Mirrors(ctx, path)
+	if err != nil {
+		return wire.MirrorState{}, err
+	}
+	if len(all) != 1 || all[0].Path != path {
+		return wire.MirrorState{}, fmt.Errorf("%s: %w", path, ErrNoMirror)
+	}
+	return all[0], nil
+}
+
+func (l *link) send(ctx context.Context, command wire.MirrorCommand) error {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	command.Path = l.Target.Path
+	return l.target.Mirror(ctx, command)
+}

@@ -1,0 +1,218 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const root = "/app"
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func configOf(c *servertest.Cluster) client.Config {
+	return client.Config{Servers: c.Addrs(), DialContext: c.DialContext}
+}
+
+func sideOf(config client.Config) Side {
+	return Side{root, func(ctx context.Context) (*client.Client, error) { return client.Dial(ctx, config) }}
+}
+
+// running is a mirror on a goroutine of its own.
+type running struct {
+	stop func() error // cancels Run and returns its result
+	done chan struct{}
+
+	mu     sync.Mutex
+	events []string
+}
+
+func start(t testing.TB, source, target Side) *running {
+	r := &running{done: make(chan struct{})}
+	m := &Mirror{Source: source, Target: target, Timeout: 10 * time.Second, Notify: func(e Event) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.events = append(r.events, e.Kind+": "+e.Message)
+	}}
+	ctx, cancel := context.WithCancel(t.Context())
+	var err error
+	go func() {
+		defer close(r.done)
+		err = m.Run(ctx)
+	}()
+	r.stop = func() error {
+		cancel()
+		<-r.done
+		return err
+	}
+	t.Cleanup(func() { _ = r.stop() })
+	return r
+}
+
+func (r *running) await(t testing.TB, text string) {
+	t.Helper()
+	poll.Eventually(t, "an event with "+text, func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return slices.ContainsFunc(r.events, func(e string) bool { return strings.Contains(e, text) })
+	})
+}
+
+func (r *running) wait() error {
+	<-r.done
+	return r.stop()
+}
+
+// pair is a source with an empty root, and a target.
+type pair struct {
+	source, target *servertest.Cluster
+	from, to       *client.Client
+}
+
+func newPair(t *testing.T) *pair {
+	p := &pair{source: servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), target: servertest.StartVirtual(t, 1, servertest.WithNewestLevel())}
+	p.from, p.to = p.source.Client(t), p.target.Client(t)
+	create(t, p.from, root)
+	return p
+}
+
+func (p *pair) start(t *testing.T) *running {
+	return start(t, sideOf(configOf(p.source)), sideOf(configOf(p.target)))
+}
+
+func create(t testing.TB, c *client.Client, path string, opts ...client.CreateOption) string {
+	t.Helper()
+	path, _, err := c.Create(t.Context(), path, nil, opts...)
+	must(t, err)
+	return path
+}
+
+func awaitNode(t testing.TB, c *client.Client, path string, want bool) {
+	t.Helper()
+	poll.Eventually(t, fmt.Sprintf("%s exists: %t", path, want), func() bool {
+		_, exists, err := c.Exists(t.Context(), path)
+		return err == nil && exists == want
+	})
+}
+
+func stateOf(t testing.TB, c *client.Client) (wire.MirrorState, State) {
+	t.Helper()
+	m, err := Find(t.Context(), c, root)
+	must(t, err)
+	return m, StateOf(&m, time.Now())
+}
+
+func TestPromotionWithFrozenMirrorAndSilentSource(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		create(t, p.from, root+"/lease", client.TTL(time.Second))
+		var session atomic.Uint64
+		target := Side{root, func(ctx context.Context) (*client.Client, error) {
+			c, err := client.Dial(ctx, configOf(p.target))
+			if err == nil {
+				session.Store(uint64(c.Session().ID))
+			}
+			return c, err
+		}}
+		r := start(t, sideOf(configOf(p.source)), target)
+		r.await(t, "following")
+		p.target.HoldSession(client.SessionID(session.Load()))
+
+		var fence client.Zxid
+		var job string
+		for range 50 {
+			hold, err := recipes.NewLock(p.from, root+"/lock").Acquire(t.Context())
+			must(t, err)
+			fence, job = hold.Fence(), create(t, p.from, root+"/job-", client.Sequential())
+			must(t, hold.Release(t.Context()))
+		}
+		p.source.Pause(0)
+		time.Sleep(3 * time.Second)
+		awaitNode(t, p.to, root+"/lease", true) // only the source may expire it
+		if _, err := recipes.NewLock(p.to, root+"/lock").Acquire(t.Context()); !errors.Is(err, client.ErrNoAuth) {
+			t.Fatalf("a lock in the standby: %v", err)
+		}
+
+		_, err := Promote(t.Context(), p.to, root, SequenceGapDefault, false, time.Minute)
+		must(t, err)
+		p.target.ReleaseSession(client.SessionID(session.Load()))
+		must(t, r.wait())
+		awaitNode(t, p.to, job, false)
+		awaitNode(t, p.to, root+"/lease", false)
+		hold, err := recipes.NewLock(p.to, root+"/lock").Acquire(t.Context())
+		must(t, err)
+		if next := create(t, p.to, root+"/job-", client.Sequential()); hold.Fence() <= fence || next <= job {
+			t.Errorf("fence %v and %s follow the source's %v and %s", hold.Fence(), next, fence, job)
+		}
+		if err := p.start(t).wait(); !errors.Is(err, ErrPromoted) {
+			t.Errorf("a mirror that starts after the promotion: %v", err)
+		}
+	})
+}
+
+func TestMirrorReportsOutageAndRecovers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		r := p.start(t)
+		r.await(t, "following")
+		p.source.Pause(0)
+		r.await(t, "problem: source")
+		if m, state := stateOf(t, p.to); state != Stalled || m.Problem == "" {
+			t.Errorf("with a silent source: %v, problem %q", state, m.Problem)
+		}
+		p.source.Resume(0)
+		from := p.source.Client(t)
+		must(t, from.Delete(t.Context(), root))
+		awaitNode(t, p.to, root, false)
+		create(t, from, root+"/again", client.Parents())
+		awaitNode(t, p.to, root+"/again", true)
+		if m, state := stateOf(t, p.to); state != Following || m.Resyncs != 0 {
+			t.Errorf("after the outage: %v, %d resynchronizations", state, m.Resyncs)
+		}
+	})
+}
+
+func TestMirrorStopsWhenSourceIsReplaced(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p, other := newPair(t), servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		create(t, p.from, root+"/kept")
+		create(t, other.Client(t), root+"/new", client.Parents())
+		var current atomic.Pointer[servertest.Cluster]
+		current.Store(p.source)
+		source := sideOf(client.Config{Servers: []string{"127.0.0.1:1"}, DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			c := current.Load()
+			return c.DialContext(ctx, network, c.Addrs()[0])
+		}})
+		target := sideOf(configOf(p.target))
+		r := start(t, source, target)
+		r.await(t, "following")
+		current.Store(other)
+		p.source.CutClients(0)
+		if err := r.wait(); !errors.Is(err, ErrOtherSource) {
+			t.Fatalf("Run: %v", err)
+		}
+		awaitNode(t, p.to, root+"/kept", true)
+		must(t, (&Mirror{Source: source, Target: target, Timeout: time.Minute}).Reset(t.Context()))
+		awaitNode(t, p.to, root+"/kept", false)
+		awaitNode(t, p.to, root+"/new", true)
+	})
+}
