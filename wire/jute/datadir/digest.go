@@ -46,6 +46,9 @@ func (e *evidence) digestOf(nodes iter.Seq[*Node], charset func(rune) rune) uint
 	input := e.system.appendDigestInput(nil, charset)
 	sum := uint64(crc32.ChecksumIEEE(input))
 	for n := range nodes {
+		if within(n.Path, systemPath) { // ZooKeeper hashes nothing below it
+			continue
+		}
 		input = n.appendDigestInput(input[:0], charset)
 		sum += uint64(crc32.ChecksumIEEE(input))
 	}

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -102,14 +103,31 @@ func (f *Follower) Zxid() znode.Zxid { return f.b.zxid }
 // Node returns the node at path, or nil. Poll modifies it.
 func (f *Follower) Node(path string) *Node { return f.b.nodes[path] }
 
-// Nodes returns all nodes outside /zookeeper, in no particular order.
+// Nodes returns those of [Tree.Nodes] and [Tree.Reserved], in no particular order.
 func (f *Follower) Nodes() iter.Seq[*Node] { return maps.Values(f.b.nodes) }
 
 // Sessions returns the timeouts of the open sessions, in milliseconds. Only Poll may modify it.
 func (f *Follower) Sessions() map[uint64]int32 { return f.b.sessions }
 
-// HadQuotas reports whether the files mention a quota.
-func (f *Follower) HadQuotas() bool { return f.b.quotas }
+// HadQuotas reports whether there are nodes below /zookeeper/quota.
+func (f *Follower) HadQuotas() bool {
+	for path := range f.b.own {
+		if strings.HasPrefix(path, quotaPath+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+// NodeCount returns the count that the server reports in srvr. That includes its own nodes, and the
+// root under two names.
+func (f *Follower) NodeCount() int {
+	n := len(f.b.nodes) + len(f.b.own) + 1
+	if f.b.nodes[systemPath] == nil {
+		n++
+	}
+	return n
+}
 
 // VerifyDigest compares the nodes with the digest in the last transaction, if it has one.
 func (f *Follower) VerifyDigest() error {

@@ -121,7 +121,9 @@ func (b *builder) apply(t transaction, op jute.Op, d *jute.Decoder) error {
 		}
 	case jute.OpSetData:
 		path, data, version := d.String(), d.Buffer(), d.Int()
-		if n := b.get(path); n != nil && d.Err() == nil {
+		if path == systemPath {
+			b.setSystemData(data)
+		} else if n := b.get(path); n != nil && d.Err() == nil {
 			b.touch(n.Path)
 			n.Data, n.Version, n.Mzxid, n.MtimeMS = bytes.Clone(data), version, t.zxid, t.timeMS
 		}
@@ -181,20 +183,24 @@ func (b *builder) applyCreate(t transaction, op jute.Op, d *jute.Decoder) error 
 	if op == jute.OpCreateTTL {
 		n.TTLMS = d.Long()
 	}
-	b.quotas = b.quotas || strings.HasPrefix(n.Path, quotaPrefix)
-	if d.Err() != nil || internal(n.Path) || !strings.HasPrefix(n.Path, "/") || n.Path == "/" {
+	var parent *Node
+	switch {
+	case d.Err() != nil || !strings.HasPrefix(n.Path, "/") || n.Path == "/" || n.Path == systemPath:
 		return d.Err()
-	}
-	parent := b.get(parentOf(n.Path))
-	if parent == nil {
-		return nil // the snapshot was taken after the parent was deleted
-	}
-	b.touch(parent.Path)
-	if created == -1 { // servers before 3.4
-		created = int32(parent.Created) + 1
-	}
-	if created := uint32(created); created > parent.Created {
-		parent.Created, parent.Pzxid = created, max(parent.Pzxid, t.zxid)
+	case internal(n.Path):
+		b.own[strings.Clone(n.Path)] = true
+		return nil
+	case parentOf(n.Path) != systemPath:
+		if parent = b.get(parentOf(n.Path)); parent == nil {
+			return nil // the snapshot was taken after the parent was deleted
+		}
+		b.touch(parent.Path)
+		if created == -1 { // servers before 3.4
+			created = int32(parent.Created) + 1
+		}
+		if created := uint32(created); created > parent.Created {
+			parent.Created, parent.Pzxid = created, max(parent.Pzxid, t.zxid)
+		}
 	}
 	if known := b.get(n.Path); known != nil { // already in the snapshot
 		if _, ok := b.unlisted[known]; ok {

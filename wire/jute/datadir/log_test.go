@@ -198,3 +198,27 @@ func TestTwoDirectories(t *testing.T) {
 		}
 	}
 }
+
+func TestClientNodesBelowZooKeeperAreListed(t *testing.T) {
+	old := snapshot(stored{path: "/zookeeper/old", zxid: 1, list: openList}, stored{path: "/zookeeper/old/a", zxid: 2, list: openList},
+		stored{path: "/zookeeper/gone", zxid: 3, list: openList})
+	dir := fstest.MapFS{
+		"snapshot.3": {Data: old},
+		"log.4": {Data: logFile(4, remove("/zookeeper/gone"), create("/zookeeper/quotas", 1), create("/zookeeper/quotas/b", 1),
+			create("/zookeeper/quota/app", 1), set("/zookeeper", "x", 1))},
+	}
+	tree, err := Load(dir, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var paths []string
+	for n := range tree.Reserved() {
+		paths = append(paths, n.Path)
+	}
+	if got := strings.Join(paths, " "); got != "/zookeeper /zookeeper/old /zookeeper/old/a /zookeeper/quotas /zookeeper/quotas/b" || tree.Len() != 1 {
+		t.Errorf("got %s and %d other nodes", got, tree.Len())
+	}
+	if f, err := Follow(dir, dir); err != nil || f.NodeCount() != 10 || !f.HadQuotas() {
+		t.Errorf("got %+v, %v", f, err)
+	}
+}

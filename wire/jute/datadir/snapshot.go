@@ -3,7 +3,6 @@ package datadir
 import (
 	"hash/adler32"
 	"io"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
@@ -72,8 +71,11 @@ func readLists(s *stream, b *builder) map[int64][]jute.ACL {
 func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 	data := s.value(nil)
 	fields := s.next(nodeFieldsBytes)
-	b.quotas = b.quotas || strings.HasPrefix(path, quotaPrefix)
-	if fields == nil || internal(path) && path != systemPath {
+	if fields == nil {
+		return
+	}
+	if internal(path) && path != systemPath {
+		b.own[path] = true
 		return
 	}
 	d := jute.NewDecoder(fields)
@@ -86,6 +88,7 @@ func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 	n.Pzxid = d.Zxid()
 	if path == systemPath {
 		b.system = n
+		b.setSystemData(data)
 		return
 	}
 	b.expected = max(b.expected, n.Mzxid, n.Pzxid)
@@ -100,7 +103,7 @@ func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 		return
 	}
 	var parent *Node
-	if n.Path != "/" {
+	if n.Path != "/" && parentOf(path) != systemPath {
 		if parent = b.nodes[parentOf(path)]; parent == nil {
 			s.fail("the node %s comes before its parent", path)
 			return

@@ -27,13 +27,14 @@ type Node struct {
 	Owner       uint64 // owning session of an ephemeral node, or 0
 	TTLMS       int64  // lifetime of a TTL node, or 0
 
-	parent *Node // nil for the root
+	parent *Node // nil for the root, /zookeeper and its children
 }
 
 // Tree is the state of a server.
 type Tree struct {
-	Zxid  znode.Zxid // of the last transaction
-	nodes []*Node    // ordered by path
+	Zxid     znode.Zxid // of the last transaction
+	nodes    []*Node    // ordered by path
+	reserved []*Node
 
 	evidence evidence
 }
@@ -44,6 +45,10 @@ func (t *Tree) Len() int { return len(t.nodes) }
 // Nodes returns all nodes outside /zookeeper in path order, so parents precede their children.
 func (t *Tree) Nodes() iter.Seq[*Node] { return slices.Values(t.nodes) }
 
+// Reserved returns what clients have stored in /zookeeper, in path order: the nodes other than
+// config and the quotas, and /zookeeper itself if it has data.
+func (t *Tree) Reserved() iter.Seq[*Node] { return slices.Values(t.reserved) }
+
 // builder builds a Tree from a snapshot and the transactions that follow it.
 type builder struct {
 	zxid       znode.Zxid // of the last transaction applied
@@ -53,13 +58,14 @@ type builder struct {
 	key        []byte                     // scratch key for lists
 	unlisted   map[*Node]int64            // ACL numbers missing from the snapshot
 	sessions   map[uint64]int32           // timeouts in milliseconds
+	own        map[string]bool            // ZooKeeper's nodes below /zookeeper
 	evidence
 
 	// For a Follower.
-	offset               int64 // of the next record in lastLog
-	changedPaths         map[string]struct{}
-	changedSessions      map[uint64]struct{}
-	reconfigured, quotas bool
+	offset          int64 // of the next record in lastLog
+	changedPaths    map[string]struct{}
+	changedSessions map[uint64]struct{}
+	reconfigured    bool
 }
 
 func newBuilder() *builder {
@@ -69,13 +75,15 @@ func newBuilder() *builder {
 		lists:      map[string][]jute.ACL{},
 		unlisted:   map[*Node]int64{},
 		sessions:   map[uint64]int32{},
+		own:        map[string]bool{configPath: true, quotaPath: true},
 		evidence:   evidence{system: &Node{Path: systemPath}},
 	}
 }
 
 const (
-	systemPath  = "/zookeeper"
-	quotaPrefix = systemPath + "/quota/"
+	systemPath = "/zookeeper"
+	configPath = systemPath + "/config"
+	quotaPath  = systemPath + "/quota"
 )
 
 // The owner field of a container, and the top 24 bits of that of a TTL node.
@@ -83,7 +91,20 @@ const containerOwner, ttlOwner = 1 << 63, 0xff0000
 
 // internal reports whether path belongs to ZooKeeper itself.
 func internal(path string) bool {
-	return path == systemPath || strings.HasPrefix(path, systemPath+"/")
+	return path == systemPath || path == configPath || within(path, quotaPath)
+}
+
+func within(path, root string) bool {
+	rest, ok := strings.CutPrefix(path, root)
+	return ok && (rest == "" || rest[0] == '/')
+}
+
+// setSystemData lists /zookeeper as a node for as long as it holds a client's data.
+func (b *builder) setSystemData(data []byte) {
+	b.touch(systemPath)
+	if delete(b.nodes, systemPath); len(data) > 0 {
+		b.nodes[systemPath] = &Node{Path: systemPath, Data: slices.Clone(data), ACL: everybody}
+	}
 }
 
 func parentOf(path string) string {
@@ -135,6 +156,7 @@ func (b *builder) forget(n *Node) {
 // missing from the snapshot.
 func (b *builder) remove(path string, zxid znode.Zxid) {
 	if path == "/" || internal(path) {
+		delete(b.own, path)
 		return
 	}
 	n := b.get(path)
@@ -144,8 +166,9 @@ func (b *builder) remove(path string, zxid znode.Zxid) {
 	}
 	if n != nil {
 		b.touch(n.Path)
-		n.parent.NumChildren--
-		b.forget(n)
+		if b.forget(n); n.parent != nil {
+			n.parent.NumChildren--
+		}
 	}
 }
 
@@ -187,10 +210,14 @@ func (b *builder) tree() *Tree {
 	}
 	slices.SortFunc(t.nodes, func(a, b *Node) int { return strings.Compare(a.Path, b.Path) })
 	t.nodes = slices.DeleteFunc(t.nodes, func(n *Node) bool {
-		if b.get(n.Path) == n {
+		switch {
+		case b.get(n.Path) != n:
+			delete(b.nodes, n.Path) // orphans its descendants, which sort later
+		case within(n.Path, systemPath):
+			t.reserved = append(t.reserved, n)
+		default:
 			return false
 		}
-		delete(b.nodes, n.Path) // orphans its descendants, which sort later
 		return true
 	})
 	return t

@@ -18,8 +18,8 @@ const readPermission = 1
 // systemNodes are part of every snapshot. getConfig fails without the last one.
 var systemNodes = []*Node{
 	{Path: systemPath, Data: []byte{}, ACL: everybody},
-	{Path: systemPath + "/quota", Data: []byte{}, ACL: everybody},
-	{Path: systemPath + "/config", Data: []byte{}, ACL: []jute.ACL{{Perms: readPermission, Scheme: jute.OpenACL.Scheme, ID: jute.OpenACL.ID}}},
+	{Path: quotaPath, Data: []byte{}, ACL: everybody},
+	{Path: configPath, Data: []byte{}, ACL: []jute.ACL{{Perms: readPermission, Scheme: jute.OpenACL.Scheme, ID: jute.OpenACL.ID}}},
 }
 
 // WriteSnapshot writes a snapshot from which ZooKeeper can start without a log. sessions holds

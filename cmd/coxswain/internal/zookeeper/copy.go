@@ -89,6 +89,9 @@ func (c *Copy) Problems(most int) (first []Problem, count int) {
 
 // Unsupported returns why a cluster cannot import r, or "".
 func Unsupported(r *znode.Record) string {
+	if nodepath.Within(r.Path, SystemRoot) {
+		return "coxswain stores no data in " + SystemRoot + "; move it elsewhere"
+	}
 	err := admin.CheckImported(r)
 	if detailed, ok := errors.AsType[*client.Error](err); ok && detailed.Detail != "" {
 		return detailed.Detail

@@ -8,7 +8,7 @@
 // on using ZooKeeper meanwhile, and an import that was interrupted can be begun again. It is held in memory, and needs about as much as
 // the ZooKeeper server itself.
 //
-// Left out are ephemeral nodes, because they belong to sessions, and /zookeeper. Everything else of a node comes: data, also null data,
+// Left out are ephemeral nodes, because they belong to sessions, and ZooKeeper's configuration and quotas. Everything else of a node comes: data, also null data,
 // access control list, times, versions, zxids, and how many children it has ever had, from which sequential names are made. Only files tell
 // which nodes are containers or have a TTL; a running server shows them as persistent nodes.
 package zookeeper

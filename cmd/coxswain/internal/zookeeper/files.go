@@ -10,10 +10,15 @@ import (
 
 // FromFiles converts the tree that was loaded from the files of a stopped server.
 func FromFiles(tree *datadir.Tree) *Copy {
-	c := &Copy{Zxid: tree.Zxid}
+	return FromNodes(tree.Zxid, slices.AppendSeq(slices.Collect(tree.Nodes()), tree.Reserved()))
+}
+
+// FromNodes converts a server's nodes at zxid, given in any order.
+func FromNodes(zxid znode.Zxid, all []*datadir.Node) *Copy {
+	c := &Copy{Zxid: zxid}
 	sessions := map[uint64]bool{}
-	nodes := make([]*datadir.Node, 0, tree.Len())
-	for n := range tree.Nodes() {
+	nodes := make([]*datadir.Node, 0, len(all))
+	for _, n := range all {
 		if n.Kind == znode.Ephemeral {
 			c.Ephemerals++
 			sessions[n.Owner] = true

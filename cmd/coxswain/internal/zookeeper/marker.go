@@ -5,16 +5,18 @@ import (
 	"net"
 
 	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // Marker describes a session that [Mark] opened and closed.
 type Marker struct {
-	Session   uint64
-	Resumable bool // its password was [session.ZooKeeperPassword]
+	Session       uint64
+	Resumable     bool // its password was [session.ZooKeeperPassword]
+	LoginRequired bool // the server rejected its request, because it had not logged in
 }
 
 // Mark opens and closes a session over socket, which leaves its ID in the server's log without
-// needing any permission.
+// needing any permission. It also tests whether the server serves a client that does not log in.
 func Mark(socket net.Conn) (Marker, error) {
 	c, err := handshake(socket, "")
 	if err != nil {
@@ -22,5 +24,7 @@ func Mark(socket net.Conn) (Marker, error) {
 	}
 	defer c.close()
 	want := session.ZooKeeperPassword(session.ID(c.session))
-	return Marker{c.session, bytes.Equal(c.password, want[:])}, nil
+	c.send(&jute.Request{Op: jute.OpExists, Path: "/"})
+	_, code, _, err := c.receive()
+	return Marker{c.session, bytes.Equal(c.password, want[:]), code == jute.CodeSessionClosedRequireSASLAuth}, err
 }

@@ -14,8 +14,13 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// ownNode has the nodes of ZooKeeper itself.
-const ownNode = "/zookeeper"
+// SystemRoot holds ZooKeeper's own nodes. Clients can write there too, but not in a cluster.
+const SystemRoot = "/zookeeper"
+
+// ownNode reports whether ZooKeeper itself maintains path.
+func ownNode(path string) bool {
+	return path == SystemRoot+"/config" || nodepath.Within(path, SystemRoot+"/quota")
+}
 
 // Reader copies the nodes of a running server, and follows their changes. It belongs to one goroutine.
 type Reader struct {
@@ -85,7 +90,7 @@ func (r *Reader) sync() error { return r.each(&jute.Request{Op: jute.OpSync, Pat
 func (r *Reader) note(n jute.Notification) {
 	const created, deleted = 1, 2
 	path := strings.Clone(n.Path)
-	if path == "" || nodepath.Within(path, ownNode) {
+	if path == "" || ownNode(path) {
 		return
 	}
 	r.changed[path] = true
@@ -138,7 +143,7 @@ func (r *Reader) read(path string) { r.ask(jute.OpGetData, path) }
 // readAll asks for the children of a node.
 func (r *Reader) readAll(path string, names []string) {
 	for _, name := range names {
-		if child := nodepath.Join(path, name); child != ownNode {
+		if child := nodepath.Join(path, name); !ownNode(child) {
 			r.read(child)
 		}
 	}
@@ -310,7 +315,9 @@ func (r *Reader) Copy() (*Copy, error) {
 	c.Sessions = len(sessions)
 	nodes := make([]*znode.Record, 0, len(r.nodes))
 	for _, n := range r.nodes {
-		nodes = append(nodes, n)
+		if n.Path != SystemRoot || len(n.Data) > 0 {
+			nodes = append(nodes, n)
+		}
 	}
 	slices.SortFunc(nodes, func(a, b *znode.Record) int { return nodepath.Compare(a.Path, b.Path) })
 	c.all = slices.Values(nodes)
