@@ -161,9 +161,7 @@ func (r *replica) migrationHealth() *health.Migration {
 
 func (m *monitor) checkMigration(now time.Time) {
 	st := m.replica.migration()
-	paused := st.Phase == migration.Frozen || st.Phase.BeforeSwitch() && st.Member(st.Source).Condition == migration.Fenced ||
-		st.Phase == migration.Armed && st.Member(st.Source).Dead
-	m.problems.Set(now, paused, health.Problem{
+	m.problems.Set(now, st.Paused(), health.Problem{
 		Code: health.MigrationPaused, Server: uint64(m.me), What: "neither ZooKeeper nor coxswain is serving clients", Do: st.NextStep(),
 	}, "the migration is not blocking clients")
 	active := st.Names(func(m migration.Member) bool { return m.Condition == migration.Active && !m.Dead })

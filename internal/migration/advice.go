@@ -32,8 +32,10 @@ func (s *State) nextStepToSwitch() string {
 	stopping := s.Names(func(m Member) bool { return m.Retired && !m.Gone() && m.ID != s.Source })
 	spare := s.Names(func(m Member) bool { return m.Voter && !m.Retired && !m.Dead && s.Allows(Retire, m.ID) })
 	switch {
+	case s.Paused() && !source.Gone():
+		return s.nextStepWithoutQuorum()
 	case unverified != "":
-		return "make sure that ZooKeeper and coxswain serve --take-over both run on " + unverified
+		return "make sure that ZooKeeper and coxswain serve --take-over both run on " + unverified + "; if they do, see coxswain's log there"
 	case s.Phase == Waiting:
 		return "run coxswain zookeeper follow beside the ZooKeeper leader"
 	case source.Dead:
@@ -52,9 +54,23 @@ func (s *State) nextStepToSwitch() string {
 	case stopping != "":
 		return "stop ZooKeeper " + stopping
 	case spare != "":
-		return "retire and stop one ZooKeeper (choose from " + spare + ")"
+		return "retire and stop one ZooKeeper that is not the leader (choose from " + spare + ")"
 	}
 	return "wait until ZooKeeper has a quorum"
+}
+
+func (s *State) nextStepWithoutQuorum() string {
+	const waiting = "clients are waiting, because ZooKeeper has no quorum: "
+	restart := "make sure that it runs on " + s.Names(func(m Member) bool { return m.Voter && !m.Retired && !m.Dead })
+	switch {
+	case s.Phase == Armed && s.Member(s.Source).Retired:
+		return fmt.Sprintf("%sstop member %d to switch", waiting, s.Source)
+	case s.Phase == Armed:
+		return fmt.Sprintf("%sretire and stop member %d to switch, or %s", waiting, s.Source, restart)
+	case s.quorum(func(m Member) bool { return !m.Retired && !m.Dead }):
+		return waiting + restart
+	}
+	return waiting + "run coxswain zookeeper abort, unless the take-over arms"
 }
 
 // Names lists the matching members, as in "members 1, 3". It is empty if there are none.

@@ -126,6 +126,16 @@ func (s *State) quorum(match func(Member) bool) bool {
 	return margin > 0
 }
 
+// Paused reports whether neither side serves clients. It counts a quorum rather than a single active
+// member, because the last report from a lost machine is never withdrawn.
+func (s *State) Paused() bool {
+	mayServe := func(m Member) bool {
+		return !m.Dead && (m.Condition == Active || m.Condition == Unknown && !m.Verified)
+	}
+	return s.Phase == Frozen || s.Phase.BeforeSwitch() &&
+		(!s.quorum(mayServe) || s.Member(s.Source).Condition == Fenced || s.Phase == Armed && s.Member(s.Source).Dead)
+}
+
 // needsSource reports whether ZooKeeper can commit nothing without the source.
 func (s *State) needsSource() bool {
 	return !s.quorum(func(m Member) bool { return m.ID != s.Source && !m.Gone() })
