@@ -64,7 +64,7 @@ func listen(config *Config) (l *listeners, err error) {
 func (l *listeners) listenZooKeeper(config *Config) (err error) {
 	var secure *tls.Config
 	if z := &config.ZooKeeper; z.TLS.Cert != "" {
-		if l.zookeeperTLS, err = tlsfiles.Load(z.TLS, "ZooKeeper port", *config.Log); err != nil {
+		if l.zookeeperTLS, err = tlsfiles.LoadZooKeeper(z.TLS, *config.Log); err != nil {
 			return fmt.Errorf("ZooKeeper TLS files: %w", err)
 		}
 		secure = z.tlsConfig(l.zookeeperTLS, clientAuth(z.TLS, z.CertOptional))

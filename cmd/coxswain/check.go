@@ -167,8 +167,12 @@ func certificatesOf(config server.Config) (findings []preflight.Finding) {
 		check("clients' certificate", files, credentials, err)
 	}
 	if files := config.ZooKeeper.TLS; files.Cert != "" {
-		credentials, err := tlsfiles.Load(files, "ZooKeeper port", zerolog.Nop())
-		check("ZooKeeper certificate", files, credentials, err)
+		credentials, err := tlsfiles.LoadZooKeeper(files, zerolog.Nop())
+		if check("ZooKeeper certificate", files, credentials, err); err == nil {
+			for _, warning := range credentials.LegacyWarnings() {
+				findings = append(findings, preflight.New("ZooKeeper certificate", preflight.Warning, "%s", warning))
+			}
+		}
 	}
 	if files := config.TLS; files.Cert != "" {
 		credentials, err := tlsfiles.LoadRaft(files, config.AdvertiseRaftAddr, zerolog.Nop())

@@ -18,10 +18,11 @@ const warnBefore = 30 * 24 * time.Hour
 
 // bundle is the content of the files at one time. It is immutable.
 type bundle struct {
-	files     Files
-	cert      tls.Certificate
-	presented []*x509.Certificate // cert, parsed
-	pool      *x509.CertPool      // nil without a CA
+	files       Files
+	cert        tls.Certificate
+	presented   []*x509.Certificate // cert, parsed
+	pool        *x509.CertPool      // nil without a CA
+	authorities []*x509.Certificate // in pool
 
 	// required must all be valid for a handshake: the leaf, its known issuers, and the longest-lived CA.
 	required []*x509.Certificate
@@ -35,19 +36,18 @@ func readBundle(files Files) (b *bundle, err error) {
 	if b.presented, err = x509.ParseCertificates(slices.Concat(b.cert.Certificate...)); err != nil {
 		return nil, err
 	}
-	var authorities []*x509.Certificate
 	if files.CA != "" {
-		if authorities, err = keystore.Trusted(files.CA, files.CAPassword); err != nil {
+		if b.authorities, err = keystore.Trusted(files.CA, files.CAPassword); err != nil {
 			return nil, err
 		}
-		b.pool = pemfile.Pool(authorities)
+		b.pool = pemfile.Pool(b.authorities)
 	}
-	known := slices.Concat(authorities, b.presented)
+	known := slices.Concat(b.authorities, b.presented)
 	for cert := b.cert.Leaf; cert != nil && !slices.ContainsFunc(b.required, cert.Equal); cert = issuer(cert, known) {
 		b.required = append(b.required, cert)
 	}
-	if len(authorities) > 0 {
-		b.required = append(b.required, slices.MaxFunc(authorities, byExpiry))
+	if len(b.authorities) > 0 {
+		b.required = append(b.required, slices.MaxFunc(b.authorities, byExpiry))
 	}
 	return b, nil
 }
@@ -89,7 +89,7 @@ func (b *bundle) describe(cert *x509.Certificate) string {
 }
 
 // validate returns why handshakes would fail. peerHost is empty except for the raft port.
-func (b *bundle) validate(peerHost string) error {
+func (b *bundle) validate(peerHost string, commonNameSuffices bool) error {
 	now, leaf := time.Now(), b.cert.Leaf
 	for _, cert := range b.required {
 		if now.After(cert.NotAfter) {
@@ -102,7 +102,7 @@ func (b *bundle) validate(peerHost string) error {
 	switch {
 	case !allows(leaf, x509.ExtKeyUsageServerAuth):
 		return fmt.Errorf("%s lacks the extended key usage serverAuth", b.files.Cert)
-	case len(hosts(leaf)) == 0:
+	case len(hosts(leaf)) == 0 && (!commonNameSuffices || leaf.Subject.CommonName == ""):
 		return fmt.Errorf("%s has no subject alternative names", b.files.Cert)
 	case peerHost == "":
 		return nil

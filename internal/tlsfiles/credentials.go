@@ -56,6 +56,14 @@ func Load(files Files, port string, log zerolog.Logger) (*Credentials, error) {
 	return load(files, port, "", log)
 }
 
+// LoadZooKeeper is Load for the ZooKeeper ports, whose Java clients also accept a host name in the
+// certificate's common name.
+func LoadZooKeeper(files Files, log zerolog.Logger) (*Credentials, error) {
+	return load(files, zooKeeperPort, "", log)
+}
+
+const zooKeeperPort = "ZooKeeper port"
+
 // LoadRaft is Load for the raft port, whose certificate must also be valid for the host of the
 // advertised addr, for client authentication, and under its own CA.
 func LoadRaft(files Files, addr string, log zerolog.Logger) (*Credentials, error) {
@@ -80,7 +88,27 @@ func load(files Files, port, peerHost string, log zerolog.Logger) (c *Credential
 }
 
 // Validate returns why handshakes with the certificate in use would fail.
-func (c *Credentials) Validate() error { return c.current().validate(c.peerHost) }
+func (c *Credentials) Validate() error { return c.validate(c.current()) }
+
+func (c *Credentials) validate(b *bundle) error {
+	return b.validate(c.peerHost, c.port == zooKeeperPort)
+}
+
+// LegacyWarnings describes certificates that work between Java programs, but not with all others.
+func (c *Credentials) LegacyWarnings() (warnings []string) {
+	b := c.current()
+	if len(hosts(b.cert.Leaf)) == 0 {
+		warnings = append(warnings, b.files.Cert+" has no subject alternative names; Java clients accept its common name, but others may not")
+	}
+	signedWithSHA1 := func(cert *x509.Certificate) bool {
+		return slices.Contains([]x509.SignatureAlgorithm{x509.SHA1WithRSA, x509.ECDSAWithSHA1, x509.DSAWithSHA1}, cert.SignatureAlgorithm)
+	}
+	if known := slices.Concat(b.presented, b.authorities); b.pool != nil && slices.ContainsFunc(known, signedWithSHA1) {
+		warnings = append(warnings, b.describe(known[slices.IndexFunc(known, signedWithSHA1)])+
+			" is signed with SHA-1; if clients' certificates are too, they are rejected and must be reissued")
+	}
+	return warnings
+}
 
 // ServerConfig is for connections that are accepted, by TLS 1.3. verify, if it is not nil, may refuse a client whose certificate, if it has
 // one, is of the CA.
@@ -185,9 +213,9 @@ func (c *Credentials) replace() error {
 }
 
 func (c *Credentials) checkReplacement(fresh *bundle) error {
-	err := fresh.validate(c.peerHost)
+	err := c.validate(fresh)
 	switch {
-	case c.loaded.validate(c.peerHost) != nil:
+	case c.validate(c.loaded) != nil:
 		// There is nothing to protect, and lenient clients still need renewals.
 		if err != nil {
 			c.log.Error().Err(err).Msgf("TLS handshakes on the %s will fail", c.port)
