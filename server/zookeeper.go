@@ -113,6 +113,7 @@ func (c *zookeeperConn) appendWelcome(w *wire.Welcome) {
 		c.view.Seen = c.port.cursors.resume(c.id, c.replacedAttempt, w.Zxid)
 	}
 	c.proven = c.principal.Who()
+	c.logIdentity()
 	c.out = c.client.AppendConnected(c.out, w)
 }
 

@@ -129,6 +129,7 @@ func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logI
 		c.beginAudit(audited)
 	}
 	c.proven = who
+	c.logIdentity()
 	if c.stale {
 		c.mu.Lock()
 		c.principal.SetIdentity(&who)

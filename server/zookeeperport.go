@@ -1,11 +1,13 @@
 package server
 
 import (
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -84,4 +86,19 @@ func (c *zookeeperConn) logRejection(code wire.Code, cause string) {
 	sampler, _ := c.port.rejections.LoadOrStore(code, &zerolog.BurstSampler{Burst: rejectionLogBurst, Period: rejectionLogPeriod})
 	log := c.log.Sample(sampler.(zerolog.Sampler))
 	log.Warn().Stringer("client", c.socket.RemoteAddr()).Str("cause", cause).Msg("rejected a ZooKeeper client")
+}
+
+// logIdentity logs the IDs that ACLs are matched against, without password hashes. The command
+// coxswain zookeeper try shows these lines.
+func (c *zookeeperConn) logIdentity() {
+	c.log.Debug().Func(func(e *zerolog.Event) {
+		var ids []string
+		for _, id := range c.proven.IDs {
+			if id.Scheme == access.Digest {
+				id.Name, _, _ = strings.Cut(id.Name, ":")
+			}
+			ids = append(ids, id.String())
+		}
+		e.Stringer("client", c.socket.RemoteAddr()).Strs("ids", ids).Bool("super", c.proven.Super)
+	}).Msg("identified a ZooKeeper client")
 }

@@ -157,7 +157,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 		config.HTTPAddr = gateways.http.Addr()
 	}
 	config.Metrics = gateways.writeMetrics
-	agent, err := newAgent(o.zooCfgFile, &config, log)
+	agent, err := newAgent(o, &config, log)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/gateway"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/gateway/nameserver"
@@ -29,6 +30,7 @@ type options struct {
 	logStyle      logStyle
 
 	texts      map[string]string // unparsed values by setting name
+	sources    zoocfg.Settings   // the texts without defaults, if there is a zoo.cfg
 	overridden []string          // a warning for each file key that is overridden or ignored
 }
 

@@ -24,15 +24,18 @@ func (o *options) checkTakeOver() error {
 }
 
 // newAgent prepares config for a take-over. It returns nil without --take-over.
-func newAgent(zooCfgFile string, config *server.Config, log zerolog.Logger) (*takeover.Agent, error) {
+func newAgent(o *options, config *server.Config, log zerolog.Logger) (*takeover.Agent, error) {
 	if !config.ZooKeeper.TakeOver {
 		return nil, nil
 	}
-	local, err := zoocfg.ReadServer(zooCfgFile, os.Getenv)
+	local, err := zoocfg.ReadServer(o.zooCfgFile, os.Getenv)
 	if err != nil {
 		return nil, err
 	}
-	agent, err := takeover.NewAgent(local, config, log)
+	if local.Owns(config.DataDir) {
+		log.Warn().Msg(takeover.OwnedWarning(config.DataDir))
+	}
+	agent, err := takeover.NewAgent(local, config, &o.sources, log)
 	if err != nil {
 		return nil, err
 	}

@@ -87,6 +87,8 @@ func (o *options) readZooCfg() (passwords map[string]string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("--zookeeper-config: %w", err)
 	}
+	o.sources = zoocfg.Settings{Explicit: maps.Clone(o.texts), Translated: c.Settings}
+	o.sources.Dir, _ = os.Getwd() // without one, relative paths fail anyway
 	maps.Copy(o.texts, c.Settings)
 	o.overridden = append(o.overridden, c.Warnings...)
 	return c.Passwords, nil

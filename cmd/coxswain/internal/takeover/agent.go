@@ -34,11 +34,12 @@ const (
 
 // Agent watches the ZooKeeper member beside a server, and takes over its client ports.
 type Agent struct {
-	local  *zoocfg.Server
-	server uint64
-	prober *prober
-	ports  map[string]*port
-	log    zerolog.Logger
+	local    *zoocfg.Server
+	config   *server.Config
+	settings *zoocfg.Settings
+	prober   *prober
+	ports    map[string]*port
+	log      zerolog.Logger
 
 	begun, holdsPorts atomic.Bool
 
@@ -50,11 +51,11 @@ type Agent struct {
 
 // NewAgent returns the agent for a server with the given configuration, whose Listen must then be
 // set to [Agent.Listen].
-func NewAgent(local *zoocfg.Server, config *server.Config, log zerolog.Logger) (a *Agent, err error) {
+func NewAgent(local *zoocfg.Server, config *server.Config, settings *zoocfg.Settings, log zerolog.Logger) (a *Agent, err error) {
 	if config.ZooKeeperAddr != local.Addr || config.ZooKeeper.SecureAddr != local.SecureAddr {
 		return nil, errors.New("a take-over uses ZooKeeper's own client addresses; remove --zookeeper-addr and --zookeeper-secure-addr")
 	}
-	a = &Agent{local: local, server: cmp.Or(config.ID, 1), ports: map[string]*port{}, log: log}
+	a = &Agent{local: local, config: config, settings: settings, ports: map[string]*port{}, log: log}
 	for _, addr := range []string{local.Addr, local.SecureAddr} {
 		if addr == "" {
 			continue
@@ -171,14 +172,14 @@ func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State)
 		return unreadable
 	}
 	if *observed == migration.Active && !self.Verified {
-		if err := errors.Join(checkConfig(a.local, st), a.checkPortsTaken()); err != nil {
+		if err := errors.Join(checkConfig(a.local, st), a.checkPortsTaken(), a.checkLogin(ctx)); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	a.probedAt = time.Time{} // if the report is outdated, observe again at once
-	return s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Report, Version: st.Version, Member: self.ID, Number: a.server, Condition: *observed})
+	return s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Report, Version: st.Version, Member: self.ID, Number: cmp.Or(a.config.ID, 1), Condition: *observed})
 }
 
 // checkPortsTaken verifies that binding fails while ZooKeeper runs, since a successful bind later
@@ -195,6 +196,16 @@ func (a *Agent) checkPortsTaken() error {
 		}
 	}
 	return nil
+}
+
+// checkLogin keeps a member from being verified, and so any from being retired, unless it and the
+// server agree on whether clients must log in.
+func (a *Agent) checkLogin(ctx context.Context) error {
+	marker, err := a.prober.mark(ctx)
+	if err != nil {
+		return fmt.Errorf("opening a ZooKeeper session: %w", err)
+	}
+	return checkLogin(marker, a.local, a.config.ZooKeeper.RequiredSchemes)
 }
 
 func (a *Agent) bindPorts() error {
@@ -220,7 +231,7 @@ func (a *Agent) observe(ctx context.Context, st *migration.State, retired bool) 
 	}
 	a.probedAt = time.Now()
 	observed := conditionOf(a.prober.word(ctx, "srvr"))
-	if observed == migration.Idle && a.local.ReadOnlyMode {
+	if observed == migration.Idle && (a.local.ReadOnlyMode || a.config.ZooKeeper.ReadOnly) {
 		observed = migration.Unknown // it starts serving reads after a delay
 	}
 	return &observed

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -18,6 +19,7 @@ import (
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -41,11 +43,20 @@ func handBackPause(nodes, dataBytes int64) time.Duration {
 type checker struct {
 	local    *zoocfg.Server
 	config   *server.Config
+	settings *zoocfg.Settings
+	running  *zoocfg.Running // nil if it could not be read
+	prober   *prober         // nil unless ZooKeeper is serving
 	findings []preflight.Finding
 }
 
 func (c *checker) add(subject string, result preflight.Result, format string, args ...any) {
 	c.findings = append(c.findings, preflight.New(subject, result, format, args...))
+}
+
+func (c *checker) addAll(subject string, result preflight.Result, texts []string) {
+	for _, text := range texts {
+		c.add(subject, result, "%s", text)
+	}
 }
 
 // failed reports err as a problem, unless it is nil.
@@ -57,19 +68,22 @@ func (c *checker) failed(subject string, err error) bool {
 }
 
 // Check reports what would keep a server from taking over from the local member. config is nil if
-// the server's settings are invalid. Check only reads files and sends four-letter words.
-func Check(ctx context.Context, local *zoocfg.Server, config *server.Config) []preflight.Finding {
-	c := &checker{local: local, config: config}
+// the server's settings are invalid. Check changes nothing, apart from opening and closing a session.
+func Check(ctx context.Context, local *zoocfg.Server, config *server.Config, settings *zoocfg.Settings, audit Audit) []preflight.Finding {
+	c := &checker{local: local, config: config, settings: settings}
 	c.ensemble()
 	srvr := ""
 	if config != nil {
 		srvr = c.member(ctx)
+		c.options(audit)
+		c.dataDir()
 	}
 	epoch, err := readEpoch(local)
 	c.failed("files", err)
 	if files, err := loadSource(local, epoch); !c.failed("files", err) {
 		c.failed("files", files.VerifyDigest())
-		c.freshness(files, srvr)
+		c.count(ctx, files)
+		c.schemes(files)
 		c.nodes(files)
 		c.sessions(files.Sessions(), field(srvr, "Mode:"))
 	}
@@ -77,15 +91,13 @@ func Check(ctx context.Context, local *zoocfg.Server, config *server.Config) []p
 }
 
 func (c *checker) ensemble() {
-	for _, blocker := range c.local.Blockers {
-		c.add("ensemble", preflight.Problem, "%s", blocker)
-	}
+	c.addAll("ensemble", preflight.Problem, c.local.Blockers)
 	voters := count(c.local.Ensemble, func(m migration.Member) bool { return m.Voter })
 	c.add("ensemble", preflight.OK, "member %d; voters: %d; to stop before the source: %d", c.local.ID, voters, (voters-1)/2)
 	if voters < len(c.local.Ensemble) {
-		c.add("ensemble", preflight.Warning, "each observer needs a server too; add it with coxswain members add --observer")
+		c.add("ensemble", preflight.Warning, "each observer needs a server too; add it with coxswain members add --data-dir DIR --observer ID=HOST:7182")
 	}
-	if c.local.ReadOnlyMode && !c.local.Standalone {
+	if (c.local.ReadOnlyMode || c.config != nil && c.config.ZooKeeper.ReadOnly) && !c.local.Standalone {
 		c.add("ensemble", preflight.Warning, "read-only mode is enabled, so the pause lasts until every member is retired and stopped")
 	}
 	if myid, err := zoocfg.ReadMyID(c.local.DataDir); !c.failed("myid", err) && myid.RetiredBy != 0 {
@@ -96,7 +108,7 @@ func (c *checker) ensemble() {
 
 // member checks the running ZooKeeper and returns its response to srvr.
 func (c *checker) member(ctx context.Context) string {
-	agent, err := NewAgent(c.local, c.config, zerolog.Nop())
+	agent, err := NewAgent(c.local, c.config, c.settings, zerolog.Nop())
 	if c.failed("ZooKeeper", err) {
 		return ""
 	}
@@ -109,6 +121,12 @@ func (c *checker) member(ctx context.Context) string {
 		return ""
 	}
 	c.add("ZooKeeper", preflight.OK, "serving on %s in mode %.20q", agent.prober.addr, mode)
+	if c.prober = agent.prober; !c.failed("logins", agent.checkLogin(ctx)) {
+		c.add("logins", preflight.OK, "both sides agree on whether clients must log in; test real clients with coxswain zookeeper try")
+	}
+	if !c.local.Standalone {
+		c.add("clients", preflight.Warning, "%s", connectStringAdvice(srvr))
+	}
 	mntr, _ := agent.prober.word(ctx, "mntr") // a failure is reported as an unknown count
 	switch watches, err := strconv.Atoi(field(mntr, "zk_watch_count")); {
 	case err != nil:
@@ -123,11 +141,57 @@ func (c *checker) member(ctx context.Context) string {
 	return srvr
 }
 
-// freshness compares the files with the zxid that ZooKeeper reported before they were read. The
-// first zxid of an epoch belongs to no transaction.
-func (c *checker) freshness(files *source, srvr string) {
-	if zxid, err := strconv.ParseUint(field(srvr, "Zxid:"), 0, 64); err == nil && uint32(zxid) > 0 && znode.Zxid(zxid) > files.Zxid() {
-		c.add("files", preflight.Warning, "they end at %v, but ZooKeeper is at %#x; unless its disk lags, dataDir or dataLogDir is wrong", files.Zxid(), zxid)
+// options compares the server's settings with those that ZooKeeper really runs with.
+func (c *checker) options(audit Audit) {
+	running, err := audit.Observe(c.settings.Explicit)
+	if c.failed("options", err) {
+		return
+	}
+	c.running = running
+	problems := slices.DeleteFunc(append(conflicts(running, c.settings), audit.Unsettled(running)...), func(text string) bool {
+		return slices.Contains(c.local.Blockers, text) // already reported
+	})
+	switch c.addAll("options", preflight.Problem, problems); {
+	case len(running.Doubts) > 0 && audit.Trust:
+		c.add("options", preflight.Warning, "not verified: %s", strings.Join(running.Doubts, "; "))
+	case len(problems) == 0:
+		c.add("options", preflight.OK, "the settings match those of the running JVM")
+	}
+}
+
+func (c *checker) dataDir() {
+	if dir := c.config.DataDir; !c.local.Owns(dir) {
+		c.add("data directory", preflight.OK, "%s", dir)
+	} else if found, _ := exists(dir); found {
+		c.add("data directory", preflight.Warning, "%s; see the migration manual before uninstalling it", OwnedWarning(dir))
+	} else {
+		c.add("data directory", preflight.Problem, "%s; choose another --data-dir", OwnedWarning(dir))
+	}
+}
+
+// OwnedWarning describes a data directory for which [zoocfg.Server.Owns] is true.
+func OwnedWarning(dir string) string {
+	return dir + " is inside ZooKeeper's directories, so purging ZooKeeper deletes coxswain's data"
+}
+
+func (c *checker) count(ctx context.Context, files *source) {
+	if c.prober == nil {
+		return
+	}
+	err := files.verifyCount(ctx, func() (string, error) { return c.prober.word(ctx, "srvr") }, func() error {
+		_, _, err := files.poll(false)
+		return err
+	})
+	if !c.failed("files", err) {
+		c.add("files", preflight.OK, "they contain as many nodes as ZooKeeper serves")
+	}
+}
+
+func (c *checker) schemes(files *source) {
+	if c.running != nil {
+		problems, warnings := checkSchemes(files, c.running, c.settings)
+		c.addAll("ACLs", preflight.Problem, problems)
+		c.addAll("ACLs", preflight.Warning, warnings)
 	}
 }
 
@@ -145,12 +209,8 @@ func (c *checker) nodes(files *source) {
 		}
 	}
 	slices.Sort(problems)
-	for _, problem := range problems {
-		c.add("nodes", preflight.Problem, "%s", problem)
-	}
-	for _, line := range orphans.describe(nil, "ephemeral nodes without a session, which the switch deletes") {
-		c.add("nodes", preflight.Warning, "%s", line)
-	}
+	c.addAll("nodes", preflight.Problem, problems)
+	c.addAll("nodes", preflight.Warning, orphans.describe(nil, "ephemeral nodes without a session, which the switch deletes"))
 	if files.HadQuotas() {
 		c.add("nodes", preflight.Warning, "quotas are not taken over; set them again with cox setquota")
 	}
@@ -185,7 +245,8 @@ func (c *checker) sessions(timeouts map[uint64]int32, mode string) {
 	if c.config != nil && len(timeouts) > c.config.ConnectionsMax {
 		c.add("sessions", preflight.Problem, "all %d may connect to one server; raise --max-connections", len(timeouts))
 	}
-	pause := switchPause + time.Duration(len(timeouts))*pausePerSession
+	fromLeader := switchPause + time.Duration(len(timeouts))*pausePerSession
+	pause := fromLeader
 	if mode == "follower" {
 		pause += c.local.Tick / 2 // until the leader notices that it has no quorum
 	}
@@ -195,9 +256,17 @@ func (c *checker) sessions(timeouts map[uint64]int32, mode string) {
 		return
 	}
 	result, shortest := preflight.OK, time.Duration(slices.Min(slices.Collect(maps.Values(timeouts))))*time.Millisecond
-	if pause+reconnectDelay >= shortest {
+	advice := "sessions that may expire during the switch"
+	if fromLeader+reconnectDelay >= shortest {
 		result = preflight.Problem
+	} else if pause+reconnectDelay >= shortest {
+		result, advice = preflight.Warning, "choose the leader as the source; with this member, these sessions may expire"
 	}
 	c.add("pause", result, "about %v with this member as the source, plus up to %v to reconnect; the shortest of %d session timeouts is %v",
 		pause, reconnectDelay, len(timeouts), shortest)
+	var atRisk tally
+	for _, id := range slices.Sorted(maps.Keys(timeouts)) {
+		atRisk.addIf(time.Duration(timeouts[id])*time.Millisecond <= pause+reconnectDelay, session.ID(id).String())
+	}
+	c.addAll("pause", preflight.Warning, atRisk.describe(nil, advice))
 }

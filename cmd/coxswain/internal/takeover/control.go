@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/admin"
@@ -26,7 +25,8 @@ type view struct {
 	Local      zoocfg.Server // with absolute paths
 	MyID       string        // the file's content, or why it is unreadable
 	HoldsPorts bool
-	Servers    int // in the cluster
+	Servers    int              // in the cluster
+	Settings   *zoocfg.Settings // nil from earlier releases, which also lack the srvr request
 }
 
 // Handler serves an [Operator]. It checks no permissions. A nil agent rejects every request.
@@ -50,14 +50,8 @@ func (a *Agent) Handler(s *server.Server) http.Handler {
 	}
 	handle(http.MethodGet, "state", func(ctx context.Context, _ io.Reader) (any, error) { return a.view(ctx, s) })
 	handle(http.MethodPost, "command", func(ctx context.Context, body io.Reader) (any, error) { return commit(ctx, s, body) })
-	handle(http.MethodPost, "marker", func(ctx context.Context, _ io.Reader) (any, error) {
-		socket, err := a.prober.dial(ctx)
-		if err != nil {
-			return nil, err
-		}
-		context.AfterFunc(ctx, func() { socket.Close() })
-		return zookeeper.Mark(socket)
-	})
+	handle(http.MethodPost, "marker", func(ctx context.Context, _ io.Reader) (any, error) { return a.prober.mark(ctx) })
+	handle(http.MethodGet, "srvr", func(ctx context.Context, _ io.Reader) (any, error) { return a.prober.word(ctx, "srvr") })
 	return mux
 }
 
@@ -77,6 +71,7 @@ func (a *Agent) view(ctx context.Context, s *server.Server) (v view, err error) 
 	}
 	status := s.Status()
 	v.Local, v.HoldsPorts, v.Servers = *a.local, a.holdsPorts.Load(), len(status.Members)+len(status.Joining)+len(status.Observers)
+	v.Settings = a.settings
 	if myid, err := zoocfg.ReadMyID(a.local.DataDir); err != nil {
 		v.MyID = err.Error()
 	} else {

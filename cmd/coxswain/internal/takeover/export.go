@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"math"
+	"regexp"
 	"strings"
 	"time"
 
@@ -96,6 +97,8 @@ type losses struct {
 	pause                                     time.Duration
 	settings, unprotected, userACLs           tally
 	overflowing, ttl, passwords, shortTimeout tally
+	sessions                                  []string // a line for each one that may not survive
+	waiters                                   tally    // the lock requests of sessions that their clients may give up
 }
 
 func lossesOf(st *state.State, local *zoocfg.Server) *losses {
@@ -106,6 +109,7 @@ func lossesOf(st *state.State, local *zoocfg.Server) *losses {
 			return true
 		})
 	}
+	short := l.addSessions(st)
 	for n := range exported(st) {
 		acl, stat := n.ACL(), n.Stat()
 		users := count(acl, func(e access.Entry) bool { return e.ID.Scheme == access.User })
@@ -115,14 +119,35 @@ func lossesOf(st *state.State, local *zoocfg.Server) *losses {
 		l.userACLs.addIf(users > 0, n.Path())
 		l.overflowing.addIf(max(stat.Version, stat.Aversion, n.Created()) > math.MaxInt32, n.Path())
 		l.ttl.addIf(stat.Kind == znode.TTL && !local.ExtendedTypes, n.Path())
+		l.waiters.addIf(stat.Kind == znode.Ephemeral && short[session.ID(stat.Owner)] && contended(st, n.Path()), n.Path())
 	}
+	return l
+}
+
+// addSessions records those that may not survive, and returns the ones that ZooKeeper will keep
+// although their clients may have given up.
+func (l *losses) addSessions(st *state.State) (short map[session.ID]bool) {
+	short = map[session.ID]bool{}
 	_, _, sessions, _ := st.Sessions().Snapshot()
 	for _, s := range sessions {
 		resumable := s.Secret == session.ZooKeeperSecret(s.ID)
+		short[s.ID] = resumable && s.TimeoutMS <= (l.pause+reconnectDelay).Milliseconds()
 		l.passwords.addIf(!resumable, s.ID.String())
-		l.shortTimeout.addIf(resumable && s.TimeoutMS <= (l.pause+reconnectDelay).Milliseconds(), s.ID.String())
+		l.shortTimeout.addIf(short[s.ID], s.ID.String())
+		if !resumable || short[s.ID] {
+			l.sessions = append(l.sessions, fmt.Sprintf("  %v, timeout %v, %q", s.ID, time.Duration(s.TimeoutMS)*time.Millisecond, s.Name))
+		}
 	}
-	return l
+	return short
+}
+
+// lockRequest matches the sequential nodes of Curator's, kazoo's and go-zookeeper's locks.
+var lockRequest = regexp.MustCompile(`(?:lock-|lock__|lease-|__READ__|__WRIT__)\d{10}$`)
+
+// contended reports whether path is one of several requests for a lock. A waiting client that gives
+// up its session can acquire the lock with that session's node, and does not notice when it expires.
+func contended(st *state.State, path string) bool {
+	return lockRequest.MatchString(path) && st.Tree().Get(nodepath.Parent(path)).Stat().NumChildren > 1
 }
 
 func (l *losses) warnings() []string {
@@ -130,7 +155,9 @@ func (l *losses) warnings() []string {
 	lines = l.unprotected.describe(lines, "Nodes that lose the protection of logins and roles")
 	lines = l.userACLs.describe(lines, "Nodes whose user: ACL entries will grant no access")
 	lines = l.passwords.describe(lines, "Sessions that will expire, because they are native or were opened without --keep-way-back")
-	return l.shortTimeout.describe(lines, "Sessions whose clients may give up during the pause")
+	lines = l.shortTimeout.describe(lines, "Sessions whose clients may give up during the pause")
+	lines = append(lines, l.sessions...)
+	return l.waiters.describe(lines, "Lock requests of short sessions, which can leave a lock with two holders")
 }
 
 // blockers returns why the hand-back must not proceed.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute/datadir"
@@ -116,9 +117,10 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 		return err
 	}
 	f.id = v.Follower
-	if !v.Member(v.Source).Retired && v.Phase != migration.Armed {
+	early := !v.Member(v.Source).Retired && v.Phase != migration.Armed
+	if early {
 		// Wait out an election, and detect incompatible passwords before any member is stopped.
-		if _, err := f.mark(ctx); err != nil {
+		if _, err := f.mark(ctx, v); err != nil {
 			return err
 		}
 	}
@@ -131,6 +133,19 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 			if err := f.verifyDigest(); err != nil {
 				return err
 			}
+		}
+	}
+	if early {
+		if f.audit(v, f.source) != nil { // ZooKeeper may have restarted while its files were read
+			if _, err := f.mark(ctx, v); err != nil {
+				return err
+			}
+			if err := f.audit(v, f.source); err != nil {
+				return err
+			}
+		}
+		if srvr, _ := f.srvr(ctx); field(srvr, "Mode:") == "follower" { // only advice
+			f.say("This member is not the leader, which can add %v to the pause. To avoid that, run follow beside the leader instead", f.Local.Tick/2)
 		}
 	}
 	paths, err := f.differences(ctx)
@@ -187,7 +202,7 @@ func (f *follower) send(ctx context.Context, v *view, paths []string, sessions [
 	for _, path := range paths {
 		if n := f.source.Node(path); n != nil {
 			changes.nodes = append(changes.nodes, n)
-		} else {
+		} else if !nodepath.Within(path, zookeeper.SystemRoot) { // never copied
 			changes.deleted = append(changes.deleted, path)
 		}
 	}
@@ -242,7 +257,7 @@ func (q *changeQueue) fill(part *migration.Command) (err error) {
 }
 
 // mark opens and closes a ZooKeeper session, and returns its ID.
-func (f *follower) mark(ctx context.Context) (uint64, error) {
+func (f *follower) mark(ctx context.Context, v *view) (uint64, error) {
 	var marker zookeeper.Marker
 	if err := f.request(ctx, ControlPath+"marker", []byte{}, into(&marker)); err != nil {
 		return 0, fmt.Errorf("opening a ZooKeeper session: %w", err)
@@ -250,12 +265,15 @@ func (f *follower) mark(ctx context.Context) (uint64, error) {
 	if !marker.Resumable {
 		return 0, errors.New("this ZooKeeper derives session passwords differently, so its sessions cannot be taken over; use coxswain import")
 	}
-	return marker.Session, nil
+	if v.Settings == nil {
+		return marker.Session, nil
+	}
+	return marker.Session, checkLogin(marker, f.Local, v.Settings.RequiredSchemes())
 }
 
 // arm proves that the files are live and contain everything that was committed without the source.
 func (f *follower) arm(ctx context.Context, v *view) error {
-	marker, err := f.mark(ctx)
+	marker, err := f.mark(ctx, v)
 	if err != nil {
 		return err
 	}
@@ -267,6 +285,9 @@ func (f *follower) arm(ctx context.Context, v *view) error {
 		return fmt.Errorf("a new ZooKeeper session is missing from the log in %s; check that the running server uses this zoo.cfg", f.Local.LogDir)
 	}
 	if !f.verified {
+		if err := f.verifyCount(ctx, v); err != nil {
+			return err
+		}
 		if err := f.verify(ctx); err != nil {
 			return err
 		}
@@ -285,6 +306,16 @@ func (f *follower) verify(ctx context.Context) error {
 	}
 	f.verified = err == nil
 	return err
+}
+
+func (f *follower) verifyCount(ctx context.Context, v *view) error {
+	if v.Settings == nil {
+		return nil
+	}
+	return f.source.verifyCount(ctx, func() (string, error) { return f.srvr(ctx) }, func() error {
+		_, err := f.catchUp(ctx, v, false)
+		return err
+	})
 }
 
 func (f *follower) verifyDigest() error {

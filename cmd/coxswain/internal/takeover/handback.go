@@ -19,6 +19,9 @@ const readyFor = 6 * routineEvery
 type HandBackOptions struct {
 	DryRun           bool // only report what would be lost
 	AllowUnprotected bool
+	Yes              bool // the operator accepts the outage and its effects
+	// Confirm asks the operator a question. It is nil without a terminal.
+	Confirm func(question string) bool
 }
 
 // handBack is a running hand-back command.
@@ -112,8 +115,26 @@ func (h *handBack) preview(ctx context.Context, v *view) error {
 	if v.Phase == migration.Serving {
 		err = errors.Join(err, v.Check(&migration.Command{Op: migration.Freeze, Version: v.Version}))
 	}
+	if st.Sessions().Len() > 0 {
+		h.say("Applications see an outage, and some give up before their session expires; pause those first, for example with patronictl pause")
+	}
+	if err == nil && !h.DryRun {
+		err = h.confirm(l)
+	}
 	h.previewed = err == nil
 	return err
+}
+
+// confirm asks on a terminal. A script proceeds, unless that would break mutual exclusion.
+func (h *handBack) confirm(l *losses) error {
+	switch {
+	case h.Yes:
+	case h.Confirm != nil && !h.Confirm("Stop serving and hand back to ZooKeeper (yes or no)? "):
+		return errors.New("nothing was changed")
+	case h.Confirm == nil && l.waiters.n > 0:
+		return errors.New("locks could end up with two holders; stop the applications that contend for them, or confirm with --yes")
+	}
+	return nil
 }
 
 // gather freezes the cluster once the command runs on every member.

@@ -22,6 +22,7 @@ type Operator struct {
 	Local *zoocfg.Server
 	// Reread reads Local again.
 	Reread func() (*zoocfg.Server, error)
+	Audit  Audit
 	// Do sends a request to the local server's admin socket, and fails unless the status is 200.
 	Do func(*http.Request) (*http.Response, error)
 	// Print shows a line, and Progress a transient status.
@@ -85,6 +86,26 @@ func (o *Operator) view(ctx context.Context) (*view, error) {
 			cmp.Or(z.Addr, z.SecureAddr), z.DataDir, z.LogDir)
 	}
 	return v, nil
+}
+
+// Settings returns those of the local server.
+func (o *Operator) Settings(ctx context.Context) (*zoocfg.Settings, error) {
+	v, err := o.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if v.Settings == nil {
+		return nil, errNoSettings
+	}
+	return v.Settings, nil
+}
+
+var errNoSettings = errors.New("the server does not report its settings; restart it with this release")
+
+// srvr returns the local member's response to srvr.
+func (o *Operator) srvr(ctx context.Context) (response string, _ error) {
+	err := o.request(ctx, ControlPath+"srvr", nil, into(&response))
+	return response, err
 }
 
 // commit applies c, which is based on v, and updates v.

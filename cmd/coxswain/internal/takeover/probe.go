@@ -6,9 +6,11 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 )
@@ -40,7 +43,7 @@ func newProber(local *zoocfg.Server, keys tlsfiles.Files) (*prober, error) {
 		return p, nil
 	}
 	keys.Key = cmp.Or(keys.Key, keys.Cert)
-	credentials, err := tlsfiles.Load(keys, "ZooKeeper port", zerolog.Nop())
+	credentials, err := tlsfiles.LoadZooKeeper(keys, zerolog.Nop())
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +93,25 @@ func (p *prober) word(ctx context.Context, word string) (string, error) {
 	}
 	response, err := io.ReadAll(io.LimitReader(socket, wordResponseMax))
 	return string(response), err
+}
+
+// mark opens and closes a session.
+func (p *prober) mark(ctx context.Context) (zookeeper.Marker, error) {
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	socket, err := p.dial(ctx)
+	if err != nil {
+		return zookeeper.Marker{}, err
+	}
+	context.AfterFunc(ctx, func() { socket.Close() })
+	return zookeeper.Mark(socket)
+}
+
+// connectStringAdvice says who depends on the member that sent a response to srvr.
+func connectStringAdvice(srvr string) string {
+	connections, _ := strconv.Atoi(field(srvr, "Connections:")) // including the probe
+	return fmt.Sprintf("clients connected to this member: %d; any whose connect string lists no other member loses its session if this one stops before the switch",
+		max(connections-1, 0))
 }
 
 // conditionOf interprets the result of srvr.

@@ -41,6 +41,9 @@ func (o *Operator) Retire(ctx context.Context) error {
 				return err
 			}
 		}
+		if err := o.checkClients(ctx, v); err != nil {
+			return fmt.Errorf("%w\nDo not stop this member", err)
+		}
 		if err := o.commit(ctx, v, retire); err != nil {
 			return err
 		}
@@ -54,6 +57,25 @@ func (o *Operator) Retire(ctx context.Context) error {
 		o.say("ZooKeeper member %d is retired and cannot restart. Next: stop it", o.Local.ID)
 		return nil
 	})
+}
+
+// checkClients reports how stopping the local member affects its clients. It fails only while the
+// switch can still be postponed at no cost.
+func (o *Operator) checkClients(ctx context.Context, v *view) error {
+	if v.Member(o.Local.ID).Condition != migration.Active || !v.Phase.BeforeSwitch() || v.Member(v.Source).Retired {
+		return nil
+	}
+	if err := o.audit(v, nil); err != nil || o.Local.ID == v.Source {
+		return err
+	}
+	srvr, _ := o.srvr(ctx) // only advice
+	if field(srvr, "Mode:") == "leader" {
+		o.say("Warning: this member is the leader, so stopping it causes an election")
+	}
+	if field(srvr, "Mode:") != "" {
+		o.say("Warning: %s", connectStringAdvice(srvr))
+	}
+	return nil
 }
 
 // checkServerReads fails unless the server sees myid, without which it would not take the ports.

@@ -3,6 +3,7 @@ package takeover
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/adler32"
 	"io"
 	"net"
@@ -44,9 +45,12 @@ type rig struct {
 	mu        sync.Mutex
 	log       *os.File
 	zxid      int64
+	nodes     int // that clients have created
 	printed   string
 
-	passwordSalt atomic.Uint64 // nonzero to derive passwords as no ZooKeeper release does
+	passwordSalt  atomic.Uint64 // nonzero to derive passwords as no ZooKeeper release does
+	loginRequired atomic.Bool
+	running       zoocfg.Running
 }
 
 func newRig(t *testing.T, keepWayBack bool) *rig {
@@ -68,7 +72,7 @@ func newRig(t *testing.T, keepWayBack bool) *rig {
 		r.tasks.Wait()
 	})
 	r.startZooKeeper()
-	agent, err := NewAgent(r.local, &r.config, zerolog.Nop())
+	agent, err := NewAgent(r.local, &r.config, &zoocfg.Settings{}, zerolog.Nop())
 	r.ok(err)
 	r.config.Listen = agent.Listen
 	r.server, err = server.Start(r.config)
@@ -125,19 +129,29 @@ func (r *rig) startZooKeeper() {
 func (r *rig) respond(socket net.Conn, id uint64) {
 	defer socket.Close()
 	if n, _ := socket.Read(make([]byte, 100)); n <= len("srvr") {
-		io.WriteString(socket, "Mode: standalone\n")
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		const builtIn = 5
+		fmt.Fprintf(socket, "Zxid: %#x\nMode: standalone\nNode count: %d\n", r.zxid, builtIn+r.nodes)
 		return
 	}
 	r.commit(id, opCreateSession, jute.AppendInt(nil, 4000))
 	r.commit(id, jute.OpCloseSession, nil)
 	password := session.ZooKeeperPassword(session.ID(id ^ r.passwordSalt.Load()))
 	socket.Write(jute.AppendConnectResponse(nil, &jute.ConnectResponse{SessionID: id, Password: password[:]}))
+	header := jute.ReplyHeader{Xid: 1}
+	if socket.Read(make([]byte, 100)); r.loginRequired.Load() {
+		header.Code = jute.CodeSessionClosedRequireSASLAuth
+	}
+	response, start := jute.BeginFrame(nil)
+	socket.Write(jute.EndFrame(jute.AppendReplyHeader(response, header), start))
 }
 
 func (r *rig) commit(id uint64, op jute.Op, body []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.zxid++
+	r.nodes += map[jute.Op]int{jute.OpCreate: 1, jute.OpDelete: -1}[op]
 	record := jute.AppendLong(jute.AppendInt(jute.AppendLong(nil, int64(id)), 0), r.zxid)
 	record = append(jute.AppendInt(jute.AppendLong(record, 0), int32(op)), body...)
 	if _, err := r.log.Write(append(jute.AppendBuffer(jute.AppendLong(nil, int64(adler32.Checksum(record))), record), 'B')); err != nil {
@@ -154,6 +168,7 @@ func (r *rig) remove(path string) { r.commit(holder, jute.OpDelete, jute.AppendS
 
 func (r *rig) operator() *Operator {
 	o := &Operator{Local: r.local, Progress: func(string) {}, Reread: func() (*zoocfg.Server, error) { return r.local, nil }}
+	o.Audit.Observe = func(map[string]string) (*zoocfg.Running, error) { return &r.running, nil }
 	o.Print = func(line string) {
 		r.mu.Lock()
 		defer r.mu.Unlock()

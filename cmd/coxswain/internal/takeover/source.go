@@ -25,6 +25,7 @@ type source struct {
 	*datadir.Follower
 	local *zoocfg.Server
 	epoch uint64
+	churn int // nodes that polls have created or deleted
 }
 
 var errElection = errors.New("ZooKeeper held an election")
@@ -55,12 +56,14 @@ func loadSource(local *zoocfg.Server, epoch uint64) (*source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading ZooKeeper's files in %s: %w", local.DataDir, err)
 	}
-	return &source{files, local, epoch}, nil
+	return &source{Follower: files, local: local, epoch: epoch}, nil
 }
 
 // poll is like Poll, but also fails after an election.
 func (s *source) poll(stopped bool) (paths []string, sessions []uint64, err error) {
+	before := s.Zxid()
 	paths, sessions, err = s.Poll(stopped)
+	s.churn += count(paths, func(path string) bool { return s.Node(path) == nil || s.Node(path).Czxid > before })
 	switch epoch, unreadable := readEpoch(s.local); {
 	case unreadable != nil:
 		err = unreadable

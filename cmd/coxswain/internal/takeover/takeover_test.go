@@ -305,10 +305,8 @@ func TestCheckReportsEveryBlocker(t *testing.T) {
 	_, err := r.config.Check()
 	r.ok(err)
 	problems := func() (subjects []string) {
-		for _, f := range Check(r.ctx, r.local, &r.config) {
-			if f.Result == preflight.Problem {
-				subjects = append(subjects, f.Subject)
-			}
+		for _, f := range r.check(r.operator().Audit, preflight.Problem) {
+			subjects = append(subjects, f.Subject)
 		}
 		return subjects
 	}

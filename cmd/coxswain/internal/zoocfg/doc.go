@@ -4,4 +4,7 @@
 //
 // Every key is translated, reported as ignored, or rejected. A key that appears to concern security
 // is rejected unless ignoring it is known to be safe.
+//
+// A take-over is stricter. [Server.Observe] reads the options of the running JVM, and lists every
+// key that is neither translated nor known to be unneeded.
 package zoocfg

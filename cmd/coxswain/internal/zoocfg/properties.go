@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/magiconair/properties"
@@ -18,8 +20,32 @@ const (
 	jaasKey     = "java.security.auth.login.config"
 	readOnlyKey = "readonlymode.enabled"
 
+	maxBufferKey = "jute.maxbuffer"
+
 	containerPrefix = "znode.container."
 )
+
+// jdkSecurityKeys are the JDK's properties that restrict which TLS clients a server accepts.
+var jdkSecurityKeys = []string{"com.sun.net.ssl.checkRevocation", "java.security.properties", "jdk.tls.server.protocols", "jdk.tls.server.cipherSuites"}
+
+// Debian's init script sources debianDefaults for the zoo.cfg below debianConfig. Tests replace them.
+var debianConfig, debianDefaults = "/etc/zookeeper", "/etc/default/zookeeper"
+
+// keyOf returns the zoo.cfg name of a system property, and whether it affects ZooKeeper.
+func keyOf(property string) (string, bool) {
+	key, ok := strings.CutPrefix(property, "zookeeper.")
+	return key, ok || key == jaasKey || key == readOnlyKey || key == maxBufferKey ||
+		strings.HasPrefix(key, containerPrefix) || slices.Contains(jdkSecurityKeys, key)
+}
+
+// environmentOptions reads the variables of the JVM and of ZooKeeper's and Kafka's start scripts.
+func environmentOptions(getenv func(string) string) map[string]string {
+	options := map[string]string{}
+	for _, variable := range []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "JAVA_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "SERVER_JVMFLAGS", "JVMFLAGS", "_JAVA_OPTIONS"} {
+		maps.Copy(options, systemProperties(getenv(variable)))
+	}
+	return options
+}
 
 // readText reads UTF-8 or UTF-16, and falls back to Java's ISO 8859-1.
 func readText(file string) (string, error) {
@@ -72,7 +98,7 @@ var systemProperty = regexp.MustCompile(`(?:^|[\s"'=])-D([\w.-]+)=("[^"]*"|'[^']
 func systemProperties(flags string) map[string]string {
 	values := map[string]string{}
 	for _, m := range systemProperty.FindAllStringSubmatch(flags, -1) {
-		if key, ok := strings.CutPrefix(m[1], "zookeeper."); ok || key == jaasKey || key == readOnlyKey || strings.HasPrefix(key, containerPrefix) {
+		if key, ok := keyOf(m[1]); ok {
 			values[key] = strings.Trim(m[2], `"'`)
 		}
 	}
@@ -84,20 +110,48 @@ func systemProperties(flags string) map[string]string {
 func (t *translator) checkScripts(dir string) {
 	t.scanScripts(dir, func(script, key, value string) {
 		switch {
-		case key == jaasKey && t.given["zookeeper-jaas-file"] != "":
-		case protects(key, value):
-			t.fail(key, "set in %s, which is not executed; export it in SERVER_JVMFLAGS or add it to zoo.cfg", script)
+		case t.given[supersededBy(key)] != "":
+		case protects(key, value) && !(t.takeOver && script == debianDefaults): // a take-over inspects the JVM
+			t.fail(key, "set in %s, which is not executed; export it in SERVER_JVMFLAGS, or see coxswain zookeeper config", script)
+		case key == maxBufferKey:
+			t.values[key] = value // reported with its effect
 		default:
 			t.warn("ignored key %q in %s", key, script)
 		}
 	})
 }
 
-// scanScripts visits the properties that appear only in the scripts that zkServer.sh sources.
+// supersededBy returns the setting that replaces a security key, or "".
+func supersededBy(key string) string {
+	for prefix, name := range map[string]string{
+		jaasKey: "jaas-file", "authProvider.": "jaas-file", "sasl.serverconfig": "jaas-section", "security.auth_to_local": "kerberos-rules",
+		"kerberos.removeHost": "kerberos-remove-host", "kerberos.removeRealm": "kerberos-remove-realm",
+		"sessionRequireClientSASLAuth": "require-auth", "enforce.auth.": "require-auth",
+		"superUser": "super-users", "DigestAuthenticationProvider.superDigest": "super-users", "X509AuthenticationProvider.superUser": "super-users",
+		"ssl.keyStore.": "tls-cert", "ssl.trustStore.": "tls-client-ca", "ssl.clientAuth": "tls-cert", "ssl.ciphersuites": "tls-ciphers",
+		"ssl.protocol": "tls-cert", "ssl.enabledProtocols": "tls-cert",
+	} {
+		if strings.HasPrefix(key, prefix) {
+			return "zookeeper-" + name
+		}
+	}
+	return ""
+}
+
+// assumeScripts adds the properties in start scripts, as if they had no conditions or variables.
+func (t *translator) assumeScripts(dir string) {
+	t.scanScripts(dir, func(_, key, value string) { t.values[key] = value })
+}
+
+// scanScripts visits the properties that appear only in the scripts that ZooKeeper's start sources.
 func (t *translator) scanScripts(dir string, visit func(script, key, value string)) {
-	for _, name := range []string{"java.env", "zookeeper-env.sh", "environment"} {
-		text, err := readText(filepath.Join(dir, name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	scripts := []string{filepath.Join(dir, "java.env"), filepath.Join(dir, "zookeeper-env.sh"), filepath.Join(dir, "environment")}
+	if dir, _ := filepath.Abs(dir); strings.HasPrefix(dir+"/", debianConfig+"/") {
+		scripts = slices.Insert(scripts, 0, debianDefaults)
+	}
+	for _, name := range scripts {
+		text, err := readText(name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !(t.takeOver && name == debianDefaults) {
 			t.fail(name, "%v", err)
 		}
 		for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", " ")) {

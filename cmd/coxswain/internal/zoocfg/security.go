@@ -8,11 +8,11 @@ import (
 )
 
 func (t *translator) authentication() {
-	t.set("zookeeper-jaas-file", strings.TrimPrefix(strings.TrimPrefix(t.take(jaasKey), "="), "file:"))
+	t.set("zookeeper-jaas-file", jaasFile(t.take(jaasKey)))
 	t.set("zookeeper-jaas-section", t.take("sasl.serverconfig"))
 	t.set("zookeeper-kerberos-rules", t.take("security.auth_to_local"))
-	t.enable("zookeeper-kerberos-remove-host", "kerberos.removeHostFromPrincipal")
-	t.enable("zookeeper-kerberos-remove-realm", "kerberos.removeRealmFromPrincipal")
+	t.enableExactly("zookeeper-kerberos-remove-host", "kerberos.removeHostFromPrincipal")
+	t.enableExactly("zookeeper-kerberos-remove-realm", "kerberos.removeRealmFromPrincipal")
 	for _, key := range t.keys("authProvider.") {
 		if m := builtinProvider.FindStringSubmatch(t.take(key)); m == nil {
 			t.fail(key, "only the SASL, digest, IP and X.509 providers are supported")
@@ -36,6 +36,28 @@ func (t *translator) authentication() {
 		t.fail("audit.enable", "set --audit-log")
 	}
 	t.superUsers()
+}
+
+func jaasFile(property string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(property, "="), "file:")
+}
+
+// enableExactly translates a switch that ZooKeeper turns on only for the lower-case text "true".
+// Earlier releases ignored case, so a server that has data keeps its clients' identities.
+func (t *translator) enableExactly(name, key string) {
+	text := t.values[key]
+	switch on := t.boolean(key, false); {
+	case !on:
+	case text == "true":
+		t.set(name, "true")
+	case t.running != nil || t.given[name] != "":
+		t.set(name, "false")
+	case hasEntries(t.setting("data-dir")):
+		t.set(name, "true")
+		t.warn("%s=%s counts as true, but as false in ZooKeeper; set --%s to choose", key, text, name)
+	default:
+		t.fail(key, "ZooKeeper reads %q as false; set --%s=false to keep its clients' identities", text, name)
+	}
 }
 
 func (t *translator) superUsers() {
@@ -81,7 +103,8 @@ func (t *translator) clientTLS() {
 		t.set("zookeeper-tls-client-ca", t.store("ssl.trustStore"))
 		if auth == "want" {
 			t.set("zookeeper-tls-client-auth", "optional")
-		} else if t.setting("zookeeper-tls-client-ca") == "" {
+		} else if _, waived := t.given["zookeeper-tls-client-ca"]; t.setting("zookeeper-tls-client-ca") == "" && !(waived && t.takeOver) {
+			// A take-over compares an explicitly empty setting with the JVM's ssl.clientAuth.
 			t.fail("ssl.trustStore.location", "required to verify client certificates")
 		}
 	case "none":
@@ -130,37 +153,4 @@ func (t *translator) quorumSecurity() {
 	}
 }
 
-var (
-	builtinProvider = regexp.MustCompile(`^org\.apache\.zookeeper\.server\.auth\.(SASL|Digest|IP|X509)AuthenticationProvider$`)
-	securityKey     = regexp.MustCompile(`(?i)auth|ssl|tls|sasl|secur|kerberos|jaas|x509|https|audit|fips|super|portAddress`)
-
-	// harmless matches KEY=VALUE where ignoring it admits nobody whom ZooKeeper would reject.
-	harmless = regexp.MustCompile(`^(?:` + strings.Join([]string{
-		`(?:jaasLoginRenew|allowSaslFailedClients|maintain_connection_despite_sasl_failure|letAnySaslUserDoX)=`,
-		`(?:sslQuorumReloadCertFiles|ssl\.(?:quorum\.)?(?:handshakeDetectionTimeoutMillis|sslProvider))=`,
-		`sasl\.client|client\.secure=|ssl\.hostnameVerification=`, // these configure clients
-		`ssl\.authProvider=x509$`,
-		`DigestAuthenticationProvider\.(?:enabled=true|digestAlg=SHA-?1)$`,
-	}, "|") + `)`)
-
-	// inactive matches keys that remain only if the feature they configure is off or superseded.
-	inactive = regexp.MustCompile(`^(?:sslQuorum$|quorum\.auth\.|enforce\.auth\.(?:enabled|schemes)$|ssl\.(?:quorum\.)?` +
-		`(?:keyStore\.|trustStore\.|(?:clientAuth|protocol|enabledProtocols|ciphersuites|hostnameVerification)$))`)
-)
-
-// protects reports whether ignoring a key might weaken security.
-func protects(key, value string) bool {
-	off := strings.EqualFold(value, "false") && key != "DigestAuthenticationProvider.enabled"
-	return securityKey.MatchString(key) && !off && !harmless.MatchString(key+"="+value)
-}
-
-// leftovers reports the untranslated keys. It omits their values, which may be passwords.
-func (t *translator) leftovers() {
-	for _, key := range t.keys("") {
-		if protects(key, t.values[key]) && !inactive.MatchString(key) {
-			t.fail(key, "not supported, and ignoring it could weaken security; remove it to start without it")
-		} else {
-			t.warn("ignored key %q", key)
-		}
-	}
-}
+var builtinProvider = regexp.MustCompile(`^org\.apache\.zookeeper\.server\.auth\.(SASL|Digest|IP|X509)AuthenticationProvider$`)

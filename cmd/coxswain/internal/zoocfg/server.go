@@ -31,16 +31,18 @@ type Server struct {
 	ReadOnlyMode     bool
 	ExtendedTypes    bool     // TTL nodes are enabled
 	Blockers         []string // settings that rule out a take-over
+
+	file string
 }
 
 // ReadServer reads the parts of file that a migration depends on.
 func ReadServer(file string, getenv func(string) string) (*Server, error) {
-	t, err := newTranslator(file, nil, getenv)
+	t, err := newTranslator(file, nil, environmentOptions(getenv))
 	if err != nil {
 		return nil, err
 	}
-	t.scanScripts(filepath.Dir(file), func(_, key, value string) { t.values[key] = value })
-	s := &Server{DataDir: t.dataDir(), Tick: time.Duration(t.number("tickTime", defaultTickMS, math.MaxInt32)) * time.Millisecond}
+	t.assumeScripts(filepath.Dir(file))
+	s := &Server{file: file, DataDir: t.dataDir(), Tick: time.Duration(t.number("tickTime", defaultTickMS, math.MaxInt32)) * time.Millisecond}
 	s.LogDir = cmp.Or(t.take("dataLogDir"), s.DataDir)
 	members := t.members()
 	var self member
@@ -53,6 +55,15 @@ func ReadServer(file string, getenv func(string) string) (*Server, error) {
 	s.Addr, s.SecureAddr = t.clientPort("clientPort", self.client), t.clientPort("secureClientPort", self.secure)
 	s.ReadOnlyMode, s.ExtendedTypes = t.boolean(readOnlyKey, false), t.boolean("extendedTypesEnabled", false)
 	s.Netty = strings.HasSuffix(t.take("serverCnxnFactory"), ".NettyServerCnxnFactory")
+	s.Blockers = t.blockers()
+	if err := errors.Join(t.errs...); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return s, nil
+}
+
+// blockers returns the settings that rule out a take-over.
+func (t *translator) blockers() (texts []string) {
 	for _, blocker := range []struct {
 		set  bool
 		text string
@@ -63,13 +74,10 @@ func ReadServer(file string, getenv func(string) string) (*Server, error) {
 		{t.boolean("emulate353TTLNodes", false), "TTL nodes in the 3.5.3 format are not supported; disable emulate353TTLNodes"},
 	} {
 		if blocker.set {
-			s.Blockers = append(s.Blockers, blocker.text)
+			texts = append(texts, blocker.text)
 		}
 	}
-	if err := errors.Join(t.errs...); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-	return s, nil
+	return texts
 }
 
 // detectTakeOver makes a retired myid imply --take-over, so that a server that has lost its data

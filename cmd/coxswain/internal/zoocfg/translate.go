@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
@@ -36,19 +37,12 @@ type Config struct {
 
 // Load translates file. The given settings take precedence and are omitted from the result.
 func Load(file string, given map[string]string, getenv func(string) string) (*Config, error) {
-	t, err := newTranslator(file, given, getenv)
+	t, err := newTranslator(file, given, environmentOptions(getenv))
 	if err != nil {
 		return nil, err
 	}
 	t.checkScripts(filepath.Dir(file))
-	self := t.ensemble(t.dataDir())
-	t.clientPorts(self)
-	t.adminPort()
-	t.limits()
-	t.words()
-	t.authentication()
-	t.quorumSecurity()
-	t.leftovers()
+	t.translate()
 	if err := errors.Join(t.errs...); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
@@ -61,10 +55,12 @@ type translator struct {
 	given  map[string]string
 	errs   []error
 
-	takeOver bool // ZooKeeper runs beside the server
+	takeOver bool     // ZooKeeper runs beside the server
+	running  *Running // nil unless the values are those of a running ZooKeeper
 }
 
-func newTranslator(file string, given map[string]string, getenv func(string) string) (*translator, error) {
+// newTranslator reads file, whose keys take precedence over the JVM's options.
+func newTranslator(file string, given, options map[string]string) (*translator, error) {
 	static, err := readProperties(file)
 	if err != nil {
 		return nil, err
@@ -73,11 +69,22 @@ func newTranslator(file string, given map[string]string, getenv func(string) str
 		Config: Config{Settings: map[string]string{}, Passwords: map[string]string{}},
 		values: map[string]string{}, given: given,
 	}
-	for _, variable := range []string{"JAVA_TOOL_OPTIONS", "JAVA_OPTS", "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS"} {
-		maps.Copy(t.values, systemProperties(getenv(variable)))
-	}
+	maps.Copy(t.values, options)
 	maps.Copy(t.values, static)
+	t.detectTakeOver(t.values["dataDir"])
 	return t, nil
+}
+
+func (t *translator) translate() {
+	dataDir := t.dataDir()
+	t.placeData(dataDir)
+	t.clientPorts(t.ensemble(dataDir))
+	t.adminPort()
+	t.limits()
+	t.words()
+	t.authentication()
+	t.quorumSecurity()
+	t.leftovers()
 }
 
 func (t *translator) fail(key, format string, args ...any) {
@@ -90,6 +97,9 @@ func (t *translator) warn(format string, args ...any) {
 
 // set records a setting, unless the value is empty.
 func (t *translator) set(name, value string) {
+	if t.running != nil {
+		t.running.implied[name] = value
+	}
 	switch given, overridden := t.given[name]; {
 	case value == "":
 	case !overridden:
@@ -145,15 +155,21 @@ func (t *translator) dataDir() string {
 	if dir == "" {
 		t.fail("dataDir", "not set")
 	}
-	t.set("data-dir", filepath.Join(dir, "coxswain"))
-	if t.detectTakeOver(dir); t.takeOver {
-		return dir
+	return dir
+}
+
+func (t *translator) placeData(dir string) {
+	if t.given["data-dir"] == "" {
+		t.set("data-dir", DefaultDataDir(dir, t.takeOver))
+	}
+	if t.takeOver {
+		t.checkNewDataDir(dir)
+		return
 	}
 	_, err := os.Stat(t.setting("data-dir"))
 	if old, _ := os.ReadDir(filepath.Join(dir, "version-2")); err != nil && len(old) > 0 {
 		t.warn("the ZooKeeper data in %q is not loaded; run coxswain import --from-zookeeper-dir before clients connect", dir)
 	}
-	return dir
 }
 
 // address returns "" if the port is unset or 0.
@@ -216,6 +232,8 @@ func (t *translator) adminPort() {
 	}
 	if explicit && !t.takeOver {
 		t.set("admin-addr", addr)
+	} else if explicit && addr != "off" {
+		t.warn("the AdminServer's port is not taken over; its commands move to --admin-addr")
 	}
 }
 
@@ -237,6 +255,7 @@ func (t *translator) limits() {
 	}
 	if ms := t.number(containerPrefix+"checkIntervalMs", 0, math.MaxInt32); ms > 0 {
 		t.set("zookeeper-container-grace", strconv.Itoa(ms)+"ms")
+		t.warn("%scheckIntervalMs becomes the time for which every empty container is kept", containerPrefix)
 	}
 	if ms := t.number(containerPrefix+"maxNeverUsedIntervalMs", 0, math.MaxInt32); ms > 0 {
 		t.set("zookeeper-container-unused", strconv.Itoa(max(ms, znode.ContainerUnusedMS))+"ms")
@@ -246,6 +265,9 @@ func (t *translator) limits() {
 
 func (t *translator) words() {
 	words := []string{"srvr"} // ZooKeeper always enables it, for zkServer.sh status
+	if readOnly, _ := usertext.Bool(t.setting("zookeeper-read-only")); readOnly {
+		words = append(words, "isro") // by which read-only clients find a writable server
+	}
 	for _, word := range list(t.take("4lw.commands.whitelist")) {
 		if word == "*" || slices.Contains(zookeeper.Words, word) {
 			words = append(words, word)

@@ -1,0 +1,116 @@
+package takeover
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/migration"
+)
+
+// Audit compares a running ZooKeeper member with the server that is to replace it.
+type Audit struct {
+	// Observe inspects the member, given the server's explicit settings.
+	Observe func(given map[string]string) (*zoocfg.Running, error)
+	// Trust accepts zoo.cfg and the environment in place of options that cannot be verified.
+	Trust bool
+	// Ignored are the keys whose loss the operator accepts.
+	Ignored []string
+}
+
+// Unsettled returns what ZooKeeper's configuration leaves in doubt or makes coxswain lose, apart
+// from what the operator has accepted.
+func (a *Audit) Unsettled(running *zoocfg.Running) (problems []string) {
+	for _, doubt := range running.Doubts {
+		if !a.Trust {
+			problems = append(problems, fmt.Sprintf("cannot verify ZooKeeper's options: %s. If zoo.cfg and SERVER_JVMFLAGS match them, pass --trust-settings", doubt))
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(running.Losses)) {
+		if !slices.Contains(a.Ignored, key) {
+			problems = append(problems, fmt.Sprintf("%q: %s. To do without it, add it to --ignore-settings", key, running.Losses[key]))
+		}
+	}
+	return problems
+}
+
+// conflicts returns the problems that no flag overrides.
+func conflicts(running *zoocfg.Running, settings *zoocfg.Settings) []string {
+	problems := slices.Clone(running.Blockers)
+	for _, difference := range running.Differences(settings) {
+		problems = append(problems, difference+"; see coxswain zookeeper config")
+	}
+	return problems
+}
+
+// checkLogin compares what ZooKeeper allowed the marker session with the schemes that the server
+// requires. On a TLS-only member, that session presented the server's certificate.
+func checkLogin(marker zookeeper.Marker, local *zoocfg.Server, required []string) error {
+	admitted := len(required) == 0 || slices.Contains(required, access.IP) || local.Addr == "" && slices.Contains(required, access.X509)
+	switch {
+	case marker.LoginRequired && admitted:
+		return errors.New("ZooKeeper rejects clients that do not log in, but coxswain would serve them; set --zookeeper-require-auth")
+	case !marker.LoginRequired && !admitted:
+		return errors.New("ZooKeeper serves clients that do not log in, but coxswain would reject them; remove --zookeeper-require-auth until after the switch")
+	}
+	return nil
+}
+
+// checkSchemes returns the nodes whose ACLs name identities that no client of the server can prove.
+// That is only a warning if ZooKeeper is known to be no different.
+func checkSchemes(files *source, running *zoocfg.Running, settings *zoocfg.Settings) (problems, warnings []string) {
+	for _, need := range []struct{ scheme, setting string }{{access.SASL, "zookeeper-jaas-file"}, {access.X509, "zookeeper-tls-client-ca"}} {
+		if settings.Get(need.setting) != "" {
+			continue
+		}
+		var nodes tally
+		for n := range files.Nodes() {
+			for _, entry := range n.ACL {
+				if entry.Scheme == need.scheme {
+					nodes.addIf(true, n.Path)
+					break
+				}
+			}
+		}
+		what := fmt.Sprintf("nodes with %s ACLs, which grant nothing without --%s", need.scheme, need.setting)
+		if len(running.Doubts) > 0 || running.Implies(need.setting) {
+			problems = nodes.describe(problems, what)
+		} else {
+			warnings = nodes.describe(warnings, what)
+		}
+	}
+	return problems, warnings
+}
+
+// audit fails if the switch would change what the local member's clients can do. files may be nil.
+// Once a member is retired ZooKeeper cannot be restarted safely, so only proven conflicts count.
+func (o *Operator) audit(v *view, files *source) error {
+	underWay := slices.ContainsFunc(v.Members, func(m migration.Member) bool { return m.Retired })
+	if v.Settings == nil {
+		if underWay {
+			return nil
+		}
+		return errNoSettings
+	}
+	running, err := o.Audit.Observe(v.Settings.Explicit)
+	if err != nil || underWay && running.Dir == "" {
+		return err
+	}
+	problems := conflicts(running, v.Settings)
+	if !underWay {
+		problems = append(problems, o.Audit.Unsettled(running)...)
+	}
+	if files != nil && !underWay {
+		unprovable, _ := checkSchemes(files, running, v.Settings)
+		problems = append(problems, unprovable...)
+	}
+	if len(problems) > 0 {
+		return errors.New(strings.Join(problems, "\n"))
+	}
+	return nil
+}

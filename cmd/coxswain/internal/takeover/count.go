@@ -1,0 +1,69 @@
+package takeover
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// countTries allows for writes between the two lines of srvr, and for changes to quotas.
+	countTries = 3
+	// countWait bounds the wait for the files and the running server to reach each other's zxid.
+	countWait = 15 * time.Second
+)
+
+// verifyCount compares the number of nodes in the files with the number that ZooKeeper serves. That
+// needs no permission and covers every path, whereas the digest omits /zookeeper and is optional.
+// Only nodes that are created or deleted meanwhile are tolerated. poll must call s.poll.
+func (s *source) verifyCount(ctx context.Context, srvr func() (string, error), poll func() error) error {
+	for try := 1; ; try++ {
+		s.churn = 0
+		served, err := s.servedCount(ctx, srvr, poll)
+		switch read := s.NodeCount(); {
+		case err != nil:
+			return err
+		case max(served-read, read-served) <= s.churn:
+			return nil
+		case try == countTries:
+			return fmt.Errorf("ZooKeeper serves %d nodes, but its files contain %d", served, read)
+		}
+	}
+}
+
+// servedCount returns ZooKeeper's count at some zxid between those of s before and after the call.
+func (s *source) servedCount(ctx context.Context, srvr func() (string, error), poll func() error) (count int, _ error) {
+	first, deadline := s.Zxid(), time.Now().Add(countWait)
+	var served uint64
+	for asked := false; ; asked = true {
+		if !asked || znode.Zxid(served) < first {
+			response, err := srvr()
+			if err != nil {
+				return 0, err
+			}
+			if served, err = strconv.ParseUint(field(response, "Zxid:"), 0, 64); err == nil {
+				count, err = strconv.Atoi(field(response, "Node count:"))
+			}
+			if err != nil {
+				return 0, unavailable{fmt.Errorf("ZooKeeper reports no node count: %.80q", response)}
+			}
+		}
+		if err := poll(); err != nil {
+			return 0, err
+		}
+		// The first zxid of an epoch belongs to no transaction.
+		if zxid := znode.Zxid(served); first <= zxid && (zxid <= s.Zxid() || uint32(zxid) == 0) {
+			return count, nil
+		}
+		if time.Now().After(deadline) {
+			return 0, unavailable{fmt.Errorf("the files end at %v, but ZooKeeper is at %#x; check dataDir and dataLogDir", s.Zxid(), served)}
+		}
+		if err := sleep.For(ctx, urgentEvery); err != nil {
+			return 0, err
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package zoocfg
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/usertext"
+)
+
+// Settings are a server's settings by flag name, without the defaults.
+type Settings struct {
+	Explicit   map[string]string // from flags, variables and its configuration file
+	Translated map[string]string // from its zoo.cfg and JVM flags
+	Dir        string            // its working directory
+}
+
+// Get returns a setting, or "".
+func (s *Settings) Get(name string) string { return cmp.Or(s.Explicit[name], s.Translated[name]) }
+
+// RequiredSchemes returns the schemes of which a client must use one, if any.
+func (s *Settings) RequiredSchemes() []string { return list(s.Get("zookeeper-require-auth")) }
+
+// A match says when a server's setting preserves ZooKeeper's behavior.
+type match int
+
+const (
+	replaceable match = iota // an explicit value, or else ZooKeeper's
+	identical                // ZooKeeper's, and unset if ZooKeeper has none
+	kept                     // ZooKeeper's, if it has one
+	superset                 // at least ZooKeeper's entries
+)
+
+// compared lists the settings that clients can observe, with the value that means unset.
+var compared = map[string]struct {
+	match match
+	unset string
+}{
+	"zookeeper-require-auth":          {match: identical},
+	"zookeeper-kerberos-rules":        {identical, "DEFAULT"},
+	"zookeeper-kerberos-remove-host":  {identical, "false"},
+	"zookeeper-kerberos-remove-realm": {identical, "false"},
+	"zookeeper-tls-client-auth":       {identical, "required"},
+	"zookeeper-allow-plaintext":       {kept, "false"},
+	"zookeeper-read-only":             {kept, "false"},
+	"zookeeper-tls-min-version":       {kept, "1.2"},
+	"zookeeper-tls-ciphers":           {match: kept},
+	"zookeeper-super-users":           {match: superset},
+	"zookeeper-jaas-file":             {},
+	"zookeeper-jaas-section":          {unset: "Server"},
+	"zookeeper-tls-cert":              {},
+	"zookeeper-tls-client-ca":         {},
+	"zookeeper-words":                 {},
+	"zookeeper-min-session-timeout":   {},
+	"zookeeper-max-session-timeout":   {},
+	"zookeeper-container-grace":       {},
+	"zookeeper-container-unused":      {},
+	"max-connections":                 {},
+	"max-connections-per-address":     {},
+}
+
+// canonical returns equal texts for values that mean the same, and "" for the default.
+func canonical(name, text string) string {
+	unset := compared[name].unset
+	if on, err := usertext.Bool(text); unset == "false" && err == nil {
+		text = strconv.FormatBool(on)
+	}
+	switch name {
+	case "zookeeper-require-auth", "zookeeper-tls-ciphers":
+		text = strings.Join(slices.Compact(slices.Sorted(slices.Values(list(text)))), ",")
+	case "zookeeper-tls-min-version":
+		text = strings.TrimPrefix(text, "TLSv")
+	}
+	if text = strings.TrimSpace(text); text == unset {
+		return ""
+	}
+	return text
+}
+
+// Differences describes where a server with the given settings would treat clients differently.
+func (r *Running) Differences(server *Settings) (differences []string) {
+	for _, name := range slices.Sorted(maps.Keys(compared)) {
+		want, got := canonical(name, r.implied[name]), canonical(name, server.Get(name))
+		switch match := compared[name].match; {
+		case want == got, want == "" && match != identical, match == replaceable && server.Explicit[name] != "":
+		case match != superset:
+			differences = append(differences, fmt.Sprintf("the running ZooKeeper implies --%s=%q, but coxswain has %q",
+				name, cmp.Or(want, compared[name].unset), cmp.Or(got, compared[name].unset)))
+		case !containsAll(got, want): // they may contain password hashes
+			differences = append(differences, "the running ZooKeeper has a super user that is missing from --"+name)
+		}
+	}
+	const ca = "zookeeper-tls-client-ca"
+	if r.implied["zookeeper-tls-cert"] != "" && r.implied[ca] == "" && server.Get(ca) != "" {
+		differences = append(differences, "the running ZooKeeper requests no client certificates, but coxswain has --"+ca)
+	}
+	return differences
+}
+
+// containsAll reports whether a list that is separated by semicolons includes another.
+func containsAll(got, want string) bool {
+	entries := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "; ", ";"), ";") }
+	return !slices.ContainsFunc(entries(want), func(entry string) bool { return !slices.Contains(entries(got), entry) })
+}
+
+// Implies reports whether ZooKeeper's configuration translates to a value for the named setting.
+func (r *Running) Implies(name string) bool { return r.implied[name] != "" }

@@ -1,0 +1,89 @@
+package zoocfg
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// installation returns the directory that uninstalling ZooKeeper may delete along with dir: its
+// outermost ancestor that is named after ZooKeeper, or dir itself.
+func installation(dir string) string {
+	dir, _ = filepath.Abs(dir) // fails only without a working directory
+	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) {
+		if name := filepath.Base(above); strings.HasPrefix(strings.TrimPrefix(name, "apache-"), "zookeeper") {
+			dir = above
+		}
+	}
+	return dir
+}
+
+// outside returns a directory beside the installation, such as /var/lib/coxswain-zookeeper-data for
+// /var/lib/zookeeper/data.
+func outside(dataDir string) string {
+	parent := filepath.Dir(installation(dataDir))
+	dataDir, _ = filepath.Abs(dataDir)
+	name := strings.Trim(strings.TrimPrefix(dataDir, parent), "/")
+	return filepath.Join(parent, "coxswain-"+strings.ReplaceAll(name, "/", "-"))
+}
+
+// absent is false for a path that cannot be examined.
+func absent(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// DefaultDataDir returns where a server keeps its data without --data-dir. An existing directory
+// always stays in use. A new take-over gets one that outlives ZooKeeper.
+func DefaultDataDir(dataDir string, takeOver bool) string {
+	inside := filepath.Join(dataDir, "coxswain")
+	if absent(inside) && (takeOver || !absent(outside(dataDir))) {
+		return outside(dataDir)
+	}
+	return inside
+}
+
+// checkNewDataDir rejects a default that cannot be created, or that is not on ZooKeeper's disk: next
+// to a container's volume, it would be lost with the container.
+func (t *translator) checkNewDataDir(dataDir string) {
+	var zooKeeper, parent syscall.Stat_t
+	dir := t.Settings["data-dir"]
+	if dir == "" || !absent(dir) || t.running != nil || syscall.Stat(dataDir, &zooKeeper) != nil {
+		return
+	}
+	if syscall.Stat(filepath.Dir(dir), &parent) != nil || parent.Dev != zooKeeper.Dev || unix.Access(filepath.Dir(dir), unix.W_OK) != nil {
+		t.fail("dataDir", "%s is on another file system or not writable; set --data-dir to a persistent directory outside ZooKeeper's", filepath.Dir(dir))
+	}
+}
+
+// Owns reports whether uninstalling ZooKeeper, or removing its data, may delete path.
+func (s *Server) Owns(path string) bool {
+	for _, dir := range []string{s.DataDir, s.LogDir} {
+		owned, err := os.Stat(installation(dir))
+		for _, above := range []string{path, resolved(path)} {
+			for above, _ = filepath.Abs(above); err == nil && above != filepath.Dir(above); above = filepath.Dir(above) {
+				if info, err := os.Stat(above); err == nil && os.SameFile(info, owned) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+func resolved(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	return path
+}
+
+func hasEntries(dir string) bool {
+	entries, _ := os.ReadDir(dir)
+	return len(entries) > 0
+}

@@ -1,0 +1,94 @@
+package zoocfg
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/jvm"
+)
+
+// Running is the configuration of a running ZooKeeper, with the options that its JVM really has.
+type Running struct {
+	Config
+	Dir      string            // against which ZooKeeper resolves relative paths; empty if unknown
+	Doubts   []string          // why this may not be the configuration in effect
+	Blockers []string          // settings that rule out a take-over
+	Losses   map[string]string // the effect of each key that a take-over would drop
+
+	implied map[string]string // like Settings, but including those that are overridden
+}
+
+// mainClasses read only zoo.cfg and system properties. A program that embeds ZooKeeper may not.
+var mainClasses = []string{"org.apache.zookeeper.server.quorum.QuorumPeerMain", "org.apache.zookeeper.server.ZooKeeperServerMain"}
+
+// Observe translates file with the options of the JVM that listens on the server's client port. If
+// that cannot be inspected, it records a doubt and falls back to the environment and start scripts.
+func (s *Server) Observe(given map[string]string, getenv func(string) string) (*Running, error) {
+	r := &Running{}
+	options := environmentOptions(getenv)
+	process, err := jvm.Listening(cmp.Or(s.Addr, s.SecureAddr))
+	standard := err == nil && slices.Contains(mainClasses, process.Main) && len(process.Args) == 1
+	switch {
+	case err != nil:
+		r.Doubts = append(r.Doubts, err.Error())
+	case !standard:
+		r.Doubts = append(r.Doubts, fmt.Sprintf("the process runs %.80q, not ZooKeeper's own main class with a zoo.cfg", process.Main))
+	default:
+		clear(options)
+	}
+	if process != nil {
+		r.Dir = process.Dir
+		for name, value := range process.Properties {
+			if key, ok := keyOf(name); ok {
+				options[key] = value
+			}
+		}
+	}
+	t, err := newTranslator(s.file, given, options)
+	if err != nil {
+		return nil, err
+	}
+	if standard {
+		r.checkProcess(process, s.file, t.values)
+	} else {
+		t.assumeScripts(filepath.Dir(s.file))
+	}
+	r.translate(t)
+	return r, nil
+}
+
+// checkProcess records a doubt unless the process runs with the current content of file.
+func (r *Running) checkProcess(p *jvm.Process, file string, values map[string]string) {
+	ours, err1 := os.ReadFile(file)
+	theirs, err2 := p.ReadFile(p.Args[0])
+	if err := errors.Join(err1, err2); err != nil || !bytes.Equal(ours, theirs) {
+		r.Doubts = append(r.Doubts, fmt.Sprintf("ZooKeeper was started with %q, which is unreadable or differs from %s", p.Args[0], file))
+	}
+	readOnce := slices.Clone(p.Files)
+	if values["dynamicConfigFile"] == "" { // otherwise ZooKeeper rewrites it
+		readOnce = append(readOnce, p.Args[0])
+	}
+	if jaas := jaasFile(p.Properties[jaasKey]); jaas != "" {
+		readOnce = append(readOnce, jaas)
+	}
+	for _, name := range readOnce {
+		if err := p.CheckUnchanged(name); err != nil {
+			r.Doubts = append(r.Doubts, fmt.Sprintf("%v; restart ZooKeeper", err))
+		}
+	}
+}
+
+func (r *Running) translate(t *translator) {
+	r.Losses, r.implied, t.running = map[string]string{}, map[string]string{}, r
+	r.Blockers = t.blockers()
+	t.translate()
+	for _, err := range t.errs {
+		r.Blockers = append(r.Blockers, err.Error())
+	}
+	r.Config = t.Config
+}

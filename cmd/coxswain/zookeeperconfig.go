@@ -1,0 +1,163 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/takeover"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+)
+
+// migrationSettings apply only while a server depends on ZooKeeper's files.
+var migrationSettings = []string{"config", "zookeeper-config", "take-over", "keep-way-back"}
+
+// equivalent is a configuration that replaces zoo.cfg and the JVM's options.
+type equivalent struct {
+	settings  map[string]string
+	shared    []string          // the settings that name ZooKeeper's credentials
+	passwords map[string]string // by setting
+	base      string            // for relative paths in a JAAS file
+	notes     []string
+}
+
+func printEquivalent(c *cli.Context) error {
+	local, err := localZooKeeper(c)
+	if err != nil {
+		return err
+	}
+	e, err := equivalentOf(c, local)
+	if err != nil {
+		return err
+	}
+	if err := e.detach(c.String("copy-to")); err != nil {
+		return err
+	}
+	if _, err := loadOptions(e.settings); err != nil {
+		return err
+	}
+	var file strings.Builder
+	for _, s := range new(options).settings() {
+		text, set := e.settings[s.name]
+		if !set {
+			continue
+		}
+		if namesFile(s) && text != "" && local.Owns(text) {
+			e.notes = append(e.notes, fmt.Sprintf("uninstalling ZooKeeper deletes %q; move it and correct %s first", text, s.name))
+		}
+		line, err := yaml.Marshal(map[string]*yaml.Node{s.name: {Kind: yaml.ScalarNode, Value: text, Tag: tagOf(text)}})
+		if err != nil {
+			return err
+		}
+		file.Write(line)
+	}
+	for _, note := range e.notes {
+		fmt.Fprintln(os.Stderr, "warning:", note)
+	}
+	_, err = fmt.Fprint(c.App.Writer, file.String())
+	return err
+}
+
+// tagOf has a text quoted only if it would otherwise be read as null.
+func tagOf(text string) string {
+	if text == "" || text == "~" || strings.EqualFold(text, "null") {
+		return "!!str"
+	}
+	return ""
+}
+
+func namesFile(s setting) bool {
+	return strings.Contains(s.usage, "`FILE`") || strings.Contains(s.usage, "`DIR`")
+}
+
+// equivalentOf describes the running ZooKeeper or, once that is retired, the server that replaces it.
+func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
+	own := &options{texts: givenSettings(c)}
+	if err := own.readConfigFile(own.texts["config"]); err != nil {
+		return nil, usageError{err}
+	}
+	here, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	audit, e := auditOf(c, local), &equivalent{settings: map[string]string{}, passwords: map[string]string{}}
+	server := &zoocfg.Settings{}
+	myid, _ := zoocfg.ReadMyID(local.DataDir) // the translation reports an error
+	if myid.RetiredBy != 0 && !audit.Trust {
+		if server, err = serverSettings(c, local); err != nil {
+			return nil, fmt.Errorf("%w; start it, or pass all its flags and --trust-settings", err)
+		}
+	}
+	e.add(server.Explicit, server.Dir)
+	e.add(own.texts, here)
+	explicit := maps.Clone(e.settings)
+	running, err := audit.Observe(explicit)
+	if err != nil {
+		return nil, err
+	}
+	translated := running.Settings
+	if e.base = cmp.Or(server.Dir, running.Dir, here); server.Dir != "" {
+		translated = server.Translated
+	} else if problems := append(running.Blockers, audit.Unsettled(running)...); len(problems) > 0 {
+		return nil, errors.New(strings.Join(problems, "\n"))
+	}
+	e.add(translated, e.base)
+	maps.Copy(e.settings, explicit)
+	for _, name := range takeover.CredentialSettings {
+		if _, overridden := explicit[name]; !overridden && translated[name] != "" {
+			e.shared, e.passwords[name] = append(e.shared, name), running.Passwords[translated[name]]
+		}
+	}
+	if _, set := e.settings["zookeeper-tls-client-ca"]; !set && e.settings["zookeeper-tls-cert"] != "" {
+		e.settings["zookeeper-tls-client-ca"] = "" // ssl.clientAuth=none may be missing from zoo.cfg
+	}
+	for _, name := range migrationSettings {
+		delete(e.settings, name)
+	}
+	return e, nil
+}
+
+// add copies the server settings among texts, and resolves relative paths against dir.
+func (e *equivalent) add(texts map[string]string, dir string) {
+	for _, s := range new(options).settings() {
+		if text, set := texts[s.name]; set && namesFile(s) {
+			e.settings[s.name] = takeover.Resolve(dir, text)
+		} else if set {
+			e.settings[s.name] = text
+		}
+	}
+}
+
+// detach copies ZooKeeper's credentials to dir. Without one, it notes what still depends on them.
+func (e *equivalent) detach(dir string) (err error) {
+	if dir == "" {
+		if len(e.shared) > 0 {
+			e.notes = append(e.notes, "these settings name ZooKeeper's files; use --copy-to before uninstalling it: "+strings.Join(e.shared, ", "))
+		}
+		if e.settings["keystore-password-file"] == "" && slices.ContainsFunc(e.shared, func(name string) bool { return e.passwords[name] != "" }) {
+			e.notes = append(e.notes, "passwords are not printed; use --copy-to, or set keystore-password-file")
+		}
+		return nil
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	fallback, err := secretFile(e.settings["keystore-password-file"])
+	if err != nil {
+		return err
+	}
+	for _, name := range e.shared {
+		if e.settings[name], err = takeover.CopyCredentials(name, e.settings[name], cmp.Or(e.passwords[name], fallback), e.base, dir); err != nil {
+			return fmt.Errorf("copying %s: %w", name, err)
+		}
+	}
+	return nil
+}
