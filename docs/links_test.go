@@ -146,8 +146,9 @@ func helpTexts(t *testing.T) string {
 		help("coxswain", "help", command)
 	}
 	help("coxswain", "members", "recover", "--help")
-	help("coxswain", "zookeeper", "retire", "--help")
-	help("coxswain", "zookeeper", "hand-back", "--help")
+	for _, command := range []string{"config", "follow", "retire", "hand-back"} {
+		help("coxswain", "zookeeper", command, "--help")
+	}
 	help("bench", "--help")
 	help("cox", "help")
 	for line := range strings.Lines(help("cox", "help", "all")) {

@@ -17,6 +17,7 @@ contents:
   - {src: coxswain, dst: /usr/bin/coxswain, file_info: {mode: 0755}}
   - {src: cox, dst: /usr/bin/cox, file_info: {mode: 0755}}
   - {src: coxswain.service, dst: /usr/lib/systemd/system/coxswain.service, file_info: {mode: 0644}}
+  - {src: deploy/coxswain-takeover.service, dst: /usr/lib/systemd/system/coxswain-takeover.service, file_info: {mode: 0644}}
   - {src: coxswain.yaml, dst: /etc/coxswain.yaml, type: config|noreplace, file_info: {mode: 0644}}
   - {src: LICENSE, dst: /usr/share/doc/coxswain/copyright, file_info: {mode: 0644}}
   - {src: THIRD_PARTY_LICENSES, dst: /usr/share/doc/coxswain/THIRD_PARTY_LICENSES, file_info: {mode: 0644}}
