@@ -34,7 +34,7 @@ and reports problems that would affect that server:
 
 Run it as the server's user; the server may be running. Exits with status 1
 if it finds a problem and 2 if the settings are invalid.`,
-		Flags:        append(serveFlags(), jsonFlag()),
+		Flags: append(serveFlags(), jsonFlag()), CustomHelpTemplate: groupedHelp(),
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {

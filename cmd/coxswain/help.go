@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"maps"
 	"strings"
@@ -22,4 +23,19 @@ func init() {
 		maps.Copy(all, functions)
 		print(out, template, data, all)
 	}
+}
+
+// groupedHelp returns the help template of a command whose flags start with [serveFlags]. The
+// library's own categories are sorted by name and not wrapped.
+func groupedHelp() string {
+	var headings strings.Builder
+	group := ""
+	for i, s := range append(new(options).settings(), heading("Other options")) {
+		if s.group != group {
+			group = s.group
+			fmt.Fprintf(&headings, "{{if eq $i %d}}\n\n%s:{{end}}", i, strings.ToUpper(group))
+		}
+	}
+	intro, _, _ := strings.Cut(cli.CommandHelpTemplate, "{{if .VisibleFlagCategories}}")
+	return intro + "{{range $i, $flag := .VisibleFlags}}" + headings.String() + "\n   {{wrap $flag.String 6}}{{end}}\n"
 }

@@ -56,7 +56,7 @@ an OpenTelemetry collector.
 
 Every flag --some-name can also be set as COXSWAIN_SOME_NAME or as some-name
 in the configuration file. Empty variables are ignored.`,
-		Flags: serveFlags(),
+		Flags: serveFlags(), CustomHelpTemplate: groupedHelp(),
 		OnUsageError: func(c *cli.Context, err error, _ bool) error {
 			return serveFailed(c.String("log-format"), wrongUsage(c, err, false))
 		},

@@ -35,9 +35,11 @@ type options struct {
 }
 
 // settings declares every setting and binds it to a field of o. Flags, environment variables,
-// configuration keys, the sample configuration and reloading all derive from this table.
+// configuration keys, help, the sample configuration, docs/settings.md and reloading all derive from
+// this table.
 func (o *options) settings() []setting {
-	return append([]setting{
+	return grouped(append([]setting{
+		heading("Server"),
 		fixed("config", &o.configFile, verbatim, "",
 			"read settings from a YAML `FILE`; flags and environment variables take precedence"),
 		fixed("data-dir", &o.DataDir, dataDir, dataDirDefault,
@@ -45,6 +47,7 @@ func (o *options) settings() []setting {
 		fixed("id", &o.ID, serverID, "1",
 			"server ID, a positive `NUMBER`; fixed after the first start"),
 
+		heading("Ports"),
 		fixed("client-addr", &o.ClientAddr, verbatim, "127.0.0.1:7181",
 			"listen for native clients on `HOST:PORT`"),
 		fixed("zookeeper-addr", &o.ZooKeeperAddr, verbatim, "",
@@ -68,6 +71,7 @@ func (o *options) settings() []setting {
 		fixed("dns-udp-size", &o.dns.UDPSize, dnsUDPSize, "8192",
 			"maximum UDP response size in `BYTES`, for DNS clients that support it"),
 
+		heading("Membership"),
 		fixed("members", &o.Members, parseMembers, "",
 			"initial Raft addresses as `1=HOST:PORT,2=…`, identical on every server; read only on first start; omit for a single-server cluster"),
 		boolean("join", &o.Join,
@@ -75,6 +79,7 @@ func (o *options) settings() []setting {
 		fixed("stateful-set", &o.statefulSet, verbatim, "",
 			"make the membership follow the replica count of the Kubernetes StatefulSet `NAME`; set by the Helm chart"),
 
+		heading("Client security"),
 		fixed("tls-cert", &o.ClientTLS.Cert, path, "",
 			"server certificate `FILE` (PEM); enables TLS for clients"),
 		fixed("tls-key", &o.ClientTLS.Key, path, "",
@@ -94,6 +99,7 @@ func (o *options) settings() []setting {
 		boolean("audit-required", &o.AuditRequired,
 			"reject clients while the audit log is not writable"),
 
+		heading("Peer security"),
 		fixed("raft-ca", &o.TLS.CA, path, "",
 			"CA `FILE` (PEM) for verifying peers; required for a non-loopback Raft address"),
 		fixed("raft-cert", &o.TLS.Cert, path, "",
@@ -105,6 +111,7 @@ func (o *options) settings() []setting {
 		boolean("insecure-raft", &o.InsecureRaft,
 			"allow a non-loopback Raft address without TLS; anyone who can reach it can modify all data"),
 
+		heading("Limits"),
 		reloadable("max-connections", &o.ConnectionsMax, integer, "20000",
 			"maximum `NUMBER` of client connections"),
 		reloadable("max-connections-per-address", &o.ConnectionsPerAddressMax, integer, "0",
@@ -126,6 +133,7 @@ func (o *options) settings() []setting {
 		reloadable("memory-limit", &o.MemoryLimit, memoryLimit, "auto",
 			"memory limit: a `SIZE`, off, or auto for 90% of the container limit; writes that add data are rejected above two thirds of it"),
 
+		heading("Backups"),
 		fixed("backup-dir", &o.BackupDir, path, "",
 			"write periodic backups to `DIR`, which servers may share; off by default"),
 		fixed("backup-every", &o.BackupEvery, backupInterval, "1h",
@@ -133,23 +141,44 @@ func (o *options) settings() []setting {
 		fixed("backup-keep", &o.BackupKeep, backupNumber, "24",
 			"`NUMBER` of this server's backups to retain"),
 
+		heading("Elections"),
 		fixed("election-timeout", &o.ElectionTimeout, electionTimeout, "200ms",
 			"minimum `TIME` to wait for an unresponsive leader; increases automatically on slow disks and links"),
 		reloadable("preferred-leaders", &o.PreferredLeaders, serverIDs, "",
 			"`IDS` of the servers that should lead, best first, such as 1,2; set the same list on all servers"),
+
+		heading("Logging"),
 		reloadable("slow-log", &o.SlowLog, slowLog, "1s",
 			"log the path, session and stage timings of requests that take at least `TIME`; 0 disables"),
 		reloadable("log-level", &o.logLevel, levelOf, "info",
 			"debug, info, warn or error"),
 		fixed("log-format", &o.logStyle, styleOf, "auto",
 			"text, json, or auto (text on a terminal, otherwise json)"),
-	}, o.zooKeeperSettings()...)
+	}, o.zooKeeperSettings()...))
 }
 
 type setting struct {
 	name, defaultText, usage string
+	group                    string
 	isSwitch, reloadable     bool
 	set                      func(text string) error
+}
+
+// heading starts a group of settings.
+func heading(group string) setting { return setting{group: group} }
+
+// grouped removes the headings from a table and assigns each setting to the preceding one.
+func grouped(table []setting) (settings []setting) {
+	group := ""
+	for _, s := range table {
+		if s.name == "" {
+			group = s.group
+			continue
+		}
+		s.group = group
+		settings = append(settings, s)
+	}
+	return settings
 }
 
 // fixed declares a setting that requires a restart to change.

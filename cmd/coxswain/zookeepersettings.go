@@ -21,12 +21,15 @@ import (
 func (o *options) zooKeeperSettings() []setting {
 	z := &o.ZooKeeper
 	return []setting{
+		heading("Migration from ZooKeeper"),
 		fixed("zookeeper-config", &o.zooCfgFile, path, "",
 			"read settings from a zoo.cfg `FILE`, myid and SERVER_JVMFLAGS; all other settings take precedence"),
 		boolean("take-over", &z.TakeOver,
 			"run beside the ZooKeeper of --zookeeper-config and replace it without losing sessions; see coxswain help zookeeper"),
 		boolean("keep-way-back", &z.KeepWayBack,
 			"give new ZooKeeper sessions the predictable passwords that ZooKeeper uses, so that they survive a hand-back"),
+
+		heading("ZooKeeper clients"),
 		fixed("zookeeper-min-session-timeout", &z.SessionTimeoutMin, usertext.Duration, "4s",
 			"shortest session timeout for ZooKeeper clients, a `TIME` of at least 1s"),
 		fixed("zookeeper-max-session-timeout", &z.SessionTimeoutMax, usertext.Duration, "10m",
@@ -38,6 +41,7 @@ func (o *options) zooKeeperSettings() []setting {
 		boolean("zookeeper-read-only", &z.ReadOnly,
 			"without a quorum, serve stale reads to ZooKeeper clients that request read-only mode"),
 
+		heading("ZooKeeper TLS"),
 		fixed("zookeeper-secure-addr", &z.SecureAddr, verbatim, "",
 			"listen for ZooKeeper TLS clients on `HOST:PORT`; --zookeeper-addr then accepts plaintext"),
 		boolean("zookeeper-allow-plaintext", &z.Plaintext,
@@ -57,6 +61,7 @@ func (o *options) zooKeeperSettings() []setting {
 		fixed("keystore-password-file", &o.storePassword, secretFile, "",
 			"`FILE` containing the password of PKCS #12 and JKS stores"),
 
+		heading("ZooKeeper authentication"),
 		fixed("zookeeper-jaas-file", &z.JAASFile, path, "",
 			"enable SASL with the DIGEST-MD5 users or Kerberos keytab in a JAAS `FILE`"),
 		fixed("zookeeper-jaas-section", &z.JAASSection, verbatim, "Server",
