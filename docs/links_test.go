@@ -66,6 +66,16 @@ func TestReadmeLinksEveryPage(t *testing.T) {
 	}
 }
 
+func TestIndexLinksEveryPage(t *testing.T) {
+	pages := manual(t)
+	index := readFile(t, "docs/README.md")
+	for _, p := range pages {
+		if name, ok := strings.CutPrefix(p.name, "docs/"); ok && name != "README.md" && !strings.Contains(index, "]("+name+")") {
+			t.Errorf("docs/README.md has no link to %s", name)
+		}
+	}
+}
+
 // TestDependenciesAreExplained: each module that go.mod requires directly has its line in the table of dependencies.
 func TestDependenciesAreExplained(t *testing.T) {
 	if err := prepare(); err != nil {
