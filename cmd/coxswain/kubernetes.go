@@ -4,10 +4,14 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
+	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -33,6 +37,23 @@ func preparePod(ctx context.Context, name string, config *server.Config, log zer
 		return nil, nil
 	}
 	return statefulSet(name, log).Prepare(ctx, config)
+}
+
+// releaseName matches NAMESPACE/NAME, both DNS labels.
+var releaseName = regexp.MustCompile(`^([a-z0-9-]+)/([a-z0-9-]+)$`)
+
+// podServers expands the --stateful-set of tls init into the input of [parseServerHosts].
+func podServers(text string) (parts []string, _ error) {
+	fields := strings.Split(text, ",")
+	release := releaseName.FindStringSubmatch(fields[0])
+	if release == nil || strings.Contains(text, "=") {
+		return nil, fmt.Errorf("--stateful-set %q: want NAMESPACE/NAME, such as default/coxswain", text)
+	}
+	for i, hosts := range kubernetes.Hosts(release[1], release[2]) {
+		hosts[0] = fmt.Sprintf("%d=%s", i+1, hosts[0])
+		parts = slices.Concat(parts, hosts, fields[1:])
+	}
+	return parts, nil
 }
 
 func rolloutCommand(stderr *logQueue) *cli.Command {

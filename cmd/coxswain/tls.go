@@ -48,7 +48,10 @@ files away.`,
 		Subcommands: []*cli.Command{
 			{
 				Name: "init", Usage: "create the CAs and server certificates", ArgsUsage: "DIR",
-				Flags:        []cli.Flag{&cli.StringSliceFlag{Name: "server", Usage: "server ID with its names and IP addresses, as `NUMBER=HOST,…`; repeat for each server"}},
+				Flags: []cli.Flag{
+					&cli.StringSliceFlag{Name: "server", Usage: "server ID with its names and IP addresses, as `NUMBER=HOST,…`; repeat for each server"},
+					&cli.StringFlag{Name: "stateful-set", Usage: "instead of --server, cover all pods of the Helm release `NAMESPACE/NAME`; append ,HOST for more names"},
+				},
 				OnUsageError: wrongUsage, Action: initTLS,
 			},
 			{
@@ -92,7 +95,15 @@ func parseServerHosts(parts []string) ([]serverHosts, error) {
 }
 
 func initTLS(c *cli.Context) error {
-	servers, err := parseServerHosts(c.StringSlice("server"))
+	parts := c.StringSlice("server")
+	if c.IsSet("stateful-set") {
+		pods, err := podServers(c.String("stateful-set"))
+		if err != nil {
+			return usageError{err}
+		}
+		parts = append(parts, pods...)
+	}
+	servers, err := parseServerHosts(parts)
 	if err != nil {
 		return usageError{err}
 	}
@@ -126,6 +137,9 @@ func initTLS(c *cli.Context) error {
 		return err
 	}
 	in := func(name string) string { return filepath.Join(dir, name) }
+	if c.IsSet("stateful-set") {
+		servers = nil // the chart sets these flags
+	}
 	for _, s := range servers {
 		fmt.Fprintf(c.App.Writer, "Server %d (%s):\n  --tls-cert %s --tls-key %s --tls-client-ca %s\n  --raft-cert %s --raft-key %s --raft-ca %s\n", s.id, strings.Join(s.hosts, ", "),
 			in(fmt.Sprintf("server-%d.pem", s.id)), in(fmt.Sprintf("server-%d.key", s.id)), in(clientsCA+".pem"),

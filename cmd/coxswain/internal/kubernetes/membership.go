@@ -55,7 +55,10 @@ func (p *Pod) reconcileOnce(ctx context.Context, s Server) error {
 	for n := 1; n <= min(set.Spec.Replicas, replicasMax); n++ {
 		if !all.at(n).responds {
 			probe, cancel := context.WithTimeout(ctx, pollEvery)
-			candidates[n], _ = s.Candidate(probe, p.set.raftAddr(n)) // the pod may not be running yet
+			// The pod may not be running yet, and a cached address may lead to another pod.
+			if id, _ := s.Candidate(probe, p.set.raftAddr(n)); id%idStep == uint64(n) {
+				candidates[n] = id
+			}
 			cancel()
 		}
 	}

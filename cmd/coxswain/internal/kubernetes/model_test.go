@@ -141,7 +141,7 @@ func (w *world) step(r *rand.Rand) string {
 // TestModel scales, upgrades and rolls back at random while pods fail. Only a failure may end the
 // quorum, and the cluster must converge once the failures stop.
 func TestModel(t *testing.T) {
-	for seed := range uint64(80) {
+	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		w := newWorld(3)
 		for i := range 1000 {

@@ -56,6 +56,19 @@ func (s *Set) podName(n int) string  { return fmt.Sprintf("%s-%d", s.name, n) }
 func (s *Set) host(n int) string     { return s.podName(n) + "." + s.name }
 func (s *Set) raftAddr(n int) string { return s.host(n) + ":7182" }
 
+// Hosts returns the DNS names of each pod that a StatefulSet can have, including those of the
+// client Service.
+func Hosts(namespace, name string) [][]string {
+	s, pods := Set{name: name}, make([][]string, replicasMax)
+	for i := range pods {
+		for _, host := range []string{s.host(i + 1), name + "-client"} {
+			qualified := host + "." + namespace
+			pods[i] = append(pods[i], host, qualified, qualified+".svc", qualified+".svc.cluster.local")
+		}
+	}
+	return pods
+}
+
 // ordinalIn returns the n for which format(n) is text, or 0.
 func ordinalIn(text string, format func(int) string) int {
 	for n := 1; n <= replicasMax; n++ {
