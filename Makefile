@@ -28,7 +28,7 @@ TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
 .PHONY: help run demo test build binaries install clean ci lint lint-scripts race test-core test-long
-.PHONY: test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile precompile-e2e release tag
+.PHONY: test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile precompile-e2e kubernetes release tag
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -79,12 +79,12 @@ lint: ## gofmt, go vet and staticcheck; build the client for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
-PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py')
+PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py' 'internal/test/engines/*.py')
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
 lint-scripts: ## lint and type-check shell, Java, Python and JavaScript sources
-	shellcheck .ci/run deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh
+	shellcheck .ci/run deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	[ -x bin/python/bin/mypy ] || { python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY); }
 	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES)
@@ -123,7 +123,7 @@ test-system: ## run the part of test-e2e that needs root and namespaces
 test-peers: ## run the short tests of bench/peers
 	cd bench/peers && $(TEST) -short ./...
 
-test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and Prometheus
+test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and Prometheus (needs helm)
 	cd deploy/validate && $(TEST) ./...
 
 # CI fills the build cache for later targets while earlier ones wait for their clusters.
@@ -162,6 +162,10 @@ compatible: ## check every importable package against the releases (needs the gi
 		cat "$$dir/92e22f8/changes" "$$dir/921a926/changes"; } | grep -v $(HARMLESS)
 
 ##@ Releases
+
+kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
+	@manifest=$$(helm template coxswain deploy/chart) && \
+		printf '# Generated from deploy/chart by make kubernetes. See docs/install.md#kubernetes.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
 release: ## build archives, Debian packages and SHA256SUMS into dist/
 	@NFPM=$(NFPM) deploy/release

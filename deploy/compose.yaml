@@ -2,7 +2,7 @@
 #   docker compose run --rm certificates
 # and then:
 #   docker compose up --detach --wait
-# Clients connect to 127.0.0.1:7181, 127.0.0.1:7281 and 127.0.0.1:7381, without TLS. Other machines cannot.
+# All ports are plaintext and published on loopback only; see docs/install.md#docker.
 name: coxswain
 
 x-server: &server
@@ -20,6 +20,8 @@ x-server: &server
   stop_grace_period: 30s
 
 x-settings: &settings
+  COXSWAIN_ZOOKEEPER_ADDR: ":2181"
+  COXSWAIN_HTTP_ADDR: ":7184"
   COXSWAIN_RAFT_ADDR: ":7182"
   COXSWAIN_MEMBERS: 1=server-1:7182,2=server-2:7182,3=server-3:7182
   COXSWAIN_RAFT_CA: /tls/raft-ca.pem
@@ -33,7 +35,7 @@ services:
       COXSWAIN_ADVERTISE_RAFT_ADDR: server-1:7182
       COXSWAIN_RAFT_CERT: /tls/raft-1.pem
       COXSWAIN_RAFT_KEY: /tls/raft-1.key
-    ports: ["127.0.0.1:7181:7181", "127.0.0.1:7183:7183"]
+    ports: ["127.0.0.1:7181:7181", "127.0.0.1:7183:7183", "127.0.0.1:7184:7184", "127.0.0.1:2181:2181"]
     volumes: ["data-1:/data", "tls:/tls:ro"]
 
   server-2:
@@ -44,7 +46,7 @@ services:
       COXSWAIN_ADVERTISE_RAFT_ADDR: server-2:7182
       COXSWAIN_RAFT_CERT: /tls/raft-2.pem
       COXSWAIN_RAFT_KEY: /tls/raft-2.key
-    ports: ["127.0.0.1:7281:7181", "127.0.0.1:7283:7183"]
+    ports: ["127.0.0.1:7281:7181", "127.0.0.1:7283:7183", "127.0.0.1:7284:7184", "127.0.0.1:2182:2181"]
     volumes: ["data-2:/data", "tls:/tls:ro"]
 
   server-3:
@@ -55,7 +57,7 @@ services:
       COXSWAIN_ADVERTISE_RAFT_ADDR: server-3:7182
       COXSWAIN_RAFT_CERT: /tls/raft-3.pem
       COXSWAIN_RAFT_KEY: /tls/raft-3.key
-    ports: ["127.0.0.1:7381:7181", "127.0.0.1:7383:7183"]
+    ports: ["127.0.0.1:7381:7181", "127.0.0.1:7383:7183", "127.0.0.1:7384:7184", "127.0.0.1:2183:2181"]
     volumes: ["data-3:/data", "tls:/tls:ro"]
 
   certificates:

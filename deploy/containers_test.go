@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -217,6 +216,7 @@ func TestCompose(t *testing.T) {
 }
 
 // TestKubernetes runs the container of kubernetes.yaml on three machines, with the names and volumes that its pods get.
+// There is no API server, which a cluster must not need to bootstrap or restart.
 func TestKubernetes(t *testing.T) {
 	if !atSite(t) {
 		return
@@ -336,23 +336,6 @@ func TestKubernetes(t *testing.T) {
 		until(ctx, t, ask(s, spec.ReadinessProbe))
 	})
 
-	// A pod loses its disk, and another server takes its place.
-	servers[1].stop(t)
-	write(t, filepath.Join(settings, "coxswain-2.yaml"), "{id: 4, join: true}", 0o644)
-	servers[1] = start(2)
-	for _, line := range regexp.MustCompile(`kubectl exec coxswain-1 -- coxswain ([^;\n]*)`).FindAllStringSubmatch(documented(t, "members remove 2"), -1) {
-		until(ctx, t, func() error {
-			out, err := servers[0].command(ctx, slices.Concat([]string{"/bin/coxswain"}, strings.Fields(line[1]))...).CombinedOutput()
-			if err != nil {
-				return fmt.Errorf("%w: %s", err, out)
-			}
-			return nil
-		})
-	}
-	until(ctx, t, ask(servers[1], spec.ReadinessProbe))
-	if log, err := os.ReadFile(servers[1].log); err != nil || bytes.Contains(log, []byte("odd number of servers")) {
-		t.Errorf("the third server warns about an even number: %v\n%s", err, log)
-	}
 	if out := must(t, servers[0].command(ctx, "/bin/cox", "get", "/load")); out != "" {
 		t.Errorf("cox in a pod: %q", out)
 	}

@@ -116,7 +116,7 @@ func TestInstalledConfigurationIsComplete(t *testing.T) {
 }
 
 // names are what the programs, make and the admin port understand, and where a page may name them.
-var names = regexp.MustCompile(`--[a-z][a-z-]+|COXSWAIN_[A-Z_]+|coxswain_[a-z_]+|\bmake [a-z-]+|\bcox [a-z][A-Za-z-]+|\bcoxswain [a-z]+`)
+var names = regexp.MustCompile(`--[a-z][a-z-]+|COXSWAIN_[A-Z_]+|\bcoxswain_[a-z_]+|\bmake [a-z-]+|\bcox [a-z][A-Za-z-]+|\bcoxswain [a-z]+`)
 
 // TestNamesExist: flags, variables, metrics, commands and make targets that a page shows are in the help of the programs, in the
 // Makefile or on the admin port.
@@ -143,6 +143,7 @@ func helpTexts(t *testing.T) string {
 	all.WriteString("coxswain_export\n")                                                   // the first field in a file of cox export
 	all.WriteString("--rm --detach --wait --from-file --server-side --retry --max-time\n") // of docker, kubectl and curl
 	all.WriteString("--for --now\n")                                                       // of kubectl wait and systemctl
+	all.WriteString("--replicas --reuse-values --show-only --channel\n")                   // of kubectl, helm and micromamba
 	help := func(program string, args ...string) string {
 		out, err := exec.Command(programs+"/"+program, args...).CombinedOutput()
 		if err != nil {

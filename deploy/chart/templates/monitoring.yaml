@@ -1,0 +1,50 @@
+{{- $name := .Release.Name }}
+{{- $labels := merge (dict "app.kubernetes.io/name" $name) .Values.monitoring.labels }}
+{{- if .Values.monitoring.podMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}
+  labels: {{ toJson $labels }}
+spec:
+  selector:
+    matchLabels: {{ include "coxswain.selector" . }}
+  podMetricsEndpoints:
+    - port: admin
+      scheme: https
+      relabelings:
+        - {targetLabel: job, replacement: coxswain}
+        - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+      tlsConfig:
+        serverName: {{ $name }}-client.{{ .Release.Namespace }}.svc
+        {{- if .Values.tls.certManager.enabled }}
+        ca: {secret: {name: {{ $name }}-prometheus, key: ca.crt}}
+        cert: {secret: {name: {{ $name }}-prometheus, key: tls.crt}}
+        keySecret: {name: {{ $name }}-prometheus, key: tls.key}
+        {{- else }}
+        ca: {secret: {name: {{ include "coxswain.tlsSecret" . }}, key: ca.pem}}
+        cert: {secret: {name: {{ include "coxswain.tlsSecret" . }}, key: client-prometheus.pem}}
+        keySecret: {name: {{ include "coxswain.tlsSecret" . }}, key: client-prometheus.key}
+        {{- end }}
+{{- end }}
+{{- if .Values.monitoring.rules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  labels: {{ toJson $labels }}
+spec:
+  {{- required "files/alerts.yml is missing" (.Files.Get "files/alerts.yml") | fromYaml | toYaml | nindent 2 }}
+{{- end }}
+{{- if .Values.monitoring.dashboard }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-dashboard
+  labels: {{ merge (dict "grafana_dashboard" "1") $labels | toJson }}
+data:
+  coxswain.json: {{ required "files/grafana.json is missing" (.Files.Get "files/grafana.json") | quote }}
+{{- end }}

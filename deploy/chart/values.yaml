@@ -1,0 +1,97 @@
+# docs/kubernetes.md explains these values. Objects are named after the release.
+
+# 1, 3, 5 or 7. The servers change the membership to match.
+replicas: 3
+# Stop all servers but keep their data and the membership, for a restore.
+stopped: false
+
+image:
+  repository: coxswain
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # Secret names
+
+# Flags of coxswain serve without the dashes, such as {max-connections: 5000}.
+settings: {}
+
+# All data is held in memory. The servers reject writes well below the memory limit.
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 2Gi}
+
+storage:
+  # Kubernetes does not allow changing these two after the installation.
+  size: 10Gi
+  className: ""
+  # The data directory on each volume, which is mounted at /data.
+  dataDir: /data/coxswain
+
+# The Service RELEASE-client, which selects the ready servers.
+service:
+  type: ClusterIP
+  annotations: {}
+
+tls:
+  # A Secret with the files of coxswain tls init; by default RELEASE-tls.
+  secretName: ""
+  # Issue and renew all certificates with cert-manager instead.
+  certManager:
+    enabled: false
+    # The issuer of server and client certificates, such as {kind: ClusterIssuer, name: internal}.
+    # It must provide ca.crt. By default the chart creates a CA and the Issuer RELEASE-ca.
+    issuerRef: {}
+    clusterDomain: cluster.local
+    # More names for the server certificate, such as a load balancer's.
+    dnsNames: []
+
+superUser:
+  # A Secret whose key super-user contains NAME:PASSWORD.
+  secretName: ""
+
+backup:
+  enabled: false
+  every: 1h
+  keep: 24 # per server
+  # All servers mount one ReadWriteMany claim. By default the chart creates RELEASE-backups, which
+  # helm uninstall keeps.
+  existingClaim: ""
+  size: 20Gi
+  className: ""
+
+# Only for helm template; see "Restore" in docs/kubernetes.md.
+restore:
+  # latest, a file name on the backup volume, or - for standard input.
+  file: ""
+  # The number of the pod from which to recover after quorum loss.
+  survivor: 0
+
+# The lists contain NetworkPolicyPeers. Only the servers may reach the Raft port.
+networkPolicy:
+  enabled: false
+  # Who may reach the native, ZooKeeper and HTTP ports; by default the release's namespace.
+  clients:
+    - podSelector: {}
+  # More ports for clients, as NetworkPolicyPorts.
+  extraPorts: []
+  # Who may reach the admin port, such as Prometheus.
+  admin: []
+
+monitoring:
+  # A PodMonitor and a PrometheusRule for the Prometheus Operator.
+  podMonitor: false
+  rules: false
+  # A ConfigMap for Grafana's dashboard sidecar.
+  dashboard: false
+  # Labels by which Prometheus selects these objects.
+  labels: {}
+
+# required runs each server on a separate node. preferred also fits a smaller test cluster.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+# For files that settings refer to, such as a JAAS file, and for variables such as OTEL_*.
+extraVolumes: []
+extraVolumeMounts: []
+extraEnv: []
