@@ -35,7 +35,7 @@ type Machine struct {
 
 // Boot starts a new machine with additional Debian packages, and stops it when the test ends.
 //
-// The machine is a copy of the root file system in $ENGINES_ROOTFS, by default bin/rootfs. If that
+// The machine is a copy of the root file system in $ENGINES_ROOTFS, by default bin/_rootfs. If that
 // does not exist, debootstrap creates it.
 func Boot(t testing.TB, packages ...string) *Machine {
 	t.Helper()
@@ -70,7 +70,7 @@ func baseSystem(t testing.TB) string {
 	t.Helper()
 	dir := os.Getenv("ENGINES_ROOTFS")
 	if dir == "" {
-		dir = filepath.Join(checkout(t), "bin", "rootfs")
+		dir = filepath.Join(checkout(t), "bin", "_rootfs")
 	}
 	if _, err := os.Stat(dir); err != nil {
 		Require(t, "debootstrap")

@@ -42,10 +42,13 @@ func write(t testing.TB, path, content string) {
 	}
 }
 
+// packageDir is where go test started this process. Tests may change directory later.
+var packageDir, _ = os.Getwd()
+
 // checkout returns the module's root directory.
 func checkout(t testing.TB) string {
 	t.Helper()
-	return filepath.Dir(run(t, "go", "env", "GOMOD"))
+	return filepath.Dir(run(t, "go", "-C", packageDir, "env", "GOMOD"))
 }
 
 var release sync.Once
