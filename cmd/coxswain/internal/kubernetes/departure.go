@@ -2,6 +2,8 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"net/http"
 	"os"
 	"time"
@@ -45,6 +47,8 @@ func (p *Pod) awaitDeparture(ctx context.Context, s Server, signals <-chan os.Si
 		switch {
 		case hasStatus(err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound):
 			return // the release is being uninstalled
+		case errors.Is(err, fs.ErrNotExist):
+			return // the pod has no service account, so retrying cannot help
 		case err != nil:
 			progress.print(zerolog.WarnLevel, "delaying the shutdown: "+err.Error())
 			if !wasSurplus && time.Since(began) > apiPatience {

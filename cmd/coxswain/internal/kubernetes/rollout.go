@@ -176,7 +176,7 @@ func checkSettled(replicas int, pods map[int]podState, all members) error {
 	}
 	for _, m := range all {
 		if m.ordinal > replicas {
-			return fmt.Errorf("server %d is still a member, but its pod %d is gone", m.id, m.ordinal)
+			return fmt.Errorf("server %d is still a member, but its pod %d is gone; if this persists, scale back up or run coxswain members remove %[1]d", m.id, m.ordinal)
 		}
 		if !m.healthy && (m.votes || m.ordinal != 0) {
 			return fmt.Errorf("server %d is not healthy", m.id)
