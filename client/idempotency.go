@@ -10,7 +10,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-type idempotencyContextKey struct{}
+type (
+	idempotencyContextKey struct{}
+	sequenceContextKey    struct{}
+)
 
 // WithIdempotencyKey returns a context for one write that may be retried from another session or
 // process. Within a session, writes apply exactly once without a key.
@@ -24,6 +27,15 @@ type idempotencyContextKey struct{}
 // the cluster holds too many keys, and with [ErrUnimplemented] below feature level 7.
 func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 	return context.WithValue(ctx, idempotencyContextKey{}, wire.Idempotency{Key: key})
+}
+
+// WithKeySequence numbers the write that is made with [WithIdempotencyKey] or [Client.Once] under
+// the returned context. A sender that makes one write at a time can then use a single key with
+// increasing numbers, starting at 1, and is not limited by the memory for keys: the cluster keeps
+// only the latest result. A write with a lower number fails with [ErrKeyReused], and below feature
+// level 9 any numbered write fails with [ErrUnimplemented].
+func WithKeySequence(ctx context.Context, n uint64) context.Context {
+	return context.WithValue(ctx, sequenceContextKey{}, n)
 }
 
 // Once is like [WithIdempotencyKey] for a read-modify-write operation, whose write differs between
@@ -71,6 +83,7 @@ func addIdempotencyKey(ctx context.Context, cl *machine.Call) {
 		return
 	}
 	if id, ok := ctx.Value(idempotencyContextKey{}).(wire.Idempotency); ok {
-		cl.Body, cl.Keyed = wire.AppendKeyedBody(nil, id, cl.Kind, cl.Body), true
+		id.Sequence, _ = ctx.Value(sequenceContextKey{}).(uint64)
+		cl.Body, cl.Keyed = wire.AppendKeyedBody(nil, id, cl.Kind, cl.Body), id.Wrapper()
 	}
 }

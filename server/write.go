@@ -38,7 +38,9 @@ func (c *conn) throttle(req *wire.Request, size int) string {
 	var keys string
 	var replay bool
 	if key := req.Idempotency.Key; key != "" {
-		c.replica.read(func(st *store) { keys, replay = st.KeyRefusal(m.User, key), rate > 0 && st.HasKey(m.User, key) })
+		c.replica.read(func(st *store) {
+			keys, replay = st.KeyRefusal(m.User, key), rate > 0 && st.Replays(m.User, req.Idempotency)
+		})
 	}
 	if overload == "" && keys == "" && rate == 0 {
 		return ""

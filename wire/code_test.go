@@ -49,7 +49,7 @@ func TestSpecificationListsTheKinds(t *testing.T) {
 		n, _ := strconv.Atoi(m[1])
 		listed[Kind(n)] = m[2]
 	}
-	for _, k := range append([]Kind{Keyed}, allKinds...) {
+	for _, k := range append([]Kind{Keyed, Sequenced}, allKinds...) {
 		if listed[k] == "" {
 			t.Errorf("%d, %v, is not listed", k, k)
 		}

@@ -115,6 +115,7 @@
 //	16 Keyed        [s key, s operation, u kind, body]; see Idempotency
 //	18 RotateToken  [s name, b32 hash, i lifetime ms, i grace ms]; see Rotation
 //	19 Mirror       [u action, s path, …]; see MirrorCommand
+//	20 Sequenced    [s key, s operation, u sequence, u kind, body]; see Idempotency
 //	32 Get          [u level, s path, t watch, u at least]
 //	33 Exists       [u level, s path, t watch, u at least]
 //	34 Children     [u level, s path, t watch, s after, u limit, t with stat, u at least, t with data]

@@ -7,7 +7,8 @@ const KeyBytesMax = 255
 
 // Idempotency identifies a write across sessions. On the wire it wraps the write:
 //
-//	16 Keyed [s key, s operation, u kind, body]
+//	16 Keyed     [s key, s operation, u kind, body]
+//	20 Sequenced [s key, s operation, u sequence, u kind, body]
 //
 // Keys are scoped to the user. The cluster records the first outcome that is not
 // [Code.Retryable] and returns it for every repeat. A different write with the same key fails with
@@ -19,11 +20,35 @@ type Idempotency struct {
 	// different writes. It is compared instead of the write, only a write that changes state is
 	// recorded, and repeats fail with [CodeAlreadyApplied].
 	Operation string
+
+	// Sequence, if positive, numbers a series of writes that share the key. The cluster keeps only
+	// the outcome with the highest number, and rejects lower ones with [CodeKeyReused]. It requires
+	// feature level 9.
+	Sequence uint64
 }
 
-// AppendKeyedBody appends the body of a [Keyed] request that wraps an encoded write body.
+// Wrapper returns the kind of the request that wraps a write with this key.
+func (id Idempotency) Wrapper() Kind {
+	if id.Sequence > 0 {
+		return Sequenced
+	}
+	return Keyed
+}
+
+// wrapperFields returns the number of fields in the body of a Keyed or Sequenced request.
+func wrapperFields(k Kind) int {
+	if k == Sequenced {
+		return 5
+	}
+	return 4
+}
+
+// AppendKeyedBody appends the body of an [Idempotency.Wrapper] request around an encoded write body.
 func AppendKeyedBody(dst []byte, id Idempotency, kind Kind, body []byte) []byte {
-	dst = AppendString(AppendString(AppendArray(dst, 4), id.Key), id.Operation)
+	dst = AppendString(AppendString(AppendArray(dst, wrapperFields(id.Wrapper())), id.Key), id.Operation)
+	if id.Sequence > 0 {
+		dst = AppendUint(dst, id.Sequence)
+	}
 	return append(AppendUint(dst, uint64(kind)), body...)
 }
 
@@ -32,13 +57,21 @@ func (k Kind) TakesKey() bool {
 	return k.Write() && k != CloseSession && k != Import && k != RotateToken && k != Mirror
 }
 
-// decodeKeyed decodes the body of a Keyed request and replaces r.Kind with the wrapped kind.
+// decodeKeyed decodes the body of a Keyed or Sequenced request and replaces r.Kind with the wrapped
+// kind.
 func decodeKeyed(d *Decoder, r *Request) error {
-	fields := d.Array(4, FieldsMax)
-	id, kind := Idempotency{Key: d.String(), Operation: d.String()}, Kind(d.Choice())
+	known := wrapperFields(r.Kind)
+	fields := d.Array(known, FieldsMax)
+	id := Idempotency{Key: d.String(), Operation: d.String()}
+	if r.Kind == Sequenced {
+		id.Sequence = d.Uint()
+	}
+	kind := Kind(d.Choice())
 	switch {
 	case d.Err() != nil:
 		return nil
+	case id.Wrapper() != r.Kind:
+		return &Refusal{CodeBadArguments, "the sequence of an idempotency key must be positive"}
 	case !kind.TakesKey():
 		return &Refusal{CodeBadArguments, fmt.Sprintf("request kind %d takes no idempotency key", kind)}
 	case id.Key == "" || max(len(id.Key), len(id.Operation)) > KeyBytesMax:
@@ -48,7 +81,7 @@ func decodeKeyed(d *Decoder, r *Request) error {
 	if refusal := decodeRequestBody(d, r); refusal != nil {
 		return refusal
 	}
-	for range fields - 4 {
+	for range fields - known {
 		d.Skip()
 	}
 	return nil

@@ -30,6 +30,9 @@ const (
 	RotateToken Kind = 18
 	Mirror      Kind = 19
 
+	// Sequenced is like Keyed, for an [Idempotency] with a Sequence.
+	Sequenced Kind = 20
+
 	Get         Kind = 32
 	Exists      Kind = 33
 	Children    Kind = 34

@@ -43,6 +43,9 @@ type Request struct {
 	// NoKeys makes Decode treat Keyed as unknown, like releases before it. Reset keeps it.
 	NoKeys bool
 
+	// NoSequences makes Decode treat Sequenced as unknown. Reset keeps it.
+	NoSequences bool
+
 	// NoNamespaces makes Decode treat RotateToken, Namespaces and Usage as unknown. Reset keeps it.
 	NoNamespaces bool
 
@@ -153,6 +156,7 @@ func (r *Request) Reset() {
 		NoZooKeeper:  r.NoZooKeeper,
 		NoIncr:       r.NoIncr,
 		NoKeys:       r.NoKeys,
+		NoSequences:  r.NoSequences,
 		NoNamespaces: r.NoNamespaces,
 		NoMirror:     r.NoMirror,
 		ZooKeeper:    r.ZooKeeper,

@@ -46,7 +46,7 @@ func (r *Request) Decode(body []byte, d *Decoder) error {
 	if err := d.Err(); err != nil {
 		return err
 	}
-	if keyed := r.Kind == Keyed && !r.NoKeys; !keyed && !r.Known() {
+	if keyed := r.Kind == Keyed && !r.NoKeys || r.Kind == Sequenced && !r.NoSequences; !keyed && !r.Known() {
 		return &UnknownKind{Kind: r.Kind, Part: -1}
 	}
 	var refusal error
@@ -99,7 +99,7 @@ func decodeRequestBody(d *Decoder, r *Request) error {
 		var refusal error
 		r.Ops, refusal = decodeOps(d, r, r.Ops, 0)
 		return refusal
-	case Keyed:
+	case Keyed, Sequenced:
 		return decodeKeyed(d, r)
 	case Txn:
 		return decodeTxn(d, r)

@@ -14,7 +14,7 @@ const requestFields = 5
 func AppendRequest(dst []byte, r *Request) []byte {
 	if r.Idempotency.Key != "" {
 		body := AppendKeyedBody(nil, r.Idempotency, r.Kind, AppendRequestBody(nil, r))
-		return AppendEncodedRequest(dst, Keyed, r.Xid, r.Seq, r.Ack, body)
+		return AppendEncodedRequest(dst, r.Idempotency.Wrapper(), r.Xid, r.Seq, r.Ack, body)
 	}
 	dst, mark := beginRequest(dst, requestFields, r.Kind, r.Xid, r.Seq, r.Ack)
 	return EndFrame(AppendRequestBody(dst, r), mark)

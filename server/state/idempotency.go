@@ -1,12 +1,14 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/tidwall/btree"
 
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -17,7 +19,7 @@ import (
 // evicted before it expires, because a retry would then apply twice: new keys are rejected.
 type keyTable struct {
 	records map[keyID]*keyRecord
-	queue   []*keyRecord // in expiry order
+	queue   *btree.BTreeG[*keyRecord] // in expiry order; nil if there are no records
 	bytes   int64
 	digest  uint64 // sum of the record hashes
 }
@@ -30,9 +32,10 @@ type keyID struct {
 // keyRecord is immutable, so snapshots can share it.
 type keyRecord struct {
 	keyID
-	request fingerprint
-	expires session.Clock
-	reply   []byte
+	sequence uint64 // see [wire.Idempotency]
+	request  fingerprint
+	expires  session.Clock
+	reply    []byte
 }
 
 // fingerprint is a truncated SHA-256 hash.
@@ -64,11 +67,15 @@ func createsEphemeral(op znode.Op) bool {
 // applyKeyed applies an admitted write unless its key is already recorded, and returns the reply.
 func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed bool) {
 	r := &keyRecord{
-		keyID:   keyID{s.caller(id).User, fingerprintOf([]byte(req.Idempotency.Key))},
-		request: requestFingerprint(id, req),
-		expires: s.sessions.Clock() + session.MaxStepMS + keyRetentionMS,
+		keyID:    keyID{s.caller(id).User, fingerprintOf([]byte(req.Idempotency.Key))},
+		sequence: req.Idempotency.Sequence,
+		request:  requestFingerprint(id, req),
+		expires:  s.sessions.Clock() + session.MaxStepMS + keyRetentionMS,
 	}
 	switch first := s.keys.records[r.keyID]; {
+	case first != nil && first.precedes(r.sequence):
+	case first != nil && first.sequence != r.sequence:
+		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: fmt.Sprintf("the key was last used with sequence %d", first.sequence)}), false
 	case first != nil && first.request == r.request:
 		return first.reply, true
 	case first != nil:
@@ -92,6 +99,9 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
 	default:
 		r.reply = reply
+	}
+	if superseded := s.keys.records[r.keyID]; superseded != nil {
+		s.forgetKey(superseded)
 	}
 	s.keys.add(r)
 	s.charge(r.user, heldKeys, r.size())
@@ -147,36 +157,62 @@ func (s *State) KeyRefusal(user, key string) string {
 // ExceedsKeyShare reports whether there is a [State.KeyRefusal].
 func (s *State) ExceedsKeyShare(user, key string) bool { return s.KeyRefusal(user, key) != "" }
 
-// HasKey reports whether a write with user's idempotency key would be replayed or rejected.
+// Replays reports whether a write of user with id would be replayed or rejected.
+func (s *State) Replays(user string, id wire.Idempotency) bool {
+	r := s.keys.records[keyID{user, fingerprintOf([]byte(id.Key))}]
+	return r != nil && !r.precedes(id.Sequence)
+}
+
+// HasKey reports whether an outcome is recorded under user's idempotency key.
 func (s *State) HasKey(user, key string) bool {
 	return s.keys.records[keyID{user, fingerprintOf([]byte(key))}] != nil
 }
 
 func (t *keyTable) add(r *keyRecord) {
 	if t.records == nil {
-		t.records = map[keyID]*keyRecord{}
+		t.records, t.queue = map[keyID]*keyRecord{}, btree.NewBTreeGOptions(expiresBefore, btree.Options{NoLocks: true})
 	}
 	t.records[r.keyID] = r
-	t.queue = append(t.queue, r)
+	t.queue.Set(r)
 	t.bytes += r.size()
 	t.digest += r.hash()
 }
 
+func expiresBefore(a, b *keyRecord) bool {
+	return cmp.Or(cmp.Compare(a.expires, b.expires), bytes.Compare(a.key[:], b.key[:]), cmp.Compare(a.user, b.user)) < 0
+}
+
+// all returns the records in expiry order.
+func (t *keyTable) all() []*keyRecord {
+	if t.queue == nil {
+		return nil
+	}
+	return t.queue.Items()
+}
+
 // expireKeys removes the records that have expired on the cluster clock.
 func (s *State) expireKeys() {
-	t := &s.keys
-	for len(t.queue) > 0 && t.queue[0].expires <= s.sessions.Clock() {
-		r := t.queue[0]
-		t.queue[0], t.queue = nil, t.queue[1:]
-		delete(t.records, r.keyID)
-		t.bytes -= r.size()
-		t.digest -= r.hash()
-		s.charge(r.user, heldKeys, -r.size())
+	for len(s.keys.records) > 0 {
+		r, _ := s.keys.queue.Min()
+		if r.expires > s.sessions.Clock() {
+			return
+		}
+		s.forgetKey(r)
 	}
-	if len(t.queue) == 0 {
-		*t = keyTable{} // maps do not shrink
-	}
+	s.keys = keyTable{} // maps do not shrink
 }
+
+func (s *State) forgetKey(r *keyRecord) {
+	t := &s.keys
+	t.queue.Delete(r)
+	delete(t.records, r.keyID)
+	t.bytes -= r.size()
+	t.digest -= r.hash()
+	s.charge(r.user, heldKeys, -r.size())
+}
+
+// precedes reports whether a write with the given sequence number may replace r.
+func (r *keyRecord) precedes(sequence uint64) bool { return 0 < r.sequence && r.sequence < sequence }
 
 func (r *keyRecord) size() int64  { return int64(keyOverheadBytes + len(r.reply)) }
 func (r *keyRecord) hash() uint64 { return xxhash.Sum64(r.appendTo(nil)) }
@@ -184,14 +220,24 @@ func (r *keyRecord) hash() uint64 { return xxhash.Sum64(r.appendTo(nil)) }
 func (r *keyRecord) appendTo(b []byte) []byte {
 	b = wire.AppendBytes(wire.AppendString(b, r.user), r.key[:])
 	b = wire.AppendInt(wire.AppendBytes(b, r.request[:]), int64(r.expires))
-	return wire.AppendBytes(b, r.reply)
+	if b = wire.AppendBytes(b, r.reply); r.sequence > 0 {
+		b = wire.AppendUint(b, r.sequence)
+	}
+	return b
 }
 
-func decodeKeyRecord(d *wire.Decoder) *keyRecord {
-	return &keyRecord{
+// fields returns the number of fields in r's snapshot record.
+func (r *keyRecord) fields() int { return keyFields + int(min(r.sequence, 1)) }
+
+func decodeKeyRecord(d *wire.Decoder, fields int) *keyRecord {
+	r := &keyRecord{
 		keyID: keyID{d.String(), decodeFingerprint(d)}, request: decodeFingerprint(d),
 		expires: session.Clock(d.Int()), reply: d.BytesCopy(),
 	}
+	if fields > keyFields {
+		r.sequence = d.Uint()
+	}
+	return r
 }
 
 func decodeFingerprint(d *wire.Decoder) (f fingerprint) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -120,4 +121,57 @@ func TestIdempotencyKeysAreBoundedPerUser(t *testing.T) {
 func TestIdempotencyKeyNeedsLevel(t *testing.T) {
 	r := newReplicaAt(t, LevelIdempotency-1)
 	r.want([]string{r.keyed(r.openSuper("a"), "k", create("/n", znode.ModePersistent))}, "reply Unimplemented")
+}
+
+// Senders number their writes, and the network repeats and delays them.
+func TestSequencedKeysApplyEachWriteAtMostOnce(t *testing.T) {
+	for seed := range uint64(10) {
+		rng, r := rand.New(rand.NewPCG(seed, 0)), newReplicaAt(t, LevelNewest)
+		sessions := []session.ID{r.openSuper("app"), r.openSuper("app")}
+		var sent, latest [3]uint64
+		var replies [3]string
+		applied := 0
+		for range 300 {
+			sender := rng.IntN(len(sent))
+			sent[sender] += uint64(rng.IntN(2))
+			n := max(1, sent[sender]-min(sent[sender], uint64(rng.IntN(3))))
+			reply := r.sequenced(sessions[rng.IntN(2)], wire.Idempotency{Key: fmt.Sprint(sender), Sequence: n})
+			switch {
+			case n > latest[sender]:
+				applied, latest[sender], replies[sender] = applied+1, n, reply
+			case n == latest[sender] && reply != replies[sender]:
+				t.Fatalf("seed %d: a retry got %q, not %q", seed, reply, replies[sender])
+			case n < latest[sender] && !strings.Contains(reply, "KeyReused"):
+				t.Fatalf("seed %d: a superseded write got %q", seed, reply)
+			}
+			if children := int(r.s.Tree().Get("/").Stat().NumChildren); children != applied || len(r.s.keys.all()) > len(sent) {
+				t.Fatalf("seed %d: %d writes made %d nodes and %d records", seed, applied, children, len(r.s.keys.all()))
+			}
+			if digest := r.s.Digest(); rng.IntN(20) == 0 {
+				if r.load(r.save()); r.s.Digest() != digest {
+					t.Fatalf("seed %d: a snapshot changed the state", seed)
+				}
+			}
+		}
+	}
+}
+
+func TestSequenceNeedsItsLevelAndItsOwnKey(t *testing.T) {
+	for level, want := range map[Level]string{LevelAccounts - 1: "Unimplemented", LevelAccounts: "KeyReused"} {
+		r := newReplicaAt(t, level)
+		id := r.openSuper("app")
+		r.sequenced(id, wire.Idempotency{Key: "plain"})
+		if reply := r.sequenced(id, wire.Idempotency{Key: "plain", Sequence: 1}); !strings.Contains(reply, want) {
+			t.Errorf("level %d: got %q, want %s", level, reply, want)
+		}
+	}
+}
+
+// sequenced creates a sequential node and returns the reply.
+func (r *replica) sequenced(id session.ID, key wire.Idempotency) string {
+	info, _ := r.s.sessions.Get(id)
+	effects := r.send(id, wire.Request{
+		Kind: wire.Multi, Seq: info.Last + 1, Ack: info.Last, Ops: []znode.Op{create("/n-", znode.ModePersistentSequential)}, Idempotency: key,
+	})
+	return effects[len(effects)-1]
 }

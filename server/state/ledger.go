@@ -80,7 +80,7 @@ func (s *State) recount() {
 	for _, k := range s.callers.known {
 		s.charge(k.identity.User, heldSessions, sessionFootprint(&k.identity))
 	}
-	for _, r := range s.keys.queue {
+	for _, r := range s.keys.records {
 		s.charge(r.user, heldKeys, r.size())
 	}
 	s.sessions.SetLedger(sessionLedger{s})

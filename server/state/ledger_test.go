@@ -272,7 +272,7 @@ func TestKeyedReleasesPassWhenTheTeamsKeysAreExhausted(t *testing.T) {
 	} {
 		for user := range teamUsers {
 			id = c.tryOpen(access.Identity{User: fmt.Sprint("ads", user)})
-			for c.try(id, true, multi(fmt.Sprint(len(c.s.keys.queue)), op)) != wire.CodeThrottled {
+			for c.try(id, true, multi(fmt.Sprint(len(c.s.keys.records)), op)) != wire.CodeThrottled {
 				if c.s.keys.bytes > teamBytes {
 					t.Fatal("keys are not bounded")
 				}

@@ -61,6 +61,7 @@ var changes = [LevelNewest + 1]string{
 	LevelAccounts: "quotas also bound paths and ACLs, each namespace has its own allowance for sessions, " +
 		"write outcomes and idempotency keys, a full cluster rejects larger paths and ACLs, " +
 		"short TTLs expire promptly, subtrees can mirror another cluster, roles with a literal * in a path can be imported, " +
+		"idempotency keys can be reused with a sequence number, " +
 		"and sessions adopted from ZooKeeper are named after their client's address",
 }
 

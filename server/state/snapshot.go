@@ -50,7 +50,7 @@ func (s *State) Snapshot() *Snapshot {
 	n := &Snapshot{tree: s.tree.Snapshot(), zxid: s.zxid, mark: s.mark, digest: s.Digest(), level: s.level, cluster: s.cluster}
 	n.clock, n.servers, n.sessions, n.tombstones = s.sessions.Snapshot()
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
-	n.keys, n.refounding = slices.Clone(s.keys.queue), s.refounding
+	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.positions = slices.Clone(s.positions)
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
 	return n
@@ -165,7 +165,7 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 		out.end(n.observers.appendTo(out.begin(observersFields, sectionObservers)))
 	}
 	for _, r := range n.keys {
-		out.end(r.appendTo(out.begin(keyFields, sectionKey)))
+		out.end(r.appendTo(out.begin(r.fields(), sectionKey)))
 	}
 	for _, p := range n.positions {
 		out.end(p.appendTo(out.begin(positionFields, sectionPosition)))
@@ -319,8 +319,10 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want = observersFields
 		l.state.observers = decodeObservers(d)
 	case section == sectionKey && l.state.level >= LevelIdempotency:
-		want = keyFields
-		l.state.keys.add(decodeKeyRecord(d))
+		if want = keyFields; fields > want && l.state.level >= LevelAccounts {
+			want++
+		}
+		l.state.keys.add(decodeKeyRecord(d, want))
 	case section == sectionPosition && l.state.level >= LevelPipelined:
 		want = positionFields
 		l.state.positions = append(l.state.positions, decodePosition(d))

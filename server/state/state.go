@@ -79,7 +79,7 @@ func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 // or idempotency keys. Otherwise an idle cluster writes nothing to its log, and keeps session
 // tombstones for longer. A migration stops the clock while the cluster does not serve.
 func (s *State) NeedsClock() bool {
-	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.queue) > 0)
+	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.records) > 0)
 }
 
 // Digest returns a hash of the whole replicated state. It is always current, and independent of the
@@ -102,7 +102,7 @@ func (s *State) Digest() uint64 {
 	if s.observers.changes > 0 {
 		b = s.observers.appendTo(b)
 	}
-	if len(s.keys.queue) > 0 {
+	if len(s.keys.records) > 0 {
 		b = wire.AppendUint(b, s.keys.digest)
 	}
 	for _, p := range s.positions {

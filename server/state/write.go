@@ -26,6 +26,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req := &s.request
 	req.NoAccess, req.NoZooKeeper, req.NoIncr, req.ZooKeeper = s.level < LevelAccess, s.level < LevelZooKeeper, s.level < LevelIncr, brief
 	req.NoKeys = brief || s.level < LevelIdempotency
+	req.NoSequences = brief || s.level < LevelAccounts
 	req.NoNamespaces = brief || s.level < LevelNamespaces
 	req.NoMirror = brief || s.level < LevelMirror
 	var detail string

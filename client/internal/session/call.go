@@ -17,7 +17,7 @@ type Call struct {
 	Watch *Watch   // to be set by this read; nil: none
 	Arms  WatchKey // the key of Watch; it stays when the caller has given up
 
-	Keyed bool       // Body is wrapped by [wire.AppendKeyedBody]
+	Keyed wire.Kind  // if nonzero, the [wire.Idempotency.Wrapper] that Body is wrapped in
 	Trace wire.Trace // that the call belongs to; zero: none
 
 	// of no concern to the session

@@ -92,8 +92,8 @@ func (s *Session) send(cl *Call, first bool) {
 		cl.firstXid = cl.xid
 	}
 	kind := cl.Kind
-	if cl.Keyed {
-		kind = wire.Keyed
+	if cl.Keyed != 0 {
+		kind = cl.Keyed
 	}
 	s.link.out = wire.AppendTracedRequest(s.link.out, kind, cl.xid, cl.seq, s.queue.acked, cl.Body, cl.Trace)
 }
