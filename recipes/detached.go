@@ -76,6 +76,19 @@ func acquireOrUndo[T any](
 	}
 }
 
+// createOrUndo applies ops, of which the one at index creates a node of c's session, and deletes
+// that node if ctx is done first. If commit is not nil it makes the write instead, and its owner is
+// responsible for the node.
+func createOrUndo(ctx context.Context, c *client.Client, commit CommitFunc, ops []client.Op, index int) ([]client.Result, error) {
+	if commit != nil {
+		return commit(ctx, ops...)
+	}
+	create := func(ctx context.Context) ([]client.Result, error) { return c.Multi(ctx, ops...) }
+	return acquireOrUndo(ctx, create, func(ctx context.Context, results []client.Result) error {
+		return withdrawNodes(ctx, c, []node{newContender("", results[index]).node})
+	})
+}
+
 // runDetached runs f detached from ctx and waits for it. If ctx is done first, f continues in the
 // background.
 func runDetached(ctx context.Context, f func(context.Context) error) error {

@@ -45,8 +45,9 @@ import (
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.
 type Queue struct {
-	c    *client.Client
-	path string
+	c      *client.Client
+	path   string
+	commit CommitFunc // if set, writes the claims; see [Queue.TakeFor]
 }
 
 const (

@@ -154,17 +154,31 @@ func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]
 func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Delivery, error) {
 	ops := append(also, item.checkOp(),
 		client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))
+	delivery := func(results []client.Result) (*Delivery, []contender) {
+		made, read := results[len(ops)-2], results[len(ops)-1]
+		return &Delivery{item: item, data: read.Data, attempt: attemptOf(read.Stat)}, []contender{newContender(item.path, made)}
+	}
+	if q.commit != nil {
+		results, err := q.commit(ctx, ops...)
+		if err != nil {
+			return nil, err
+		}
+		d, claimed := delivery(results)
+		d.Hold = &Hold{nodes: nodesOf(claimed)} // only identifies the claim
+		return d, nil
+	}
 	return acquireOrUndo(ctx, func(committed context.Context) (*Delivery, error) {
 		results, err := q.c.Multi(committed, ops...)
 		if err != nil {
 			return nil, err
 		}
-		made, read := results[len(ops)-2], results[len(ops)-1]
-		claimed := []contender{newContender(item.path, made)}
-		h, err := confirmHold(context.WithoutCancel(ctx), q.c, "take", q.path, claimed)
-		if err != nil {
+		d, claimed := delivery(results)
+		if d.Hold, err = confirmHold(context.WithoutCancel(ctx), q.c, "take", q.path, claimed); err != nil {
 			return nil, errors.Join(err, withdrawNodes(detach(ctx), q.c, nodesOf(claimed)))
 		}
-		return &Delivery{Hold: h, item: item, data: read.Data, attempt: (read.Stat.Cversion + 1) / 2}, nil
+		return d, nil
 	}, func(ctx context.Context, d *Delivery) error { return d.Release(ctx) })
 }
+
+// attemptOf counts the claims of a claimed item.
+func attemptOf(item client.Stat) int64 { return (item.Cversion + 1) / 2 }

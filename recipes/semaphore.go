@@ -114,13 +114,8 @@ func (s *Semaphore) SetPermits(ctx context.Context, n int) error {
 }
 
 func (s *Semaphore) acquire(ctx context.Context, n int, wait bool) (*Hold, error) {
-	if permits := s.permits.Load(); n < 1 || permits < 0 {
-		return nil, fmt.Errorf("%w: %d of %d permits", client.ErrBadArguments, n, permits)
-	} else if permits > 0 && int64(n) > permits {
-		return nil, tooManyError(n, int(permits))
-	}
 	ctx = withSharedGrace(ctx)
-	r, err := s.enter(ctx, n)
+	r, err := s.enter(ctx, n, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -137,8 +132,13 @@ func (s *Semaphore) acquire(ctx context.Context, n int, wait bool) (*Hold, error
 }
 
 // enter joins the queue. The same transaction initializes the permit count if it is unset, and
-// fails if it differs.
-func (s *Semaphore) enter(ctx context.Context, n int) (*permitRequest, error) {
+// fails if it differs. For commit, see [createOrUndo].
+func (s *Semaphore) enter(ctx context.Context, n int, commit CommitFunc) (*permitRequest, error) {
+	if permits := s.permits.Load(); n < 1 || permits < 0 {
+		return nil, fmt.Errorf("%w: %d of %d permits", client.ErrBadArguments, n, permits)
+	} else if permits > 0 && int64(n) > permits {
+		return nil, tooManyError(n, int(permits))
+	}
 	for {
 		asked := int(s.permits.Load())
 		var ops []client.Op
@@ -152,19 +152,16 @@ func (s *Semaphore) enter(ctx context.Context, n int) (*permitRequest, error) {
 		ops = append(ops, client.GetOp(s.path),
 			client.CreateOp(nodepath.Join(queue, waitPrefix), []byte(strconv.Itoa(n)), client.Ephemeral(), client.Sequential(), client.ContainerParents()),
 			client.GetOp(queue))
-		r, err := acquireOrUndo(ctx, func(ctx context.Context) (*permitRequest, error) {
-			results, err := s.c.Multi(ctx, ops...)
-			if err != nil {
-				return nil, err
-			}
+		results, err := createOrUndo(ctx, s.c, commit, ops, guards+1)
+		if err == nil {
 			permits, mine, all := results[guards], results[guards+1], results[guards+2]
 			return &permitRequest{
 				contender: newContender(queue, mine), alone: all.Stat.NumChildren == 1,
 				semaphore: s.path, n: n, configured: asked, limit: limitOf(permits.Data, permits.Stat),
 			}, nil
-		}, func(ctx context.Context, r *permitRequest) error { return withdrawNodes(ctx, s.c, []node{r.node}) })
+		}
 		if refused, ok := errors.AsType[*client.Error](err); !ok || refused.Index >= guards || !isConflict(err) {
-			return r, err
+			return nil, err
 		}
 		if err := s.reconcilePermits(ctx, asked); err != nil {
 			return nil, err

@@ -17,6 +17,7 @@ type permitRequest struct {
 	n          int    // permits that it waits for
 	configured int    // how many permits the user says that there are; 0: as stored
 	limit      limit
+	commit     CommitFunc // for the grant; see [createOrUndo]
 }
 
 // limit is the number of permits of a semaphore, as stored.
@@ -129,17 +130,14 @@ var errPermitsChanged = errors.New("the number of permits has changed")
 // grant replaces the request's node by one that holds the permits.
 func (r *permitRequest) grant(ctx context.Context, c *client.Client) (contender, error) {
 	permits := nodepath.Join(r.semaphore, permitsName)
-	exchange := func(ctx context.Context) (contender, error) {
-		results, err := c.Multi(ctx,
-			client.CheckOp(r.semaphore, client.IfMzxid(r.limit.mzxid)),
-			r.deleteOp(),
-			client.CreateOp(nodepath.Join(permits, permitPrefix), []byte(strconv.Itoa(r.n)), client.Ephemeral(), client.Sequential(), client.ContainerParents()))
-		if err != nil {
-			return contender{}, err
-		}
+	results, err := createOrUndo(ctx, c, r.commit, []client.Op{
+		client.CheckOp(r.semaphore, client.IfMzxid(r.limit.mzxid)),
+		r.deleteOp(),
+		client.CreateOp(nodepath.Join(permits, permitPrefix), []byte(strconv.Itoa(r.n)), client.Ephemeral(), client.Sequential(), client.ContainerParents()),
+	}, 2)
+	if err == nil {
 		return newContender(permits, results[2]), nil
 	}
-	permit, err := acquireOrUndo(ctx, exchange, func(ctx context.Context, permit contender) error { return withdrawNodes(ctx, c, []node{permit.node}) })
 	if refused, ok := errors.AsType[*client.Error](err); ok && isConflict(err) {
 		switch refused.Index {
 		case 0:
@@ -148,7 +146,7 @@ func (r *permitRequest) grant(ctx context.Context, c *client.Client) (contender,
 			err = r.lossError(c)
 		}
 	}
-	return permit, err
+	return contender{}, err
 }
 
 // checkPossible fails if the request exceeds the total number of permits.

@@ -25,8 +25,9 @@ type Ticket struct {
 	Purpose Purpose // PurposeLock, PurposeElection or PurposeSemaphore
 	Shared  bool    // a reader or a semaphore node
 
-	c  *client.Client
-	me contender
+	c     *client.Client
+	me    contender
+	alone bool // nothing was ahead when it joined
 }
 
 // Path returns the path of the ticket's node.
@@ -56,15 +57,8 @@ func ownNodes(ctx context.Context, c *client.Client, path string) (tickets []Tic
 		return nil, nil, err
 	}
 	for _, own := range paths {
-		t := Ticket{c: c}
-		switch prefix, _ := layout.SplitSequence(nodepath.Relative(own, path)); prefix {
-		case lockPrefix, readPrefix:
-			t.Purpose, t.Shared = PurposeLock, prefix == readPrefix
-		case candidatePrefix:
-			t.Purpose = PurposeElection
-		case permitsName + "/" + permitPrefix, queueName + "/" + waitPrefix:
-			t.Purpose, t.Shared = PurposeSemaphore, true
-		default:
+		t, ok := ticketNamed(c, nodepath.Relative(own, path))
+		if !ok {
 			continue
 		}
 		stat, exists, err := c.Exists(ctx, own, local)
@@ -84,6 +78,24 @@ func ownNodes(ctx context.Context, c *client.Client, path string) (tickets []Tic
 	return tickets, orphans, nil
 }
 
+// ticketNamed returns a ticket of the kind that a node's path within its recipe denotes.
+func ticketNamed(c *client.Client, name string) (t Ticket, ok bool) {
+	t.c = c
+	switch prefix, sequence := layout.SplitSequence(name); {
+	case sequence == "":
+		return t, false
+	case prefix == lockPrefix, prefix == readPrefix:
+		t.Purpose, t.Shared = PurposeLock, prefix == readPrefix
+	case prefix == candidatePrefix:
+		t.Purpose = PurposeElection
+	case prefix == permitsName+"/"+permitPrefix, prefix == queueName+"/"+waitPrefix:
+		t.Purpose, t.Shared = PurposeSemaphore, true
+	default:
+		return t, false
+	}
+	return t, true
+}
+
 // Enter returns the session's ticket for the lock, joining the queue through commit if it has none.
 // If queue is false and the lock is in use, Enter fails with [ErrHeld] instead of joining. Call
 // [Ticket.Held] or [Ticket.Wait] next in either case.
@@ -91,11 +103,18 @@ func ownNodes(ctx context.Context, c *client.Client, path string) (tickets []Tic
 // Calls for the same session and path must not overlap. Multi-locks and [LockDelay] are not
 // supported and fail with client.ErrBadArguments.
 func (l *Lock) Enter(ctx context.Context, queue bool, commit CommitFunc) (Ticket, error) {
-	if len(l.paths) != 1 || l.settings.delay > 0 {
-		return Ticket{}, failed("lock", l.name(), fmt.Errorf("%w: a ticket needs one path and no lock delay", client.ErrBadArguments))
+	if err := l.checkTicketable(); err != nil {
+		return Ticket{}, err
 	}
 	t, err := l.enter(ctx, PurposeLock, lockPrefix, queue, commit)
 	return t, failed("lock", l.name(), err)
+}
+
+func (l *Lock) checkTicketable() error {
+	if len(l.paths) != 1 || l.settings.delay > 0 {
+		return failed("lock", l.name(), fmt.Errorf("%w: a ticket needs one path and no lock delay", client.ErrBadArguments))
+	}
+	return nil
 }
 
 // Enter is [Lock.Enter] for a candidate. An existing candidate keeps its value.
@@ -127,11 +146,7 @@ func (l *Lock) enter(ctx context.Context, purpose Purpose, prefix string, queue 
 	if err := check(ctx); err != nil {
 		return Ticket{}, err
 	}
-	entry, err := createContenders(ctx, commit, l.paths, prefix, l.settings.data, l.settings.library)
-	if err != nil {
-		return Ticket{}, err
-	}
-	return Ticket{Purpose: purpose, c: l.c, me: entry.contenders[0]}, nil
+	return l.join(ctx, prefix, commit)
 }
 
 // checkLastReadable fails if a new ticket could neither watch its predecessor nor withdraw.
@@ -156,7 +171,7 @@ func (t Ticket) Held(ctx context.Context) (bool, error) {
 // predecessor returns the name of the contender directly ahead, or "" if t is first.
 func (t Ticket) predecessor(ctx context.Context) (string, error) {
 	if t.Shared {
-		return "", fmt.Errorf("%w: a shared ticket can only be released", client.ErrBadArguments)
+		return "", fmt.Errorf("%w: a shared ticket needs Ticket.Await", client.ErrBadArguments)
 	}
 	ahead, err := sampleLine(ctx, t.c, t.me.line, t.me.name, linearizable)
 	if err != nil {

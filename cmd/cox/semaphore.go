@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -42,7 +43,7 @@ once.
 }
 
 func runSemaphore(c *call) error {
-	path, err := c.pathOf(c.Args[0], "/semaphores")
+	path, err := c.pathOf(c.Args[0], layout.SemaphoresRoot)
 	if err != nil {
 		return err
 	}

@@ -2,8 +2,10 @@ package layout
 
 // Parent nodes of the recipes that cox, HTTP and DNS address by name.
 const (
-	LocksRoot     = "/locks"
-	ElectionsRoot = "/elections"
-	ServicesRoot  = "/services"
-	ConfigRoot    = "/config"
+	LocksRoot      = "/locks"
+	ElectionsRoot  = "/elections"
+	ServicesRoot   = "/services"
+	SemaphoresRoot = "/semaphores"
+	QueuesRoot     = "/queues"
+	ConfigRoot     = "/config"
 )

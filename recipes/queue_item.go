@@ -1,0 +1,70 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// An Item is a queue item that a session has claimed. It is to a [Delivery] what a [Ticket] is to a
+// [Hold]: it has no goroutine and does not notice a loss. Deleting Claim requeues it.
+type Item struct {
+	Path    string      // as returned by [Queue.Put]
+	Claim   string      // the path of the ephemeral node
+	Fence   client.Zxid // the transaction that created Claim
+	Data    []byte
+	Attempt int64 // see [Delivery.Attempt]
+}
+
+// TakeFor is like [Queue.Take], or like [Queue.TryTake] if wait is false, but claims the item
+// through commit, for another session. The nodes that are needed only during the call belong to the
+// queue's own client, so they do not outlive this process.
+func (q *Queue) TakeFor(ctx context.Context, wait bool, commit CommitFunc) (Item, error) {
+	through := &Queue{c: q.c, path: q.path, commit: commit}
+	take := through.TryTake
+	if wait {
+		take = through.Take
+	}
+	d, err := take(ctx)
+	if err != nil {
+		return Item{}, err
+	}
+	return Item{Path: d.item.path, Claim: d.Path(), Fence: d.Fence(), Data: d.data, Attempt: d.attempt}, nil
+}
+
+// Claimed returns the item that the client's session claimed in transaction fence. It fails with
+// [ErrLost] if that claim no longer exists.
+func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
+	claims, err := q.c.Ephemerals(ctx, q.items(), linearizable)
+	if err != nil {
+		return Item{}, failed("take", q.path, err)
+	}
+	for _, claim := range claims {
+		path := nodepath.Parent(claim)
+		found, _, err := q.c.MultiRead(ctx, []client.ReadOp{client.ExistsOf(claim), client.GetOf(path)}, local)
+		if err == nil && found[0].Stat.Czxid == fence {
+			item := Item{Path: path, Claim: claim, Fence: fence, Data: found[1].Data, Attempt: attemptOf(found[1].Stat)}
+			return item, failed("take", q.path, found[1].Err)
+		}
+		if err == nil && !errors.Is(found[0].Err, client.ErrNoNode) {
+			err = found[0].Err
+		}
+		if err != nil {
+			return Item{}, failed("take", q.path, err)
+		}
+	}
+	return Item{}, failed("take", q.path, ErrLost)
+}
+
+// AckOp returns the operation that removes the item with the given [Item.Claim]. Its transaction
+// must first check that claim's czxid.
+func (q *Queue) AckOp(claim string) (client.Op, error) {
+	item := nodepath.Parent(claim)
+	if nodepath.Name(claim) != claimName || nodepath.Parent(item) != q.items() {
+		return client.Op{}, failed("ack", q.path, fmt.Errorf("%w: %q is not a claim in this queue", client.ErrBadArguments, claim))
+	}
+	return client.DeleteTreeOp(item), nil
+}
