@@ -141,7 +141,7 @@ func (r *request) withTicket(path string, purpose recipes.Purpose, change func(r
 			return err
 		}
 		at := slices.IndexFunc(tickets, func(t recipes.Ticket) bool {
-			return t.Purpose == purpose && !t.Shared && (r.hold == hold{} || r.hold == holdOf(t))
+			return t.Purpose == purpose && (r.hold == hold{} && !t.Shared || r.hold == holdOf(t))
 		})
 		if at < 0 {
 			return recipes.ErrLost
@@ -161,6 +161,9 @@ func (r *request) withTicket(path string, purpose recipes.Purpose, change func(r
 
 // release deletes the session's ticket at path, whether it holds or waits.
 func (r *request) release(path string, purpose recipes.Purpose) error {
+	if r.query.Has(leaveParam.name) {
+		return r.leave(path, purpose)
+	}
 	return r.withTicket(path, purpose, func(t recipes.Ticket, commit recipes.CommitFunc) error {
 		return t.Release(r.ctx, commit)
 	})

@@ -157,7 +157,18 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 			streams = append(streams, s.follow(t, path))
 			cover("GET", path)
 		}
+		permit := s.expect(t, 200, "POST /v1/semaphores/s?permits=1", "", session).contender()
+		cover("POST", "/v1/semaphores/s")
+		for _, end := range []string{"release", "ack"} {
+			s.expect(t, 201, "POST /v1/queues/q", "job")
+			item := s.expect(t, 200, "POST /v1/queues/q/take", "", session).contender()
+			if a := s.ask(t, "POST /v1/queues/q/"+end, "", "Coxswain-Hold: "+item.Hold); a.status >= 300 {
+				t.Errorf("%s: %v", end, a)
+			}
+			cover("POST", "/v1/queues/q/"+end)
+		}
 		for _, line := range []string{
+			"POST /v1/queues/q job", "POST /v1/queues/q/take", "GET /v1/queues/q", "GET /v1/semaphores/s", "DELETE /v1/semaphores/s?ticket=" + permit.Ticket,
 			"GET /", "GET /v1/openapi.json", "GET /v1/cluster", "GET /v1/whoami", "GET /v1/namespaces", "GET /v1/usage",
 			"PUT /v1/nodes/a x", "POST /v1/nodes/a/b?kind=ttl&ttl=1h", "GET /v1/nodes/a/b?as=text", "GET /v1/children/a",
 			"GET /v1/tree/a?data=true", "GET /v1/may/a", `PUT /v1/acl/a {"acl":["world:anyone:cdrwa"]}`, "GET /v1/acl/a",

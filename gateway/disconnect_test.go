@@ -17,13 +17,16 @@ import (
 
 // longRequests has a request for each route that streams events or waits.
 var longRequests = map[string]string{
-	"GET /v1/watch/{path}":      "/v1/watch/tree?recursive=true&data=true",
-	"GET /v1/changes":           "/v1/changes?paths=/tree",
-	"GET /v1/config/{name}":     "/v1/config/c?follow=true",
-	"GET /v1/services/{name}":   "/v1/services/web?follow=true",
-	"GET /v1/elections/{name}":  "/v1/elections/e?follow=true",
-	"POST /v1/elections/{name}": "/v1/elections/e?wait=1m",
-	"POST /v1/locks/{name}":     "/v1/locks/l?wait=1m",
+	"GET /v1/watch/{path}":        "/v1/watch/tree?recursive=true&data=true",
+	"GET /v1/changes":             "/v1/changes?paths=/tree",
+	"GET /v1/config/{name}":       "/v1/config/c?follow=true",
+	"GET /v1/services/{name}":     "/v1/services/web?follow=true",
+	"GET /v1/elections/{name}":    "/v1/elections/e?follow=true",
+	"POST /v1/elections/{name}":   "/v1/elections/e?wait=1m",
+	"POST /v1/locks/{name}":       "/v1/locks/l?wait=1m",
+	"POST /v1/queues/{name}/take": "/v1/queues/q/take?wait=1m",
+	"POST /v1/semaphores/{name}":  "/v1/semaphores/s?wait=1m&ticket=$TICKET",
+	"PUT /v1/session":             "/v1/session?wait=1m",
 }
 
 // TestEveryStreamEndsWithItsConnection disconnects each long request after every message of its
@@ -47,11 +50,18 @@ func TestEveryStreamEndsWithItsConnection(t *testing.T) {
 						t.Fatal(request, a)
 					}
 				}
+				permit := s.expect(t, 200, "POST /v1/semaphores/s?permits=1", "", holder).contender()
+				path := strings.Replace(path, "$TICKET", s.expect(t, 202, "POST /v1/semaphores/s", "", waiter).contender().Ticket, 1)
+				s.expect(t, 201, "PUT /v1/nodes/queues/q/consumers?parents", "") // a container would linger
 				method, _, _ := strings.Cut(route, " ")
+				var body string
+				if method == http.MethodPut {
+					body = fmt.Sprintf(`{"holds":[%q]}`, permit.Hold)
+				}
 				disconnectAfter := func(d time.Duration) {
 					ctx, cancel := context.WithTimeout(t.Context(), d)
 					defer cancel()
-					r, _ := http.NewRequestWithContext(ctx, method, s.url+path, nil)
+					r, _ := http.NewRequestWithContext(ctx, method, s.url+path, strings.NewReader(body))
 					name, value, _ := strings.Cut(waiter, ": ")
 					r.Header.Set(name, value)
 					if response, err := s.transport.RoundTrip(r); err == nil {

@@ -24,9 +24,9 @@ var electionRoutes = []route{
 	},
 	{
 		method: "POST", path: electionPath, summary: "campaign for leadership; repeating the request returns the same term", body: "optional value to publish as leader",
-		params: []param{waitParam, compatibleParam}, session: true,
+		params: []param{waitParam, compatibleParam, ticketParam}, session: true,
 		id: "campaign", answer: postElection, guards: []string{keyHeader},
-		returns: []response{{http.StatusOK, mediaJSON, termJSON{}}},
+		returns: []response{{http.StatusOK, mediaJSON, termJSON{}}, queuedResponse},
 	},
 	{
 		method: "PUT", path: electionPath, summary: "replace the value of the session's candidate", body: "the value", session: true,
@@ -35,7 +35,7 @@ var electionRoutes = []route{
 	},
 	{
 		method: "DELETE", path: electionPath, summary: "resign, or withdraw the session's candidate", session: true,
-		id: "resign", answer: deleteElection, guards: writeGuards,
+		id: "resign", answer: deleteElection, params: []param{leaveParam}, guards: writeGuards,
 		returns: []response{{http.StatusOK, mediaJSON, resignedJSON{}}},
 	},
 }
@@ -45,7 +45,8 @@ type termJSON struct {
 	Election string `json:"election"`
 	Term     uint64 `json:"term,omitempty"` // larger than that of every leader before; absent: nobody leads
 	Session  string `json:"session,omitempty"`
-	Hold     string `json:"hold,omitempty"` // for holdHeader
+	Hold     string `json:"hold,omitempty"`   // for holdHeader
+	Ticket   string `json:"ticket,omitempty"` // if the campaign had one
 	valueJSON
 	At     string `json:"at,omitempty"`     // the transaction that led to this
 	Missed bool   `json:"missed,omitempty"` // there may have been other leaders since the last event
@@ -174,13 +175,21 @@ func postElection(r *request) error {
 	if err != nil {
 		return err
 	}
+	session := r.caller.session.Session().String()
+	if r.query.Has(ticketParam.name) {
+		return r.contend(path, recipes.PurposeElection, func(library recipes.Library, commit recipes.CommitFunc) (recipes.Ticket, error) {
+			return recipes.NewElection(r.client, path).CompatibleWith(library).Join(r.ctx, r.body.data, commit)
+		}, func(c contenderJSON) any {
+			return termJSON{Election: path, Term: c.Fence, Session: session, Hold: c.Hold, Ticket: c.Ticket}
+		})
+	}
 	h, err := r.acquire(path, func(library recipes.Library, queue bool, commit recipes.CommitFunc) (recipes.Ticket, error) {
 		return recipes.NewElection(r.client, path).CompatibleWith(library).Enter(r.ctx, r.body.data, queue, commit)
 	})
 	if err != nil {
 		return err
 	}
-	return r.reply(http.StatusOK, termJSON{Election: path, Term: uint64(h.fence), Session: r.caller.session.Session().String(), Hold: h.String()})
+	return r.reply(http.StatusOK, termJSON{Election: path, Term: uint64(h.fence), Session: session, Hold: h.String()})
 }
 
 func putElection(r *request) error {

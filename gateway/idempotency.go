@@ -6,11 +6,30 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
 )
+
+// sequenceParam is a parameter rather than a header, so that an earlier release rejects it.
+var sequenceParam = param{"sequence", "numbers the requests that reuse one " + keyHeader + ", from 1; only the latest can be retried", integerSchema}
+
+// errCompleted rejects a duplicate whose first attempt changed nothing.
+var errCompleted = errors.New("an earlier request with this " + keyHeader + " finished without changing anything; use a new key")
+
+// withSequence adds the request's sequence number, if any, to ctx.
+func (r *request) withSequence(ctx context.Context) (context.Context, error) {
+	switch n, given, err := r.number(sequenceParam.name); {
+	case err != nil || !given:
+		return ctx, err
+	case n == 0 || r.Header.Get(keyHeader) == "":
+		return nil, badRequest("sequence must be positive, and requires the header %s", keyHeader)
+	default:
+		return client.WithKeySequence(ctx, n), nil
+	}
+}
 
 // nextKey returns the idempotency key for the request's next write, or "" if it has none.
 //
@@ -66,8 +85,14 @@ func (r *request) once(operation func(commit recipes.CommitFunc) error) (replaye
 
 // fingerprint returns a hash of everything that determines the request's effect.
 func (r *request) fingerprint() []byte {
+	query := r.query
+	// Released servers include the wait, and may have recorded the first attempt of other requests.
+	if r.query.Has(ticketParam.name) || r.route.id == "acquirePermits" || r.route.id == "takeItem" {
+		query = maps.Clone(query)
+		query.Del(waitParam.name)
+	}
 	h := sha256.New()
-	fmt.Fprintf(h, "%s %q %q %v %v %v %q\n", r.Method, r.URL.Path, r.query.Encode(),
+	fmt.Fprintf(h, "%s %q %q %v %v %v %q\n", r.Method, r.URL.Path, query.Encode(),
 		r.caller.session.Session(), r.hold, r.match, r.Header.Get(ifNoneMatch))
 	h.Write(r.body.data)
 	return h.Sum(nil)
@@ -75,7 +100,7 @@ func (r *request) fingerprint() []byte {
 
 // conclusive reports whether err is success, or a failure that the client is not expected to retry.
 func (r *request) conclusive(err error) bool {
-	if err == nil || errors.Is(err, recipes.ErrHeld) || errors.Is(err, recipes.ErrLost) {
+	if err == nil || errors.Is(err, recipes.ErrHeld) || errors.Is(err, recipes.ErrLost) || errors.Is(err, recipes.ErrEmpty) {
 		return true
 	}
 	p := r.problem(err)
@@ -93,8 +118,7 @@ func (r *request) seal(key string, fingerprint []byte, result error) (earlier cl
 	case err != nil:
 		return 0, err
 	case errors.Is(result, client.ErrKeyReused): // the key was sealed before this attempt's write
-		detail := "an earlier request with this " + keyHeader + " finished without changing anything; use a new key"
-		return 0, &problem{Status: http.StatusConflict, Code: "AlreadyCompleted", Detail: detail}
+		return 0, errCompleted
 	}
 	return 0, result
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/internal/layout"
@@ -20,13 +21,13 @@ var lockRoutes = []route{
 	},
 	{
 		method: "POST", path: lockPath, summary: "acquire a lock for the session; repeating the request returns the same hold", body: "optional human-readable label",
-		params: []param{waitParam, compatibleParam}, session: true,
+		params: []param{waitParam, compatibleParam, ticketParam, {"shared", "acquire as a reader; requires a ticket", booleanSchema}}, session: true,
 		id: "acquireLock", answer: postLock, guards: []string{keyHeader},
-		returns: []response{{http.StatusOK, mediaJSON, holdJSON{}}},
+		returns: []response{{http.StatusOK, mediaJSON, holdJSON{}}, queuedResponse},
 	},
 	{
 		method: "DELETE", path: lockPath, summary: "release a lock held by the session", session: true,
-		id: "releaseLock", answer: deleteLock, guards: writeGuards,
+		id: "releaseLock", answer: deleteLock, params: []param{leaveParam}, guards: writeGuards,
 		returns: []response{{http.StatusOK, mediaJSON, releasedJSON{}}},
 	},
 }
@@ -36,17 +37,18 @@ type holdJSON struct {
 	Lock  string `json:"lock"`
 	Hold  string `json:"hold"`  // for holdHeader
 	Fence uint64 `json:"fence"` // larger than that of every hold of the lock before
+
+	Ticket string `json:"ticket,omitempty"` // if the request had one
 }
 
 // lock returns the path of the node that the URL names.
 func (r *request) lock() (string, error) { return r.named("lock", layout.LocksRoot) }
 
-func getLock(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
-	path, err := r.lock()
-	if err != nil {
+func getLock(r *request) error { return r.explainLine(r.lock()) }
+
+// explainLine responds with the holders and waiters at path, unless err is set.
+func (r *request) explainLine(path string, err error) error {
+	if err := cmp.Or(r.queryLevel(), err); err != nil {
 		return err
 	}
 	if err := r.expectSubtree(path); err != nil {
@@ -62,17 +64,30 @@ func getLock(r *request) error {
 
 func postLock(r *request) error {
 	path, err := r.lock()
-	if err != nil {
+	shared, sharedErr := r.flag("shared")
+	if err := cmp.Or(err, sharedErr); err != nil {
 		return err
 	}
+	options := func(library recipes.Library) []recipes.LockOption {
+		return []recipes.LockOption{recipes.WithLabel(r.body.data), recipes.CompatibleWith(library)}
+	}
+	if r.query.Has(ticketParam.name) {
+		return r.contend(path, recipes.PurposeLock, func(library recipes.Library, commit recipes.CommitFunc) (recipes.Ticket, error) {
+			if shared {
+				return recipes.NewRWLock(r.client, path, options(library)...).JoinRead(r.ctx, commit)
+			}
+			return recipes.NewLock(r.client, path, options(library)...).Join(r.ctx, commit)
+		}, func(c contenderJSON) any { return holdJSON{path, c.Hold, c.Fence, c.Ticket} })
+	} else if shared {
+		return badRequest("shared requires ?ticket=new")
+	}
 	h, err := r.acquire(path, func(library recipes.Library, queue bool, commit recipes.CommitFunc) (recipes.Ticket, error) {
-		lock := recipes.NewLock(r.client, path, recipes.WithLabel(r.body.data), recipes.CompatibleWith(library))
-		return lock.Enter(r.ctx, queue, commit)
+		return recipes.NewLock(r.client, path, options(library)...).Enter(r.ctx, queue, commit)
 	})
 	if err != nil {
 		return err
 	}
-	return r.reply(http.StatusOK, holdJSON{path, h.String(), uint64(h.fence)})
+	return r.reply(http.StatusOK, holdJSON{Lock: path, Hold: h.String(), Fence: uint64(h.fence)})
 }
 
 type releasedJSON struct {

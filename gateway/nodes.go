@@ -57,6 +57,9 @@ func getNode(r *request) error {
 		return err
 	}
 	node, err := r.client.Get(r.ctx, r.node(), options...)
+	if errors.Is(err, client.ErrNoNode) && r.zxid != 0 { // a watch can start there
+		r.w.Header().Set("Coxswain-Zxid", r.zxid.String())
+	}
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,9 @@ var ownSessionRoutes = []route{
 	},
 	{
 		method: "PUT", path: "/v1/session", summary: "renew the session; any other request in the session also renews it", session: true,
-		id: "renewSession", answer: putOwnSession, guards: []string{keyHeader},
+		params: []param{{"wait", "after renewing, wait this long for one of the holds to be lost", stringSchema}},
+		id:     "renewSession", answer: putOwnSession, guards: []string{keyHeader},
+		body: "holds to check; the response lists those that are lost", accepts: renewalJSON{}, optional: true,
 		returns: []response{{http.StatusOK, mediaJSON, ownSessionJSON{}}},
 	},
 	{
@@ -54,6 +56,7 @@ type ownSessionJSON struct {
 	ID         string   `json:"id"`
 	TTLMS      int64    `json:"ttl_ms"`
 	Ephemerals []string `json:"ephemerals,omitzero"`
+	Lost       []string `json:"lost,omitzero"` // of the holds that a renewal named
 }
 
 // Renewal modes. An open connection does not prove that its client still runs, but released
@@ -163,10 +166,19 @@ func getOwnSession(r *request) error {
 }
 
 func putOwnSession(r *request) error {
-	if err := r.client.Ping(r.ctx, client.WithZxid(&r.zxid)); err != nil {
+	var body renewalJSON
+	if err := r.readJSON(&body); err != nil {
 		return err
 	}
-	return r.reply(http.StatusOK, r.session())
+	err := r.client.Ping(r.ctx, client.WithZxid(&r.zxid))
+	answer := r.session()
+	if err == nil && (body.Holds != nil || r.query.Has(waitParam.name)) {
+		answer.Lost, err = r.lostHolds(body.Holds)
+	}
+	if err != nil {
+		return err
+	}
+	return r.reply(http.StatusOK, answer)
 }
 
 func deleteOwnSession(r *request) error {

@@ -105,10 +105,15 @@ var recipeProblems = map[error]problem{
 func (r *request) problem(err error) *problem {
 	p := r.classify(err)
 	if p.Code == wire.CodeSessionExpired.Name() && r.caller.session.IsZero() {
-		p = problemOf(wire.CodeNoQuorum, "this server lost contact with the cluster; retry") // a pooled session expired
+		p = lostContact()
 	}
 	p.Outcome = cmp.Or(p.Outcome, outcome(err))
 	return p
+}
+
+// lostContact is the response when a pooled session has expired.
+func lostContact() *problem {
+	return problemOf(wire.CodeNoQuorum, "this server lost contact with the cluster; retry")
 }
 
 func sessionExpired() *problem {
@@ -119,7 +124,13 @@ func (r *request) classify(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}
+	if errors.Is(err, errCompleted) {
+		return &problem{Status: http.StatusConflict, Code: "AlreadyCompleted", Detail: errCompleted.Error()}
+	}
 	if e, ok := errors.AsType[*recipes.Error](err); ok {
+		if _, differs := errors.AsType[*recipes.PermitsError](err); differs {
+			return &problem{Status: http.StatusConflict, Code: "Permits", Path: e.Path, Detail: err.Error()}
+		}
 		for target, p := range recipeProblems {
 			if errors.Is(err, target) {
 				p.Path, p.Detail = e.Path, err.Error()+p.Detail

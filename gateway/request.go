@@ -61,7 +61,10 @@ func (r *request) run() error {
 			r.holder.Close()
 		}
 	}()
-	traced := context.WithValue(r.Context(), traceKey{}, traceOf(r.Header.Get("Traceparent")))
+	traced, err := r.withSequence(context.WithValue(r.Context(), traceKey{}, traceOf(r.Header.Get("Traceparent"))))
+	if err != nil {
+		return err
+	}
 	lifetime, stop := context.WithCancel(traced)
 	defer stop()
 	defer context.AfterFunc(r.gateway.closing, stop)()

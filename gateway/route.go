@@ -44,9 +44,13 @@ var (
 func routes() []route {
 	all := slices.Concat(indexRoutes, openapiRoutes, nodeRoutes, childRoutes, treeRoutes, transactionRoutes, ownSessionRoutes, lockRoutes,
 		clusterRoutes, accessRoutes, explainRoutes, sessionRoutes, changeRoutes,
-		watchRoutes, serviceRoutes, prometheusRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes)
+		watchRoutes, serviceRoutes, prometheusRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes,
+		semaphoreRoutes, queueRoutes)
 	for i := range all {
 		all[i].params = append(slices.Clip(all[i].params), namespaceParam)
+		if slices.Contains(all[i].guards, keyHeader) {
+			all[i].params = append(all[i].params, sequenceParam)
+		}
 	}
 	return all
 }

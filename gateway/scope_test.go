@@ -29,6 +29,8 @@ var walk = []walkStep{
 	{"getPermissions", "GET /v1/may/data", "", 200, "cdrwa", false},
 	{"explain", "GET /v1/explain/locks/x", "", 200, "inside", true},
 	{"getLock", "GET /v1/locks/x", "", 200, "inside", true},
+	{"getSemaphore", "GET /v1/semaphores/x", "", 200, "", true},
+	{"getQueue", "GET /v1/queues/x", "", 200, "", true},
 	{"getLeader", "GET /v1/elections/x", "", 200, "inside", true},
 	{"listServices", "GET /v1/services?instances", "", 200, "inside", true},
 	{"getService", "GET /v1/services/x", "", 200, "inside", true},
@@ -56,6 +58,9 @@ var walk = []walkStep{
 	{"acquireLock", "POST /v1/locks/y", "", 200, `"/locks/y"`, true},
 	{"getOwnSession", "GET /v1/session", "", 200, `["/locks/y/`, false},
 	{"releaseLock", "DELETE /v1/locks/y", "", 200, "", true},
+	{"acquirePermits", "POST /v1/semaphores/y?permits=1", "", 200, `"/semaphores/y/`, true},
+	{"putItem", "POST /v1/queues/y", "inside", 201, `"/queues/y/`, true},
+	{"takeItem", "POST /v1/queues/y/take", "", 200, "inside", true},
 	{"campaign", "POST /v1/elections/y", "", 200, "", true},
 	{"proclaim", "PUT /v1/elections/y", "v", 204, "", true},
 	{"resign", "DELETE /v1/elections/y", "", 200, "", true},
@@ -66,8 +71,12 @@ var walk = []walkStep{
 	{"killSession", "DELETE /v1/sessions/$INSIDE", "", 204, "", false},
 }
 
-// notInWalk concern only the caller's own session or token, or the servers.
-var notInWalk = []string{"getIndex", "getOpenAPI", "getCluster", "openSession", "renewSession", "closeSession", "rotateToken"}
+// notInWalk concern only the caller's own session or token, or the servers. The last three need
+// a hold, and are in TestQueueInNamespace.
+var notInWalk = []string{
+	"getIndex", "getOpenAPI", "getCluster", "openSession", "renewSession", "closeSession", "rotateToken",
+	"ackItem", "releaseItem", "releasePermits",
+}
 
 // send returns the status and the body, which for a stream ends at step.want or a decoy.
 func (step walkStep) send(t *testing.T, s *site, c *decoy.Cluster, query, token, session string) (int, string) {

@@ -26,14 +26,15 @@ type transactionJSON struct {
 
 // operationJSON is one operation: one of its fields is set.
 type operationJSON struct {
-	Create *createJSON `json:"create"`
-	Set    *setJSON    `json:"set"`
-	Delete *deleteJSON `json:"delete"`
-	Check  *guardJSON  `json:"check"`  // the node exists, and is as the guards say
-	Absent *pathJSON   `json:"absent"` // there is no such node
-	Get    *pathJSON   `json:"get"`
-	Incr   *incrJSON   `json:"incr"`
-	Put    *setJSON    `json:"put" api:"rejected"` // rejected, with what does the same
+	Create  *createJSON  `json:"create"`
+	Set     *setJSON     `json:"set"`
+	Delete  *deleteJSON  `json:"delete"`
+	Check   *guardJSON   `json:"check"`  // the node exists, and is as the guards say
+	Absent  *pathJSON    `json:"absent"` // there is no such node
+	Get     *pathJSON    `json:"get"`
+	Incr    *incrJSON    `json:"incr"`
+	Enqueue *enqueueJSON `json:"enqueue"`
+	Put     *setJSON     `json:"put" api:"rejected"` // rejected, with what does the same
 }
 
 type pathJSON struct {
@@ -98,7 +99,7 @@ func (g *guardJSON) guards() (guards []client.WriteOption, err error) {
 // op returns the operation for the client.
 func (o *operationJSON) op(r *request) (op client.Op, err error) {
 	fields := 0
-	for _, set := range []bool{o.Create != nil, o.Set != nil, o.Delete != nil, o.Check != nil, o.Absent != nil, o.Get != nil, o.Incr != nil} {
+	for _, set := range []bool{o.Create != nil, o.Set != nil, o.Delete != nil, o.Check != nil, o.Absent != nil, o.Get != nil, o.Incr != nil, o.Enqueue != nil} {
 		if set {
 			fields++
 		}
@@ -109,7 +110,7 @@ func (o *operationJSON) op(r *request) (op client.Op, err error) {
 	case o.Put != nil:
 		return op, badRequest("a transaction has no put: create with if_absent, followed by set, does the same")
 	case fields != 1:
-		return op, badRequest("an operation is one of create, set, delete, check, absent, get and incr")
+		return op, badRequest("an operation is one of create, set, delete, check, absent, get, incr and enqueue")
 	case o.Create != nil:
 		options, err := r.kindOptions(o.Create)
 		if err == nil {
@@ -130,6 +131,11 @@ func (o *operationJSON) op(r *request) (op client.Op, err error) {
 	case o.Check != nil:
 		guards, err = o.Check.guards()
 		return client.CheckOp(o.Check.Path, guards...), err
+	case o.Enqueue != nil:
+		if data, err = o.Enqueue.bytes(); err != nil {
+			return op, err
+		}
+		return putOp(o.Enqueue.Queue, data, o.Enqueue.Priority)
 	case o.Absent != nil:
 		return client.AbsentOp(o.Absent.Path), nil
 	case o.Incr != nil:
@@ -161,6 +167,11 @@ func postTransaction(r *request) error {
 	if err := r.readJSON(&t); err != nil {
 		return err
 	}
+	return r.runTransaction(&t)
+}
+
+// runTransaction applies t, with last after its operations in then, and responds with t's results.
+func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	var parts [3][]client.Op
 	read := 0 // bytes
 	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
@@ -182,7 +193,7 @@ func postTransaction(r *request) error {
 		return err
 	}
 	r.parted = true
-	done, err := r.write(parts[0], parts[1], parts[2])
+	done, err := r.write(parts[0], append(parts[1], last...), parts[2])
 	if err != nil {
 		return err
 	}
@@ -196,8 +207,8 @@ func postTransaction(r *request) error {
 			}
 		}
 	}
-	for i, result := range done.Results {
-		asked := operations[i]
+	for i, asked := range operations {
+		result := done.Results[i]
 		one := resultJSON{nodeJSON: nodeJSON{Path: result.Path}}
 		if asked.Incr != nil {
 			one.Sum = &result.Count

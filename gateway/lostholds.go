@@ -1,0 +1,81 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/coxswain-io/coxswain/client"
+)
+
+// holdsMax limits the holds that one renewal can ask about.
+const holdsMax = 10_000
+
+// renewalJSON is the optional body of PUT /v1/session.
+type renewalJSON struct {
+	Holds []string `json:"holds"`
+}
+
+// lostHolds returns those of texts that are no longer held. If there is none, it waits for one for
+// as long as the request allows.
+func (r *request) lostHolds(texts []string) ([]string, error) {
+	if len(texts) > holdsMax {
+		return nil, badRequest("holds: the limit is %d", holdsMax)
+	}
+	holds := make([]hold, len(texts))
+	for i, text := range texts {
+		var err error
+		if holds[i], err = parseHold(text); err != nil || text == "" {
+			return nil, badRequest("holds: %q is not a hold, such as /locks/a/lock-0000000001@0x1f", text)
+		}
+	}
+	w, err := r.beginWait()
+	if err != nil {
+		return nil, err
+	}
+	defer w.end()
+	// After the first round only the watch that fired is set again.
+	watches := make([]*client.Watch, len(holds))
+	defer func() {
+		for _, watch := range watches {
+			if watch != nil {
+				watch.Close()
+			}
+		}
+	}()
+	for {
+		lost := []string{}
+		for i, h := range holds {
+			if watches[i] != nil {
+				continue
+			}
+			options := []client.ReadOption{client.AtLevel(client.Session)}
+			if w.waits {
+				options = append(options, client.WithWatch(&watches[i]))
+			}
+			stat, _, err := w.client.Exists(r.ctx, h.path, options...)
+			if err != nil && !errors.Is(err, client.ErrNoAuth) { // an unreadable hold cannot be relied on
+				return nil, w.interrupted(err, err)
+			}
+			if stat.Czxid != h.fence {
+				lost = append(lost, texts[i])
+			}
+		}
+		if len(lost) > 0 || !w.waits || !awaitAny(w.ctx, watches) {
+			return lost, nil
+		}
+	}
+}
+
+// awaitAny sets the first of watches that fires or fails to nil. It returns false if ctx is done.
+func awaitAny(ctx context.Context, watches []*client.Watch) bool {
+	cases := make([]reflect.SelectCase, 0, len(watches)+1)
+	for _, w := range watches {
+		cases = append(cases, reflect.SelectCase{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(w.C())})
+	}
+	chosen, _, _ := reflect.Select(append(cases, reflect.SelectCase{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(ctx.Done())}))
+	if chosen < len(watches) {
+		watches[chosen] = nil
+	}
+	return chosen < len(watches)
+}

@@ -1,0 +1,205 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+// A ticket names one contender of a session. It keeps its place between requests, on any server. Its
+// text differs from a hold's, so that a waiter cannot use it to guard a write.
+
+const newTicket = "new"
+
+var (
+	ticketParam = param{"ticket", "new adds a contender, which stays queued if the wait ends (202); pass its ticket to keep waiting", stringSchema}
+	leaveParam  = param{"ticket", "the contender to release or withdraw", stringSchema}
+)
+
+// contenderJSON is a contender that holds (200) or is queued (202).
+type contenderJSON struct {
+	Ticket string `json:"ticket"`
+	Hold   string `json:"hold,omitempty"` // for holdHeader
+	Fence  uint64 `json:"fence,omitempty"`
+}
+
+var queuedResponse = response{http.StatusAccepted, mediaJSON, contenderJSON{}}
+
+// joinFunc adds a ticket. See [recipes.Lock.Join].
+type joinFunc func(library recipes.Library, commit recipes.CommitFunc) (recipes.Ticket, error)
+
+// contend adds or finds the request's ticket and waits for it. granted returns the body of a 200.
+func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, granted func(contenderJSON) any) error {
+	library, _, err := value(r, compatibleParam.name, recipes.ParseLibrary)
+	if err != nil {
+		return err
+	}
+	w, err := r.beginWait()
+	if err != nil {
+		return err
+	}
+	defer w.end()
+	var ticket recipes.Ticket
+	joins := !r.query.Has(ticketParam.name) || r.query.Get(ticketParam.name) == newTicket
+	if joins {
+		ticket, err = join(library, func(_ context.Context, ops ...client.Op) ([]client.Result, error) {
+			done, err := r.write(nil, ops, nil)
+			return done.Results, err
+		})
+	} else {
+		ticket, err = r.findTicket(path, purpose)
+	}
+	// A semaphore's ticket is also gone if an earlier attempt has exchanged it.
+	exchanges := purpose == recipes.PurposeSemaphore
+	if err != nil && !(exchanges && errors.Is(err, recipes.ErrLost)) {
+		return r.ticketError(path, err)
+	}
+	await := func(commit recipes.CommitFunc) error {
+		if err != nil {
+			return err
+		}
+		holder, err := ticket.Via(w.client).Await(w.ctx, w.waits, commit)
+		if err == nil {
+			ticket = holder
+		}
+		return w.interrupted(err, recipes.ErrHeld)
+	}
+	if !exchanges {
+		err = await(nil)
+	} else if replayed, failed := r.once(await); replayed {
+		ticket, err = r.ticketCreatedAt(path, r.zxid)
+	} else {
+		err = failed
+	}
+
+	body := contenderJSON{Ticket: nodepath.Relative(ticket.Path(), path) + "@" + ticket.Fence().String()}
+	switch {
+	case err == nil:
+		body.Hold, body.Fence = holdOf(ticket).String(), uint64(ticket.Fence())
+		return r.reply(http.StatusOK, granted(body))
+	case errors.Is(err, recipes.ErrHeld), errors.Is(err, errCompleted):
+		return r.reply(http.StatusAccepted, body)
+	case joins && r.conclusive(err) && !errors.Is(err, client.ErrKeyReused):
+		// The client will neither retry nor learn the ticket.
+		if err := r.deleteTicket(ticket.Via(r.client)); err != nil && !errors.Is(err, recipes.ErrLost) {
+			return err
+		}
+	}
+	return r.ticketError(path, err)
+}
+
+func (r *request) ticketError(path string, err error) error {
+	if errors.Is(err, recipes.ErrLost) {
+		return lostProblem(path, "this ticket was released, or its node was deleted; ask for a new one")
+	}
+	return err
+}
+
+// findTicket returns the ticket that the query names.
+func (r *request) findTicket(path string, purpose recipes.Purpose) (recipes.Ticket, error) {
+	name, text, _ := strings.Cut(r.query.Get(ticketParam.name), "@")
+	fence, err := usertext.Uint(text)
+	if err != nil || fence == 0 {
+		return recipes.Ticket{}, badRequest("ticket: want one that a POST returned, such as lock-0000000001@0x1f")
+	}
+	t, err := recipes.FindTicket(r.ctx, r.client, path, path+"/"+name, client.Zxid(fence))
+	if err == nil && t.Purpose != purpose {
+		return t, badRequest("ticket: %q belongs to another kind of resource", name)
+	}
+	return t, err
+}
+
+// ticketCreatedAt returns the session's ticket at path that transaction z created.
+func (r *request) ticketCreatedAt(path string, z client.Zxid) (recipes.Ticket, error) {
+	tickets, err := recipes.Tickets(r.ctx, r.client, path)
+	for _, t := range tickets {
+		if t.Fence() == z {
+			return t, nil
+		}
+	}
+	if err == nil {
+		err = recipes.ErrLost
+	}
+	return recipes.Ticket{}, err
+}
+
+// deleteTicket needs no idempotency key, because its write names the node's czxid.
+func (r *request) deleteTicket(t recipes.Ticket) error {
+	return t.Release(r.ctx, func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+		done, err := r.transact(ctx, nil, ops, nil)
+		return done.Results, err
+	})
+}
+
+// leave releases or withdraws the ticket that the query names.
+func (r *request) leave(path string, purpose recipes.Purpose) error {
+	t, err := r.findTicket(path, purpose)
+	if err == nil {
+		err = r.deleteTicket(t)
+	}
+	if errors.Is(err, recipes.ErrLost) {
+		return &problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session has no such ticket in " + path}
+	}
+	return err
+}
+
+// A wait is the part of a request that blocks for up to ?wait=. It reads through the caller's pooled
+// client, so that it neither renews the session nor pulls it back from another server.
+type wait struct {
+	ctx    context.Context // done when the time is up, the client disconnects or the gateway closes
+	waits  bool            // the time is not zero
+	client *client.Client
+	owner  *client.Client // of the request's session
+	undo   []func()
+}
+
+// beginWait prepares a wait, which the caller must end. It extends r.ctx by the waiting time.
+func (r *request) beginWait() (*wait, error) {
+	duration, _, err := r.duration(waitParam.name)
+	if err != nil {
+		return nil, err
+	}
+	pooled, release, err := r.gateway.clients.share(r.ctx, r.caller.withoutSession())
+	if err != nil {
+		return nil, err
+	}
+	w := &wait{ctx: r.ctx, waits: duration > 0, client: r.rooted(pooled), owner: r.client, undo: []func(){release}}
+	if !w.waits {
+		return w, nil
+	}
+	if release, err = r.admitStream(); err != nil {
+		w.end()
+		return nil, err
+	}
+	var stopWaiting, stopRequest context.CancelFunc
+	w.ctx, stopWaiting = context.WithTimeout(r.lifetime, duration)
+	r.ctx, stopRequest = context.WithDeadline(context.WithoutCancel(r.ctx), time.Now().Add(duration).Add(answerMax))
+	stopLingering := context.AfterFunc(r.lifetime, func() { time.AfterFunc(shutdownGrace, stopRequest) })
+	w.undo = append(w.undo, release, r.keepSession(), stopWaiting, stopRequest, func() { stopLingering() })
+	return w, nil
+}
+
+func (w *wait) end() {
+	for _, undo := range w.undo {
+		undo()
+	}
+}
+
+// interrupted returns instead if err only says that the wait is over. It also keeps the expiry of the
+// pooled session from being reported as that of the request's.
+func (w *wait) interrupted(err, instead error) error {
+	switch state, _ := w.owner.State(); {
+	case w.waits && w.ctx.Err() != nil && errors.Is(err, w.ctx.Err()) && outcome(err) == "":
+		return instead
+	case errors.Is(err, client.ErrSessionExpired) && !state.Final():
+		return lostContact()
+	}
+	return err
+}
