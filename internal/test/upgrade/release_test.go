@@ -94,9 +94,9 @@ func run(t *testing.T, dir, program string, args ...string) string {
 }
 
 // start starts n servers of a program. They are stopped when the test ends.
-func start(ctx context.Context, t *testing.T, coxswain string, n int) *process.Cluster {
+func start(ctx context.Context, t *testing.T, coxswain string, n int, flags ...string) *process.Cluster {
 	t.Helper()
-	cluster, err := process.Start(ctx, coxswain, t.TempDir(), n)
+	cluster, err := process.Start(ctx, coxswain, t.TempDir(), n, flags...)
 	if err != nil {
 		t.Fatal(err)
 	}
