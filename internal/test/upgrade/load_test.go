@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/workload"
@@ -108,7 +109,10 @@ func during(ctx context.Context, t *testing.T, name string, users []*user, chang
 	for _, u := range users {
 		clients = append(clients, u.c)
 	}
-	w := &workload.Writers{Written: func(ctx context.Context, i int, stat client.Stat) error { return users[i].receive(ctx, stat) }}
+	w := &workload.Writers{
+		Every:   5 * time.Millisecond, // an unpaced load would starve the servers that restart
+		Written: func(ctx context.Context, i int, stat client.Stat) error { return users[i].receive(ctx, stat) },
+	}
 	if err := w.Start(ctx, nodePrefix, clients); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
