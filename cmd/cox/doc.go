@@ -76,6 +76,7 @@
 //	elect                 {"path", "node", "fence", "value"}, likewise
 //	observe               {"term", "session", "node", "at", "missed", "data", "encoding"} for each; without a term nobody leads
 //	barrier               {"path", "raised"}
+//	queue                 put {"path"}; length {"path", "length"}; take {"path", "attempt", "data", "encoding"}
 //	group                 join {"path", "member", "session"}; list {"path", "members": [MEMBER, …]}; watch {"event", "member":
 //	                      MEMBER}, event being Joined, Changed or Left, a MEMBER {"name", "session", "joined", "data",
 //	                      "encoding"}

@@ -60,6 +60,7 @@ var walk = []walkStep{
 	{"setquota -N 50 /data", "50", 0}, {"delquota /data", "", 0},
 	{"lock y -- true", "", onPath}, {"lock --lease y\nunlock y", "", onPath}, {"elect y v -- true", "", onPath},
 	{"semaphore --permits 1 y -- true", "", onPath}, {"group join y m -- true", "", onPath},
+	{"queue put y job", "/queues/y", onPath}, {"queue length y", "1", onPath}, {"queue take --try y", "job", onPath},
 	{"barrier raise y", "", onPath}, {"barrier lift y", "", onPath}, {"barrier wait y", "", onPath},
 	{"service register --persistent y a 10.0.0.2:80", "", onPath}, {"service deregister y a", "", onPath},
 	{"config set y 1", "", onPath}, {"config rollback y 1", "", onPath},

@@ -89,7 +89,7 @@ func (c *call) explain(cl *client.Client, name string) ([]recipes.Explanation, e
 }
 
 // recipeParents are the parents of names without a leading slash.
-var recipeParents = []string{layout.LocksRoot, "/semaphores", layout.ElectionsRoot, "/barriers", "/groups", servicesPath, layout.ConfigRoot}
+var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, "/barriers", "/groups", servicesPath, layout.ConfigRoot}
 
 // findPath returns the path that NAME stands for: itself, or the only node of that name below the recipeParents, "" if there is none.
 func (c *call) findPath(cl *client.Client, name string) (string, error) {

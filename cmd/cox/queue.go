@@ -1,0 +1,193 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+var priorityOption = parse.Setting("", "priority", "NUMBER", "put: from 0 (taken first) to 999 (default 500)")
+
+// queueOptions lists the options of each action.
+var queueOptions = map[string][]parse.Option{
+	"put":    {priorityOption, parse.DataFile},
+	"take":   {parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no item"), waitOption, sessionOption},
+	"length": nil,
+}
+
+func queueVerb() *verb {
+	return &verb{
+		Syntax: parse.Syntax{
+			Name: "queue", Args: "put|take|length NAME [DATA]", ArgsMin: 2, ArgsMax: 3, Program: true, Paths: 2,
+			Options: append(queueOptions["put"], queueOptions["take"]...),
+		},
+		timeoutPerRequest: true, actions: []string{"put", "take", "length"}, group: "Coordination",
+		summary: "add to a work queue, or process its next item",
+		details: `take waits for an item and runs PROGRAM with it on standard input. If PROGRAM succeeds the item is
+removed; otherwise, or if cox dies, it returns to the queue. PROGRAM receives COXSWAIN_PATH,
+COXSWAIN_ATTEMPT, and the claim in COXSWAIN_LOCK and COXSWAIN_FENCE. See help lock for how it is
+terminated. Without a program, take prints the item and then removes it.
+
+length includes claimed items. A relative NAME is resolved under /queues.
+
+  cox queue put thumbnails photo-17.jpg
+  while cox queue take thumbnails -- ./resize; do :; done
+  queue length thumbnails`,
+		run: runQueue, readOnly: actionIs("length"),
+	}
+}
+
+type queueLengthRecord struct {
+	Path   string `json:"path"`
+	Length int64  `json:"length"`
+}
+
+func (r *queueLengthRecord) PrintText(o *render.Output) { o.Printf("%d\n", r.Length) }
+
+type queuedRecord struct {
+	Path string `json:"path"`
+}
+
+func (r *queuedRecord) PrintText(o *render.Output) { o.Printf("Queued %s\n", r.Path) }
+
+type itemRecord struct {
+	Path    string `json:"path"`
+	Attempt int64  `json:"attempt"`
+	render.DataJSON
+
+	data []byte
+}
+
+func (r *itemRecord) PrintText(o *render.Output) {
+	if o.Terminal {
+		o.Printf("%s", string(r.data))
+	} else {
+		o.PrintBytes(r.data)
+	}
+	o.Printf("\n")
+}
+
+func runQueue(c *call) error {
+	action := c.Args[0]
+	path, err := c.pathOf(c.Args[1], layout.QueuesRoot)
+	switch _, known := queueOptions[action]; {
+	case err != nil:
+		return err
+	case !known:
+		return c.Misuse("queue subcommand must be put, take or length, not %q", action)
+	case action != "put" && len(c.Args) > 2:
+		return c.Misuse("queue %s takes no DATA", action)
+	case action != "take" && c.Program != nil:
+		return c.Misuse("queue %s runs no program", action)
+	}
+	for other, options := range queueOptions {
+		for _, o := range options {
+			if other != action && c.Has(o.Long) {
+				return c.Misuse("--%s belongs to queue %s", o.Long, other)
+			}
+		}
+	}
+	switch action {
+	case "put":
+		return c.putItem(path)
+	case "take":
+		return c.takeItem(path)
+	}
+	cl, err := c.client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	n, err := recipes.NewQueue(cl, path).Len(ctx)
+	if err != nil {
+		return err
+	}
+	return c.print(&queueLengthRecord{path, n})
+}
+
+func (c *call) putItem(path string) error {
+	data, ok, err := c.data(2)
+	if err != nil {
+		return err
+	} else if !ok {
+		return c.Misuse("queue put: DATA is missing")
+	}
+	var options []recipes.PutOption
+	if c.Has(priorityOption.Long) {
+		priority, err := usertext.Uint(c.Values[priorityOption.Long])
+		if err != nil || priority > 999 {
+			return c.Misuse("--priority: want 0 to 999, not %q", c.Values[priorityOption.Long])
+		}
+		options = append(options, recipes.Priority(int(priority)))
+	}
+	cl, err := c.client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	item, err := recipes.NewQueue(cl, path).Put(ctx, data, options...)
+	if err != nil {
+		return err
+	}
+	return c.print(&queuedRecord{item})
+}
+
+func (c *call) takeItem(path string) error {
+	ctx, cancel, err := c.waitContext()
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	c.shell.asks = c.Has(tryOption.Long)
+	cl, program, err := c.holder(ctx)
+	if err != nil {
+		return err
+	}
+	take := recipes.NewQueue(cl, path).Take
+	if c.Has(tryOption.Long) {
+		take = recipes.NewQueue(cl, path).TryTake
+	}
+	item, err := take(ctx)
+	if errors.Is(err, recipes.ErrEmpty) || errors.Is(err, errWaitTimeout) && cl.Err() == nil {
+		return &heldError{path: path, text: recipes.ErrEmpty.Error(), exit: exitFailed}
+	} else if err != nil {
+		return err
+	}
+	c.shell.asks = false
+	done := false
+	if program == nil {
+		err = c.print(&itemRecord{item.ItemPath(), item.Attempt(), render.NewDataJSON(item.Data()), item.Data()})
+		done = err == nil
+	} else {
+		program.Stdin = bytes.NewReader(item.Data())
+		c.shell.printEvents()
+		exit, runErr := c.session(cl).Hold(item.ItemPath(), item.Hold).Run(c.ctx, program, []string{
+			"COXSWAIN_PATH=" + item.ItemPath(), "COXSWAIN_ATTEMPT=" + strconv.FormatInt(item.Attempt(), 10),
+			"COXSWAIN_LOCK=" + item.Path(), "COXSWAIN_FENCE=" + strconv.FormatUint(uint64(item.Fence()), 10),
+		})
+		if err = runErr; err == nil {
+			done, err = exit.Err == nil && c.ctx.Err() == nil, c.programExited(exit) // an interrupted program may exit with 0
+		}
+	}
+	ctx, cancel = context.WithTimeout(context.Background(), max(c.timeout, closeMax))
+	defer cancel()
+	if done {
+		if _, err = item.Ack(ctx); err == nil {
+			return nil
+		}
+		c.shell.programRan = false // the exit status must report this
+		err = fmt.Errorf("%s was processed, but may be delivered again: %w", item.ItemPath(), err)
+	}
+	_ = item.Release(ctx) // otherwise the end of the session requeues it
+	return err
+}
