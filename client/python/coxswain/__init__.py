@@ -1,0 +1,58 @@
+"""Client for the coxswain coordination service.
+
+Client blocks and is safe for use by several threads; coxswain.aio.Client is the same for asyncio.
+Both retry, fail over and renew their session by themselves, and apply each write exactly once.
+"""
+
+from . import aio, op
+from ._blocking import Client, Hold, Item, Registration
+from ._errors import (
+    AuthFailed,
+    BadRequest,
+    Closed,
+    Conflict,
+    Error,
+    HoldLost,
+    NoAuth,
+    NodeExists,
+    NoNode,
+    NoSpace,
+    NotEmpty,
+    OutcomeUnknown,
+    SessionExpired,
+    Unavailable,
+    WaitTimeout,
+)
+from ._values import Config, Event, Instance, Leader, Node, Outcome, Result, Stat
+
+__all__ = [
+    "AuthFailed",
+    "BadRequest",
+    "Client",
+    "Closed",
+    "Config",
+    "Conflict",
+    "Error",
+    "Event",
+    "Hold",
+    "HoldLost",
+    "Instance",
+    "Item",
+    "Leader",
+    "NoAuth",
+    "NoNode",
+    "NoSpace",
+    "Node",
+    "NodeExists",
+    "NotEmpty",
+    "Outcome",
+    "OutcomeUnknown",
+    "Registration",
+    "Result",
+    "SessionExpired",
+    "Stat",
+    "Unavailable",
+    "WaitTimeout",
+    "aio",
+    "op",
+]

@@ -1,0 +1,124 @@
+"""Waiting for a lock, leadership, permits or a queue item, and giving it up."""
+
+import asyncio
+import math
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ._errors import Error, SessionExpired, Unavailable, WaitTimeout
+from ._session import POLL, Grant, Session, Sessions
+from ._transport import Request, log
+from ._values import Json
+
+RELEASE_WAIT = 5.0  # after which a release continues in the background
+LAST_ATTEMPT = 5.0  # beyond a timeout, for the response that says whether the wait succeeded
+
+
+@dataclass
+class Contender:
+    """One attempt to acquire something. Call release after acquire, however that ends."""
+
+    sessions: Sessions
+    path: str
+    timeout: float | None
+    query: dict[str, Any] = field(default_factory=dict)
+    body: bytes | None = None
+    takes_item: bool = False
+
+    state: Json = None
+    """The last response: a ticket, a claimed item, or None if the session has no node here."""
+    grant: Grant | None = None
+    _session: Session | None = None
+    _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
+
+    async def acquire(self) -> Grant:
+        if self.timeout is not None and not self.timeout >= 0:
+            raise ValueError(f"timeout must not be negative, not {self.timeout}")
+        deadline = time.monotonic() + (math.inf if self.timeout is None else self.timeout)
+        try:
+            async with asyncio.timeout(None if self.timeout is None else self.timeout + LAST_ATTEMPT):
+                while (grant := await self._step(min(max(deadline - time.monotonic(), 0), POLL))) is None:
+                    if self._session and time.monotonic() >= deadline:
+                        break
+        except TimeoutError:
+            raise Unavailable(f"no server responded while waiting for {self.path}") from None
+        if grant is None:
+            raise WaitTimeout(f"{self.path} did not become available within {self.timeout:g} s")
+        self.grant = grant
+        return grant
+
+    async def _step(self, wait: float) -> Grant | None:
+        if self._session is None or self._session.ended.is_set():
+            self._session, self.state = await self.sessions.get(persistent=True), None
+        if self.takes_item:
+            request = Request("POST", self.path + "/take")
+        elif self.state:
+            request = Request("POST", self.path, {"ticket": self.state["ticket"]})
+        else:
+            request = Request("POST", self.path, self.query | {"ticket": "new"}, self.body)
+        request.wait, request.persistent = wait, True
+        self._unsettled = request, self.sessions.transport.number(request)
+        try:
+            await self._settle(self._session, request)
+            return (
+                await self._session.grant(self.state["hold"]) if self.state and "hold" in self.state else None
+            )
+        except SessionExpired:
+            self._session = None  # queue again in a new one
+            return None
+
+    async def _settle(self, session: Session, request: Request) -> None:
+        try:
+            self.state = await session.call(request)
+        except SessionExpired:
+            self._settled()
+            raise
+        except Error as e:
+            if e.code != "Lost":  # release repeats the request, in case an attempt was applied
+                raise
+            self.state = None
+        self._settled()
+
+    def _settled(self) -> None:
+        if self._unsettled:
+            self._unsettled[1]()
+        self._unsettled = None
+
+    async def release(self) -> None:
+        if self.grant:
+            self.grant.end()
+        session, transport = self._session, self.sessions.transport
+        if (
+            session
+            and not session.ended.is_set()
+            and not transport.closed
+            and (self.state or self._unsettled)
+        ):
+            await asyncio.wait([transport.spawn(self._remove(session))], timeout=RELEASE_WAIT)
+
+    async def _remove(self, session: Session) -> None:
+        try:
+            if self._unsettled:
+                await self._resolve(session, replace(self._unsettled[0], wait=0))
+            if self.state and self.takes_item:
+                headers = {"Coxswain-Hold": self.state["hold"]}
+                await session.call(Request("POST", self.path + "/release", headers=headers, persistent=True))
+            elif self.state:
+                await session.call(
+                    Request("DELETE", self.path, {"ticket": self.state["ticket"]}, persistent=True)
+                )
+        except Error as e:
+            if e.code not in ("NotHeld", "HoldLost", "SessionExpired"):
+                log.warning("abandoning the session, because %s cannot be released: %s", self.path, e)
+                session.end("the session was abandoned after a failed release")
+
+    async def _resolve(self, session: Session, request: Request) -> None:
+        """Learn what an interrupted request did. If the server rejects it, it did nothing."""
+        try:
+            await self._settle(session, request)
+        except Error as e:
+            if isinstance(e, SessionExpired) or e.code == "AuthFailed":
+                raise
+            self._settled()

@@ -1,0 +1,101 @@
+"""The client's exceptions, and their mapping from the server's problem documents."""
+
+from collections.abc import Mapping
+from typing import Any
+
+
+class Error(Exception):
+    """The base of all errors. Except for OutcomeUnknown, the failed call changed nothing."""
+
+    code: str = ""
+    """The server's stable error code, or empty if the client raised the error."""
+    path: str | None = None
+    """The node at fault."""
+    operation: int | None = None
+    """The index of the failed operation in its branch of a transaction."""
+    zxid: int = 0
+    """The transaction as of which get found no node."""
+
+
+class BadRequest(Error):
+    """An argument is invalid or too large."""
+
+
+class NoNode(Error):
+    """The node or configuration does not exist."""
+
+
+class NodeExists(Error):
+    """The node exists already."""
+
+
+class NotEmpty(Error):
+    """The node has children."""
+
+
+class Conflict(Error):
+    """A version, czxid or mzxid guard failed."""
+
+
+class AuthFailed(Error):
+    """The credentials, or the server's certificate, were rejected."""
+
+
+class NoAuth(Error):
+    """The user lacks a permission."""
+
+
+class NoSpace(Error):
+    """The cluster is out of disk or memory, or a quota is used up."""
+
+
+class SessionExpired(Error):
+    """The session has ended with its ephemeral nodes. The next call opens a new one."""
+
+
+class HoldLost(Error):
+    """A lock, leadership, permit or queue item is no longer certain to be held."""
+
+
+class WaitTimeout(Error, TimeoutError):
+    """Others kept the lock, or the queue stayed empty, until the timeout."""
+
+
+class Unavailable(Error):
+    """No server completed the request within the client's timeout."""
+
+
+class OutcomeUnknown(Unavailable):
+    """The write may have been applied, or may still be, but at most once."""
+
+
+class Closed(Error):
+    """The client was closed."""
+
+
+_BY_CODE: dict[str, type[Error]] = {
+    "NoNode": NoNode,
+    "NoVersion": NoNode,
+    "NodeExists": NodeExists,
+    "NotEmpty": NotEmpty,
+    "BadVersion": Conflict,
+    "Mismatch": Conflict,
+    "SessionExpired": SessionExpired,
+    "HoldLost": HoldLost,
+}
+_BY_STATUS: dict[int, type[Error]] = {
+    400: BadRequest,
+    401: AuthFailed,
+    403: NoAuth,
+    413: BadRequest,
+    507: NoSpace,
+}
+
+
+def from_problem(status: int, problem: Mapping[str, Any]) -> Error:
+    code, detail = problem["code"], problem.get("detail", "")
+    if status == 501 or detail.startswith('unknown parameter "sequence"'):
+        detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)"
+    error = (_BY_CODE.get(code) or _BY_STATUS.get(status, Error))(detail)
+    error.code, error.path, error.operation = code, problem.get("path"), problem.get("operation")
+    return error

@@ -1,0 +1,121 @@
+"""Connection settings, from arguments and the environment."""
+
+import base64
+import os
+import ssl
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TypedDict
+from urllib.parse import urlsplit
+
+NATIVE_PORT, HTTP_PORT = 7181, 7184
+
+File = str | os.PathLike[str]
+
+
+class Options(TypedDict, total=False):
+    """The keyword arguments of a client.
+
+    From namespace to key, an omitted one comes from its COXSWAIN_ variable, such as COXSWAIN_USER,
+    or else from that of cox, such as COX_USER. Secrets are read only from files.
+    """
+
+    namespace: str
+    user: str
+    password_file: File
+    token_file: File
+    """Like password_file, it is read again when the server rejects it."""
+    ca: File
+    """Enables TLS and names the certificates to trust. An https:// address alone uses the system's."""
+    cert: File
+    key: File
+    password: str
+    token: str
+    name: str
+    """Identifies this process in cox sessions and cox why."""
+    ttl: float
+    """Seconds that the session outlives its last renewal: 1 to 600, by default 10."""
+    timeout: float
+    """Seconds for which a call is retried: at most 300, by default 30."""
+
+
+def _variable(name: str) -> str | None:
+    return os.environ.get("COXSWAIN_" + name.upper()) or os.environ.get("COX_" + name.upper()) or None
+
+
+class Settings:
+    def __init__(self, servers: str | Sequence[str] | None, options: Options) -> None:
+        if unknown := options.keys() - Options.__annotations__.keys():
+            raise TypeError(f"unknown option {min(unknown)!r}")
+        if empty := [name for name, value in options.items() if value == ""]:
+            raise ValueError(f"{empty[0]} is empty; give it a value or omit it")
+        self.ttl, self.timeout = options.get("ttl", 10.0), options.get("timeout", 30.0)
+        self.name = options.get("name")
+        if not 1 <= self.ttl <= 600:
+            raise ValueError(f"ttl must be 1 to 600 seconds, not {self.ttl}")
+        if not 0 < self.timeout <= 300:  # the cluster remembers a write for ten minutes
+            raise ValueError(f"timeout must be positive and at most 300 seconds, not {self.timeout}")
+        self.namespace = options.get("namespace") or _variable("namespace")
+        self._read_login(options)
+
+        ca = options.get("ca") or _variable("ca")
+        cert, key = options.get("cert") or _variable("cert"), options.get("key") or _variable("key")
+        if servers is None:
+            servers = (
+                os.environ.get("COXSWAIN_HTTP_SERVERS") or os.environ.get("COXSWAIN_SERVERS") or "127.0.0.1"
+            )
+        addresses = servers.split(",") if isinstance(servers, str) else servers
+        self.urls = [self._url(address.strip(), bool(ca or cert)) for address in addresses]
+        if not self.urls:
+            raise ValueError("the list of servers is empty")
+        self.tls: ssl.SSLContext | None = None
+        if any(url.startswith("https:") for url in self.urls):
+            self.tls = ssl.create_default_context(cafile=ca and os.fspath(ca))
+            if cert:
+                self.tls.load_cert_chain(cert, key)
+
+    def _url(self, address: str, secure: bool) -> str:
+        parts = urlsplit(address if "://" in address else f"{'https' if secure else 'http'}://{address}")
+        if parts.scheme not in ("http", "https") or not parts.hostname or parts.username or parts.query:
+            raise ValueError("invalid server address; want HOST, HOST:PORT or an http(s) URL without a login")
+        if secure and parts.scheme == "http":
+            raise ValueError(f"{address} is plaintext, but a CA or certificate is configured")
+        if parts.path.strip("/"):
+            parent, _, name = parts.path.strip("/").partition("/")
+            if parent != "namespaces" or not name or "/" in name or self.namespace not in (None, name):
+                raise ValueError(f"{address}: the only path allowed is /namespaces/NAME, for one namespace")
+            self.namespace = name
+        if parts.port != NATIVE_PORT and (parts.port or "://" in address):
+            return f"{parts.scheme}://{parts.netloc}"
+        return f"{parts.scheme}://{parts.netloc.removesuffix(f':{NATIVE_PORT}')}:{HTTP_PORT}"
+
+    def _read_login(self, options: Options) -> None:
+        self._user = options.get("user") or _variable("user")
+        self._password, self._token = options.get("password"), options.get("token")
+        self._password_file, self._token_file = options.get("password_file"), options.get("token_file")
+        if not (self._password or self._token or self._password_file or self._token_file):
+            self._password_file, self._token_file = _variable("password_file"), _variable("token_file")
+        secrets = [s for s in (self._password, self._token, self._password_file, self._token_file) if s]
+        if len(secrets) > 1:
+            raise ValueError("give only one password or token")
+        if not (self._token or self._token_file) and bool(self._user) != bool(secrets):
+            raise ValueError("a user and a password must be given together")
+        self.authorization: str | None = None
+        self.reload_login()
+
+    def reload_login(self) -> None:
+        token = _read_secret(self._token_file) if self._token_file else self._token
+        password = _read_secret(self._password_file) if self._password_file else self._password
+        if token:
+            self.authorization = "Bearer " + token
+        elif password:
+            self.authorization = "Basic " + base64.b64encode(f"{self._user}:{password}".encode()).decode()
+
+
+def _read_secret(file: File) -> str:
+    content = Path(file).read_bytes()
+    utf16 = content[:2] in (b"\xff\xfe", b"\xfe\xff")
+    secret = content.decode("utf-16" if utf16 else "utf-8-sig").rstrip("\r\n")
+    if not secret or "\n" in secret:
+        raise ValueError(f"{file} must contain one line with the secret")
+    return secret

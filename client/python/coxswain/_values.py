@@ -1,0 +1,160 @@
+"""Immutable results, and their decoding from the HTTP API's JSON."""
+
+import base64
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Literal
+
+Json = Any
+Data = bytes | str
+
+
+def to_bytes(data: Data) -> bytes:
+    if not isinstance(data, bytes | bytearray | memoryview | str):
+        raise TypeError(f"want bytes or str, not {type(data).__name__}")
+    return data.encode() if isinstance(data, str) else bytes(data)
+
+
+def data_of(body: Json) -> bytes:
+    return base64.b64decode(body["base64"]) if "base64" in body else str(body.get("text", "")).encode()
+
+
+@dataclass(frozen=True)
+class Stat:
+    """A node's metadata. A zxid numbers a transaction."""
+
+    czxid: int
+    mzxid: int
+    pzxid: int
+    version: int
+    cversion: int
+    aversion: int
+    ctime_ms: int
+    mtime_ms: int
+    data_length: int
+    num_children: int
+    kind: str
+    owner: str | None
+    """The session of an ephemeral node."""
+
+
+def stat_of(body: Json) -> Stat:
+    zxids = {name: int(body[name], 16) for name in ("czxid", "mzxid", "pzxid")}
+    return Stat(**{name: body.get(name) for name in Stat.__dataclass_fields__} | zxids)
+
+
+class _Payload:
+    data: bytes
+
+    @property
+    def text(self) -> str:
+        """The data, decoded as UTF-8."""
+        return self.data.decode()
+
+    def json(self) -> Any:
+        """Parse the data as JSON."""
+        return json.loads(self.data)
+
+
+@dataclass(frozen=True)
+class Node(_Payload):
+    path: str
+    data: bytes
+    stat: Stat
+
+
+def node_of(body: Json) -> Node:
+    return Node(body["path"], data_of(body), stat_of(body["stat"]))
+
+
+@dataclass(frozen=True)
+class Result(_Payload):
+    """The result of one operation."""
+
+    path: str
+    """For a sequential create or an enqueue, the new node."""
+    data: bytes
+    """Set by get."""
+    stat: Stat | None
+    """None for an operation that leaves no node, or a get that found none."""
+    sum: int | None
+    """Set by incr."""
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """The result of a transaction. It is true if all conditions held."""
+
+    held: bool
+    results: tuple[Result, ...]
+
+    def __bool__(self) -> bool:
+        return self.held
+
+
+def outcome_of(body: Json) -> Outcome:
+    results = (
+        Result(r["path"], data_of(r), stat_of(r["stat"]) if "stat" in r else None, r.get("sum"))
+        for r in body["results"]
+    )
+    return Outcome(body["held"], tuple(results))
+
+
+@dataclass(frozen=True)
+class Event:
+    """A change, or a Snapshot that replaces everything known so far."""
+
+    type: Literal["Snapshot", "Created", "DataChanged", "Deleted", "ChildrenChanged"]
+    path: str
+    zxid: int
+    nodes: tuple[Node, ...] = ()
+    """All existing nodes for a Snapshot; the new node for Created and DataChanged."""
+
+
+def event_of(body: Json) -> Event:
+    nodes = (node_of(body),) if "stat" in body else ()
+    return Event(body["type"], body["path"], int(body["zxid"], 16), nodes)
+
+
+@dataclass(frozen=True)
+class Leader(_Payload):
+    term: int
+    """The leader's fence, which exceeds that of every earlier leader."""
+    data: bytes
+
+
+def leader_of(body: Json) -> Leader | None:
+    return Leader(body["term"], data_of(body)) if "term" in body else None
+
+
+@dataclass(frozen=True)
+class Instance:
+    id: str
+    address: str
+    passing: bool
+    note: str
+    tags: tuple[str, ...]
+    metadata: Mapping[str, str]
+
+
+def instances_of(body: Json) -> list[Instance]:
+    return [
+        Instance(
+            i["id"],
+            i["address"],
+            i["health"] == "passing",
+            i.get("note", ""),
+            tuple(i.get("tags", ())),
+            i.get("metadata", {}),
+        )
+        for i in body["instances"]
+    ]
+
+
+@dataclass(frozen=True)
+class Config:
+    value: Any
+    version: int
+    zxid: int
+    """Pass it to set_config for a compare-and-swap."""

@@ -1,0 +1,68 @@
+"""A three-server cluster of the coxswain on PATH."""
+
+import signal
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass
+from http.client import HTTPConnection
+
+import pytest
+
+import coxswain
+
+
+@dataclass
+class Cluster:
+    servers: dict[str, subprocess.Popen[bytes]]  # by HTTP address
+
+    @property
+    def addresses(self) -> list[str]:
+        return list(self.servers)
+
+    def kill_session(self, id: str | None) -> None:
+        with closing(HTTPConnection(self.addresses[0])) as connection:
+            connection.request("DELETE", f"/v1/sessions/{id}")
+            assert connection.getresponse().status == 204
+
+    @contextmanager
+    def frozen(self, address: str) -> Iterator[None]:
+        self.servers[address].send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.servers[address].send_signal(signal.SIGCONT)
+
+
+def free_addresses(n: int) -> list[str]:
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(n)]
+        return [f"127.0.0.1:{s.getsockname()[1]}" for s in sockets]
+
+
+@pytest.fixture(scope="session")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    free = free_addresses(9)
+    members = ",".join(f"{i + 1}={free[i]}" for i in range(3))
+    servers = {}
+    with ExitStack() as stack:
+        for i in range(3):
+            flags = f"--id {i + 1} --members {members} --raft-addr {free[i]} --client-addr {free[3 + i]}"
+            flags += f" --http-addr {free[6 + i]} --admin-addr off --log-level error"
+            data = tmp_path_factory.mktemp("data")
+            server = stack.enter_context(
+                subprocess.Popen(["coxswain", "serve", "--data-dir", data, *flags.split()])
+            )
+            stack.callback(server.kill)
+            servers[free[6 + i]] = server
+        for address in servers:
+            with coxswain.Client(address) as client:
+                client.incr("/started")
+        yield Cluster(servers)
+
+
+@pytest.fixture
+def client(cluster: Cluster) -> Iterator[coxswain.Client]:
+    with coxswain.Client(cluster.addresses) as client:
+        yield client

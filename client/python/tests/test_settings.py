@@ -1,0 +1,49 @@
+import os
+from pathlib import Path
+
+import pytest
+
+from coxswain._settings import Options, Settings
+
+
+@pytest.fixture(autouse=True)
+def clean_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in [name for name in os.environ if name.startswith("COX")]:
+        monkeypatch.delenv(name)
+
+
+def test_native_addresses_select_the_http_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COXSWAIN_SERVERS", "a:7181, [::1],b:80,https://c,d:7181/namespaces/pay")
+    settings = Settings(None, {})
+    assert settings.urls == [
+        "http://a:7184",
+        "http://[::1]:7184",
+        "http://b:80",
+        "https://c",
+        "http://d:7184",
+    ]
+    assert settings.namespace == "pay"
+
+
+@pytest.mark.parametrize(
+    ("servers", "options"),
+    [
+        ("", {}),
+        ("a/app", {}),
+        ("a/namespaces/x", {"namespace": "y"}),
+        ("http://a", {"ca": "ca.pem"}),
+        ("a", {"namespace": ""}),
+        ("a", {"user": "bob"}),
+        ("a", {"password": "secret"}),
+        ("a", {"ttl": 10_000}),
+    ],
+)
+def test_ambiguous_settings_are_rejected(servers: str, options: Options) -> None:
+    with pytest.raises(ValueError):
+        Settings(servers, options)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_token_file_as_editors_save_it(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "token").write_bytes("ci:secret\r\n".encode(encoding))
+    assert Settings("a", {"token_file": tmp_path / "token"}).authorization == "Bearer ci:secret"
