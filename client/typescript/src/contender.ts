@@ -1,0 +1,112 @@
+// Waiting for a lock, leadership, permits or a queue item, and giving it up.
+
+import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
+import { hasCode } from "./problem.js";
+import { type Grant, type Session, type Sessions, poll, releaseWait } from "./session.js";
+import { Scope, atMost } from "./signals.js";
+import type { Query, Request } from "./transport.js";
+import type { Json } from "./values.js";
+
+const lastAttempt = 5000; // beyond a timeout, for the response that says whether the wait succeeded
+
+export interface Target {
+  path: string;
+  query?: Query;
+  body?: Uint8Array;
+  takesItem?: boolean;
+}
+
+/** One attempt to acquire something. Call release after acquire, however that ends. */
+export class Contender {
+  /** The last response: a ticket, a claimed item, or undefined if the session has no node here. */
+  state: Json;
+  #grant?: Grant;
+  #session?: Session;
+  #unsettled?: { request: Request; done: () => void }; // sent, with an unknown outcome
+
+  constructor(
+    readonly sessions: Sessions,
+    readonly target: Target,
+  ) {}
+
+  async acquire(timeoutMs = Infinity, signal?: AbortSignal): Promise<Grant> {
+    if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs must not be negative, not ${timeoutMs}`);
+    const deadline = performance.now() + timeoutMs;
+    const scope = new Scope(signal);
+    const stop = scope.abortAfter(timeoutMs + lastAttempt, () => new UnavailableError(`no server responded while waiting for ${this.target.path}`));
+    try {
+      do {
+        this.#grant = await this.#step(Math.min(Math.max(deadline - performance.now(), 0), poll), scope.signal);
+        if (this.#grant) return this.#grant;
+      } while (!this.#session || performance.now() < deadline);
+    } finally {
+      stop();
+      scope.detach();
+    }
+    throw new WaitTimeoutError(`${this.target.path} did not become available within ${timeoutMs} ms`);
+  }
+
+  async #step(waitMs: number, signal: AbortSignal): Promise<Grant | undefined> {
+    signal.throwIfAborted();
+    if (!this.#session || this.#session.ended.aborted) [this.#session, this.state] = [await this.sessions.get(true, signal), undefined];
+    const { path, query, body, takesItem } = this.target;
+    const request: Request = { method: "POST", path: takesItem ? path + "/take" : path, persistent: true };
+    if (!takesItem) Object.assign(request, this.state ? { query: { ticket: this.state.ticket } } : { query: { ...query, ticket: "new" }, body });
+    this.#unsettled = { request, done: this.sessions.transport.number(request) };
+    try {
+      await this.#settle(this.#session, { ...request, waitMs, signal });
+      return this.state?.hold ? await this.#session.grant(this.state.hold, signal) : undefined;
+    } catch (error) {
+      if (!(error instanceof SessionExpiredError)) throw error;
+      this.#session = undefined; // queue again in a new one
+      return undefined;
+    }
+  }
+
+  async #settle(session: Session, request: Request): Promise<void> {
+    try {
+      this.state = (await session.call(request)).body;
+    } catch (error) {
+      if (error instanceof SessionExpiredError) this.#settled();
+      if (!hasCode(error, "Lost")) throw error; // release repeats the request, in case an attempt was applied
+      this.state = undefined;
+    }
+    this.#settled();
+  }
+
+  #settled(): void {
+    this.#unsettled?.done();
+    this.#unsettled = undefined;
+  }
+
+  async release(): Promise<void> {
+    this.#grant?.end();
+    if (this.#session && !this.#session.ended.aborted && (this.state ?? this.#unsettled)) await atMost(releaseWait, this.#remove(this.#session));
+  }
+
+  async #remove(session: Session): Promise<void> {
+    const { path, takesItem } = this.target;
+    try {
+      if (this.#unsettled) await this.#resolve(session, this.#unsettled.request);
+      if (this.state && takesItem) {
+        await session.call({ method: "POST", path: path + "/release", headers: { "Coxswain-Hold": this.state.hold }, persistent: true });
+      } else if (this.state) {
+        await session.call({ method: "DELETE", path, query: { ticket: this.state.ticket }, persistent: true });
+      }
+    } catch (error) {
+      if (session.ended.aborted || hasCode(error, "NotHeld", "HoldLost")) return;
+      session.transport.settings.warn(`abandoning the session, because ${path} cannot be released: ${error}`);
+      session.end("the session was abandoned after a failed release");
+    }
+  }
+
+  /** Learns what an interrupted request did. If the server rejects it, it did nothing. */
+  async #resolve(session: Session, request: Request): Promise<void> {
+    try {
+      await this.#settle(session, request);
+    } catch (error) {
+      if (error instanceof SessionExpiredError || error instanceof AuthFailedError) throw error;
+      this.#settled();
+    }
+  }
+}

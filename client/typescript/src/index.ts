@@ -1,0 +1,10 @@
+export { Client } from "./client.js";
+export type { CallOptions, CampaignOptions, Library, LockOptions, ServiceFilter, WaitOptions } from "./client.js";
+export * from "./errors.js";
+export { Hold, Item } from "./hold.js";
+export * as op from "./op.js";
+export type { Op } from "./op.js";
+export { Registration } from "./registration.js";
+export type { InstanceOptions } from "./registration.js";
+export type { Options } from "./settings.js";
+export type { Config, Data, Instance, Leader, Node, Outcome, Payload, Result, Stat, WatchEvent } from "./values.js";

@@ -1,0 +1,86 @@
+// Operations for Client.transaction, Hold.commit and Item.ack.
+
+import { type Data, hex, toBytes } from "./values.js";
+
+/** One operation, as returned by this module's functions. */
+export interface Op {
+  readonly body: object;
+  readonly needsSession?: boolean;
+}
+
+/** Each guard fails the operation with a ConflictError unless the node's stat has that value. */
+export interface Guards {
+  version?: number;
+  czxid?: bigint;
+  mzxid?: bigint;
+}
+
+export interface CreateOptions {
+  /** Create missing parents. */
+  parents?: boolean;
+  /** Append a counter to the name. */
+  sequential?: boolean;
+  /** The node lasts as long as the session. */
+  ephemeral?: boolean;
+  /** The node lasts until its last child is deleted. */
+  container?: boolean;
+  /** The node lasts for this many milliseconds after its last write. */
+  ttlMs?: number;
+  /** Succeed without effect if the node exists. */
+  ifAbsent?: boolean;
+}
+
+function base64(data: Data): string {
+  return toBytes(data).toString("base64");
+}
+
+function guards({ version, czxid, mzxid }: Guards): object {
+  return { version, czxid: czxid === undefined ? czxid : hex(czxid), mzxid: mzxid === undefined ? mzxid : hex(mzxid) };
+}
+
+/** Creates a node. */
+export function create(path: string, data: Data = "", options: CreateOptions = {}): Op {
+  const { parents, sequential, ephemeral, container, ttlMs, ifAbsent } = options;
+  const ttl = ttlMs === undefined ? undefined : `${Math.round(ttlMs)}ms`;
+  const [kind, other] = [ephemeral && "ephemeral", container && "container", ttl && "ttl"].filter(Boolean);
+  if (other) throw new RangeError(`a node cannot be both ${kind} and ${other}`);
+  const body = { path, base64: base64(data), parents, sequential, kind, ttl, if_absent: ifAbsent };
+  return { body: { create: body }, needsSession: ephemeral };
+}
+
+/** Replaces the data of an existing node. */
+export function set(path: string, data: Data, options: Guards = {}): Op {
+  return { body: { set: { path, base64: base64(data), ...guards(options) } } };
+}
+
+/** Deletes a node or a subtree. */
+function remove(path: string, options: Guards & { recursive?: boolean } = {}): Op {
+  return { body: { delete: { path, recursive: options.recursive, ...guards(options) } } };
+}
+export { remove as delete };
+
+/** Requires that a node exists. */
+export function check(path: string, options: Guards = {}): Op {
+  return { body: { check: { path, ...guards(options) } } };
+}
+
+/** Requires that a node does not exist. */
+export function absent(path: string): Op {
+  return { body: { absent: { path } } };
+}
+
+/** Reads a node, which need not exist. */
+export function get(path: string): Op {
+  return { body: { get: { path } } };
+}
+
+/** Adds to a counter, creating it and its parents if necessary. */
+export function incr(path: string, by = 1): Op {
+  if (!Number.isSafeInteger(by)) throw new RangeError(`by must be an integer, not ${by}`);
+  return { body: { incr: { path, by } } };
+}
+
+/** Adds an item to a queue. Priorities range from 0 (taken first) to 999; the default is 500. */
+export function enqueue(queue: string, data: Data, options: { priority?: number } = {}): Op {
+  return { body: { enqueue: { queue, base64: base64(data), priority: options.priority } } };
+}

@@ -1,0 +1,50 @@
+import * as errors from "./errors.js";
+
+/** An RFC 9457 problem document. */
+export interface Problem {
+  code: string;
+  detail: string;
+  path?: string;
+  operation?: number;
+  outcome?: string;
+}
+
+const kinds: Record<string, typeof errors.CoxswainError> = {
+  NoNode: errors.NoNodeError,
+  NoVersion: errors.NoNodeError,
+  NodeExists: errors.NodeExistsError,
+  NotEmpty: errors.NotEmptyError,
+  BadVersion: errors.ConflictError,
+  Mismatch: errors.ConflictError,
+  SessionExpired: errors.SessionExpiredError,
+  HoldLost: errors.HoldLostError,
+  400: errors.BadRequestError,
+  401: errors.AuthFailedError,
+  403: errors.NoAuthError,
+  413: errors.BadRequestError,
+  507: errors.NoSpaceError,
+};
+
+/** Parses an error response. A proxy or another port sends something else, with any outcome. */
+export function parseProblem(status: number, text: string): Problem {
+  try {
+    const problem = JSON.parse(text) as Partial<Problem>;
+    if (typeof problem.code === "string" && typeof problem.detail === "string") return problem as Problem;
+  } catch {
+    // reported below
+  }
+  const detail = `HTTP ${status}, not from coxswain's HTTP port: ${JSON.stringify(text.slice(0, 200).trim())}`;
+  return { code: "", detail, outcome: "unknown" };
+}
+
+export function errorOf(status: number, { code, detail, path, operation }: Problem): errors.CoxswainError {
+  if (status === 501 || detail.startsWith('unknown parameter "sequence"')) {
+    detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)";
+  }
+  return Object.assign(new (kinds[code] ?? kinds[status] ?? errors.CoxswainError)(detail), { code, path, operation });
+}
+
+/** Reports whether error is the server's response with one of codes. */
+export function hasCode(error: unknown, ...codes: string[]): boolean {
+  return error instanceof errors.CoxswainError && codes.includes(error.code);
+}

@@ -1,0 +1,104 @@
+import { SessionExpiredError } from "./errors.js";
+import { hasCode } from "./problem.js";
+import { type Session, type Sessions, releaseWait } from "./session.js";
+import { Scope, atMost, sleep, until } from "./signals.js";
+import { type Request, resource } from "./transport.js";
+
+export interface InstanceOptions {
+  /** By default the address is the ID, and replaces an earlier process's instance. */
+  id?: string;
+  tags?: readonly string[];
+  metadata?: Record<string, string>;
+}
+
+/** A service instance that stays registered, across sessions, until it or its client is closed. */
+export class Registration {
+  readonly #sessions: Sessions;
+  readonly #record: Request;
+  readonly #closing: Scope;
+  #health?: string;
+  #session?: Session;
+  #writing: Promise<unknown> = Promise.resolve();
+
+  private constructor(sessions: Sessions, record: Request) {
+    [this.#sessions, this.#record, this.#closing] = [sessions, record, new Scope(sessions.transport.closed)];
+  }
+
+  /** @internal */
+  static async open(sessions: Sessions, service: string, address: string, { id, tags, metadata }: InstanceOptions): Promise<Registration> {
+    const path = resource("services", service, false) + resource("", id ?? address, false).slice("/v1/".length);
+    const body = JSON.stringify({ address, tags, metadata });
+    const registration = new Registration(sessions, { method: "PUT", path, query: { replace: id === undefined }, body });
+    try {
+      registration.#keep(await registration.#register(false)).catch(() => {}); // it throws when closed
+    } catch (error) {
+      await registration.close();
+      throw error;
+    }
+    return registration;
+  }
+
+  /** Sets the instance's health, now and after it is registered again. */
+  async report(passing: boolean, note = ""): Promise<void> {
+    this.#health = JSON.stringify({ health: passing ? "passing" : "critical", note });
+    try {
+      if (this.#session) await this.#reportIn(this.#session);
+    } catch (error) {
+      if (!(error instanceof SessionExpiredError)) throw error; // otherwise the next session reports it
+    }
+  }
+
+  /** Deregisters the instance. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    this.#closing.detach();
+    const session = this.#session;
+    this.#session = undefined;
+    if (!session) return;
+    const deleted = this.#write(session, { method: "DELETE", path: this.#record.path, persistent: true }).catch((error: unknown) => {
+      if (session.ended.aborted || hasCode(error, "NotRegistered")) return;
+      session.transport.settings.warn(`cannot deregister ${this.#record.path}: ${error}`);
+    });
+    await atMost(releaseWait, deleted);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #reportIn(session: Session): Promise<void> {
+    return this.#write(session, { method: "PUT", path: this.#record.path + "/health", body: this.#health });
+  }
+
+  /** Sends requests in order. */
+  #write(session: Session, request: Request): Promise<void> {
+    const written = this.#writing.then(async () => {
+      const done = session.transport.number(request);
+      await session.call(request).finally(done);
+    });
+    this.#writing = written.catch(() => {});
+    return written;
+  }
+
+  async #register(persistent: boolean): Promise<Session> {
+    const session = await this.#sessions.get(persistent, this.#closing.signal);
+    this.#closing.signal.throwIfAborted();
+    this.#session = session;
+    await this.#write(session, { ...this.#record, persistent });
+    if (this.#health) await this.#reportIn(session);
+    return session;
+  }
+
+  async #keep(session: Session): Promise<never> {
+    for (const { signal } = this.#closing; ; ) {
+      const { ended } = session;
+      if (!ended.aborted) await until(new Promise((resolve) => ended.addEventListener("abort", resolve)), signal);
+      try {
+        session = await this.#register(true);
+      } catch (error) {
+        await sleep(1000, signal);
+        session.transport.settings.warn(`cannot register ${this.#record.path} again: ${error}`);
+      }
+    }
+  }
+}

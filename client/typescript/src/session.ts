@@ -1,0 +1,195 @@
+// The session, and the validity of what it holds.
+
+import { hostname } from "node:os";
+import { basename } from "node:path";
+import { ClosedError, HoldLostError, SessionExpiredError } from "./errors.js";
+import { type Instant, Scope, atMost, sleep, until } from "./signals.js";
+import type { Request, Transport } from "./transport.js";
+import type { Json } from "./values.js";
+
+const validShare = 7 / 8; // of the TTL; the rest allows for clock drift
+const watchDelay = 250; // before new holds are watched, so that short ones cost no request
+const holdsMax = 10_000; // in one request
+const nameBytesMax = 128;
+/** The longest wait of one request. */
+export const poll = 20_000;
+/** How long a release delays its caller. It then continues in the background. */
+export const releaseWait = 5000;
+
+/** Something that a session holds. Once it has ended, it never becomes valid again. */
+export class Grant {
+  readonly #ended = new Scope();
+  readonly signal: AbortSignal = this.#ended.signal;
+  /** It was lost rather than released. */
+  wasLost = false;
+  /** Its holder is deleting the node, which is no loss. */
+  ending = false;
+
+  constructor(
+    readonly session: Session,
+    readonly token: string,
+  ) {}
+
+  /** Reads the clock rather than trust a timer, which a blocked event loop delays. */
+  valid(): boolean {
+    if (this.session.remaining() <= 0) this.lose("the session was not renewed in time");
+    return !this.signal.aborted;
+  }
+
+  lose(reason: string): void {
+    this.wasLost ||= !this.signal.aborted;
+    this.end(reason);
+  }
+
+  end(reason = "it was released"): void {
+    if (this.session.grants.delete(this)) this.#ended.abort(new HoldLostError(`${this.token} is no longer held: ${reason}`));
+  }
+}
+
+export class Session {
+  readonly grants = new Set<Grant>();
+  readonly header: Record<string, string>;
+  readonly #ending = new Scope();
+  readonly ended: AbortSignal = this.#ending.signal;
+  #renewed: Instant; // when the last confirmed renewal was sent
+  #watching?: Scope; // the request that waits for a loss
+  #watchTimer?: NodeJS.Timeout;
+
+  constructor(
+    readonly transport: Transport,
+    secret: string,
+    readonly ttlMs: number,
+    renewed: Instant,
+  ) {
+    this.header = { "Coxswain-Session": secret };
+    this.#renewed = renewed;
+    for (const loop of [this.#keepRenewing(), this.#expire()]) loop.catch(() => {}); // they throw when the session ends
+  }
+
+  remaining(): number {
+    return this.ttlMs * validShare - this.#renewed.elapsed();
+  }
+
+  /** Tracks a hold that the server has granted. The response may be older than the TTL. */
+  async grant(token: string, signal: AbortSignal): Promise<Grant> {
+    while (this.remaining() <= 0) await until(this.#renew(), signal);
+    this.ended.throwIfAborted();
+    const grant = new Grant(this, token);
+    this.grants.add(grant);
+    this.#watchSoon();
+    return grant;
+  }
+
+  /** Stops renewing, so that the server deletes whatever the session still owns. */
+  end(reason: string): void {
+    this.#ending.abort(new SessionExpiredError(reason));
+    clearTimeout(this.#watchTimer);
+    for (const grant of this.grants) grant.lose(reason);
+  }
+
+  /** Sends a request in this session. It fails with SessionExpiredError when the session ends. */
+  async call(request: Request): Promise<{ body: Json; sent: Instant }> {
+    const scope = new Scope(request.signal, this.ended);
+    try {
+      return await this.transport.call({ ...request, headers: { ...request.headers, ...this.header }, signal: scope.signal });
+    } catch (error) {
+      if (error instanceof SessionExpiredError) this.end("the session has expired");
+      throw error;
+    } finally {
+      scope.detach();
+    }
+  }
+
+  async #renew(waitMs?: number, signal?: AbortSignal): Promise<void> {
+    const grants = [...this.grants].slice(0, holdsMax);
+    const body = grants.length > 0 ? JSON.stringify({ holds: grants.map((grant) => grant.token) }) : undefined;
+    const attemptMs = Math.min(Math.max(this.ttlMs / 5, 500), 5000); // three attempts fit
+    const reply = await this.call({ method: "PUT", path: "/v1/session", body, waitMs, persistent: true, attemptMs, signal });
+    this.#checkLapse();
+    if (reply.sent.elapsed() < this.#renewed.elapsed()) this.#renewed = reply.sent;
+    const lost = new Set<string>(reply.body.lost);
+    for (const grant of grants) if (lost.has(grant.token) && !grant.ending) grant.lose("its node was deleted");
+  }
+
+  #checkLapse(): void {
+    if (this.remaining() <= 0) for (const grant of this.grants) grant.valid();
+  }
+
+  async #keepRenewing(): Promise<never> {
+    for (;;) {
+      await sleep(this.ttlMs / 3 - this.#renewed.elapsed(), this.ended);
+      try {
+        await this.#renew();
+      } catch (error) {
+        this.ended.throwIfAborted();
+        this.transport.settings.warn(`cannot renew the session: ${error}`);
+        await sleep(this.ttlMs / 10, this.ended);
+      }
+    }
+  }
+
+  async #expire(): Promise<never> {
+    for (;;) {
+      this.#checkLapse();
+      const remaining = this.remaining();
+      await sleep(remaining > 0 ? Math.min(remaining, 1000) : 100, this.ended); // timers ignore suspension
+    }
+  }
+
+  /** Keeps one request open that returns when a hold is lost, and restarts it for new holds. */
+  #watchSoon(): void {
+    if (this.ended.aborted) return;
+    this.#watchTimer ??= setTimeout(() => {
+      this.#watchTimer = undefined;
+      this.#watching?.abort();
+      if (this.grants.size === 0) return;
+      const { signal } = (this.#watching = new Scope());
+      const again = () => signal.aborted || this.#watchSoon(); // renewals also check the holds, and report errors
+      this.#renew(poll, signal).then(again, again);
+    }, watchDelay);
+  }
+}
+
+/** Opens a session when one is needed, and another after it has ended. */
+export class Sessions {
+  #current?: Session;
+  #opening?: Promise<Session>;
+  #closing = false;
+
+  constructor(readonly transport: Transport) {}
+
+  async get(persistent: boolean, signal?: AbortSignal): Promise<Session> {
+    for (;;) {
+      if (this.#closing) throw new ClosedError("the client is closed");
+      if (this.#current && !this.#current.ended.aborted) return this.#current;
+      this.#opening ??= this.#open().finally(() => (this.#opening = undefined));
+      try {
+        await until(this.#opening, signal);
+      } catch (error) {
+        if (!(persistent && this.transport.outage(error))) throw error;
+      }
+    }
+  }
+
+  async #open(): Promise<Session> {
+    const { ttlMs, name = `${basename(process.argv[1] ?? "node")} on ${hostname()}` } = this.transport.settings;
+    const { read } = new TextEncoder().encodeInto(name, new Uint8Array(nameBytesMax));
+    const query = { ttl: `${Math.round(ttlMs)}ms`, renew: "requests", name: name.slice(0, read) };
+    const { body, sent } = await this.transport.call({ method: "POST", path: "/v1/sessions", query });
+    this.#current = new Session(this.transport, body.session, body.ttl_ms, sent);
+    if (this.#closing) this.#current.end("the client was closed");
+    return this.#current;
+  }
+
+  /** Ends the session, which frees its locks at once if a server is reachable. */
+  async close(): Promise<void> {
+    this.#closing = true;
+    const session = this.#current;
+    if (!session || session.ended.aborted) return;
+    session.end("the client was closed");
+    const deleted = this.transport.call({ method: "DELETE", path: "/v1/session", headers: session.header });
+    await atMost(Math.min(session.ttlMs, releaseWait), deleted.then(ignore, ignore)); // otherwise it expires
+  }
+}
+
+function ignore(): void {}

@@ -1,0 +1,117 @@
+import { readFileSync } from "node:fs";
+
+const nativePort = "7181";
+const httpPort = "7184";
+
+/**
+ * From `namespace` to `key`, an omitted option comes from its COXSWAIN_ variable, such as
+ * COXSWAIN_USER, or else from that of cox, such as COX_USER. Secrets are read only from files.
+ */
+export interface Options {
+  /**
+   * The servers' HTTP addresses. The default is COXSWAIN_HTTP_SERVERS, then COXSWAIN_SERVERS, then
+   * this machine. Port 7181, or none, stands for the HTTP port 7184.
+   */
+  servers?: string | readonly string[];
+  namespace?: string;
+  user?: string;
+  passwordFile?: string;
+  /** Like `passwordFile`, it is read again when the server rejects it. */
+  tokenFile?: string;
+  /** Enables TLS and names the file of certificates to trust. An https:// address alone uses Node's. */
+  ca?: string;
+  cert?: string;
+  key?: string;
+  password?: string;
+  token?: string;
+  /** Identifies this process in `cox sessions` and `cox why`. */
+  name?: string;
+  /** How long the session outlives its last renewal: 1 s to 10 minutes, by default 10 s. */
+  ttlMs?: number;
+  /** How long a call is retried: at most 5 minutes, by default 30 s. */
+  timeoutMs?: number;
+  /** Receives problems that the client handles by itself. The default is `console.warn`. */
+  warn?: (message: string) => void;
+}
+
+const known = "servers namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn".split(" ");
+
+function variable(name: string): string | undefined {
+  return process.env["COXSWAIN_" + name] || process.env["COX_" + name] || undefined;
+}
+
+export class Settings {
+  readonly urls: string[];
+  readonly name?: string;
+  readonly ttlMs: number;
+  readonly timeoutMs: number;
+  readonly tls: { ca?: Buffer; cert?: Buffer; key?: Buffer };
+  readonly warn: (message: string) => void;
+  namespace?: string;
+  #authorization?: string;
+  readonly #login: Options;
+
+  constructor(options: Options) {
+    if (typeof options !== "object") throw new TypeError('want options, such as { servers: "HOST:7184" }');
+    for (const [name, value] of Object.entries(options)) {
+      if (!known.includes(name)) throw new TypeError(`unknown option ${name}`);
+      if (value === "") throw new RangeError(`${name} is empty; give it a value or omit it`);
+    }
+    const { ttlMs = 10_000, timeoutMs = 30_000, warn = (message) => console.warn("coxswain:", message) } = options;
+    if (!(ttlMs >= 1000 && ttlMs <= 600_000)) throw new RangeError(`ttlMs must be 1000 to 600000, not ${ttlMs}`);
+    // The cluster remembers a write for ten minutes.
+    if (!(timeoutMs > 0 && timeoutMs <= 300_000)) throw new RangeError(`timeoutMs must be 1 to 300000, not ${timeoutMs}`);
+    [this.ttlMs, this.timeoutMs, this.warn, this.name] = [ttlMs, timeoutMs, warn, options.name];
+    this.namespace = options.namespace ?? variable("NAMESPACE");
+    this.#login = loginOf(options);
+    this.reloadLogin();
+
+    const read = (file?: string) => (file === undefined ? undefined : readFileSync(file));
+    const cert = read(options.cert ?? variable("CERT"));
+    this.tls = { ca: read(options.ca ?? variable("CA")), cert, key: read(options.key ?? variable("KEY")) ?? cert };
+    const servers = options.servers ?? (process.env.COXSWAIN_HTTP_SERVERS || process.env.COXSWAIN_SERVERS || "127.0.0.1");
+    this.urls = (typeof servers === "string" ? servers.split(",") : servers).map((address) => this.#url(address.trim()));
+    if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
+  }
+
+  get authorization(): string | undefined {
+    return this.#authorization;
+  }
+
+  reloadLogin(): void {
+    const { user, passwordFile, tokenFile } = this.#login;
+    const token = tokenFile ? readSecret(tokenFile) : this.#login.token;
+    const password = passwordFile ? readSecret(passwordFile) : this.#login.password;
+    if (token) this.#authorization = "Bearer " + token;
+    else if (password) this.#authorization = "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
+  }
+
+  #url(address: string): string {
+    const secure = Boolean(this.tls.ca ?? this.tls.cert);
+    const match = /^(?:(https?):\/\/)?(\[[\da-f:.]+\]|[^\s/:@?#[\]]+)(?::(\d+))?(?:\/namespaces\/([^/?#]+))?\/?$/i.exec(address);
+    if (!match) throw new RangeError("invalid server address; want HOST, HOST:PORT or an http(s) URL, and no path but /namespaces/NAME");
+    const [, scheme, host, port, namespace] = match;
+    if (secure && scheme?.toLowerCase() === "http") throw new RangeError(`${address} is plaintext, but a CA or certificate is configured`);
+    if (namespace && (this.namespace ??= namespace) !== namespace) throw new RangeError(`${address} is not in namespace ${this.namespace}`);
+    const chosen = port === nativePort || (!port && !scheme) ? httpPort : port;
+    return new URL(`${scheme ?? (secure ? "https" : "http")}://${host}${chosen ? ":" + chosen : ""}`).origin;
+  }
+}
+
+function loginOf(options: Options): Options {
+  const { user = variable("USER"), password, token } = options;
+  let { passwordFile, tokenFile } = options;
+  if (!(password ?? token ?? passwordFile ?? tokenFile)) [passwordFile, tokenFile] = [variable("PASSWORD_FILE"), variable("TOKEN_FILE")];
+  const secrets = [password, token, passwordFile, tokenFile].filter(Boolean).length;
+  if (secrets > 1) throw new RangeError("give only one password or token");
+  if (!(token ?? tokenFile) && Boolean(user) !== Boolean(secrets)) throw new RangeError("a user and a password must be given together");
+  return { user, password, token, passwordFile, tokenFile };
+}
+
+function readSecret(file: string): string {
+  const content = readFileSync(file);
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[content.toString("hex", 0, 2)] ?? "utf-8";
+  const secret = new TextDecoder(encoding).decode(content).replace(/[\r\n]+$/, ""); // also drops a byte order mark
+  if (!secret || secret.includes("\n")) throw new RangeError(`${file} must contain one line with the secret`);
+  return secret;
+}

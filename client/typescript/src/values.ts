@@ -1,0 +1,141 @@
+// Results, and their decoding from the HTTP API's JSON. A zxid numbers a transaction.
+
+export type Data = string | Uint8Array;
+
+export interface Payload {
+  readonly data: Buffer;
+  /** The data, decoded as UTF-8. */
+  readonly text: string;
+}
+
+export interface Stat {
+  readonly czxid: bigint;
+  readonly mzxid: bigint;
+  readonly pzxid: bigint;
+  readonly version: number;
+  readonly cversion: number;
+  readonly aversion: number;
+  readonly ctimeMs: number;
+  readonly mtimeMs: number;
+  readonly dataLength: number;
+  readonly numChildren: number;
+  readonly kind: string;
+  /** The session of an ephemeral node. */
+  readonly owner?: string;
+}
+
+export interface Node extends Payload {
+  readonly path: string;
+  readonly stat: Stat;
+}
+
+/** The result of one operation. Only `get` has data. */
+export interface Result extends Payload {
+  /** For a sequential create or an enqueue, the new node. */
+  readonly path: string;
+  /** Absent for an operation that leaves no node, or a `get` that found none. */
+  readonly stat?: Stat;
+  /** Set by `incr`; exact up to `Number.MAX_SAFE_INTEGER`. */
+  readonly sum?: number;
+}
+
+export interface Outcome {
+  /** Whether all conditions held. */
+  readonly held: boolean;
+  readonly results: Result[];
+}
+
+/** A change, or a Snapshot that replaces everything known so far. */
+export interface WatchEvent {
+  readonly type: "Snapshot" | "Created" | "DataChanged" | "Deleted" | "ChildrenChanged";
+  readonly path: string;
+  readonly zxid: bigint;
+  /** All existing nodes for a Snapshot; the new node for Created and DataChanged. */
+  readonly nodes: Node[];
+}
+
+export interface Leader extends Payload {
+  /** The leader's fence, which exceeds that of every earlier leader. */
+  readonly term: bigint;
+}
+
+export interface Instance {
+  readonly id: string;
+  readonly address: string;
+  readonly passing: boolean;
+  readonly note: string;
+  readonly tags: string[];
+  readonly metadata: Record<string, string>;
+}
+
+export interface Config<T = unknown> {
+  readonly value: T;
+  readonly version: number;
+  /** Pass it to `setConfig` for a compare-and-swap. */
+  readonly zxid: bigint;
+}
+
+/** A response body, whose shape the OpenAPI document specifies. */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any
+export type Json = any;
+
+export function toBytes(data: Data): Buffer {
+  if (typeof data !== "string" && !(data instanceof Uint8Array)) {
+    throw new TypeError(`want a string or Uint8Array, not ${typeof data}`);
+  }
+  return Buffer.from(data);
+}
+
+export function payloadOf(body: Json): Payload {
+  const data = body.base64 === undefined ? Buffer.from(body.text ?? "") : Buffer.from(body.base64, "base64");
+  return { data, text: body.text ?? data.toString() };
+}
+
+export function statOf(s: Json): Stat {
+  return {
+    czxid: BigInt(s.czxid),
+    mzxid: BigInt(s.mzxid),
+    pzxid: BigInt(s.pzxid),
+    version: s.version,
+    cversion: s.cversion,
+    aversion: s.aversion,
+    ctimeMs: s.ctime_ms,
+    mtimeMs: s.mtime_ms,
+    dataLength: s.data_length,
+    numChildren: s.num_children,
+    kind: s.kind,
+    owner: s.owner,
+  };
+}
+
+export function nodeOf(body: Json): Node {
+  return { path: body.path, ...payloadOf(body), stat: statOf(body.stat) };
+}
+
+export function outcomeOf(body: Json): Outcome {
+  const results = body.results.map((r: Json) => ({ path: r.path, ...payloadOf(r), stat: r.stat && statOf(r.stat), sum: r.sum }));
+  return { held: body.held, results };
+}
+
+export function eventOf(body: Json): WatchEvent {
+  return { type: body.type, path: body.path, zxid: BigInt(body.zxid), nodes: body.stat ? [nodeOf(body)] : [] };
+}
+
+/** Returns the fence in a hold's text, because JSON numbers lose precision. */
+export function fenceOf(hold: string): bigint {
+  return BigInt(hold.slice(hold.lastIndexOf("@") + 1));
+}
+
+export function leaderOf(body: Json): Leader | undefined {
+  return body.hold === undefined ? undefined : { term: fenceOf(body.hold), ...payloadOf(body) };
+}
+
+export function instancesOf(body: Json): Instance[] {
+  return body.instances.map(({ id, address, health, note = "", tags = [], metadata = {} }: Json) => {
+    return { id, address, passing: health === "passing", note, tags, metadata };
+  });
+}
+
+export function hex(zxid: bigint): string {
+  return "0x" + zxid.toString(16);
+}
