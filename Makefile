@@ -18,7 +18,8 @@ NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
 AXE = axe-core@4.14.1
 RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
-JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript@5.9.3 @types/node@20.19.43
+PYTEST = pytest==8.4.2
+JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript-eslint@8.46.0 typescript@5.9.3 @types/node@20.19.43
 
 # The compiler is about 15% faster with fewer garbage collections. -toolexec keeps the setting from
 # the tests and, unlike -exec, leaves the test cache on.
@@ -28,7 +29,7 @@ TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
 .PHONY: help run demo test build binaries install clean ci lint lint-scripts race test-core test-long
-.PHONY: test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile precompile-e2e kubernetes release tag
+.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile precompile-e2e kubernetes release tag
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -83,16 +84,35 @@ PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py' 'internal/test
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
-lint-scripts: ## lint and type-check shell, Java, Python and JavaScript sources
-	shellcheck .ci/run deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
+bin/python/bin/pytest:
+	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) aiohttp
+client/typescript/node_modules: client/typescript/package.json
+	cd $(@D) && npm install --silent --ignore-scripts --no-audit --no-package-lock && touch node_modules
+
+lint-scripts: clients bin/python/bin/pytest client/typescript/node_modules ## lint and type-check shell, Java, Python, JavaScript and TypeScript sources
+	shellcheck .ci/run deploy/clients deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
-	[ -x bin/python/bin/mypy ] || { python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY); }
-	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES)
-	bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $(PYTHON_SOURCES)
-	[ -x bin/_js/node_modules/.bin/tsc ] || npm install --silent --ignore-scripts --no-audit --prefix bin/_js $(JS_TOOLS)
-	NODE_PATH=bin/_js/node_modules bin/_js/node_modules/.bin/eslint $(JS_SOURCES)
-	bin/_js/node_modules/.bin/tsc --noEmit --allowJs --strict --skipLibCheck --target es2024 --module preserve \
-		--typeRoots bin/_js/node_modules/@types --types node $(JS_SOURCES)
+	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES) client/python
+	MYPYPATH=client/python bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $(PYTHON_SOURCES)
+	cd client/python && ../../bin/python/bin/mypy --cache-dir /dev/null coxswain tests
+	[ -d bin/_js/node_modules/typescript-eslint ] || npm install --silent --ignore-scripts --no-audit --prefix bin/_js $(JS_TOOLS)
+	NODE_PATH=bin/_js/node_modules bin/_js/node_modules/.bin/eslint $(JS_SOURCES) client/typescript/src client/typescript/test
+	@# The scripts are checked against the installed package; make test-clients type-checks its own sources.
+	rm -rf bin/_clients/checked && mkdir bin/_clients/checked && cp --parents $(JS_SOURCES) bin/_clients/checked
+	cd bin/_clients/checked && ../../_js/node_modules/.bin/tsc --noEmit --allowJs --strict --skipLibCheck --target es2024 --module preserve \
+		--typeRoots ../../_js/node_modules/@types --types node $$(find . -type f)
+
+clients: bin/_clients/installed ## build the Python and TypeScript packages, and install them under bin/ (needs python3 and npm)
+bin/_clients/installed: deploy/clients $(wildcard client/python/*.* client/python/coxswain/*.* client/typescript/*.* client/typescript/src/*)
+	rm -rf $(@D) && mkdir -p $(@D) && deploy/clients $(@D)
+	python3 -m venv $(@D)/python && $(@D)/python/bin/pip install --quiet --disable-pip-version-check $(@D)/*.whl
+	npm install --silent --no-audit --prefix $(@D) ./$(@D)/*.tgz
+	touch $@
+
+test-clients: export PATH := $(CURDIR)/bin:$(PATH)
+test-clients: binaries bin/python/bin/pytest client/typescript/node_modules ## run the Python and TypeScript packages' own tests
+	cd client/python && ../../bin/python/bin/pytest --quiet -p no:cacheprovider
+	cd client/typescript && npm test --silent
 
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = $(addprefix ./,znode session wire server/state server/watch client/internal/session)
@@ -136,7 +156,7 @@ precompile:
 	cd bench/peers && $(GO) list $(TOOLEXEC) $(COMPILE) -test ./...
 	$(GO) list $(TOOLEXEC) $(COMPILE) -test $(DETERMINISTIC) ./internal/test/simulation
 
-interop: ## test against other projects' programs; .ci/run lists the Debian packages
+interop: clients ## test against other projects' programs; .ci/run lists the Debian packages
 	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 console-test: ## test the console in a browser (needs chromium and npm)
@@ -167,13 +187,15 @@ kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
 	@manifest=$$(helm template coxswain deploy/chart) && \
 		printf '# Generated from deploy/chart by make kubernetes. See docs/install.md#kubernetes.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
-release: ## build archives, Debian packages and SHA256SUMS into dist/
+release: ## build archives, Debian packages, the client packages and SHA256SUMS into dist/
 	@NFPM=$(NFPM) deploy/release
 
+CLIENT_VERSIONS = client/python/pyproject.toml client/typescript/package.json
 tag: ## commit and tag VERSION=v1.2.3; then run git push --follow-tags
 	@echo "$(VERSION)" | grep -Eq '^v[0-9]+\.[0-9]+\.[0-9]+' || { echo "want VERSION=v1.2.3"; exit 2; }
 	@TZ=UTC git log -1 --abbrev=12 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format='$(VERSION) %h %cd' >internal/buildinfo/release.txt
-	git commit --quiet --message "Release $(VERSION)" internal/buildinfo/release.txt
+	@sed -i -E 's/^(version = |  "version": )"[^"]*"/\1"$(VERSION:v%=%)"/' $(CLIENT_VERSIONS)
+	git commit --quiet --message "Release $(VERSION)" internal/buildinfo/release.txt $(CLIENT_VERSIONS)
 	git tag --annotate --message "coxswain $(VERSION)" $(VERSION)
 
 include suites.mk

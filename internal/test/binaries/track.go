@@ -36,6 +36,18 @@ func Track(paths ...string) error {
 	return errPackageDir
 }
 
+// TrackInModule is like [Track] for paths relative to the module's root.
+func TrackInModule(paths ...string) error {
+	root, err := moduleRoot()
+	if err == nil {
+		root, err = filepath.Rel(packageDir, root)
+	}
+	for _, path := range paths {
+		err = errors.Join(err, Track(filepath.Join(root, path)))
+	}
+	return err
+}
+
 // sourceFormat prints a package of this module as its directory and files, separated by tabs.
 const sourceFormat = `{{if and .Module .Module.Main}}{{.Dir}}
 {{- range .GoFiles}}	{{.}}{{end}}{{range .IgnoredGoFiles}}	{{.}}{{end}}{{range .CgoFiles}}	{{.}}{{end}}
