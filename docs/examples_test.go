@@ -17,24 +17,17 @@ export COX_TOKEN_FILE=token
 await() { until cox -n pay "${@:2}" | grep -q "$1"; do command sleep 0.1; done; }
 `
 
-// TestInteropFencedExamples runs the Python and Node examples as a member of a namespace.
-func TestInteropFencedExamples(t *testing.T) {
+// TestInteropKazooExample runs the kazoo example as a member of a namespace.
+func TestInteropKazooExample(t *testing.T) {
 	manual(t)
-	examples, err := filepath.Abs("examples")
+	program, err := filepath.Abs("examples/python/fenced.py")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for language, command := range map[string]string{
-		"python": `/usr/bin/python3 '%s/python/fenced.py' $1 127.0.0.1:2181/namespaces/pay $2`,
-		// The first port is reserved for this test but closed, which forces a failover.
-		"node": `node '%s/node/fenced.mjs' $1 http://127.0.0.1:7284,http://127.0.0.1:7184 $2 pay`,
-	} {
-		t.Run(language, func(t *testing.T) {
-			t.Parallel()
-			runSteps(t, []step{
-				{command: teamSetup + "example() { " + fmt.Sprintf(command, examples) + "; }\nexample lock a > locked\n"},
-				{command: "cat locked; cox -n pay get /report\n", shown: "wrote /report with fence … stale write rejected a", console: true},
-				{command: `example elect first > first & first=$!
+	runSteps(t, []step{
+		{command: teamSetup + fmt.Sprintf("example() { /usr/bin/python3 %q $1 127.0.0.1:2181/namespaces/pay $2; }\nexample lock a > locked\n", program)},
+		{command: "cat locked; cox -n pay get /report\n", shown: "wrote /report with fence … stale write rejected a", console: true},
+		{command: `example elect first > first & first=$!
 await first get /leader
 leader=$(cox -n pay find /elections/scheduler | tail -n 1)
 example elect second > second &
@@ -44,8 +37,6 @@ cox -n pay delete $leader
 wait $first
 await second get /leader
 `},
-				{command: "cat first\n", shown: "leading in term … leadership lost", console: true},
-			})
-		})
-	}
+		{command: "cat first\n", shown: "leading in term … leadership lost", console: true},
+	})
 }

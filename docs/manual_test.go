@@ -57,7 +57,7 @@ var prepare = sync.OnceValue(func() error {
 // lookAtSources lists all directories, so that the cache of go test counts the files that a go build in a test reads, too.
 func lookAtSources() error {
 	return filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && (path == "bin" || path != "." && strings.HasPrefix(d.Name(), ".")) {
+		if err == nil && d.IsDir() && (path == "bin" || d.Name() == "node_modules" || path != "." && strings.HasPrefix(d.Name(), ".")) {
 			return filepath.SkipDir
 		}
 		return err

@@ -1,0 +1,11 @@
+// @ts-check
+// examples/node/worker.mjs: a pool of eight, on any number of machines.
+import { Client, op } from "coxswain";
+
+const client = new Client();
+const work = () =>
+  client.consume("jobs", async (job) => {
+    // job.signal aborts if the job is reassigned.
+    await job.ack(op.create(`/results/${job.text}`, job.text.toUpperCase(), { parents: true }));
+  });
+await Promise.all(Array.from({ length: 8 }, work));

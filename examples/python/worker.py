@@ -1,0 +1,15 @@
+# examples/python/worker.py: a pool of eight, on any number of machines.
+import asyncio
+
+from coxswain import aio, op
+
+
+async def handle(job: aio.Item) -> None:  # cancelled if the job is reassigned
+    await job.ack(op.create(f"/results/{job.text}", job.text.upper(), parents=True))
+
+
+async def main() -> None:
+    async with aio.Client() as client:
+        await asyncio.gather(*(client.consume("jobs", handle) for _ in range(8)))
+
+asyncio.run(main())
