@@ -1,9 +1,11 @@
 package takeover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
 // Audit compares a running ZooKeeper member with the server that is to replace it.
@@ -87,6 +90,31 @@ func checkSchemes(files *source, running *zoocfg.Running, settings *zoocfg.Setti
 	return problems, warnings
 }
 
+// checkOtherPorts returns the ports on which clients would bypass the credentials that ZooKeeper
+// requires of everyone. That is only a warning on loopback.
+func checkOtherPorts(local *zoocfg.Server, settings *zoocfg.Settings) (problems, warnings []string) {
+	requiresCertificate := func(prefix string) bool {
+		return settings.Get(prefix+"tls-client-ca") != "" && cmp.Or(settings.Get(prefix+"tls-client-auth"), "required") == "required"
+	}
+	if len(settings.RequiredSchemes()) == 0 && (local.Addr != "" || !requiresCertificate("zookeeper-")) {
+		return nil, nil
+	}
+	plaintext, _ := usertext.Bool(settings.Get("tls-allow-plaintext"))
+	if requiresCertificate("") && !plaintext {
+		return nil, nil
+	}
+	for _, name := range []string{"client-addr", "http-addr"} {
+		host, _, err := net.SplitHostPort(settings.Get(name))
+		if err == nil && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			problems = append(problems, fmt.Sprintf("ZooKeeper requires credentials, but --%s would not; keep it on loopback, or set --tls-client-ca", name))
+		}
+	}
+	if problems == nil {
+		warnings = []string{"users of this machine will need no credentials on the native port and the console; ACLs apply there too"}
+	}
+	return problems, warnings
+}
+
 // audit fails if the switch would change what the local member's clients can do. files may be nil.
 // Once a member is retired ZooKeeper cannot be restarted safely, so only proven conflicts count.
 func (o *Operator) audit(v *view, files *source) error {
@@ -103,7 +131,8 @@ func (o *Operator) audit(v *view, files *source) error {
 	}
 	problems := conflicts(running, v.Settings)
 	if !underWay {
-		problems = append(problems, o.Audit.Unsettled(running)...)
+		exposed, _ := checkOtherPorts(o.Local, v.Settings)
+		problems = slices.Concat(problems, o.Audit.Unsettled(running), exposed)
 	}
 	if files != nil && !underWay {
 		unprovable, _ := checkSchemes(files, running, v.Settings)

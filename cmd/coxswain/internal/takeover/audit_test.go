@@ -98,6 +98,26 @@ func TestAuditDoesNotStallATakeOverUnderWay(t *testing.T) {
 	r.ok(o.audit(underWay, nil))
 }
 
+func TestOtherPortsMustNotBypassRequiredCredentials(t *testing.T) {
+	for settings, want := range map[string]int{
+		"client-addr=:7181": 0,
+		"zookeeper-require-auth=sasl client-addr=localhost:7181":                                 0,
+		"zookeeper-require-auth=sasl client-addr=:7181 http-addr=10.0.0.1:7184":                  2,
+		"zookeeper-tls-client-ca=ca client-addr=:7181":                                           1,
+		"zookeeper-require-auth=sasl client-addr=:7181 tls-client-ca=ca":                         0,
+		"zookeeper-require-auth=sasl client-addr=:7181 tls-client-ca=ca tls-allow-plaintext=yes": 1,
+	} {
+		explicit := map[string]string{}
+		for setting := range strings.FieldsSeq(settings) {
+			name, value, _ := strings.Cut(setting, "=")
+			explicit[name] = value
+		}
+		if problems, _ := checkOtherPorts(&zoocfg.Server{SecureAddr: ":2281"}, &zoocfg.Settings{Explicit: explicit}); len(problems) != want {
+			t.Errorf("%s: got %q", settings, problems)
+		}
+	}
+}
+
 func TestOutageBeforeTheSwitchIsReported(t *testing.T) {
 	r := newRig(t, false)
 	followed := r.follow()

@@ -77,6 +77,9 @@ func Check(ctx context.Context, local *zoocfg.Server, config *server.Config, set
 		srvr = c.member(ctx)
 		c.options(audit)
 		c.dataDir()
+		problems, warnings := checkOtherPorts(local, settings)
+		c.addAll("logins", preflight.Problem, problems)
+		c.addAll("logins", preflight.Warning, warnings)
 	}
 	epoch, err := readEpoch(local)
 	c.failed("files", err)
