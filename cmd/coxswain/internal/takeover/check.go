@@ -165,10 +165,8 @@ func (c *checker) options(audit Audit) {
 func (c *checker) dataDir() {
 	if dir := c.config.DataDir; !c.local.Owns(dir) {
 		c.add("data directory", preflight.OK, "%s", dir)
-	} else if found, _ := exists(dir); found {
-		c.add("data directory", preflight.Warning, "%s; see the migration manual before uninstalling it", OwnedWarning(dir))
 	} else {
-		c.add("data directory", preflight.Problem, "%s; choose another --data-dir", OwnedWarning(dir))
+		c.add("data directory", preflight.Warning, "%s; choose another --data-dir, or move it later", OwnedWarning(dir))
 	}
 }
 

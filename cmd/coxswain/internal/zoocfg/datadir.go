@@ -53,7 +53,7 @@ func DefaultDataDir(dataDir string, takeOver bool) string {
 func (t *translator) checkNewDataDir(dataDir string) {
 	var zooKeeper, parent syscall.Stat_t
 	dir := t.Settings["data-dir"]
-	if dir == "" || !absent(dir) || t.running != nil || syscall.Stat(dataDir, &zooKeeper) != nil {
+	if dir == "" || !absent(dir) || syscall.Stat(dataDir, &zooKeeper) != nil {
 		return
 	}
 	if syscall.Stat(filepath.Dir(dir), &parent) != nil || parent.Dev != zooKeeper.Dev || unix.Access(filepath.Dir(dir), unix.W_OK) != nil {

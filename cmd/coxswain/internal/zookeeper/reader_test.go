@@ -274,3 +274,33 @@ func TestServersBefore36AreReadAgain(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestNodesBelowZooKeeperAreProblems(t *testing.T) {
+	addr := zookeeperserver.Start(t)
+	p := newProgram(t, addr)
+	p.create("/zookeeper/early", "", 0)
+	r, err := Dial(t.Context(), addr, "", func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if err := r.Read(); err != nil {
+		t.Fatal(err)
+	}
+	p.create("/zookeeper/late", "", 0)
+	p.create("/zookeeper/quota/app", "", 0)
+	if _, err := r.Refresh(); err != nil {
+		t.Fatal(err)
+	}
+	nodes, err := r.Copy()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if first, count := nodes.Problems(2); count != 2 || first[0].Path != "/zookeeper/early" || first[1].Path != "/zookeeper/late" {
+		t.Errorf("got %d problems: %v", count, first)
+	}
+	nodes.Skip(SystemRoot)
+	if _, count := nodes.Problems(2); count+nodes.Len() > 0 {
+		t.Errorf("%d problems and %d nodes remain after skipping", count, nodes.Len())
+	}
+}
