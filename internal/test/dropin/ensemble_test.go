@@ -155,6 +155,9 @@ func (e *ensemble) writeCredentials() string {
 
 func (m *machine) path(name string) string { return fmt.Sprintf("zk%d/%s", m.id, name) }
 
+// dataDir is the server's default data directory.
+func (m *machine) dataDir() string { return m.file(fmt.Sprint("coxswain-zk", m.id)) }
+
 // fill writes the initial snapshot.
 func (m *machine) fill() {
 	if m.nodes == 0 {
@@ -306,7 +309,7 @@ func (e *ensemble) addrs() (addrs []string) {
 // control sends a migration request to the admin socket, and reports whether it succeeded.
 func (m *machine) control(method, name string, body []byte, result any) bool {
 	transport := http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("unix", m.file(m.path("coxswain/admin.sock")))
+		return net.Dial("unix", m.dataDir()+"/admin.sock")
 	}}
 	request, err := http.NewRequestWithContext(m.ctx, method, "http://localhost/migration/"+name, bytes.NewReader(body))
 	m.ok(err)

@@ -32,14 +32,14 @@ func (e *ensemble) newMove(source *machine) *move {
 		if m.server != nil {
 			m.server.stop(os.Kill)
 		}
-		e.ok(os.RemoveAll(e.file(m.path("coxswain"))))
+		e.ok(os.RemoveAll(m.dataDir()))
 	}
 	for _, m := range e.machines {
 		m.startServer()
 	}
 	for _, m := range e.machines {
 		if m.id > e.voters {
-			e.run(*binary, "members", "add", "--data-dir", source.path("coxswain"), "--observer", fmt.Sprint(m.id, "=", m.raftAddr))
+			e.run(*binary, "members", "add", "--data-dir", source.dataDir(), "--observer", fmt.Sprint(m.id, "=", m.raftAddr))
 		}
 		m.awaitPhase(migration.Waiting)
 	}

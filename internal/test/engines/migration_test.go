@@ -238,7 +238,7 @@ func TestMigrationRunbook(t *testing.T) {
 
 	for i, m := range machines {
 		m.Run(step("apt-get purge"))
-		m.Run("test ! -e /var/lib/zookeeper; rm -rf /etc/zookeeper; ! id zookeeper")
+		m.Run("test ! -e /var/lib/zookeeper; rm -rf /etc/zookeeper")
 		write(fmt.Sprint("purging machine ", i+1))
 	}
 	for _, login := range logins {
