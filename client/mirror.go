@@ -40,7 +40,8 @@ func (c *Client) Mirror(ctx context.Context, command wire.MirrorCommand) error {
 }
 
 // Mirrors returns the records of the mirrored subtrees that overlap the subtree at path and whose
-// roots the client may read. Their paths are the cluster's, even in a view.
+// roots the client may read. Their paths are the cluster's, even in a view. A path other than the
+// cluster's root requires read permission.
 func (c *Client) Mirrors(ctx context.Context, path string, opts ...ReadOption) (all []wire.MirrorState, _ error) {
 	const name = "mirrors"
 	o := c.readOptions(opts)

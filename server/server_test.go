@@ -223,7 +223,7 @@ func TestBadFrames(t *testing.T) {
 			send []byte
 			want []string
 		}{
-			{"unknown read", unknown(50, 0), []string{"77 Unimplemented", "1 OK"}},
+			{"unknown read", unknown(63, 0), []string{"77 Unimplemented", "1 OK"}},
 			{"unknown write uses up its number", unknown(30, 1), []string{"77 Unimplemented"}},
 			{"frame over the limit", big, []string{"78 TooLarge"}},
 			{"data over the limit", data, []string{"79 TooLarge /big"}},

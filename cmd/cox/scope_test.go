@@ -43,6 +43,7 @@ var walk = []walkStep{
 	{"listquota /data/inside", "100000", read}, {"listquota", "100000", query},
 	{"why x-absent", "", read}, {"why /locks/x", "inside", read}, {"observe --count 1 x", "inside", read},
 	{"group list x", "inside", read}, {"service list x", "inside", read}, {"service list", "x", read},
+	{"mirror status /data", "No mirrors", read},
 	{"config get x", "inside", read}, {"config history x", "inside", read},
 	{"acl check narrow write /config", "yes", query}, {"whoami", "roles    admin", query},
 	{"sessions", "inside", query}, {"namespace list", "inside", query}, {"user list", "inside", query},
@@ -80,10 +81,12 @@ var walk = []walkStep{
 	{"kill-session $OUTSIDE", "", refused}, {"kill-session $INSIDE", "Killed", 0},
 }
 
-// notInWalk concern only the shell, the caller's own session or token, or the servers.
+// notInWalk concern only the shell, the caller's own session or token, or the servers. The mirror
+// commands need a second cluster, and are tested with namespaces in mirroraccess.txtar.
 var notInWalk = []string{
 	"help", "version", "completion", "history", "redo", "quit", "printwatches",
 	"session create", "session keep", "session end", "login", "user rotate", "sync", "status",
+	"mirror run", "mirror reset", "mirror promote", "mirror forget",
 }
 
 func TestNamespaceWalkCoversEveryCommand(t *testing.T) {

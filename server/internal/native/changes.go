@@ -24,6 +24,11 @@ const (
 
 // mirrors serves one page of the visible mirrors that overlap a path.
 func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
+	// An unreadable mirror must not look like none. Anyone may list the root, to find their own.
+	if e := visible.MayRead(r.view.Caller, tree, req.Path, tree.Get(req.Path)); e != nil && req.Path != "/" {
+		r.fail(wire.CodeNoAuth, e)
+		return
+	}
 	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
 	out, list := wire.BeginEphemeralsResult(out)
 	p, start := newPage(req.Limit), len(out)
