@@ -8,6 +8,7 @@ CHILDREN ?= 1000000
 NODES ?= 1000000
 ELECTIONS ?= 200
 LOCKS ?= 200
+JOBS ?= 10000
 PEER_ROUNDS ?= 5
 PEER_ROWS ?=
 AGAINST ?= coxswain
@@ -33,7 +34,7 @@ LOAD ?= 10s
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
 
 .PHONY: simulate chaos chaos-mixed soak kills watches schedules reconnects children imports locks
-.PHONY: elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
+.PHONY: pool bench-clients elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
 
 ##@ Fault suites
 
@@ -70,6 +71,9 @@ imports: ## import NODES=1000000 nodes from a ZooKeeper under load
 
 locks: ## pause a lock holder past its timeout LOCKS=200 times and check the fences
 	$(GO) test ./recipes -run 'TestLockCheck$$' -v -timeout 60m -args -locks.cycles $(LOCKS) -locks.waits 1000
+
+pool: ## run JOBS=10000 jobs on Python, Node and Go workers through kills and freezes
+	$(GO) test -vet=off -tags interop ./internal/test/clients -run TestInteropPool -count=1 -v -timeout 60m -args -pool.jobs $(JOBS)
 
 elections: ## check ELECTIONS=200 leader changes of the election recipe under faults
 	$(GO) test ./recipes -run 'TestElections$$' -v -timeout 30m -args -elections $(ELECTIONS)
@@ -147,6 +151,9 @@ reach: binaries ## measure cox and lock holders with a silent server or name ser
 
 scale: ## report each cost with SIZES=100,1000 participants; SCENARIO=Queue selects, LOAD=10s times the runs on processes
 	@cd internal/test/scale && $(GO) test -run 'TestReport/$(SCENARIO)' -timeout 0 -scale.sizes $(SIZES) -scale.for $(LOAD)
+
+bench-clients: ## compare the Python client with kazoo on ZooKeeper (needs zookeeper and python3-kazoo)
+	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench Kazoo -benchtime 5x
 
 bench-neighbour: ## measure a team's write latency beside a neighbour with 2,000 writes in flight
 	$(GO) test ./server/process -run '^$$' -bench NoisyNeighbour -benchtime 5x

@@ -3,10 +3,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log"
 	"os"
 	"os/signal"
-	"path"
 	"syscall"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -16,12 +16,12 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c, err := client.Dial(ctx, client.Config{})
+	c, err := client.Dial(ctx, client.Config{Renew: true}) // continue in a new session after an expiry
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close(context.WithoutCancel(ctx))
-	jobs := recipes.NewQueue(c, "/jobs")
+	jobs := recipes.NewQueue(c, "/queues/jobs")
 	for _, job := range os.Args[1:] {
 		if _, err := jobs.Put(ctx, []byte(job)); err != nil {
 			log.Print(err)
@@ -29,7 +29,10 @@ func main() {
 		}
 	}
 	for {
-		if err := workOnce(ctx, jobs); err != nil {
+		err := workOnce(ctx, jobs)
+		if errors.Is(err, recipes.ErrLost) || errors.Is(err, client.ErrSessionExpired) {
+			log.Print(err) // another worker gets the job
+		} else if err != nil {
 			if ctx.Err() == nil {
 				log.Print(err)
 			}
@@ -50,6 +53,6 @@ func workOnce(ctx context.Context, jobs *recipes.Queue) error {
 	log.Printf("%s (attempt %d)", result, job.Attempt())
 
 	// The job leaves the queue and its result is stored in one transaction, so each job has one result.
-	_, err = job.Ack(ctx, client.CreateOp("/results/"+path.Base(job.ItemPath()), []byte(result), client.Parents()))
+	_, err = job.Ack(ctx, client.CreateOp("/results/"+string(job.Data()), []byte(result), client.Parents()))
 	return err
 }

@@ -10,7 +10,7 @@ import (
 // TestWorker: two workers do two jobs, and each job has one result.
 func TestWorker(t *testing.T) {
 	c := servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t)
-	jobs := recipes.NewQueue(c, "/jobs")
+	jobs := recipes.NewQueue(c, "/queues/jobs")
 	for _, job := range []string{"a", "b"} {
 		if _, err := jobs.Put(t.Context(), []byte(job)); err != nil {
 			t.Fatal(err)

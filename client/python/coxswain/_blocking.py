@@ -111,6 +111,11 @@ class Hold(_Wrapper[aio.Hold]):
         return self._inner.fence
 
     @property
+    def node(self) -> str:
+        """The ephemeral node that represents the hold. Its czxid is the fence."""
+        return self._inner.node
+
+    @property
     def valid(self) -> bool:
         """Whether the hold is certain. It reads the clock, and never becomes true again."""
         return self._inner.valid

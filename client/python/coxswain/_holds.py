@@ -5,6 +5,7 @@ import json
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import TypeVar
+from urllib.parse import unquote
 
 from ._contender import Contender
 from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
@@ -42,6 +43,8 @@ class Hold:
         self._contender, self._grant = contender, grant
         self.fence: int = contender.state.get("fence") or contender.state["term"]
         """Exceeds the fence of every earlier holder."""
+        self.node = unquote(grant.token.rpartition("@")[0])
+        """The ephemeral node that represents the hold. Its czxid is the fence."""
 
     @property
     def valid(self) -> bool:

@@ -120,16 +120,21 @@ class Client:
             self._sessions, "/v1/transactions", {"if": when, "then": then, "else": otherwise}
         )
 
-    async def watch(self, path: str, *, recursive: bool = False) -> AsyncGenerator[Event, None]:
+    async def watch(
+        self, path: str, *, recursive: bool = False, since: int | None = None
+    ) -> AsyncGenerator[Event, None]:
         """Yield a Snapshot of a node or subtree, which need not exist, and then every change once.
 
-        It resumes on any server. If the cluster no longer has the changes, another Snapshot follows.
+        With since, it starts with the changes after that zxid instead. It resumes on any server. If the
+        cluster no longer has the changes, another Snapshot follows.
         """
         url = node_resource("watch", path)
+        position = None if since is None else hex(since)
         while True:
-            snapshot = await self._snapshot(path, recursive)
-            yield snapshot
-            position: str | None = hex(snapshot.zxid)
+            if position is None:
+                snapshot = await self._snapshot(path, recursive)
+                yield snapshot
+                position = hex(snapshot.zxid)
             while position:
                 query = {"recursive": recursive, "data": True, "since": position}
                 changes: list[Json] = []  # of one transaction; only its end has an ID to resume from

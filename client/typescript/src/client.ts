@@ -119,15 +119,20 @@ export class Client {
   }
 
   /**
-   * Yields a Snapshot of a node or subtree, which need not exist, and then every change once. It
-   * resumes on any server. If the cluster no longer has the changes, another Snapshot follows.
+   * Yields a Snapshot of a node or subtree, which need not exist, and then every change once. With
+   * `since`, it starts with the changes after that zxid instead. It resumes on any server. If the
+   * cluster no longer has the changes, another Snapshot follows.
    */
-  async *watch(path: string, { recursive, signal }: CallOptions & { recursive?: boolean } = {}): AsyncGenerator<WatchEvent, never> {
+  async *watch(path: string, options: CallOptions & { recursive?: boolean; since?: bigint } = {}): AsyncGenerator<WatchEvent, never> {
+    const { recursive, signal } = options;
     const request = { method: "GET", path: nodeResource("watch", path), persistent: true, signal };
-    snapshots: for (;;) {
-      const snapshot = await this.#snapshot(path, recursive, { persistent: true, signal });
-      yield snapshot;
-      for (let since = hex(snapshot.zxid); ; ) {
+    snapshots: for (let start = options.since; ; start = undefined) {
+      if (start === undefined) {
+        const snapshot = await this.#snapshot(path, recursive, { persistent: true, signal });
+        yield snapshot;
+        start = snapshot.zxid;
+      }
+      for (let since = hex(start); ; ) {
         const changes: WatchEvent[] = []; // of one transaction; only its end has an ID to resume from
         for await (const { id, body } of this.#transport.events({ ...request, query: { recursive, data: true, since } })) {
           if (body?.type === "Gap") continue snapshots;

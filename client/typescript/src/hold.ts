@@ -34,6 +34,8 @@ export async function transact(
 export class Hold {
   /** Exceeds the fence of every earlier holder. */
   readonly fence: bigint;
+  /** The ephemeral node that represents the hold. Its czxid is the fence. */
+  readonly node: string;
   /** Aborts with a HoldLostError when the hold ends, and also with the caller's signal. */
   readonly signal: AbortSignal;
   readonly #contender: Contender;
@@ -42,6 +44,7 @@ export class Hold {
   /** @internal */
   constructor(contender: Contender, grant: Grant, signal: AbortSignal) {
     [this.#contender, this.#grant, this.signal, this.fence] = [contender, grant, signal, fenceOf(grant.token)];
+    this.node = decodeURIComponent(grant.token.slice(0, grant.token.lastIndexOf("@")));
   }
 
   /** Whether the hold is certain. It reads the clock, and never becomes true again. */

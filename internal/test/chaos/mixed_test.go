@@ -1,6 +1,7 @@
 package chaos_test
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -8,16 +9,17 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
+	"github.com/coxswain-io/coxswain/internal/test/contract"
 )
 
-// TestMixedProtocols runs native, ZooKeeper, HTTP and cox clients against a secured cluster while
+// TestMixedProtocols runs the clients of package contract against a secured cluster while
 // members change and tokens are revoked. Without -chaos.for it runs one round on loopback.
 func TestMixedProtocols(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: a round takes at least ten seconds")
 	}
 	cox := filepath.Join(directory, "cox")
-	if err := binaries.Build(directory, "cmd/cox"); err != nil {
+	if err := errors.Join(binaries.Build(directory, "cmd/cox"), contract.AddLibraries()); err != nil {
 		t.Fatal(err)
 	}
 	cfg := chaos.Config{

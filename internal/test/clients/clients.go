@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,8 +16,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 )
 
-// install runs make clients, which does nothing if the sources are unchanged.
-var install = sync.OnceValues(func() (string, error) {
+// Install runs make clients, which does nothing if the sources are unchanged, and returns the
+// directory that contains python/bin/python and node_modules.
+var Install = sync.OnceValues(func() (string, error) {
 	out, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", err
@@ -33,13 +35,18 @@ var install = sync.OnceValues(func() (string, error) {
 	if out, err := exec.Command("make", "-C", root, "clients").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("make clients: %w\n%s", err, out)
 	}
-	return filepath.Join(root, "bin", "_clients"), binaries.TrackInModule("client/python", "client/typescript/src", "client/typescript/package.json")
+	return filepath.Join(root, "bin", "_clients"), nil
+})
+
+// Track makes the cached test result depend on the packages' sources. TestMain is too early for it.
+var Track = sync.OnceValue(func() error {
+	return binaries.TrackInModule("client/python", "client/typescript/src", "client/typescript/package.json")
 })
 
 func installed(t testing.TB) string {
 	t.Helper()
-	dir, err := install()
-	if err != nil {
+	dir, err := Install()
+	if err := errors.Join(err, Track()); err != nil {
 		t.Fatal(err)
 	}
 	return dir

@@ -39,12 +39,18 @@ type httpRequest struct {
 	wait                 time.Duration // how long the server may delay its response
 }
 
-func dialHTTP(ctx context.Context, d *Deployment, o Options) (Client, error) {
+// newHTTPClient returns a client without a session.
+func newHTTPClient(d *Deployment, o Options) *httpClient {
 	c := &httpClient{options: o, namespace: d.namespace}
 	c.http.Transport = &http.Transport{
 		TLSClientConfig: d.tls, TLSHandshakeTimeout: attemptTimeout,
 		DialContext: (&net.Dialer{Timeout: attemptTimeout}).DialContext,
 	}
+	return c
+}
+
+func dialHTTP(ctx context.Context, d *Deployment, o Options) (Client, error) {
+	c := newHTTPClient(d, o)
 	var opened struct{ Session string }
 	request := httpRequest{method: "POST", target: "/v1/sessions?renew=requests&ttl=" + o.TTL.String()}
 	if err := c.do(ctx, request, &opened); err != nil {

@@ -41,6 +41,7 @@ func TestMain(m *testing.M) {
 }
 
 func runWithCluster(m *testing.M) error {
+	builtIn := len(Protocols)
 	dir, err := os.MkdirTemp("", "contract")
 	if err != nil {
 		return err
@@ -49,6 +50,12 @@ func runWithCluster(m *testing.M) error {
 	if *binDir == "" {
 		*binDir = binaries.Prebuild("cmd/coxswain", "cmd/cox")
 		defer binaries.Remove()
+	}
+	if !testing.Short() {
+		if err := AddLibraries(); err != nil {
+			return err
+		}
+		tokenProtocols = append(tokenProtocols, Protocols[builtIn:]...)
 	}
 	places, err := process.Loopback(3)
 	if err != nil {
