@@ -34,6 +34,7 @@ var walk = []walkStep{
 	{"getLeader", "GET /v1/elections/x", "", 200, "inside", true},
 	{"listServices", "GET /v1/services?instances", "", 200, "inside", true},
 	{"getService", "GET /v1/services/x", "", 200, "inside", true},
+	{"listPrometheusTargets", "GET /v1/prometheus/targets", "", 200, "inside", true},
 	{"getConfig", "GET /v1/config/x", "", 200, "inside", true},
 	{"listNamespaces", "GET /v1/namespaces", "", 200, "inside", false},
 	{"getUsage", "GET /v1/usage", "", 200, `"path":"/"`, false},
