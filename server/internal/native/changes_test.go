@@ -160,6 +160,9 @@ func randomOps(r *rand.Rand, root string) (ops []znode.Op) {
 		if op.To, op.Flags = path(), znode.CreateParents; r.IntN(2) == 0 {
 			op.Mode = znode.Mode(r.IntN(7))
 		}
+		if op.Mode.Sequential() && op.Path == root {
+			op.Path += "/" // otherwise the node would be a sibling of root
+		}
 		if op.Mode.Kind() == znode.TTL {
 			op.TTLMS = 1 + r.Int64N(5)
 		}
