@@ -97,10 +97,11 @@ lint-scripts: clients bin/python/bin/pytest client/typescript/node_modules ## li
 	cd client/python && ../../bin/python/bin/mypy --cache-dir /dev/null coxswain tests
 	[ -d bin/_js/node_modules/typescript-eslint ] || npm install --silent --ignore-scripts --no-audit --prefix bin/_js $(JS_TOOLS)
 	NODE_PATH=bin/_js/node_modules bin/_js/node_modules/.bin/eslint $(JS_SOURCES) client/typescript/src client/typescript/test
-	@# The scripts are checked against the installed package; make test-clients type-checks its own sources.
-	rm -rf bin/_clients/checked && mkdir bin/_clients/checked && cp --parents $(JS_SOURCES) bin/_clients/checked
-	cd bin/_clients/checked && ../../_js/node_modules/.bin/tsc --noEmit --allowJs --strict --skipLibCheck --target es2024 --module preserve \
-		--typeRoots ../../_js/node_modules/@types --types node $$(find . -type f)
+	@# Scripts are checked against the installed package. make test-clients type-checks its own sources.
+	echo '{"compilerOptions": {"paths": {"coxswain": ["./node_modules/coxswain/dist/index.d.ts"]}},' \
+		"\"files\": [$$(printf '"../../%s",' $(JS_SOURCES))]}" >bin/_clients/tsconfig.json
+	bin/_js/node_modules/.bin/tsc -p bin/_clients --noEmit --allowJs --strict --skipLibCheck --target es2024 --module preserve \
+		--typeRoots bin/_js/node_modules/@types --types node
 
 clients: bin/_clients/installed ## build the Python and TypeScript packages, and install them under bin/ (needs python3 and npm)
 bin/_clients/installed: deploy/clients $(wildcard client/python/*.* client/python/coxswain/*.* client/typescript/*.* client/typescript/src/*)
