@@ -17,14 +17,17 @@ import (
 // can fail with an unknown outcome, so it checks them against the truth.
 type zooKeeperClient struct {
 	*servers
-	conn *zk.Conn
-	path string
-	sent int // writes to path, each of which stores its own number
+	conn  *zk.Conn
+	path  string
+	dials int
+	sent  int // writes to path, each of which stores its own number
 }
 
 // useZooKeeper runs a client on host i until ctx is done.
 func (s *servers) useZooKeeper(ctx context.Context, i int) {
+	z := &zooKeeperClient{servers: s, path: foreignPrefix + clientHost(i)}
 	dial := func(network, addr string, timeout time.Duration) (net.Conn, error) {
+		z.dials++
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		return s.clients.Host(clientHost(i)).Dial(ctx, network, addr)
@@ -36,7 +39,7 @@ func (s *servers) useZooKeeper(ctx context.Context, i int) {
 		return
 	}
 	defer conn.Close()
-	z := &zooKeeperClient{servers: s, conn: conn, path: foreignPrefix + clientHost(i)}
+	z.conn = conn
 	for wait(ctx, s.about(thinkMean)) {
 		step := oneOf(s.rng, z.write, z.write, z.read, z.watch, z.createEphemeral)
 		if s.truth.st.Tree().Get(z.path) == nil {
@@ -97,14 +100,15 @@ func (z *zooKeeperClient) read() error {
 	return err
 }
 
-// watch checks that a watch has fired by the time the write that triggers it is acknowledged.
+// watch checks that a watch has fired by the time the write that triggers it is acknowledged. That
+// holds only on one connection: after a reconnect the library restores watches behind queued writes.
 func (z *zooKeeperClient) watch() error {
-	session := z.conn.SessionID()
 	_, _, events, err := z.conn.GetW(z.path)
+	dials := z.dials
 	if err == nil {
 		err = z.write()
 	}
-	if err == nil && len(events) == 0 && z.conn.SessionID() == session {
+	if err == nil && len(events) == 0 && z.dials == dials {
 		z.fail("P6: a ZooKeeper watch on %s has not fired after a write was acknowledged", z.path)
 	}
 	return err
