@@ -121,8 +121,9 @@ var names = regexp.MustCompile(`--[a-z][a-z-]+|COXSWAIN_[A-Z_]+|\bcoxswain_[a-z_
 // TestNamesExist: flags, variables, metrics, commands and make targets that a page shows are in the help of the programs, in the
 // Makefile or on the admin port.
 func TestNamesExist(t *testing.T) {
+	pages := manual(t) // also builds the programs
 	known := helpTexts(t)
-	for _, p := range manual(t) {
+	for _, p := range pages {
 		shown := strings.Join(code.FindAllString(p.prose, -1), "\n")
 		for _, b := range p.blocks {
 			if strings.HasPrefix(b.kind, "sh") || b.kind == "console" {
@@ -167,6 +168,10 @@ func helpTexts(t *testing.T) string {
 			all.WriteString("cox " + strings.Fields(verb)[0] + "\n")
 			help("cox", "help", strings.Fields(verb)[0])
 		}
+	}
+	settings := readFile(t, "client/typescript/src/settings.ts")
+	for _, variable := range regexp.MustCompile(`(?:variable\("|env\.COXSWAIN_)([A-Z_]+)`).FindAllStringSubmatch(settings, -1) {
+		all.WriteString("COXSWAIN_" + variable[1] + "\n")
 	}
 	for line := range strings.Lines(readFile(t, "Makefile") + readFile(t, "suites.mk")) {
 		if target, _, ok := strings.Cut(line, ":"); ok {
