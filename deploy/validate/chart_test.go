@@ -204,6 +204,16 @@ func TestChartPassesSettingsVerbatim(t *testing.T) {
 	}
 }
 
+// --set makes an integer of a tag, and --reuse-values a floating-point number.
+func TestChartAcceptsNumericTags(t *testing.T) {
+	for flag, tag := range map[string]string{"--set": "1", "--set-json": "20261226"} {
+		manifest, stderr, err := helm(t, "template", "coxswain", flag, "image.tag="+tag)
+		if err != nil || !strings.Contains(manifest, "image: coxswain:"+tag+"\n") {
+			t.Errorf("%s image.tag=%s: %v\n%s", flag, tag, err, stderr)
+		}
+	}
+}
+
 func TestNetworkPolicyWithoutClientsAdmitsNone(t *testing.T) {
 	for _, rule := range render(t, "networkPolicy.enabled=true,networkPolicy.clients=null")["NetworkPolicy/coxswain"].(*networkingv1.NetworkPolicy).Spec.Ingress {
 		if len(rule.From) == 0 {

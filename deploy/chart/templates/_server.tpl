@@ -64,8 +64,8 @@ spec:
         - {name: COXSWAIN_BACKUP_KEEP, value: {{ int .Values.backup.keep | quote }}}
         {{- end }}
         {{- range $key, $value := .Values.settings }}
-        {{- /* Helm prints large numbers with an exponent, and Kubernetes expands $(NAME). */}}
-        {{- $text := ternary (toString $value) (toJson $value) (kindIs "string" $value) | replace "$" "$$" }}
+        {{- /* Kubernetes expands $(NAME). */}}
+        {{- $text := include "coxswain.text" $value | replace "$" "$$" }}
         - {name: COXSWAIN_{{ upper $key | replace "-" "_" }}, value: {{ quote $text }}}
         {{- end }}
         - {name: COXSWAIN_SERVERS, value: "{{ $name }}-$(POD).{{ $name }}:7181"}

@@ -11,6 +11,11 @@ release must not match it.
 1 2 3 4 5 6 7
 {{- end }}
 
+{{/* A scalar value as text. Helm would print a large number with an exponent. */}}
+{{- define "coxswain.text" -}}
+{{ if kindIs "string" . }}{{ . }}{{ else if not (kindIs "invalid" .) }}{{ toJson . }}{{ end }}
+{{- end }}
+
 {{/* The initial members. */}}
 {{- define "coxswain.members" -}}
 {{- range $i := until (int .Values.replicas) -}}
@@ -54,7 +59,7 @@ priorityClassName: {{ quote . }}
 {{- end }}
 
 {{- define "coxswain.container" -}}
-image: {{ .Values.image.repository }}{{ with .Values.image.tag }}:{{ . }}{{ end }}
+image: {{ .Values.image.repository }}{{ with include "coxswain.text" .Values.image.tag }}:{{ . }}{{ end }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false
