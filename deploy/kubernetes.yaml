@@ -49,7 +49,10 @@ metadata:
   labels: {app.kubernetes.io/name: coxswain}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [coxswain], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: [coxswain-1, coxswain-2, coxswain-3, coxswain-4, coxswain-5, coxswain-6, coxswain-7]
+    verbs: [get]
 ---
 # Source: coxswain/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -59,11 +62,10 @@ metadata:
   labels: {app.kubernetes.io/name: coxswain}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [coxswain], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
   - apiGroups: [""]
     resources: [pods]
     resourceNames: [coxswain-1, coxswain-2, coxswain-3, coxswain-4, coxswain-5, coxswain-6, coxswain-7]
-    verbs: [delete]
+    verbs: [get, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     resourceNames: [coxswain-1, coxswain-2, coxswain-3, coxswain-4, coxswain-5, coxswain-6, coxswain-7]

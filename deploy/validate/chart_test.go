@@ -214,6 +214,14 @@ func TestChartAcceptsNumericTags(t *testing.T) {
 	}
 }
 
+func TestRolesNameTheirResources(t *testing.T) {
+	for name, object := range render(t, everything) {
+		if role, ok := object.(*rbacv1.Role); ok && slices.ContainsFunc(role.Rules, func(r rbacv1.PolicyRule) bool { return r.ResourceNames == nil }) {
+			t.Errorf("%s covers the whole namespace: %v", name, role.Rules)
+		}
+	}
+}
+
 func TestNetworkPolicyWithoutClientsAdmitsNone(t *testing.T) {
 	for _, rule := range render(t, "networkPolicy.enabled=true,networkPolicy.clients=null")["NetworkPolicy/coxswain"].(*networkingv1.NetworkPolicy).Spec.Ingress {
 		if len(rule.From) == 0 {

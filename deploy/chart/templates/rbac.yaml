@@ -1,3 +1,4 @@
+{{- $pods := regexReplaceAll "[0-9]" (include "coxswain.ordinals" .) (print .Release.Name "-$0") | replace " " ", " }}
 {{- range $account := list .Release.Name (print .Release.Name "-rollout") }}
 ---
 apiVersion: v1
@@ -13,13 +14,13 @@ metadata:
   labels: {{ include "coxswain.selector" $ }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $.Release.Name }}], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
-  {{- if ne $account $.Release.Name }}
-  {{- $pods := regexReplaceAll "[0-9]" (include "coxswain.ordinals" $) (print $.Release.Name "-$0") | replace " " ", " }}
   - apiGroups: [""]
     resources: [pods]
     resourceNames: [{{ $pods }}]
-    verbs: [delete]
+  {{- if eq $account $.Release.Name }}
+    verbs: [get]
+  {{- else }}
+    verbs: [get, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     resourceNames: [{{ $pods }}]

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,7 +31,6 @@ type api struct {
 }
 
 type metadata struct {
-	Name              string
 	UID               string
 	Generation        int64
 	DeletionTimestamp string
@@ -61,26 +59,26 @@ func (s *Set) statefulSet(ctx context.Context) (set statefulSet, err error) {
 	return set, err
 }
 
-// pods returns the servers' pods by ordinal.
+// pods returns the servers' pods by ordinal. It gets them by name, because the permission to list
+// them would cover every pod in the namespace.
 func (s *Set) pods(ctx context.Context) (map[int]podState, error) {
 	type condition struct{ Type, Status string }
 	type container struct{ Started bool }
-	var list struct {
-		Items []struct {
+	pods := map[int]podState{}
+	for n := 1; n <= replicasMax; n++ {
+		var p struct {
 			Metadata metadata
 			Status   struct {
 				Conditions        []condition
 				ContainerStatuses []container
 			}
 		}
-	}
-	selector := url.QueryEscape("app.kubernetes.io/name=" + s.name)
-	if err := s.api.call(ctx, http.MethodGet, "/api/v1", "pods?labelSelector="+selector, nil, &list); err != nil {
-		return nil, err
-	}
-	pods := map[int]podState{}
-	for _, p := range list.Items {
-		if n := ordinalIn(p.Metadata.Name, s.podName); n != 0 {
+		if err := s.api.call(ctx, http.MethodGet, "/api/v1", "pods/"+s.podName(n), nil, &p); hasStatus(err, http.StatusNotFound) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if p.Metadata.Labels["app.kubernetes.io/name"] == s.name {
 			pods[n] = podState{
 				uid: p.Metadata.UID, revision: p.Metadata.Labels["controller-revision-hash"],
 				running: slices.Contains(p.Status.ContainerStatuses, container{true}),

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -138,5 +140,24 @@ func TestRolloutBlockers(t *testing.T) {
 		if n, err := nextReplacement(3, "new", pods, all); n != 0 || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got pod %d and %v, want %s", n, err, want)
 		}
+	}
+}
+
+// servePods returns an API server on which the named pods are ready.
+func servePods(names ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !slices.Contains(names, strings.TrimPrefix(r.URL.Path, "/api/v1/namespaces/shop/pods/")) {
+			http.NotFound(w, r)
+			return
+		}
+		io.WriteString(w, `{"metadata":{"uid":"u","labels":{"app.kubernetes.io/name":"zk","controller-revision-hash":"r"}},
+			"status":{"conditions":[{"type":"Ready","status":"True"}],"containerStatuses":[{"started":true}]}}`)
+	}
+}
+
+func TestPodsAreReadByName(t *testing.T) {
+	ready := podState{uid: "u", revision: "r", running: true, ready: true}
+	if pods, err := mockSet(t, servePods("zk-1", "zk-7")).pods(t.Context()); err != nil || !maps.Equal(pods, map[int]podState{1: ready, 7: ready}) {
+		t.Errorf("got %v, %v", pods, err)
 	}
 }
