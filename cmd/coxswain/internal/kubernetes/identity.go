@@ -34,7 +34,8 @@ type Pod struct {
 //
 // A server with data keeps its ID. One without data joins under an unused ID if another pod runs a
 // server, and otherwise bootstraps with config.Members. A wrong guess is harmless: bootstrapping
-// needs the consent of all those members, and the pod restarts if one refuses.
+// needs the consent of all those members, and the pod restarts if one refuses. A sole member has
+// nobody to ask, so it bootstraps only if Kubernetes confirms that there is no other pod.
 func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) {
 	p := &Pod{s, ordinalIn(config.AdvertiseRaftAddr, s.raftAddr)}
 	if p.ordinal == 0 {
@@ -53,7 +54,7 @@ func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) 
 	}
 	id, err := consensus.StoredID(dir)
 	if err == nil && id == 0 {
-		id, err = p.unusedID(ctx, len(config.Members) > 0 && !config.Join && !wasRemoved)
+		id, err = p.unusedID(ctx, len(config.Members) > 0 && !config.Join && !wasRemoved, len(config.Members) == 1)
 	}
 	if id != 0 {
 		config.ID, config.Join, config.Members = id, true, nil // stored data overrides Join
@@ -78,8 +79,8 @@ func (p *Pod) moveRemovedData(dir string) (moved bool, _ error) {
 }
 
 // unusedID waits for a ready server and returns an ID that its cluster has never used. If
-// mayBootstrap is set and no other pod runs a server, it returns 0.
-func (p *Pod) unusedID(ctx context.Context, mayBootstrap bool) (uint64, error) {
+// mayBootstrap is set and no other pod runs a server, it returns 0. With sole, none may even exist.
+func (p *Pod) unusedID(ctx context.Context, mayBootstrap, sole bool) (uint64, error) {
 	progress := changeLog{log: p.set.log}
 	for {
 		statuses := make([]server.Status, replicasMax+1)
@@ -109,12 +110,26 @@ func (p *Pod) unusedID(ctx context.Context, mayBootstrap bool) (uint64, error) {
 			}
 			return id, nil
 		}
-		if mayBootstrap {
+		reason := errors.New("no other pod reports a ready server that can add members")
+		if mayBootstrap && sole {
+			reason = p.checkAlone(ctx)
+		}
+		if mayBootstrap && (!sole || reason == nil) {
 			return 0, ctx.Err()
 		}
-		progress.print(zerolog.InfoLevel, "waiting to join: no other pod reports a ready server that can add members")
+		progress.print(zerolog.InfoLevel, "waiting to join: "+reason.Error())
 		if err := sleep.For(ctx, pollEvery); err != nil {
 			return 0, fmt.Errorf("interrupted while waiting to join: %w", err)
 		}
 	}
+}
+
+// checkAlone fails if the StatefulSet may have another pod. kubectl scale adds pods without changing
+// the initial members, and a new pod's first requests to them can fail.
+func (p *Pod) checkAlone(ctx context.Context) error {
+	pods, err := p.set.pods(ctx)
+	if delete(pods, p.ordinal); len(pods) > 0 {
+		return errors.New("other pods exist, but none reports a ready server; to start an empty cluster, scale to one replica")
+	}
+	return err
 }

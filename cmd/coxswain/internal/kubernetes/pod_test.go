@@ -18,6 +18,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
@@ -62,7 +64,7 @@ func TestPrepareChoosesIdentity(t *testing.T) {
 			prepare := func() (server.Config, error) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				config := server.Config{ID: 2, DataDir: dir, AdvertiseRaftAddr: s.raftAddr(2), Members: map[uint64]string{2: s.raftAddr(2)}}
+				config := server.Config{ID: 2, DataDir: dir, AdvertiseRaftAddr: s.raftAddr(2), Members: map[uint64]string{1: s.raftAddr(1), 2: s.raftAddr(2)}}
 				_, err := s.Prepare(ctx, &config)
 				return config, err
 			}
@@ -159,5 +161,23 @@ func TestPodsAreReadByName(t *testing.T) {
 	ready := podState{uid: "u", revision: "r", running: true, ready: true}
 	if pods, err := mockSet(t, servePods("zk-1", "zk-7")).pods(t.Context()); err != nil || !maps.Equal(pods, map[int]podState{1: ready, 7: ready}) {
 		t.Errorf("got %v, %v", pods, err)
+	}
+}
+
+func TestSoleMemberBootstrapsOnlyWhenAlone(t *testing.T) {
+	for name, api := range map[string]http.HandlerFunc{
+		"alone":          servePods("zk-1"),
+		"scaled by hand": servePods("zk-1", "zk-2", "zk-3"),
+		"unknown":        func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		s := mockSet(t, api)
+		s.log = zerolog.New(io.Discard).Level(zerolog.InfoLevel).Hook(zerolog.HookFunc(func(*zerolog.Event, zerolog.Level, string) { cancel() }))
+		s.admin = func(context.Context, int, string, any) error { return syscall.ECONNREFUSED }
+		config := server.Config{ID: 1, DataDir: t.TempDir(), AdvertiseRaftAddr: s.raftAddr(1), Members: map[uint64]string{1: s.raftAddr(1)}}
+		if _, err := s.Prepare(ctx, &config); (err == nil) != (name == "alone") {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }
