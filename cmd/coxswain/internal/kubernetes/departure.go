@@ -36,16 +36,22 @@ func (p *Pod) DelayStop(ctx context.Context, s Server, signals <-chan os.Signal)
 }
 
 // apiPatience is how long a stopping server retries an unavailable API server before it assumes an
-// ordinary restart.
+// ordinary restart, and how long a surplus one retries a refusal before it assumes an uninstallation.
 const apiPatience = 15 * time.Second
 
 func (p *Pod) awaitDeparture(ctx context.Context, s Server, signals <-chan os.Signal) {
 	progress, began, wasSurplus := changeLog{log: p.set.log}, time.Now(), false
+	notRefused := began
 	for {
 		set, err := p.set.statefulSet(ctx)
 		replicas := set.Spec.Replicas
+		// An API server that is starting, or a role that is being replaced, also causes refusals.
+		refused := hasStatus(err, http.StatusUnauthorized, http.StatusForbidden)
+		if !refused {
+			notRefused = time.Now()
+		}
 		switch {
-		case hasStatus(err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound):
+		case hasStatus(err, http.StatusNotFound), refused && (!wasSurplus || time.Since(notRefused) > apiPatience):
 			return // the release is being uninstalled
 		case errors.Is(err, fs.ErrNotExist):
 			return // the pod has no service account, so retrying cannot help

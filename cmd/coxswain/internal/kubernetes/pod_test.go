@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -179,5 +180,20 @@ func TestSoleMemberBootstrapsOnlyWhenAlone(t *testing.T) {
 		if _, err := s.Prepare(ctx, &config); (err == nil) != (name == "alone") {
 			t.Errorf("%s: got %v", name, err)
 		}
+	}
+}
+
+func TestSurplusServerOutlastsABriefRefusal(t *testing.T) {
+	var requests atomic.Int32
+	second := make(chan os.Signal, 1)
+	s := mockSet(t, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) > 1 {
+			second <- syscall.SIGTERM
+			w.WriteHeader(http.StatusForbidden)
+		}
+		io.WriteString(w, `{"spec":{"replicas":1}}`)
+	})
+	if (&Pod{s, 3}).awaitDeparture(t.Context(), nil, second); len(second) > 0 {
+		t.Error("the server stopped before it was removed")
 	}
 }
