@@ -69,6 +69,8 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 		return fail("an ephemeral node belongs to a session of the other service; leave it out")
 	case broken != "":
 		return fail("it cannot be imported: " + broken)
+	case txn.Metadata && !r.hasHeadroom():
+		return fail("it cannot be imported: a counter is out of range")
 	case r.Version == 0 && r.Mzxid != r.Czxid, r.Version > 0 && r.Mzxid == r.Czxid && r.MtimeMS != r.CtimeMS:
 		return fail("it cannot be imported: its version, zxids and times contradict each other")
 	case max(r.Mzxid, r.Pzxid) > txn.Zxid:

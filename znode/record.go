@@ -70,6 +70,10 @@ func nodeOf(r *Record) *Node {
 	return n
 }
 
+// hasHeadroom reports whether r's counters stay loadable however often the node is written. Records
+// that clients supply must be checked, or one write could make every later snapshot invalid.
+func (r *Record) hasHeadroom() bool { return max(r.Version, r.Aversion, r.Created) <= maxCounter/2 }
+
 // fault returns what is wrong with r by itself, as a clause for humans, "" if
 // nothing is. No sequence of transactions leads to a node that it refuses.
 func (r *Record) fault() string {

@@ -95,7 +95,7 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 		}
 	}
 	for i := 0; i < len(r.Deltas) && err == nil && p.Unfinished == ""; i++ {
-		err = p.count(&r.Deltas[i])
+		p.count(&r.Deltas[i])
 	}
 	if err == nil {
 		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(r.Root, txn.Metadata))
@@ -133,6 +133,9 @@ func (p *replicator) prune(r *Replication) *Error {
 		d := &r.Deltas[i]
 		if err := validateWritePath(d.Path, false, false); err != nil {
 			return err
+		}
+		if !d.hasHeadroom() {
+			return &Error{Code: CodeBadArguments, Path: d.Path, Detail: "it cannot be mirrored: a counter is out of range"}
 		}
 		listed[d.Path] = d.Op == DeltaPut
 		if n := p.Get(d.Path); n != nil && (d.Op == DeltaDelete || d.Op == DeltaPut && d.Kind != n.Kind() && !p.pinned(d.Path)) {
@@ -208,6 +211,9 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	if broken := r.fault(); broken != "" {
 		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: " + broken}
 	}
+	if old != nil && old.Kind() != r.Kind { // prune could not remove it, and the tree indexes nodes by kind
+		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: its kind cannot change"}
+	}
 	list, err := p.resolve(p.txn.Caller, &Op{Path: r.Path, ACL: d.ACL})
 	if err != nil {
 		return err
@@ -268,16 +274,10 @@ func (p *replicator) insert(root string, n *Node) (err *Error) {
 }
 
 // count raises a node's sequence counter to that of d.
-func (p *replicator) count(d *Delta) *Error {
-	old := p.Get(d.Path)
-	switch {
-	case old == nil || d.Created <= old.created:
-		return nil
-	case d.Created > maxCounter/2 || old.Kind() == Ephemeral:
-		return &Error{Code: CodeBadArguments, Path: d.Path, Detail: "its sequence counter is out of range"}
+func (p *replicator) count(d *Delta) {
+	if old := p.Get(d.Path); old != nil && d.Created > old.created && old.Kind() != Ephemeral {
+		p.do(step{old: old, new: old.withChildren(0, d.Created, old.children)})
 	}
-	p.do(step{old: old, new: old.withChildren(0, d.Created, old.children)})
-	return nil
 }
 
 // Release turns replicated nodes of the subtree at root into ordinary ones, starting at the path

@@ -32,7 +32,8 @@ type Txn struct {
 	Capacity int64
 
 	// Metadata enables the rules of feature level 9: paths and ACLs count as growth for Full and
-	// Capacity, and against the [access.Quota.Allowance] of quotas with a hard byte limit.
+	// Capacity, and against the [access.Quota.Allowance] of quotas with a hard byte limit. Imported
+	// counters must leave headroom for later writes.
 	Metadata bool
 	// ResultBytesMax, if not zero, rejects the transaction with CodeThrottled if its encoded results
 	// may be larger.
