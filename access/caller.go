@@ -72,6 +72,12 @@ func (c *Caller) Allowed(want Perms, path string, l List) bool {
 	return allowed
 }
 
+// AllowedThroughout reports whether c's roles give it the single permission want on the node at path
+// and on all its descendants that are not reserved, whatever their ACLs.
+func (c *Caller) AllowedThroughout(want Perms, path string) bool {
+	return c.Allowed(want, path, List{}) // an empty list admits nobody, unlike nil
+}
+
 // rule is the source of a permission. Every read and write looks one up, so its description is
 // formatted only on demand.
 type rule struct {

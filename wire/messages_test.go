@@ -152,7 +152,7 @@ func requestMessages() []message {
 		requestMessage("changes", Request{Kind: Changes, Xid: 50, Path: "/app", Source: Cluster{1, 15: 2}, Since: 7, After: "/b"}),
 		requestMessage("mirrors", Request{Kind: Mirrors, Xid: 51, Path: "/", After: "/app", Limit: 50}),
 		requestMessage("mirror", Request{Kind: Mirror, Xid: 52, Seq: 4, Mirror: &MirrorCommand{
-			Action: MirrorApply, Path: "/standby", AgeMS: 80, Batch: MirrorBatch{
+			Action: MirrorApply, Path: "/standby", RequestedMS: 80, Batch: MirrorBatch{
 				Source: Cluster{1, 15: 2}, Path: "/app", Upstream: []Cluster{{3}}, Fence: 9,
 				From: Checkpoint{7, "/b"}, To: Checkpoint{Zxid: 9}, Listed: "/b", Current: true,
 				Deltas: []znode.Delta{

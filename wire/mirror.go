@@ -71,11 +71,11 @@ func (a MirrorAction) String() string {
 
 // MirrorCommand is the body of a Mirror request.
 //
-//	[u action, s path, i age ms, s problem, t force, i sequence gap, batch]
+//	[u action, s path, i requested ms, s problem, t force, i sequence gap, batch]
 type MirrorCommand struct {
 	Action      MirrorAction
 	Path        string // the standby subtree's root
-	AgeMS       int64  // time since Batch was requested from the source
+	RequestedMS int64  // when Batch was requested from the source, in milliseconds since 1970
 	Problem     string
 	Force       bool // promote even an incomplete copy
 	SequenceGap int64
@@ -236,14 +236,14 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch) error {
 
 func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
 	dst = AppendString(AppendUint(AppendArray(dst, mirrorCommandFields), uint64(c.Action)), c.Path)
-	dst = AppendString(AppendInt(dst, c.AgeMS), cut(c.Problem, DetailBytesMax))
+	dst = AppendString(AppendInt(dst, c.RequestedMS), cut(c.Problem, DetailBytesMax))
 	return AppendMirrorBatch(AppendInt(AppendBool(dst, c.Force), c.SequenceGap), &c.Batch)
 }
 
 func decodeMirrorCommand(d *Decoder, r *Request) error {
 	fields := d.Array(mirrorCommandFields, FieldsMax)
 	r.Mirror = &MirrorCommand{
-		Action: MirrorAction(d.Choice()), Path: d.String(), AgeMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
+		Action: MirrorAction(d.Choice()), Path: d.String(), RequestedMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
 		Force: d.Bool(), SequenceGap: d.Int(),
 	}
 	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch); refusal != nil {

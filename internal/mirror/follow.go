@@ -50,12 +50,19 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 		if err := l.apply(ctx, wire.MirrorApply, b); err != nil {
 			return err
 		}
-		l.announceProgress(&b.MirrorBatch)
-		if time.Since(checked) >= heartbeatInterval {
-			checked = time.Now()
-			if _, err := l.standby(ctx); err != nil {
-				return err
-			}
+		l.announceResync(&b.MirrorBatch)
+		// Only the record shows that the copy is complete, because the target may apply part of a batch.
+		caughtUp := b.To.Complete() && l.last.Kind != string(Following)
+		if !caughtUp && time.Since(checked) < heartbeatInterval {
+			continue
+		}
+		checked = time.Now()
+		now, err := l.standby(ctx)
+		if err != nil {
+			return err
+		}
+		if caughtUp && now.Checkpoint.Complete() {
+			l.announce(Event{string(Following), fmt.Sprintf("the standby equals the source as of zxid %v", now.Checkpoint.Zxid)})
 		}
 	}
 	return fetcher.Wait()
@@ -106,11 +113,11 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 }
 
 func (l *link) apply(ctx context.Context, action wire.MirrorAction, b batch) error {
-	return l.send(ctx, wire.MirrorCommand{Action: action, AgeMS: time.Since(b.requested).Milliseconds(), Batch: b.MirrorBatch})
+	return l.send(ctx, wire.MirrorCommand{Action: action, RequestedMS: b.requested.UnixMilli(), Batch: b.MirrorBatch})
 }
 
-// announceProgress reports the state in which b has left the standby.
-func (l *link) announceProgress(b *wire.MirrorBatch) {
+// announceResync reports the resynchronization that b belongs to, if any.
+func (l *link) announceResync(b *wire.MirrorBatch) {
 	resyncing := func(why string) { l.announce(Event{string(Resynchronizing), why}) }
 	switch {
 	case b.Listed == "/" && b.From.Next != "/":
@@ -119,8 +126,5 @@ func (l *link) announceProgress(b *wire.MirrorBatch) {
 		resyncing("a source transaction exceeds one request; copying it in parts")
 	case !b.To.Complete() && l.last.Kind != string(Resynchronizing):
 		resyncing("copying the subtree")
-	}
-	if b.To.Complete() && l.last.Kind != string(Following) {
-		l.announce(Event{string(Following), fmt.Sprintf("the standby equals the source as of zxid %v", b.To.Zxid)})
 	}
 }

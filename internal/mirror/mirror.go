@@ -152,10 +152,13 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction) error {
 	if err != nil {
 		return err
 	}
-	if b.To.Complete() && len(b.Deltas) == 0 { // a mistyped path must not empty the target
+	switch { // a mistyped path must not empty the target
+	case len(b.Deltas) > 0:
+		return l.apply(ctx, action, b)
+	case b.To.Complete():
 		return &SourceError{&client.Error{Code: wire.CodeNoNode, Op: "mirror", Path: l.Source.Path}}
 	}
-	return l.apply(ctx, action, b)
+	return fmt.Errorf("%s in the source is a standby that is resynchronizing; retry when it is following", l.Source.Path)
 }
 
 // standby returns the target's record, and reports new direct writes.

@@ -216,3 +216,69 @@ func TestMirrorStopsWhenSourceIsReplaced(t *testing.T) {
 		awaitNode(t, p.to, root+"/new", true)
 	})
 }
+
+func TestLagIncludesDelayOfBatchInTarget(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		m := &Mirror{Source: sideOf(configOf(p.source)), Target: sideOf(configOf(p.target)), Timeout: time.Minute}
+		const delay = 2 * time.Second
+		must(t, m.connected(t.Context(), func(l *link, ctx context.Context) error {
+			p.target.HoldSession(l.target.Session().ID)
+			time.AfterFunc(delay, func() { p.target.ReleaseSession(l.target.Session().ID) })
+			return l.start(ctx, wire.MirrorStart)
+		}))
+		state, _ := stateOf(t, p.to)
+		if lag, known := Lag(&state, time.Now()); !known || lag < delay {
+			t.Errorf("lag %v (known: %t) after a delay of %v", lag, known, delay)
+		}
+	})
+}
+
+// A batch that is complete in the source can leave the target incomplete.
+func TestMirrorAnnouncesFollowingOnlyIfTargetIsComplete(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		// Each level holds copies of the previous one. The last has more nodes than two batches may delete.
+		level := create(t, p.to, "/leaf")
+		for i, copies := range []int{12, 14, 14, 14, 6} {
+			next := root
+			if i < 4 {
+				next = fmt.Sprint("/level", i)
+			}
+			create(t, p.to, next)
+			for j := range copies {
+				_, _, err := p.to.CopyTree(t.Context(), level, fmt.Sprint(next, "/", j))
+				must(t, err)
+			}
+			level = next
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		m := &Mirror{Source: sideOf(configOf(p.source)), Target: sideOf(configOf(p.target)), Timeout: time.Minute, Notify: func(e Event) {
+			if e.Kind == string(Following) {
+				if _, state := stateOf(t, p.to); state != Following {
+					t.Errorf("%q while the standby is %s", e.Message, state)
+				}
+				cancel()
+			}
+		}}
+		must(t, m.Reset(ctx))
+		must(t, m.Run(ctx))
+	})
+}
+
+func TestResetWaitsForResynchronizingSource(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		create(t, p.to, root+"/kept", client.Parents())
+		incomplete := wire.Checkpoint{Next: "/"}
+		must(t, p.from.Mirror(t.Context(), wire.MirrorCommand{
+			Action: wire.MirrorReset, Path: root, Batch: wire.MirrorBatch{Path: root, From: incomplete, To: incomplete},
+		}))
+		m := &Mirror{Source: sideOf(configOf(p.source)), Target: sideOf(configOf(p.target)), Timeout: time.Minute}
+		m.Source.Path = root + "/typo"
+		if err := m.Reset(t.Context()); err == nil {
+			t.Error("Reset accepted a path whose existence is unknown")
+		}
+		create(t, p.to, root+"/writable")
+	})
+}

@@ -21,6 +21,10 @@ const (
 	// SequenceGapMax keeps the first sequence numbers after a promotion within ten digits and
 	// ZooKeeper's 32-bit counter.
 	SequenceGapMax = 1_000_000_000
+
+	// openZxidMax bounds the zxid that anyone may advance an open cluster to. Such a cluster may have no
+	// administrator, and must still be able to fail over with a wrong clock.
+	openZxidMax = 8 * zxidEra
 )
 
 // Mirrors returns the records of the mirrored subtrees, which are disjoint, in the order of
@@ -91,11 +95,12 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	}
 	txn := s.txn(by)
 	s.limitSpace(&txn)
-	var acl access.List
-	if root := s.tree.Get(c.Path); root != nil {
-		acl = root.ACL()
+	// An absent root is protected by its nearest ancestor, because a standby keeps others from creating it.
+	nearest := c.Path
+	for s.tree.Get(nearest) == nil {
+		nearest = nodepath.Parent(nearest)
 	}
-	if !txn.Caller.Allowed(access.Admin, c.Path, acl) {
+	if !txn.Caller.Allowed(access.Admin, c.Path, s.tree.Get(nearest).ACL()) {
 		return mirrorError(wire.CodeNoAuth, c.Path, "managing a mirror needs permission to administer its root")
 	}
 	if c.Action == wire.MirrorStart || c.Action == wire.MirrorReset {
@@ -165,8 +170,8 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 
 // checkReplaceable checks that the caller may make the existing nodes read-only and overwrite them.
 func (s *State) checkReplaceable(caller *access.Caller, c *wire.MirrorCommand) (err *znode.Error) {
-	if c.Action == wire.MirrorReset && caller.Administrator() {
-		return nil
+	if c.Action == wire.MirrorReset && caller.AllowedThroughout(access.Admin, c.Path) {
+		return nil // avoids walking a subtree of any size
 	}
 	s.tree.WalkFrom(c.Path, c.Path, func(n *znode.Node) bool {
 		switch {
@@ -220,7 +225,7 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 		m.Settled = s.zxid
 	}
 	if b.To.Complete() && b.Current {
-		m.SyncedMS = max(txn.TimeMS-max(c.AgeMS, 0), 0)
+		m.SyncedMS = max(min(c.RequestedMS, txn.TimeMS), 0)
 	}
 	return nil
 }
@@ -280,7 +285,7 @@ func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *zn
 	switch {
 	case z > zxidMax/2:
 		return mirrorError(wire.CodeBadArguments, path, "the source cannot have zxid %v", z)
-	case z/zxidEra > s.zxid/zxidEra && !caller.Administrator() && (s.Access().Required() || s.Access().NamespaceAt(path) != ""):
+	case z/zxidEra > s.zxid/zxidEra && !caller.Administrator() && (z > openZxidMax || s.Access().Required() || s.Access().NamespaceAt(path) != ""):
 		return mirrorError(wire.CodeNoAuth, path, "the source's zxids are ahead of this cluster's clock; check the clocks, or log in as an administrator")
 	}
 	return nil

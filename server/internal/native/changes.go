@@ -39,9 +39,27 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 		if p.full(len(out) - start) {
 			break
 		}
+		r.redactMirror(tree, &m)
 		out = wire.AppendMirrorState(out, &m)
 	}
 	r.out = wire.EndFrame(wire.EndEphemeralsResult(out, list, p.entries, p.more), frame)
+}
+
+// redactMirror removes the names of descendants from m if the client may read only its root.
+func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
+	root := tree.Get(m.Path)
+	if c := r.view.Caller; root == nil || c.AllowedThroughout(access.Read, m.Path) || c.Allowed(access.Admin, m.Path, root.ACL()) {
+		return
+	}
+	replace := func(field *string, with string) {
+		if *field != "" {
+			*field = with
+		}
+	}
+	replace(&m.Checkpoint.Next, "/")
+	replace(&m.Unreleased, m.Path)
+	replace(&m.RejectedPath, m.Path)
+	replace(&m.Problem, "the mirror has failed; details need a role that can read the subtree")
 }
 
 func overlap(a, b string) bool { return nodepath.Within(a, b) || nodepath.Within(b, a) }

@@ -393,3 +393,105 @@ func FuzzMirrorBatch(f *testing.F) {
 		c.restart()
 	})
 }
+
+// asAnonymous returns a function that sends Mirror requests from a session without a login.
+func (c *cluster) asAnonymous() func(wire.MirrorAction, string, wire.MirrorBatch) wire.Code {
+	var b state.Batch
+	b.Open(2, session.Secret{2}, session.MaxTimeoutMS, "", nil)
+	c.apply(&b)
+	id, seq := session.ID(c.Zxid()), session.Seq(0)
+	return func(action wire.MirrorAction, root string, b wire.MirrorBatch) wire.Code {
+		swap := func() { c.session, c.seq, id, seq = id, seq, c.session, c.seq }
+		swap()
+		defer swap()
+		return c.mirror(action, root, b)
+	}
+}
+
+// firstBatch returns a complete copy that consists of deltas.
+func firstBatch(deltas ...znode.Delta) wire.MirrorBatch {
+	return wire.MirrorBatch{Path: "/", From: wire.Checkpoint{Next: "/"}, Listed: "/", Deltas: deltas}
+}
+
+func put(r znode.Record) znode.Delta { return znode.Delta{Op: znode.DeltaPut, Record: r} }
+
+var readOnly = access.List{{Perms: access.Read, ID: access.Anyone}}
+
+// A node that passes these limits would make every later snapshot unloadable.
+func TestForeignCountersLeaveRoomForWrites(t *testing.T) {
+	const limit = 1 << 61
+	for _, r := range []znode.Record{{Path: "/", Version: limit}, {Path: "/", Aversion: limit}, {Path: "/", Created: limit}} {
+		for _, load := range []func(*cluster) wire.Code{
+			func(c *cluster) wire.Code { return c.mirror(wire.MirrorStart, "/", firstBatch(put(r))) },
+			func(c *cluster) wire.Code {
+				return c.send(wire.Request{Kind: wire.Import, Import: wire.ImportPart{ID: 1, Last: true, Nodes: []znode.Record{r}}})
+			},
+		} {
+			c := newCluster(t, 1, state.LevelNewest)
+			if code := load(c); code != wire.CodeBadArguments {
+				t.Errorf("%+v: %v", r, code)
+			}
+			c.mirror(wire.MirrorPromote, "/", wire.MirrorBatch{})
+			c.write(znode.Op{Kind: znode.OpSet, Path: "/"}, znode.Op{Kind: znode.OpSetACL, Path: "/"}, znode.Op{Kind: znode.OpCreate, Path: "/a"})
+			c.restart()
+		}
+	}
+}
+
+func TestMirrorRejectsChangingKindInPlace(t *testing.T) {
+	c := newCluster(t, 1, state.LevelNewest)
+	b := firstBatch(put(znode.Record{Path: "/"}), put(znode.Record{Path: "/", Kind: znode.Container}))
+	if code := c.mirror(wire.MirrorStart, "/app", b); code != wire.CodeBadArguments {
+		t.Errorf("%v; the tree tracks expiring nodes: %t", code, c.Tree().HasExpiring())
+	}
+}
+
+func TestMirrorOfAbsentRootNeedsPermissionOnAncestor(t *testing.T) {
+	c := newCluster(t, 1, state.LevelNewest)
+	c.write(znode.Op{Kind: znode.OpCreate, Path: "/protected", ACL: readOnly})
+	anonymous := c.asAnonymous()
+	for _, action := range []wire.MirrorAction{wire.MirrorStart, wire.MirrorReset} {
+		if code := anonymous(action, "/protected/a/b", firstBatch()); code != wire.CodeNoAuth {
+			t.Errorf("%v: %v", action, code)
+		}
+	}
+	c.mirror(wire.MirrorStart, "/protected/c", firstBatch())
+	if code := anonymous(wire.MirrorPromote, "/protected/c", wire.MirrorBatch{}); code != wire.CodeNoAuth {
+		t.Errorf("promotion: %v", code)
+	}
+	if code := anonymous(wire.MirrorStart, "/open/a", firstBatch()); code != wire.CodeOK {
+		t.Errorf("below an open node: %v", code)
+	}
+}
+
+func TestMirrorCannotExhaustZxidsAnonymously(t *testing.T) {
+	c := newCluster(t, 1, state.LevelNewest)
+	anonymous, b := c.asAnonymous(), firstBatch()
+	b.Fence = 1<<61 - 1<<53
+	if code := anonymous(wire.MirrorStart, "/app", b); code != wire.CodeNoAuth {
+		t.Errorf("with fence %v: %v", b.Fence, code)
+	}
+	b.Fence = 1<<53 - 1 // the source's clock is ahead
+	anonymous(wire.MirrorReset, "/app", b)
+	if code := anonymous(wire.MirrorPromote, "/app", b); code != wire.CodeOK || c.Zxid() <= b.Fence {
+		t.Errorf("with fence %v: %v, zxid %v", b.Fence, code, c.Zxid())
+	}
+}
+
+func TestMirrorsHidesNamesFromReadersOfTheRoot(t *testing.T) {
+	c := newCluster(t, 1, state.LevelNewest)
+	b := firstBatch(put(znode.Record{Path: "/", ACL: readOnly}), put(znode.Record{Path: "/private", ACL: access.List{{Perms: access.Write, ID: access.Anyone}}}))
+	b.To.Next = "/private/secret"
+	c.mirror(wire.MirrorStart, "/app", b)
+	c.send(wire.Request{Kind: wire.Mirror, Mirror: &wire.MirrorCommand{Action: wire.MirrorReport, Path: "/app", Problem: "/app/private/secret"}})
+	c.write(znode.Op{Kind: znode.OpCreate, Path: "/app/private/secret"})
+	for super, want := range map[bool]int{false: 0, true: 3} {
+		out, _, _ := new(Responder).Respond(nil, View{State: c.State, Caller: c.CallerOf(access.Identity{Super: super})}, &wire.Request{Kind: wire.Mirrors, Path: "/"})
+		reply, _ := wire.DecodeServerFrame(out[4:])
+		var m wire.MirrorState
+		_, err := wire.DecodeMirrors(reply.Result, func(listed wire.MirrorState) { m = listed })
+		if err != nil || bytes.Count(out, []byte("secret")) != want || m.Checkpoint.Complete() || m.Problem == "" || m.Rejected != 1 {
+			t.Errorf("administrator %t: %+v, %v", super, m, err)
+		}
+	}
+}
