@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -15,7 +16,7 @@ type Timing struct {
 	GraceMS  int64 // after the last child is deleted
 	UnusedMS int64 // without a first child; 0 is unlimited
 
-	// ZooKeeperPort extends the timing to containers from a snapshot, whose users are unknown.
+	// ZooKeeperPort extends the timing to containers from a snapshot or a mirror, whose users are unknown.
 	ZooKeeperPort bool
 }
 
@@ -37,7 +38,9 @@ func (r *Reaper) Observe(st *state.State, effects []state.Effect) {
 		case state.Watched:
 			r.Watch(st.Tree().Get(e.Detail))
 		case state.Changed:
-			foreign := effects[len(effects)-1].Kind == state.Replied && st.LastWrite().ZooKeeper
+			// The users of a mirrored container are unknown, like those of one from a snapshot.
+			w := st.LastWrite()
+			foreign := effects[len(effects)-1].Kind == state.Replied && (w.ZooKeeper || w.Kind == wire.Mirror && r.Timing.ZooKeeperPort)
 			for j := range e.Changes {
 				r.changed(st.Tree(), &e.Changes[j], foreign)
 			}

@@ -200,6 +200,28 @@ func TestRestoredContainers(t *testing.T) {
 	}
 }
 
+func TestMirroredContainersGetZooKeeperTiming(t *testing.T) {
+	for port, want := range map[bool][3]int64{false: {0: 1}, true: {2: 1}} {
+		l := newLeader(t, state.LevelNewest)
+		l.Timing = Timing{GraceMS: 2 * sweepEveryMS, ZooKeeperPort: port}
+		var open, writes state.Batch
+		open.Beat(1, false)
+		open.Open(1, session.Secret{1}, session.MaxTimeoutMS, "", nil)
+		l.apply(&open)
+		batch := wire.MirrorBatch{Path: "/", From: wire.Checkpoint{Next: "/"}, Deltas: []znode.Delta{
+			{Op: znode.DeltaPut, Record: znode.Record{Path: "/", Kind: znode.Container, Created: 1}},
+		}}
+		for i, action := range []wire.MirrorAction{wire.MirrorStart, wire.MirrorPromote} {
+			r := wire.Request{Kind: wire.Mirror, Seq: session.Seq(i + 1), Mirror: &wire.MirrorCommand{Action: action, Path: "/locks", Batch: batch}}
+			writes.Write(session.ID(l.st.Zxid()), wire.CodeOK, wire.AppendRequest(nil, &r)[4:])
+		}
+		l.apply(&writes)
+		if got := [3]int64{l.sweep(), l.sweep(), l.sweep()}; got != want {
+			t.Errorf("ZooKeeper port %t: got %v, want %v", port, got, want)
+		}
+	}
+}
+
 func TestScanIsBoundedAndResumes(t *testing.T) {
 	l := newLeader(t, state.LevelNewest)
 	l.write(0, slices.Concat(emptied("/kept", 2*scanMax+100, 1), emptied("/used", 3, 1))...)
