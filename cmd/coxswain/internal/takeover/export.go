@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/wire/jute/datadir"
 	"github.com/coxswain-io/coxswain/znode"
@@ -95,7 +96,7 @@ func (t *tally) describe(lines []string, what string) []string {
 // losses is what a hand-back would not preserve.
 type losses struct {
 	pause                                     time.Duration
-	settings, unprotected, userACLs           tally
+	settings, unprotected, userACLs, standbys tally
 	overflowing, ttl, passwords, shortTimeout tally
 	sessions                                  []string // a line for each one that may not survive
 	waiters                                   tally    // the lock requests of sessions that their clients may give up
@@ -108,6 +109,9 @@ func lossesOf(st *state.State, local *zoocfg.Server) *losses {
 			l.settings.addIf(true, strings.TrimPrefix(n.Path(), nodepath.Parent(root)+"/"))
 			return true
 		})
+	}
+	for _, m := range st.Mirrors() {
+		l.standbys.addIf(m.Phase != wire.MirrorPromoted, m.Path)
 	}
 	short := l.addSessions(st)
 	for n := range exported(st) {
@@ -164,6 +168,7 @@ func (l *losses) warnings() []string {
 func (l *losses) blockers(allowUnprotected bool) error {
 	lines := l.overflowing.describe(nil, "recreate the nodes whose counters exceed ZooKeeper's 31 bits")
 	lines = l.ttl.describe(lines, "set extendedTypesEnabled=true in zoo.cfg, or delete the TTL nodes")
+	lines = l.standbys.describe(lines, "run cox mirror promote on the standby subtrees, which ZooKeeper cannot keep read-only")
 	if l.unprotected.n > 0 && !allowUnprotected {
 		lines = append(lines, "nodes would lose protection; review their ACLs and confirm with --allow-unprotected")
 	}

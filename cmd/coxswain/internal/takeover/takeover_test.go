@@ -300,6 +300,17 @@ func TestHandBackRequiresConfirmationToLoseProtection(t *testing.T) {
 	r.ok(o.HandBack(r.ctx, HandBackOptions{AllowUnprotected: true}))
 }
 
+func TestHandBackRefusesStandby(t *testing.T) {
+	r := newRig(t, false)
+	r.takeOver()
+	c, err := client.Dial(r.ctx, client.Config{Servers: []string{r.config.ClientAddr}})
+	r.ok(err)
+	r.ok(c.Mirror(r.ctx, wire.MirrorCommand{Action: wire.MirrorStart, Path: "/standby", Batch: wire.MirrorBatch{Path: "/", From: wire.Checkpoint{Next: "/"}}}))
+	r.fails(r.operator().HandBack(r.ctx, HandBackOptions{Yes: true}), "cox mirror promote")
+	r.ok(errors.Join(c.Mirror(r.ctx, wire.MirrorCommand{Action: wire.MirrorPromote, Path: "/standby"}), c.Close(r.ctx)))
+	r.ok(r.operator().HandBack(r.ctx, HandBackOptions{DryRun: true}))
+}
+
 func TestCheckReportsEveryBlocker(t *testing.T) {
 	r := newRig(t, false)
 	_, err := r.config.Check()
