@@ -127,6 +127,9 @@ func (c *Checker) saved(replica uint64, u *raftpb.Update) {
 	}
 	if u.Term > d.Term {
 		d.inherits = u.Commit
+		if u.Commit < d.applied { // it has restarted with the previous voters
+			d.applied = 0
+		}
 	}
 	d.State = u.State
 }
