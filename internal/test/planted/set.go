@@ -50,7 +50,7 @@ var coreBugs = []Bug{
 		Edits: []overlay.Replacement{edit("server/consensus/proposal.go",
 			"	return leader != 0 && (p.state == proposalIdle",
 			"	if leader == 0 && p.state == proposalIdle {\n		p.state = proposalUnderWay\n	}\n	return leader != 0 && (p.state == proposalIdle")},
-		Suite: simulated(`\bP12: .* still waits`),
+		Suite: Suite{Package: "./server/consensus", Run: "^TestProposal", Words: `is not due`},
 	},
 	{
 		Name:   "handed-over-is-done",
@@ -111,7 +111,7 @@ var coreBugs = []Bug{
 		Breaks: "when a client of ZooKeeper has connected again, its writes before are decided: one that was still under way is applied",
 		Edits: []overlay.Replacement{edit("server/state/callers.go",
 			"return s.level >= LevelAccess && ok && a != info.Attempt", "return s.level >= LevelAccess && ok && a > info.Attempt")},
-		Suite: Suite{Package: "./server/servertest", Run: "^TestWritesAreDecidedWhenAClientOfZooKeeperConnectsAgain$", Words: `the write was decided|is answered with`},
+		Suite: Suite{Package: "./server/state", Run: "^TestABriefWriteFromBeforeAnAttachmentHasNoEffect$", Words: `the write of the old connection`},
 	},
 	{
 		Name:   "event-dropped",
