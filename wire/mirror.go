@@ -18,6 +18,10 @@ const (
 	MirrorUpstreamMax = 16
 )
 
+// StandbyDetail is the detail of the NoAuth error that rejects a direct write to a standby subtree.
+// It is recorded, and so must not change.
+const StandbyDetail = "this subtree is a read-only standby; write to its source, or run cox mirror promote"
+
 // A Checkpoint states how much of its source a mirrored subtree holds: all nodes before Next, as of
 // the source's transaction Zxid.
 //

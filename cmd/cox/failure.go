@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // Exit statuses. A command that has run a program has others; see package run.
@@ -143,7 +144,7 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Hint = "use create or put for a new node"
 	case errors.Is(e, client.ErrNoAuth) && access.Reserved(e.Path):
 		f.Hint = "this requires the admin role or the user in the server's --super-user-file; " + s.howToLogIn()
-	case errors.Is(e, client.ErrNoAuth):
+	case errors.Is(e, client.ErrNoAuth) && e.Detail != wire.StandbyDetail: // no login would help
 		f.Hint = s.describeIdentity() + "acl check all " + parse.Quote(e.Path) + " shows why"
 	case errors.Is(e, client.ErrNotEmpty) && e.Op == "delete namespace":
 		f.Hint = "user role changes a user's roles; export and deleteall save and delete nodes"

@@ -66,8 +66,7 @@ func (s *State) vetoDirectWrite(by session.ID) func(string) *znode.Error {
 		}
 		m.Rejected++
 		m.RejectedPath, m.RejectedUser, m.RejectedMS = path, s.UserOf(by), s.header.TimeMS
-		return &znode.Error{Code: znode.CodeNoAuth, Path: path,
-			Detail: "this subtree is a read-only standby; write to its source, or run cox mirror promote"}
+		return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: wire.StandbyDetail}
 	}
 }
 
