@@ -129,7 +129,7 @@ func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
 func (e *equivalent) add(texts map[string]string, dir string) {
 	for _, s := range new(options).settings() {
 		if text, set := texts[s.name]; set && namesFile(s) {
-			e.settings[s.name] = takeover.Resolve(dir, text)
+			e.settings[s.name] = zoocfg.Resolve(dir, text)
 		} else if set {
 			e.settings[s.name] = text
 		}

@@ -20,7 +20,7 @@ Client { Module required user_other="${unused}"; };`
 func TestJAASEncodings(t *testing.T) {
 	utf16 := "\xff\xfe" + strings.Join(strings.Split(sampleJAAS, ""), "\x00") + "\x00"
 	for _, text := range []string{sampleJAAS, "\ufeff" + strings.ReplaceAll(sampleJAAS, "\n", "\r\n"), utf16} {
-		s, err := parseSecrets([]byte(text), "Server")
+		s, err := parseSecrets([]byte(text), Section{Name: "Server"})
 		if err != nil || len(s.passwords) != 2 || s.passwords["bob"] != `a"b//A\` || s.passwords["a@b"] != "plain" {
 			t.Errorf("%q: got %v, %v", text, s, err)
 		}
@@ -39,7 +39,7 @@ func TestJAASErrors(t *testing.T) {
 		`Server { a.Krb5LoginModule required; };`:    "keyTab and principal",
 		`Server {}; Server {};`:                      "unique section",
 	} {
-		_, err := parseSecrets([]byte(text), "Server")
+		_, err := parseSecrets([]byte(text), Section{Name: "Server"})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want %s", text, err, want)
 		}

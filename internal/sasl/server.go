@@ -1,10 +1,14 @@
 package sasl
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -24,15 +28,15 @@ var ErrNoLogins = errors.New("no logins")
 // Server authenticates clients and is safe for concurrent use. It rereads the JAAS file and keytab
 // for each login, so passwords and keys can be rotated without a restart.
 type Server struct {
-	file, section string
-	mapping       Mapping
-	replays       kerberos.ReplayCache
+	section Section
+	mapping Mapping
+	replays kerberos.ReplayCache
 }
 
 // NewServer returns a server for one section of a JAAS file, which it validates.
 func NewServer(file, section string, mapping Mapping) (*Server, error) {
-	s := &Server{file: file, section: section, mapping: mapping}
-	if _, err := s.load(); err != nil {
+	s := &Server{section: Section{File: file, Name: section}, mapping: mapping}
+	if _, err := s.section.load(); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -43,22 +47,49 @@ type secrets struct {
 	keytab    *kerberos.Keytab
 }
 
-func (s *Server) load() (*secrets, error) {
-	data, err := os.ReadFile(s.file)
+// Section identifies one section of a JAAS file.
+type Section struct {
+	File, Name string
+	Dir        string // for relative keytab paths; empty for the working directory
+}
+
+// Compare fails unless other has the same passwords as s, and all its Kerberos keys. The error
+// contains no secrets.
+func (s Section) Compare(other Section) error {
+	want, err1 := s.load()
+	got, err2 := other.load()
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	for _, users := range []map[string]string{want.passwords, got.passwords} {
+		for _, user := range slices.Sorted(maps.Keys(users)) {
+			if want.passwords[user] != got.passwords[user] {
+				return fmt.Errorf("the user %q is missing from one, or has another password", user)
+			}
+		}
+	}
+	if want.keytab != nil && (got.keytab == nil || !got.keytab.Includes(want.keytab)) {
+		return errors.New("a Kerberos key is missing")
+	}
+	return nil
+}
+
+func (s Section) load() (*secrets, error) {
+	data, err := os.ReadFile(s.File)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		err = fmt.Errorf("%w: %w", ErrNoLogins, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("JAAS file: %w", err)
 	}
-	loaded, err := parseSecrets(data, s.section)
+	loaded, err := parseSecrets(data, s)
 	if err != nil {
-		return nil, fmt.Errorf("JAAS file %s: %w", s.file, err)
+		return nil, fmt.Errorf("JAAS file %s: %w", s.File, err)
 	}
 	return loaded, nil
 }
 
-func parseSecrets(data []byte, section string) (*secrets, error) {
+func parseSecrets(data []byte, section Section) (*secrets, error) {
 	text, err := usertext.Decode(data)
 	if err != nil {
 		return nil, err
@@ -68,14 +99,14 @@ func parseSecrets(data []byte, section string) (*secrets, error) {
 		return nil, err
 	}
 	s := &secrets{passwords: map[string]string{}}
-	for _, m := range sections[section] {
-		if err := s.add(m); err != nil {
+	for _, m := range sections[section.Name] {
+		if err := s.add(m, section.Dir); err != nil {
 			return nil, err
 		}
 	}
 	if s.keytab == nil && len(s.passwords) == 0 {
-		err := fmt.Errorf("no section %q with user_NAME options or a Krb5LoginModule", section)
-		if len(sections[section]) > 0 {
+		err := fmt.Errorf("no section %q with user_NAME options or a Krb5LoginModule", section.Name)
+		if len(sections[section.Name]) > 0 {
 			err = fmt.Errorf("%w: %w", ErrNoLogins, err)
 		}
 		return nil, err
@@ -83,7 +114,7 @@ func parseSecrets(data []byte, section string) (*secrets, error) {
 	return s, nil
 }
 
-func (s *secrets) add(m loginModule) (err error) {
+func (s *secrets) add(m loginModule, dir string) (err error) {
 	for key, value := range m.options {
 		if _, rest, _ := strings.Cut(value, "${"); strings.Contains(rest, "}") {
 			return fmt.Errorf("option %q refers to a Java system property; write its value instead", key)
@@ -103,6 +134,9 @@ func (s *secrets) add(m loginModule) (err error) {
 		return errors.New("want a single Krb5LoginModule with the options keyTab and principal")
 	}
 	file = strings.TrimPrefix(strings.TrimPrefix(file, "FILE:"), "file:")
+	if dir != "" && !filepath.IsAbs(file) {
+		file = filepath.Join(dir, file)
+	}
 	s.keytab, err = kerberos.LoadKeytab(file, principal)
 	return err
 }
@@ -161,7 +195,7 @@ func (e *Exchange) Password() *Password {
 // JAAS file at most once. A missing or inaccessible file revokes all entries. An invalid one revokes
 // nothing, because it may be half written.
 func (s *Server) Revocations() func(*Password) bool {
-	load := sync.OnceValues(s.load)
+	load := sync.OnceValues(func() (*secrets, error) { return s.section.load() }) // s is nil without SASL
 	return func(p *Password) bool {
 		current, err := load()
 		if err != nil {
@@ -172,7 +206,7 @@ func (s *Server) Revocations() func(*Password) bool {
 }
 
 func (e *Exchange) selectMechanism(first []byte) error {
-	secrets, err := e.server.load()
+	secrets, err := e.server.section.load()
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)

@@ -132,3 +132,10 @@ func FuzzAcceptor(f *testing.F) {
 		}
 	})
 }
+
+func TestKeytabIncludesOnlyItsKeys(t *testing.T) {
+	k := &Keytab{*newKeys(t, "old")}
+	if !k.Includes(&Keytab{*newKeys(t, "old")}) || k.Includes(&Keytab{*newKeys(t, "rotated")}) {
+		t.Error("keys are not compared by value")
+	}
+}

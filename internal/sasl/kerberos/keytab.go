@@ -46,6 +46,24 @@ func parseKeytab(data []byte, principal string) (_ *Keytab, err error) {
 	return k, nil
 }
 
+// Includes reports whether k has every key of other.
+func (k *Keytab) Includes(other *Keytab) bool {
+	type key struct {
+		principal, value string
+		kind             int32
+	}
+	held := map[key]bool{}
+	for _, e := range k.keys.Entries {
+		held[key{e.Principal.String(), string(e.Key.KeyValue), e.Key.KeyType}] = true
+	}
+	for _, e := range other.keys.Entries {
+		if !held[key{e.Principal.String(), string(e.Key.KeyValue), e.Key.KeyType}] {
+			return false
+		}
+	}
+	return true
+}
+
 // open decrypts ticket and returns a keytab with the key that fits, or all keys if none does. It
 // ignores key versions, because keytabs made for Active Directory often have the wrong one.
 func (k *Keytab) open(ticket *messages.Ticket) *keytab.Keytab {

@@ -131,6 +131,7 @@ func (o *Operator) audit(v *view, files *source) error {
 	}
 	problems := conflicts(running, v.Settings)
 	if !underWay {
+		running.CompareCredentials(v.Settings)
 		exposed, _ := checkOtherPorts(o.Local, v.Settings)
 		problems = slices.Concat(problems, o.Audit.Unsettled(running), exposed)
 	}

@@ -151,6 +151,7 @@ func (c *checker) options(audit Audit) {
 		return
 	}
 	c.running = running
+	running.CompareCredentials(c.settings)
 	problems := slices.DeleteFunc(append(conflicts(running, c.settings), audit.Unsettled(running)...), func(text string) bool {
 		return slices.Contains(c.local.Blockers, text) // already reported
 	})

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/internal/keystore"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
@@ -88,7 +89,7 @@ func copyKeytabs(file, base, dir string) (rewritten []byte, _ error) {
 	}
 	done := 0
 	for i, match := range keytabOption.FindAllStringSubmatchIndex(text, -1) {
-		keytab, err := os.ReadFile(Resolve(base, text[match[2]:match[3]]))
+		keytab, err := os.ReadFile(zoocfg.Resolve(base, text[match[2]:match[3]]))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
@@ -101,12 +102,4 @@ func copyKeytabs(file, base, dir string) (rewritten []byte, _ error) {
 		rewritten, done = append(rewritten, text[done:match[2]]+path...), match[3]
 	}
 	return append(rewritten, text[done:]...), nil
-}
-
-// Resolve returns path as a process in the directory base sees it.
-func Resolve(base, path string) string {
-	if path == "" || filepath.IsAbs(path) {
-		return path
-	}
-	return filepath.Join(base, path)
 }
