@@ -46,8 +46,8 @@ var compared = map[string]struct {
 	"zookeeper-tls-client-auth":       {identical, "required"},
 	"zookeeper-allow-plaintext":       {kept, "false"},
 	"zookeeper-read-only":             {kept, "false"},
-	"zookeeper-tls-min-version":       {kept, "1.2"},
-	"zookeeper-tls-ciphers":           {match: kept},
+	"zookeeper-tls-min-version":       {identical, "1.2"},
+	"zookeeper-tls-ciphers":           {match: identical},
 	"zookeeper-super-users":           {match: superset},
 	"zookeeper-jaas-file":             {},
 	"zookeeper-jaas-section":          {unset: "Server"},
@@ -86,6 +86,7 @@ func (r *Running) Differences(server *Settings) (differences []string) {
 		want, got := canonical(name, r.implied[name]), canonical(name, server.Get(name))
 		switch match := compared[name].match; {
 		case want == got, want == "" && match != identical, match == replaceable && server.Explicit[name] != "":
+		case strings.HasPrefix(name, "zookeeper-tls-") && !r.servesTLS: // no client uses TLS yet
 		case match != superset:
 			differences = append(differences, fmt.Sprintf("the running ZooKeeper implies --%s=%q, but coxswain has %q",
 				name, cmp.Or(want, compared[name].unset), cmp.Or(got, compared[name].unset)))

@@ -1,7 +1,13 @@
 package zoocfg
 
 import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"log"
 	"maps"
+	"net"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -70,7 +76,8 @@ var guide = []struct{ verdict, base, settings string }{
 		allowSaslFailedClients=true kerberos.canonicalizeHostNames=true fips-mode=true admin.needClientAuth=true admin.forceHttps=true
 		notInTheGuide=1 notInTheGuide=false`},
 	{"blocking", stores + "secureClientPort=2281", `ssl.authProvider=custom ssl.context.supplier.class=S ssl.clientHostnameVerification=true
-		ssl.allowReverseDnsLookup=true ssl.crl=true ssl.ocsp=true com.sun.net.ssl.checkRevocation=true`},
+		ssl.allowReverseDnsLookup=true ssl.crl=true ssl.ocsp=true com.sun.net.ssl.checkRevocation=true
+		ssl.protocol=TLSv1.1 ssl.enabledProtocols=TLSv1,TLSv1.2 ssl.ciphersuites=TLS_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA`},
 	{"blocking", quorumTLS + "sslQuorum=true", `ssl.quorum.context.supplier.class=S ssl.quorum.hostnameVerification=true
 		ssl.quorum.clientHostnameVerification=true ssl.quorum.allowReverseDnsLookup=true ssl.quorum.crl=true ssl.quorum.ocsp=true`},
 }
@@ -159,6 +166,39 @@ func TestOptionsThatTheServerLacksAreDifferences(t *testing.T) {
 	r := running(t, map[string]string{"sessionRequireClientSASLAuth": "true"})
 	if got := r.Differences(&Settings{Explicit: map[string]string{"zookeeper-require-auth": "sasl,ip"}, Translated: server.Settings}); len(got) != 1 {
 		t.Errorf("with a weaker explicit setting: got %q", got)
+	}
+}
+
+func TestStricterTLSIsADifference(t *testing.T) {
+	stricter := map[string]string{"zookeeper-tls-min-version": "1.3", "zookeeper-tls-ciphers": "A"}
+	for config, want := range map[string]int{"": 0, "secureClientPort=2281\nssl.keyStore.location=k\nssl.trustStore.location=t": 2} {
+		server, err := load(t, standalone+config, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := running(t, nil).Differences(&Settings{Explicit: stricter, Translated: server.Settings}); len(got) != want {
+			t.Errorf("%q: got %q", config, got)
+		}
+	}
+}
+
+func TestTLSVersionsAreObserved(t *testing.T) {
+	for oldest, want := range map[uint16]string{tls.VersionTLS12: "1.2", tls.VersionTLS13: "1.3"} {
+		mock := httptest.NewUnstartedServer(nil)
+		mock.TLS, mock.Config.ErrorLog = &tls.Config{MinVersion: oldest}, log.New(io.Discard, "", 0)
+		mock.StartTLS()
+		defer mock.Close()
+		_, port, _ := net.SplitHostPort(mock.Listener.Addr().String())
+		_, err1 := load(t, "dataDir=.\nssl.keyStore.location=k\nssl.clientAuth=none\nssl.protocol=TLSv1.3\n"+
+			"secureClientPortAddress=127.0.0.1\nsecureClientPort="+port, "")
+		noEnv := func(string) string { return "" }
+		s, err2 := ReadServer("zoo.cfg", noEnv)
+		if err := errors.Join(err1, err2); err != nil {
+			t.Fatal(err)
+		}
+		if r, err := s.Observe(nil, noEnv); err != nil || r.Settings["zookeeper-tls-min-version"] != want {
+			t.Errorf("got %+v, %v, want version %s", r, err, want)
+		}
 	}
 }
 

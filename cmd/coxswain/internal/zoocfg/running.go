@@ -3,11 +3,15 @@ package zoocfg
 import (
 	"bytes"
 	"cmp"
+	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/jvm"
 )
@@ -20,7 +24,8 @@ type Running struct {
 	Blockers []string          // settings that rule out a take-over
 	Losses   map[string]string // the effect of each key that a take-over would drop
 
-	implied map[string]string // like Settings, but including those that are overridden
+	implied   map[string]string // like Settings, but including those that are overridden
+	servesTLS bool
 }
 
 // mainClasses read only zoo.cfg and system properties. A program that embeds ZooKeeper may not.
@@ -58,8 +63,35 @@ func (s *Server) Observe(given map[string]string, getenv func(string) string) (*
 	} else {
 		t.assumeScripts(filepath.Dir(s.file))
 	}
+	if t.values["ssl.protocol"] == "TLSv1.3" && t.values["ssl.enabledProtocols"] == "" && t.values["ssl.keyStore.location"] != "" {
+		// Newer versions of ZooKeeper take this to include TLS 1.2.
+		if accepted, err := acceptsTLS12(cmp.Or(s.SecureAddr, s.Addr)); err != nil {
+			r.Doubts = append(r.Doubts, fmt.Sprintf("testing for TLS 1.2: %v", err))
+		} else if accepted {
+			t.values["ssl.enabledProtocols"] = "TLSv1.2,TLSv1.3"
+		}
+	}
 	r.translate(t)
 	return r, nil
+}
+
+// handshakeTimeout allows for a JVM's first handshake, which can take seconds.
+const handshakeTimeout = 10 * time.Second
+
+// acceptsTLS12 reports whether the server gets as far as presenting its certificate.
+func acceptsTLS12(addr string) (accepted bool, _ error) {
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
+	defer cancel()
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return false, err
+	}
+	defer socket.Close()
+	_ = tls.Client(socket, &tls.Config{MaxVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
+		accepted = true
+		return errors.New("probe complete")
+	}}).HandshakeContext(ctx) // fails in either case
+	return accepted, ctx.Err()
 }
 
 // checkProcess records a doubt unless the process runs with the current content of file.

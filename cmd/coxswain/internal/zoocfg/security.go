@@ -111,11 +111,38 @@ func (t *translator) clientTLS() {
 	default:
 		t.fail("ssl.clientAuth", "want need, want or none, not %q", auth)
 	}
+	t.tlsVersions()
+}
+
+var (
+	oldProtocol    = regexp.MustCompile(`^(?:SSLv3|TLSv1|TLSv1\.1)$`)
+	supportedSuite = regexp.MustCompile(`TLS_ECDHE_(?:RSA|ECDSA)_WITH_(?:AES_\d+_GCM|CHACHA20)`)
+)
+
+func (t *translator) tlsVersions() {
+	key := "ssl.enabledProtocols"
+	if t.values[key] == "" {
+		key = "ssl.protocol"
+	}
 	protocols := list(cmp.Or(t.take("ssl.enabledProtocols"), t.take("ssl.protocol")))
-	if slices.Contains(protocols, "TLSv1.3") && !slices.Contains(protocols, "TLSv1.2") {
+	only13, suites := slices.Contains(protocols, "TLSv1.3") && !slices.Contains(protocols, "TLSv1.2"), t.take("ssl.ciphersuites")
+	if only13 {
 		t.set("zookeeper-tls-min-version", "1.3")
 	}
-	t.set("zookeeper-tls-ciphers", t.take("ssl.ciphersuites"))
+	t.set("zookeeper-tls-ciphers", suites)
+	if t.running == nil {
+		return
+	}
+	t.running.servesTLS = true
+	if slices.Contains(protocols, "TLSv1.3") && !only13 {
+		t.set("zookeeper-tls-min-version", "1.2") // overrides a server's own reading of ssl.protocol
+	}
+	if slices.ContainsFunc(protocols, oldProtocol.MatchString) {
+		t.running.Losses[key] = "clients that lack TLS 1.2 are rejected"
+	}
+	if !only13 && strings.Contains(suites, "_WITH_") && !supportedSuite.MatchString(suites) { // TLS 1.3 suites have no WITH
+		t.running.Losses["ssl.ciphersuites"] = "TLS 1.2 clients are rejected, because no suite combines ECDHE with AES-GCM or ChaCha20"
+	}
 }
 
 func (t *translator) quorumSecurity() {
