@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/jvm"
 )
 
 // guide lists the server settings in the ZooKeeper 3.9 Administrator's Guide, by what a take-over
@@ -199,6 +201,18 @@ func TestTLSVersionsAreObserved(t *testing.T) {
 		if r, err := s.Observe(nil, noEnv); err != nil || r.Settings["zookeeper-tls-min-version"] != want {
 			t.Errorf("got %+v, %v, want version %s", r, err, want)
 		}
+	}
+}
+
+func TestOnlySettingsThatZooKeeperReadsCount(t *testing.T) {
+	if _, err := load(t, standalone+"jute.maxbuffer=1000\njava.security.auth.login.config=unused", ""); err != nil {
+		t.Fatal(err)
+	}
+	process := &jvm.Process{Main: mainClasses[0], Args: []string{"zoo.cfg"},
+		Properties: map[string]string{maxBufferKey: "8000000", jaasKey: "used", "zookeeper.maxClientCnxns": "5"}}
+	r, err := (&Server{file: "zoo.cfg"}).observe(process, nil, nil, map[string]string{})
+	if err != nil || r.Losses[maxBufferKey] == "" || r.Settings["zookeeper-jaas-file"] != "used" || r.Settings["max-connections-per-address"] != "60" {
+		t.Errorf("got %+v, %v", r, err)
 	}
 }
 

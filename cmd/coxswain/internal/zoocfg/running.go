@@ -31,16 +31,22 @@ type Running struct {
 // mainClasses read only zoo.cfg and system properties. A program that embeds ZooKeeper may not.
 var mainClasses = []string{"org.apache.zookeeper.server.quorum.QuorumPeerMain", "org.apache.zookeeper.server.ZooKeeperServerMain"}
 
+// fileOnlyKeys are limits for which ZooKeeper ignores a system property.
+var fileOnlyKeys = []string{"tickTime", "minSessionTimeout", "maxSessionTimeout", "maxClientCnxns"}
+
 // Observe translates file with the options of the JVM that listens on the server's client port. If
 // that cannot be inspected, it records a doubt and falls back to the environment and start scripts.
 func (s *Server) Observe(given map[string]string, getenv func(string) string) (*Running, error) {
-	r := &Running{}
-	options := environmentOptions(getenv)
 	process, err := jvm.Listening(cmp.Or(s.Addr, s.SecureAddr))
-	standard := err == nil && slices.Contains(mainClasses, process.Main) && len(process.Args) == 1
+	return s.observe(process, err, given, environmentOptions(getenv))
+}
+
+func (s *Server) observe(process *jvm.Process, hidden error, given, options map[string]string) (*Running, error) {
+	r := &Running{}
+	standard := hidden == nil && slices.Contains(mainClasses, process.Main) && len(process.Args) == 1
 	switch {
-	case err != nil:
-		r.Doubts = append(r.Doubts, err.Error())
+	case hidden != nil:
+		r.Doubts = append(r.Doubts, hidden.Error())
 	case !standard:
 		r.Doubts = append(r.Doubts, fmt.Sprintf("the process runs %.80q, not ZooKeeper's own main class with a zoo.cfg", process.Main))
 	default:
@@ -49,7 +55,7 @@ func (s *Server) Observe(given map[string]string, getenv func(string) string) (*
 	if process != nil {
 		r.Dir = process.Dir
 		for name, value := range process.Properties {
-			if key, ok := keyOf(name); ok {
+			if key, ok := keyOf(name); ok && !slices.Contains(fileOnlyKeys, key) {
 				options[key] = value
 			}
 		}
@@ -59,6 +65,11 @@ func (s *Server) Observe(given map[string]string, getenv func(string) string) (*
 		return nil, err
 	}
 	if standard {
+		for key, value := range options {
+			if _, unprefixed := keyOf(key); unprefixed { // zoo.cfg sets only zookeeper.* properties
+				t.values[key] = value
+			}
+		}
 		r.checkProcess(process, s.file, t.values)
 	} else {
 		t.assumeScripts(filepath.Dir(s.file))
