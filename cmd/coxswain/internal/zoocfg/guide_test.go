@@ -263,6 +263,17 @@ func TestDebianDefaultsAreRead(t *testing.T) {
 			t.Errorf("with --%s: got %v", name, err)
 		}
 	}
+	debianDefaults = "." // unreadable
+	if _, err := ReadServer("zoo.cfg", noEnv); err != nil {
+		t.Error(err)
+	}
+	debianDefaults = "defaults"
+	if err := os.MkdirAll("coxswain/log", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := Load("zoo.cfg", nil, noEnv); err != nil || !strings.Contains(strings.Join(c.Warnings, "\n"), "superUser") {
+		t.Errorf("an existing server got %+v, %v", c, err)
+	}
 }
 
 func TestDefaultDataDir(t *testing.T) {

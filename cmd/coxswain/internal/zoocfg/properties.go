@@ -1,6 +1,7 @@
 package zoocfg
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -111,7 +112,7 @@ func (t *translator) checkScripts(dir string) {
 	t.scanScripts(dir, func(script, key, value string) {
 		switch {
 		case t.given[supersededBy(key)] != "":
-		case protects(key, value) && !(t.takeOver && script == debianDefaults): // a take-over inspects the JVM
+		case protects(key, value) && !t.tolerates(script):
 			t.fail(key, "set in %s, which is not executed; export it in SERVER_JVMFLAGS, or see coxswain zookeeper config", script)
 		case key == maxBufferKey:
 			t.values[key] = value // reported with its effect
@@ -119,6 +120,12 @@ func (t *translator) checkScripts(dir string) {
 			t.warn("ignored key %q in %s", key, script)
 		}
 	})
+}
+
+// tolerates reports whether the server may start without a script's options. A take-over inspects
+// the JVM instead, and a server with data may come from a release that did not read debianDefaults.
+func (t *translator) tolerates(script string) bool {
+	return script == debianDefaults && (t.takeOver || hasEntries(cmp.Or(t.given["data-dir"], DefaultDataDir(t.values["dataDir"], false))))
 }
 
 // supersededBy returns the setting that replaces a security key, or "".
@@ -151,7 +158,7 @@ func (t *translator) scanScripts(dir string, visit func(script, key, value strin
 	}
 	for _, name := range scripts {
 		text, err := readText(name)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !(t.takeOver && name == debianDefaults) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !t.tolerates(name) {
 			t.fail(name, "%v", err)
 		}
 		for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", " ")) {
