@@ -16,11 +16,15 @@ import (
 func installation(dir string) string {
 	dir, _ = filepath.Abs(dir) // fails only without a working directory
 	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) {
-		if name := filepath.Base(above); strings.HasPrefix(strings.TrimPrefix(name, "apache-"), "zookeeper") {
+		if namedAfterZooKeeper(above) {
 			dir = above
 		}
 	}
 	return dir
+}
+
+func namedAfterZooKeeper(dir string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(filepath.Base(dir), "apache-"), "zookeeper")
 }
 
 // outside returns a directory beside the installation, such as /var/lib/coxswain-zookeeper-data for
@@ -63,7 +67,11 @@ func (t *translator) checkNewDataDir(dataDir string) {
 
 // Owns reports whether uninstalling ZooKeeper, or removing its data, may delete path.
 func (s *Server) Owns(path string) bool {
-	for _, dir := range []string{s.DataDir, s.LogDir} {
+	dirs := []string{s.DataDir, s.LogDir}
+	if config := installation(filepath.Dir(s.file)); namedAfterZooKeeper(config) { // rather than /etc or a home directory
+		dirs = append(dirs, config)
+	}
+	for _, dir := range dirs {
 		owned, err := os.Stat(installation(dir))
 		for _, above := range []string{path, resolved(path)} {
 			for above, _ = filepath.Abs(above); err == nil && above != filepath.Dir(above); above = filepath.Dir(above) {

@@ -296,3 +296,17 @@ func TestDefaultDataDir(t *testing.T) {
 		}
 	}
 }
+
+func TestZooKeeperOwnsItsConfigurationDirectory(t *testing.T) {
+	root := t.TempDir()
+	for dir, want := range map[string]bool{"etc/zookeeper/conf": true, "etc": false} {
+		dir = filepath.Join(root, dir)
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s := &Server{DataDir: t.TempDir(), LogDir: t.TempDir(), file: filepath.Join(dir, "zoo.cfg")}
+		if s.Owns(filepath.Join(dir, "raft.pem")) != want {
+			t.Errorf("%s: want %v", dir, want)
+		}
+	}
+}
