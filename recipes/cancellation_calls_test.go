@@ -32,6 +32,13 @@ var (
 		}), nil)
 		return s.c.Multi
 	})
+	// A claim belongs to the session that commits it.
+	rivalCommit = late(func(s *scene) any {
+		s.keep(closeFunc(func() { _, _ = s.rival.Multi(s.ctx, client.DeleteTreeOp("/r/items")) }), nil)
+		return func(_ context.Context, ops ...client.Op) ([]client.Result, error) {
+			return s.rival.Multi(s.ctx, ops...)
+		}
+	})
 	uncachedZxid = late(func(s *scene) any {
 		s.check(s.rival.Create(s.ctx, "/uncached", nil))
 		return s.rival.LastZxid()
@@ -89,6 +96,7 @@ var blockingCalls = []subject{
 		"NewCache": {recipes.NewCache, sceneClient, "/node"}, "Explain": {recipes.Explain, sceneClient, late(heldLock)},
 		"ExplainTree": {recipes.ExplainTree, sceneClient, late(heldLock)}, "Tickets": {recipes.Tickets, sceneClient, late(heldLock)},
 	}},
+	{"recipes/ticket", nil, calls{"FindTicket": {recipes.FindTicket, sceneClient, late(heldLock), "/r/lock-0000000000", client.Zxid(1), rejected{}}}},
 	{"Barrier", func(s *scene) any {
 		s.check(recipes.NewBarrier(s.rival, "/r").Raise(s.ctx))
 		s.unblock = func() { _ = recipes.NewBarrier(s.rival, "/r").Lift(s.ctx) }
@@ -114,7 +122,7 @@ var blockingCalls = []subject{
 	{"Election", func(s *scene) any {
 		s.blockedBy(recipes.NewElection(s.rival, "/r").Campaign(s.ctx, nil))
 		return recipes.NewElection(s.c, "/r")
-	}, calls{"Campaign": {someData}, "Leader": {}, "Observe": {}, "Enter": {someData, true, ticketCommit}}},
+	}, calls{"Campaign": {someData}, "Leader": {}, "Observe": {}, "Enter": {someData, true, ticketCommit}, "Join": {someData, ticketCommit}}},
 	{"Election/resumed", func(s *scene) any { return recipes.NewElection(s.c, "/r") }, calls{
 		"Resume": {late(func(s *scene) any {
 			return s.keep(recipes.NewElection(s.c, "/r").Enter(s.ctx, nil, true, s.c.Multi)).(recipes.Ticket).Path()
@@ -138,7 +146,7 @@ var blockingCalls = []subject{
 	}, calls{"Join": {"me", someData}, "Members": {}, "Watch": {}}},
 	{"Membership", func(s *scene) any { return s.keep(recipes.NewGroup(s.c, "/r").Join(s.ctx, "me", nil)) }, calls{"Set": {someData}, "Leave": {}}},
 	{"Lock/free", func(s *scene) any { return recipes.NewLock(s.c, "/r") }, calls{
-		"Acquire": {}, "TryAcquire": {}, "Enter": {true, ticketCommit},
+		"Acquire": {}, "TryAcquire": {}, "Enter": {true, ticketCommit}, "Join": {ticketCommit},
 		"Resume": {late(func(s *scene) any {
 			return s.keep(recipes.NewLock(s.c, "/r").Enter(s.ctx, true, s.c.Multi)).(recipes.Ticket).Path()
 		})},
@@ -152,13 +160,13 @@ var blockingCalls = []subject{
 	{"Ticket/queued", func(s *scene) any {
 		heldLock(s)
 		return s.keep(recipes.NewLock(s.c, "/r").Enter(s.ctx, true, s.c.Multi))
-	}, calls{"Wait": {}, "Withdraw": {}}},
+	}, calls{"Wait": {}, "Withdraw": {}, "Await": {true, sceneCommit}}},
 	{"ReentrantLock/free", func(s *scene) any { return recipes.NewReentrantLock(s.c, "/r") }, calls{"Acquire": {}, "TryAcquire": {}}},
 	{"ReentrantLock/held", func(s *scene) any { heldLock(s); return recipes.NewReentrantLock(s.c, "/r") }, calls{"Acquire": {}}},
 	{"ReentrantHold", func(s *scene) any { return s.keep(recipes.NewReentrantLock(s.c, "/r").Acquire(s.ctx)) }, calls{
 		"Commit": {someWrite}, "Release": {},
 	}},
-	{"RWLock/free", func(s *scene) any { return recipes.NewRWLock(s.c, "/r") }, calls{"TryRead": {}, "TryWrite": {}}},
+	{"RWLock/free", func(s *scene) any { return recipes.NewRWLock(s.c, "/r") }, calls{"TryRead": {}, "TryWrite": {}, "JoinRead": {ticketCommit}}},
 	{"RWLock/held", func(s *scene) any {
 		s.blockedBy(recipes.NewRWLock(s.rival, "/r").Write(s.ctx))
 		return recipes.NewRWLock(s.c, "/r")
@@ -186,10 +194,15 @@ var blockingCalls = []subject{
 		return s.keep(<-s.keep(onePartition(s).Join(s.ctx, "me")).(*recipes.Partitions).C(), nil)
 	}, calls{"Release": {}}},
 	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{"Put": {someData}, "Len": {}, "TryTake": {}}},
+	{"Queue/claimed", func(s *scene) any { return filledQueue(s) }, calls{
+		"Claimed": {late(func(s *scene) any {
+			return s.keep(recipes.NewQueue(s.c, "/r").Take(s.ctx)).(*recipes.Delivery).Fence()
+		})},
+	}},
 	{"Queue/empty", func(s *scene) any {
 		s.unblock = func() { _, _ = recipes.NewQueue(s.rival, "/r").Put(s.ctx, nil) }
 		return recipes.NewQueue(s.c, "/r")
-	}, calls{"Take": {}}},
+	}, calls{"Take": {}, "TakeFor": {true, rivalCommit}}},
 	{"Queue/contended", func(s *scene) any {
 		s.check(s.rival.Create(s.ctx, "/r/tickets", nil, client.Parents()))
 		return filledQueue(s)
@@ -211,7 +224,7 @@ var blockingCalls = []subject{
 		s.check(record.Put(s.ctx, someSpec, s.c.Multi))
 		return record
 	}, calls{"Put": {someSpec, sceneCommit}, "SetHealth": {recipes.HealthCritical, "", sceneCommit}, "Delete": {sceneCommit}}},
-	{"Semaphore/free", func(s *scene) any { return recipes.NewSemaphore(s.c, "/r", 2) }, calls{"TryAcquire": {1}, "SetPermits": {3}}},
+	{"Semaphore/free", func(s *scene) any { return recipes.NewSemaphore(s.c, "/r", 2) }, calls{"TryAcquire": {1}, "SetPermits": {3}, "Join": {1, ticketCommit}}},
 	{"Semaphore/full", func(s *scene) any {
 		s.blockedBy(recipes.NewSemaphore(s.rival, "/r", 2).Acquire(s.ctx, 2))
 		return recipes.NewSemaphore(s.c, "/r", 2)
