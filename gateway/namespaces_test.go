@@ -73,6 +73,18 @@ func TestNamespaceLimitsAreImmediateAndRetryable(t *testing.T) {
 		if status != http.StatusTooManyRequests {
 			t.Errorf("shrinking writes that fail on their guard ended with %d", status)
 		}
+
+		if err := admin.NamespacesOf(root).Change(ctx, "pay", func(spec *admin.NamespaceSpec) { spec.WriteRate = 0 }); err != nil {
+			t.Fatal(err)
+		}
+		// Without a wait a ticket needs no watch. Otherwise its owner could neither use nor withdraw it.
+		for _, path := range []string{"/v1/locks/t?", "/v1/locks/r?shared=true&", "/v1/semaphores/s?permits=1&"} {
+			resource, _, _ := strings.Cut(path, "?")
+			first := s.expect(t, 200, "POST "+strings.TrimSuffix(path, "shared=true&")+"namespace=pay&ticket=new", "", bob, holder).contender()
+			second := s.expect(t, 202, "POST "+path+"namespace=pay&ticket=new", "", bob, waiter).contender()
+			s.ask(t, "DELETE "+resource+"?namespace=pay&ticket="+first.Ticket, "", bob, holder)
+			s.expect(t, 200, "POST "+resource+"?namespace=pay&ticket="+second.Ticket, "", bob, waiter)
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -190,6 +191,25 @@ func (me contender) waitKeepingWatch(
 			}
 		}
 	}
+}
+
+// peek returns the name that rule picks, or an error if the contender's node is gone. It sets no
+// watch, so it also works at a watch limit.
+func (me contender) peek(ctx context.Context, c *client.Client, rule waitRule) (string, error) {
+	name, ruled := me.find(ctx, c, rule, "")
+	stat, _, err := c.Exists(ctx, me.path, local)
+	if err == nil && stat.Czxid != me.czxid {
+		err = me.lossError(c)
+	}
+	return name, cmp.Or(err, ruled)
+}
+
+// localWatching returns the options of a local read, which sets *w only if the caller will wait.
+func localWatching(w **client.Watch, wait bool) []client.ReadOption {
+	if wait {
+		return []client.ReadOption{local, client.WithWatch(w)}
+	}
+	return []client.ReadOption{local}
 }
 
 // find returns the name that rule picks. If rule would wait for guess, find returns guess without

@@ -147,17 +147,16 @@ func waitForWriter(ahead lineSample) (string, error) {
 // is false it returns [ErrHeld] instead of waiting.
 func (me contender) awaitShared(ctx context.Context, c *client.Client, path string, own **client.Watch, wait bool) (bool, error) {
 	var w *client.Watch
-	n, err := c.Get(ctx, path, local, client.WithWatch(&w))
+	n, err := c.Get(ctx, path, localWatching(&w, wait)...)
 	switch {
 	case errors.Is(err, client.ErrNoNode):
 		return false, nil
 	case err != nil:
 		return false, err
 	case shared(n.Data, n.Stat):
-		w.Close()
+		closeWatch(w)
 		return true, nil
 	case !wait:
-		w.Close()
 		return false, errWriting
 	}
 	return me.awaitEither(ctx, w, own)

@@ -38,11 +38,13 @@ func (r *permitRequest) awaitPermits(ctx context.Context, c *client.Client, wait
 		return contender{}, err
 	}
 	if !r.alone {
-		rule := waitForPrevious
-		if !wait {
-			rule = failIfOccupied
+		var err error
+		if wait {
+			err = r.wait(ctx, c, waitForPrevious)
+		} else {
+			_, err = r.peek(ctx, c, failIfOccupied)
 		}
-		if err := r.wait(ctx, c, rule); err != nil {
+		if err != nil {
 			return contender{}, err
 		}
 	}
@@ -53,7 +55,7 @@ func (r *permitRequest) awaitPermits(ctx context.Context, c *client.Client, wait
 	defer func() { closeWatch(own); closeWatch(changed) }()
 	for {
 		var released *client.Watch
-		out, err := permitsInUse(ctx, c, r.semaphore, local, client.WithWatch(&released))
+		out, err := permitsInUse(ctx, c, r.semaphore, localWatching(&released, wait)...)
 		if err == nil && r.n <= r.limit.permits-out {
 			closeWatch(released)
 			permit, err := r.grant(ctx, c)

@@ -98,6 +98,15 @@ func (t Ticket) await(ctx context.Context, wait bool, commit CommitFunc) (_ Tick
 		return t.awaitPermits(ctx, wait, commit)
 	case t.alone || isPermit:
 		return t, t.check(ctx, local) // the join may have been a replay
+	case t.Shared && !wait:
+		for passed := false; !passed && err == nil; {
+			var writer string
+			if writer, err = t.me.peek(ctx, t.c, waitForWriter); err != nil || writer == "" {
+				break
+			}
+			passed, err = t.me.awaitShared(ctx, t.c, nodepath.Join(t.me.line, writer), nil, false)
+		}
+		return t, err
 	case t.Shared:
 		return t, t.me.waitUsing(ctx, t.c, waitForWriter, func(path string, own **client.Watch) (bool, error) {
 			return t.me.awaitShared(ctx, t.c, path, own, wait)
@@ -105,7 +114,8 @@ func (t Ticket) await(ctx context.Context, wait bool, commit CommitFunc) (_ Tick
 	case wait:
 		return t, t.me.wait(ctx, t.c, waitForPrevious)
 	}
-	return t, t.me.wait(ctx, t.c, failIfOccupied)
+	_, err = t.me.peek(ctx, t.c, failIfOccupied)
+	return t, err
 }
 
 // check fails with [ErrLost] unless the ticket's node exists.
