@@ -50,6 +50,20 @@ func TestServices(t *testing.T) {
 	})
 }
 
+func TestRegistrationWithReport(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		session := sites[0].open(t, "")
+		sites[0].run(t, []step{
+			{"PUT /v1/services/web/a", `{"address":"a:80","report":{"health":"critical","note":"cold"}}`, session, 201, `"health":"critical"`},
+			{"GET /v1/services/web", "", "", 200, `"note":"cold"`},
+			{"PUT /v1/services/web/a", `{"address":"a:80","report":{"health":"passing"}}`, session, 200, `"health":"passing"`},
+			{"PUT /v1/services/web/a", `{"address":"a:80","report":{}}`, session, 400, "want passing or critical"},
+			{"PUT /v1/services/web/a", `{"address":"a:80","report":{"health":"passing"},"check":{"ttl":"1m"}}`, session, 400, "mutually exclusive"},
+		})
+	})
+}
+
 func TestElections(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, sites := upToDate(t, 1)

@@ -17,12 +17,23 @@ type registrationJSON struct {
 	Tags     []string          `json:"tags"`
 	Metadata map[string]string `json:"metadata"`
 	Check    *healthcheck.Spec `json:"check"`
+	Report   *reportJSON       `json:"report"` // the initial health, without a check
 }
 
 // reportJSON is the body of a health report.
 type reportJSON struct {
 	Health recipes.Health `json:"health"`
 	Note   string         `json:"note"`
+}
+
+func (r *reportJSON) validate() error {
+	switch {
+	case r.Health != recipes.HealthPassing && r.Health != recipes.HealthCritical:
+		return badRequest("health: want passing or critical, not %q", r.Health)
+	case len(r.Note) > layout.NoteBytesMax:
+		return badRequest("note: the limit is %d bytes", layout.NoteBytesMax)
+	}
+	return nil
 }
 
 // registeredJSON is the response to a registration or a health report.
@@ -71,6 +82,15 @@ func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.P
 		return spec, nil, badRequest("address: want HOST:PORT, not %q", body.Address)
 	}
 	spec = recipes.InstanceSpec{Address: body.Address, Tags: body.Tags, Metadata: body.Metadata, Health: recipes.HealthPassing, KeepHealth: true}
+	if body.Report != nil {
+		if body.Check != nil {
+			return spec, nil, badRequest("report and check are mutually exclusive")
+		}
+		if err := body.Report.validate(); err != nil {
+			return spec, nil, err
+		}
+		spec.Health, spec.Note, spec.KeepHealth = body.Report.Health, body.Report.Note, false
+	}
 	if spec.Replace, err = r.flag("replace"); err != nil || body.Check == nil {
 		return spec, nil, err
 	}
@@ -153,12 +173,10 @@ func putHealth(r *request) error {
 	if err := r.readJSON(&body); err != nil {
 		return err
 	}
-	switch {
-	case body.Health != recipes.HealthPassing && body.Health != recipes.HealthCritical:
-		return badRequest("health: want passing or critical, not %q", body.Health)
-	case len(body.Note) > layout.NoteBytesMax:
-		return badRequest("note: the limit is %d bytes", layout.NoteBytesMax)
-	case r.gateway.checks.asks(key):
+	if err := body.validate(); err != nil {
+		return err
+	}
+	if r.gateway.checks.asks(key) {
 		return &problem{Status: http.StatusConflict, Code: "Checked", Path: record.Path(), Detail: "the server probes this instance; to report its health, register it without a check or with a ttl"}
 	}
 	replayed, err := r.once(func(commit recipes.CommitFunc) error { return record.SetHealth(r.ctx, body.Health, body.Note, commit) })
