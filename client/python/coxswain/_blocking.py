@@ -52,6 +52,8 @@ class _Runner:
     def stop(self) -> None:
         async def drain() -> None:
             others = asyncio.all_tasks() - {asyncio.current_task()}
+            if others:  # so that an interrupted write can report its unknown outcome
+                await asyncio.wait(others, timeout=1)
             for task in others:
                 task.cancel()
             await asyncio.gather(*others, return_exceptions=True)
@@ -96,6 +98,14 @@ def _iterating(
 
 async def _next(values: AsyncGenerator[T, None]) -> T:
     return await anext(values)
+
+
+def _completed(result: T) -> T:
+    """Reject the result of an async callback, whose work would run after the hold has ended."""
+    if asyncio.iscoroutine(result):
+        result.close()
+        raise TypeError("an async callback needs coxswain.aio.Client")
+    return result
 
 
 class Hold(_Wrapper[aio.Hold]):
@@ -234,7 +244,7 @@ class Client(_Wrapper[aio.Client]):
             hold = None
             try:
                 with self.campaign(name, value) as hold:
-                    return work(hold)
+                    return _completed(work(hold))
             except Error as e:
                 if not (hold and hold._inner._explains(e)):
                     raise
@@ -250,9 +260,7 @@ class Client(_Wrapper[aio.Client]):
             item = None
             try:
                 with self.take(queue) as item:
-                    if asyncio.iscoroutine(result := handle(item)):  # it would be acknowledged unprocessed
-                        result.close()
-                        raise TypeError("an async handler needs coxswain.aio.Client")
+                    _completed(handle(item))
                     if not item.acknowledged:
                         item.ack()
             except Error as e:

@@ -13,6 +13,7 @@ from ._transport import Request, log
 from ._values import Json
 
 RELEASE_WAIT = 5.0  # after which a release continues in the background
+STEP_MIN = 0.25  # between requests, when a server at its limit does not let them wait
 LAST_ATTEMPT = 5.0  # beyond a timeout, for the response that says whether the wait succeeded
 
 
@@ -39,11 +40,15 @@ class Contender:
         deadline = time.monotonic() + (math.inf if self.timeout is None else self.timeout)
         try:
             async with asyncio.timeout(None if self.timeout is None else self.timeout + LAST_ATTEMPT):
-                while (grant := await self._step(min(max(deadline - time.monotonic(), 0), POLL))) is None:
-                    if self._session and time.monotonic() >= deadline:
+                while True:
+                    began = time.monotonic()
+                    grant = await self._step(min(max(deadline - began, 0), POLL))
+                    if grant or (self._session and time.monotonic() >= deadline):
                         break
+                    await asyncio.sleep(min(began + STEP_MIN, deadline) - time.monotonic())
         except TimeoutError:
-            raise Unavailable(f"no server responded while waiting for {self.path}") from None
+            reason = self.sessions.transport.last_failure
+            raise Unavailable(f"gave up waiting for {self.path}; last error: {reason}") from None
         if grant is None:
             raise WaitTimeout(f"{self.path} did not become available within {self.timeout:g} s")
         self.grant = grant

@@ -8,8 +8,8 @@ from typing import TypeVar
 from urllib.parse import unquote
 
 from ._contender import Contender
-from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
-from ._session import Grant, Sessions
+from ._errors import HoldLost, OutcomeUnknown, SessionExpired, Unavailable
+from ._session import VALID_SHARE, Grant, Sessions
 from ._transport import Request
 from ._values import Json, Outcome, Result, _Payload, data_of, outcome_of
 from .op import Op
@@ -20,6 +20,8 @@ async def transact(
 ) -> Outcome:
     body = json.dumps({name: [op.body for op in ops] for name, ops in branches.items()}).encode()
     request = Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token} if grant else {})
+    if grant:  # an outage must not fail the write while the hold lasts
+        request.timeout_min = grant.session.ttl * VALID_SHARE + 1
     session = None
     if any(op.needs_session for ops in branches.values() for op in ops):
         session = grant.session if grant else await sessions.get(persistent=False)
@@ -82,7 +84,7 @@ class Hold:
         if self._contender.state:
             self.check()
 
-    def _explains(self, error: Error) -> bool:
+    def _explains(self, error: BaseException) -> bool:
         """Report whether error follows from losing this hold."""
         return isinstance(error, HoldLost | SessionExpired | Unavailable) and self._grant.was_lost
 
@@ -134,6 +136,10 @@ async def holding(contender: Contender, kind: Callable[[Contender, Grant], H]) -
             if not scope.expired():
                 raise
             raise grant.error() from None
+        except ExceptionGroup as group:  # from a TaskGroup whose tasks noticed the loss first
+            if group.split(lambda e: hold._explains(e))[1]:
+                raise
+            raise grant.error() from group
         hold._finish()
     finally:
         await contender.release()

@@ -4,7 +4,7 @@ import asyncio
 import json
 
 from ._contender import RELEASE_WAIT
-from ._errors import Error, SessionExpired
+from ._errors import Closed, Error, SessionExpired
 from ._session import Session, Sessions
 from ._transport import Request, log
 from ._values import Json
@@ -43,9 +43,8 @@ class Registration:
         session = await self._sessions.get(persistent=self._keeper is not None)
         async with self._writing:
             self._session = session
-            await self._write(session, "PUT", "", self._record, replace=self._replace)
-            if self._health:
-                await self._write(session, "PUT", "/health", self._health)
+            record = self._record | ({"report": self._health} if self._health else {})
+            await self._write(session, "PUT", "", record, replace=self._replace)
         return session
 
     async def _start(self) -> None:
@@ -56,6 +55,8 @@ class Registration:
             await session.ended.wait()
             try:
                 session = await self._register()
+            except Closed:
+                return
             except Error as e:
                 log.warning("cannot register %s again: %s", self._path, e)
                 await asyncio.sleep(1)

@@ -5,16 +5,16 @@ import json
 import os
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 
-from ._errors import Closed, Error, HoldLost, SessionExpired
+from ._errors import Closed, Error, HoldLost, SessionExpired, Unavailable
 from ._transport import Instant, Request, Transport, log
 from ._values import Json
 
 VALID_SHARE = 7 / 8  # of the TTL; the rest allows for clock drift
 WATCH_DELAY = 0.25  # before new holds are watched, so that short ones cost no request
-HOLDS_MAX = 10_000  # in one request
+HOLDS_PER_POLL = 500  # few enough for the server to check within a fraction of a second
 NAME_BYTES_MAX = 128
 POLL = 20.0  # the longest wait of one request
 
@@ -64,8 +64,15 @@ class Session:
         self.grants: set[Grant] = set()
         self.ended = asyncio.Event()
         self._renewed = renewed  # when the last confirmed renewal was sent
-        self._granted = asyncio.Event()
-        self._tasks = [transport.spawn(loop()) for loop in (self._keep_renewing, self._expire, self._watch)]
+        self._unwatched: set[Grant] = set()
+        self._needs_poll = asyncio.Event()
+        self._tasks: set[asyncio.Task[None]] = set()
+        for loop in self._keep_renewing, self._expire, self._watch:
+            self._spawn(loop())
+
+    def _spawn(self, work: Coroutine[None, None, None]) -> None:
+        self._tasks.add(task := self.transport.spawn(work))
+        task.add_done_callback(self._tasks.discard)
 
     def remaining(self) -> float:
         return self.ttl * VALID_SHARE - self._renewed.elapsed()
@@ -78,7 +85,7 @@ class Session:
             raise SessionExpired("the session has ended")
         grant = Grant(self, token)
         self.grants.add(grant)
-        self._granted.set()
+        self._watch_soon([grant])
         return grant
 
     def end(self, reason: str) -> None:
@@ -98,11 +105,13 @@ class Session:
             self.end("the session has expired")
             raise
 
-    async def _renew(self, wait: float = 0) -> None:
-        grants = list(self.grants)[:HOLDS_MAX]
-        body = json.dumps({"holds": [g.token for g in grants]}).encode() if grants else None
-        request = Request("PUT", "/v1/session", {}, body, self.header, wait, persistent=True)
-        request.attempt_timeout = min(max(self.ttl / 5, 0.5), 5)  # three attempts fit
+    async def _renew(self, grants: Sequence[Grant] = ()) -> None:
+        """Renew the session, and then wait for the loss of one of grants, if any are given."""
+        request = Request("PUT", "/v1/session", headers=self.header, persistent=True)
+        if grants:
+            request.body, request.wait = json.dumps({"holds": [g.token for g in grants]}).encode(), POLL
+        else:
+            request.attempt_timeout = min(max(self.ttl / 5, 0.5), 5)  # three attempts fit
         try:
             response = await self.transport.call(request)
         except SessionExpired:
@@ -135,23 +144,24 @@ class Session:
                 self._lapse()
             await asyncio.sleep(min(remaining, 1) if remaining > 0 else 0.1)  # timers ignore suspension
 
-    async def _watch(self) -> None:
-        """Keep one request open that returns when a hold is lost, and restart it for new holds."""
-        while True:
-            await self._granted.wait()
-            await asyncio.sleep(WATCH_DELAY)
-            self._granted.clear()
-            if self.grants:
-                poll = self.transport.spawn(self._poll())
-                try:
-                    await self._granted.wait()
-                finally:
-                    poll.cancel()
+    def _watch_soon(self, grants: Sequence[Grant]) -> None:
+        self._unwatched.update(grants)
+        self._needs_poll.set()
 
-    async def _poll(self) -> None:
-        with suppress(Error):  # renewals also check the holds, and log their errors
-            await self._renew(POLL)
-        self._granted.set()
+    async def _watch(self) -> None:
+        """Keep each hold in one open request. Restarting requests for new holds could starve them."""
+        while True:
+            await self._needs_poll.wait()
+            await asyncio.sleep(WATCH_DELAY)
+            self._needs_poll.clear()
+            grants, self._unwatched = list(self._unwatched & self.grants), set()
+            for i in range(0, len(grants), HOLDS_PER_POLL):
+                self._spawn(self._poll(grants[i : i + HOLDS_PER_POLL]))
+
+    async def _poll(self, grants: Sequence[Grant]) -> None:
+        with suppress(Error):  # renewals log the same errors
+            await self._renew(grants)
+        self._watch_soon(grants)
 
 
 class Sessions:
@@ -164,11 +174,16 @@ class Sessions:
         self._closing = False
 
     async def get(self, persistent: bool) -> Session:
-        async with self._opening:
+        settings = self.transport.settings
+        try:
+            async with asyncio.timeout(None if persistent else settings.timeout):
+                await self._opening.acquire()
+        except TimeoutError:
+            raise Unavailable(f"cannot open a session; last error: {self.transport.last_failure}") from None
+        try:
             if self._closing:
                 raise Closed("the client is closed")
             if self._current is None or self._current.ended.is_set():
-                settings = self.transport.settings
                 name = settings.name or f"{os.path.basename(sys.argv[0])} on {socket.gethostname()}"
                 query = {"ttl": f"{round(settings.ttl * 1000)}ms", "renew": "requests"}
                 query["name"] = name.encode(errors="replace")[:NAME_BYTES_MAX].decode(errors="ignore")
@@ -179,6 +194,8 @@ class Sessions:
                     self.transport, opened.body["session"], opened.body["ttl_ms"] / 1000, opened.sent
                 )
             return self._current
+        finally:
+            self._opening.release()
 
     async def close(self) -> None:
         """End the session, which frees its locks at once if a server is reachable."""

@@ -2,6 +2,7 @@
 
 import base64
 import os
+import re
 import ssl
 from collections.abc import Sequence
 from pathlib import Path
@@ -61,18 +62,19 @@ class Settings:
         ca = options.get("ca") or _variable("ca")
         cert, key = options.get("cert") or _variable("cert"), options.get("key") or _variable("key")
         if servers is None:
-            servers = (
-                os.environ.get("COXSWAIN_HTTP_SERVERS") or os.environ.get("COXSWAIN_SERVERS") or "127.0.0.1"
-            )
+            native = os.environ.get("COXSWAIN_SERVERS") or "127.0.0.1"
+            servers = os.environ.get("COXSWAIN_HTTP_SERVERS") or native
+            if root := re.search(r"(?<![:/])/[^,]*", native):  # its namespace applies to either list
+                self._url("COXSWAIN_SERVERS" + root[0].strip(), secure=False)
         addresses = servers.split(",") if isinstance(servers, str) else servers
         self.urls = [self._url(address.strip(), bool(ca or cert)) for address in addresses]
         if not self.urls:
             raise ValueError("the list of servers is empty")
         self.tls: ssl.SSLContext | None = None
-        if any(url.startswith("https:") for url in self.urls):
-            self.tls = ssl.create_default_context(cafile=ca and os.fspath(ca))
-            if cert:
-                self.tls.load_cert_chain(cert, key)
+        self.authorization: str | None = None
+        self._tls_files = ca, cert, key
+        self._tls_contents: list[str | None] | None = None
+        self.reload()
 
     def _url(self, address: str, secure: bool) -> str:
         parts = urlsplit(address if "://" in address else f"{'https' if secure else 'http'}://{address}")
@@ -100,22 +102,54 @@ class Settings:
             raise ValueError("give only one password or token")
         if not (self._token or self._token_file) and bool(self._user) != bool(secrets):
             raise ValueError("a user and a password must be given together")
-        self.authorization: str | None = None
-        self.reload_login()
 
-    def reload_login(self) -> None:
+    def credentials(self) -> object:
+        """Return a value that changes when reload finds new ones."""
+        return self.authorization, self.tls
+
+    def reload(self) -> None:
+        self._reload_login()
+        if any(url.startswith("https:") for url in self.urls):
+            self._reload_tls()
+
+    def _reload_tls(self) -> None:
+        contents = [_read_pem(file) if file else None for file in self._tls_files]
+        if contents == self._tls_contents:
+            return
+        _, cert, key = self._tls_files
+        try:
+            tls = ssl.create_default_context(cadata=contents[0])
+            if cert:
+                tls.load_cert_chain(cert, key, password="")  # never prompt
+        except ssl.SSLError as e:
+            raise ValueError(f"cannot load {', '.join(str(f) for f in self._tls_files if f)}: {e}") from e
+        self.tls, self._tls_contents = tls, contents
+
+    def _reload_login(self) -> None:
         token = _read_secret(self._token_file) if self._token_file else self._token
         password = _read_secret(self._password_file) if self._password_file else self._password
         if token:
+            if not re.fullmatch(r"[!-~]+", token := token.strip()):
+                raise ValueError("the token contains a space, control or non-ASCII character")
             self.authorization = "Bearer " + token
         elif password:
             self.authorization = "Basic " + base64.b64encode(f"{self._user}:{password}".encode()).decode()
 
 
-def _read_secret(file: File) -> str:
+def _read_text(file: File, errors: str = "strict") -> str:
     content = Path(file).read_bytes()
     utf16 = content[:2] in (b"\xff\xfe", b"\xfe\xff")
-    secret = content.decode("utf-16" if utf16 else "utf-8-sig").rstrip("\r\n")
-    if not secret or "\n" in secret:
-        raise ValueError(f"{file} must contain one line with the secret")
+    return content.decode("utf-16" if utf16 else "utf-8-sig", errors)
+
+
+def _read_pem(file: File) -> str:
+    text = _read_text(file, "ignore").encode("ascii", "ignore").decode()  # ssl rejects non-ASCII comments
+    if "-----BEGIN " not in text:
+        raise ValueError(f"{file} is not a PEM file")
+    return text
+
+
+def _read_secret(file: File) -> str:
+    if not (secret := _read_text(file).partition("\n")[0].removesuffix("\r")):
+        raise ValueError(f"{file}: the first line is empty; it must be the password or token")
     return secret

@@ -10,6 +10,7 @@ import logging
 import math
 import os
 import random
+import re
 import secrets
 import time
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Mapping
@@ -32,7 +33,9 @@ ATTEMPT_TIMEOUT = 3.0  # doubles with each timeout, for large values on slow lin
 CONNECT_TIMEOUT = 2.0
 PROBE_INTERVAL = 2.0  # detects a silent server while only streams and waits are open
 STREAM_SILENCE = 20.0  # a server sends at least a comment every 15 s
-CONCURRENT_REQUESTS = 64  # excluding waits and renewals
+CONCURRENT_REQUESTS = 64  # excluding persistent ones, which would keep their slots during an outage
+WARNING_INTERVAL = 30.0  # while persistent requests keep failing
+CERTIFICATE_ALERT = re.compile(r"ALERT_(\w*CERTIFICATE|UNKNOWN_CA)")  # the server rejected the client's
 
 
 class Instant:
@@ -58,6 +61,8 @@ class Request:
     """Retry without a time limit, once any server has been reached."""
     attempt_timeout: float | None = None
     """A fixed timeout, for renewals."""
+    timeout_min: float = 0
+    """Extends the client's timeout."""
     created: float = field(default_factory=time.monotonic)
 
 
@@ -86,6 +91,8 @@ class Transport:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.closed = False
+        self.last_failure = "no response"
+        self._warned = -math.inf
         self._pid = os.getpid()
         self._http: aiohttp.ClientSession | None = None
         self._turn = random.randrange(len(settings.urls))  # grows with each failover
@@ -135,7 +142,7 @@ class Transport:
 
     async def call(self, request: Request) -> Response:
         """Send a request that is safe to repeat until it succeeds or fails for good."""
-        async with self._slots if request.method == "GET" else nullcontext():
+        async with self._slots if request.method == "GET" and not request.persistent else nullcontext():
             response, sent, body = await self._open(request, stream=False)
         return Response(response.status, response.headers, json.loads(body) if body else None, sent)
 
@@ -166,30 +173,32 @@ class Transport:
         await asyncio.sleep(random.uniform(0.05, 0.2))
 
     async def _open(self, request: Request, stream: bool) -> tuple[aiohttp.ClientResponse, Instant, bytes]:
-        give_up = request.created + self.settings.timeout
+        allowed = max(self.settings.timeout, request.timeout_min)
+        give_up = request.created + allowed
         if time.monotonic() >= give_up and not request.persistent:
-            raise Unavailable(
-                f"gave up after {self.settings.timeout:g} s behind other requests of this client"
-            )
+            raise Unavailable(f"gave up after {allowed:g} s behind other requests of this client")
         timeout, pause = request.attempt_timeout or ATTEMPT_TIMEOUT, 0.01
         failures, uncertain = 0, False  # uncertain: an earlier attempt may have been applied
         while True:
+            if self.closed and uncertain and _is_keyed(request):
+                raise OutcomeUnknown("the write may have been applied: the client was closed")
             self.check_usable()
             endless = request.persistent and self._answered is not None
-            turn, login, sent = self._turn, self.settings.authorization, Instant()
+            turn, credentials, sent = self._turn, self.settings.credentials(), Instant()
             wait, request.wait = request.wait, 0
             limit = wait + min(timeout, math.inf if endless else max(give_up - time.monotonic(), 0.1))
             try:
                 response, body = await self._attempt(request, wait, limit, stream)
-            except aiohttp.ClientConnectorCertificateError as e:
-                reason = f"{self._url(turn)}: {e.certificate_error}"
-                if self._answered is None and failures + 1 >= len(self.settings.urls):
-                    raise AuthFailed(reason) from e
-                self._fail_over(turn, reason, silent=False)
             except (aiohttp.ClientError, OSError) as e:
                 silent = isinstance(e, TimeoutError)
                 reason = f"{self._url(turn)}: {'no response' if silent else e}"
-                uncertain |= not isinstance(e, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
+                renewed = not silent and self._reload(credentials)
+                if isinstance(e, aiohttp.ClientConnectorCertificateError) or CERTIFICATE_ALERT.search(reason):
+                    tried_all = failures + 1 >= len(self.settings.urls)
+                    if self._answered is None and tried_all and not renewed and not uncertain:
+                        raise AuthFailed(reason) from e
+                elif not isinstance(e, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError):
+                    uncertain = True
                 if silent and turn == self._turn and not request.attempt_timeout:
                     timeout = min(2 * timeout, 30)
                 self._fail_over(turn, reason, silent)
@@ -205,15 +214,18 @@ class Transport:
                     self._fail_over(turn, reason, silent=False)
                 elif response.status == 429 or error.code == "SessionMoved":
                     pass
-                elif response.status != 401 or not self._login_changed(login):
-                    # Only a response from the state machine accounts for earlier attempts.
-                    if uncertain and _is_keyed(request) and response.status in (401, 410, 500):
+                elif response.status != 401 or not self._reload(credentials):
+                    if uncertain and _is_keyed(request) and not _is_conclusive(response.status, error.code):
                         raise OutcomeUnknown(f"the write may have been applied: {error}") from error
                     raise _with_zxid(error, response)
+            self.last_failure = reason
+            if endless and time.monotonic() >= max(give_up, self._warned + WARNING_INTERVAL):
+                log.warning("still retrying: %s", reason)
+                self._warned = time.monotonic()
             if not endless and time.monotonic() + pause >= give_up:
                 if uncertain and _is_keyed(request):
                     raise OutcomeUnknown(f"the write may have been applied; last error: {reason}")
-                raise Unavailable(f"gave up after {self.settings.timeout:g} s; last error: {reason}")
+                raise Unavailable(f"gave up after {allowed:g} s; last error: {reason}")
             await asyncio.sleep(random.uniform(pause / 2, pause))
             failures, pause = failures + 1, min(2 * pause, 0.5)
 
@@ -222,7 +234,7 @@ class Transport:
     ) -> tuple[aiohttp.ClientResponse, bytes]:
         if self._http is None:
             self._http = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(limit=0, ssl=self.settings.tls or True),
+                connector=aiohttp.TCPConnector(limit=0),
                 timeout=aiohttp.ClientTimeout(connect=CONNECT_TIMEOUT),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 headers={"Accept": "application/json"},
@@ -241,8 +253,9 @@ class Transport:
             self._prober = self.spawn(self._probe())
         async with asyncio.timeout(limit) as scope:
             with self._abortable(lambda: None if scope.expired() else scope.reschedule(0)):
+                tls = self.settings.tls or True
                 response = await self._http.request(
-                    request.method, url, data=request.body, headers=headers, allow_redirects=False
+                    request.method, url, data=request.body, headers=headers, allow_redirects=False, ssl=tls
                 )
                 return response, b"" if stream and response.status < 300 else await response.read()
 
@@ -262,12 +275,13 @@ class Transport:
     def _url(self, turn: int) -> str:
         return self.settings.urls[turn % len(self.settings.urls)]
 
-    def _login_changed(self, rejected: str | None) -> bool:
+    def _reload(self, used: object) -> bool:
+        """Reread the credentials' files, and report whether they differ from those that were used."""
         try:
-            self.settings.reload_login()
+            self.settings.reload()
         except (OSError, ValueError) as e:
             log.warning("cannot reload the credentials: %s", e)
-        return self.settings.authorization != rejected
+        return self.settings.credentials() != used
 
     def _fail_over(self, turn: int, reason: str, silent: bool) -> None:
         if turn == self._turn and (silent or len(self.settings.urls) > 1):
@@ -293,13 +307,18 @@ def _is_keyed(request: Request) -> bool:
     return "sequence" in request.query and not request.persistent
 
 
+def _is_conclusive(status: int, code: str) -> bool:
+    """Report whether an error is the recorded outcome of a write, or one that every attempt gets."""
+    return code in ("BadArguments", "QuotaExceeded") or (bool(code) and status in (404, 409, 412, 413))
+
+
 def _with_zxid(error: Error, response: aiohttp.ClientResponse) -> Error:
     error.zxid = int(response.headers.get("Coxswain-Zxid", "0"), 16)
     return error
 
 
 def _problem_of(status: int, body: bytes) -> Mapping[str, Any]:
-    """Parse a problem document. A proxy or another port sends something else, with any outcome."""
+    """Parse a problem document. Another port sends something else, as does a proxy, whose 5xx is unknown."""
     try:
         problem = json.loads(body)
     except ValueError:
@@ -307,4 +326,4 @@ def _problem_of(status: int, body: bytes) -> Mapping[str, Any]:
     if isinstance(problem, dict) and "code" in problem:
         return problem
     detail = f"HTTP {status}, not from coxswain's HTTP port: {body[:200].decode(errors='replace').strip()!r}"
-    return {"code": "", "detail": detail, "outcome": "unknown"}
+    return {"code": "", "detail": detail, "outcome": "unknown" if status >= 500 else None}

@@ -96,3 +96,12 @@ async def test_close_ends_waits(cluster: Cluster) -> None:
     with pytest.raises(coxswain.Closed):
         async for _ in events:
             pass
+
+
+@in_loop
+async def test_loss_in_a_task_group_is_a_loss(cluster: Cluster) -> None:
+    async with aio.Client(cluster.addresses) as client:
+        with pytest.raises(coxswain.HoldLost):
+            async with client.campaign("group") as hold, asyncio.TaskGroup() as tasks:
+                tasks.create_task(hold.sleep())
+                await client.delete(hold.node)

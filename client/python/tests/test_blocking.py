@@ -128,3 +128,11 @@ def test_wrong_address_fails_a_wait() -> None:
         with client.lock("never"):
             pass
     assert not isinstance(e.value, coxswain.OutcomeUnknown)
+
+
+def test_async_callback_is_rejected(client: Client) -> None:
+    async def work(_: coxswain.Hold) -> None:
+        pass
+
+    with pytest.raises(TypeError, match="aio"):
+        _ = client.lead("async", work)

@@ -47,3 +47,10 @@ def test_ambiguous_settings_are_rejected(servers: str, options: Options) -> None
 def test_token_file_as_editors_save_it(tmp_path: Path, encoding: str) -> None:
     (tmp_path / "token").write_bytes("ci:secret\r\n".encode(encoding))
     assert Settings("a", {"token_file": tmp_path / "token"}).authorization == "Bearer ci:secret"
+
+
+def test_namespace_of_the_native_list_applies_to_the_http_list(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COXSWAIN_SERVERS", "a:1,b:1/namespaces/pay")
+    monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", "a:2")
+    settings = Settings(None, {})
+    assert (settings.urls, settings.namespace) == (["http://a:2"], "pay")

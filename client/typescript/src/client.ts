@@ -8,7 +8,7 @@ import { type InstanceOptions, Registration } from "./registration.js";
 import { Sessions } from "./session.js";
 import { type Options, Settings } from "./settings.js";
 import { type Query, type Request, Transport, nodeResource, resource } from "./transport.js";
-import { eventOf, hex, instancesOf, leaderOf, nodeOf, statOf, toBytes } from "./values.js";
+import { checkOptions, eventOf, hex, instancesOf, leaderOf, nodeOf, statOf, toBytes } from "./values.js";
 import type { Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 
 export interface CallOptions {
@@ -94,28 +94,30 @@ export class Client {
   }
 
   /** Creates a node or replaces its data. With a version, the node must exist and have it. */
-  async put(path: string, data: Data, { version, parents, signal }: CallOptions & { version?: number; parents?: boolean } = {}): Promise<Stat> {
+  async put(path: string, data: Data, options: CallOptions & { version?: number; parents?: boolean } = {}): Promise<Stat> {
+    const { version, parents, signal } = checkOptions(options, "version parents signal");
     const request = { method: "PUT", path: nodeResource("nodes", path), query: { version, parents }, body: toBytes(data), signal };
     return statOf((await this.#transport.write(request)).body.stat);
   }
 
   /** Creates a node and returns its path. */
-  async create(path: string, data: Data = "", options: CallOptions & op.CreateOptions = {}): Promise<string> {
-    return (await this.#apply(op.create(path, data, options), options)).path;
+  async create(path: string, data: Data = "", { signal, ...options }: CallOptions & op.CreateOptions = {}): Promise<string> {
+    return (await this.#apply(op.create(path, data, options), { signal })).path;
   }
 
-  async delete(path: string, options: CallOptions & op.Guards & { recursive?: boolean } = {}): Promise<void> {
-    await this.#apply(op.delete(path, options), options);
+  async delete(path: string, { signal, ...options }: CallOptions & op.Guards & { recursive?: boolean } = {}): Promise<void> {
+    await this.#apply(op.delete(path, options), { signal });
   }
 
   /** Adds to a counter, creating it if necessary, and returns the sum. */
   async incr(path: string, by = 1, options: CallOptions = {}): Promise<number> {
-    return (await this.#apply(op.incr(path, by), options)).sum!;
+    return (await this.#apply(op.incr(path, by), checkOptions(options, "signal"))).sum!;
   }
 
   /** Atomically applies ops if all checks in `when` hold, and `otherwise` if they do not. */
-  transaction(ops: readonly op.Op[], options: CallOptions & { when?: readonly op.Op[]; otherwise?: readonly op.Op[] } = {}): Promise<Outcome> {
-    return transact(this.#sessions, "/v1/transactions", { if: options.when ?? [], then: ops, else: options.otherwise ?? [] }, options.signal);
+  async transaction(ops: readonly op.Op[], options: CallOptions & { when?: readonly op.Op[]; otherwise?: readonly op.Op[] } = {}): Promise<Outcome> {
+    const { when = [], otherwise = [], signal } = checkOptions(options, "when otherwise signal");
+    return transact(this.#sessions, "/v1/transactions", { if: when, then: ops, else: otherwise }, signal);
   }
 
   /**
@@ -124,7 +126,7 @@ export class Client {
    * cluster no longer has the changes, another Snapshot follows.
    */
   async *watch(path: string, options: CallOptions & { recursive?: boolean; since?: bigint } = {}): AsyncGenerator<WatchEvent, never> {
-    const { recursive, signal } = options;
+    const { recursive, signal } = checkOptions(options, "recursive since signal");
     const request = { method: "GET", path: nodeResource("watch", path), persistent: true, signal };
     snapshots: for (let start = options.since; ; start = undefined) {
       if (start === undefined) {
@@ -151,19 +153,19 @@ export class Client {
    * are not reentrant. If the hold is lost, its signal aborts and the call rejects with a HoldLostError.
    */
   async lock<T>(name: string, work: Work<Hold, T>, options: LockOptions = {}): Promise<T> {
-    const { shared, compatible, label = "" } = options;
+    const { shared, compatible, label = "" } = checkOptions(options, "shared compatible label timeoutMs signal");
     return holding(this.#contender({ path: resource("locks", name), query: { shared, compatible }, body: toBytes(label) }), Hold, work, options);
   }
 
   /** Like {@link lock}, for `take` of a semaphore's permits. The first user stores their number. */
   async semaphore<T>(name: string, work: Work<Hold, T>, options: WaitOptions & { permits?: number; take?: number } = {}): Promise<T> {
-    const { permits, take } = options;
+    const { permits, take } = checkOptions(options, "permits take timeoutMs signal");
     return holding(this.#contender({ path: resource("semaphores", name), query: { permits, take } }), Hold, work, options);
   }
 
   /** Like {@link lock}, for one term of an election. */
   async campaign<T>(name: string, work: Work<Hold, T>, options: CampaignOptions = {}): Promise<T> {
-    const { compatible, value = "" } = options;
+    const { compatible, value = "" } = checkOptions(options, "compatible value timeoutMs signal");
     return holding(this.#contender({ path: resource("elections", name), query: { compatible }, body: toBytes(value) }), Hold, work, options);
   }
 
@@ -189,8 +191,8 @@ export class Client {
   }
 
   /** Adds an item and returns its path. */
-  async enqueue(queue: string, data: Data, options: CallOptions & { priority?: number } = {}): Promise<string> {
-    return (await this.#apply(op.enqueue(queue, data, options), options)).path;
+  async enqueue(queue: string, data: Data, { signal, ...options }: CallOptions & { priority?: number } = {}): Promise<string> {
+    return (await this.#apply(op.enqueue(queue, data, options), { signal })).path;
   }
 
   /** Counts a queue's items, including claimed ones. */
@@ -200,6 +202,7 @@ export class Client {
 
   /** Like {@link lock}, for a queue's next item. It returns to the queue unless work acknowledges it. */
   async take<T>(queue: string, work: Work<Item, T>, options: WaitOptions = {}): Promise<T> {
+    checkOptions(options, "timeoutMs signal");
     return holding(this.#contender({ path: resource("queues", queue, false), takesItem: true }), Item, work, options);
   }
 
@@ -219,8 +222,8 @@ export class Client {
   }
 
   /** Registers an instance at HOST:PORT. */
-  register(service: string, address: string, options: InstanceOptions = {}): Promise<Registration> {
-    return Registration.open(this.#sessions, service, address, options);
+  async register(service: string, address: string, options: InstanceOptions = {}): Promise<Registration> {
+    return Registration.open(this.#sessions, service, address, checkOptions(options, "id tags metadata signal"));
   }
 
   /** Lists a service's healthy instances. */
@@ -240,9 +243,14 @@ export class Client {
   }
 
   /** Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current. */
-  async setConfig<T>(name: string, value: T, { ifZxid, comment, signal }: CallOptions & { ifZxid?: bigint; comment?: string } = {}): Promise<Config<T>> {
+  async setConfig<T>(name: string, value: T, options: CallOptions & { ifZxid?: bigint; comment?: string } = {}): Promise<Config<T>> {
+    const { ifZxid, comment, signal } = checkOptions(options, "ifZxid comment signal");
+    const body = JSON.stringify(value, (_, field: unknown) => {
+      if (typeof field === "number" && !Number.isFinite(field)) throw new RangeError(`JSON cannot represent ${field}`); // it would be null
+      return field;
+    });
     const headers = ifZxid === undefined ? undefined : { "If-Match": `"${hex(ifZxid)}"` };
-    const request = { method: "PUT", path: resource("config", name), query: { comment }, body: JSON.stringify(value), headers, signal };
+    const request = { method: "PUT", path: resource("config", name), query: { comment }, body, headers, signal };
     const { version, zxid } = (await this.#transport.write(request)).body;
     return { value, version, zxid: BigInt(zxid) };
   }

@@ -3,10 +3,11 @@
 import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
 import { hasCode } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait } from "./session.js";
-import { Scope, atMost } from "./signals.js";
+import { Scope, atMost, sleep } from "./signals.js";
 import type { Query, Request } from "./transport.js";
 import type { Json } from "./values.js";
 
+const stepMin = 250; // between requests, when a server at its limit does not let them wait
 const lastAttempt = 5000; // beyond a timeout, for the response that says whether the wait succeeded
 
 export interface Target {
@@ -33,12 +34,16 @@ export class Contender {
     if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs must not be negative, not ${timeoutMs}`);
     const deadline = performance.now() + timeoutMs;
     const scope = new Scope(signal);
-    const stop = scope.abortAfter(timeoutMs + lastAttempt, () => new UnavailableError(`no server responded while waiting for ${this.target.path}`));
+    const unavailable = () => new UnavailableError(`gave up waiting for ${this.target.path}; last error: ${this.sessions.transport.lastFailure}`);
+    const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
     try {
-      do {
-        this.#grant = await this.#step(Math.min(Math.max(deadline - performance.now(), 0), poll), scope.signal);
+      for (;;) {
+        const began = performance.now();
+        this.#grant = await this.#step(Math.min(Math.max(deadline - began, 0), poll), scope.signal);
         if (this.#grant) return this.#grant;
-      } while (!this.#session || performance.now() < deadline);
+        if (this.#session && performance.now() >= deadline) break;
+        await sleep(Math.min(began + stepMin, deadline) - performance.now(), scope.signal);
+      }
     } finally {
       stop();
       scope.detach();

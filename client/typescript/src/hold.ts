@@ -1,7 +1,7 @@
 import type { Contender } from "./contender.js";
 import { HoldLostError, SessionExpiredError } from "./errors.js";
 import type { Op } from "./op.js";
-import type { Grant, Sessions } from "./session.js";
+import { type Grant, type Sessions, validShare } from "./session.js";
 import { Scope, sleep } from "./signals.js";
 import { type Outcome, type Payload, type Result, fenceOf, outcomeOf, payloadOf } from "./values.js";
 
@@ -17,8 +17,9 @@ export async function transact(
   const needsSession = Object.values(branches).some((ops) => ops.some((op) => op.needsSession));
   const session = needsSession ? (grant?.session ?? (await sessions.get(false, signal))) : undefined;
   const headers = { ...session?.header, ...(grant && { "Coxswain-Hold": grant.token }) };
+  const timeoutMinMs = grant && grant.session.ttlMs * validShare + 1000; // an outage must not fail the write while the hold lasts
   try {
-    return outcomeOf((await sessions.transport.write({ method: "POST", path, body, headers, signal })).body);
+    return outcomeOf((await sessions.transport.write({ method: "POST", path, body, headers, signal, timeoutMinMs })).body);
   } catch (error) {
     if (error instanceof Error && (error.cause ?? error) instanceof SessionExpiredError) session?.end("the session has expired");
     throw error;

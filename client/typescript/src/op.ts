@@ -1,6 +1,6 @@
 // Operations for Client.transaction, Hold.commit and Item.ack.
 
-import { type Data, hex, toBytes } from "./values.js";
+import { type Data, checkOptions, hex, toBytes } from "./values.js";
 
 /** One operation, as returned by this module's functions. */
 export interface Op {
@@ -34,13 +34,14 @@ function base64(data: Data): string {
   return toBytes(data).toString("base64");
 }
 
-function guards({ version, czxid, mzxid }: Guards): object {
+function guards(options: Guards, others = ""): object {
+  const { version, czxid, mzxid } = checkOptions(options, "version czxid mzxid" + others);
   return { version, czxid: czxid === undefined ? czxid : hex(czxid), mzxid: mzxid === undefined ? mzxid : hex(mzxid) };
 }
 
 /** Creates a node. */
 export function create(path: string, data: Data = "", options: CreateOptions = {}): Op {
-  const { parents, sequential, ephemeral, container, ttlMs, ifAbsent } = options;
+  const { parents, sequential, ephemeral, container, ttlMs, ifAbsent } = checkOptions(options, "parents sequential ephemeral container ttlMs ifAbsent");
   const ttl = ttlMs === undefined ? undefined : `${Math.round(ttlMs)}ms`;
   const [kind, other] = [ephemeral && "ephemeral", container && "container", ttl && "ttl"].filter(Boolean);
   if (other) throw new RangeError(`a node cannot be both ${kind} and ${other}`);
@@ -55,7 +56,7 @@ export function set(path: string, data: Data, options: Guards = {}): Op {
 
 /** Deletes a node or a subtree. */
 function remove(path: string, options: Guards & { recursive?: boolean } = {}): Op {
-  return { body: { delete: { path, recursive: options.recursive, ...guards(options) } } };
+  return { body: { delete: { path, recursive: options.recursive, ...guards(options, " recursive") } } };
 }
 export { remove as delete };
 
@@ -82,5 +83,5 @@ export function incr(path: string, by = 1): Op {
 
 /** Adds an item to a queue. Priorities range from 0 (taken first) to 999; the default is 500. */
 export function enqueue(queue: string, data: Data, options: { priority?: number } = {}): Op {
-  return { body: { enqueue: { queue, base64: base64(data), priority: options.priority } } };
+  return { body: { enqueue: { queue, base64: base64(data), priority: checkOptions(options, "priority").priority } } };
 }

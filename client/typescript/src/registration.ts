@@ -9,6 +9,8 @@ export interface InstanceOptions {
   id?: string;
   tags?: readonly string[];
   metadata?: Record<string, string>;
+  /** Aborts the first registration. */
+  signal?: AbortSignal;
 }
 
 /** A service instance that stays registered, across sessions, until it or its client is closed. */
@@ -16,21 +18,21 @@ export class Registration {
   readonly #sessions: Sessions;
   readonly #record: Request;
   readonly #closing: Scope;
-  #health?: string;
+  readonly #instance: object;
+  #health?: object;
   #session?: Session;
   #writing: Promise<unknown> = Promise.resolve();
 
-  private constructor(sessions: Sessions, record: Request) {
-    [this.#sessions, this.#record, this.#closing] = [sessions, record, new Scope(sessions.transport.closed)];
+  private constructor(sessions: Sessions, record: Request, instance: object) {
+    [this.#sessions, this.#record, this.#instance, this.#closing] = [sessions, record, instance, new Scope(sessions.transport.closed)];
   }
 
   /** @internal */
-  static async open(sessions: Sessions, service: string, address: string, { id, tags, metadata }: InstanceOptions): Promise<Registration> {
+  static async open(sessions: Sessions, service: string, address: string, { id, tags, metadata, signal }: InstanceOptions): Promise<Registration> {
     const path = resource("services", service, false) + resource("", id ?? address, false).slice("/v1/".length);
-    const body = JSON.stringify({ address, tags, metadata });
-    const registration = new Registration(sessions, { method: "PUT", path, query: { replace: id === undefined }, body });
+    const registration = new Registration(sessions, { method: "PUT", path, query: { replace: id === undefined } }, { address, tags, metadata });
     try {
-      registration.#keep(await registration.#register(false)).catch(() => {}); // it throws when closed
+      registration.#keep(await until(registration.#register(false), signal)).catch(() => {}); // it throws when closed
     } catch (error) {
       await registration.close();
       throw error;
@@ -40,9 +42,10 @@ export class Registration {
 
   /** Sets the instance's health, now and after it is registered again. */
   async report(passing: boolean, note = ""): Promise<void> {
-    this.#health = JSON.stringify({ health: passing ? "passing" : "critical", note });
+    this.#health = { health: passing ? "passing" : "critical", note };
     try {
-      if (this.#session) await this.#reportIn(this.#session);
+      const request = { method: "PUT", path: this.#record.path + "/health", body: JSON.stringify(this.#health) };
+      if (this.#session) await this.#write(this.#session, request);
     } catch (error) {
       if (!(error instanceof SessionExpiredError)) throw error; // otherwise the next session reports it
     }
@@ -66,10 +69,6 @@ export class Registration {
     return this.close();
   }
 
-  #reportIn(session: Session): Promise<void> {
-    return this.#write(session, { method: "PUT", path: this.#record.path + "/health", body: this.#health });
-  }
-
   /** Sends requests in order. */
   #write(session: Session, request: Request): Promise<void> {
     const written = this.#writing.then(async () => {
@@ -84,15 +83,15 @@ export class Registration {
     const session = await this.#sessions.get(persistent, this.#closing.signal);
     this.#closing.signal.throwIfAborted();
     this.#session = session;
-    await this.#write(session, { ...this.#record, persistent });
-    if (this.#health) await this.#reportIn(session);
+    await this.#write(session, { ...this.#record, body: JSON.stringify({ ...this.#instance, report: this.#health }), persistent });
     return session;
   }
 
   async #keep(session: Session): Promise<never> {
     for (const { signal } = this.#closing; ; ) {
-      const { ended } = session;
-      if (!ended.aborted) await until(new Promise((resolve) => ended.addEventListener("abort", resolve)), signal);
+      const either = new Scope(session.ended, signal);
+      await sleep(Infinity, either.signal).catch(() => either.detach());
+      signal.throwIfAborted();
       try {
         session = await this.#register(true);
       } catch (error) {

@@ -7,9 +7,10 @@ import { type Instant, Scope, atMost, sleep, until } from "./signals.js";
 import type { Request, Transport } from "./transport.js";
 import type { Json } from "./values.js";
 
-const validShare = 7 / 8; // of the TTL; the rest allows for clock drift
+/** The share of the TTL for which holds are valid. The rest allows for clock drift. */
+export const validShare = 7 / 8;
 const watchDelay = 250; // before new holds are watched, so that short ones cost no request
-const holdsMax = 10_000; // in one request
+const holdsPerPoll = 500; // few enough for the server to check within a fraction of a second
 const nameBytesMax = 128;
 /** The longest wait of one request. */
 export const poll = 20_000;
@@ -52,7 +53,7 @@ export class Session {
   readonly #ending = new Scope();
   readonly ended: AbortSignal = this.#ending.signal;
   #renewed: Instant; // when the last confirmed renewal was sent
-  #watching?: Scope; // the request that waits for a loss
+  readonly #unwatched: Grant[] = [];
   #watchTimer?: NodeJS.Timeout;
 
   constructor(
@@ -76,7 +77,7 @@ export class Session {
     this.ended.throwIfAborted();
     const grant = new Grant(this, token);
     this.grants.add(grant);
-    this.#watchSoon();
+    this.#watchSoon([grant]);
     return grant;
   }
 
@@ -100,11 +101,11 @@ export class Session {
     }
   }
 
-  async #renew(waitMs?: number, signal?: AbortSignal): Promise<void> {
-    const grants = [...this.grants].slice(0, holdsMax);
-    const body = grants.length > 0 ? JSON.stringify({ holds: grants.map((grant) => grant.token) }) : undefined;
+  /** Renews the session, and then waits for the loss of one of grants, if any are given. */
+  async #renew(grants: Grant[] = []): Promise<void> {
     const attemptMs = Math.min(Math.max(this.ttlMs / 5, 500), 5000); // three attempts fit
-    const reply = await this.call({ method: "PUT", path: "/v1/session", body, waitMs, persistent: true, attemptMs, signal });
+    const purpose = grants.length > 0 ? { body: JSON.stringify({ holds: grants.map((grant) => grant.token) }), waitMs: poll } : { attemptMs };
+    const reply = await this.call({ method: "PUT", path: "/v1/session", persistent: true, ...purpose });
     this.#checkLapse();
     if (reply.sent.elapsed() < this.#renewed.elapsed()) this.#renewed = reply.sent;
     const lost = new Set<string>(reply.body.lost);
@@ -136,16 +137,18 @@ export class Session {
     }
   }
 
-  /** Keeps one request open that returns when a hold is lost, and restarts it for new holds. */
-  #watchSoon(): void {
+  /** Keeps each hold in one open request. Restarting requests for new holds could starve them. */
+  #watchSoon(grants: Grant[]): void {
     if (this.ended.aborted) return;
+    this.#unwatched.push(...grants);
     this.#watchTimer ??= setTimeout(() => {
       this.#watchTimer = undefined;
-      this.#watching?.abort();
-      if (this.grants.size === 0) return;
-      const { signal } = (this.#watching = new Scope());
-      const again = () => signal.aborted || this.#watchSoon(); // renewals also check the holds, and report errors
-      this.#renew(poll, signal).then(again, again);
+      const held = this.#unwatched.splice(0).filter((grant) => this.grants.has(grant));
+      while (held.length > 0) {
+        const batch = held.splice(0, holdsPerPoll);
+        const again = () => this.#watchSoon(batch); // renewals report the same errors
+        this.#renew(batch).then(again, again);
+      }
     }, watchDelay);
   }
 }

@@ -1,4 +1,7 @@
 import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
+import { checkOptions } from "./values.js";
 
 const nativePort = "7181";
 const httpPort = "7184";
@@ -34,7 +37,10 @@ export interface Options {
   warn?: (message: string) => void;
 }
 
-const known = "servers namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn".split(" ");
+export interface Credentials {
+  readonly authorization?: string;
+  readonly tls: { ca?: string; cert?: string; key?: string };
+}
 
 function variable(name: string): string | undefined {
   return process.env["COXSWAIN_" + name] || process.env["COX_" + name] || undefined;
@@ -45,16 +51,15 @@ export class Settings {
   readonly name?: string;
   readonly ttlMs: number;
   readonly timeoutMs: number;
-  readonly tls: { ca?: Buffer; cert?: Buffer; key?: Buffer };
   readonly warn: (message: string) => void;
   namespace?: string;
-  #authorization?: string;
+  #credentials: Credentials = { tls: {} };
   readonly #login: Options;
+  readonly #tlsFiles: Credentials["tls"];
 
   constructor(options: Options) {
-    if (typeof options !== "object") throw new TypeError('want options, such as { servers: "HOST:7184" }');
+    checkOptions(options, "servers namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn");
     for (const [name, value] of Object.entries(options)) {
-      if (!known.includes(name)) throw new TypeError(`unknown option ${name}`);
       if (value === "") throw new RangeError(`${name} is empty; give it a value or omit it`);
     }
     const { ttlMs = 10_000, timeoutMs = 30_000, warn = (message) => console.warn("coxswain:", message) } = options;
@@ -64,30 +69,48 @@ export class Settings {
     [this.ttlMs, this.timeoutMs, this.warn, this.name] = [ttlMs, timeoutMs, warn, options.name];
     this.namespace = options.namespace ?? variable("NAMESPACE");
     this.#login = loginOf(options);
-    this.reloadLogin();
+    const cert = options.cert ?? variable("CERT");
+    this.#tlsFiles = { ca: options.ca ?? variable("CA"), cert, key: options.key ?? variable("KEY") ?? cert };
 
-    const read = (file?: string) => (file === undefined ? undefined : readFileSync(file));
-    const cert = read(options.cert ?? variable("CERT"));
-    this.tls = { ca: read(options.ca ?? variable("CA")), cert, key: read(options.key ?? variable("KEY")) ?? cert };
-    const servers = options.servers ?? (process.env.COXSWAIN_HTTP_SERVERS || process.env.COXSWAIN_SERVERS || "127.0.0.1");
+    const native = process.env.COXSWAIN_SERVERS || "127.0.0.1";
+    const servers = options.servers ?? (process.env.COXSWAIN_HTTP_SERVERS || native);
+    const root = options.servers === undefined && /(?<![:/])\/[^,]*/.exec(native);
+    if (root) this.#url("COXSWAIN_SERVERS" + root[0].trim()); // its namespace applies to either list
     this.urls = (typeof servers === "string" ? servers.split(",") : servers).map((address) => this.#url(address.trim()));
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
+    this.reload();
   }
 
-  get authorization(): string | undefined {
-    return this.#authorization;
+  get credentials(): Credentials {
+    return this.#credentials;
   }
 
-  reloadLogin(): void {
+  /** Rereads the files. The TLS settings remain the same object unless they have changed. */
+  reload(): void {
+    this.#credentials = { ...this.#credentials, authorization: this.#readLogin() };
+    const files = Object.entries(this.#tlsFiles).filter(([, file]) => file);
+    const tls = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file)]));
+    if (isDeepStrictEqual(tls, this.#credentials.tls)) return;
+    try {
+      createSecureContext(tls);
+    } catch (cause) {
+      throw new RangeError(`cannot load ${files.map(([, file]) => file).join(", ")}: ${cause}`, { cause });
+    }
+    this.#credentials = { ...this.#credentials, tls };
+  }
+
+  #readLogin(): string | undefined {
     const { user, passwordFile, tokenFile } = this.#login;
     const token = tokenFile ? readSecret(tokenFile) : this.#login.token;
     const password = passwordFile ? readSecret(passwordFile) : this.#login.password;
-    if (token) this.#authorization = "Bearer " + token;
-    else if (password) this.#authorization = "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
+    if (!token) return password && "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
+    // The error of fetch would quote the token.
+    if (!/^[!-~]+$/.test(token.trim())) throw new RangeError("the token contains a space, control or non-ASCII character");
+    return "Bearer " + token.trim();
   }
 
   #url(address: string): string {
-    const secure = Boolean(this.tls.ca ?? this.tls.cert);
+    const secure = Boolean(this.#tlsFiles.ca ?? this.#tlsFiles.cert);
     const match = /^(?:(https?):\/\/)?(\[[\da-f:.]+\]|[^\s/:@?#[\]]+)(?::(\d+))?(?:\/namespaces\/([^/?#]+))?\/?$/i.exec(address);
     if (!match) throw new RangeError("invalid server address; want HOST, HOST:PORT or an http(s) URL, and no path but /namespaces/NAME");
     const [, scheme, host, port, namespace] = match;
@@ -108,10 +131,20 @@ function loginOf(options: Options): Options {
   return { user, password, token, passwordFile, tokenFile };
 }
 
-function readSecret(file: string): string {
+function readText(file: string): string {
   const content = readFileSync(file);
   const encoding = { fffe: "utf-16le", feff: "utf-16be" }[content.toString("hex", 0, 2)] ?? "utf-8";
-  const secret = new TextDecoder(encoding).decode(content).replace(/[\r\n]+$/, ""); // also drops a byte order mark
-  if (!secret || secret.includes("\n")) throw new RangeError(`${file} must contain one line with the secret`);
+  return new TextDecoder(encoding).decode(content); // also drops a byte order mark
+}
+
+function readPEM(file: string): string {
+  const text = readText(file);
+  if (!text.includes("-----BEGIN ")) throw new RangeError(`${file} is not a PEM file`);
+  return text;
+}
+
+function readSecret(file: string): string {
+  const [secret] = readText(file).split(/\r?\n|\r$/);
+  if (!secret) throw new RangeError(`${file}: the first line is empty; it must be the password or token`);
   return secret;
 }

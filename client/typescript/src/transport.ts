@@ -4,10 +4,11 @@
 // the client to the next server and aborts every outstanding request and stream, which retry there.
 
 import { randomInt, randomUUID } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { Agent, type Response, fetch } from "undici";
 import { AuthFailedError, BadRequestError, ClosedError, OutcomeUnknownError, UnavailableError } from "./errors.js";
-import { errorOf, parseProblem } from "./problem.js";
-import type { Settings } from "./settings.js";
+import { errorOf, isConclusive, parseProblem } from "./problem.js";
+import type { Credentials, Settings } from "./settings.js";
 import { Instant, Scope, sleep, until } from "./signals.js";
 import type { Json } from "./values.js";
 
@@ -15,7 +16,8 @@ const attemptTimeout = 3000; // doubles with each timeout, for large values on s
 const connectTimeout = 2000;
 const probeInterval = 2000; // detects a silent server while only streams and waits are open
 const streamSilence = 20_000; // a server sends at least a comment every 15 s
-const concurrentRequests = 64; // excluding waits and renewals
+const concurrentRequests = 64; // excluding persistent ones, which would keep their slots during an outage
+const warningInterval = 30_000; // while persistent requests keep failing
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
@@ -31,6 +33,8 @@ export interface Request {
   persistent?: boolean;
   /** A fixed timeout for each attempt, for renewals. */
   attemptMs?: number;
+  /** Extends the client's timeout. */
+  timeoutMinMs?: number;
   signal?: AbortSignal;
 }
 
@@ -60,7 +64,7 @@ class Silence extends Error {
 
 export class Transport {
   readonly #closing = new Scope();
-  readonly #agent: Agent;
+  #agent: Agent;
   readonly #outstanding = new Set<Scope>();
   readonly #keys: [key: string, sequence: number][] = []; // idle idempotency keys
   readonly #queued = new Set<() => void>(); // calls that wait for a slot
@@ -68,9 +72,11 @@ export class Transport {
   #turn: number; // grows with each failover
   #answered?: Instant; // when a server last responded
   #probing = false;
+  #warned = -Infinity;
+  lastFailure = "no response";
 
   constructor(readonly settings: Settings) {
-    this.#agent = new Agent({ connect: { ...settings.tls, timeout: connectTimeout }, bodyTimeout: 0, headersTimeout: 0 });
+    this.#agent = this.#newAgent();
     this.#turn = randomInt(settings.urls.length);
   }
 
@@ -106,7 +112,7 @@ export class Transport {
 
   /** Sends a request that is safe to repeat until it succeeds or fails for good. */
   call(request: Request): Promise<Reply> {
-    return request.method === "GET" ? this.#inSlot(request, (giveUp) => this.#call(request, giveUp)) : this.#call(request);
+    return request.method === "GET" && !request.persistent ? this.#inSlot(request, (giveUp) => this.#call(request, giveUp)) : this.#call(request);
   }
 
   /** Yields the ID and data, either of which may be absent, of each event until the stream breaks. */
@@ -139,7 +145,7 @@ export class Transport {
   }
 
   async #inSlot(request: Request, send: (giveUp: number) => Promise<Reply>): Promise<Reply> {
-    const giveUp = performance.now() + this.settings.timeoutMs;
+    const giveUp = performance.now() + this.#allowed(request);
     const passOn = () => {
       const [next] = this.#queued;
       if (next && this.#queued.delete(next)) next();
@@ -155,7 +161,7 @@ export class Transport {
     }
     try {
       if (performance.now() >= giveUp && !request.persistent) {
-        throw new UnavailableError(`gave up after ${this.settings.timeoutMs} ms behind other requests of this client`);
+        throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
       }
       return await send(giveUp);
     } finally {
@@ -174,19 +180,23 @@ export class Transport {
     let timeout = request.attemptMs ?? attemptTimeout;
     let uncertain = false; // an earlier attempt may have been applied
     for (let failures = 0; ; failures++) {
-      this.#throwIfAborted(request);
+      request.signal?.throwIfAborted();
+      if (this.closed.aborted && uncertain && keyed) throw new OutcomeUnknownError("the write may have been applied: the client was closed");
+      this.closed.throwIfAborted();
       const endless = request.persistent && this.#answered;
-      const [turn, login, sent] = [this.#turn, this.settings.authorization, new Instant()];
+      const [turn, used, sent] = [this.#turn, this.settings.credentials, new Instant()];
       const waitMs = failures === 0 ? (request.waitMs ?? 0) : 0;
       const limit = waitMs + (endless ? timeout : Math.min(timeout, Math.max(giveUp - performance.now(), 100)));
       const result = await this.#attempt(request, waitMs, limit, stream);
       let reason = `${this.#url(turn)}: `;
       if (result instanceof Error) {
-        this.#throwIfAborted(request);
+        request.signal?.throwIfAborted();
         const cause = (result.cause ?? result) as NodeJS.ErrnoException;
-        const untrusted = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/.test(cause.code ?? "");
+        const untrusted = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNKNOWN_CA/.test(cause.code ?? "");
         reason += cause.message || cause.code;
-        if (untrusted && !this.#answered && failures + 1 >= this.settings.urls.length) throw new AuthFailedError(reason, { cause });
+        const renewed = result.cause !== undefined && this.#reload(used);
+        const triedAll = failures + 1 >= this.settings.urls.length;
+        if (untrusted && !this.#answered && triedAll && !renewed && !uncertain) throw new AuthFailedError(reason, { cause });
         uncertain ||= !untrusted && !["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT"].includes(cause.code ?? "");
         if (result instanceof Silence && !request.attemptMs) timeout = Math.min(2 * timeout, 30_000);
         this.#failOver(turn, result instanceof Silence);
@@ -200,24 +210,29 @@ export class Transport {
         reason += error.message;
         uncertain ||= problem.outcome === "unknown";
         if ([502, 503, 504].includes(status)) this.#failOver(turn, false);
-        else if (status !== 429 && problem.code !== "SessionMoved" && !(status === 401 && this.#loginChanged(login))) {
-          // Only a response from the state machine accounts for earlier attempts.
-          if (!(uncertain && keyed && [401, 410, 500].includes(status))) throw error;
+        else if (status !== 429 && problem.code !== "SessionMoved" && !(status === 401 && this.#reload(used))) {
+          if (!(uncertain && keyed) || isConclusive(status, problem)) throw error;
           throw new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });
         }
+      }
+      if (this.closed.aborted) continue;
+      this.lastFailure = reason;
+      if (endless && performance.now() >= Math.max(giveUp, this.#warned + warningInterval)) {
+        this.settings.warn(`still retrying: ${reason}`);
+        this.#warned = performance.now();
       }
       const pause = Math.min(10 * 2 ** failures, 500);
       if (!endless && performance.now() + pause >= giveUp) {
         if (uncertain && keyed) throw new OutcomeUnknownError(`the write may have been applied; last error: ${reason}`);
-        throw new UnavailableError(`gave up after ${this.settings.timeoutMs} ms; last error: ${reason}`);
+        throw new UnavailableError(`gave up after ${this.#allowed(request)} ms; last error: ${reason}`);
       }
-      await this.#pause(pause, request);
+      await this.#pause(pause, request).catch(() => {}); // the next round reports why
     }
   }
 
   /** Returns the error if there is no response. A stream's scope stays outstanding. */
   async #attempt(request: Request, waitMs: number, limit: number, stream: boolean) {
-    const { namespace, authorization } = this.settings;
+    const [{ namespace }, { authorization }] = [this.settings, this.settings.credentials];
     const fields = Object.entries({ ...request.query, namespace, wait: waitMs > 0 && `${Math.ceil(waitMs)}ms` });
     const query = new URLSearchParams(fields.filter(([, v]) => v !== undefined && v !== false).map(([k, v]): [string, string] => [k, String(v)]));
     const headers = { Accept: "application/json", ...request.headers, ...(authorization && { Authorization: authorization }) };
@@ -244,9 +259,12 @@ export class Transport {
     this.#outstanding.delete(scope);
   }
 
-  #throwIfAborted(request: Request): void {
-    request.signal?.throwIfAborted();
-    this.closed.throwIfAborted();
+  #allowed(request: Request): number {
+    return Math.max(this.settings.timeoutMs, request.timeoutMinMs ?? 0);
+  }
+
+  #newAgent(): Agent {
+    return new Agent({ connect: { ...this.settings.credentials.tls, timeout: connectTimeout }, bodyTimeout: 0, headersTimeout: 0 });
   }
 
   async #pause(ms: number, request: Request): Promise<void> {
@@ -275,13 +293,19 @@ export class Transport {
     return this.settings.urls[turn % this.settings.urls.length]!;
   }
 
-  #loginChanged(rejected?: string): boolean {
+  /** Rereads the credentials' files, and reports whether they differ from those that were used. */
+  #reload(used: Credentials): boolean {
+    const { tls } = this.settings.credentials;
     try {
-      this.settings.reloadLogin();
+      this.settings.reload();
     } catch (error) {
       this.settings.warn(`cannot reload the credentials: ${error}`);
     }
-    return this.settings.authorization !== rejected;
+    if (this.settings.credentials.tls !== tls && !this.closed.aborted) {
+      this.#agent.close().catch(() => {}); // its requests may finish
+      this.#agent = this.#newAgent();
+    }
+    return !isDeepStrictEqual(this.settings.credentials, used);
   }
 
   #failOver(turn: number, silent: boolean): void {

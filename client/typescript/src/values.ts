@@ -137,5 +137,16 @@ export function instancesOf(body: Json): Instance[] {
 }
 
 export function hex(zxid: bigint): string {
+  // A decimal string would be read as hexadecimal, and a number may have lost precision.
+  if (typeof zxid !== "bigint") throw new TypeError(`want a zxid as a bigint, not ${typeof zxid}`);
   return "0x" + zxid.toString(16);
+}
+
+/** Returns options if it has only the space-separated names. Otherwise a misspelled guard would be ignored. */
+export function checkOptions<T extends object>(options: T, names: string): T {
+  const known = names.split(" ");
+  if (typeof options !== "object") throw new TypeError(`want an object with the options ${known.join(", ")}`);
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new TypeError(`unknown option ${unknown}; want ${known.join(", ")}`);
+  return options;
 }

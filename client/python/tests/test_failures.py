@@ -1,0 +1,172 @@
+"""Failures that a scripted server reproduces more reliably than a cluster."""
+
+import json
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+from conftest import free_addresses
+
+import coxswain
+from coxswain import Client, op
+
+Reply = tuple[int, object]
+UNKNOWN: Reply = 504, {"code": "NoQuorum", "detail": "", "outcome": "unknown"}
+SESSION: Reply = 201, {"session": "s", "ttl_ms": 10_000}
+
+
+@contextmanager
+def scripted(respond: Callable[[str, bytes], Reply]) -> Iterator[str]:
+    """Serve respond, which gets the method with the URL, and the body."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            status, body = respond(f"{self.command} {self.path}", sent)
+            with suppress(ConnectionError):  # the client has closed
+                self.send_response(status)
+                self.end_headers()
+                self.wfile.write(json.dumps(body).encode())
+
+        do_GET = do_PUT = do_DELETE = do_POST
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            yield f"127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
+
+
+@pytest.mark.parametrize(
+    ("status", "code", "want"),
+    [
+        (507, "NoSpace", coxswain.OutcomeUnknown),
+        (403, "NoAuth", coxswain.OutcomeUnknown),
+        (400, "NoNamespace", coxswain.OutcomeUnknown),
+        (409, "NodeExists", coxswain.NodeExists),
+    ],
+)
+def test_rejection_after_an_unknown_outcome(status: int, code: str, want: type[Exception]) -> None:
+    replies = [(status, {"code": code, "detail": ""}), UNKNOWN]
+    with scripted(lambda *_: replies.pop()) as address, Client(address) as client, pytest.raises(want):
+        client.create("/a")
+
+
+def test_close_during_a_write_reports_an_unknown_outcome() -> None:
+    received = threading.Event()
+
+    def respond(*_: object) -> Reply:
+        received.set()
+        return UNKNOWN
+
+    with scripted(respond) as address, ThreadPoolExecutor() as pool:
+        with Client(address) as client:
+            write = pool.submit(client.incr, "/a")
+            received.wait()
+        assert isinstance(write.exception(), coxswain.OutcomeUnknown)
+
+
+def test_waiter_at_a_limit_does_not_spin() -> None:
+    requests = []
+
+    def respond(request: str, _: bytes) -> Reply:
+        requests.append(request)
+        if "wait=" in request:
+            return 429, {"code": "TooMany", "detail": ""}
+        return SESSION if "/sessions" in request else (202, {"ticket": "t"})
+
+    with scripted(respond) as address, Client(address) as client:  # noqa: SIM117
+        with pytest.raises(coxswain.WaitTimeout), client.lock("a", timeout=0.5):
+            pass
+    assert len(requests) < 12
+
+
+def test_commit_outlasts_the_timeout_while_the_hold_is_valid() -> None:
+    commits: list[Reply] = [(200, {"held": True, "results": []}), *[UNKNOWN] * 7]
+
+    def respond(request: str, _: bytes) -> Reply:
+        if "/transactions" in request:
+            return commits.pop()
+        return SESSION if "/sessions" in request else (200, {"ticket": "t", "hold": "/a@0x1", "fence": 1})
+
+    with scripted(respond) as address, Client(address, timeout=0.3) as client, client.lock("a") as hold:
+        hold.commit(op.incr("/a"))
+
+
+def test_loss_is_noticed_on_a_slow_link_while_other_holds_come_and_go() -> None:
+    def respond(request: str, body: bytes) -> Reply:
+        if request.startswith("PUT"):
+            time.sleep(0.4)  # longer than the interval between new polls
+            return 200, {"lost": json.loads(body)["holds"]}
+        if "/sessions" in request:
+            return 201, {"session": "s", "ttl_ms": 600_000}
+        return 200, {"ticket": "t", "hold": "/a@0x1", "fence": 1}
+
+    with scripted(respond) as address, Client(address) as client:  # noqa: SIM117
+        with pytest.raises(coxswain.HoldLost), client.lock("steady") as hold:
+            for _ in range(100):
+                with client.lock("brief"):
+                    pass
+                hold.sleep(0.05)
+
+
+def test_timeout_applies_behind_a_waiter() -> None:
+    waiting = threading.Event()
+
+    def respond(request: str, _: bytes) -> Reply:
+        if "/sessions" not in request:
+            return 200, {"length": 0}
+        waiting.set()
+        return UNKNOWN
+
+    with scripted(respond) as address, ThreadPoolExecutor() as pool, Client(address, timeout=0.3) as client:
+        client.queue_length("q")
+        pool.submit(client.consume, "q", print)
+        waiting.wait()
+        assert isinstance(
+            pool.submit(client.create, "/a", ephemeral=True).exception(10), coxswain.Unavailable
+        )
+
+
+def test_instance_is_registered_again_with_its_health() -> None:
+    records, again = [], threading.Event()
+
+    def respond(request: str, body: bytes) -> Reply:
+        if "/health" in request:
+            return 410, {"code": "SessionExpired", "detail": ""}
+        if request.startswith("PUT /v1/services"):
+            records.append(json.loads(body).get("report"))
+            if len(records) == 2:
+                again.set()
+        return SESSION
+
+    with scripted(respond) as address, Client(address) as client, client.register("web", "a:80") as instance:
+        instance.report(False, "no database")
+        assert again.wait(10)
+    assert records == [None, {"health": "critical", "note": "no database"}]
+
+
+def test_tls_files_are_read_again(tmp_path: Path) -> None:
+    for certs in "old", "new":
+        for command in f"init {certs} --server 1=127.0.0.1", f"client {certs} alice":
+            subprocess.run(["coxswain", "tls", *command.split()], cwd=tmp_path, check=True)
+    http, raft, native = free_addresses(3)
+    flags = f"--http-addr {http} --raft-addr {raft} --client-addr {native} --admin-addr off --data-dir data"
+    flags += " --tls-cert new/server-1.pem --tls-key new/server-1.key --tls-client-ca new/ca.pem"
+    ca, cert, key = (tmp_path / "old" / name for name in ("ca.pem", "client-alice.pem", "client-alice.key"))
+    with subprocess.Popen(["coxswain", "serve", *flags.split()], cwd=tmp_path) as server:
+        try:
+            with Client(http, ca=ca, cert=cert, key=key) as client:
+                ca.write_text((tmp_path / "new/ca.pem").read_text(), "utf-16")
+                for file in cert, key:
+                    (tmp_path / "new" / file.name).replace(file)
+                assert client.incr("/a") == 1
+        finally:
+            server.kill()

@@ -1,0 +1,134 @@
+// Failures that a scripted server reproduces more reliably than a cluster.
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { EventEmitter, once } from "node:events";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { Client, type Options, op } from "coxswain";
+import { freeAddresses } from "./cluster.js";
+
+type Reply = [status: number, body: object];
+const unknown: Reply = [504, { code: "NoQuorum", detail: "", outcome: "unknown" }];
+const session: Reply = [201, { session: "s", ttl_ms: 10_000 }];
+const held: Reply = [200, { ticket: "t", hold: "/a@0x1" }];
+
+/** Returns a client of a server that calls respond with the method and URL, and the body. */
+async function scripted(t: TestContext, respond: (request: string, body: string) => Reply | Promise<Reply>, options: Options = {}): Promise<Client> {
+  const server = createServer(async (request, response) => {
+    const [status, body] = await respond(`${request.method} ${request.url}`, await text(request).catch(() => ""));
+    response.writeHead(status).end(JSON.stringify(body));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const client = new Client({ servers: `127.0.0.1:${(server.address() as AddressInfo).port}`, ...options });
+  t.after(() => client.close().finally(() => server.close()));
+  return client;
+}
+
+test("a rejection after an unknown outcome", async (t) => {
+  for (const [status, code, name] of [
+    [507, "NoSpace", "OutcomeUnknownError"],
+    [403, "NoAuth", "OutcomeUnknownError"],
+    [400, "NoNamespace", "OutcomeUnknownError"],
+    [409, "NodeExists", "NodeExistsError"],
+  ] as const) {
+    const replies: Reply[] = [[status, { code, detail: "" }], unknown];
+    await assert.rejects((await scripted(t, () => replies.pop()!)).create("/a"), { name });
+  }
+});
+
+test("close during a write reports an unknown outcome", async (t) => {
+  const client: Client = await scripted(t, () => (void client.close(), unknown));
+  await assert.rejects(client.incr("/a"), { name: "OutcomeUnknownError" });
+});
+
+test("a waiter at a limit does not spin", async (t) => {
+  let requests = 0;
+  const client = await scripted(t, (request) => {
+    requests++;
+    if (request.includes("wait=")) return [429, { code: "TooMany", detail: "" }];
+    return request.includes("/sessions") ? session : [202, { ticket: "t" }];
+  });
+  await assert.rejects(client.lock("a", () => {}, { timeoutMs: 500 }), { name: "WaitTimeoutError" });
+  assert.ok(requests < 14, `${requests} requests`);
+});
+
+test("commit outlasts the timeout while the hold is valid", async (t) => {
+  const commits: Reply[] = [[200, { held: true, results: [] }], ...Array<Reply>(7).fill(unknown)];
+  const respond = (request: string) => (request.includes("/transactions") ? commits.pop()! : request.includes("/sessions") ? session : held);
+  await (await scripted(t, respond, { timeoutMs: 300 })).lock("a", (hold) => hold.commit(op.incr("/a")));
+});
+
+test("a loss is noticed on a slow link while other holds come and go", async (t) => {
+  const client = await scripted(t, (request, body) => {
+    // The delay is longer than the interval between new polls.
+    if (request.startsWith("PUT")) return setTimeout<Reply>(400, [200, { lost: JSON.parse(body).holds }]);
+    return request.includes("/sessions") ? [201, { session: "s", ttl_ms: 600_000 }] : held;
+  });
+  const steady = client.lock("steady", async (hold) => {
+    for (let i = 0; i < 100; i++) await client.lock("brief", () => {}).then(() => hold.sleep(50));
+  });
+  await assert.rejects(steady, { name: "HoldLostError" });
+});
+
+test("an instance is registered again with its health", async (t) => {
+  const records = new EventEmitter();
+  const client = await scripted(t, (request, body) => {
+    if (request.includes("/health")) return [410, { code: "SessionExpired", detail: "" }];
+    if (request.startsWith("PUT /v1/services")) records.emit("report", JSON.parse(body).report);
+    return session;
+  });
+  await using instance = await client.register("web", "a:80");
+  const again = once(records, "report");
+  await instance.report(false, "no database");
+  assert.deepEqual(await again, [{ health: "critical", note: "no database" }]);
+});
+
+test("a mistyped guard or value is rejected", async (t) => {
+  const client = await scripted(t, () => [500, {}]);
+  const loose = (options: object) => options;
+  for (const call of [
+    () => client.put("/a", "", loose({ mzxid: 1n })),
+    () => client.delete("/a", loose({ ifVersion: 1 })),
+    () => client.delete("/a", loose({ mzxid: "16" })),
+    () => client.transaction([op.delete("/a")], loose({ if: [op.absent("/b")] })),
+    () => client.setConfig("a", 1, loose({ version: 1 })),
+    () => client.lock("a", () => {}, loose({ timeout: 1 })),
+    () => client.watch("/a", loose({ since: "16" })).next(),
+  ]) {
+    await assert.rejects(call, TypeError);
+  }
+  await assert.rejects(client.setConfig("a", { rate: NaN }), RangeError);
+  assert.throws(() => new Client({ token: "sec\nret" }), (error) => error instanceof RangeError && !error.message.includes("sec"));
+});
+
+test("the namespace of the native list applies to the HTTP list", (t) => {
+  Object.assign(process.env, { COXSWAIN_SERVERS: "localhost:1/namespaces/pay", COXSWAIN_HTTP_SERVERS: "localhost:2" });
+  t.after(() => delete process.env.COXSWAIN_SERVERS && delete process.env.COXSWAIN_HTTP_SERVERS);
+  assert.throws(() => new Client({ namespace: "ads" }), /not in namespace ads/);
+});
+
+test("TLS files are read again", async (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), "coxswain-"));
+  for (const certs of ["old", "new"]) {
+    for (const command of [`init ${certs} --server 1=127.0.0.1`, `client ${certs} alice`]) execFileSync("coxswain", ["tls", ...command.split(" ")], { cwd, stdio: "ignore" });
+  }
+  const [servers, raft, native] = await freeAddresses(3);
+  const flags = `--http-addr ${servers} --raft-addr ${raft} --client-addr ${native} --admin-addr off --data-dir data`;
+  const tls = "--tls-cert new/server-1.pem --tls-key new/server-1.key --tls-client-ca new/ca.pem";
+  const server = spawn("coxswain", `serve ${flags} ${tls}`.split(" "), { cwd, stdio: "ignore" });
+  t.after(() => (server.kill("SIGKILL"), once(server, "exit").then(() => rmSync(cwd, { recursive: true }))));
+  const [ca, cert, key] = [join(cwd, "old/ca.pem"), join(cwd, "old/client-alice.pem"), join(cwd, "old/client-alice.key")];
+  assert.throws(() => new Client({ servers, ca, cert, key: join(cwd, "old/server-1.key") }), /cannot load/);
+  await using client = new Client({ servers, ca, cert, key });
+  writeFileSync(ca, "\ufeff" + readFileSync(join(cwd, "new/ca.pem"), "utf8"), "utf16le");
+  renameSync(join(cwd, "new/client-alice.pem"), cert);
+  renameSync(join(cwd, "new/client-alice.key"), key);
+  assert.equal(await client.incr("/a"), 1);
+});
