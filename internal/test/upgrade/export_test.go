@@ -50,7 +50,7 @@ func TestExportedRolesKeepTheirMeaning(t *testing.T) {
 	}
 	defer team.Close(ctx)
 	for path, want := range map[string]error{"/pay-*": nil, "/pay-eu": client.ErrNoAuth} {
-		target("create", "--acl", "user:nobody:r", path)
+		target("create", path, "data", "user:nobody:r")
 		if _, err := team.Set(ctx, path, nil); !errors.Is(err, want) {
 			t.Errorf("writing %s: got %v, want %v", path, err, want)
 		}
