@@ -47,7 +47,7 @@ import (
 type Queue struct {
 	c      *client.Client
 	path   string
-	commit CommitFunc // if set, writes the claims; see [Queue.TakeFor]
+	commit *CommitFunc // writes the claims of [Queue.TakeFor]; a pointer keeps Queue comparable
 }
 
 const (

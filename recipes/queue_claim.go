@@ -159,7 +159,7 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 		return &Delivery{item: item, data: read.Data, attempt: attemptOf(read.Stat)}, []contender{newContender(item.path, made)}
 	}
 	if q.commit != nil {
-		results, err := q.commit(ctx, ops...)
+		results, err := (*q.commit)(ctx, ops...)
 		if err != nil {
 			return nil, err
 		}

@@ -23,7 +23,7 @@ type Item struct {
 // through commit, for another session. The nodes that are needed only during the call belong to the
 // queue's own client, so they do not outlive this process.
 func (q *Queue) TakeFor(ctx context.Context, wait bool, commit CommitFunc) (Item, error) {
-	through := &Queue{c: q.c, path: q.path, commit: commit}
+	through := &Queue{c: q.c, path: q.path, commit: &commit}
 	take := through.TryTake
 	if wait {
 		take = through.Take

@@ -74,7 +74,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 		return results, changes, err
 	}
 	if txn.Veto != nil {
-		if err := veto(txn.Veto, done[len(results):], what[len(changes):]); err != nil {
+		if err := veto(txn.Veto.Veto, done[len(results):], what[len(changes):]); err != nil {
 			t.rollBack()
 			return results, changes, err
 		}

@@ -40,8 +40,9 @@ type Txn struct {
 	ResultBytesMax int64
 
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
-	// path of each node that is created, deleted, set or given an ACL.
-	Veto func(path string) *Error
+	// path of each node that is created, deleted, set or given an ACL. A func would make Txn
+	// incomparable.
+	Veto interface{ Veto(path string) *Error }
 }
 
 // version returns what a guard of this transaction is compared with.

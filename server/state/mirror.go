@@ -51,23 +51,28 @@ func (s *State) hasStandby() bool {
 	return slices.ContainsFunc(s.mirrors, func(m wire.MirrorState) bool { return m.Phase != wire.MirrorPromoted })
 }
 
-// vetoDirectWrite returns the [znode.Txn].Veto that rejects and counts writes to standby subtrees.
-func (s *State) vetoDirectWrite(by session.ID) func(string) *znode.Error {
-	return func(path string) *znode.Error {
-		m := s.standbyAt(path)
-		if m == nil {
-			return nil
-		}
-		// Namespaces are not mirrored, so administrators must be able to create and delete them here.
-		if m.Phase == wire.MirrorStandby && s.caller(by).Administrator() && slices.ContainsFunc(s.request.Ops, definesNamespace) &&
-			(path == access.NamespaceParent || nodepath.Parent(path) == access.NamespaceParent) {
-			rewind(m, path)
-			return nil
-		}
-		m.Rejected++
-		m.RejectedPath, m.RejectedUser, m.RejectedMS = path, s.UserOf(by), s.header.TimeMS
-		return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: wire.StandbyDetail}
+// directWriter is a session that writes outside a mirror's batch.
+type directWriter struct {
+	state *State
+	by    session.ID
+}
+
+// Veto rejects and counts writes to standby subtrees; see [znode.Txn].
+func (w directWriter) Veto(path string) *znode.Error {
+	s, by := w.state, w.by
+	m := s.standbyAt(path)
+	if m == nil {
+		return nil
 	}
+	// Namespaces are not mirrored, so administrators must be able to create and delete them here.
+	if m.Phase == wire.MirrorStandby && s.caller(by).Administrator() && slices.ContainsFunc(s.request.Ops, definesNamespace) &&
+		(path == access.NamespaceParent || nodepath.Parent(path) == access.NamespaceParent) {
+		rewind(m, path)
+		return nil
+	}
+	m.Rejected++
+	m.RejectedPath, m.RejectedUser, m.RejectedMS = path, s.UserOf(by), s.header.TimeMS
+	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: wire.StandbyDetail}
 }
 
 func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
