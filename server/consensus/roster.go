@@ -96,7 +96,8 @@ func (r *roster) run() {
 			r.promote(r.newest.Load())
 		}
 		limit := removalCheckTicks * r.cfg.Tick
-		if leader == r.cfg.ReplicaID || leader != 0 && r.transport.Silence() < limit {
+		// A removed replica can still hear from the leader, but its membership queries time out.
+		if leader == r.cfg.ReplicaID || leader != 0 && !stale && r.transport.Silence() < limit {
 			led = time.Now()
 		} else if time.Since(led) > limit {
 			if err := r.checkStillMember(); err != nil {
