@@ -36,6 +36,7 @@ func TestOverviewShowsMigration(t *testing.T) {
 
 	p := open(t, "")
 	p.do(chromedp.Navigate("http://" + addrs[3] + "/console/"))
-	p.shows("ZooKeeper migration", "Phase waiting", "Next: make sure that ZooKeeper")
+	// No ZooKeeper runs beside this server.
+	p.shows("ZooKeeper migration", "Phase waiting", "Next: clients are waiting", "make sure that it runs on member")
 	p.fits("migration")
 }
