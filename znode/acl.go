@@ -147,7 +147,7 @@ func (t *Tree) mayChangeAll(c *access.Caller, kind OpKind, all []*place) *Error 
 				return err
 			}
 		}
-		if kind != OpCopyTree && p.node.children > 0 {
+		if kind != OpCopyTree && p.node.children() > 0 {
 			if err := permit(c, access.Delete, p.node); err != nil {
 				return err
 			}

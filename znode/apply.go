@@ -160,9 +160,9 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	result := Result{Path: op.Path, Kind: op.Kind}
 	switch op.Kind {
 	case OpDelete:
-		if n.children > 0 {
+		if n.children() > 0 {
 			return Result{}, nil, &Error{Code: CodeNotEmpty, Path: op.Path,
-				Detail: "its children come first, it has " + strconv.FormatInt(n.children, 10)}
+				Detail: "its children come first, it has " + strconv.FormatInt(n.children(), 10)}
 		}
 		return result, append(changes, t.unlink(txn.Zxid, n)), nil
 	case OpSet:
@@ -185,7 +185,7 @@ func (t *Tree) read(op *Op, n *Node) (Result, *Error) {
 	if n == nil {
 		return Result{Path: op.Path, Kind: OpRead}, nil
 	}
-	t.spent.read += int64(len(n.data))
+	t.spent.read += n.data.len()
 	if t.spent.read > MaxDataBytes {
 		return Result{}, &Error{Code: CodeTooLarge, Path: op.Path, Detail: "the data read in one transaction exceed " +
 			strconv.Itoa(MaxDataBytes) + " bytes; read them in several"}

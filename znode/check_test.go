@@ -4,10 +4,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
+
+// byPath returns all nodes in bytewise order of their paths.
+func (t *Tree) byPath() (nodes []*Node) {
+	for i := range shardCount {
+		nodes = slices.AppendSeq(nodes, t.index.shard(i))
+	}
+	slices.SortFunc(nodes, func(a, b *Node) int { return strings.Compare(a.at.path, b.at.path) })
+	return nodes
+}
 
 // records returns the content of the tree in bytewise order of the paths.
 func records(tree *Tree) []Record {
@@ -106,7 +116,7 @@ func sameChanges(a, b []Change) bool {
 // nodes returns the current version of each node.
 func nodes(tree *Tree) map[string]*Node {
 	all := make(map[string]*Node)
-	for n := range tree.index.all() {
+	for _, n := range tree.byPath() {
 		all[n.at.path] = n
 	}
 	return all

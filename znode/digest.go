@@ -22,7 +22,7 @@ func (n *Node) contentHash() uint64 {
 	d.WriteString(n.at.path)
 	if !n.Null() {
 		d.Write(zeroByte)
-		d.Write(n.data)
+		d.Write(n.Data())
 	}
 	return d.Sum64()
 }
@@ -35,10 +35,10 @@ func (n *Node) metaHash() uint64 {
 	var b [14 * 8]byte
 	for i, v := range [...]uint64{
 		xxhash.Sum64String(n.at.path),
-		uint64(n.czxid), uint64(n.mzxid), uint64(n.pzxid),
+		uint64(n.czxid), uint64(n.mzxid), uint64(n.pzxid()),
 		uint64(n.ctimeMS), uint64(n.mtimeMS), uint64(x.touchMS),
-		uint64(n.version), uint64(n.created), uint64(x.aversion),
-		x.owner, uint64(x.kind), uint64(x.ttlMS), uint64(n.children),
+		uint64(n.version), uint64(n.Created()), uint64(x.aversion),
+		x.owner, uint64(x.kind), uint64(x.ttlMS), uint64(n.children()),
 	} {
 		binary.LittleEndian.PutUint64(b[i*8:], v)
 	}

@@ -25,8 +25,8 @@
 // # Invariants
 //
 //   - Every node but the root has a parent; ephemeral nodes have no children.
-//   - Node.children is the number of places in the node's directory.
-//     Node.created, the source of sequential suffixes, never decreases.
+//   - A node's number of children is the number of places in its directory.
+//     [Node.Created], the source of sequential suffixes, never decreases.
 //   - Everything else in a [Tree] follows from the [Record]s of its nodes: counts,
 //     digest, owners, deadlines, directories. One function, put, maintains all of
 //     it, and also undoes a step.

@@ -81,7 +81,7 @@ func (d deadlines) move(old, next *Node) {
 // the clock may have been about to tick when the node was touched, and a TTL is
 // never cut short (rules M-8, M-9).
 func lastMS(n *Node) (int64, bool) {
-	if n == nil || n.extra == nil || n.children > 0 {
+	if n == nil || n.extra == nil || n.children() > 0 {
 		return 0, false
 	}
 	return n.lastChildlessMS()
@@ -93,7 +93,7 @@ func (n *Node) lastChildlessMS() (int64, bool) {
 	}
 	switch x := n.rare(); x.kind {
 	case Container:
-		if n.created > 0 { // it has served
+		if n.Created() > 0 { // it has served
 			return math.MinInt64, true
 		}
 		return later(x.touchMS, ContainerUnusedMS), true
@@ -122,7 +122,7 @@ type Expiry struct {
 
 // Expiry returns the [Expiry] of n. It stays valid when children of n are deleted.
 func (n *Node) Expiry() Expiry {
-	return Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.created}
+	return Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.Created()}
 }
 
 // ExpiredIfChildless reports whether only its children, if any, keep n alive at clockMS.
@@ -194,7 +194,7 @@ func (t *Tree) ScanExpired(lane Lane, clockMS int64, from ExpiryCursor) iter.Seq
 // expired at txn.ClockMS, it does nothing and reports false.
 func (t *Tree) Reap(txn Txn, e Expiry, changes []Change) ([]Change, bool) {
 	n := t.Get(e.Path)
-	if n == nil || n.czxid != e.Czxid || n.mzxid != e.Mzxid || n.created != e.Created {
+	if n == nil || n.czxid != e.Czxid || n.mzxid != e.Mzxid || n.Created() != e.Created {
 		return changes, false
 	}
 	if last, mortal := lastMS(n); !mortal || last >= txn.ClockMS {

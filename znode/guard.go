@@ -124,8 +124,8 @@ func (g Guard) holds(txn *Txn, path string, n *Node) *Error {
 	if want, ok := g.Mzxid(); ok && want != n.mzxid {
 		return mismatch("its mzxid is " + n.mzxid.String() + ", expected " + want.String() + "; read it again")
 	}
-	if want, ok := g.Data(); ok && want != string(n.data) {
-		return mismatch("its data, " + strconv.Itoa(len(n.data)) + " bytes, are not the " +
+	if want, ok := g.Data(); ok && want != string(n.Data()) {
+		return mismatch("its data, " + strconv.Itoa(len(n.Data())) + " bytes, are not the " +
 			strconv.Itoa(len(want)) + " bytes expected; read it again")
 	}
 	return nil

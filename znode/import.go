@@ -38,8 +38,8 @@ func (t *Tree) importNode(txn Txn, r Record) (Change, *Error) {
 		return t.linkForeign(n.czxid, n)
 	}
 	old := t.Get("/")
-	n.at, n.children = old.at, old.children
-	n.created, n.pzxid = max(old.created, n.created+n.children), max(old.pzxid, n.pzxid)
+	n.at = old.at
+	n.setChildren(max(old.pzxid(), n.pzxid()), max(old.Created(), n.Created()+old.children()), old.children())
 	n.hash = n.contentHash() + n.metaHash()
 	t.do(step{old: old, new: n})
 	return Change{Type: DataChanged, Path: r.Path, Old: old, New: n}, nil
@@ -96,7 +96,7 @@ func (t *Tree) linkForeign(zxid Zxid, n *Node) (Change, *Error) {
 		return Change{}, &Error{Code: CodeNoChildrenForEphemerals, Path: above, Detail: "import into an empty tree"}
 	}
 	// The parent has counted this child already, unless its record was wrong.
-	after := parent.withChildren(zxid, max(parent.created, parent.children+1), parent.children+1)
+	after := parent.withChildren(zxid, max(parent.Created(), parent.children()+1), parent.children()+1)
 	t.do(step{in: parent.at, new: n})
 	t.do(step{old: parent, new: after})
 	return Change{Type: Created, Path: n.Path(), New: n, OldParent: parent, NewParent: after}, nil

@@ -5,10 +5,10 @@ import "strconv"
 // increment runs an OpIncr of n.
 func (t *Tree) increment(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	number := int64(0)
-	if len(n.data) > 0 {
+	if len(n.Data()) > 0 {
 		var err error
-		if number, err = strconv.ParseInt(string(n.data), 10, 64); err != nil {
-			return Result{}, nil, &Error{Code: CodeNotNumber, Path: op.Path, Detail: "its data, " + strconv.Itoa(len(n.data)) +
+		if number, err = strconv.ParseInt(string(n.Data()), 10, 64); err != nil {
+			return Result{}, nil, &Error{Code: CodeNotNumber, Path: op.Path, Detail: "its data, " + strconv.Itoa(len(n.Data())) +
 				" bytes, are not a whole number that fits in 64 bits; set it to one first"}
 		}
 	}

@@ -19,14 +19,14 @@ type index struct {
 
 // shard has the nodes whose paths belong to it.
 type shard struct {
-	slots map[uint64]uint32 // by the hash of the path
-	twins map[string]*Node  // those that found their hash taken; nil unless somebody looks for such paths
+	slots map[uint32]uint32 // by the key of the path
+	twins map[string]*Node  // nodes whose key was taken: about one in 200,000 at ten million nodes
 }
 
 func newIndex() index {
 	var x index
 	for i := range x.shards {
-		x.shards[i].slots = make(map[uint64]uint32)
+		x.shards[i].slots = make(map[uint32]uint32)
 	}
 	return x
 }
@@ -37,13 +37,18 @@ func hashOf(path string) uint64 { return xxhash.Sum64String(path) }
 // shardOf returns which shard holds path.
 func shardOf(path string) int { return int(hashOf(path) & (shardCount - 1)) }
 
+// locate returns the shard that holds path, and its key there.
+func (x *index) locate(path string) (*shard, uint32) {
+	hash := hashOf(path)
+	return &x.shards[hash&(shardCount-1)], uint32(hash >> 32)
+}
+
 func (x *index) slot(i uint32) **Node { return &x.slots[i/slotChunk][i%slotChunk] }
 
 // get returns the node at path, or nil.
 func (x *index) get(path string) *Node {
-	hash := hashOf(path)
-	s := &x.shards[hash&(shardCount-1)]
-	if i, ok := s.slots[hash]; ok {
+	s, key := x.locate(path)
+	if i, ok := s.slots[key]; ok {
 		if n := *x.slot(i); n.at.path == path {
 			return n
 		}
@@ -54,16 +59,18 @@ func (x *index) get(path string) *Node {
 	return s.twins[path]
 }
 
-// add adds n, whose path is not in the index.
-func (x *index) add(n *Node) {
-	hash := hashOf(n.at.path)
-	s := &x.shards[hash&(shardCount-1)]
-	if _, taken := s.slots[hash]; taken {
+// add adds n and reports true, unless its path is in the index already.
+func (x *index) add(n *Node) bool {
+	s, key := x.locate(n.at.path)
+	if _, taken := s.slots[key]; taken || s.twins[n.at.path] != nil {
+		if x.get(n.at.path) != nil {
+			return false
+		}
 		if s.twins == nil {
 			s.twins = make(map[string]*Node)
 		}
 		s.twins[n.at.path] = n
-		return
+		return true
 	}
 	var i uint32
 	if last := len(x.free) - 1; last >= 0 {
@@ -76,30 +83,29 @@ func (x *index) add(n *Node) {
 		}
 	}
 	*x.slot(i) = n
-	s.slots[hash] = i
+	s.slots[key] = i
+	return true
 }
 
 // replace puts n in the place of the version before it, which is in the index.
 func (x *index) replace(n *Node) {
-	hash := hashOf(n.at.path)
-	s := &x.shards[hash&(shardCount-1)]
+	s, key := x.locate(n.at.path)
 	if _, twin := s.twins[n.at.path]; twin {
 		s.twins[n.at.path] = n
 		return
 	}
-	*x.slot(s.slots[hash]) = n
+	*x.slot(s.slots[key]) = n
 }
 
 // remove takes the node at path out, which is in the index.
 func (x *index) remove(path string) {
-	hash := hashOf(path)
-	s := &x.shards[hash&(shardCount-1)]
+	s, key := x.locate(path)
 	if _, twin := s.twins[path]; twin {
 		delete(s.twins, path)
 		return
 	}
-	i := s.slots[hash]
-	delete(s.slots, hash)
+	i := s.slots[key]
+	delete(s.slots, key)
 	*x.slot(i) = nil
 	x.free = append(x.free, i)
 }
@@ -118,19 +124,6 @@ func (x *index) shard(i int) iter.Seq[*Node] {
 		for _, n := range x.shards[i].twins {
 			if !visit(n) {
 				return
-			}
-		}
-	}
-}
-
-// all visits all nodes, in no particular order.
-func (x *index) all() iter.Seq[*Node] {
-	return func(visit func(*Node) bool) {
-		for i := range x.shards {
-			for n := range x.shard(i) {
-				if !visit(n) {
-					return
-				}
 			}
 		}
 	}

@@ -1,76 +1,47 @@
 package znode
 
 import (
-	"encoding/binary"
-	"math/bits"
-	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 )
 
-// pathsWithOneHash returns n paths that have the same hash. Of a path's first 64 bytes, those from 40 on make up for what those from 8 on
-// have changed: xxHash mixes both into the same sum. Anybody can make such paths.
-func pathsWithOneHash(n int) []string {
-	const prime1, prime2 = 11400714785074694791, 14029467366897019727
-	inverse := uint64(prime2) // of prime2, modulo 2^64
-	for range 6 {
-		inverse *= 2 - prime2*inverse
-	}
-	mixed := func(first uint64) uint64 { return bits.RotateLeft64(prime2+first*prime2, 31) * prime1 }
-	letters := func(b []byte) bool {
-		return !slices.ContainsFunc(b, func(c byte) bool { return c <= ' ' || c >= 0x7f || c == '/' })
-	}
-	path := []byte("/" + strings.Repeat("x", 63))
-	sum := mixed(binary.LittleEndian.Uint64(path[8:])) + prime2*binary.LittleEndian.Uint64(path[40:])
-	paths := []string{string(path)}
-	for random := rand.New(rand.NewPCG(1, 1)); len(paths) < n; {
-		for i := range 8 {
-			path[8+i] = 'a' + byte(random.IntN(26))
-		}
-		binary.LittleEndian.PutUint64(path[40:], (sum-mixed(binary.LittleEndian.Uint64(path[8:])))*inverse)
-		if letters(path[40:48]) && !slices.Contains(paths, string(path)) {
-			paths = append(paths, string(path))
-		}
-	}
-	return paths
-}
+// These paths have the same shard and key.
+const collidingA, collidingB = "/10199340", "/12342393"
 
-// Nodes whose paths have the same hash are found, deleted and created again like others, in any order.
-func TestPathsWithOneHash(t *testing.T) {
-	paths := pathsWithOneHash(4)
-	for _, path := range paths {
-		if hashOf(path) != hashOf(paths[0]) {
-			t.Fatalf("%s has another hash than %s", path, paths[0])
+func TestIndexSeparatesCollidingPaths(t *testing.T) {
+	node := func(path string) *Node { return &Node{at: &place{path: path}} }
+	for _, paths := range [][2]string{{collidingA, collidingB}, {collidingB, collidingA}} {
+		x := newIndex()
+		a, b := node(paths[0]), node(paths[1])
+		sa, ka := x.locate(paths[0])
+		if sb, kb := x.locate(paths[1]); sa != sb || ka != kb {
+			t.Fatalf("%v do not collide", paths)
 		}
-	}
-	tree, zxid := NewTree(), Zxid(0)
-	apply := func(kind OpKind, path string) {
-		t.Helper()
-		zxid++
-		if _, _, err := tree.Apply(Txn{Zxid: zxid}, []Op{{Kind: kind, Path: path, Data: []byte(path)}}, nil, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	there := map[string]bool{}
-	random := rand.New(rand.NewPCG(1, 2))
-	for range 200 {
-		path := paths[random.IntN(len(paths))]
-		switch {
-		case !there[path]:
-			apply(OpCreate, path)
-			there[path] = true
-		case random.IntN(2) == 0:
-			apply(OpSet, path)
-		default:
-			apply(OpDelete, path)
-			there[path] = false
-		}
-		for _, path := range paths {
-			if n := tree.Get(path); (n != nil) != there[path] || n != nil && n.Path() != path {
-				t.Fatalf("%s is there: %v, found: %v", path, there[path], n)
+		check := func(step string, wantA, wantB *Node) {
+			t.Helper()
+			want := slices.DeleteFunc([]*Node{wantA, wantB}, func(n *Node) bool { return n == nil })
+			if x.get(paths[0]) != wantA || x.get(paths[1]) != wantB || len(slices.Collect(x.shard(shardOf(paths[0])))) != len(want) {
+				t.Fatalf("wrong nodes after %s", step)
+			}
+			for _, n := range want {
+				if x.add(node(n.Path())) {
+					t.Fatalf("%s was added twice after %s", n.Path(), step)
+				}
 			}
 		}
-		checkTree(t, tree)
+		x.add(a)
+		check("one add", a, nil)
+		x.add(b)
+		check("two adds", a, b)
+		a, b = node(paths[0]), node(paths[1])
+		x.replace(a)
+		x.replace(b)
+		check("replacing both", a, b)
+		x.remove(paths[0])
+		check("removing the first", nil, b)
+		x.add(a)
+		check("adding it again", a, b)
+		x.remove(paths[1])
+		check("removing the second", a, nil)
 	}
 }

@@ -1,8 +1,7 @@
 package znode
 
 import (
-	"slices"
-	"strings"
+	"cmp"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
@@ -10,11 +9,13 @@ import (
 // Loader builds a tree from records in any order. It returns an error if no tree can have had
 // them, because the snapshot is damaged. A loader builds one tree, in one goroutine.
 type Loader struct {
-	tree *Tree
+	tree    *Tree
+	dirs    map[string]*dir // by the parent's path; the children are not sorted yet
+	parents []*Node         // nodes whose records have children
 }
 
-// NewLoader returns a loader that has seen no record.
-func NewLoader() *Loader { return &Loader{tree: emptyTree()} }
+// NewLoader returns an empty loader.
+func NewLoader() *Loader { return &Loader{tree: emptyTree(), dirs: map[string]*dir{"/": {}}} }
 
 // Add adds the node of one record, and keeps its Path and Data. After an error the loader must
 // not be used any more. Errors: those of ValidatePath and of reserved paths; CodeNodeExists for a
@@ -26,22 +27,42 @@ func (l *Loader) Add(r Record) *Error {
 	if broken := r.fault(); broken != "" {
 		return inconsistent(r.Path, broken)
 	}
-	t := l.tree
-	if t.index.get(r.Path) != nil {
+	t, n := l.tree, nodeOf(&r)
+	if !t.index.add(n) {
 		return &Error{Code: CodeNodeExists, Path: r.Path, Detail: "it is in the snapshot twice; restore another one"}
 	}
-	n := nodeOf(&r)
 	if len(r.ACL) > 0 {
 		n.extra.acl = t.acls.get(r.ACL)
 	}
 	n.at.node = n
-	t.index.add(n)
 	t.count++
-	t.dataBytes += int64(len(n.data))
+	t.dataBytes += n.data.len()
 	t.pathBytes += int64(len(r.Path))
 	t.digest += n.hash
-	t.aclBytes += t.acls.move(nil, n)
+	if n.extra != nil {
+		t.aclBytes += t.acls.move(nil, n)
+		t.list(n)
+		t.deadlines.move(nil, n)
+	}
+	if r.NumChildren > 0 {
+		l.parents = append(l.parents, n)
+	}
+	if r.Path != "/" {
+		l.gather(n.at)
+	}
 	return nil
+}
+
+// gather appends p to its parent's directory. Doing so while p's path is in the CPU cache saves a
+// pass over the tree.
+func (l *Loader) gather(p *place) {
+	above := nodepath.Parent(p.path)
+	d := l.dirs[above]
+	if d == nil {
+		d = &dir{}
+		l.dirs[above] = d
+	}
+	d.children.few = append(d.children.few, p)
 }
 
 // Finish returns the tree; the loader must not be used any more. Errors: CodeNoNode if the root or
@@ -49,118 +70,55 @@ func (l *Loader) Add(r Record) *Error {
 // node is wrong. Of several errors it returns the one of the first path, so that the order of the
 // records does not matter.
 func (l *Loader) Finish() (*Tree, *Error) {
-	t := l.tree
-	l.tree = nil
-	root := t.Get("/")
-	if root == nil {
+	t, dirs, parents := l.tree, l.dirs, l.parents
+	*l = Loader{}
+	if t.Get("/") == nil {
 		return nil, &Error{Code: CodeNoNode, Path: "/", Detail: "the snapshot has no root; restore another one"}
 	}
-	parents, err := t.gather(root)
-	if err != nil {
-		return nil, err
-	}
-	if err := t.checkChildren(); err != nil {
-		return nil, err
-	}
-	// The deepest first: a directory needs the sums of those below it.
-	slices.SortFunc(parents, func(a, b *place) int { return strings.Compare(b.path, a.path) })
-	for _, p := range parents {
-		p.dir.settle()
-		if p != root.at {
-			p.dir.up = t.Get(nodepath.Parent(p.path)).at.dir
+	var orphan, miscounted firstError
+	var sorter pathSorter
+	for path, d := range dirs {
+		sorter.sort(d.children.few)
+		switch parent := t.Get(path); {
+		case parent == nil:
+			child := d.children.few[0].path
+			orphan.add(child, &Error{Code: CodeNoNode, Path: path, Detail: "the snapshot lacks the parent of " + child + "; restore another one"})
+		case parent.Kind() == Ephemeral:
+			orphan.add(d.children.few[0].path, &Error{Code: CodeNoChildrenForEphemerals, Path: path, Detail: "the snapshot is damaged; restore another one"})
+		default:
+			if parent.children() == 0 {
+				parents = append(parents, parent)
+			}
+			if parent.at.dir = d; path != "/" {
+				d.up = dirs[nodepath.Parent(path)]
+			}
+			d.children = ordered(d.children.few)
 		}
+	}
+	for _, n := range parents {
+		if d := n.at.dir; d == nil || int64(d.children.len()) != n.children() {
+			miscounted.add(n.at.path, inconsistent(n.at.path, "its number of children is wrong"))
+		}
+	}
+	if err := cmp.Or(orphan.err, miscounted.err); err != nil {
+		return nil, err
+	}
+	for _, n := range parents {
+		n.at.dir.add(n.children())
 	}
 	return t, nil
 }
 
-// gather puts each node into the directory of its parent, in no order yet, and into
-// the listings of the whole tree. It returns the places that have directories.
-func (t *Tree) gather(root *Node) ([]*place, *Error) {
-	root.at.dir = &dir{}
-	parents := []*place{root.at}
-	var first *Error // of the node that is first by path, which is at
-	at := ""
-	for n := range t.index.all() {
-		if n == root {
-			continue
-		}
-		parent, err := t.parentOfLoaded(n)
-		if err != nil {
-			if first == nil || n.at.path < at {
-				first, at = err, n.at.path
-			}
-			continue
-		}
-		if parent.at.dir == nil {
-			parent.at.dir = &dir{}
-			parents = append(parents, parent.at)
-		}
-		d := parent.at.dir
-		d.children.few = append(d.children.few, n.at)
-		t.list(n)
-		if n.extra != nil {
-			t.deadlines.move(nil, n)
-		}
-	}
-	return parents, first
+// firstError keeps the error of the lowest path.
+type firstError struct {
+	path string
+	err  *Error
 }
 
-// parentOfLoaded returns the node above n, which is not the root.
-func (t *Tree) parentOfLoaded(n *Node) (*Node, *Error) {
-	above := nodepath.Parent(n.at.path)
-	parent := t.Get(above)
-	switch {
-	case parent == nil:
-		return nil, &Error{Code: CodeNoNode, Path: above,
-			Detail: "the snapshot lacks the parent of " + n.at.path + "; restore another one"}
-	case parent.Kind() == Ephemeral:
-		return nil, &Error{Code: CodeNoChildrenForEphemerals, Path: above,
-			Detail: "the snapshot is damaged; restore another one"}
+func (f *firstError) add(path string, err *Error) {
+	if f.err == nil || path < f.path {
+		f.path, f.err = path, err
 	}
-	return parent, nil
-}
-
-// checkChildren compares the number of children that each node was said to have
-// with those that gather has found.
-func (t *Tree) checkChildren() *Error {
-	wrong := ""
-	for n := range t.index.all() {
-		found := 0
-		if n.at.dir != nil {
-			found = n.at.dir.children.len()
-		}
-		if int64(found) != n.children && (wrong == "" || n.at.path < wrong) {
-			wrong = n.at.path
-		}
-	}
-	if wrong != "" {
-		return inconsistent(wrong, "its number of children is wrong")
-	}
-	return nil
-}
-
-// settle makes a directory of children that were gathered in no order. Those of its
-// children that are directories were settled before.
-func (d *dir) settle() {
-	gathered := d.children.few
-	slices.SortFunc(gathered, func(a, b *place) int { return strings.Compare(a.path, b.path) })
-	if len(gathered) <= fewMax {
-		gathered = slices.Clip(gathered)
-	}
-	d.children = ordered(gathered)
-	for _, p := range gathered {
-		d.descendants += p.size()
-	}
-}
-
-// byPath returns all nodes in bytewise order of their paths.
-func (t *Tree) byPath() []*Node {
-	nodes := make([]*Node, 0, t.count)
-	for n := range t.index.all() {
-		nodes = append(nodes, n)
-	}
-	slices.SortFunc(nodes, func(a, b *Node) int { return strings.Compare(a.at.path, b.at.path) })
-	return nodes
 }
 
 func inconsistent(path, broken string) *Error {

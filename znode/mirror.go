@@ -41,7 +41,8 @@ func (t *Tree) mirrorNode(txn Txn, r Record) *Error {
 	case r.Path != "/" && (old.czxid != r.Czxid || old.Kind() != r.Kind || old.rare().owner != r.Owner):
 		t.dropSubtree(old)
 	default:
-		n.at, n.children, n.created = old.at, old.children, max(n.created, old.children)
+		n.at = old.at
+		n.setChildren(n.pzxid(), max(n.Created(), old.children()), old.children())
 		n.hash = n.contentHash() + n.metaHash()
 		t.do(step{old: old, new: n})
 		return nil

@@ -1,8 +1,6 @@
 package znode
 
 import (
-	"slices"
-
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
@@ -28,25 +26,20 @@ type Stat struct {
 // Node is one version of a node. It never changes: a write replaces it by the next
 // version. Its methods need no lock, even after the node was overwritten or deleted.
 //
-// Its size, 112 bytes, is a size class of the allocator: extra has what only few nodes
-// need.
+// Its size, 80 bytes, is an allocator size class. Fields that most nodes do not need are in extra.
 type Node struct {
-	at       *place
-	extra    *extra // nil for a persistent node whose ACL was never changed
-	data     []byte // nil if empty, and null if there are none
-	czxid    Zxid
-	mzxid    Zxid
-	pzxid    Zxid
-	ctimeMS  int64
-	mtimeMS  int64
-	version  int64
-	created  int64  // C of rule S-1: children ever created; the next sequential suffix
-	children int64  // children now
-	hash     uint64 // this version's share of Tree.Digest
+	at      *place
+	extra   *extra // nil for a persistent node that has never had an ACL or a child
+	data    value
+	czxid   Zxid
+	mzxid   Zxid
+	ctimeMS int64
+	mtimeMS int64
+	version int64
+	hash    uint64 // this version's share of Tree.Digest
 }
 
-// extra has the fields that only few nodes need. It is immutable; versions of a node
-// share it.
+// extra holds the fields that most nodes do not need. It is immutable and shared between versions.
 type extra struct {
 	owner    uint64 // Ephemeral: the session
 	ttlMS    int64  // TTL: the lifetime
@@ -54,6 +47,10 @@ type extra struct {
 	aversion int64
 	kind     Kind
 	acl      *acl // nil for a node without an access control list
+
+	pzxid    Zxid  // 0 if it equals czxid
+	created  int64 // C of rule S-1: children ever created; the next sequential suffix
+	children int64 // children now
 }
 
 // ordinary stands for the extra of the nodes that have none.
@@ -77,20 +74,36 @@ func (n *Node) Name() string {
 
 // Data returns the node's data, nil if it is empty or [Node.Null]. It is shared with
 // every reader and must not be modified; it may be kept.
-func (n *Node) Data() []byte {
-	if len(n.data) == 0 {
-		return nil
-	}
-	return n.data
-}
+func (n *Node) Data() []byte { return n.data.bytes() }
 
 // Null reports whether the node has no data, which clients of ZooKeeper tell from empty
 // data. Others see empty data.
-func (n *Node) Null() bool { return n.data != nil && len(n.data) == 0 }
+func (n *Node) Null() bool { return n.data.null }
 
 // Created returns how many children were ever created (C of rule S-1): the suffix of the
 // next sequential child.
-func (n *Node) Created() int64 { return n.created }
+func (n *Node) Created() int64 { return n.rare().created }
+
+func (n *Node) children() int64 { return n.rare().children }
+
+func (n *Node) pzxid() Zxid { return max(n.czxid, n.rare().pzxid) }
+
+// setChildren sets the fields that describe n's children. n must not be in the tree yet.
+func (n *Node) setChildren(pzxid Zxid, created, children int64) {
+	x := *n.rare()
+	x.pzxid, x.created, x.children = pzxid, created, children
+	if pzxid == n.czxid {
+		x.pzxid = 0
+	}
+	n.setExtra(x)
+}
+
+func (n *Node) setExtra(x extra) {
+	n.extra = nil
+	if x != ordinary {
+		n.extra = new(x)
+	}
+}
 
 // ACL returns the node's access control list, which must not be modified; nil if it has none.
 func (n *Node) ACL() access.List {
@@ -113,15 +126,15 @@ func (n *Node) Stat() Stat {
 	return Stat{
 		Czxid:       n.czxid,
 		Mzxid:       n.mzxid,
-		Pzxid:       n.pzxid,
+		Pzxid:       n.pzxid(),
 		CtimeMS:     n.ctimeMS,
 		MtimeMS:     n.mtimeMS,
 		Version:     n.version,
-		Cversion:    2*n.created - n.children,
+		Cversion:    2*x.created - x.children,
 		Aversion:    x.aversion,
 		Owner:       x.owner,
-		DataLength:  int64(len(n.data)),
-		NumChildren: n.children,
+		DataLength:  n.data.len(),
+		NumChildren: x.children,
 		Kind:        x.kind,
 		TTLMS:       x.ttlMS,
 	}
@@ -131,10 +144,9 @@ func (n *Node) Stat() Stat {
 func newNode(txn Txn, path string, op *Op, list *acl) *Node {
 	n := &Node{
 		at:      &place{path: path},
-		data:    owned(op.Data, op.Null),
+		data:    valueOf(op.Data, op.Null),
 		czxid:   txn.Zxid,
 		mzxid:   txn.Zxid,
-		pzxid:   txn.Zxid,
 		ctimeMS: txn.TimeMS,
 		mtimeMS: txn.TimeMS,
 	}
@@ -163,17 +175,15 @@ func (n *Node) copied(txn Txn, path string) *Node {
 		data:    n.data,
 		czxid:   txn.Zxid,
 		mzxid:   txn.Zxid,
-		pzxid:   txn.Zxid,
 		ctimeMS: txn.TimeMS,
 		mtimeMS: txn.TimeMS,
-		created: n.created - n.children,
 	}
-	if x := n.rare(); x.kind != Persistent || x.acl != nil {
-		c.extra = &extra{kind: x.kind, owner: x.owner, ttlMS: x.ttlMS, acl: x.acl}
-		if x.kind.Expires() {
-			c.extra.touchMS = txn.ClockMS
-		}
+	was := n.rare()
+	x := extra{kind: was.kind, owner: was.owner, ttlMS: was.ttlMS, acl: was.acl, created: was.created - was.children}
+	if x.kind.Expires() {
+		x.touchMS = txn.ClockMS
 	}
+	c.setExtra(x)
 	c.hash = c.contentHash() + c.metaHash()
 	return c
 }
@@ -181,7 +191,7 @@ func (n *Node) copied(txn Txn, path string) *Node {
 // withData returns the version of n after a set.
 func (n *Node) withData(txn Txn, op *Op) *Node {
 	next := *n
-	next.data = owned(op.Data, op.Null)
+	next.data = valueOf(op.Data, op.Null)
 	next.mzxid = txn.Zxid
 	next.mtimeMS = txn.TimeMS
 	next.version++
@@ -207,19 +217,17 @@ func (n *Node) withACL(list *acl) *Node {
 
 // withChild returns the version of n after one more child was created.
 func (n *Node) withChild(zxid Zxid) *Node {
-	return n.withChildren(zxid, n.created+1, n.children+1)
+	return n.withChildren(zxid, n.Created()+1, n.children()+1)
 }
 
 // withoutChild returns the version of n after one of its children was deleted.
 func (n *Node) withoutChild(zxid Zxid) *Node {
-	return n.withChildren(zxid, n.created, n.children-1)
+	return n.withChildren(zxid, n.Created(), n.children()-1)
 }
 
 func (n *Node) withChildren(zxid Zxid, created, children int64) *Node {
 	next := *n
-	next.created = created
-	next.children = children
-	next.pzxid = max(n.pzxid, zxid) // never goes back (rule S-6)
+	next.setChildren(max(n.pzxid(), zxid), created, children) // pzxid never decreases (rule S-6)
 	next.hash = n.hash - n.metaHash() + next.metaHash()
 	return &next
 }
@@ -229,24 +237,7 @@ func (n *Node) withChildren(zxid Zxid, created, children int64) *Node {
 // so do without the old versions of parents. Before needs no lock.
 func (n *Node) Before(created, deleted int64, pzxid Zxid) *Node {
 	was := *n
-	was.created -= created
-	was.children += deleted - created
-	was.pzxid = pzxid
+	was.setChildren(pzxid, n.Created()-created, n.children()+deleted-created)
 	was.hash = n.hash - n.metaHash() + was.metaHash()
 	return &was
-}
-
-// null is the data of a node that has none.
-var null = []byte{}
-
-// owned returns data as a node keeps it: nil if it is empty, so that a restored replica
-// has the same, and without spare capacity, so that a reader who appends to it copies.
-func owned(data []byte, none bool) []byte {
-	if none {
-		return null
-	}
-	if len(data) == 0 {
-		return nil
-	}
-	return slices.Clip(data)
 }

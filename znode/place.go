@@ -43,11 +43,10 @@ func before(a, b *place) bool { return a.path < b.path }
 
 func comparePath(p *place, path string) int { return strings.Compare(p.path, path) }
 
-// ordered returns the set of places that are in order, each once. It keeps the slice
-// if it is short enough.
+// ordered returns the set of the sorted, distinct places in.
 func ordered(in []*place) places {
 	if len(in) <= fewMax {
-		return places{few: in}
+		return places{few: slices.Clone(in)} // without spare capacity
 	}
 	s := places{many: btree.NewBTreeGOptions(before, btree.Options{NoLocks: true})}
 	for _, p := range in {
@@ -105,7 +104,7 @@ type pinned int64
 // unpin records that n was removed from set, and rebuilds the set once it may pin more than
 // pinnedBytesMax per item. That keeps the amortized cost proportional to the deleted bytes.
 func unpin[T any](set *btree.BTreeG[T], gone *pinned, n *Node) {
-	*gone += pinned(max(int64(len(n.data))+n.metadata()-pinnedBytesMax, 0))
+	*gone += pinned(max(n.data.len()+n.metadata()-pinnedBytesMax, 0))
 	if *gone <= pinned(set.Len()*pinnedBytesMax) {
 		return
 	}

@@ -162,7 +162,7 @@ func (t *Tree) SetQuotas(changed []access.Quota) {
 		t.Walk(top, "", func(n *Node) bool {
 			fresh.above(n.at.path, func(q *quota) {
 				q.UsedNodes++
-				q.UsedBytes += int64(len(n.data))
+				q.UsedBytes += n.data.len()
 				q.metadata += n.metadata()
 			})
 			return true

@@ -33,17 +33,17 @@ func (n *Node) Record() Record {
 		Null:        n.Null(),
 		Czxid:       n.czxid,
 		Mzxid:       n.mzxid,
-		Pzxid:       n.pzxid,
+		Pzxid:       n.pzxid(),
 		CtimeMS:     n.ctimeMS,
 		MtimeMS:     n.mtimeMS,
 		TouchMS:     x.touchMS,
 		Version:     n.version,
-		Created:     n.created,
+		Created:     n.Created(),
 		Aversion:    x.aversion,
 		Owner:       x.owner,
 		Kind:        x.kind,
 		TTLMS:       x.ttlMS,
-		NumChildren: n.children,
+		NumChildren: n.children(),
 		ACL:         n.ACL(),
 	}
 }
@@ -51,21 +51,17 @@ func (n *Node) Record() Record {
 // nodeOf is the reverse of Node.Record.
 func nodeOf(r *Record) *Node {
 	n := &Node{
-		at:       &place{path: r.Path},
-		data:     owned(r.Data, r.Null),
-		czxid:    r.Czxid,
-		mzxid:    r.Mzxid,
-		pzxid:    r.Pzxid,
-		ctimeMS:  r.CtimeMS,
-		mtimeMS:  r.MtimeMS,
-		version:  r.Version,
-		created:  r.Created,
-		children: r.NumChildren,
+		at:      &place{path: r.Path},
+		data:    valueOf(r.Data, r.Null),
+		czxid:   r.Czxid,
+		mzxid:   r.Mzxid,
+		ctimeMS: r.CtimeMS,
+		mtimeMS: r.MtimeMS,
+		version: r.Version,
 	}
 	x := extra{owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, acl: acls(nil).get(r.ACL)}
-	if x != ordinary {
-		n.extra = &x
-	}
+	n.setExtra(x)
+	n.setChildren(r.Pzxid, r.Created, r.NumChildren)
 	n.hash = n.contentHash() + n.metaHash()
 	return n
 }

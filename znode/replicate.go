@@ -116,7 +116,7 @@ func (p *replicator) finish() Replicated {
 			continue
 		}
 		seen[at] = true
-		if was, is := s.old, at.node; was != nil && (was.created != is.created || was.pzxid != is.pzxid ||
+		if was, is := s.old, at.node; was != nil && (was.Created() != is.Created() || was.pzxid() != is.pzxid() ||
 			was.acl() != is.acl() || was.rare().aversion != is.rare().aversion || was.mzxid == is.mzxid && p.Get(at.path) == is) {
 			p.Before = append(p.Before, was)
 		}
@@ -186,7 +186,7 @@ func (p *replicator) drop(path string) (all bool, _ *Error) {
 		return all
 	})
 	for _, at := range slices.Backward(places) {
-		if at.node.children > 0 || p.pinned(at.path) {
+		if at.node.children() > 0 || p.pinned(at.path) {
 			continue
 		}
 		if err := permit(p.txn.Caller, access.Delete, p.Get(nodepath.Parent(at.path))); err != nil {
@@ -228,8 +228,9 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 		n.hash = n.contentHash() + n.metaHash()
 		return p.insert(root, n)
 	}
-	n.at, n.czxid, n.pzxid, n.created, n.children = old.at, old.czxid, old.pzxid, old.created, old.children
-	set := n.version != old.version || n.mtimeMS != old.mtimeMS || n.Null() != old.Null() || !bytes.Equal(n.data, old.data)
+	n.at, n.czxid = old.at, old.czxid
+	n.setChildren(old.pzxid(), old.Created(), old.children())
+	set := n.version != old.version || n.mtimeMS != old.mtimeMS || n.Null() != old.Null() || !bytes.Equal(n.Data(), old.Data())
 	if !set {
 		n.mzxid, n.data = old.mzxid, old.data
 		if n.ctimeMS == old.ctimeMS && *n.rare() == *old.rare() {
@@ -275,8 +276,8 @@ func (p *replicator) insert(root string, n *Node) (err *Error) {
 
 // count raises a node's sequence counter to that of d.
 func (p *replicator) count(d *Delta) {
-	if old := p.Get(d.Path); old != nil && d.Created > old.created && old.Kind() != Ephemeral {
-		p.do(step{old: old, new: old.withChildren(0, d.Created, old.children)})
+	if old := p.Get(d.Path); old != nil && d.Created > old.Created() && old.Kind() != Ephemeral {
+		p.do(step{old: old, new: old.withChildren(0, d.Created, old.children())})
 	}
 }
 
@@ -296,14 +297,14 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	})
 	for _, old := range nodes {
 		n, kind := *old, old.Kind()
-		if kind != Ephemeral && (kind != Container || n.created > 0) {
-			n.created = min(n.created+gap, maxCounter)
+		if kind != Ephemeral && (kind != Container || n.Created() > 0) {
+			n.setChildren(n.pzxid(), min(n.Created()+gap, maxCounter), n.children())
 		}
 		if kind.Expires() {
 			x := *n.extra
 			x.touchMS = txn.ClockMS
 			n.extra = &x
-		} else if n.created == old.created {
+		} else if n.Created() == old.Created() {
 			continue
 		}
 		n.hash = n.contentHash() + n.metaHash()

@@ -81,7 +81,7 @@ func (t *Tree) checkSpace(txn *Txn, aclBytes int64) *Error {
 		}
 		grown += txn.weight(s.new) - txn.weight(s.old)
 		if s.old != nil && s.new != nil && !sameData(s.old, s.new) && s.new.Kind() != Ephemeral {
-			rewritten += int64(len(s.new.data))
+			rewritten += s.new.data.len()
 		}
 	}
 	if grown > 0 || grown == 0 && rewritten > fullRewriteBytesMax {
@@ -106,7 +106,7 @@ func (txn *Txn) weight(n *Node) int64 {
 	if n == nil {
 		return 0
 	}
-	weight := nodeOverheadBytes + int64(len(n.data))
+	weight := nodeOverheadBytes + n.data.len()
 	if txn.Metadata {
 		weight += int64(len(n.at.path)/pathStepBytes*pathStepBytes) + n.aclSize()
 	}

@@ -45,11 +45,11 @@ func (t *Tree) put(s step) {
 	nodes, bytes := int64(0), int64(0)
 	if s.old != nil {
 		t.digest -= s.old.hash
-		nodes, bytes = -1, -int64(len(s.old.data))
+		nodes, bytes = -1, -s.old.data.len()
 	}
 	if s.new != nil {
 		t.digest += s.new.hash
-		nodes, bytes = nodes+1, bytes+int64(len(s.new.data))
+		nodes, bytes = nodes+1, bytes+s.new.data.len()
 	}
 	t.dataBytes += bytes
 	t.pathBytes += nodes * int64(len(at.path))

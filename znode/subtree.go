@@ -67,7 +67,7 @@ func (t *Tree) copyTree(txn Txn, op *Op, top *Node, changes []Change) (Result, [
 		n := p.node.copied(txn, op.copyOf(p))
 		if op.Kind == OpCopyTree && txn.Capacity > 0 {
 			// Shared data would hide memory that the copy needs after a restart.
-			n.data = slices.Clip(slices.Clone(n.data))
+			n.data = valueOf(slices.Clone(n.Data()), n.Null())
 		}
 		changes = append(changes, t.link(txn.Zxid, t.Get(nodepath.Parent(n.at.path)), n))
 	}
@@ -115,7 +115,7 @@ func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 		if err := t.checkCopy(op, p); err != nil {
 			return nil, err
 		}
-		data += int64(len(p.node.data))
+		data += p.node.data.len()
 	}
 	if op.Kind == OpCopyTree && (txn.Full || t.exceedsCapacity(&txn, data+count*nodeOverheadBytes)) {
 		return nil, txn.noSpace() // before the copy is allocated
@@ -178,7 +178,7 @@ func (t *Tree) checkCopy(op *Op, p *place) *Error {
 	if err := tooDeep(to); err != nil {
 		return err
 	}
-	return t.spendBytes(int64(len(to)+len(p.node.data)), op)
+	return t.spendBytes(int64(len(to)+len(p.node.Data())), op)
 }
 
 // copyOf returns the path that the node at p, in the tree at op.Path, has in op's copy.

@@ -241,7 +241,7 @@ func TestSharedReaders(t *testing.T) {
 // TestNodeSize: a node fills its size class of the allocator exactly. A field
 // more would cost 16 bytes for every node; see extra first.
 func TestNodeSize(t *testing.T) {
-	if size := unsafe.Sizeof(Node{}); size != 112 {
+	if size := unsafe.Sizeof(Node{}); size != 80 {
 		t.Errorf("a Node has %d bytes", size)
 	}
 	if size := unsafe.Sizeof(place{}); size != 32 {

@@ -50,7 +50,7 @@ const (
 
 	// versionBytes is the memory that the ring retains for one node version, excluding data: the
 	// node and its optional extra fields.
-	versionBytes = 112 + 48
+	versionBytes = 80 + 80
 
 	// allocatorWaste accounts for the allocator rounding sizes up by as much as 1/allocatorWaste.
 	allocatorWaste = 8
