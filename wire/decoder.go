@@ -29,12 +29,10 @@ func (m *Malformed) Error() string {
 // decodes many messages should reuse one Decoder with [Decoder.Reset]. A Decoder and its copies
 // must be used by a single goroutine.
 //
-// Multi-byte numbers and lengths are read with github.com/vmihailenco/msgpack/v5, behind extra
-// checks because the library accepts more than this protocol allows and trusts lengths. Compared
-// with encoding/binary, it adds about 0.4 µs to decoding a Get reply, or 9% of pipelined local read
-// throughput. Encoding uses the library's type codes but not its encoder, which requires an
-// io.Writer: 11 numbers take 80 ns instead of 23 ns, or 190 ns and an allocation with a pooled
-// encoder.
+// Multi-byte lengths and signed numbers are read with github.com/vmihailenco/msgpack/v5, behind
+// extra checks because the library accepts more than this protocol allows and trusts lengths.
+// Encoding uses the library's type codes but not its encoder, which requires an io.Writer: 11
+// numbers take 80 ns instead of 23 ns, or 190 ns and an allocation with a pooled encoder.
 type Decoder struct {
 	in  []byte // cleared on error, so fast paths need only one check
 	off int    // next byte to read; 0 <= off <= len(in)

@@ -48,8 +48,29 @@ func (d *Decoder) integer() uint64 {
 		d.off++
 		return uint64(int8(code))
 	}
+	if v, ok := d.unsigned(); ok {
+		return v
+	}
 	v, err := d.library().DecodeUint64()
 	return d.number(v, err)
+}
+
+// unsigned reads a complete multi-byte unsigned integer. Every stat has several, and the library
+// takes five times as long for each.
+func (d *Decoder) unsigned() (v uint64, ok bool) {
+	code := d.in[d.off]
+	if code < msgpcode.Uint8 || code > msgpcode.Uint64 {
+		return 0, false
+	}
+	size := 1 << (code - msgpcode.Uint8)
+	if size >= d.left() {
+		return 0, false
+	}
+	for _, b := range d.in[d.off+1:][:size] {
+		v = v<<8 | uint64(b)
+	}
+	d.off += 1 + size
+	return v, true
 }
 
 // length reads the length of a string or of binary data.
