@@ -30,13 +30,19 @@ func withUsers(t *testing.T, servers int, roles map[string]string, options ...se
 	cluster.Agree()
 	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
 	for user, role := range roles {
-		u := access.UserRecord{Name: user, Tokens: []access.Token{{Name: "t", Hash: sha256.Sum256([]byte(user + ":token")), EndMS: 1 << 50}}}
-		if role != "" {
-			u.Roles = []string{role}
-		}
-		created(t, root, access.UserRoot+"/"+user, u.String())
+		addUser(t, root, user, role)
 	}
 	return cluster, root
+}
+
+// addUser creates a user whom [as] can log in. role may be empty.
+func addUser(t *testing.T, root *client.Client, user, role string) {
+	t.Helper()
+	u := access.UserRecord{Name: user, Tokens: []access.Token{{Name: "t", Hash: sha256.Sum256([]byte(user + ":token")), EndMS: 1 << 50}}}
+	if role != "" {
+		u.Roles = []string{role}
+	}
+	created(t, root, access.UserRoot+"/"+user, u.String())
 }
 
 func as(user string) func(*client.Config) {

@@ -415,11 +415,7 @@ func TestManyNamespacesStayBounded(t *testing.T) {
 		if testing.Short() {
 			n = 260 // more than one page
 		}
-		roles := map[string]string{}
-		for i := range n {
-			roles[fmt.Sprint("team-", i)] = ""
-		}
-		cluster, root := withUsers(t, 1, roles)
+		cluster, root := withUsers(t, 1, nil)
 		heap := func() int {
 			var stats runtime.MemStats
 			runtime.GC()
@@ -427,8 +423,12 @@ func TestManyNamespacesStayBounded(t *testing.T) {
 			return int(stats.HeapAlloc)
 		}
 		ctx, before := t.Context(), heap()
-		for name := range roles {
-			wantError(t, cmp.Or(admin.NamespacesOf(root).Create(ctx, namespaceSpec(name)), admin.UsersOf(root).Put(ctx, name, name)), nil)
+		for i := range n { // before the users, which each creation reads
+			wantError(t, admin.NamespacesOf(root).Create(ctx, namespaceSpec(fmt.Sprint("team-", i))), nil)
+		}
+		for i := range n {
+			name := fmt.Sprint("team-", i)
+			addUser(t, root, name, name)
 			config := client.Config{Servers: []string{cluster.Server(0).ClientAddr()}, DialContext: cluster.DialContext}
 			as(name)(&config)
 			c, err := client.Dial(ctx, config)
