@@ -20,16 +20,20 @@ import (
 func TestDataOfReleasesOpens(t *testing.T) {
 	for _, commit := range releases {
 		old, today := filepath.Join(released(t, commit), "coxswain"), filepath.Join(today(t), "coxswain")
+		filler := make([]byte, 512<<10) // a snapshot is due after 64 MiB of log
+		if commit == level1Release {
+			filler = nil // only after 20,000 entries
+		}
 		for _, servers := range []int{1, 3} {
 			for _, snapshot := range []bool{false, true} {
 				name := fmt.Sprintf("%.12s/%d servers/snapshot %v", commit, servers, snapshot)
-				t.Run(name, func(t *testing.T) { opensWhole(t, old, today, servers, snapshot) })
+				t.Run(name, func(t *testing.T) { opensWhole(t, old, today, servers, snapshot, filler) })
 			}
 		}
 	}
 }
 
-func opensWhole(t *testing.T, old, today string, servers int, snapshot bool) {
+func opensWhole(t *testing.T, old, today string, servers int, snapshot bool, filler []byte) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	cluster := start(ctx, t, old, servers)
@@ -39,8 +43,8 @@ func opensWhole(t *testing.T, old, today string, servers int, snapshot bool) {
 	}
 	fill(ctx, t, c)
 	for snapshot && !haveSnapshots(t, cluster) {
-		for range 500 {
-			if _, err := c.Set(ctx, "/data/often", nil); err != nil {
+		for range 16 {
+			if _, err := c.Set(ctx, "/data/often", filler); err != nil {
 				t.Fatal(err)
 			}
 		}
