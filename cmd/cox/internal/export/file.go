@@ -31,16 +31,6 @@ type File struct {
 	index   []entry // in the order of paths, without duplicates and with all parents
 }
 
-// entry is where a node is in the file.
-type entry struct {
-	path    string
-	at      int64
-	length  int  // 0: no value stands for the node
-	implied bool // see [Node].Implied
-
-	unreadable bool
-}
-
 // Options control how a file is read.
 type Options struct {
 	Root       string   // replaces the root in the file, unless empty
@@ -78,25 +68,6 @@ func (f *File) Len() int { return len(f.index) }
 
 // Node reads node i. The nodes are in the order of their paths, the root first.
 func (f *File) Node(i int) (Node, error) { return f.load(f.index[i]) }
-
-func (f *File) load(e entry) (Node, error) {
-	if e.length == 0 {
-		return Node{Path: e.path, Implied: e.implied}, nil
-	}
-	value := make([]byte, e.length)
-	if _, err := f.source.ReadAt(value, e.at); err != nil {
-		return Node{}, fmt.Errorf("the file changed while being read: %w", err)
-	}
-	n, err := f.decode(value)
-	if err == nil && n.Path != e.path {
-		err = errors.New("a different node is at this position")
-	}
-	if err != nil {
-		return Node{}, fmt.Errorf("the file changed while being read: %s: %w", f.source.position(e.at), err)
-	}
-	n.Implied = e.implied
-	return n, nil
-}
 
 // Nodes returns all nodes in the order of their paths.
 func (f *File) Nodes() iter.Seq2[Node, error] {
@@ -152,7 +123,7 @@ func (f *File) read() error {
 		if n.Unreadable {
 			f.Unreadable++
 		}
-		f.index = append(f.index, entry{n.Path, at, len(value), n.Implied, n.Unreadable})
+		f.index = append(f.index, newEntry(&n, value, at))
 		return nil
 	})
 	if err != nil {

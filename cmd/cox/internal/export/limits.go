@@ -11,6 +11,9 @@ const (
 	// startBytes is how much of a file is looked at to find out how it was saved, and what has written it. The first line is shorter.
 	startBytes = 8 << 10
 
+	// readAheadBytes is how much is read beyond a node, for those that follow it.
+	readAheadBytes = 16 << 10
+
 	// mistakesMax is how many mistakes of a file are described. The others are counted.
 	mistakesMax = 20
 )

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -18,6 +19,28 @@ type source struct {
 	*io.SectionReader
 	file      *os.File // from which it is read; nil if it is in memory
 	temporary bool     // file is removed at the end
+
+	window   []byte // what peek read last
+	windowAt int64
+}
+
+// peek returns n bytes at an offset. They are valid until the next call. It reads ahead while the
+// offsets ascend.
+func (s *source) peek(at int64, n int) ([]byte, error) {
+	skip := at - s.windowAt
+	if skip >= 0 && skip+int64(n) <= int64(len(s.window)) {
+		return s.window[skip:][:n], nil
+	}
+	size := n
+	if skip >= 0 && skip < int64(len(s.window))+readAheadBytes {
+		size += readAheadBytes
+	}
+	s.window = slices.Grow(s.window[:0], size)[:size]
+	read, err := s.ReadAt(s.window, at)
+	if s.window, s.windowAt = s.window[:read], at; read < n {
+		return nil, err
+	}
+	return s.window[:n], nil
 }
 
 // newSource returns the text of in. A regular file is read where it is; anything else is copied to a temporary file first.
