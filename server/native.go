@@ -61,6 +61,7 @@ func (c *nativeConn) readHello(body []byte, err error) bool {
 func (c *nativeConn) serve(body []byte) bool {
 	req := c.request
 	req.NoAccess = !c.replica.hasAccess()
+	req.ShareData = true // a write is proposed as it was encoded
 	c.readingInput = true
 	err := req.Decode(body, &c.decoder)
 	c.trace = c.meter.traceOf(body)

@@ -219,7 +219,11 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 		op.Path = d.String()
 	}
 	if (op.Kind == znode.OpCreate || op.Kind == znode.OpSet) && f.Next() {
-		if op.Null = !r.NoZooKeeper && d.Nil(); !op.Null {
+		switch op.Null = !r.NoZooKeeper && d.Nil(); {
+		case op.Null:
+		case r.ShareData:
+			op.Data = d.Bytes()
+		default:
 			op.Data = d.BytesCopy()
 		}
 	}

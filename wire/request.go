@@ -28,6 +28,9 @@ type Request struct {
 	Ops    []znode.Op // one if [Kind.Single], any number for Multi and Txn, none for other kinds
 	HasACL bool       // a Create, also inside a Multi or Txn, has an access control list
 
+	// ShareData makes the operations' Data alias the input of Decode. Reset preserves it.
+	ShareData bool
+
 	// NoAccess makes Decode behave like releases without access control: the related kinds are
 	// unknown and ACLs are skipped. Reset preserves it.
 	NoAccess bool
@@ -152,6 +155,7 @@ const requestKeepMax = 64
 // Reset clears r for reuse. It retains the capacity of short slices but no references to data.
 func (r *Request) Reset() {
 	*r = Request{
+		ShareData:    r.ShareData,
 		NoAccess:     r.NoAccess,
 		NoZooKeeper:  r.NoZooKeeper,
 		NoIncr:       r.NoIncr,
