@@ -113,6 +113,9 @@ type Config struct {
 	// cluster rejects writes that add data. The caller is responsible for
 	// [runtime/debug.SetMemoryLimit].
 	MemoryLimit uint64
+	// TuneGC lets the server call [runtime/debug.SetGCPercent], to keep less garbage as the tree
+	// grows. Set it only if the process runs nothing else.
+	TuneGC bool
 	// BackupDir enables periodic backups to this directory, which a cluster's servers may share.
 	BackupDir string
 	// BackupEvery is the backup interval (default 1 hour), and BackupKeep the number of backups to

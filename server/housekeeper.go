@@ -36,6 +36,7 @@ func (h *housekeeper) run(ctx context.Context) {
 		h.resources.measureMemory()
 		if due(&measured, now, diskEvery) {
 			h.resources.measureDisk()
+			h.resources.paceGC()
 		}
 		if due(&probed, now, ageEvery) {
 			h.freshness.probe(now)

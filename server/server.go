@@ -93,6 +93,7 @@ func Start(config Config) (*Server, error) {
 	s.replica.start(session.Boot(s.raft.Boot()))
 	s.resources.measureDisk()
 	s.resources.measureMemory()
+	s.resources.paceGC()
 	s.audit.open()
 	s.startTasks(ctx)
 	s.conns.setStarting("")

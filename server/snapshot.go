@@ -55,7 +55,7 @@ func (r *replica) snapshotBytes() uint64 {
 // compacted log.
 func (r *replica) Recover(from io.Reader) error {
 	r.freeTree()
-	st, err := state.Restore(from)
+	st, err := r.restore(from)
 	if err != nil {
 		return err
 	}
@@ -71,6 +71,13 @@ func (r *replica) Recover(from io.Reader) error {
 		}
 	})
 	return nil
+}
+
+func (r *replica) restore(from io.Reader) (*state.State, error) {
+	defer r.gc.pause()()
+	nodes := newTreeLoader()
+	defer nodes.close()
+	return state.RestoreWith(from, nodes)
 }
 
 // resync delivers the events that a snapshot skipped, and closes the connections whose sessions

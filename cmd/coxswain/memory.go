@@ -13,21 +13,13 @@ import (
 	"github.com/coxswain-io/coxswain/server/overload"
 )
 
-// garbagePercent is GOGC unless the user has set it: how much garbage the heap may hold before it is collected, in per cent of the live
-// heap. With it 200,000 nodes of 100 bytes take 615 to 671 bytes each of resident memory when they have just been loaded,
-// and 706 to 743 after restarts.
-const garbagePercent = 75
-
 // uncountedBytes covers what the Go runtime does not count or control: the mapped program, and
 // allocations during a collection.
 const uncountedBytes = 64 << 20
 
-// limitHeap sets how often garbage is collected: more often when the process comes near its limit of memory, 0 for none. A tenth of the
-// limit, or up to a fifth of a small one, is reserved for uncountedBytes.
+// limitHeap makes the garbage collector keep the process within limit, unless that is 0. A tenth of
+// the limit, or up to a fifth of a small one, is reserved for uncountedBytes.
 func limitHeap(limit uint64) {
-	if _, chosen := os.LookupEnv("GOGC"); !chosen {
-		debug.SetGCPercent(garbagePercent)
-	}
 	if _, chosen := os.LookupEnv("GOMEMLIMIT"); chosen {
 		return
 	}

@@ -137,6 +137,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	notify(log, "STATUS=starting")
 	config.Waiting = ports.waiting
 	limitHeap(config.MemoryLimit)
+	config.TuneGC = os.Getenv("GOGC") == ""
 	config.Log, config.Interrupt, config.NewestLevel = &log, starting.Done(), true
 	config.Version, config.Commit, config.CommitDate = build.Version, build.Commit, build.Date
 	pod, err := preparePod(starting, o.statefulSet, &config, log)

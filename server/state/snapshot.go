@@ -217,8 +217,17 @@ func (d *Damaged) Error() string {
 
 // Restore reads a snapshot and returns its state. It verifies the checksums, the records, the tree
 // structure and the digest. It fails with [*Damaged] or an error from r.
-func Restore(r io.Reader) (*State, error) {
-	l := restorer{nodes: znode.NewLoader(), state: State{level: LevelFirst}}
+func Restore(r io.Reader) (*State, error) { return RestoreWith(r, znode.NewLoader()) }
+
+// NodeLoader builds a tree like [znode.Loader].
+type NodeLoader interface {
+	Add(znode.Record) *znode.Error
+	Finish() (*znode.Tree, *znode.Error)
+}
+
+// RestoreWith is like [Restore] but builds the tree with nodes, which may do so concurrently.
+func RestoreWith(r io.Reader, nodes NodeLoader) (*State, error) {
+	l := restorer{nodes: nodes, state: State{level: LevelFirst}}
 	l.add = func(node znode.Record) error {
 		if e := l.nodes.Add(node); e != nil {
 			return &Damaged{e.Error()}
@@ -262,7 +271,7 @@ type restorer struct {
 	servers    []session.ServerRecord
 	sessions   []session.Record
 	tombstones []session.Grave
-	nodes      *znode.Loader
+	nodes      NodeLoader
 	count      uint64
 	digest     uint64
 	header     bool

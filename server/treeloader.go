@@ -1,0 +1,68 @@
+package server
+
+import "github.com/coxswain-io/coxswain/znode"
+
+const (
+	loaderBatchRecords = 512
+	loaderBatches      = 4 // queued between the goroutines
+)
+
+// treeLoader builds a tree in its own goroutine, while its caller decodes the snapshot. It
+// implements state.NodeLoader, and must be closed.
+type treeLoader struct {
+	batch      []znode.Record
+	full, free chan []znode.Record
+	done       chan struct{}
+
+	// Owned by the goroutine until done is closed.
+	nodes *znode.Loader
+	err   *znode.Error
+}
+
+func newTreeLoader() *treeLoader {
+	l := &treeLoader{
+		full: make(chan []znode.Record, loaderBatches), free: make(chan []znode.Record, loaderBatches+1),
+		done: make(chan struct{}), nodes: znode.NewLoader(),
+	}
+	for range loaderBatches {
+		l.free <- nil
+	}
+	go l.run(l.full)
+	return l
+}
+
+func (l *treeLoader) run(batches <-chan []znode.Record) {
+	defer close(l.done)
+	for batch := range batches {
+		for i := 0; i < len(batch) && l.err == nil; i++ {
+			l.err = l.nodes.Add(batch[i])
+		}
+		l.free <- batch[:0]
+	}
+}
+
+// Add queues r. Finish reports its errors.
+func (l *treeLoader) Add(r znode.Record) *znode.Error {
+	if l.batch = append(l.batch, r); len(l.batch) == loaderBatchRecords {
+		l.full <- l.batch
+		l.batch = <-l.free
+	}
+	return nil
+}
+
+func (l *treeLoader) Finish() (*znode.Tree, *znode.Error) {
+	l.full <- l.batch
+	if l.close(); l.err != nil {
+		return nil, l.err
+	}
+	return l.nodes.Finish()
+}
+
+// close waits for the goroutine to exit. It may be called repeatedly.
+func (l *treeLoader) close() {
+	if l.full != nil {
+		close(l.full)
+		l.full = nil
+	}
+	<-l.done
+}

@@ -1,0 +1,32 @@
+package server
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+func TestTreeLoaderBuildsTreeOrReportsError(t *testing.T) {
+	const manyBatches = 2 * loaderBatches * loaderBatchRecords
+	for _, children := range []int64{0, loaderBatchRecords - 1, loaderBatchRecords, manyBatches} {
+		for _, duplicate := range []bool{false, true} {
+			l := newTreeLoader()
+			root := znode.Record{Path: "/", Created: children, NumChildren: children}
+			if l.Add(root); duplicate {
+				l.Add(root)
+			}
+			for i := range children {
+				l.Add(znode.Record{Path: "/" + strconv.FormatInt(i, 10)})
+			}
+			tree, err := l.Finish()
+			l.close()
+			switch {
+			case duplicate && (err == nil || err.Code != znode.CodeNodeExists):
+				t.Errorf("%d children and two roots: %v", children, err)
+			case !duplicate && (err != nil || tree.Len() != children):
+				t.Errorf("%d children: %v", children, err)
+			}
+		}
+	}
+}
