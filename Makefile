@@ -1,8 +1,8 @@
 # "make help" lists the targets. The everyday targets need only Go.
 GO ?= go
 # The two test tiers. Each lists its slowest packages first, so that no core idles at the end.
-E2E = $(addprefix ./,internal/test/chaos server/process deploy internal/test/upgrade \
-	internal/test/storms internal/test/contract docs internal/test/storage internal/test/golden)
+E2E = $(addprefix ./,server/process internal/test/upgrade internal/test/contract \
+	internal/test/chaos deploy internal/test/storms docs internal/test/storage internal/test/golden)
 SLOW = $(addprefix ./,cmd/cox recipes server/consensus server/servertest client server)
 ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
 IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E),$(ALL))
@@ -122,6 +122,8 @@ CORE = $(addprefix ./,znode session wire server/state server/watch client/intern
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
 RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false'
 
+# A race-enabled process otherwise sleeps for a second before it exits.
+race: export GORACE = atexit_sleep_ms=0
 race: ## run the full in-process tests, and the contract suite's servers, under the race detector (needs gcc)
 	@$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
 	$(RACE_GO) test $(RACE) -vet=off -short $(CORE)
