@@ -46,6 +46,8 @@ type Input struct {
 
 	// Reads that stand alone, and Read. Session reads are checked against the session's view, the others by linearizability.
 	Level client.Level
+	// AtLeast, if not 0, makes a session read wait for that transaction.
+	AtLeast client.Zxid
 
 	If   []Input // Txn
 	Ops  []Input // Multi, Read, and Txn's Then

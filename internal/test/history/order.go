@@ -12,7 +12,7 @@ import (
 
 // CheckOrder checks what the answers to writes say by themselves and against each other: that each transaction has a zxid of
 // its own (P8), that stats are those of their transactions and versions count the sets (P14), and that sequential names are
-// unique and increase while their parent lives (P10).
+// unique and increase while their parent lives (P10). It also checks that reads honor [Input.AtLeast] (P2).
 func CheckOrder(h *History) []Violation {
 	o := &order{sets: map[life]setSeen{}, loose: map[string]int{}, unsure: map[string]bool{}}
 	for i := range h.Operations {
@@ -20,6 +20,8 @@ func CheckOrder(h *History) []Violation {
 			o.uncertain(op)
 		} else if op.Return < op.Call {
 			o.violated("P8", op, "the record is wrong: it returned before it was called")
+		} else if op.Out.Zxid != 0 && op.Out.Zxid < op.In.AtLeast {
+			o.violated("P2", op, fmt.Sprintf("it asked for at least %v", op.In.AtLeast))
 		}
 	}
 	writes := make([]*Operation, 0, len(h.Operations))

@@ -232,6 +232,9 @@ func TestBadHistories(t *testing.T) {
 		{"session going back", "P2", func(s *story) {
 			s.call(1, 40, 50, Input{Kind: Get, Path: "/a", Level: client.Session}, Output{Zxid: 5, Data: []byte("0"), Stat: first})
 		}},
+		{"read older than it asked for", "P2", func(s *story) {
+			s.call(3, 40, 50, Input{Kind: Get, Path: "/a", Level: client.Session, AtLeast: 6}, Output{Zxid: 5, Data: []byte("0"), Stat: first})
+		}},
 		{"session read of a state that never was", "P2", func(s *story) {
 			s.call(3, 40, 50, Input{Kind: Get, Path: "/a", Level: client.Session}, Output{Zxid: 6, Data: []byte("0"), Stat: first})
 		}},

@@ -13,7 +13,11 @@ import (
 func perform(ctx context.Context, c *client.Client, in history.Input, also ...client.ReadOption) (history.Output, error) {
 	var out history.Output
 	zxid := client.WithZxid(&out.Zxid)
-	reading := append([]client.ReadOption{client.AtLevel(in.Level), zxid}, also...)
+	level := client.AtLevel(in.Level)
+	if in.AtLeast != 0 {
+		level = client.AtLeast(in.AtLeast)
+	}
+	reading := append([]client.ReadOption{level, zxid}, also...)
 	var err error
 	switch in.Kind {
 	case history.Create:

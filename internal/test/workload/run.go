@@ -88,6 +88,8 @@ type run struct {
 	top  string // the node below which everything happens
 	left atomic.Int64
 
+	recent atomic.Uint64 // the zxid of the latest response to any client
+
 	workers []*worker
 	host    *worker // makes top, and the last write
 

@@ -1,6 +1,7 @@
 package workload_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -42,6 +43,7 @@ type site struct {
 	faults     func()                              // called repeatedly while the clients work
 	connect    func(i int, conn net.Conn) net.Conn // wraps the connections of client i
 	operations int
+	root       string // of the clients; see chroot
 	servers    func(i int) []string
 
 	monitor  *tap.Monitor
@@ -60,6 +62,20 @@ func newSite(t *testing.T) *site {
 }
 
 func (s *site) session(i int) client.SessionID { return client.SessionID(s.sessions[i].Load()) }
+
+// chroot creates root and confines all clients to it.
+func (s *site) chroot(t *testing.T, root string) {
+	ctx := context.Background()
+	c, err := client.Dial(ctx, client.Config{Servers: s.Addrs(), DialContext: s.DialContext})
+	if err == nil {
+		_, _, err = c.Create(ctx, root, nil)
+		err = errors.Join(err, c.Close(ctx))
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	s.root = root
+}
 
 // simulate runs the workload against three servers on virtual time. Its error includes violations
 // of the frame order. The caller checks the history, because the time limit for that must be real.
@@ -94,10 +110,11 @@ func (s *site) config(seed uint64) workload.Config {
 				return s.monitor.Wrap(s.connect(i, conn)), nil
 			}
 			c, err := client.Dial(ctx, cfg)
-			if err == nil {
-				s.sessions[i].Store(uint64(c.Session().ID))
+			if err != nil {
+				return nil, err
 			}
-			return c, err
+			s.sessions[i].Store(uint64(c.Session().ID))
+			return c.Chroot(cmp.Or(s.root, "/"))
 		},
 	}
 }
@@ -225,6 +242,9 @@ func TestSchedules(t *testing.T) {
 	for seed := *seed; n > 0 && !t.Failed(); seed, n = seed+1, n-1 {
 		var faults []string
 		h, err := simulate(t, seed, func(s *site) {
+			if seed%3 == 0 {
+				s.chroot(t, "/view")
+			}
 			random := rand.New(rand.NewPCG(seed, 0))
 			s.faults = func() {
 				plan := planFaults(s.Cluster, random, s.session)

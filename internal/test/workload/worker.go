@@ -146,12 +146,18 @@ func (w *worker) call(ctx context.Context, lane int, p plan) error {
 	if p.shot {
 		also = append(also, client.WithWatch(&watch))
 	}
+	if p.in.Level == client.Session && w.index%2 == 1 {
+		p.in.AtLeast = client.Zxid(w.run.recent.Load())
+	}
 	op := history.Operation{Session: s.id, Call: w.run.cfg.Now(), In: p.in}
 	out, err := perform(waiting, s.client, p.in, also...)
 	op.Return = w.run.cfg.Now()
 	fate, unexpected := fateOf(err)
 	if unexpected != nil {
 		return fmt.Errorf("%v: %w", &p.in, unexpected)
+	}
+	if out.Zxid != 0 {
+		w.run.recent.Store(uint64(out.Zxid))
 	}
 	op.Out = out
 	op.Out.Fate = fate
