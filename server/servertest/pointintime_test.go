@@ -39,16 +39,14 @@ func TestListShowsOnePointInTime(t *testing.T) {
 		writer, lister := cluster.Client(t), cluster.Client(t)
 		h.begin(t, writer)
 		var writing sync.WaitGroup
-		stop := make(chan struct{})
+		// Unpaced writers would overflow the servers' history while the lister reconnects.
+		turns := make(chan int)
+		stop := sync.OnceFunc(func() { close(turns); writing.Wait() })
+		defer stop()
 		for i := range pointWriters {
 			writing.Go(func() {
 				random := rand.New(rand.NewPCG(uint64(i), 0))
-				for n := 0; ; n++ {
-					select {
-					case <-stop:
-						return
-					default:
-					}
+				for n := range turns {
 					if err := h.change(t.Context(), writer, random, fmt.Sprintf("%d-%d", i, n)); err != nil {
 						t.Error(err)
 						return
@@ -77,7 +75,7 @@ func TestListShowsOnePointInTime(t *testing.T) {
 				}
 				l.zxid, l.entries = page.Zxid, append(l.entries, page.Entries...)
 				after, more = page.Entries[len(page.Entries)-1].Path, page.More
-				h.await(t, h.length()+pointBetween)
+				h.grow(t, turns)
 				if n%2 == 1 && len(l.entries)%(4*pointPage) == 0 {
 					cluster.CutClients(int(lister.Session().Server) - 1)
 				}
@@ -86,8 +84,7 @@ func TestListShowsOnePointInTime(t *testing.T) {
 			l.behind, l.took = lister.LastZxid(), time.Since(began)
 			lists = append(lists, l)
 		}
-		close(stop)
-		writing.Wait()
+		stop()
 		for _, l := range lists {
 			h.compare(t, l.zxid, l.entries)
 			t.Logf("%d nodes as of zxid %d in %v; %d transactions meanwhile",
@@ -101,6 +98,8 @@ func TestListShowsOnePointInTime(t *testing.T) {
 
 // history is all transactions that have changed the tree, by their answers.
 type history struct {
+	turns int // handed out by grow
+
 	mu      sync.Mutex
 	changes []change
 }
@@ -148,14 +147,14 @@ func (h *history) length() int {
 	return len(h.changes)
 }
 
-// await waits until there are so many changes.
-func (h *history) await(t *testing.T, n int) {
+// grow hands out numbered turns until pointBetween more changes have succeeded. The last turns are
+// still in progress when it returns.
+func (h *history) grow(t *testing.T, turns chan<- int) {
 	t.Helper()
-	ticker, deadline := time.NewTicker(time.Millisecond), time.After(30*time.Second)
-	defer ticker.Stop()
-	for h.length() < n {
+	deadline := time.After(30 * time.Second)
+	for want := h.length() + pointBetween; h.length() < want; h.turns++ {
 		select {
-		case <-ticker.C:
+		case turns <- h.turns:
 		case <-deadline:
 			t.Fatal("the writers do not write")
 		}
