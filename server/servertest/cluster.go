@@ -2,6 +2,7 @@ package servertest
 
 import (
 	"context"
+	"errors"
 	"net"
 	"path/filepath"
 	"slices"
@@ -25,7 +26,7 @@ import (
 // A Cluster is a set of servers running in the current process. Its methods identify servers by
 // zero-based index; server i has member ID i+1.
 type Cluster struct {
-	// Immutable after Start.
+	// Immutable after Start, except that starting a server records its ZooKeeper ports.
 	t       testing.TB
 	configs []server.Config
 	between *serverNet // the network between the servers
@@ -62,6 +63,9 @@ func WithNewestLevel() Option { return func(c *server.Config) { c.NewestLevel = 
 // the test ends.
 func Start(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
+	if now := time.Now(); now == now.Round(0) { // only a bubble's time has no monotonic reading
+		t.Fatal("Start uses real sockets, which stop the clock of a synctest bubble; use StartVirtual")
+	}
 	addrs, err := ports.Free(2 * n)
 	if err != nil {
 		t.Fatal(err)
@@ -71,12 +75,12 @@ func Start(t testing.TB, n int, options ...Option) *Cluster {
 
 // StartVirtual is like [Start] for a test that runs in a [testing/synctest] bubble. The cluster uses
 // the bubble's clock and an in-memory network, so waiting for a timeout takes almost no real time.
-// Connect with [Cluster.Client] or [Cluster.DialContext].
+// Connect with [Cluster.Client] or [Cluster.DialContext]. Outside a bubble it runs in real time.
 func StartVirtual(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
 	var addrs []string
-	for i := range n {
-		addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(7181+10*i), "127.0.0.1:"+strconv.Itoa(7182+10*i))
+	for i := range 2 * n {
+		addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(virtualPort+i))
 	}
 	memory := memnet.New(memnet.Config{InstantDial: true})
 	memory.SetPathDelay(memnet.Path{From: "clients", To: "clients"}, virtualDelay)
@@ -104,12 +108,13 @@ func startAt(t testing.TB, addrs []string, between *serverNet, clients *clientNe
 	c := &Cluster{t: t, servers: make([]*server.Server, n), between: between, clients: clients}
 	dir := t.TempDir()
 	log := zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.WarnLevel)
-	members := map[uint64]string{}
+	members, interrupt := map[uint64]string{}, make(chan struct{})
 	for i := range n {
 		id := uint64(i + 1)
 		members[id] = addrs[2*i+1]
 		c.configs = append(c.configs, server.Config{
 			DataDir: filepath.Join(dir, strconv.Itoa(i+1)), ID: id, ClientAddr: addrs[2*i], RaftAddr: members[id], Log: &log, Members: members,
+			Interrupt: interrupt,
 		})
 	}
 	for i := range c.configs {
@@ -124,16 +129,21 @@ func startAt(t testing.TB, addrs []string, between *serverNet, clients *clientNe
 	}
 	t.Cleanup(c.stopAll)
 	// On first start each server waits for its peers to respond, so start them concurrently.
-	started := make(chan error, n)
+	giveUp := sync.OnceFunc(func() { close(interrupt) })
+	timeout := time.AfterFunc(readyTimeout, giveUp)
+	errs := make([]error, n)
+	var starting sync.WaitGroup
 	for i := range n {
-		go func() {
-			started <- c.start(i)
-		}()
+		starting.Go(func() {
+			if errs[i] = c.start(i); errs[i] != nil {
+				giveUp()
+			}
+		})
 	}
-	for range n {
-		if err := <-started; err != nil {
-			t.Fatal(err)
-		}
+	starting.Wait()
+	timeout.Stop()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
 	}
 	for i := range n {
 		c.WaitReady(i)
@@ -211,6 +221,9 @@ func (c *Cluster) start(i int) error {
 	c.mu.Lock()
 	c.servers[i] = s
 	c.mu.Unlock()
+	if config := &c.configs[i]; c.between.memory != nil { // a real port may be taken after a restart
+		config.ZooKeeperAddr, config.ZooKeeper.SecureAddr = s.ZooKeeperAddr(), s.ZooKeeperSecureAddr()
+	}
 	return c.clients.fronts[i].open(s.ClientAddr())
 }
 

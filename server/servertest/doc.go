@@ -87,5 +87,6 @@
 // # Limitations
 //
 // The servers run in the test process; use package process to test kill -9, suspended processes and
-// full disks. The proxy parses frames, so clients cannot use TLS through it.
+// full disks. The proxy cannot parse TLS, so HoldSession, DropReply, DropReplyOf and the pings of
+// Advance work only for plaintext clients. ZooKeeper clients bypass the proxy.
 package servertest

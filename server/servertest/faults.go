@@ -3,6 +3,8 @@ package servertest
 import (
 	"context"
 	"errors"
+	"net"
+	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -98,7 +100,17 @@ func (c *Cluster) AdmitClients(i int) {
 // servers the client appears suspended or cut off from the network. Its requests are delivered on
 // release.
 func (c *Cluster) HoldSession(id client.SessionID) {
+	c.t.Helper()
+	c.needPlaintext()
 	c.clients.change(func() { c.clients.held[id] = true })
+}
+
+// needPlaintext fails the test if the proxy cannot parse frames, so that a fault is not ignored.
+func (c *Cluster) needPlaintext() {
+	c.t.Helper()
+	if config := &c.configs[0]; config.ClientTLS.Cert != "" && !config.ClientPlaintext {
+		c.t.Fatal("this fault needs a client without TLS; use ExpireSession, Pause or CutClients")
+	}
 }
 
 // ReleaseSession undoes [Cluster.HoldSession].
@@ -149,6 +161,7 @@ func (c *Cluster) DropReplyOf(i int) <-chan struct{} {
 }
 
 func (c *Cluster) dropNext(d *drop) <-chan struct{} {
+	c.needPlaintext()
 	d.done = make(chan struct{})
 	c.clients.change(func() { c.clients.drops = append(c.clients.drops, d) })
 	return d.done
@@ -156,12 +169,18 @@ func (c *Cluster) dropNext(d *drop) <-chan struct{} {
 
 // ExpireSession terminates a session as if it had timed out, and its client is notified. The
 // session's ephemeral nodes have been deleted by the time ExpireSession returns. It uses a
-// temporary session of its own.
+// temporary session of its own, which needs no login and bypasses the client proxy.
 func (c *Cluster) ExpireSession(id client.SessionID) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
-	operator, err := client.Dial(ctx, client.Config{Servers: c.Addrs(), Name: "servertest", DialContext: c.DialContext})
+	dial := func(_ context.Context, _, addr string) (net.Conn, error) {
+		if s := c.healthy()[slices.Index(c.Addrs(), addr)]; s != nil {
+			return s.ConnectAdministrator()
+		}
+		return nil, errors.New("the server is stopped or cannot reach a majority")
+	}
+	operator, err := client.Dial(ctx, client.Config{Servers: c.Addrs(), Name: "servertest", DialContext: dial})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -14,6 +14,10 @@ const (
 	// loop of requests would never let the clock advance.
 	virtualDelay = 250 * time.Microsecond
 
+	// virtualPort is the first port of a virtual cluster. It is privileged and unassigned, so that a
+	// client that omits Cluster.DialContext does not write to a real server on this machine.
+	virtualPort = 1002
+
 	// drainTimeout is how long a server may take to drain.
 	drainTimeout = 20 * time.Second
 

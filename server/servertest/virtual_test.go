@@ -3,11 +3,16 @@ package servertest_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -38,6 +43,65 @@ func TestStartVirtualExpiresSession(t *testing.T) {
 		cluster.ReleaseSession(session.ID)
 		awaitState(t, worker, client.Expired)
 	})
+}
+
+func TestExpireSessionNeedsNoLogin(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := withUsers(t, 3, map[string]string{"worker": "admin"})
+		must(t, admin.Require(t.Context(), root, true))
+		cluster.Pause(0)
+		worker := cluster.Client(t, as("worker"), on(cluster, 1, 2))
+		cluster.ExpireSession(worker.Session().ID)
+		awaitState(t, worker, client.Expired)
+	})
+}
+
+func TestStartVirtualKeepsZooKeeperAddr(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startZooKeeper(t, 1)
+		want := cluster.Server(0).ZooKeeperAddr()
+		cluster.Kill(0)
+		cluster.Run(0)
+		if got := cluster.Server(0).ZooKeeperAddr(); got != want {
+			t.Errorf("after a restart: %s, want %s", got, want)
+		}
+	})
+}
+
+// fatalPanics turns Fatal into a panic with its message.
+type fatalPanics struct{ testing.TB }
+
+func (fatalPanics) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
+
+func TestMisuseFailsTest(t *testing.T) {
+	for want, misuse := range map[string]func(testing.TB){
+		"use StartVirtual": func(t testing.TB) { servertest.Start(t, 1) },
+		"unknown four-letter word": func(t testing.TB) {
+			servertest.StartVirtual(t, 2, func(c *server.Config) {
+				if c.ID == 2 {
+					c.ZooKeeperWords = []string{"oops"}
+				}
+			})
+		},
+		"interrupted at the first start": func(t testing.TB) { // the servers distrust each other
+			servertest.StartVirtual(t, 2, func(c *server.Config) {
+				c.TLS = certificates.NewAuthority(t, "own").Issue(t, t.TempDir(), "127.0.0.1")
+			})
+		},
+		"without TLS": func(t testing.TB) {
+			files := certificates.NewAuthority(t, "clients").Issue(t, t.TempDir(), "127.0.0.1")
+			servertest.StartVirtual(t, 1, func(c *server.Config) { c.ClientTLS = files }).HoldSession(1)
+		},
+	} {
+		bubble.Run(t, want, func(t *testing.T) {
+			defer func() {
+				if got := fmt.Sprint(recover()); !strings.Contains(got, want) {
+					t.Errorf("failed with %q, want %q", got, want)
+				}
+			}()
+			misuse(fatalPanics{t})
+		})
+	}
 }
 
 // TestStartInjectsFaultsOverTCP covers the real-time network, which the other tests do not use.
