@@ -40,7 +40,8 @@ var Install = sync.OnceValues(func() (string, error) {
 
 // Track makes the cached test result depend on the packages' sources. TestMain is too early for it.
 var Track = sync.OnceValue(func() error {
-	return binaries.TrackInModule("client/python", "client/typescript/src", "client/typescript/package.json")
+	return binaries.TrackInModule("deploy/clients", "client/python",
+		"client/typescript/src", "client/typescript/package.json", "client/typescript/tsconfig.json")
 })
 
 func installed(t testing.TB) string {
