@@ -21,6 +21,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
@@ -56,15 +57,7 @@ func bareTransport(t testing.TB, listener net.Listener, creds *tlsfiles.Credenti
 
 func waitFor(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(30 * time.Second); !holds(); {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited in vain for %s", what)
-		}
-	}
+	poll.Within(t, 30*time.Second, what, holds)
 }
 
 func listen(t testing.TB) net.Listener {
