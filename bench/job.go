@@ -80,7 +80,7 @@ func jobsOf(c *cli.Context) ([]job, error) {
 			plan.Workload = name
 			jobs = append(jobs, job{plan: plan})
 		case c.Float64("rate") > 0 || wantsCurve(c):
-			return nil, fmt.Errorf("--rate, --curve and --picture are for workloads only, and %s is a capacity", name)
+			return nil, fmt.Errorf("--rate, --curve and --picture are for workloads only, and %s is a scenario", name)
 		case capacity.OnCluster != nil && c.Int("local") == 0:
 			return nil, fmt.Errorf("%s stops servers, so it needs --local N", name)
 		default:
@@ -99,25 +99,25 @@ func checkFlags(c *cli.Context) error {
 	}
 	switch {
 	case c.NArg() > 0 && slices.Contains(allNames(), c.Args().First()):
-		return fmt.Errorf("options only: did you mean --workload %s?", c.Args().First())
+		return fmt.Errorf("unexpected argument: did you mean --workload %s?", c.Args().First())
 	case c.NArg() > 0:
-		return fmt.Errorf("options only, not %q", c.Args().First())
+		return fmt.Errorf("unexpected argument %q", c.Args().First())
 	case c.IsSet("rate") && c.Float64("rate") <= 0:
-		return errors.New("--rate must be more than 0")
+		return errors.New("--rate must be positive")
 	case c.IsSet("duration") && c.Duration("duration") <= 0:
-		return errors.New("--duration must be more than 0, like 10s")
+		return errors.New("--duration must be positive, such as 10s")
 	case c.Duration("warmup") < 0:
 		return errors.New("--warmup must not be negative")
 	case c.Int("size") < 0:
 		return errors.New("--size must not be negative")
 	case c.String("workload") == "" && (c.Int("local") == 0 || wantsCurve(c)):
-		return errors.New("--workload is missing: one or several of " + strings.Join(allNames(), ", "))
+		return errors.New("--workload is required; choose from " + strings.Join(allNames(), ", "))
 	case wantsCurve(c) && c.IsSet("rate"):
 		return errors.New("--rate cannot be used with --curve or --picture, which choose the rates")
 	case wantsCurve(c) && c.IsSet("rounds"):
 		return errors.New("--rounds cannot be used with --curve or --picture, which measure each rate once")
 	case c.IsSet("local") && c.IsSet("pids"):
-		return errors.New("--pids cannot be used with --local, which knows its processes")
+		return errors.New("--pids cannot be used with --local")
 	}
 	return nil
 }

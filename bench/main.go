@@ -52,7 +52,7 @@ func tell(err error) int {
 		return exitUsage
 	}
 	if errors.Is(err, load.ErrUnreachable) {
-		fmt.Fprintln(os.Stderr, "is coxswain serve running there, and a majority of its cluster? Name other servers with --servers HOST:PORT,… or COXSWAIN_SERVERS")
+		fmt.Fprintln(os.Stderr, "check that a majority of the cluster is running, or select servers with --servers HOST:PORT,… or COXSWAIN_SERVERS")
 	}
 	return exitFailed
 }

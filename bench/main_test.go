@@ -120,7 +120,7 @@ func TestUnreachableServers(t *testing.T) {
 	c, _, stderr := command(t, "--servers", nobody, "--workload", "set")
 	start := time.Now()
 	got := status(t, c.Run())
-	for _, text := range []string{"set, 1 client: cannot connect: ", nobody + ": ", "refused", "is coxswain serve running there", "COXSWAIN_SERVERS"} {
+	for _, text := range []string{"set, 1 client: cannot connect: ", nobody + ": ", "refused", "check that a majority", "COXSWAIN_SERVERS"} {
 		if got != exitFailed || !strings.Contains(stderr.String(), text) {
 			t.Errorf("after %v exit status %d without %q in\n%s", time.Since(start), got, text, stderr)
 		}
@@ -160,24 +160,24 @@ func TestCommandLine(t *testing.T) {
 
 func TestWrongCommandLines(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"", "--workload is missing: one or several of create, ephemeral, get, "},
+		{"", "--workload is required; choose from create, ephemeral, get, "},
 		{"set", "did you mean --workload set?"},
-		{"nothing", "options only"},
+		{"nothing", "unexpected argument"},
 		{"--clinets 3", "unknown flag --clinets: did you mean --clients?"},
 		{"--workload gett-local", `--workload: unknown workload "gett-local": did you mean get-local?`},
 		{"--workload set,notify-oneshot", "did you mean notify-one-shot?"},
 		{"--workload set --clients 0", "--clients must be at least 1"},
 		{"--workload set --rounds 0", "--rounds must be at least 1"},
-		{"--workload set --duration 0s", "--duration must be more than 0"},
+		{"--workload set --duration 0s", "--duration must be positive"},
 		{"--workload set --duration 5", "duration"},
-		{"--workload set --rate 0", "--rate must be more than 0"},
+		{"--workload set --rate 0", "--rate must be positive"},
 		{"--workload set --size -1", "--size must not be negative"},
 		{"--workload set --rate 10 --curve", "--rate cannot be used"},
 		{"--workload set --rounds 3 --picture x.svg", "--rounds cannot be used"},
 		{"--workload resume --rate 10", "are for workloads only"},
 		{"--workload failover", "so it needs --local N"},
 		{"--local 3 --workload set --pids 1", "--pids cannot be used"},
-		{"--local 3 --curve", "--workload is missing"},
+		{"--local 3 --curve", "--workload is required"},
 	} {
 		if _, err := planned(strings.Fields(c.args)...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.args, err)

@@ -50,7 +50,7 @@ const silence, notStarted = "silence_ms", "not_started"
 // warn prints what went wrong.
 func warn(w io.Writer, r load.Result) {
 	if r.Errors > 0 {
-		fmt.Fprintf(w, "  ! %s failed, beside %d that did not:\n", counted(int(r.Errors), "call"), r.Operations)
+		fmt.Fprintf(w, "  ! %s failed and %d succeeded:\n", counted(int(r.Errors), "call"), r.Operations)
 		for _, text := range r.Problems {
 			fmt.Fprintf(w, "      %s\n", text)
 		}
@@ -60,13 +60,13 @@ func warn(w io.Writer, r load.Result) {
 		natural = 10_000 / r.Rate
 	}
 	if ms := r.Figures[silence]; ms >= silenceTold+natural {
-		fmt.Fprintf(w, "  ! nobody was answered for %.0f ms\n", ms)
+		fmt.Fprintf(w, "  ! no responses for %.0f ms\n", ms)
 	}
 	if n := r.Figures[notStarted]; n > 0 {
-		fmt.Fprintf(w, "  ! %.0f calls were not made: no caller was free, long after the end. The latencies count them as if they had been answered then\n", n)
+		fmt.Fprintf(w, "  ! %.0f calls never started because all callers were busy; latencies count them as completed when the run ended\n", n)
 	}
 	if r.Rate > 0 && r.PerSecond < 0.98*r.Rate {
-		fmt.Fprintf(w, "  ! %s of %s operations per second were reached\n", rate(r.PerSecond), rate(r.Rate))
+		fmt.Fprintf(w, "  ! reached only %s of %s operations per second\n", rate(r.PerSecond), rate(r.Rate))
 	}
 }
 

@@ -28,11 +28,11 @@ set                    64       1         -     12346     1.500     3.000     5.
 set                    64       1         -     12346     1.500     3.000     5.000    10.000        55     33
     median of 3 rounds: 99.5 to 20000 ops/s, p50 1.000 to 2.000 ms
 get                     1       1       100      90.0     1.500     3.000     5.000    10.000         -      -
-  ! 2 calls failed, beside 100 that did not:
+  ! 2 calls failed and 100 succeeded:
       no
-  ! nobody was answered for 420 ms
-  ! 7 calls were not made: no caller was free, long after the end. The latencies count them as if they had been answered then
-  ! 90.0 of 100 operations per second were reached
+  ! no responses for 420 ms
+  ! 7 calls never started because all callers were busy; latencies count them as completed when the run ended
+  ! reached only 90.0 of 100 operations per second
 notify-one-shot        10       1         -      77.0         -         -         -         -         -      -
     watches 1000
 `

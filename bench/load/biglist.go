@@ -15,7 +15,7 @@ const bigListChildren = 100_000
 // PerSecond, the latencies and ServerCPUMicros are those of whole lists.
 var bigList = Capacity{
 	Name:     "biglist",
-	About:    "list a node with very many children (--nodes: children, --times: lists)",
+	About:    "list a very large directory (--nodes, --times)",
 	OnTarget: measureBigList,
 }
 

@@ -14,7 +14,7 @@ const bulkNodes = 200_000
 // linearizable read. The nodes stay.
 var bulk = Capacity{
 	Name:      "bulk",
-	About:     "load nodes: rate, memory per node, time of a restart; with --local 1 (--nodes, --size, --clients, --callers)",
+	About:     "load rate, memory per node and restart time; use --local 1 (--nodes, --size, --clients, --callers)",
 	OnCluster: measureBulk,
 }
 

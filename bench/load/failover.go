@@ -17,7 +17,7 @@ const (
 // the kill without any reply; back_ms, until every writer had a reply again. Each is the median of the kills; _max is the largest.
 var failover = Capacity{
 	Name:      "failover",
-	About:     "kill -9 the leader during writes: time without any reply, and until all writers have one (--clients, --times)",
+	About:     "write pause after the leader is killed (--clients, --times)",
 	OnCluster: measureFailover,
 }
 
@@ -44,7 +44,7 @@ func measureFailover(ctx context.Context, c Cluster, o Options) (Result, error) 
 // a third of which were connected to the stopped server.
 var freeze = Capacity{
 	Name:      "freeze",
-	About:     "SIGSTOP the leader during writes: time without a reply, for clients of it and of other servers (--clients, --times)",
+	About:     "write pause after the leader is suspended, for its clients and for others (--clients, --times)",
 	OnCluster: measureFreeze,
 }
 

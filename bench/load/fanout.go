@@ -35,7 +35,7 @@ var started = time.Now()
 // reported.
 var fanOut = Capacity{
 	Name:     "fanout",
-	About:    "one change, many watches: time until the last one reports it (--watches, --clients: their connections, --times)",
+	About:    "time until one change reaches all persistent watches (--watches, --clients, --times)",
 	OnTarget: measureFanOut("fanout", false),
 }
 
@@ -43,7 +43,7 @@ var fanOut = Capacity{
 // It needs clients that are a [OneShotWatcher].
 var fanOutOnce = Capacity{
 	Name:     "fanout-one-shot",
-	About:    "the same with one-shot watches, which are set again before each change",
+	About:    "like fanout, with one-shot watches",
 	OnTarget: measureFanOut("fanout-one-shot", true),
 }
 

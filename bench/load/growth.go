@@ -31,7 +31,7 @@ const (
 // set_alone_ms_large; the ratios, set_us_ratio and set_alone_ratio. The nodes stay.
 var growth = Capacity{
 	Name:      "growth",
-	About:     "what operations cost in a small and in a large tree (--nodes: of the large one, --duration: of each operation)",
+	About:     "cost of operations in a large tree relative to a small one (--nodes, --duration per operation)",
 	OnCluster: measureGrowth,
 }
 

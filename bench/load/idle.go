@@ -23,7 +23,7 @@ const (
 // system counts it. ResidentMB is that of all servers together without sessions.
 var idle = Capacity{
 	Name:      "idle",
-	About:     "idle sessions: CPU, memory, bytes written (--clients: sessions, --duration: of each of three steps)",
+	About:     "CPU, memory and disk writes of idle sessions (--clients, --duration per step)",
 	OnCluster: measureIdle,
 }
 
@@ -71,7 +71,7 @@ func measureIdle(ctx context.Context, c Cluster, o Options) (r Result, err error
 // written_bytes_per_second as for idle.
 var idleCPU = Capacity{
 	Name:      "idle-cpu",
-	About:     "servers without any session: CPU, memory, time to start (--duration, --times: starts)",
+	About:     "CPU, memory and startup time of servers without sessions (--duration, --times)",
 	OnCluster: measureIdleCPU,
 }
 

@@ -26,7 +26,7 @@ func notify(kind watchKind) Capacity {
 	name := "notify-" + string(kind)
 	return Capacity{
 		Name:  name,
-		About: "set a node with --watches " + string(kind) + " watches, on --clients connections: time until the last one reports it (coxswain only)",
+		About: "time until a set reaches --watches " + string(kind) + " watches on --clients connections (coxswain only)",
 		OnTarget: func(ctx context.Context, t Target, o Options) (r Result, err error) {
 			cox, err := coxOf(t, name)
 			if err != nil {

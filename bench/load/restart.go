@@ -35,7 +35,7 @@ const (
 // another measurement.
 var restart = Capacity{
 	Name:      "restart",
-	About:     "kill -9 one server, then all, with nodes in the tree: from the start to the first linearizable read (--nodes, --times)",
+	About:     "time to the first linearizable read after killing one server, then all (--nodes, --times)",
 	OnCluster: measureRestart,
 }
 

@@ -22,7 +22,7 @@ const steadyFor = 1100 * time.Millisecond
 // watch does not report that; the time for that does not count.
 var resume = Capacity{
 	Name:  "resume",
-	About: "cut a connection with --watches persistent watches: until all are live again (coxswain only)",
+	About: "time to resume --watches persistent watches after a disconnect (coxswain only)",
 	OnTarget: func(ctx context.Context, t Target, o Options) (r Result, err error) {
 		cox, err := coxOf(t, "resume")
 		if err != nil {

@@ -34,25 +34,25 @@ func workloadNamed(name string) (Workload, bool) {
 }
 
 var workloads = []Workload{
-	{Name: "set", About: "set a node of the client's own", step: set},
-	{Name: "get", About: "get a node, linearizable", step: get(Linearizable)},
-	{Name: "get-local", About: "get a node from the memory of the connected server", step: get(Local)},
+	{Name: "set", About: "set a node that belongs to the client", step: set},
+	{Name: "get", About: "linearizable get", step: get(Linearizable)},
+	{Name: "get-local", About: "get from the connected server's local state", step: get(Local)},
 	{Name: "get-at-least", About: "get a node at or after the highest zxid that any client has seen", step: get(AtLeast)},
-	{Name: "mix", About: "four gets, one set", step: mix(Linearizable)},
-	{Name: "mix-local", About: "four gets as in get-local, one set", step: mix(Local)},
-	{Name: "mix-at-least", About: "four gets as in get-at-least, one set", step: mix(AtLeast)},
+	{Name: "mix", About: "80% linearizable gets, 20% sets", step: mix(Linearizable)},
+	{Name: "mix-local", About: "80% get-local, 20% sets", step: mix(Local)},
+	{Name: "mix-at-least", About: "80% get-at-least, 20% sets", step: mix(AtLeast)},
 	{Name: "multi", About: "set ten nodes in one transaction", keysMin: multiSets, step: multi},
-	{Name: "create", About: "create a node; the nodes stay until the end", step: func(ctx context.Context, c *caller, n int) error {
+	{Name: "create", About: "create nodes, which are deleted after the run", step: func(ctx context.Context, c *caller, n int) error {
 		return c.client.Create(ctx, c.own("n", n), c.data)
 	}},
-	{Name: "ephemeral", About: "create an ephemeral sequential node and delete it: two operations", step: ephemeral},
-	{Name: "lock", About: "acquire and release a lock without contention: one operation", step: func(ctx context.Context, c *caller, _ int) error {
+	{Name: "ephemeral", About: "create and delete an ephemeral sequential node (two operations)", step: ephemeral},
+	{Name: "lock", About: "acquire and release an uncontended lock (one operation)", step: func(ctx context.Context, c *caller, _ int) error {
 		return lock(ctx, c, c.own("lock", 0))
 	}},
-	{Name: "handover", About: "acquire and release one lock that all callers want: handovers per second, and the time spent waiting", step: func(ctx context.Context, c *caller, _ int) error {
+	{Name: "handover", About: "handover rate and wait time of one lock that all callers contend for", step: func(ctx context.Context, c *caller, _ int) error {
 		return lock(ctx, c, c.contended)
 	}},
-	{Name: "list", About: "list a node with --nodes children, all their names", listed: true, step: func(ctx context.Context, c *caller, _ int) error {
+	{Name: "list", About: "list a node with --nodes children", listed: true, step: func(ctx context.Context, c *caller, _ int) error {
 		_, err := c.client.List(ctx, c.listed)
 		return err
 	}},

@@ -137,7 +137,7 @@ func (c *comparison) onOneCluster(ctx context.Context, g group, steps []step) er
 
 func (c *comparison) end(name string, cluster load.Cluster) {
 	if err := cluster.Close(); err != nil {
-		fmt.Fprintf(c.out, "%s: ending the servers: %v\n", name, err)
+		fmt.Fprintf(c.out, "%s: stopping the servers: %v\n", name, err)
 	}
 }
 
@@ -280,7 +280,7 @@ func chosen(names []string) ([]group, error) {
 		}
 	}
 	if len(unknown) > 0 {
-		return nil, errors.New("there is no row " + unknown[0] + ": there are " + rowNames())
+		return nil, errors.New("unknown row " + unknown[0] + "; choose from " + rowNames())
 	}
 	return left, nil
 }

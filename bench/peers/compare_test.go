@@ -154,9 +154,9 @@ func TestEveryRowIsAWorkload(t *testing.T) {
 
 func TestWrongCommandLines(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"set-1", "flags only"},
-		{"--only set-2", "there is no row set-2: there are set-1-leader, "},
-		{"--systems consul", "there is no system consul: there are coxswain, ZooKeeper, etcd"},
+		{"set-1", "unexpected argument"},
+		{"--only set-2", "unknown row set-2; choose from set-1-leader, "},
+		{"--systems consul", "unknown system consul; choose from coxswain, ZooKeeper, etcd"},
 		{"--rounds 0", "must be positive"},
 		{"--duration 0s", "must be positive"},
 	} {

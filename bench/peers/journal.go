@@ -81,7 +81,7 @@ func openJournal(path string, goOn bool, s setting) (*journal, error) {
 		}
 		if err == nil {
 			if !old.setting.same(s) {
-				return nil, fmt.Errorf("%s was measured with another program, machine, or options: without --continue it begins anew", path)
+				return nil, fmt.Errorf("%s was recorded with a different program, machine or options; omit --continue to start over", path)
 			}
 			j = old
 		}

@@ -48,17 +48,17 @@ func newApp(action cli.ActionFunc) *cli.App {
 		Name: "coxpeers", Usage: "compare coxswain with ZooKeeper and etcd", HideHelpCommand: true, UsageText: "coxpeers [options]",
 		Description: "Rows: " + rowNames() + ".",
 		Flags: []cli.Flag{
-			&cli.IntFlag{Name: "rounds", Value: 5, Usage: "how often each system is measured, in turn; of what takes long, fewer"},
-			&cli.DurationFlag{Name: "duration", Value: time.Second, Usage: "how long each workload is measured"},
-			&cli.DurationFlag{Name: "warmup", Value: 300 * time.Millisecond, Usage: "how long it runs before that"},
-			&cli.StringFlag{Name: "only", Usage: "measure these rows, `ROW,…`, or all whose names begin with these words"},
-			&cli.StringFlag{Name: "systems", Usage: "measure these systems, `NAME,…`: " + strings.Join(systemNames, ", ")},
-			&cli.StringFlag{Name: "out", Value: "bench/RESULTS.md", Usage: "the report, `FILE`"},
-			&cli.StringFlag{Name: "json", Value: "bin/peers.jsonl", Usage: "where results are kept as they come, `FILE`"},
-			&cli.BoolFlag{Name: "continue", Usage: "measure only what is not in that file yet"},
-			&cli.BoolFlag{Name: "render", Usage: "measure nothing: write the report of what is in that file"},
-			&cli.StringFlag{Name: "coxswain", Value: "bin/coxswain", Usage: "our server, `FILE`"},
-			&cli.StringFlag{Name: "etcd", Value: "bin/peers-etcd", Usage: "etcd's server, `FILE`"},
+			&cli.IntFlag{Name: "rounds", Value: 5, Usage: "number of interleaved rounds; slow rows use fewer"},
+			&cli.DurationFlag{Name: "duration", Value: time.Second, Usage: "measurement time per workload"},
+			&cli.DurationFlag{Name: "warmup", Value: 300 * time.Millisecond, Usage: "warm-up time per workload"},
+			&cli.StringFlag{Name: "only", Usage: "measure only the rows `ROW,…`; a prefix selects all matching rows"},
+			&cli.StringFlag{Name: "systems", Usage: "measure only the systems `NAME,…`: " + strings.Join(systemNames, ", ")},
+			&cli.StringFlag{Name: "out", Value: "bench/RESULTS.md", Usage: "write the report to `FILE`"},
+			&cli.StringFlag{Name: "json", Value: "bin/peers.jsonl", Usage: "append each result to `FILE`"},
+			&cli.BoolFlag{Name: "continue", Usage: "skip the results that the --json file already has"},
+			&cli.BoolFlag{Name: "render", Usage: "write the report from the --json file without measuring"},
+			&cli.StringFlag{Name: "coxswain", Value: "bin/coxswain", Usage: "coxswain server executable `FILE`"},
+			&cli.StringFlag{Name: "etcd", Value: "bin/peers-etcd", Usage: "etcd server executable `FILE`"},
 		},
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
@@ -105,7 +105,7 @@ func compare(ctx context.Context, c *cli.Context) (err error) {
 	}
 	err = running.run(ctx)
 	if errors.Is(err, context.Canceled) {
-		err = errors.New("interrupted: --continue goes on")
+		err = errors.New("interrupted; resume with --continue")
 	}
 	fmt.Fprint(os.Stderr, missedGoals(j))
 	return errors.Join(err, os.WriteFile(c.String("out"), []byte(report(j)), 0o644))
@@ -114,7 +114,7 @@ func compare(ctx context.Context, c *cli.Context) (err error) {
 // plan is what the command line asks to measure.
 func plan(c *cli.Context, all []system) (rows []group, measured []system, err error) {
 	if c.NArg() > 0 {
-		return nil, nil, fmt.Errorf("flags only, not %q", c.Args().First())
+		return nil, nil, fmt.Errorf("unexpected argument %q", c.Args().First())
 	}
 	if c.Int("rounds") < 1 || c.Duration("duration") <= 0 || c.Duration("warmup") < 0 {
 		return nil, nil, errors.New("rounds and duration must be positive")
@@ -125,7 +125,7 @@ func plan(c *cli.Context, all []system) (rows []group, measured []system, err er
 	names := words(c.String("systems"))
 	for _, name := range names {
 		if !slices.Contains(systemNames, name) {
-			return nil, nil, fmt.Errorf("there is no system %s: there are %s", name, strings.Join(systemNames, ", "))
+			return nil, nil, fmt.Errorf("unknown system %s; choose from %s", name, strings.Join(systemNames, ", "))
 		}
 	}
 	for _, s := range all {

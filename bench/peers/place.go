@@ -37,7 +37,7 @@ func (p place) of(ctx context.Context, c load.Cluster) (load.Cluster, error) {
 	}
 	server, err := c.Leader(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("who leads %s: %w", c.Name(), err)
+		return nil, fmt.Errorf("finding the leader of %s: %w", c.Name(), err)
 	}
 	if p == onFollower {
 		server = (server + 1) % c.Len()

@@ -5,26 +5,26 @@ import (
 	"strings"
 )
 
-// notes explain rows of the second table.
+// notes follow the second table.
 const notes = `
-The time of a list is that of all its pages. ` + "`docs/performance.md`" + ` says what limits each figure, and has those that are measured without peers.
+List times include all pages. [Performance](../docs/performance.md) explains the bottlenecks and has the figures that
+are measured without peers.
 `
 
-// method says how was measured.
 const method = `
-Three servers of each on loopback, all durable as shipped (they sync before they acknowledge). Each system has its own Go client,
-sessions of %s and values of %d bytes. The load generator runs on the same cores.
+Each system runs three servers on loopback with its default durability: an fsync precedes every acknowledgement. Each uses
+its own Go client, %s sessions and %d-byte values. The load generator shares the servers' cores.
 
-- **Throughput, latency, watches and lists**: the clusters of all systems are up side by side, and one at a time has load. Before the first
-  figure, each is under the same loads, ZooKeeper until its CPU time per operation is steady: a young Java machine needs two to three times
-  that of a warm one.
-  Then each row is measured with one system right after the other, for %s after %s of warm-up, in %d rounds. Another system is first in
-  each round.
-- **One client** is connected to the leader in one row and to a follower in the other. More clients are spread as their libraries do it.
-- **Watches** are compared with watches of the same kind: one-shot with ZooKeeper's, persistent with etcd's.
-- **Failures, restarts, memory, growth and idle servers**: a new cluster, with no other running, in one round with several kills or starts.
-- A figure is the median of the rounds, with the smallest and the largest. A ratio is the median of coxswain's figure divided by the
-  better peer's in the same round: coxswain loses where it is below 1 for a rate, or above 1 for a time or size. CPU is that of all servers, user and system.
+- **Throughput, latency, watches and lists**: all clusters stay up, with one under load at a time. They are warmed first,
+  ZooKeeper until its CPU time per operation is stable, since a cold JVM needs two to three times as much. Each row is then
+  measured for %s after a %s warm-up, in %d rounds that rotate the order of the systems.
+- **Single clients** are measured on the leader and on a follower. Larger groups connect wherever their library chooses.
+- **Watches**: one-shot watches are compared with ZooKeeper, and persistent ones with etcd.
+- **Failures, restarts, memory, growth and idle servers** use a fresh cluster with no other running, in one round with several
+  kills or starts.
+- Figures are medians of the rounds, with the range in brackets. A ratio is the median of coxswain's figure divided by the
+  better peer's in the same round; higher is better for rates, and lower for times and sizes. CPU is the user and system time
+  of all servers.
 
 `
 

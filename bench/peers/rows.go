@@ -73,12 +73,12 @@ var groups = []group{
 		},
 		oneClient(row{name: "lock-1", title: "lock: acquire + release, uncontended", workload: "lock", bars: []bar{atLeast(1.5, throughput)}}),
 		[]row{
-			{name: "handover-16", title: "lock: hand-overs of 16 contenders", workload: "handover", clients: 16, bars: []bar{atLeast(3, throughput)}},
-			{name: "pipelined-set", title: "set, many callers on each client", workload: "set", clients: 64, callers: 16, bars: []bar{over(100_000, throughput)}},
-			{name: "pipelined-get", title: "get, local, many callers on each client", workload: "get-local", clients: 64, callers: 16, bars: []bar{over(500_000, throughput)}},
-			{name: "zookeeper-set-64", title: "set by ZooKeeper's client", workload: "set", clients: 64, systems: sameClient, zooKeeper: true,
+			{name: "handover-16", title: "lock: handovers among 16 contenders", workload: "handover", clients: 16, bars: []bar{atLeast(3, throughput)}},
+			{name: "pipelined-set", title: "set, pipelined", workload: "set", clients: 64, callers: 16, bars: []bar{over(100_000, throughput)}},
+			{name: "pipelined-get", title: "get, local, pipelined", workload: "get-local", clients: 64, callers: 16, bars: []bar{over(500_000, throughput)}},
+			{name: "zookeeper-set-64", title: "set with the ZooKeeper client", workload: "set", clients: 64, systems: sameClient, zooKeeper: true,
 				bars: []bar{atLeast(2, throughput).against("ZooKeeper")}},
-			{name: "zookeeper-get-64", title: "get by ZooKeeper's client", workload: "get-local", clients: 64, systems: sameClient, zooKeeper: true,
+			{name: "zookeeper-get-64", title: "get with the ZooKeeper client", workload: "get-local", clients: 64, systems: sameClient, zooKeeper: true,
 				bars: []bar{atLeast(2, throughput).against("ZooKeeper")}},
 
 			{name: "fanout-10", title: "one change to 1,000 one-shot watches on 10 connections", workload: "fanout-one-shot", systems: withOneShot,
@@ -97,24 +97,24 @@ var groups = []group{
 				options: load.Options{Clients: 1000, Watches: 1000, Times: 30}, takes: 6 * time.Second, rounds: 2, bars: []bar{
 					under(12, p50.called("last event")), atMost(0.6, p50.called("last event")).against("etcd"),
 				}},
-			{name: "biglist", title: "a parent of 100,000 children, whole list", workload: "biglist", takes: 15 * time.Second, rounds: 1, bars: []bar{
+			{name: "biglist", title: "listing 100,000 children", workload: "biglist", takes: 15 * time.Second, rounds: 1, bars: []bar{
 				under(16, p50.called("time")),
 				under(15, figure{name: "server CPU", unit: "ms", of: func(r load.Result) float64 { return r.ServerCPUMicros / 1000 }}),
 			}},
 		},
 	)},
 	{servers: 3, rows: []row{
-		{name: "idle-cpu", title: "a cluster of three without sessions", workload: "idle-cpu", rounds: 1, takes: 20 * time.Second,
+		{name: "idle-cpu", title: "three idle servers", workload: "idle-cpu", rounds: 1, takes: 20 * time.Second,
 			options: load.Options{Times: 1, Duration: 10 * time.Second}, bars: []bar{
-				under(40, named("largest server, resident", "resident_mb_max", "MB", 1)),
-				under(2, named("each server, CPU of a core", "cpu_percent_per_server", "%", 1)),
+				under(40, named("resident memory of the largest", "resident_mb_max", "MB", 1)),
+				under(2, named("CPU per server, of one core", "cpu_percent_per_server", "%", 1)),
 			}},
 	}},
 	{servers: 3, rows: []row{
 		{name: "failover", title: "leader kill -9 under 10 writers", workload: "failover", rounds: 1, takes: 25 * time.Second, bars: []bar{
-			under(350, named("no client answered, median", "silence_ms", "ms", 1)),
-			under(600, named("no client answered, max", "silence_max_ms", "ms", 1).largest()),
-			under(1000, named("every client back, max", "back_max_ms", "ms", 1).largest()),
+			under(350, named("write pause, median", "silence_ms", "ms", 1)),
+			under(600, named("write pause, max", "silence_max_ms", "ms", 1).largest()),
+			under(1000, named("until all clients resume, max", "back_max_ms", "ms", 1).largest()),
 		}},
 		{name: "freeze", title: "leader frozen under 10 writers", workload: "freeze", systems: onlyOurs, rounds: 1, takes: 15 * time.Second, bars: []bar{
 			under(1000, named("writers on other servers", "others_back_ms", "ms", 1)),
@@ -123,34 +123,34 @@ var groups = []group{
 	}},
 	{servers: 3, rows: []row{
 		// A client of etcd that knows all servers has a connection to each; one to one server is the least that it can have.
-		{name: "idle-sessions", title: "10,000 idle sessions, own connections", workload: "idle", place: spread, rounds: 1, takes: 60 * time.Second,
+		{name: "idle-sessions", title: "10,000 idle sessions on separate connections", workload: "idle", place: spread, rounds: 1, takes: 60 * time.Second,
 			options: load.Options{Duration: 10 * time.Second}, bars: []bar{
-				under(15, named("all servers, CPU of a core", "cpu_percent", "%", 1)),
-				under(30, named("all servers, memory of a session", "resident_bytes_per_session", "kB", 1e-3)),
-				under(1.2, quotient("written per second, over that of 1,000 sessions", "written_bytes_per_second", "written_bytes_per_second_tenth")),
+				under(15, named("CPU of all servers, of one core", "cpu_percent", "%", 1)),
+				under(30, named("memory per session, all servers", "resident_bytes_per_session", "kB", 1e-3)),
+				under(1.2, quotient("disk write rate relative to 1,000 sessions", "written_bytes_per_second", "written_bytes_per_second_tenth")),
 			}},
 	}},
 	{servers: 1, rows: []row{
 		{name: "bulk", title: "200,000 nodes of 100 B, one server", workload: "bulk", rounds: 1, takes: 20 * time.Second, bars: []bar{
 			atLeast(3, throughput.called("load rate")),
-			under(700, named("resident of a node", "resident_bytes_per_node", "B", 1)),
+			under(700, named("resident memory per node", "resident_bytes_per_node", "B", 1)),
 		}},
 	}},
 	{servers: 1, rows: []row{
 		{name: "million", title: "1,000,000 nodes of 100 B, one server", workload: "bulk", systems: onlyOurs, rounds: 1,
 			options: load.Options{Nodes: 1_000_000}, takes: 20 * time.Second, bars: []bar{
-				under(5000, named("restart to the first read", "restart_ms", "ms", 1)),
+				under(5000, named("restart until the first read", "restart_ms", "ms", 1)),
 			}},
 	}},
 	{servers: 3, rows: []row{
 		{name: "restart", title: "restart after kill -9 with 200,000 nodes", workload: "restart", rounds: 1, takes: 40 * time.Second,
 			options: load.Options{Times: 3}, bars: []bar{
-				under(600, named("one server, to its first linearizable read", "one_ms", "ms", 1)),
-				under(1200, named("all three, to the first", "all_ms", "ms", 1)),
+				under(600, named("one server, until its first linearizable read", "one_ms", "ms", 1)),
+				under(1200, named("all three, until the first", "all_ms", "ms", 1)),
 			}},
 	}},
 	{servers: 3, rows: []row{
-		{name: "growth", title: "operations with 1,000,000 nodes, over those with 1,000", workload: "growth", systems: onlyOurs, rounds: 1, takes: 60 * time.Second,
+		{name: "growth", title: "cost with 1,000,000 nodes relative to 1,000", workload: "growth", systems: onlyOurs, rounds: 1, takes: 60 * time.Second,
 			options: load.Options{Duration: 2 * time.Second}, bars: []bar{
 				under(1.3, named("set, CPU", "set_us_ratio", "×", 1)),
 				under(1.3, named("get, CPU", "get_us_ratio", "×", 1)),

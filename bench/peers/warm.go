@@ -29,7 +29,7 @@ func (c *comparison) warm(ctx context.Context, cluster load.Cluster, steps []ste
 			loads = append(loads, l)
 		}
 	}
-	fmt.Fprintf(c.out, "warming %s: CPU time of an operation, over the pass before:", cluster.Name())
+	fmt.Fprintf(c.out, "warming %s: CPU time per operation relative to the previous pass:", cluster.Name())
 	defer fmt.Fprintln(c.out)
 	each := max(warmLeast, warmPass/time.Duration(len(loads)))
 	steady := 0
