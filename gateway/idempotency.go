@@ -87,7 +87,7 @@ func (r *request) once(operation func(commit recipes.CommitFunc) error) (replaye
 func (r *request) fingerprint() []byte {
 	query := r.query
 	// Released servers include the wait, and may have recorded the first attempt of other requests.
-	if r.query.Has(ticketParam.name) || r.route.id == "acquirePermits" || r.route.id == "takeItem" {
+	if r.query.Has(ticketParam.name) || r.route.waitMayVary {
 		query = maps.Clone(query)
 		query.Del(waitParam.name)
 	}

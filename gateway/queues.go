@@ -26,7 +26,7 @@ var queueRoutes = []route{
 	},
 	{
 		method: "POST", path: queuePath + "/take", summary: "claim the next item for the session; 204 if there is none", session: true,
-		id: "takeItem", answer: postTake, params: []param{waitParam}, guards: []string{keyHeader},
+		id: "takeItem", waitMayVary: true, answer: postTake, params: []param{waitParam}, guards: []string{keyHeader},
 		returns: []response{{http.StatusOK, mediaJSON, itemJSON{}}, noContent},
 	},
 	{

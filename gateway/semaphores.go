@@ -26,7 +26,7 @@ var semaphoreRoutes = []route{
 			{"permits", "the total, which the first request stores; by default the stored total", integerSchema},
 			{"take", "permits to acquire (default 1)", integerSchema}, waitParam, ticketParam,
 		},
-		id: "acquirePermits", answer: postSemaphore, guards: []string{keyHeader},
+		id: "acquirePermits", waitMayVary: true, answer: postSemaphore, guards: []string{keyHeader},
 		returns: []response{{http.StatusOK, mediaJSON, contenderJSON{}}, queuedResponse},
 	},
 	{
