@@ -124,9 +124,9 @@ RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fip
 
 # A race-enabled process otherwise sleeps for a second before it exits.
 race: export GORACE = atexit_sleep_ms=0
-race: ## run the full in-process tests, and the contract suite's servers, under the race detector (needs gcc)
+race: ## run the full in-process tests, server/process and the contract suite's servers under the race detector (needs gcc)
 	@$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
-	$(RACE_GO) test $(RACE) -vet=off -short $(CORE)
+	$(RACE_GO) test $(RACE) -vet=off -p 3 -short ./server/process $(CORE)
 	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
 	$(BUILD) -o bin/race/ ./cmd/cox
 	@# The suite kills its servers, so their exit status cannot report a race.

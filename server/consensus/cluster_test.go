@@ -132,7 +132,7 @@ func leaderDies(t *testing.T, change func(*Config)) {
 		}
 		mu.Unlock()
 		t.Logf("round %d: longest gap between acknowledged writes %v", round, gap.Round(time.Millisecond))
-		if limit := 20 * electionTicks * testTick; gap > limit {
+		if limit := 20 * electionTicks * tickDefault; gap > limit {
 			t.Errorf("the gap is %v, more than %v", gap, limit)
 		}
 		leader.start(t)
@@ -204,7 +204,7 @@ func TestWithoutAQuorumSubmitWaitsAndGoesOnWhenItReturns(t *testing.T) {
 		submit(t, nodes[0], "before")
 		nodes[1].stop(t)
 		nodes[2].stop(t)
-		short, cancel := context.WithTimeout(t.Context(), 25*testTick)
+		short, cancel := context.WithTimeout(t.Context(), 25*tickDefault)
 		defer cancel()
 		if err := nodes[0].log.Submit(short, []byte("in vain")); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("submit without a quorum: %v", err)

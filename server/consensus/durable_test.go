@@ -62,7 +62,7 @@ func TestAServerWithoutAVoteAcknowledgesOnlyWhatTheVoterHasOnDisk(t *testing.T) 
 		<-files.syncs
 	}
 	files.stuck.Lock()
-	short, cancel := context.WithTimeout(t.Context(), 50*testTick)
+	short, cancel := context.WithTimeout(t.Context(), 50*tickDefault)
 	defer cancel()
 	err := joining.log.Submit(short, []byte("too early"))
 	files.stuck.Unlock()

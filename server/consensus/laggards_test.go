@@ -110,11 +110,11 @@ func TestSlowObserverDoesNotStopWrites(t *testing.T) {
 		})
 		waitFor(t, "the membership", func() bool { return observer.log.roster.newest.Load() != nil })
 
-		ticks := time.Tick(testTick)
+		ticks := time.Tick(tickDefault)
 		for range 4 * queueBytes / commandBytes {
 			<-ticks
 			began := time.Now()
-			if submit(t, voter, strings.Repeat("x", commandBytes)); time.Since(began) > testTick {
+			if submit(t, voter, strings.Repeat("x", commandBytes)); time.Since(began) > tickDefault {
 				t.Fatalf("a write took %v of virtual time", time.Since(began))
 			}
 		}
@@ -214,13 +214,13 @@ func TestTransferToAnUnfitVoterDoesNotPauseWrites(t *testing.T) {
 			leader := leaderOf(t, nodes)
 			target := without(nodes, leader)[0]
 			disable(t, leader, target)
-			transfer, cancel := context.WithTimeout(t.Context(), 5*electionTicks*testTick)
+			transfer, cancel := context.WithTimeout(t.Context(), 5*electionTicks*tickDefault)
 			defer cancel()
 			failed := make(chan error, 1)
 			go func() { failed <- leader.log.TransferLeadershipTo(transfer, target.cfg.ReplicaID) }()
-			for ticks := time.Tick(testTick); transfer.Err() == nil; <-ticks {
+			for ticks := time.Tick(tickDefault); transfer.Err() == nil; <-ticks {
 				began := time.Now()
-				if submit(t, leader, "write"); time.Since(began) > testTick {
+				if submit(t, leader, "write"); time.Since(began) > tickDefault {
 					t.Fatalf("a write took %v of virtual time", time.Since(began))
 				}
 			}

@@ -160,7 +160,7 @@ func TestNothingAcknowledgedIsLostWhenThePowerFails(t *testing.T) {
 				for i := range logs {
 					logs[i] = openOnDisk(t, Config{
 						DataDir: "/data", ReplicaID: uint64(i + 1), RaftAddr: members[uint64(i+1)], Members: members,
-						Tick: testTick, SnapshotEntries: 25, Log: zerolog.Nop(),
+						Tick: tickDefault, SnapshotEntries: 25, Log: zerolog.Nop(),
 					}, power.disks[i], uint64(boot))
 				}
 				checkLedgers(t, logs, power.acks, fmt.Sprint("mark ", boot))

@@ -156,9 +156,6 @@ func (l *lines) String() string {
 	return l.b.String()
 }
 
-// testTick is the default.
-const testTick = tickDefault
-
 // networks holds the in-memory network of each test that runs on virtual time.
 var networks sync.Map // *testing.T to memnet.Host
 
@@ -188,7 +185,7 @@ func newNode(t testing.TB, id uint64, members map[uint64]string) *node {
 	n := &node{lines: new(lines)}
 	n.cfg = Config{
 		DataDir: filepath.Join(t.TempDir(), fmt.Sprint("server", id)), ReplicaID: id, RaftAddr: members[id], Members: members,
-		Tick: testTick, Log: zerolog.New(n.lines).Level(zerolog.InfoLevel).With().Uint64("server", id).Logger(),
+		Tick: tickDefault, Log: zerolog.New(n.lines).Level(zerolog.InfoLevel).With().Uint64("server", id).Logger(),
 		Fatal:    func(err error) { panic(err) },
 		Observes: func(replica uint64) bool { return n.machine.Observes(replica) },
 		SetObserves: func(ctx context.Context, replica uint64, observes bool) error {
@@ -287,7 +284,10 @@ func testContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), 60*time.Second)
 }
 
-var waitFor = poll.Eventually
+func waitFor(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	poll.Within(t, time.Minute, what, done)
+}
 
 func submit(t testing.TB, n *node, cmd string) {
 	t.Helper()

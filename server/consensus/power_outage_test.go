@@ -59,7 +59,7 @@ func newOutage(t *testing.T, servers int) *outage {
 		o.before = append(o.before, t.TempDir())
 		o.configs = append(o.configs, Config{
 			ReplicaID: uint64(i + 1), RaftAddr: members[uint64(i+1)], Members: members, Cluster: "outage",
-			Tick: testTick, SnapshotEntries: 12, Log: zerolog.Nop(), Fatal: func(err error) { panic(err) },
+			Tick: tickDefault, SnapshotEntries: 12, Log: zerolog.Nop(), Fatal: func(err error) { panic(err) },
 		})
 	}
 	return o
@@ -77,7 +77,7 @@ func (o *outage) open(server int, root string, files disk.FileSystem, tick time.
 // start starts a server on its traced disk.
 func (o *outage) start(server int) (err error) {
 	root := o.roots[server]
-	o.logs[server], o.machines[server], err = o.open(server, root, newTracedDisk(o.trace, server, root), testTick)
+	o.logs[server], o.machines[server], err = o.open(server, root, newTracedDisk(o.trace, server, root), tickDefault)
 	return err
 }
 
@@ -186,7 +186,7 @@ func (o *outage) checkHolds(r remains, acks []string) error {
 // checkRestart starts all servers on what is left and checks that they have all that was acknowledged and nothing that was
 // not sent, in the same order, and go on.
 func (o *outage) checkRestart(roots []string, acks []string) (err error) {
-	tick := testTick
+	tick := tickDefault
 	if len(roots) == 1 {
 		tick = time.Millisecond // nobody has to answer in time
 	}

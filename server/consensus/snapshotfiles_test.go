@@ -161,7 +161,7 @@ func (brokenMachine) Recover(io.Reader) error {
 func TestASnapshotThatTheMachineRejectsEndsTheProcess(t *testing.T) {
 	if dir := os.Getenv("CONSENSUS_TEST_DIR"); dir != "" {
 		addr := os.Getenv("CONSENSUS_TEST_ADDR")
-		_, err := Open(Config{DataDir: dir, ReplicaID: 1, RaftAddr: addr, Tick: testTick, Log: consoleLog()}, brokenMachine{newLedger()})
+		_, err := Open(Config{DataDir: dir, ReplicaID: 1, RaftAddr: addr, Tick: tickDefault, Log: consoleLog()}, brokenMachine{newLedger()})
 		t.Fatalf("Open returned: %v", err)
 	}
 	n, path := snapshotted(t)

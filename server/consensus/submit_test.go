@@ -119,13 +119,13 @@ func TestWhenAnEntryThatWasHandedOverIsProposed(t *testing.T) {
 	}{
 		"it is applied":       {happens: func(_ *Log, applied chan struct{}, _ func()) { close(applied) }, done: true},
 		"a new leader":        {happens: func(l *Log, _ chan struct{}, _ func()) { l.leadership.set(3, 5) }},
-		"no answer":           {happens: func(*Log, chan struct{}, func()) {}, after: submitTicks * testTick},
+		"no answer":           {happens: func(*Log, chan struct{}, func()) {}, after: submitTicks * tickDefault},
 		"the caller gives up": {happens: func(_ *Log, _ chan struct{}, cancel func()) { cancel() }, err: context.Canceled},
 		"the log closes":      {happens: func(l *Log, _ chan struct{}, _ func()) { close(l.closing) }, err: ErrClosed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLog(Config{ReplicaID: 1, Tick: testTick, ElectionTimeout: electionTicks * testTick}, nil)
+				l := newLog(Config{ReplicaID: 1, Tick: tickDefault, ElectionTimeout: electionTicks * tickDefault}, nil)
 				l.connect(transport.New(transport.Config{Metrics: metrics.NewSet()}))
 				l.leadership.set(2, 4)
 				ctx, cancel := context.WithCancel(t.Context())

@@ -91,7 +91,7 @@ func TestSoleVoterSendsNoEntryOfAnUnsavedTerm(t *testing.T) {
 	voter.start(t)
 	go voter.log.Submit(t.Context(), []byte("lost"))
 	<-host.writing
-	brief, cancel := context.WithTimeout(t.Context(), electionTicks*testTick)
+	brief, cancel := context.WithTimeout(t.Context(), electionTicks*tickDefault)
 	defer cancel()
 	if poll.Wait(brief, func() bool { return observer.log.durable.Term() > term }) == nil {
 		t.Error("the observer has entered a term that the voter has not saved")
@@ -247,7 +247,7 @@ func TestRemovedMemberExitsWithoutTheCommit(t *testing.T) {
 		}
 		removed := time.Now()
 		refusedFor(t, <-ended, ReasonRemoved)
-		if took := time.Since(removed); took > 3*rosterTicks*testTick {
+		if took := time.Since(removed); took > 3*rosterTicks*tickDefault {
 			t.Errorf("the removed member ran for another %v of virtual time", took)
 		}
 	})
