@@ -305,18 +305,20 @@ func TestObserveAfterWhatAServerHasYetToHear(t *testing.T) {
 }
 
 func TestObservationThatBeginsAtAnyTime(t *testing.T) {
-	root := tree(t)
-	c := view(t, root)
-	e := recipes.NewElection(c, "/e")
-	l, err := e.Campaign(t.Context(), []byte("a"))
-	must(t, err)
-	future := recipes.Term{At: c.LastZxid() + 1_000_000}
-	if _, err := e.Observe(within(t), recipes.ObserveAfter(future)); !errors.Is(err, client.ErrNotReached) {
-		t.Errorf("after what is still to come: %v", err)
-	}
-	o := observe(t, e, recipes.ObserveAfter(recipes.Term{})) // before everything
-	told(t, o, l.Term(), "a")
-	o = observe(t, e, recipes.ObserveAfter(recipes.Term{At: l.Term()})) // silent about what is known
-	must(t, l.Resign(within(t)))
-	told(t, o, 0, "")
+	bubble.Test(t, func(t *testing.T) {
+		// The shared server forgets its first transactions after ten minutes.
+		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+		e := recipes.NewElection(c, "/e")
+		l, err := e.Campaign(t.Context(), []byte("a"))
+		must(t, err)
+		future := recipes.Term{At: c.LastZxid() + 1_000_000}
+		if _, err := e.Observe(within(t), recipes.ObserveAfter(future)); !errors.Is(err, client.ErrNotReached) {
+			t.Errorf("after what is still to come: %v", err)
+		}
+		o := observe(t, e, recipes.ObserveAfter(recipes.Term{})) // before everything
+		told(t, o, l.Term(), "a")
+		o = observe(t, e, recipes.ObserveAfter(recipes.Term{At: l.Term()})) // silent about what is known
+		must(t, l.Resign(within(t)))
+		told(t, o, 0, "")
+	})
 }
