@@ -8,7 +8,7 @@ import (
 // Garbage allowed between collections, as a percentage of the live heap.
 const (
 	// treeGarbagePercent applies to the tree, which dominates a large server's memory.
-	treeGarbagePercent = 25
+	treeGarbagePercent = 35
 	// otherGarbagePercent applies to buffers and the change history, and to the whole heap until the
 	// garbage reaches garbageBytesMin.
 	otherGarbagePercent = 75

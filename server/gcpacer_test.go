@@ -16,7 +16,7 @@ func TestGarbagePercent(t *testing.T) {
 		{10 * mib, 10 * mib, otherGarbagePercent},
 		{32 * mib, 32 * mib, 50},
 		{100 * mib, 0, otherGarbagePercent},
-		{200 * mib, 100 * mib, 50},
+		{200 * mib, 100 * mib, 55},
 		{100 * mib, 200 * mib, treeGarbagePercent}, // the tree's size is an estimate
 		{1 << 40, 1 << 40, treeGarbagePercent},
 	} {
