@@ -76,11 +76,7 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 	case max(r.Mzxid, r.Pzxid) > txn.Zxid:
 		return fail("it has a later zxid than the import, " + txn.Zxid.String())
 	}
-	n := nodeOf(&r)
-	if list != nil {
-		n.extra.acl = list
-	}
-	return n, nil
+	return nodeWithACL(&r, list), nil
 }
 
 // linkForeign adds the result of foreignNode, and raises its parent's pzxid to at least zxid.

@@ -27,12 +27,10 @@ func (l *Loader) Add(r Record) *Error {
 	if broken := r.fault(); broken != "" {
 		return inconsistent(r.Path, broken)
 	}
-	t, n := l.tree, nodeOf(&r)
+	t := l.tree
+	n := nodeWithACL(&r, t.acls.get(r.ACL))
 	if !t.index.add(n) {
 		return &Error{Code: CodeNodeExists, Path: r.Path, Detail: "it is in the snapshot twice; restore another one"}
-	}
-	if len(r.ACL) > 0 {
-		n.extra.acl = t.acls.get(r.ACL)
 	}
 	n.at.node = n
 	t.count++
@@ -67,8 +65,7 @@ func (l *Loader) gather(p *place) {
 
 // Finish returns the tree; the loader must not be used any more. Errors: CodeNoNode if the root or
 // a parent is missing; CodeNoChildrenForEphemerals; CodeRuntimeInconsistency if NumChildren of a
-// node is wrong. Of several errors it returns the one of the first path, so that the order of the
-// records does not matter.
+// node is wrong. Which of several errors it returns does not depend on the order of the records.
 func (l *Loader) Finish() (*Tree, *Error) {
 	t, dirs, parents := l.tree, l.dirs, l.parents
 	*l = Loader{}

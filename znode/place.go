@@ -46,7 +46,7 @@ func comparePath(p *place, path string) int { return strings.Compare(p.path, pat
 // ordered returns the set of the sorted, distinct places in.
 func ordered(in []*place) places {
 	if len(in) <= fewMax {
-		return places{few: slices.Clone(in)} // without spare capacity
+		return places{few: slices.Clone(in)} // in may have twice the capacity
 	}
 	s := places{many: btree.NewBTreeGOptions(before, btree.Options{NoLocks: true})}
 	for _, p := range in {

@@ -49,7 +49,10 @@ func (n *Node) Record() Record {
 }
 
 // nodeOf is the reverse of Node.Record.
-func nodeOf(r *Record) *Node {
+func nodeOf(r *Record) *Node { return nodeWithACL(r, acls(nil).get(r.ACL)) }
+
+// nodeWithACL is like nodeOf but shares list, which equals r.ACL.
+func nodeWithACL(r *Record, list *acl) *Node {
 	n := &Node{
 		at:      &place{path: r.Path},
 		data:    valueOf(r.Data, r.Null),
@@ -59,9 +62,14 @@ func nodeOf(r *Record) *Node {
 		mtimeMS: r.MtimeMS,
 		version: r.Version,
 	}
-	x := extra{owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, acl: acls(nil).get(r.ACL)}
+	x := extra{
+		owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, acl: list,
+		created: r.Created, children: r.NumChildren,
+	}
+	if r.Pzxid != r.Czxid {
+		x.pzxid = r.Pzxid
+	}
 	n.setExtra(x)
-	n.setChildren(r.Pzxid, r.Created, r.NumChildren)
 	n.hash = n.contentHash() + n.metaHash()
 	return n
 }
