@@ -24,7 +24,6 @@ type env struct {
 	limits  atomic.Pointer[limits] // supersedes the limits in config
 	work    *overload.Work         // the requests in flight
 	budget  budget.Pool            // the memory of clients
-	gc      gcPacer
 
 	log      zerolog.Logger
 	warned   sync.Map // messages logged by warnOnce
@@ -36,7 +35,6 @@ type env struct {
 // newEnv returns the environment for a validated configuration.
 func newEnv(config Config) *env {
 	e := &env{
-		gc:     gcPacer{enabled: config.TuneGC},
 		config: config, me: session.Server(config.ID), started: config.Clock.Now(),
 		work: overload.NewWork(config.RequestsInFlightMax, config.BytesInFlightMax),
 		log:  *config.Log, counters: metric.NewCounters(), problems: problem.New(*config.Log),

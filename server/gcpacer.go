@@ -1,30 +1,29 @@
 package server
 
-import (
-	"runtime/debug"
-	"sync"
-)
+import "runtime/debug"
 
 // Garbage allowed between collections, as a percentage of the live heap.
 const (
-	// treeGarbagePercent applies to the tree, which dominates a large server's memory.
+	// treeGarbagePercent applies to the tree, which dominates a large server's memory. At 25, nodes
+	// are created 5 to 8% more slowly than at 75.
 	treeGarbagePercent = 35
 	// otherGarbagePercent applies to buffers and the change history, and to the whole heap until the
 	// garbage reaches garbageBytesMin.
 	otherGarbagePercent = 75
 	garbageBytesMin     = 16 << 20
-	// loadingGarbagePercent applies while a snapshot loads. Nearly all that it allocates stays live,
-	// so collections would only slow it down.
-	loadingGarbagePercent = 1000
 )
 
-// gcPacer sets the process's garbage collection target if [Config.TuneGC] allows it.
-type gcPacer struct {
-	enabled bool
-
-	mu      sync.Mutex
-	loading bool
-	percent int // in force unless loading
+// paceGC sets the process's garbage collection target, if [Config.TuneGC] allows it.
+func (r *resources) paceGC() {
+	if !r.config.TuneGC {
+		return
+	}
+	var tree int64
+	r.replica.read(func(st *store) { tree = st.Tree().Footprint() })
+	if percent := garbagePercent(r.config.readHeap().Live, uint64(tree)); percent != r.gcPercent {
+		r.gcPercent = percent
+		debug.SetGCPercent(percent)
+	}
 }
 
 // garbagePercent returns the target for a live heap that includes a tree of the given size.
@@ -33,28 +32,4 @@ func garbagePercent(live, tree uint64) int {
 	garbage := max(tree*treeGarbagePercent+(live-tree)*otherGarbagePercent, garbageBytesMin*100)
 	const step = 5 // each change stops the world
 	return int(min(garbage/max(live, 1), otherGarbagePercent)) / step * step
-}
-
-// adjust sets the target for the current sizes of the live heap and the tree.
-func (p *gcPacer) adjust(live, tree uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if percent := garbagePercent(live, tree); !p.loading && percent != p.percent {
-		p.percent = percent
-		debug.SetGCPercent(percent)
-	}
-}
-
-// pause makes collections rare until resume is called.
-func (p *gcPacer) pause() (resume func()) {
-	p.setLoading(true, loadingGarbagePercent)
-	return func() { p.setLoading(false, otherGarbagePercent) }
-}
-
-func (p *gcPacer) setLoading(loading bool, percent int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.loading, p.percent = loading, percent; p.enabled {
-		debug.SetGCPercent(percent)
-	}
 }

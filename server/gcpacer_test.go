@@ -4,6 +4,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/server/overload"
 )
 
 func TestGarbagePercent(t *testing.T) {
@@ -26,23 +28,14 @@ func TestGarbagePercent(t *testing.T) {
 	}
 }
 
-func TestGCPacerResumesAfterLoading(t *testing.T) {
+func TestOnlyTuneGCChangesTheCollector(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	expect := func(moment string, want uint64) {
-		t.Helper()
+	for _, want := range []uint64{100, otherGarbagePercent} {
+		e := &env{config: Config{TuneGC: want != 100, readHeap: overload.ReadHeap}}
+		(&resources{env: e, replica: newReplica(e, applyTargets{})}).paceGC()
 		sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 		if metrics.Read(sample); sample[0].Value.Uint64() != want {
-			t.Errorf("%s: GOGC is %d, want %d", moment, sample[0].Value.Uint64(), want)
+			t.Errorf("TuneGC %v: GOGC is %d, want %d", e.config.TuneGC, sample[0].Value.Uint64(), want)
 		}
 	}
-	new(gcPacer).pause()
-	expect("disabled", 100)
-	p := gcPacer{enabled: true}
-	resume := p.pause()
-	p.adjust(1<<30, 1<<30)
-	expect("loading", loadingGarbagePercent)
-	resume()
-	expect("loaded", otherGarbagePercent)
-	p.adjust(1<<30, 1<<30)
-	expect("adjusted", treeGarbagePercent)
 }

@@ -68,14 +68,6 @@ func (r *resources) measureMemory() {
 	r.proposer.Schedule(proposer.Beat)
 }
 
-func (r *resources) paceGC() {
-	if r.gc.enabled {
-		var tree int64
-		r.replica.read(func(st *store) { tree = st.Tree().Footprint() })
-		r.gc.adjust(r.config.readHeap().Live, uint64(tree))
-	}
-}
-
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
 // free. borrowed is how much of the memory in use is theirs.
 func (r *resources) clientBudget(limit, data, borrowed uint64) int64 {

@@ -28,6 +28,8 @@ type resources struct {
 	// Owned by measureMemory.
 	collections uint64 // garbage collections so far
 	clientBytes uint64 // what the budget held during the latest one
+
+	gcPercent int // owned by paceGC
 }
 
 // WritesRefused returns why the cluster rejects writes that add data, or "" if it accepts them.

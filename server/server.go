@@ -84,6 +84,7 @@ func Start(config Config) (*Server, error) {
 	})
 	_, realTime := config.Clock.(machineClock)
 	s.raft.otherClock = !realTime
+	s.resources.paceGC()
 	if err := s.raft.open(config.OpenLog, s.logConfig(accept), s.replica); err != nil {
 		cancel()
 		ports.close()
@@ -93,7 +94,6 @@ func Start(config Config) (*Server, error) {
 	s.replica.start(session.Boot(s.raft.Boot()))
 	s.resources.measureDisk()
 	s.resources.measureMemory()
-	s.resources.paceGC()
 	s.audit.open()
 	s.startTasks(ctx)
 	s.conns.setStarting("")

@@ -55,7 +55,7 @@ func (r *replica) snapshotBytes() uint64 {
 // compacted log.
 func (r *replica) Recover(from io.Reader) error {
 	r.freeTree()
-	st, err := r.restore(from)
+	st, err := restoreState(from)
 	if err != nil {
 		return err
 	}
@@ -73,8 +73,7 @@ func (r *replica) Recover(from io.Reader) error {
 	return nil
 }
 
-func (r *replica) restore(from io.Reader) (*state.State, error) {
-	defer r.gc.pause()()
+func restoreState(from io.Reader) (*state.State, error) {
 	nodes := newTreeLoader()
 	defer nodes.close()
 	return state.RestoreWith(from, nodes)

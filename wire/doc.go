@@ -502,7 +502,7 @@
 //
 // All functions are safe for concurrent use. Append functions append to dst and return the extended
 // slice, like the built-in append, and do not retain their arguments. Decoded requests own their
-// memory; results that alias the input are documented as such. A Decoder or FrameReader must be
-// used by one goroutine at a time. Package znode validates paths, versions and data, and package
-// session validates write sequence numbers.
+// memory by default; results that alias the input are documented as such. A Decoder or FrameReader
+// must be used by one goroutine at a time. Package znode validates paths, versions and data, and
+// package session validates write sequence numbers.
 package wire

@@ -23,7 +23,7 @@ func PeekHeader(head []byte) (kind Kind, xid Xid, seq, ack session.Seq, ok bool)
 }
 
 // DecodeRequest resets r and decodes a request frame body into it. Paths and data are copied, so r
-// does not alias body.
+// does not alias body unless [Request.ShareData] is set.
 //
 // It returns an [*UnknownKind], a [*Refusal] (for an exceeded limit, an unknown level, or an
 // unknown watch kind, mode or option) or a [*Malformed]. After the first two, the header (Kind,
