@@ -298,6 +298,10 @@ class Transport:
         self._aborts.add(abort)
         try:
             yield
+        except RuntimeError as e:  # aiohttp's error if close() overtakes the abort
+            if not self.closed:
+                raise
+            raise aiohttp.ClientConnectionError("the client was closed") from e
         finally:
             self._aborts.discard(abort)
 

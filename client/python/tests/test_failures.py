@@ -59,7 +59,8 @@ def test_rejection_after_an_unknown_outcome(status: int, code: str, want: type[E
         client.create("/a")
 
 
-def test_close_during_a_write_reports_an_unknown_outcome() -> None:
+@pytest.mark.parametrize("_run", range(10))  # close races with the response
+def test_close_during_a_write_reports_an_unknown_outcome(_run: int) -> None:
     received = threading.Event()
 
     def respond(*_: object) -> Reply:
