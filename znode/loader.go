@@ -9,13 +9,19 @@ import (
 // Loader builds a tree from records in any order. It returns an error if no tree can have had
 // them, because the snapshot is damaged. A loader builds one tree, in one goroutine.
 type Loader struct {
+	*loading // a pointer, because Loader was released as a comparable type
+}
+
+type loading struct {
 	tree    *Tree
 	dirs    map[string]*dir // by the parent's path; the children are not sorted yet
 	parents []*Node         // nodes whose records have children
 }
 
 // NewLoader returns an empty loader.
-func NewLoader() *Loader { return &Loader{tree: emptyTree(), dirs: map[string]*dir{"/": {}}} }
+func NewLoader() *Loader {
+	return &Loader{&loading{tree: emptyTree(), dirs: map[string]*dir{"/": {}}}}
+}
 
 // Add adds the node of one record, and keeps its Path and Data. After an error the loader must
 // not be used any more. Errors: those of ValidatePath and of reserved paths; CodeNodeExists for a
@@ -68,7 +74,7 @@ func (l *Loader) gather(p *place) {
 // node is wrong. Which of several errors it returns does not depend on the order of the records.
 func (l *Loader) Finish() (*Tree, *Error) {
 	t, dirs, parents := l.tree, l.dirs, l.parents
-	*l = Loader{}
+	l.loading = nil
 	if t.Get("/") == nil {
 		return nil, &Error{Code: CodeNoNode, Path: "/", Detail: "the snapshot has no root; restore another one"}
 	}
