@@ -93,11 +93,17 @@ func (s *store) check(from int) {
 // crash is the directory as it would be found if the process were gone now.
 func (s *store) crash() string {
 	s.tb.Helper()
-	dir := s.tb.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(s.dir)); err != nil {
-		s.tb.Fatal(err)
+	for removed := 0; ; removed++ {
+		dir := s.tb.TempDir()
+		err := os.CopyFS(dir, os.DirFS(s.dir))
+		if err == nil {
+			return dir
+		}
+		// tan removes its few obsolete files in the background, possibly during the copy.
+		if !os.IsNotExist(err) || removed == 10 {
+			s.tb.Fatal(err)
+		}
 	}
-	return dir
 }
 
 func (s *store) reopen(dir string, saved []raftpb.Entry) (*store, error) {
