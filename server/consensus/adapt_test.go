@@ -116,11 +116,10 @@ func TestReturningFollowerKeepsLeader(t *testing.T) {
 	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	defer forbidElections(t, nodes[1])()
 	nodes[2].stop(t)
-	const entries = 500
-	for i := range entries {
+	for i := range 500 {
 		submit(t, nodes[0], fmt.Sprint(i))
 	}
-	hosts[0].read.Store(int64(2 * realSteadyElection / entries))
+	hosts[0].read.Store(int64(10 * time.Millisecond))
 	nodes[2].start(t)
 	sameLedgers(t, nodes)
 }
