@@ -25,31 +25,23 @@ func (m *Malformed) Error() string {
 // After the first error every read returns the zero value, so callers can decode a whole message
 // and check [Decoder.Err] once. Lengths are checked against the remaining input before anything is
 // allocated, and array lengths also against a limit. [Decoder.String] and [Decoder.BytesCopy]
-// allocate their results, and the first multi-byte number allocates 40 bytes, so a goroutine that
-// decodes many messages should reuse one Decoder with [Decoder.Reset]. A Decoder and its copies
-// must be used by a single goroutine.
+// allocate their results; nothing else allocates unless it fails.
 //
-// Multi-byte lengths and signed numbers are read with github.com/vmihailenco/msgpack/v5, behind
-// extra checks because the library accepts more than this protocol allows and trusts lengths.
-// Encoding uses the library's type codes but not its encoder, which requires an io.Writer: 11
-// numbers take 80 ns instead of 23 ns, or 190 ns and an allocation with a pooled encoder.
+// Only the type codes come from github.com/vmihailenco/msgpack/v5. Its decoder accepts more than
+// this protocol allows and trusts lengths, and both its decoder and encoder need a stream, which
+// makes them slower. The tests compare both directions with the library.
 type Decoder struct {
 	in  []byte // cleared on error, so fast paths need only one check
 	off int    // next byte to read; 0 <= off <= len(in)
 	err error
-
-	numbers *numberReader // allocated on first use
 }
 
 // NewDecoder returns a decoder that reads from b. It does not modify b, and the caller must not
 // either while results of [Decoder.Bytes], [Decoder.StringBytes] or [Decoder.Rest] are in use.
 func NewDecoder(b []byte) Decoder { return Decoder{in: b} }
 
-// Reset resets d to read from b, reusing its internal allocations.
-func (d *Decoder) Reset(b []byte) {
-	d.release()
-	*d = Decoder{in: b, numbers: d.numbers}
-}
+// Reset resets d to read from b.
+func (d *Decoder) Reset(b []byte) { *d = Decoder{in: b} }
 
 // Err returns the first error encountered, if any.
 func (d *Decoder) Err() error { return d.err }
@@ -62,7 +54,6 @@ func (d *Decoder) End() error {
 	if d.err == nil && d.off != len(d.in) {
 		d.Fail("bytes after the end of the message")
 	}
-	d.release()
 	return d.err
 }
 

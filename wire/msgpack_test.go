@@ -2,6 +2,8 @@ package wire
 
 import (
 	"bytes"
+	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"testing"
 
@@ -109,4 +111,25 @@ func TestRequestsHaveTheBytesThatTheLibraryWrites(t *testing.T) {
 			rt.Fatalf("%+v: the library writes\n% x\nwe write\n% x\n%v", r, again, body, err)
 		}
 	})
+}
+
+func TestNumbersOfEveryWidthMatchTheLibrary(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	for code := msgpcode.Uint8; code <= msgpcode.Int64; code++ {
+		size := 1 << ((code - msgpcode.Uint8) % 4)
+		for range 100 {
+			in := make([]byte, 1+size)
+			random.Read(in)
+			in[0] = code
+			want, err := msgpack.NewDecoder(bytes.NewReader(in)).DecodeUint64()
+			if d := NewDecoder(in); d.integer() != want || d.End() != nil || err != nil {
+				t.Fatalf("% x: the library reads %d (%v)", in, want, err)
+			}
+			// The text is recorded in replies.
+			d := NewDecoder(in[:size])
+			if d.integer(); fmt.Sprint(d.Err()) != "malformed message: at byte 1: the message ends inside a number" {
+				t.Fatalf("% x: %v", in[:size], d.Err())
+			}
+		}
+	}
 }
