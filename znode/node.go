@@ -92,13 +92,13 @@ func (n *Node) pzxid() Zxid { return max(n.czxid, n.rare().pzxid) }
 func (n *Node) setChildren(pzxid Zxid, created, children int64) {
 	x := *n.rare()
 	x.pzxid, x.created, x.children = pzxid, created, children
-	if pzxid == n.czxid {
-		x.pzxid = 0
-	}
 	n.setExtra(x)
 }
 
 func (n *Node) setExtra(x extra) {
+	if x.pzxid == n.czxid {
+		x.pzxid = 0
+	}
 	n.extra = nil
 	if x != ordinary {
 		n.extra = new(x)

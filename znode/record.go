@@ -62,14 +62,10 @@ func nodeWithACL(r *Record, list *acl) *Node {
 		mtimeMS: r.MtimeMS,
 		version: r.Version,
 	}
-	x := extra{
+	n.setExtra(extra{
 		owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, acl: list,
-		created: r.Created, children: r.NumChildren,
-	}
-	if r.Pzxid != r.Czxid {
-		x.pzxid = r.Pzxid
-	}
-	n.setExtra(x)
+		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren,
+	})
 	n.hash = n.contentHash() + n.metaHash()
 	return n
 }

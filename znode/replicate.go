@@ -218,14 +218,8 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	if err != nil {
 		return err
 	}
-	n := nodeOf(&r)
-	if list != nil {
-		x := *n.rare()
-		x.acl = list
-		n.extra = &x
-	}
+	n := nodeWithACL(&r, list)
 	if old == nil {
-		n.hash = n.contentHash() + n.metaHash()
 		return p.insert(root, n)
 	}
 	n.at, n.czxid = old.at, old.czxid
