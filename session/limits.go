@@ -111,8 +111,8 @@ const (
 	tombstoneOverheadBytes = 256
 
 	// ringKeep is the number of 32-byte reply slots that a session may retain once all replies are
-	// acknowledged.
-	ringKeep = 16
+	// acknowledged. A client with 64 writes in flight would otherwise reallocate them in every batch.
+	ringKeep = 128
 )
 
 // shortened returns an interval minus the clock drift margin.
