@@ -2,9 +2,12 @@ package consensus
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
+
+	"github.com/coxswain-io/coxswain/server/consensus/pack"
 )
 
 // Window describes how a replica should overlap its commands under the measured round-trip and
@@ -24,7 +27,8 @@ type Submission interface {
 	// Wait must follow a Send. It returns nil once a copy has been applied locally or another Send
 	// is due; the machine knows which. It fails like [Log.Submit].
 	Wait(ctx context.Context) error
-	// Close releases the submission. Copies that were sent may still be applied.
+	// Close releases the submission, which must not be used again. Copies that were sent may
+	// still be applied.
 	Close()
 }
 
@@ -63,13 +67,18 @@ type submission struct {
 	done       bool // Wait saw it applied
 }
 
+// submissionPool recycles the buffers of entries, which everything that sends one copies.
+var submissionPool = sync.Pool{New: func() any { return new(submission) }}
+
 func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
 	if len(cmd) == 0 || len(cmd) > CommandBytesMax {
 		return nil, ErrCommandTooLarge
 	}
 	s.stats.submits.Inc()
 	from := origin{replica: s.cfg.ReplicaID, boot: s.boot, seq: s.submissions.last.Add(1)}
-	return &submission{submitter: s, seq: from.seq, entry: appendEntry(make([]byte, 0, 31+len(cmd)), from, cmd)}, nil
+	sub := submissionPool.Get().(*submission)
+	*sub = submission{submitter: s, seq: from.seq, entry: appendEntry(sub.entry[:0], from, cmd)}
+	return sub, nil
 }
 
 func (s *submission) Send() {
@@ -103,4 +112,10 @@ func (s *submission) Wait(ctx context.Context) (err error) {
 	return ctx.Err()
 }
 
-func (s *submission) Close() { s.submissions.remove(s.seq) }
+func (s *submission) Close() {
+	s.submissions.remove(s.seq)
+	if cap(s.entry) <= pack.EntryBytesMax {
+		*s = submission{entry: s.entry}
+		submissionPool.Put(s)
+	}
+}
