@@ -62,3 +62,10 @@ func (t *electionTimer) set(timeout uint64, stagger float64) {
 		*t.randomized = timeout + uint64(stagger*float64(timeout))
 	}
 }
+
+// expire makes the replica campaign at its next tick. Dragonboat then draws a new timeout.
+func (t *electionTimer) expire() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	*t.randomized = 1
+}

@@ -27,6 +27,11 @@ func (m hookedMachine) Apply(entries []Entry) {
 func (n *node) restartWith(t *testing.T, before func([]Entry)) {
 	t.Helper()
 	n.stop(t)
+	n.startWith(t, before)
+}
+
+func (n *node) startWith(t *testing.T, before func([]Entry)) {
+	t.Helper()
 	n.machine = newLedger()
 	var err error
 	if n.log, err = Open(n.cfg, hookedMachine{n.machine, before}); err != nil {

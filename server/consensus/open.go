@@ -41,6 +41,7 @@ func Open(cfg Config, m Machine) (*Log, error) {
 	// Request a barrier so that the log becomes ready even if no caller does.
 	l.running.Go(l.barrier.run)
 	l.running.Go(func() { l.submitter.packer.Run(l.ctx, l.submitter.proposePack) })
+	l.running.Go(l.campaignAfterReplay)
 	l.running.Go(l.roster.run)
 	l.running.Go(l.succession.run)
 	l.running.Go(l.runMonitor)

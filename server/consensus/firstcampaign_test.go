@@ -1,0 +1,41 @@
+package consensus
+
+import (
+	"testing"
+	"time"
+)
+
+func TestSoleVoterLeadsWithoutAnElectionTimeout(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		n.cfg.ElectionTimeout = time.Minute
+		for _, start := range []string{"first", "second"} {
+			began := time.Now()
+			n.start(t)
+			if submit(t, n, start); time.Since(began) > time.Second {
+				t.Errorf("the %s start took %v of virtual time", start, time.Since(began))
+			}
+			n.stop(t)
+		}
+	})
+}
+
+func TestClusterElectsRightAfterALongReplay(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		const timeout = 4 * time.Second
+		nodes := newCluster(t, 3, func(c *Config) { c.ElectionTimeout = timeout })
+		submit(t, nodes[0], "slow")
+		submit(t, nodes[0], "saves the commit index")
+		sameLedgers(t, nodes)
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		replayed := time.Now().Add(2*timeout + time.Second)
+		for _, n := range nodes {
+			n.startWith(t, func([]Entry) { time.Sleep(time.Until(replayed)) })
+		}
+		if barrierOn(t, nodes[0]); time.Since(replayed) > 10*tickDefault {
+			t.Errorf("the first read succeeded %v after the replay", time.Since(replayed))
+		}
+	})
+}
