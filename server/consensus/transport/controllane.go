@@ -25,6 +25,29 @@ type controlLane struct {
 	lane        lane
 	heartbeat   raftpb.MessageBatch // contains the message to repeat
 	heartbeatAt time.Time           // when Raft produced it
+	ack         ack                 // the latest acknowledgement that was sent
+}
+
+// ack is a follower's acknowledgement of the log up to index.
+type ack struct {
+	term, index uint64
+	at          time.Time
+}
+
+// repeats reports whether m repeats a within the given time, and otherwise records it.
+//
+// A follower also acknowledges an append that carries only the commit index. The leader learns
+// nothing from that unless the first acknowledgement was lost, and then asks again after the next
+// heartbeat.
+func (a *ack) repeats(m *raftpb.Message, now time.Time, within time.Duration) bool {
+	if m.Type != raftpb.ReplicateResp || m.Reject {
+		return false
+	}
+	if m.Term == a.term && m.LogIndex == a.index && now.Sub(a.at) < within {
+		return true
+	}
+	*a = ack{m.Term, m.LogIndex, now}
+	return false
 }
 
 // open connects unless the lane is connected already.
@@ -42,6 +65,9 @@ func (c *controlLane) send(batch raftpb.MessageBatch, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	after := c.lane.t.cfg.HeartbeatOverdue
+	if len(batch.Requests) == 1 && c.ack.repeats(&batch.Requests[0], now, after/4) {
+		return
+	}
 	for _, m := range batch.Requests {
 		if m.Type == raftpb.Heartbeat {
 			c.responseDue.Store(true)

@@ -90,3 +90,26 @@ func TestHeartbeatResponsesPassOncePerHeartbeatOrRead(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedAcknowledgementIsDroppedOnlyBriefly(t *testing.T) {
+	const within = 20 * time.Millisecond
+	var latest ack
+	for i, step := range []struct {
+		at          time.Duration
+		term, index uint64
+		reject      bool
+		dropped     bool
+	}{
+		{term: 1, index: 5},
+		{term: 1, index: 5, at: within - 1, dropped: true},
+		{term: 1, index: 5, at: within - 1, reject: true},
+		{term: 1, index: 5, at: within}, // the first may have been lost
+		{term: 1, index: 6, at: within},
+		{term: 2, index: 6, at: within},
+	} {
+		m := raftpb.Message{Type: raftpb.ReplicateResp, Term: step.term, LogIndex: step.index, Reject: step.reject}
+		if got := latest.repeats(&m, time.Time{}.Add(step.at), within); got != step.dropped {
+			t.Errorf("acknowledgement %d: dropped = %t", i, got)
+		}
+	}
+}
