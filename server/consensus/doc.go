@@ -133,8 +133,8 @@
 // are catching up.
 //
 // To protect client latency, the writer runs a sixth of the time and syncs every few megabytes.
-// Throttling stops if the log grows fast or disk space or memory is low, since an unfinished
-// snapshot retains deleted nodes.
+// Throttling stops while the server is idle. It also stops if the log grows fast or disk space or
+// memory is low, since an unfinished snapshot retains deleted nodes.
 //
 // While [Config].DiskLow is true, a snapshot is written whenever it would free substantially more
 // space than it uses, with backoff if it does not.
@@ -172,8 +172,8 @@
 //   - The minimum election timeout is 10 to 20 ticks of 20 ms; shorter timeouts fail under load on
 //     two cores. The adapter raises it on slow disks and links (see internal/timing), and the
 //     commit and read timeouts follow.
-//   - Heartbeats are sent every other tick. Doubling the rate raises idle CPU use from 1.9% to 3.3%
-//     of a core.
+//   - Heartbeats are sent every other tick. Doubling the rate raises idle CPU use by three quarters.
+//     Halving the tick rate saves only a seventh of it.
 //   - PreVote keeps a returning server from disrupting the leader, and CheckQuorum makes a leader
 //     without a majority step down.
 //

@@ -165,6 +165,8 @@ const (
 	// pause.
 	snapshotPauses   = 5
 	snapshotPauseMax = 200 * time.Millisecond
+	// snapshotIdleAfter is the time without writes or linearizable reads after which it stops pausing.
+	snapshotIdleAfter = 50 * time.Millisecond
 	// snapshotCheckEvery is how often the disk space is checked.
 	snapshotCheckEvery = time.Second
 	// snapshotRetryMax caps the backoff after a snapshot that fails or frees no space.

@@ -80,7 +80,8 @@ func (r *replica) PrepareSnapshot() (any, error) {
 func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapshotFileCollection, stop <-chan struct{}) error {
 	snapshot := captured.(Snapshot)
 	defer snapshot.Close()
-	err := snapshot.WriteTo(&pacedWriter{Writer: w, stop: stop, hurry: r.log.snapshotWriter.urgent, worked: time.Now()}, stop)
+	writer := &r.log.snapshotWriter
+	err := snapshot.WriteTo(&pacedWriter{Writer: w, stop: stop, hurry: writer.urgent, activity: writer.activity, worked: time.Now()}, stop)
 	if err == nil {
 		return nil
 	}

@@ -62,6 +62,9 @@ func (w *snapshotWriter) urgent() bool {
 	return w.snapshots.late() || !w.ready.Load() || w.cfg.DiskLow() || w.cfg.MemoryTight()
 }
 
+// activity returns a number that grows with every write and linearizable read.
+func (w *snapshotWriter) activity() uint64 { return w.applied.Load() + w.stats.barrierWaiters.Get() }
+
 // backoff delays the next snapshot after one that failed, or that may have freed no disk space.
 type backoff struct {
 	at    time.Time
@@ -125,17 +128,25 @@ func (w *snapshotWriter) write(low bool) bool {
 }
 
 // pacedWriter throttles a snapshot to protect client latency. Each pause is a multiple of the time
-// taken to produce the write, so it yields more on a busy server.
+// taken to produce the write, so it yields more on a busy server. An idle server finishes at full
+// speed, which shortens its next restart.
 type pacedWriter struct {
 	io.Writer
-	stop   <-chan struct{}
-	hurry  func() bool // the snapshot is needed soon
-	worked time.Time   // when work on the next write began
+	stop     <-chan struct{}
+	hurry    func() bool   // the snapshot is needed soon
+	activity func() uint64 // changes while clients are active
+
+	worked time.Time // when work on the next write began
+	seen   uint64    // the latest result of activity
+	active time.Time // when that changed
 }
 
 func (p *pacedWriter) Write(b []byte) (int, error) {
 	n, err := p.Writer.Write(b)
-	if err == nil && !p.hurry() {
+	if now := p.activity(); now != p.seen {
+		p.seen, p.active = now, time.Now()
+	}
+	if err == nil && time.Since(p.active) < snapshotIdleAfter && !p.hurry() {
 		pause := time.NewTimer(min(snapshotPauses*time.Since(p.worked), snapshotPauseMax))
 		defer pause.Stop()
 		select {

@@ -8,13 +8,16 @@ import (
 )
 
 // pacedWrites lets a machine that works for the given time before each of three writes write a snapshot, and returns how long that takes.
-func pacedWrites(t *testing.T, work time.Duration, hurry bool, stop chan struct{}) time.Duration {
+// One request arrives before each of the first writes.
+func pacedWrites(t *testing.T, work time.Duration, hurry bool, requests uint64, stop chan struct{}) time.Duration {
 	t.Helper()
 	var out bytes.Buffer
 	start := time.Now()
-	w := &pacedWriter{Writer: &out, stop: stop, hurry: func() bool { return hurry }, worked: start}
+	var served uint64
+	w := &pacedWriter{Writer: &out, stop: stop, hurry: func() bool { return hurry }, activity: func() uint64 { return served }, worked: start}
 	for range 3 {
 		time.Sleep(work)
+		served = min(served+1, requests)
 		if n, err := w.Write([]byte("nodes")); n != 5 || err != nil {
 			t.Errorf("%d, %v", n, err)
 		}
@@ -30,17 +33,19 @@ func TestASnapshotLeavesTimeForClients(t *testing.T) {
 		stopped := make(chan struct{})
 		close(stopped)
 		for name, c := range map[string]struct {
-			work  time.Duration
-			hurry bool
-			stop  chan struct{}
-			want  time.Duration
+			work     time.Duration
+			hurry    bool
+			requests uint64
+			stop     chan struct{}
+			want     time.Duration
 		}{
-			"at leisure":            {work: 10 * time.Millisecond, want: 3 * (1 + snapshotPauses) * 10 * time.Millisecond},
-			"a slow disk":           {work: time.Minute, want: 3 * (time.Minute + snapshotPauseMax)},
-			"needed soon":           {work: 10 * time.Millisecond, hurry: true, want: 30 * time.Millisecond},
-			"when the server stops": {work: 10 * time.Millisecond, stop: stopped, want: 30 * time.Millisecond},
+			"at leisure":             {work: 10 * time.Millisecond, requests: 3, want: 3 * (1 + snapshotPauses) * 10 * time.Millisecond},
+			"a slow disk":            {work: time.Minute, requests: 3, want: 3 * (time.Minute + snapshotPauseMax)},
+			"after the last request": {work: 10 * time.Millisecond, requests: 1, want: (3 + snapshotPauses) * 10 * time.Millisecond},
+			"needed soon":            {work: 10 * time.Millisecond, requests: 3, hurry: true, want: 30 * time.Millisecond},
+			"when the server stops":  {work: 10 * time.Millisecond, requests: 3, stop: stopped, want: 30 * time.Millisecond},
 		} {
-			if took := pacedWrites(t, c.work, c.hurry, c.stop); took != c.want {
+			if took := pacedWrites(t, c.work, c.hurry, c.requests, c.stop); took != c.want {
 				t.Errorf("%s: %v, want %v", name, took, c.want)
 			}
 		}
