@@ -17,7 +17,7 @@ type entry struct {
 	sum    uint32 // its checksum
 
 	// Most nodes have only data, which appears in the value verbatim or in base64. Loading it from
-	// there is ten times as fast as decoding the JSON again.
+	// there is faster than decoding the JSON again.
 	dataAt, dataEnd int32
 	encoding        encoding
 
