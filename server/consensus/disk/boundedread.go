@@ -19,8 +19,8 @@ func (l boundedReadLogDB) IterateEntries(entries []raftpb.Entry, bytes, shard, r
 		return l.ILogDB.IterateEntries(entries, bytes, shard, replica, low, high, bytesMax)
 	}
 	began := time.Now()
-	for {
-		had, step := len(entries), min(high-low, replayStepEntries)
+	for most := uint64(replayStepEntriesMin); ; most = min(2*most, replayStepEntriesMax) {
+		had, step := len(entries), min(high-low, most)
 		var err error
 		entries, bytes, err = l.ILogDB.IterateEntries(entries, bytes, shard, replica, low, low+step, replayBytesMax)
 		read := uint64(len(entries) - had)

@@ -32,9 +32,13 @@ const (
 	snapshotSyncBytes = 8 << 20
 
 	// replayBytesMax and replayTimeMax bound one read of the log. Bytes alone do not bound the
-	// time, because tan reopens the file for each record. The clock is checked every
-	// replayStepEntries, so a read always outpaces the single commit that triggered it.
-	replayBytesMax    = 1 << 20
-	replayTimeMax     = 10 * time.Millisecond
-	replayStepEntries = 32
+	// time, because tan reopens the file for each record.
+	replayBytesMax = 1 << 20
+	replayTimeMax  = 10 * time.Millisecond
+
+	// The number of entries between two checks of the clock doubles from replayStepEntriesMin, which
+	// still outpaces the single commit that triggered the read. It must be small: every ReadIndex
+	// that arrives during one read causes another before the leader sends its next heartbeat.
+	replayStepEntriesMin = 4
+	replayStepEntriesMax = 64
 )
