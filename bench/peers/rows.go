@@ -44,10 +44,10 @@ type group struct {
 }
 
 var (
-	onlyOurs     = []string{ours}
-	withOneShot  = []string{ours, "ZooKeeper"} // etcd has no such watches
-	persistently = []string{ours, "etcd"}      // go-zookeeper has no such watches
-	sameClient   = []string{ours, "ZooKeeper"}
+	onlyOurs    = []string{ours}
+	withOneShot = []string{ours, "ZooKeeper"} // etcd has no such watches
+	withEtcd    = []string{ours, "etcd"}      // go-zookeeper has no persistent watches
+	sameClient  = []string{ours, "ZooKeeper"}
 )
 
 // groups are all rows, in the order in which they are measured and told. Which bars there are was decided before anything was
@@ -89,11 +89,11 @@ var groups = []group{
 				options: load.Options{Clients: 1000, Watches: 1000, Times: 30}, takes: 8 * time.Second, rounds: 2, bars: []bar{
 					under(12, p50.called("last event")), atMost(0.6, p50.called("last event")).against("ZooKeeper"),
 				}},
-			{name: "fanout-persistent-10", title: "one change to 1,000 persistent watches on 10 connections", workload: "fanout", systems: persistently,
+			{name: "fanout-persistent-10", title: "one change to 1,000 persistent watches on 10 connections", workload: "fanout", systems: withEtcd,
 				options: load.Options{Clients: 10, Watches: 1000, Times: 30}, takes: 4 * time.Second, rounds: 2, bars: []bar{
 					under(2, p50.called("last event")), atMost(0.6, p50.called("last event")).against("etcd"),
 				}},
-			{name: "fanout-persistent-1000", title: "one change to 1,000 persistent watches on 1,000 connections", workload: "fanout", systems: persistently,
+			{name: "fanout-persistent-1000", title: "one change to 1,000 persistent watches on 1,000 connections", workload: "fanout", systems: withEtcd,
 				options: load.Options{Clients: 1000, Watches: 1000, Times: 30}, takes: 6 * time.Second, rounds: 2, bars: []bar{
 					under(12, p50.called("last event")), atMost(0.6, p50.called("last event")).against("etcd"),
 				}},
@@ -137,9 +137,9 @@ var groups = []group{
 		}},
 	}},
 	{servers: 1, rows: []row{
-		{name: "million", title: "1,000,000 nodes of 100 B, one server", workload: "bulk", systems: onlyOurs, rounds: 1,
-			options: load.Options{Nodes: 1_000_000}, takes: 20 * time.Second, bars: []bar{
-				under(5000, named("restart until the first read", "restart_ms", "ms", 1)),
+		{name: "million", title: "1,000,000 nodes of 100 B, one server", workload: "bulk", systems: withEtcd, rounds: 1,
+			options: load.Options{Nodes: 1_000_000}, takes: 60 * time.Second, bars: []bar{
+				atMost(0.5, named("restart until the first read", "restart_ms", "ms", 1)).against("etcd"),
 			}},
 	}},
 	{servers: 3, rows: []row{
