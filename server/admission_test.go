@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -138,7 +139,7 @@ func TestConnectionsLeaveDescriptorsForTheLog(t *testing.T) {
 	}
 	log := zerolog.New(io.Discard)
 	_, err := Start(Config{
-		DataDir: filepath.Join(t.TempDir(), "data"), ClientAddr: "127.0.0.1:0", RaftAddr: freeAddr(t), Log: &log,
+		DataDir: filepath.Join(t.TempDir(), "data"), ClientAddr: "127.0.0.1:0", RaftAddr: ports.One(t), Log: &log,
 		openFiles: func() (uint64, error) { return 256, nil },
 		Listen: func(string, string) (net.Listener, error) {
 			t.Error("the port was opened")

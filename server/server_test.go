@@ -46,7 +46,7 @@ func atFirstLevel(c *Config) { c.NewestLevel = false }
 // should not be parallel: the tests on virtual time would starve it until its lease expires.
 func overTCP(t testing.TB) func(*Config) {
 	return func(c *Config) {
-		c.RaftAddr, c.Listen = freeAddr(t), net.Listen
+		c.RaftAddr, c.Listen = ports.One(t), net.Listen
 		c.ListenRaft, c.DialRaft, c.Pipe, c.Clock, c.OpenLog = nil, nil, nil, nil, nil
 	}
 }
@@ -83,15 +83,6 @@ func startIn(t testing.TB, dir string, change ...func(*Config)) *Server {
 		t.Fatal(err)
 	}
 	return s
-}
-
-func freeAddr(t testing.TB) string {
-	t.Helper()
-	addrs, err := ports.Free(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return addrs[0]
 }
 
 func TestRepliesComeInOrderOfRequests(t *testing.T) {
@@ -511,7 +502,7 @@ func TestRestartKeepsState(t *testing.T) {
 
 func TestPortTaken(t *testing.T) {
 	s := startOne(t, overTCP(t))
-	_, err := Start(Config{DataDir: t.TempDir(), ClientAddr: s.ClientAddr(), RaftAddr: freeAddr(t)})
+	_, err := Start(Config{DataDir: t.TempDir(), ClientAddr: s.ClientAddr(), RaftAddr: ports.One(t)})
 	if err == nil || !strings.Contains(err.Error(), "--client-addr") {
 		t.Errorf("got %v, want an error that names the flag", err)
 	}

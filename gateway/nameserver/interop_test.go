@@ -42,15 +42,6 @@ func startProgram(t *testing.T, config, program string, args ...string) {
 	})
 }
 
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	addrs, err := ports.Free(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return addrs[0]
-}
-
 // haproxyCommand returns the output of a runtime API command, or "" while HAProxy starts.
 func haproxyCommand(addr, command string) string {
 	conn, err := net.Dial("tcp", addr)
@@ -65,7 +56,7 @@ func haproxyCommand(addr, command string) string {
 
 func TestInteropHAProxyKeepsAllInstances(t *testing.T) {
 	const instances = 60
-	s, api := start(t, 1), freeAddr(t)
+	s, api := start(t, 1), ports.One(t)
 	for i := 1; i <= instances; i++ {
 		s.put(t, "web", fmt.Sprint("web-7d4b9c6f5d-x", i), fmt.Sprintf(`{"address":"127.1.0.%d:80"}`, i))
 	}
@@ -101,7 +92,7 @@ backend web
 }
 
 func TestInteropUnboundResolvesSRV(t *testing.T) {
-	s, resolver := start(t, 1), freeAddr(t)
+	s, resolver := start(t, 1), ports.One(t)
 	s.put(t, "db", "a", `{"address":"a.example.test:5432"}`)
 	s.put(t, "web", "a", `{"address":"127.1.0.1:80"}`)
 	s.await(t, "web.service.coxswain A", "127.1.0.1")

@@ -7,18 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/livedir"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
-
-// copyData copies the data directory of a server to a new place.
-func copyData(t *testing.T, n *node) (dir string) {
-	t.Helper()
-	dir = t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(n.cfg.DataDir)); err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
 
 // putBack replaces the data directory of a stopped server by a copy.
 func putBack(t *testing.T, n *node, from string) {
@@ -39,7 +30,7 @@ func outdatedCopy(t *testing.T, n *node) (dir string) {
 	t.Helper()
 	register(t, n)
 	n.stop(t)
-	dir = copyData(t, n)
+	dir = livedir.Copy(t, n.cfg.DataDir)
 	n.start(t)
 	register(t, n)
 	return dir
@@ -91,7 +82,7 @@ func TestACopyOfARunningServerIsRefused(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		register(t, nodes[2])
 		nodes[2].stop(t)
-		copied := copyData(t, nodes[2]) // as if it had been made at the beginning of the next start
+		copied := livedir.Copy(t, nodes[2].cfg.DataDir) // as if it had been made at the beginning of the next start
 		nodes[2].start(t)
 		for i := range 10 {
 			submit(t, nodes[i%3], fmt.Sprint("acknowledged ", i))
@@ -145,7 +136,7 @@ func TestACopyIsRefusedByAMemberThatHasNotReadItsLog(t *testing.T) {
 	newest := old.log.Boot()
 	sameLedgers(t, nodes)
 	waitFor(t, "server 1 to save what it knows", func() bool { return other.log.history.onDisk()[old.cfg.ReplicaID].Start >= newest })
-	killed := copyData(t, other) // nothing is written at its end
+	killed := livedir.Copy(t, other.cfg.DataDir) // nothing is written at its end
 	for _, n := range nodes {
 		n.stop(t)
 	}
@@ -184,7 +175,7 @@ func TestACopyOfTheNewestDataMayBeUsed(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		register(t, nodes[2])
 		nodes[2].stop(t)
-		copied := copyData(t, nodes[2])
+		copied := livedir.Copy(t, nodes[2].cfg.DataDir)
 		submit(t, nodes[0], "meanwhile")
 		putBack(t, nodes[2], copied)
 		nodes[2].start(t)

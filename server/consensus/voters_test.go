@@ -17,6 +17,7 @@ import (
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/livedir"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
@@ -99,7 +100,7 @@ func TestSoleVoterSendsNoEntryOfAnUnsavedTerm(t *testing.T) {
 
 	host.off.Store(true)
 	observer.stop(t)
-	left := copyData(t, voter)
+	left := livedir.Copy(t, voter.cfg.DataDir)
 	close(host.release)
 	voter.stop(t)
 	putBack(t, voter, left)

@@ -74,3 +74,12 @@ func claim(order []int) error {
 func listen(port int) (net.Listener, error) {
 	return net.Listen("tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 }
+
+// One returns one address like [Free], or fails the test.
+func One(tb interface{ Fatal(...any) }) string {
+	addrs, err := Free(1)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return addrs[0]
+}

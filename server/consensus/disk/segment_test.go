@@ -15,6 +15,8 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
 	"github.com/lni/vfs"
+
+	"github.com/coxswain-io/coxswain/internal/test/livedir"
 )
 
 // store is tan on a directory, and what was saved in it.
@@ -91,20 +93,7 @@ func (s *store) check(from int) {
 }
 
 // crash is the directory as it would be found if the process were gone now.
-func (s *store) crash() string {
-	s.tb.Helper()
-	for removed := 0; ; removed++ {
-		dir := s.tb.TempDir()
-		err := os.CopyFS(dir, os.DirFS(s.dir))
-		if err == nil {
-			return dir
-		}
-		// tan removes its few obsolete files in the background, possibly during the copy.
-		if !os.IsNotExist(err) || removed == 10 {
-			s.tb.Fatal(err)
-		}
-	}
-}
+func (s *store) crash() string { return livedir.Copy(s.tb, s.dir) }
 
 func (s *store) reopen(dir string, saved []raftpb.Entry) (*store, error) {
 	if err := cutSegments(dir, NewOSFS()); err != nil {

@@ -1,0 +1,26 @@
+// Package livedir copies directories that a running server may change.
+package livedir
+
+import (
+	"os"
+	"testing"
+)
+
+// attemptsMax exceeds the number of files that a server removes or renames in a test.
+const attemptsMax = 10
+
+// Copy copies dir to a new temporary directory, as a crash might leave it. It starts over if a file
+// disappears, because the log store removes obsolete files in the background.
+func Copy(tb testing.TB, dir string) string {
+	tb.Helper()
+	for attempt := 1; ; attempt++ {
+		to := tb.TempDir()
+		err := os.CopyFS(to, os.DirFS(dir))
+		if err == nil {
+			return to
+		}
+		if !os.IsNotExist(err) || attempt == attemptsMax {
+			tb.Fatal(err)
+		}
+	}
+}
