@@ -123,10 +123,10 @@ RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
 RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false'
 
 # A race-enabled process otherwise sleeps for a second before it exits.
-race: export GORACE = atexit_sleep_ms=0
-race: ## run the full in-process tests, server/process and the contract suite's servers under the race detector (needs gcc)
+race test-system: export GORACE = atexit_sleep_ms=0
+race: ## run the full in-process tests and the contract suite's servers under the race detector (needs gcc)
 	@$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
-	$(RACE_GO) test $(RACE) -vet=off -p 3 -short ./server/process $(CORE)
+	$(RACE_GO) test $(RACE) -vet=off -p 3 -short $(CORE)
 	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
 	$(BUILD) -o bin/race/ ./cmd/cox
 	@# The suite kills its servers, so their exit status cannot report a race.
@@ -140,8 +140,8 @@ test-long: ## run the full tests of both tiers, or of PACKAGES, without the race
 test-core: ## the same for the models of the deterministic core
 	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
 
-test-system: ## run the part of test-e2e that needs root and namespaces
-	@$(MAKE) --no-print-directory test-e2e PACKAGES='./internal/test/chaos ./server/process ./deploy'
+test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
+	$(RACE_GO) test $(RACE) -vet=off -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
 
 test-peers: ## run the short tests of bench/peers
 	cd bench/peers && $(TEST) -short ./...
@@ -153,6 +153,7 @@ test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and P
 COMPILE = -export -deps -f '{{""}}'
 precompile-e2e:
 	$(GO) list $(TOOLEXEC) $(COMPILE) -overlay "$$($(GO) run ./internal/test/overlay/make wallclock)" ./cmd/coxswain
+	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
 precompile:
 	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(IN_PROCESS)
 	cd deploy/validate && $(GO) list $(TOOLEXEC) $(COMPILE) -test ./...
