@@ -27,8 +27,8 @@ type Submission interface {
 	// Wait must follow a Send. It returns nil once a copy has been applied locally or another Send
 	// is due; the machine knows which. It fails like [Log.Submit].
 	Wait(ctx context.Context) error
-	// Close releases the submission, which must not be used again. Copies that were sent may
-	// still be applied.
+	// Close releases the submission, and may be called repeatedly. Copies that were sent may still
+	// be applied.
 	Close()
 }
 
@@ -56,6 +56,7 @@ type submission struct {
 	*submitter
 	seq       uint64
 	entry     []byte
+	buffer    *[]byte // from entryPool; nil after Close
 	pipelined bool
 	timeouts  int // proposals that timed out
 
@@ -67,8 +68,8 @@ type submission struct {
 	done       bool // Wait saw it applied
 }
 
-// submissionPool recycles the buffers of entries, which everything that sends one copies.
-var submissionPool = sync.Pool{New: func() any { return new(submission) }}
+// entryPool recycles the buffers of submissions. Every path that sends an entry copies it first.
+var entryPool = sync.Pool{New: func() any { return new([]byte) }}
 
 func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
 	if len(cmd) == 0 || len(cmd) > CommandBytesMax {
@@ -76,9 +77,9 @@ func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
 	}
 	s.stats.submits.Inc()
 	from := origin{replica: s.cfg.ReplicaID, boot: s.boot, seq: s.submissions.last.Add(1)}
-	sub := submissionPool.Get().(*submission)
-	*sub = submission{submitter: s, seq: from.seq, entry: appendEntry(sub.entry[:0], from, cmd)}
-	return sub, nil
+	buffer := entryPool.Get().(*[]byte)
+	*buffer = appendEntry((*buffer)[:0], from, cmd)
+	return &submission{submitter: s, seq: from.seq, entry: *buffer, buffer: buffer}, nil
 }
 
 func (s *submission) Send() {
@@ -114,8 +115,8 @@ func (s *submission) Wait(ctx context.Context) (err error) {
 
 func (s *submission) Close() {
 	s.submissions.remove(s.seq)
-	if cap(s.entry) <= pack.EntryBytesMax {
-		*s = submission{entry: s.entry}
-		submissionPool.Put(s)
+	if s.buffer != nil && cap(s.entry) <= pack.EntryBytesMax {
+		entryPool.Put(s.buffer)
 	}
+	s.entry, s.buffer = nil, nil
 }

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -104,4 +105,25 @@ func TestBackgroundSyncAcknowledgesOnlyDurableWrites(t *testing.T) {
 		}
 		hosts[slow].sync.Store(0)
 	}
+}
+
+func TestSubmissionMayBeClosedTwice(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		n := newCluster(t, 1, func(*Config) {})[0]
+		submit(t, n, "elects a leader")
+		closed, _ := n.log.Pipeline([]byte("abandoned"))
+		closed.Close()
+		next, _ := n.log.Pipeline([]byte("next"))
+		defer next.Close()
+		closed.Close()
+		other, _ := n.log.Pipeline([]byte("else"))
+		defer other.Close()
+		if next == other || !bytes.HasSuffix(next.(*submission).entry, []byte("next")) {
+			t.Fatal("the second Close released another submission")
+		}
+		next.Send()
+		if err := next.Wait(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
