@@ -133,3 +133,25 @@ func TestNumbersOfEveryWidthMatchTheLibrary(t *testing.T) {
 		}
 	}
 }
+
+func TestLengthsOfEveryWidthMatchTheLibrary(t *testing.T) {
+	for code, size := range map[byte]int{
+		msgpcode.Str8: 1, msgpcode.Str16: 2, msgpcode.Str32: 4,
+		msgpcode.Bin8: 1, msgpcode.Bin16: 2, msgpcode.Bin32: 4,
+		msgpcode.Array16: 2, msgpcode.Array32: 4,
+	} {
+		read, reference := (*Decoder).length, (*msgpack.Decoder).DecodeBytesLen
+		if isArray(code) {
+			read, reference = (*Decoder).elements, (*msgpack.Decoder).DecodeArrayLen
+		}
+		in := append([]byte{code}, []byte{0x71, 0x82, 0x93, 0xa4}[4-size:]...)
+		want, err := reference(msgpack.NewDecoder(bytes.NewReader(in)))
+		if d := NewDecoder(in); read(&d) != uint64(want) || d.End() != nil || err != nil {
+			t.Errorf("% x: the library reads %d (%v)", in, want, err)
+		}
+		d := NewDecoder(in[:size])
+		if read(&d); fmt.Sprint(d.Err()) != "malformed message: at byte 1: the message ends inside a number" {
+			t.Errorf("% x: %v", in[:size], d.Err())
+		}
+	}
+}
