@@ -106,6 +106,18 @@ var raftBugs = []Bug{
 		Suite:  simulatedLog(`L5: `),
 	},
 	{
+		Name:   "lost-ack-not-repeated",
+		Breaks: "the log advances after a lost acknowledgement: the follower drops every repetition of it",
+		Edits:  inLog("transport/controllane.go", "now.Sub(a.at) < within", "within > 0"),
+		Suite:  simulatedLog(`(P12|L\d): `),
+	},
+	{
+		Name:   "early-campaign-repeated",
+		Breaks: "a leader stays in office: the timeout that was shortened for the first campaign stays short",
+		Edits:  inLog("electiontimer.go", "(*t.randomized*timeout+old/2)/old", "1"),
+		Suite:  simulatedLog(`(P12|L\d): `),
+	},
+	{
 		Name:   "failed-sync-trusted",
 		Breaks: "an acknowledged entry is on disk: after a failed fsync, a restart finds it in the page cache",
 		Edits:  inLog("disk/segment_tail.go", "file.WriteAt(record, start)", "file.WriteAt(record[:0], start)"),
