@@ -1,4 +1,3 @@
-// Package livedir copies directories that a running server may change.
 package livedir
 
 import (

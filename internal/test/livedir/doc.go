@@ -1,0 +1,2 @@
+// Package livedir copies directories that a running server may change.
+package livedir
