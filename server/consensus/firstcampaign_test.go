@@ -20,7 +20,7 @@ func TestSoleVoterLeadsWithoutAnElectionTimeout(t *testing.T) {
 	})
 }
 
-func TestClusterElectsRightAfterALongReplay(t *testing.T) {
+func TestClusterCampaignsRightAfterALongReplay(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		const timeout = 4 * time.Second
 		nodes := newCluster(t, 3, func(c *Config) { c.ElectionTimeout = timeout })
@@ -34,8 +34,11 @@ func TestClusterElectsRightAfterALongReplay(t *testing.T) {
 		for _, n := range nodes {
 			n.startWith(t, func([]Entry) { time.Sleep(time.Until(replayed)) })
 		}
-		if barrierOn(t, nodes[0]); time.Since(replayed) > 10*tickDefault {
-			t.Errorf("the first read succeeded %v after the replay", time.Since(replayed))
+		// The replays end at the same instant, so the vote may be split.
+		term := max(nodes[0].log.durable.Term(), nodes[1].log.durable.Term(), nodes[2].log.durable.Term())
+		waitFor(t, "a campaign", func() bool { return nodes[0].log.durable.Term() > term })
+		if late := time.Since(replayed); late < 0 || late > 10*tickDefault {
+			t.Errorf("the first campaign began %v after the replay", late)
 		}
 	})
 }
