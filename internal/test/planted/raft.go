@@ -54,7 +54,7 @@ var raftBugs = []Bug{
 		Name:   "read-pending-for-ever",
 		Breaks: "a server can join a sole voter: a ReadIndex from before the last removal stays pending",
 		Edits:  inLog("succession.go", "voters == 1 && s.voters > 1", "voters == 0 && s.voters > 1"),
-		Suite:  simulatedLog(`P12: server \d+ (is not ready|cannot)`),
+		Suite:  simulatedLog(`P12: server \d+ (is not ready|is not a voter|cannot)`),
 	},
 	{
 		Name:   "compacted-under-follower",
