@@ -48,10 +48,7 @@ func (n *Node) Record() Record {
 	}
 }
 
-// nodeOf is the reverse of Node.Record.
-func nodeOf(r *Record) *Node { return nodeWithACL(r, acls(nil).get(r.ACL)) }
-
-// nodeWithACL is like nodeOf but shares list, which equals r.ACL.
+// nodeWithACL is the reverse of Node.Record. It uses list in place of r.ACL.
 func nodeWithACL(r *Record, list *acl) *Node {
 	n := &Node{
 		at:      &place{path: r.Path},

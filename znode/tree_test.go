@@ -291,3 +291,6 @@ func TestErrorIs(t *testing.T) {
 		t.Error(e)
 	}
 }
+
+// nodeOf returns the node of a record, with an ACL of its own.
+func nodeOf(r *Record) *Node { return nodeWithACL(r, acls(nil).get(r.ACL)) }
