@@ -116,10 +116,11 @@ func TestReturningFollowerKeepsLeader(t *testing.T) {
 	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	defer forbidElections(t, nodes[1])()
 	nodes[2].stop(t)
-	for i := range 500 {
+	const entries = 500
+	for i := range entries {
 		submit(t, nodes[0], fmt.Sprint(i))
 	}
-	hosts[0].read.Store(int64(10 * time.Millisecond))
+	hosts[0].read.Store(int64(2 * realSteadyElection / entries))
 	nodes[2].start(t)
 	sameLedgers(t, nodes)
 }
