@@ -139,6 +139,7 @@ var groups = []group{
 	{servers: 1, rows: []row{
 		{name: "million", title: "1,000,000 nodes of 100 B, one server", workload: "bulk", systems: withEtcd, rounds: 1,
 			options: load.Options{Nodes: 1_000_000}, takes: 60 * time.Second, bars: []bar{
+				under(5000, named("restart until the first read", "restart_ms", "ms", 1)),
 				atMost(0.5, named("restart until the first read", "restart_ms", "ms", 1)).against("etcd"),
 			}},
 	}},
