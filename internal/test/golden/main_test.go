@@ -99,7 +99,9 @@ func (s *site) execute(program string, args ...string) (stdout, stderr string, s
 	if program == "cox" {
 		args = append([]string{"--timeout=1m"}, args...)
 	}
-	cmd := exec.CommandContext(s.Context(), filepath.Join(binDir, program), args...)
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute) // a watch outlasts a broken write
+	defer cancel()
+	cmd := exec.CommandContext(ctx, filepath.Join(binDir, program), args...)
 	var out, errOut strings.Builder
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, &out, &errOut
 	cmd.Env = []string{
