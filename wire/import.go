@@ -11,6 +11,8 @@ import (
 // 0. No other client may write nodes between parts. The source's versions, zxids and child creation
 // counts are preserved. The cluster also adopts the source's zxid and continues from there.
 //
+// Since feature level 10, a part with ID 0 and no nodes only advances the zxid, in any cluster.
+//
 //	[u id, u part, t last, u zxid, [node…]]
 //	node [s path, b? data, u czxid, u mzxid, u pzxid, i ctime, i mtime, 0, i version, i created,
 //	      i aversion, 0, u kind, i ttl, 0, acl?]
@@ -79,7 +81,12 @@ func decodeImport(d *Decoder, p *ImportPart) error {
 const recordFieldsMin = 15
 
 // RecordFields returns the number of values that [AppendRecord] appends for r.
-func RecordFields(r *znode.Record) int { return optional(recordFieldsMin, 1, r.ACL != nil) }
+func RecordFields(r *znode.Record) int {
+	if r.Leased {
+		return recordFieldsMin + 2
+	}
+	return optional(recordFieldsMin, 1, r.ACL != nil)
+}
 
 // AppendRecord appends all fields of a node, as stored in the log and snapshots. The caller must
 // append the array header first.
@@ -99,15 +106,26 @@ func AppendRecord(dst []byte, r *znode.Record) []byte {
 	dst = AppendUint(dst, uint64(r.Kind))
 	dst = AppendInt(dst, r.TTLMS)
 	dst = AppendInt(dst, r.NumChildren)
-	if r.ACL != nil {
+	if r.ACL != nil || r.Leased {
 		dst = AppendACL(dst, r.ACL)
+	}
+	if r.Leased {
+		dst = AppendBool(dst, true)
 	}
 	return dst
 }
 
 // Record reads a record encoded by [AppendRecord], given the length of its array. It skips unknown
 // trailing fields.
-func (d *Decoder) Record(fields int) znode.Record { return d.record(fields, storedACLEntriesMax) }
+func (d *Decoder) Record(fields int) znode.Record {
+	const fieldsWithACL = recordFieldsMin + 1
+	r := d.record(min(fields, fieldsWithACL), storedACLEntriesMax)
+	r.Leased = fields > fieldsWithACL && d.Bool()
+	for range fields - fieldsWithACL - 1 {
+		d.Skip()
+	}
+	return r
+}
 
 func (d *Decoder) record(fields, entriesMax int) znode.Record {
 	r := znode.Record{Path: d.String()}

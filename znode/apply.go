@@ -83,6 +83,29 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 	return done, what, nil
 }
 
+// Transact is like [Tree.Apply] for a transaction that reads the tree between its operations. run
+// passes each to do, and must return the first error. The caller bounds their number.
+func (t *Tree) Transact(txn Txn, changes []Change, run func(do func(*Op) *Error) *Error) ([]Change, *Error) {
+	done, aclBytes, last := changes, t.aclBytes, ""
+	err := run(func(op *Op) (err *Error) {
+		last = op.Path
+		_, done, err = t.apply(txn, op, done)
+		return err
+	})
+	if err == nil {
+		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(last, txn.Metadata))
+	}
+	if err == nil && txn.Veto != nil {
+		err = veto(txn.Veto.Veto, nil, done[len(changes):])
+	}
+	if err != nil {
+		t.rollBack()
+		return changes, err
+	}
+	t.keep()
+	return done, nil
+}
+
 // veto applies [Txn].Veto to the effects of a transaction.
 func veto(check func(path string) *Error, results []Result, changes []Change) *Error {
 	for i := range changes {
@@ -167,6 +190,9 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return result, append(changes, t.unlink(txn.Zxid, n)), nil
 	case OpSet:
 		next := n.withData(txn, op)
+		if err := t.bind(next, op.Lease); err != nil {
+			return Result{}, nil, err
+		}
 		t.do(step{old: n, new: next})
 		result.Stat = next.Stat()
 		return result, append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next}), nil

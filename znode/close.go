@@ -4,18 +4,13 @@ package znode
 // order of their paths (rules S-6, S-7, M-7), and appends the changes. It cannot fail,
 // because ephemeral nodes have no children.
 func (t *Tree) CloseOwner(txn Txn, owner uint64, changes []Change) []Change {
-	set := t.owners[owner]
-	if set == nil {
-		return changes
-	}
-	// A copy, because unlink removes nodes from the set.
-	doomed := make([]*Node, 0, set.len())
-	set.ascend("", func(p *place) bool {
-		doomed = append(doomed, p.node)
-		return true
-	})
-	for _, n := range doomed {
-		changes = append(changes, t.unlink(txn.Zxid, n))
+	return t.unlinkOwned(txn.Zxid, t.owners[owner], changes)
+}
+
+// unlinkOwned deletes a set of ephemeral nodes, which may be nil.
+func (t *Tree) unlinkOwned(zxid Zxid, set *places, changes []Change) []Change {
+	for _, n := range set.nodes() {
+		changes = append(changes, t.unlink(zxid, n))
 		t.keep()
 	}
 	return changes

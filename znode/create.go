@@ -63,6 +63,9 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 			" ephemeral nodes, the limit; spread them over several sessions")
 	}
 	n := newNode(txn, path, op, list)
+	if err := t.bind(n, op.Lease); err != nil {
+		return Result{}, nil, err
+	}
 	changes = append(changes, t.link(txn.Zxid, parent, n))
 	return Result{Path: path, Kind: OpCreate, Stat: n.Stat()}, changes, nil
 }

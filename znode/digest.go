@@ -32,13 +32,17 @@ var zeroByte = []byte{0}
 // metaHash covers all other fields, bound to the path.
 func (n *Node) metaHash() uint64 {
 	x := n.rare()
+	kind := uint64(x.kind)
+	if x.leased {
+		kind |= 1 << 8
+	}
 	var b [14 * 8]byte
 	for i, v := range [...]uint64{
 		xxhash.Sum64String(n.at.path),
 		uint64(n.czxid), uint64(n.mzxid), uint64(n.pzxid()),
 		uint64(n.ctimeMS), uint64(n.mtimeMS), uint64(x.touchMS),
 		uint64(n.version), uint64(n.Created()), uint64(x.aversion),
-		x.owner, uint64(x.kind), uint64(x.ttlMS), uint64(n.children()),
+		x.owner, kind, uint64(x.ttlMS), uint64(n.children()),
 	} {
 		binary.LittleEndian.PutUint64(b[i*8:], v)
 	}

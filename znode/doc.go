@@ -10,6 +10,7 @@
 //	│                  │  ▲       │         │                              │
 //	│           data, Stat└───────┘ current └─▶ places of children         │
 //	│  owners:    session ──▶ places of its ephemeral nodes                │
+//	│  leased:    lease ──▶ places of its ephemeral nodes                  │
 //	│  deadlines: cluster time ──▶ places of nodes that may be reaped      │
 //	│  quotas:    path ──▶ limits and use of the nodes at and below it     │
 //	└──────┬───────────────────────────────────────────────────────────────┘
@@ -56,7 +57,7 @@
 // # Concurrency
 //
 // The package starts no goroutines and takes no locks. The caller has a
-// readers-writer lock. [Tree.Apply], [Tree.CloseOwner], [Tree.Reap],
+// readers-writer lock. [Tree.Apply], [Tree.Transact], [Tree.CloseOwner], [Tree.EndLeases], [Tree.Reap],
 // [Tree.Snapshot] and [Snapshot.Close] need it exclusively. All other methods of
 // [Tree], and [Snapshot.Shard], need it shared. The methods of [Node] and the other
 // methods of [Snapshot] need no lock: a reply can be written from a node after the

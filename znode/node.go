@@ -16,7 +16,7 @@ type Stat struct {
 	Version     int64  // number of sets
 	Cversion    int64  // number of creates and deletes of children
 	Aversion    int64  // number of changes of the ACL
-	Owner       uint64 // session that owns an ephemeral node, else 0
+	Owner       uint64 // session or etcd lease that owns an ephemeral node, else 0
 	DataLength  int64  // bytes of data
 	NumChildren int64
 	Kind        Kind
@@ -41,11 +41,12 @@ type Node struct {
 
 // extra holds the fields that most nodes do not need. It is immutable and shared between versions.
 type extra struct {
-	owner    uint64 // Ephemeral: the session
+	owner    uint64 // Ephemeral: the session, or the lease
 	ttlMS    int64  // TTL: the lifetime
 	touchMS  int64  // Container, TTL: cluster clock of the create or last set
 	aversion int64
 	kind     Kind
+	leased   bool // see [Node.Lease]
 	acl      *acl // nil for a node without an access control list
 
 	pzxid    Zxid  // 0 if it equals czxid

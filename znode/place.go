@@ -2,6 +2,7 @@ package znode
 
 import (
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -61,6 +62,30 @@ func (s *places) len() int {
 		return s.many.Len()
 	}
 	return len(s.few)
+}
+
+// nodes returns the current nodes of s, which may be nil, in order.
+func (s *places) nodes() []*Node {
+	if s == nil {
+		return nil
+	}
+	nodes := make([]*Node, 0, s.len())
+	s.ascend("", func(p *place) bool {
+		nodes = append(nodes, p.node)
+		return true
+	})
+	return nodes
+}
+
+// rank returns the number of places whose path is less than path.
+func (s *places) rank(path string) int {
+	return sort.Search(s.len(), func(i int) bool {
+		if s.many == nil {
+			return s.few[i].path >= path
+		}
+		p, _ := s.many.GetAt(i)
+		return p.path >= path
+	})
 }
 
 // insert adds p, whose path is not in the set.

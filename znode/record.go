@@ -22,6 +22,7 @@ type Record struct {
 	TTLMS       int64       // TTL: the lifetime; else 0
 	NumChildren int64       // children now; the loader checks it
 	ACL         access.List // nil for none
+	Leased      bool        // Owner is a lease; see [Node.Lease]
 }
 
 // Record returns the content of n. It may be called without a lock.
@@ -45,6 +46,7 @@ func (n *Node) Record() Record {
 		TTLMS:       x.ttlMS,
 		NumChildren: n.children(),
 		ACL:         n.ACL(),
+		Leased:      x.leased,
 	}
 }
 
@@ -60,7 +62,7 @@ func nodeWithACL(r *Record, list *acl) *Node {
 		version: r.Version,
 	}
 	n.setExtra(extra{
-		owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, acl: list,
+		owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, leased: r.Leased, acl: list,
 		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren,
 	})
 	n.hash = n.contentHash() + n.metaHash()
@@ -79,7 +81,7 @@ func (r *Record) fault() string {
 		return "its data exceed the limit"
 	case !r.Kind.Valid():
 		return "its kind is unknown"
-	case (r.Kind == Ephemeral) != (r.Owner != 0):
+	case (r.Kind == Ephemeral) != (r.Owner != 0), r.Leased && r.Owner == 0:
 		return "ephemeral nodes have an owner, others have none"
 	case r.Kind == TTL && (r.TTLMS < 1 || r.TTLMS > MaxTTLMS):
 		return "its ttl is out of range"

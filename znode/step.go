@@ -34,6 +34,10 @@ func (t *Tree) put(s step) {
 		t.leave(s.in, s.old)
 	default:
 		t.index.replace(s.new)
+		if s.old.Lease() != s.new.Lease() {
+			t.unlist(s.old)
+			t.list(s.new)
+		}
 	}
 	if n.extra != nil {
 		t.deadlines.move(s.old, s.new)
@@ -69,35 +73,48 @@ func (t *Tree) enter(in *place, n *Node) {
 	t.list(n)
 }
 
-// list puts a node into the listings of the whole tree that its kind belongs to.
-func (t *Tree) list(n *Node) {
-	switch kind := n.Kind(); {
-	case kind == Ephemeral:
-		set := t.owners[n.extra.owner]
-		if set == nil {
-			set = &places{}
-			t.owners[n.extra.owner] = set
-		}
-		set.insert(n.at)
-	case kind.Expires():
-		t.expiring++
-	}
-}
-
 // leave takes a node that is no more out of the listings.
 func (t *Tree) leave(in *place, n *Node) {
 	t.count--
 	in.dir.children.remove(n.at)
 	in.dir.add(-1)
+	t.unlist(n)
+}
+
+// list puts a node into the listings of the whole tree that its kind belongs to.
+func (t *Tree) list(n *Node) {
 	switch kind := n.Kind(); {
+	case n.Lease() != 0:
+		addOwned(t.leased, n.leasePath(), n.at)
 	case kind == Ephemeral:
-		set := t.owners[n.extra.owner]
-		set.remove(n.at)
-		if set.len() == 0 {
-			delete(t.owners, n.extra.owner)
-		}
+		addOwned(t.owners, n.extra.owner, n.at)
+	case kind.Expires():
+		t.expiring++
+	}
+}
+
+// unlist is the reverse of list.
+func (t *Tree) unlist(n *Node) {
+	switch kind := n.Kind(); {
+	case n.Lease() != 0:
+		removeOwned(t.leased, n.leasePath(), n.at)
+	case kind == Ephemeral:
+		removeOwned(t.owners, n.extra.owner, n.at)
 	case kind.Expires():
 		t.expiring--
+	}
+}
+
+func addOwned[K comparable](sets map[K]*places, owner K, p *place) {
+	if sets[owner] == nil {
+		sets[owner] = &places{}
+	}
+	sets[owner].insert(p)
+}
+
+func removeOwned[K comparable](sets map[K]*places, owner K, p *place) {
+	if sets[owner].remove(p); sets[owner].len() == 0 {
+		delete(sets, owner)
 	}
 }
 

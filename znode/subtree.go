@@ -171,6 +171,9 @@ func (t *Tree) checkCopy(op *Op, p *place) *Error {
 		return &Error{Code: CodeBadArguments, Path: p.path,
 			Detail: "it is ephemeral and lives with its own session, so it cannot be copied; copy the trees beside it, or move all"}
 	}
+	if p.node.Lease() != 0 {
+		return &Error{Code: CodeBadArguments, Path: p.path, Detail: "it belongs to an etcd lease, so it cannot be moved"}
+	}
 	to := op.copyOf(p)
 	if err := tooLong(to, MaxPathBytes); err != nil {
 		return err

@@ -15,6 +15,7 @@ type Tree struct {
 	aclBytes  int64              // memory of the distinct ACLs
 	digest    uint64             // sum of the hashes of all nodes
 	owners    map[uint64]*places // ephemeral nodes by owner; no set is empty
+	leased    map[string]*places // those of leases instead, by the path of the lease
 	expiring  int64              // container and TTL nodes
 	deadlines deadlines          // those of them that expire by the clock
 	expired   pinned             // by deadlines
@@ -40,7 +41,8 @@ func NewTree() *Tree {
 // emptyTree returns a tree without even a root.
 func emptyTree() *Tree {
 	return &Tree{
-		index: newIndex(), owners: make(map[uint64]*places), deadlines: newDeadlines(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
+		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{},
+		deadlines: newDeadlines(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
 	}
 }
 
@@ -70,6 +72,16 @@ func (t *Tree) Children(parent, after string, visit func(name string, child *Nod
 	return true
 }
 
+// ChildrenBefore returns the number of children of parent whose names are less than name, in
+// logarithmic time.
+func (t *Tree) ChildrenBefore(parent, name string) int64 {
+	n := t.Get(parent)
+	if n == nil || n.at.dir == nil {
+		return 0
+	}
+	return int64(n.at.dir.children.rank(nodepath.Join(parent, name)))
+}
+
 // Descendants returns the number of nodes below path, in constant time, and whether
 // there is a node at path.
 func (t *Tree) Descendants(path string) (int64, bool) {
@@ -93,7 +105,7 @@ func (t *Tree) Ephemerals(owner uint64, prefix, after string, visit func(path st
 		return
 	}
 	// "/a-b" sorts between "/a" and "/a/b": first the node itself, then the rest.
-	if n := t.Get(prefix); n != nil && n.rare().owner == owner && after < prefix && !visit(prefix) {
+	if n := t.Get(prefix); n != nil && n.rare().owner == owner && n.Lease() == 0 && after < prefix && !visit(prefix) {
 		return
 	}
 	inside := nodepath.Join(prefix, "")

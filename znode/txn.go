@@ -131,6 +131,10 @@ type Op struct {
 	To    string      // OpCopyTree, OpMoveTree: the path of the copy
 	ACL   access.List // OpSetACL; as Mode, also for the parents that are made. Nil: the node has no list
 	Delta int64       // OpIncr: what is added
+
+	// Lease, unless nil, makes an OpCreate or OpSet bind the node to that lease, or to none for 0.
+	// See [Node.Lease]. The native protocol does not carry it.
+	Lease *int64
 }
 
 // Result is the outcome of one operation of a transaction that was applied.

@@ -1,0 +1,72 @@
+package znode
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// A leased node is an ephemeral node whose owner is a lease rather than a session. The lease is an
+// ordinary node, usually with a TTL, and [Tree.EndLeases] deletes the leased nodes along with it.
+
+// LeasesName is the name of the node whose children are the leases of its siblings' children.
+const LeasesName = "leases"
+
+// LeasePath returns the path of lease id for the children of dir: for /a/keys, /a/leases/ID.
+func LeasePath(dir string, id int64) string {
+	digits := strconv.FormatUint(uint64(id), 16)
+	return nodepath.Join(nodepath.Parent(dir), LeasesName) + "/" + strings.Repeat("0", 16-len(digits)) + digits
+}
+
+// Lease returns the ID of the lease that owns n, or 0. [Stat].Owner has the same bits.
+func (n *Node) Lease() int64 {
+	if x := n.rare(); x.leased {
+		return int64(x.owner)
+	}
+	return 0
+}
+
+func (n *Node) leasePath() string { return LeasePath(nodepath.Parent(n.at.path), n.Lease()) }
+
+// bind applies [Op].Lease to n, which is not in the tree yet.
+func (t *Tree) bind(n *Node, id *int64) *Error {
+	if id == nil || *id == n.Lease() {
+		return nil
+	}
+	x := *n.rare()
+	x.kind, x.owner, x.leased = Persistent, 0, false
+	if *id != 0 {
+		x.kind, x.owner, x.leased, x.created = Ephemeral, uint64(*id), true, 0
+		switch lease := LeasePath(nodepath.Parent(n.at.path), *id); {
+		case t.Get(lease) == nil:
+			return &Error{Code: CodeNoNode, Path: lease}
+		case n.Kind() != Persistent && n.Lease() == 0, n.children() > 0:
+			return &Error{Code: CodeNoChildrenForEphemerals, Path: n.at.path, Detail: "only a persistent node without children can be leased"}
+		case t.leased[lease] != nil && t.leased[lease].len() >= MaxEphemeralsPerOwner:
+			return &Error{Code: CodeTooMany, Path: n.at.path, Detail: "the lease has " + strconv.Itoa(MaxEphemeralsPerOwner) + " keys, the limit"}
+		}
+	}
+	n.setExtra(x)
+	n.hash = n.contentHash() + n.metaHash()
+	return nil
+}
+
+// Leased returns the nodes that the lease at path owns, in bytewise order of their paths.
+func (t *Tree) Leased(path string) []*Node { return t.leased[path].nodes() }
+
+// EndLeases completes the transaction that made changes: it deletes the nodes whose lease the
+// transaction deleted, and returns all changes. It cannot fail.
+func (t *Tree) EndLeases(zxid Zxid, changes []Change) []Change {
+	if len(t.leased) == 0 {
+		return changes
+	}
+	changes = slices.Clip(changes)
+	for i := 0; i < len(changes); i++ {
+		if changes[i].Type == Deleted {
+			changes = t.unlinkOwned(zxid, t.leased[changes[i].Path], changes)
+		}
+	}
+	return changes
+}
