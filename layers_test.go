@@ -20,6 +20,7 @@ const modulePrefix = "github.com/coxswain-io/coxswain/"
 var forbidden = []struct{ from, to, why string }{
 	{"client recipes gateway console examples cmd/cox health", "server", "clients reach a server only through its protocol"},
 	{"server/admin", "client recipes gateway console", "the server does not depend on its clients"}, // admin imports all of server
+	{"server", "internal/etcd/port", "only the server command links gRPC"},
 	{"client", "recipes gateway", "recipes and gateways build on the client"},
 	{"recipes", "gateway", "gateways build on the recipes"},
 	{"znode access", "session wire server client", "the tree knows neither sessions nor the protocol"},
@@ -50,7 +51,7 @@ func dependencies(all map[string]*build.Package, dir string) []string {
 
 // pure is the deterministic core: what every replica computes in the same way, and what can be tested without a clock. The client's end
 // of a session is pure as well, but for the times that it is given.
-var pure = []string{"access", "znode", "session", "wire", "wire/jute", "server/state", "server/watch", "server/zookeeper", "server/internal/native", "server/internal/visible", "client/internal/session", "internal/nodepath", "internal/migration"}
+var pure = []string{"access", "znode", "session", "wire", "wire/jute", "server/state", "server/watch", "server/zookeeper", "server/internal/native", "server/internal/visible", "client/internal/session", "internal/nodepath", "internal/migration", "internal/etcd/keyspace", "internal/etcd/kv"}
 
 var impure = []string{"context", "net", "os", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync", "sync/atomic", "syscall", "hash/maphash"}
 
@@ -67,6 +68,8 @@ var onlyIn = map[string][]string{
 	"github.com/jcmturner":      {"internal/sasl/kerberos"},
 	"github.com/miekg/dns":      {"gateway/nameserver"},
 	"github.com/peterh/liner":   {"cmd/cox"},
+	"go.etcd.io":                {"internal/etcd/port", "internal/test"},
+	"google.golang.org/grpc":    {"internal/etcd/port", "internal/test"},
 	"go.yaml.in/yaml/v3":        {"cmd/coxswain"},
 	"go.opentelemetry.io":       {"client/otelcoxswain", "cmd/coxswain/internal/tracing"}, // a program without traces does not link it
 }

@@ -52,7 +52,7 @@ func (s *State) Step() []Effect {
 	fields := d.Array(1, wire.FieldsMax)
 	kind, want := commandKind(d.Uint8()), 0
 	if kind > commandRaise && s.level < LevelZooKeeper || kind > commandIdentify && s.level < LevelObservers ||
-		kind > commandObserve && s.level < LevelMigration {
+		kind > commandObserve && s.level < LevelMigration || kind > commandMigrate && s.level < LevelEtcd {
 		kind = 0 // unknown, as in earlier releases
 	}
 	switch kind {
@@ -170,6 +170,12 @@ func (s *State) Step() []Effect {
 		if c := migration.DecodeCommand(d); d.Err() == nil {
 			s.migrate(c)
 		}
+	case commandEtcd:
+		want = 6
+		number, client, who, root, request := d.Uint(), session.ID(d.Uint()), d.Identity(), d.String(), d.Bytes()
+		if d.Err() == nil {
+			s.writeEtcd(number, client, who, root, request)
+		}
 	default:
 		want = 1
 	}
@@ -205,8 +211,9 @@ func (s *State) txn(owner session.ID) znode.Txn {
 
 // commit makes txn the newest transaction and reports its changes.
 func (s *State) commit(txn znode.Txn, changes []znode.Change) {
-	s.zxid = txn.Zxid
+	s.skipTo(txn.Zxid)
 	if len(changes) > 0 {
+		changes = s.tree.EndLeases(txn.Zxid, changes)
 		s.effects = append(s.effects, Effect{Kind: Changed, Zxid: txn.Zxid, Changes: changes})
 		s.follow(changes)
 		s.imported.follow(changes)

@@ -22,8 +22,8 @@
 //   - A session's recorded replies, including the reply to its close, remain readable for some time
 //     after it ends ([session.Table.Outcomes]).
 //   - Commands are idempotent, so any server may propose one again at any time. Writes have a
-//     sequence number. Open and Beat are numbered by the server, and Attach by the client. Expire
-//     names the attempt, Advance the old clock value, and Reap the node version.
+//     sequence number. Open, Beat and Etcd are numbered by the server, and Attach by the client.
+//     Expire names the attempt, Advance the old clock value, and Reap the node version.
 //   - The [Level], not a server's release, determines how an entry is applied. Raise names both the
 //     old and the new level.
 //   - Replicas that applied the same entries have the same [State.Digest]. Advance carries the

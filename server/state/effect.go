@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -53,6 +54,9 @@ const (
 	Migrated
 	// Watched: a [Batch.Watching] was applied. Detail (the path).
 	Watched
+	// RepliedEtcd: a [Batch.Etcd] completed. Session (its client), Zxid, Code, Detail (the client's
+	// namespace), and Etcd or Failed.
+	RepliedEtcd
 )
 
 // Effect is one consequence of a command. Changes and Results are valid until the next
@@ -76,6 +80,7 @@ type Effect struct {
 	Results   []znode.Result // of each operation: the path, and the stat right after it
 	Failed    *znode.Error   // the error and its operation; not nil unless Code is OK
 	Detail    string
+	Etcd      *kv.Result // may be retained
 }
 
 // Rejection returns the code and detail of a [Replied] effect, whether or not its reply is encoded.

@@ -25,6 +25,7 @@ const (
 	commandIdentify
 	commandObserve // since LevelObservers
 	commandMigrate // since LevelMigration
+	commandEtcd    // since LevelEtcd
 )
 
 // Header identifies the server that proposed an entry, and when.

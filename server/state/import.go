@@ -40,6 +40,8 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	}
 	i := &s.imported
 	switch caller := s.caller(by); {
+	case p.ID == 0 && len(p.Nodes) == 0 && s.level >= LevelEtcd:
+		return failure(s.continueAfter(by, p.Zxid))
 	case !caller.Administrator() && s.callers.table.Required():
 		return refuse(wire.CodeNoAuth, "only administrators may import")
 	case s.hasStandby():

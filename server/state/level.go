@@ -24,6 +24,7 @@ const (
 	LevelIdempotency                  // writes can carry a key: see [wire.Idempotency]
 	LevelMigration                    // a cluster can take over from a running ZooKeeper, and hand back
 	LevelAccounts                     // all replicated memory is charged to a namespace
+	LevelEtcd                         // etcd clients can write: see [Batch.Etcd]
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -37,7 +38,7 @@ const (
 
 	LevelMirror = LevelAccounts // see [wire.MirrorCommand]
 
-	LevelNewest = LevelAccounts // the newest one that this release knows
+	LevelNewest = LevelEtcd // the newest one that this release knows
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -63,6 +64,8 @@ var changes = [LevelNewest + 1]string{
 		"short TTLs expire promptly, subtrees can mirror another cluster, roles with a literal * in a path can be imported, " +
 		"idempotency keys can be reused with a sequence number, " +
 		"and sessions adopted from ZooKeeper are named after their client's address",
+
+	LevelEtcd: "etcd clients can connect, and etcd exports can be imported for them",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.

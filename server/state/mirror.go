@@ -51,10 +51,11 @@ func (s *State) hasStandby() bool {
 	return slices.ContainsFunc(s.mirrors, func(m wire.MirrorState) bool { return m.Phase != wire.MirrorPromoted })
 }
 
-// directWriter is a session that writes outside a mirror's batch.
+// directWriter is a client that writes outside a mirror's batch.
 type directWriter struct {
 	state *State
-	by    session.ID
+	by    *access.Caller
+	user  string
 }
 
 // Veto rejects and counts writes to standby subtrees; see [znode.Txn].
@@ -65,13 +66,13 @@ func (w directWriter) Veto(path string) *znode.Error {
 		return nil
 	}
 	// Namespaces are not mirrored, so administrators must be able to create and delete them here.
-	if m.Phase == wire.MirrorStandby && s.caller(by).Administrator() && slices.ContainsFunc(s.request.Ops, definesNamespace) &&
+	if m.Phase == wire.MirrorStandby && by.Administrator() && slices.ContainsFunc(s.request.Ops, definesNamespace) &&
 		(path == access.NamespaceParent || nodepath.Parent(path) == access.NamespaceParent) {
 		rewind(m, path)
 		return nil
 	}
 	m.Rejected++
-	m.RejectedPath, m.RejectedUser, m.RejectedMS = path, s.UserOf(by), s.header.TimeMS
+	m.RejectedPath, m.RejectedUser, m.RejectedMS = path, w.user, s.header.TimeMS
 	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: wire.StandbyDetail}
 }
 

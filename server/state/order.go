@@ -22,7 +22,7 @@ const (
 	OrderNext
 )
 
-// position identifies the latest ordered entry of a server that has taken effect.
+// position identifies the latest ordered entry, or etcd write, of a server that has taken effect.
 type position struct {
 	server session.Server
 	boot   session.Boot
@@ -40,18 +40,32 @@ func (ps *positions) admit(h Header) bool {
 	if h.Order == OrderNone {
 		return true
 	}
-	i, found := slices.BinarySearchFunc(*ps, h.Server, func(p position, s session.Server) int { return cmp.Compare(p.server, s) })
-	var last position
-	if found {
-		last = (*ps)[i]
+	if h.Order != OrderFirst {
+		var last position
+		if i, found := ps.find(h.Server); found {
+			last = (*ps)[i]
+		}
+		if h.Boot != last.boot || h.Number > last.number+1 {
+			return false
+		}
 	}
-	if h.Order != OrderFirst && (h.Boot != last.boot || h.Number > last.number+1) {
-		return false
-	}
-	if next := (position{h.Server, h.Boot, h.Number}); !found {
+	ps.advance(position{h.Server, h.Boot, h.Number})
+	return true
+}
+
+func (ps positions) find(server session.Server) (int, bool) {
+	return slices.BinarySearchFunc(ps, server, func(p position, s session.Server) int { return cmp.Compare(p.server, s) })
+}
+
+// advance records next and reports true if it is later than the position of its server.
+func (ps *positions) advance(next position) bool {
+	i, found := ps.find(next.server)
+	if !found {
 		*ps = slices.Insert(*ps, i, next)
-	} else if h.Boot > last.boot || h.Boot == last.boot && h.Number > last.number {
-		(*ps)[i] = next
+	} else if last := &(*ps)[i]; next.boot > last.boot || next.boot == last.boot && next.number > last.number {
+		*last = next
+	} else {
+		return false
 	}
 	return true
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -33,6 +34,7 @@ type pictured struct {
 	dataLength  int
 	children    []string
 	descendants int64
+	leased      bool // its owner is a lease, which exists and lists it
 }
 
 func pictureOf(s *State) *picture {
@@ -47,6 +49,9 @@ func pictureOf(s *State) *picture {
 	for i := range snapshot.Shards() {
 		for _, n := range snapshot.Shard(i) {
 			one := pictured{stat: n.Stat(), created: n.Created(), dataLength: len(n.Data())}
+			if lease := znode.LeasePath(nodepath.Parent(n.Path()), n.Lease()); n.Lease() != 0 {
+				one.leased = tree.Get(lease) != nil && slices.Contains(tree.Leased(lease), n)
+			}
 			one.descendants, _ = tree.Descendants(n.Path())
 			tree.Children(n.Path(), "", func(name string, _ *znode.Node) bool {
 				one.children = append(one.children, name)
@@ -93,7 +98,7 @@ func (p *picture) checkNodes() error {
 	for _, path := range slices.Sorted(maps.Keys(p.nodes)) {
 		n := p.nodes[path]
 		bytes += int64(n.dataLength)
-		if n.stat.Kind == znode.Ephemeral {
+		if n.stat.Kind == znode.Ephemeral && !n.leased {
 			ephemerals[n.stat.Owner] = append(ephemerals[n.stat.Owner], path)
 		}
 		if err := znode.ValidatePath(path); err != nil {
@@ -155,7 +160,7 @@ func (p *picture) checkNode(path string, n pictured, children []string, below in
 		return fmt.Errorf("czxid %v, mzxid %v, pzxid %v, the newest transaction is %v", s.Czxid, s.Mzxid, s.Pzxid, p.zxid)
 	case s.Version < 0 || s.Version == 0 && s.Mzxid != s.Czxid || s.Version > 0 && s.Mzxid == s.Czxid && s.MtimeMS != s.CtimeMS:
 		return fmt.Errorf("version %d, czxid %v, mzxid %v", s.Version, s.Czxid, s.Mzxid)
-	case (s.Kind == znode.Ephemeral) != (s.Owner != 0) || s.Owner != 0 && (!owned || len(children) > 0):
+	case (s.Kind == znode.Ephemeral) != (s.Owner != 0) || s.Owner != 0 && (!owned && !n.leased || len(children) > 0):
 		return fmt.Errorf("%v, of session %d, which is there: %v, with %d children", s.Kind, s.Owner, owned, len(children))
 	case (s.Kind == znode.TTL) != (s.TTLMS > 0):
 		return fmt.Errorf("%v with a TTL of %d ms", s.Kind, s.TTLMS)

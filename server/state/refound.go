@@ -51,7 +51,7 @@ func (s *State) Refound() error {
 		return errZxidsUsedUp
 	}
 	s.zxid++
-	s.refounding, s.positions = true, nil
+	s.refounding, s.positions, s.etcd.writes = true, nil, nil
 	var open []session.ID
 	s.sessions.Each(0, func(i session.Info) bool {
 		open = append(open, i.ID)
@@ -60,7 +60,7 @@ func (s *State) Refound() error {
 	for _, id := range open {
 		s.sessions.Kill(id)
 		s.callers.forget(id)
-		s.tree.CloseOwner(znode.Txn{Zxid: s.zxid, Owner: uint64(id)}, uint64(id), nil)
+		s.tree.EndLeases(s.zxid, s.tree.CloseOwner(znode.Txn{Zxid: s.zxid, Owner: uint64(id)}, uint64(id), nil))
 	}
 	clock, _, _, tombstones := s.sessions.Snapshot()
 	var err error
@@ -78,7 +78,8 @@ func (s *State) Refound() error {
 // finishRefounding completes [State.Refound] with the time of the first entry. It needs no feature
 // level, because releases without it reject the snapshot that Refound produces.
 func (s *State) finishRefounding() {
-	s.zxid, s.refounding = clockZxid(s.zxid, s.header.TimeMS), false
+	s.skipTo(clockZxid(s.zxid, s.header.TimeMS))
+	s.refounding = false
 	s.refoundCluster()
 	s.effects = append(s.effects, Effect{Kind: Refounded, Zxid: s.zxid})
 }

@@ -42,6 +42,7 @@ type Snapshot struct {
 	refounding bool
 	migration  migration.State
 	mirrors    []wire.MirrorState
+	etcd       etcdState
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -53,6 +54,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.positions = slices.Clone(s.positions)
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
+	n.etcd = etcdState{epoch: s.etcd.epoch, writes: slices.Clone(s.etcd.writes)}
 	return n
 }
 
@@ -97,6 +99,7 @@ const (
 	sectionPosition   = 14 // [14, server, boot, number]: see [Order]
 	sectionMigration  = 12 // [12, state], if the cluster was created for a take-over
 	sectionMirror     = 15 // [15, mirror]: see [wire.MirrorState]; in path order
+	sectionEtcd       = 16 // [16, epoch, [[server, boot, number], …]]: see etcdState
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It briefly holds shared for
@@ -178,6 +181,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	for i := range n.mirrors {
 		out.end(wire.AppendMirrorState(out.begin(2, sectionMirror), &n.mirrors[i]))
+	}
+	if !n.etcd.empty() {
+		out.end(n.etcd.appendTo(out.begin(etcdFields, sectionEtcd)))
 	}
 	nodes := 0
 	for shard := range n.tree.Shards() {
@@ -341,6 +347,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want, l.state.migration = 2, migration.DecodeState(d)
 	case section == sectionMirror && l.state.level >= LevelMirror:
 		want, l.state.mirrors = 2, append(l.state.mirrors, d.MirrorState())
+	case section == sectionEtcd && l.state.level >= LevelEtcd:
+		want, l.state.etcd = etcdFields, decodeEtcdState(d)
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
 			want++

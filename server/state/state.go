@@ -26,6 +26,7 @@ type State struct {
 	positions positions
 	migration migration.State
 	mirrors   []wire.MirrorState
+	etcd      etcdState
 
 	refounding bool // between Refound and the first entry
 
@@ -113,6 +114,9 @@ func (s *State) Digest() uint64 {
 	}
 	for i := range s.mirrors {
 		b = wire.AppendMirrorState(b, &s.mirrors[i])
+	}
+	if !s.etcd.empty() {
+		b = s.etcd.appendTo(b)
 	}
 	if s.refounding {
 		b = wire.AppendBool(b, true)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -22,6 +23,8 @@ const (
 // some refused, repeated, out of order, or damaged. Unlike [generator] it fills a tree of thousands of nodes and keeps it
 // at that. What it makes is a function of its seed and of the state that it is shown.
 type traffic struct {
+	etcdWrites uint64
+
 	rng     *rand.Rand
 	servers [3]proposer
 	talkers []talker
@@ -144,11 +147,15 @@ func (tr *traffic) command(b *Batch, s *State, from *proposer) {
 			b.Raise(LevelFirst, LevelNewest, ClusterID{byte(from.entries)})
 		}
 	case roll < 127:
-		b.begin(commandMigrate+1+commandKind(tr.rng.IntN(200)), 2) // of a later release
+		b.begin(commandEtcd+1+commandKind(tr.rng.IntN(200)), 2) // of a later release
 		b.commands = wire.AppendUint(wire.AppendInt(b.commands, -1), 7)
 	case roll < 128:
 		_, changes := s.Observes(0)
 		b.Observe(changes-min(changes, tr.rng.Uint64N(2)), session.Server(tr.rng.IntN(5)), tr.one(2))
+	case roll < 160:
+		op := randomEtcdOp(tr.rng, 2)
+		tr.etcdWrites++
+		b.Etcd(tr.etcdWrites, 1, &access.Identity{}, keyspace.Root(""), op.Append(nil))
 	default:
 		tr.write(b, s)
 	}

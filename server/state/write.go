@@ -148,7 +148,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	txn.ZooKeeper = s.request.ZooKeeper
 	s.limitSpace(&txn)
 	if len(s.mirrors) > 0 {
-		txn.Veto = directWriter{s, id}
+		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id)}
 	}
 	if !txn.ZooKeeper { // its results are not retained
 		txn.ResultBytesMax = limit.bytes

@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -152,9 +153,10 @@ func (r *Ring) Resize(maxBytes int64) {
 // MaxBytes returns the size limit.
 func (r *Ring) MaxBytes() int64 { return r.maxBytes }
 
-// Trim evicts the changes that are too old at nowMS.
+// Trim evicts the changes that are too old at nowMS, except for the newest transaction: etcd clients
+// watch from the revision of their last read, inclusive.
 func (r *Ring) Trim(nowMS int64) {
-	for r.first != r.end && nowMS-r.at(r.first).atMS > r.maxAgeMS {
+	for r.first != r.end && r.at(r.first).zxid != r.newest && nowMS-r.at(r.first).atMS > r.maxAgeMS {
 		r.evict()
 	}
 }
@@ -241,6 +243,21 @@ func (r *Ring) Since(zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Chang
 			}
 		}
 	}
+}
+
+// PzxidAtFloor returns the pzxid that n, a current node, had at the floor. The result is above the
+// floor if n was created later.
+func (r *Ring) PzxidAtFloor(n *znode.Node) znode.Zxid {
+	stat := n.Stat()
+	if stat.Pzxid <= r.floor || stat.Czxid > r.floor {
+		return stat.Pzxid
+	}
+	for at := r.first; at != r.end; at++ {
+		if e := r.at(at); (e.old == nil || e.new == nil) && nodepath.Parent(e.path) == n.Path() {
+			return e.pzxid
+		}
+	}
+	return stat.Pzxid
 }
 
 // at returns the change at a position that is held.

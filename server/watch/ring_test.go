@@ -50,8 +50,8 @@ func TestRingEvictsWholeTransactions(t *testing.T) {
 	wantRing(t, r, 20, 2, 30)
 	r.Trim(131)
 	wantRing(t, r, 21, 1, 40)
-	r.Trim(1000) // the newest gets old, too
-	wantRing(t, r, 22, 0, 0)
+	r.Trim(1000) // the newest never gets old
+	wantRing(t, r, 21, 1, 40)
 	defer func() {
 		if recover() == nil {
 			t.Error("a ring that is not in order was accepted")
@@ -96,7 +96,7 @@ func TestRingModel(t *testing.T) {
 		for _, t := range model {
 			total += t.changes
 		}
-		for len(model) > 0 && (total > limit || nowMS-model[0].atMS > age) {
+		for len(model) > 0 && (total > limit || nowMS-model[0].atMS > age && model[0].zxid != zxid) {
 			total, floor, model = total-model[0].changes, model[0].zxid, model[1:]
 		}
 		oldest := int64(0)

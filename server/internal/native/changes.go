@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/wire"
@@ -243,9 +244,9 @@ func (b *batcher) addListing() (err *znode.Error) {
 	return err
 }
 
-// durable returns n, or nil if it is ephemeral.
+// durable returns n, or nil if it is ephemeral. So is an etcd lease, which must not outlive its keys.
 func durable(n *znode.Node) *znode.Node {
-	if n == nil || n.Kind() == znode.Ephemeral {
+	if n == nil || n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL && n.Stat().NumChildren == 0 && keyspace.IsLease(n.Path()) {
 		return nil
 	}
 	return n

@@ -1,0 +1,123 @@
+package keyspace
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	defaultRoot = "/etcd"
+
+	// KeysName and CompactedName are children of the root.
+	KeysName, CompactedName = "keys", "compacted"
+)
+
+// Root returns the root of the keyspace for a namespace's members, or for "" of all other clients.
+func Root(namespace string) string {
+	if namespace == "" {
+		return defaultRoot
+	}
+	return access.NamespacePath(namespace) + defaultRoot
+}
+
+// Space locates one keyspace.
+type Space struct {
+	Keys string // the parent of all keys
+}
+
+// At returns the keyspace at root.
+func At(root string) Space {
+	if root == defaultRoot {
+		return Space{defaultRoot + "/" + KeysName} // saves an allocation per request
+	}
+	return Space{root + "/" + KeysName}
+}
+
+// Leases returns the parent of all leases.
+func (s Space) Leases() string { return nodepath.Join(nodepath.Parent(s.Keys), znode.LeasesName) }
+
+// Lease returns the path of a lease.
+func (s Space) Lease(id int64) string { return znode.LeasePath(s.Keys, id) }
+
+// Compacted returns the path of the node that holds the compaction revision.
+func (s Space) Compacted() string { return nodepath.Join(nodepath.Parent(s.Keys), CompactedName) }
+
+// LeaseID returns the ID of the lease with that node name, or 0 if it names none.
+func LeaseID(name string) int64 {
+	id, err := strconv.ParseUint(name, 16, 64)
+	if err != nil || len(name) != 16 || name != strings.ToLower(name) {
+		return 0
+	}
+	return int64(id)
+}
+
+// IsLease reports whether path is that of a lease in any keyspace.
+func IsLease(path string) bool {
+	owner, ok := strings.CutSuffix(nodepath.Parent(path), defaultRoot+"/"+znode.LeasesName)
+	return ok && (owner == "" || nodepath.Parent(owner) == access.NamespaceParent) && LeaseID(nodepath.Name(path)) != 0
+}
+
+// Bytes up to low and from high onward are written as that byte and two hex digits. No escape starts
+// with "~", so slash sorts after "." followed by anything, and before "0".
+const (
+	low, high = '!', '}'
+	slash     = ".~"
+	hexDigits = "0123456789abcdef"
+)
+
+// Name returns the name of a key's node. It is a valid name unless the key is empty or too long.
+func Name(key string) string {
+	if key == "." || key == ".." {
+		return key + string(low)
+	}
+	var name strings.Builder
+	name.Grow(len(key) + strings.Count(key, "/"))
+	for _, c := range []byte(key) {
+		switch {
+		case c == '/':
+			name.WriteString(slash)
+		case c <= low || c >= high:
+			name.Write([]byte{min(max(c, low), high), hexDigits[c>>4], hexDigits[c&15]})
+		default:
+			name.WriteByte(c)
+		}
+	}
+	return name.String()
+}
+
+// AppendKey appends the key of the node with that name. It returns false if [Name] yields that name
+// for no key.
+func AppendKey(key []byte, name string) ([]byte, bool) {
+	if name == "."+string(low) || name == ".."+string(low) {
+		return append(key, name[:len(name)-1]...), true
+	}
+	for i := 0; i < len(name); i++ {
+		switch c := name[i]; {
+		case strings.HasPrefix(name[i:], slash):
+			key, i = append(key, '/'), i+1
+		case c > low && c < high && c != '/':
+			key = append(key, c)
+		case i+2 < len(name):
+			upper, lower := strings.IndexByte(hexDigits, name[i+1]), strings.IndexByte(hexDigits, name[i+2])
+			b := byte(upper<<4 | lower)
+			if upper < 0 || lower < 0 || !(c == low && b <= low || c == high && b >= high) {
+				return nil, false
+			}
+			key, i = append(key, b), i+2
+		default:
+			return nil, false
+		}
+	}
+	return key, name != "" && name != "." && name != ".."
+}
+
+// IsKey reports whether name is that of a key. Other nodes are hidden from etcd clients.
+func IsKey(name string) bool {
+	var scratch [128]byte
+	_, ok := AppendKey(scratch[:0], name)
+	return ok
+}

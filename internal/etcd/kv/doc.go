@@ -1,0 +1,25 @@
+// Package kv implements etcd's data model on the tree: ranges, transactions, leases and watches. It
+// is part of the deterministic core, and knows nothing of gRPC.
+//
+// An [Op] that writes goes through the log, and every replica runs [View.Write]. One that only reads
+// is served by [View.Read]. Both return immutable nodes, so responses are built without a lock.
+//
+// A revision is a zxid, so revisions have gaps. A lease is a TTL node: renewing it is a set, the
+// reaper expires it, and whatever deletes it deletes its keys in the same transaction.
+//
+// # History
+//
+// Old revisions and watch events come from the server's change history. When that has been evicted,
+// the tree can often still prove that a range did not change. Otherwise the client gets etcd's
+// compaction error; nothing is ever skipped.
+//
+// # Watches
+//
+// A [Watch] has no event queue. A change only marks it as behind, and its [Stream] reads the events
+// from the history when the client can take them. Replay and live delivery are thus one path, and a
+// slow client costs no memory.
+//
+// # Concurrency
+//
+// This package does no locking. Callers hold the state lock as each function states.
+package kv

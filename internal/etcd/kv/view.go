@@ -1,0 +1,248 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// View is one client's view of a keyspace. It is valid while the state lock is held.
+type View struct {
+	keyspace.Space
+	Tree     *znode.Tree
+	History  *watch.Ring // nil in Apply, because it differs between replicas
+	Caller   *access.Caller
+	Revision znode.Zxid
+	Epoch    znode.Zxid // the tree says nothing about earlier revisions, which may be another cluster's
+	Floor    znode.Zxid // earlier revisions count as compacted
+	ClockMS  int64      // the cluster clock
+}
+
+// Of returns a numeric field of the key at n, or 0 if n is nil.
+func (f Field) Of(n *znode.Node) int64 {
+	if n == nil {
+		return 0
+	}
+	switch stat := n.Stat(); f {
+	case FieldVersion:
+		return stat.Version + 1
+	case FieldCreate:
+		return int64(stat.Czxid)
+	case FieldMod:
+		return int64(stat.Mzxid)
+	}
+	return n.Lease()
+}
+
+func (f Field) compare(a, b *znode.Node) int {
+	switch f {
+	case FieldKey:
+		return strings.Compare(a.Path(), b.Path())
+	case FieldValue:
+		return bytes.Compare(a.Data(), b.Data())
+	}
+	return cmp.Compare(f.Of(a), f.Of(b))
+}
+
+// interval is a [Span] in terms of nodes.
+type interval struct {
+	dir      string
+	from, to string // paths; to is exclusive, and empty for a single key
+}
+
+// afterAll sorts after the name of every key.
+const afterAll = "~"
+
+func (v *View) interval(s Span) interval {
+	in := interval{dir: v.Keys, from: v.Keys + "/" + keyspace.Name(s.Key)}
+	if s.End == Unbounded {
+		in.to = v.Keys + "/" + afterAll
+	} else if s.End != "" {
+		in.to = v.Keys + "/" + keyspace.Name(s.End)
+	}
+	return in
+}
+
+func (in interval) name(path string) string { return path[len(in.dir)+1:] }
+
+// contains reports whether path is that of a key in the interval.
+func (in interval) contains(path string) bool {
+	if in.to == "" {
+		return path == in.from
+	}
+	return in.from <= path && path < in.to && keyspace.IsKey(in.name(path))
+}
+
+// each visits the current keys of an interval in order, until visit returns false.
+func (v *View) each(in interval, visit func(*znode.Node) bool) {
+	if n := v.Tree.Get(in.from); n != nil && in.contains(in.from) && !visit(n) || in.to == "" {
+		return
+	}
+	v.Tree.Children(in.dir, in.name(in.from), func(name string, n *znode.Node) bool {
+		return n.Path() < in.to && (!keyspace.IsKey(name) || visit(n))
+	})
+}
+
+// count returns the number of nodes in an interval without visiting them, so hidden ones are included.
+func (v *View) count(in interval) int64 {
+	if in.to != "" {
+		return max(v.Tree.ChildrenBefore(in.dir, in.name(in.to))-v.Tree.ChildrenBefore(in.dir, in.name(in.from)), 0)
+	}
+	if v.Tree.Get(in.from) == nil {
+		return 0
+	}
+	return 1
+}
+
+// permit checks a permission on a path, which need not exist.
+func (v *View) permit(want access.Perms, path string) *znode.Error {
+	var acl access.List
+	if n := v.Tree.Get(path); n != nil {
+		acl = n.ACL()
+	}
+	if !v.Caller.Allowed(want, path, acl) {
+		return &znode.Error{Code: znode.CodeNoAuth, Path: path}
+	}
+	return nil
+}
+
+// permitInterval checks that the caller may read a key, or list a range. Each key in a range also
+// needs [View.permitNode].
+func (v *View) permitInterval(in interval) *znode.Error {
+	if in.to == "" {
+		return v.permit(access.Read, in.from)
+	}
+	return v.permit(access.Read, in.dir)
+}
+
+// permitNode applies the ACLs of n, which may be nil or an old version, and of its newest version.
+func (v *View) permitNode(n *znode.Node) *znode.Error {
+	if n == nil {
+		return nil
+	}
+	for _, acl := range [...]access.List{n.ACL(), n.Newest().ACL()} {
+		if !v.Caller.Allowed(access.Read, n.Path(), acl) {
+			return &znode.Error{Code: znode.CodeNoAuth, Path: n.Path()}
+		}
+	}
+	return nil
+}
+
+// compacted returns the oldest revision that clients may still ask for. The node that holds it is
+// writable over other protocols, and cannot compact beyond its own change.
+func (v *View) compacted() znode.Zxid {
+	n := v.Tree.Get(v.Compacted())
+	if n == nil {
+		return v.Floor
+	}
+	revision := n.Stat().Mzxid
+	if stored, err := strconv.ParseUint(string(n.Data()), 10, 64); err == nil {
+		revision = min(revision, znode.Zxid(stored))
+	}
+	return max(revision, v.Floor)
+}
+
+// past maps the paths of the keys that have changed since some revision to their versions at that
+// revision, or to nil if they were absent.
+type past map[string]*znode.Node
+
+// rewind returns the past of an interval at a revision. It returns false if the history has lost
+// changes to the interval, or may have.
+func (v *View) rewind(in interval, revision znode.Zxid) (past, bool) {
+	was := past{}
+	for _, changes := range v.History.Since(revision) {
+		for c := range changes {
+			if in.contains(c.Path) {
+				if _, seen := was[c.Path]; !seen {
+					was[c.Path] = c.Old
+				}
+			}
+		}
+	}
+	return was, v.History.Covers(in.dir, revision) || v.unchanged(in, revision, was, v.History.PzxidAtFloor)
+}
+
+// unchanged reports whether the tree proves that no key in an interval changed between a revision
+// and the point in time that was and pzxid describe.
+func (v *View) unchanged(in interval, revision znode.Zxid, was past, pzxid func(*znode.Node) znode.Zxid) bool {
+	old, exists := revision >= v.Epoch, false
+	check := func(n *znode.Node) bool {
+		exists, old = true, old && n.Stat().Mzxid <= revision
+		return old
+	}
+	for _, n := range was {
+		if n != nil {
+			check(n)
+		}
+	}
+	visited := 0
+	v.each(in, func(n *znode.Node) bool {
+		visited++
+		old = old && visited <= writeScanMax
+		if _, changed := was[n.Path()]; changed {
+			return old
+		}
+		return check(n)
+	})
+	if !old || exists && in.to == "" {
+		return old
+	}
+	// A deleted key leaves no trace but the pzxid of its nearest remaining ancestor.
+	if dir := v.Tree.Get(in.dir); dir != nil {
+		return pzxid(dir) <= revision
+	}
+	above := in.dir
+	for v.Tree.Get(above) == nil {
+		above = nodepath.Parent(above)
+	}
+	return v.Tree.Get(above).Stat().Pzxid <= revision
+}
+
+// scan returns the first needed keys of an interval at the point in time that was describes, and the
+// number of all keys. It takes the keys that it visits off budget.
+func (v *View) scan(in interval, was past, needed int, budget *int) (nodes []*znode.Node, count int64, err *znode.Error) {
+	if err := v.permitInterval(in); err != nil {
+		return nil, 0, err
+	}
+	complete := true
+	v.each(in, func(n *znode.Node) bool {
+		if _, changed := was[n.Path()]; !changed {
+			if complete = len(nodes) < needed; complete {
+				nodes, *budget = append(nodes, n), *budget-1
+			}
+		}
+		return complete && *budget >= 0
+	})
+	if *budget < 0 {
+		return nil, 0, &znode.Error{Code: znode.CodeTooMany, Path: in.dir, Detail: "the request covers too many keys; narrow the range or set a limit"}
+	}
+	if count = int64(len(nodes)); !complete {
+		count = v.count(in)
+	}
+	for path, n := range was {
+		if !complete && v.Tree.Get(path) != nil {
+			count--
+		}
+		if n != nil {
+			nodes, count = append(nodes, n), count+1
+		}
+	}
+	if len(was) > 0 {
+		slices.SortFunc(nodes, FieldKey.compare)
+		nodes = nodes[:min(len(nodes), needed)]
+	}
+	for _, n := range nodes {
+		if err := v.permitNode(n); err != nil {
+			return nil, 0, err
+		}
+	}
+	return nodes, count, nil
+}

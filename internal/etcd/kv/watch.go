@@ -1,0 +1,224 @@
+package kv
+
+import (
+	"cmp"
+
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// One [Stream.Poll] ends at the first transaction boundary after this many changes or bytes.
+const pollChangesMax, pollBytesMax = 4096, 1 << 20
+
+// Watch follows a span of keys.
+type Watch struct {
+	stream   *Stream
+	interval interval
+	slot     int // in its bucket of the index; -1 once it is removed
+
+	next    znode.Zxid // it needs no events before this revision
+	behind  bool       // it is in stream.behind; otherwise no event since next is undelivered
+	resumed bool       // next is the client's start revision, and was not checked yet
+}
+
+// Stream is a group of watches with one reader. Wake must not block.
+type Stream struct {
+	Wake   func() // called when there is something to poll
+	behind []*Watch
+}
+
+// Batch is the next events of a watch. Each revision is complete.
+type Batch struct {
+	Watch    *Watch
+	Events   []Event
+	Revision znode.Zxid // the watch has all events up to this one
+
+	// Err ends the watch, which the caller must remove. For [CodeCompacted], Revision is where a new
+	// watch can start.
+	Err *znode.Error
+}
+
+// Event is a change of a key. Old is nil if it was created, and New if it was deleted.
+type Event struct {
+	Revision znode.Zxid
+	Old, New *znode.Node
+}
+
+// Bytes estimates the memory of a response with b's events.
+func (b *Batch) Bytes() (bytes int) {
+	for _, e := range b.Events {
+		bytes += nodeBytes(e.Old) + nodeBytes(e.New)
+	}
+	return bytes
+}
+
+// Index finds the watches that a change concerns. Each is filed under the longest prefix that all
+// its paths share. The zero value is empty.
+//
+// Add and Remove need the shared state lock and must not run concurrently. Notify and Rewind need
+// the exclusive lock.
+type Index struct {
+	buckets map[string][]*Watch
+	lengths map[int]int // number of buckets by the length of their prefix
+}
+
+func (in interval) prefix() string {
+	if in.to == "" {
+		return in.from
+	}
+	n := 0
+	for n < min(len(in.from), len(in.to)) && in.from[n] == in.to[n] {
+		n++
+	}
+	return in.from[:n]
+}
+
+// Add starts a watch at a revision, or for 0 after the current one.
+func (x *Index) Add(v *View, s *Stream, span Span, start znode.Zxid) (*Watch, *znode.Error) {
+	w := &Watch{stream: s, interval: v.interval(span), next: cmp.Or(start, v.Revision+1)}
+	if err := v.permitInterval(w.interval); err != nil {
+		return nil, err
+	}
+	if x.buckets == nil {
+		x.buckets, x.lengths = map[string][]*Watch{}, map[int]int{}
+	}
+	prefix := w.interval.prefix()
+	if w.slot = len(x.buckets[prefix]); w.slot == 0 {
+		x.lengths[len(prefix)]++
+	}
+	x.buckets[prefix] = append(x.buckets[prefix], w)
+	if w.resumed = w.next <= v.Revision; w.resumed {
+		w.fallBehind(w.next)
+	}
+	return w, nil
+}
+
+// Remove ends a watch.
+func (x *Index) Remove(w *Watch) {
+	prefix := w.interval.prefix()
+	bucket := x.buckets[prefix]
+	last := len(bucket) - 1
+	bucket[w.slot], bucket[last].slot = bucket[last], w.slot
+	bucket[last], w.slot = nil, -1
+	if x.buckets[prefix] = bucket[:last]; last > 0 {
+		return
+	}
+	delete(x.buckets, prefix)
+	if x.lengths[len(prefix)]--; x.lengths[len(prefix)] == 0 {
+		delete(x.lengths, len(prefix))
+	}
+}
+
+// Notify reports a transaction, which must be in the history before the lock is released.
+func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) {
+	for length := range x.lengths {
+		for i := range changes {
+			path := changes[i].Path
+			if len(path) < length {
+				continue
+			}
+			for _, w := range x.buckets[path[:length]] {
+				if !w.behind && zxid >= w.next && w.interval.contains(path) {
+					w.fallBehind(zxid)
+				}
+			}
+		}
+	}
+}
+
+// Rewind reports that the transactions after zxid were skipped, as by a snapshot.
+func (x *Index) Rewind(zxid znode.Zxid) {
+	for _, bucket := range x.buckets {
+		for _, w := range bucket {
+			if !w.behind {
+				w.fallBehind(max(w.next, zxid+1))
+			}
+		}
+	}
+}
+
+func (w *Watch) fallBehind(next znode.Zxid) {
+	w.next, w.behind = next, true
+	w.stream.behind = append(w.stream.behind, w)
+	w.stream.Wake()
+}
+
+// Current reports whether w has been given all events up to v.Revision, and did not ask to start
+// later. The caller holds the shared state lock.
+func (w *Watch) Current(v *View) bool { return !w.behind && w.next <= v.Revision+1 }
+
+// Poll returns some of the events that the stream's watches are missing, and calls Wake if there
+// are more. The caller holds the shared state lock.
+func (s *Stream) Poll(v *View) (batches []Batch) {
+	changes, bytes := 0, 0
+	for len(s.behind) > 0 && changes < pollChangesMax && bytes < pollBytesMax {
+		w := s.behind[0]
+		s.behind[0], s.behind = nil, s.behind[1:]
+		if w.slot < 0 {
+			continue
+		}
+		b := w.poll(v, &changes)
+		if bytes += b.Bytes(); b.Err != nil || len(b.Events) > 0 {
+			batches = append(batches, b)
+		}
+		if w.behind && b.Err == nil {
+			s.behind = append(s.behind, w)
+		}
+	}
+	if len(s.behind) > 0 {
+		s.Wake()
+	}
+	return batches
+}
+
+// poll advances w, and adds the work to *scanned.
+func (w *Watch) poll(v *View, scanned *int) Batch {
+	*scanned++
+	b := Batch{Watch: w, Revision: v.Revision}
+	if b.Err = v.permitInterval(w.interval); b.Err != nil {
+		return b
+	}
+	if w.resumed && w.next < v.compacted() || !w.recover(v, scanned) {
+		return Batch{Watch: w, Revision: max(v.compacted(), v.History.Floor()+1), Err: &znode.Error{Code: CodeCompacted}}
+	}
+	w.resumed = false
+	bytes, start := 0, *scanned
+	for zxid, changes := range v.History.Since(w.next - 1) {
+		if *scanned-start >= pollChangesMax || bytes >= pollBytesMax {
+			w.next, b.Revision = zxid, zxid-1
+			return b
+		}
+		for c := range changes {
+			if *scanned++; c.Old == c.New || !w.interval.contains(c.Path) {
+				continue
+			}
+			if err := cmp.Or(v.permitNode(c.Old), v.permitNode(c.New)); err != nil {
+				return Batch{Watch: w, Revision: v.Revision, Err: err}
+			}
+			b.Events = append(b.Events, Event{zxid, c.Old, c.New})
+			bytes += nodeBytes(c.Old) + nodeBytes(c.New)
+		}
+	}
+	w.next, w.behind = max(w.next, v.Revision+1), false
+	return b
+}
+
+// recover moves w past the changes that the history has evicted. It returns false if they may have
+// concerned w.
+func (w *Watch) recover(v *View, scanned *int) bool {
+	covered := v.History.Covers(w.interval.dir, w.next-1)
+	if covered && !w.resumed {
+		return true
+	}
+	// Most watches that resume have missed nothing, and the tree shows that without a scan.
+	if v.unchanged(w.interval, w.next-1, nil, func(n *znode.Node) znode.Zxid { return n.Stat().Pzxid }) {
+		w.next = max(w.next, v.Revision+1)
+		return true
+	}
+	if covered {
+		return true
+	}
+	*scanned += v.History.Len()
+	_, known := v.rewind(w.interval, w.next-1)
+	w.next = max(w.next, v.History.Floor()+1)
+	return known
+}

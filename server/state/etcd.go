@@ -1,0 +1,142 @@
+package state
+
+import (
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// foreignRevisionMax bounds the zxid that a client can skip to unless it is an administrator. etcd
+// needs three years at 10,000 writes per second to get there.
+const foreignRevisionMax = 1 << 40
+
+const etcdFields = 3 // in a snapshot, including the section
+
+// etcdState is all that etcd clients need besides the tree. It is empty below [LevelEtcd].
+type etcdState struct {
+	// epoch is the latest zxid that did not follow its predecessor. Earlier revisions may be those of
+	// another cluster.
+	epoch znode.Zxid
+	// writes holds the number of each server's latest etcd write. These writes have no session, so
+	// this is what keeps a resent entry from applying them twice.
+	writes positions
+}
+
+func (e *etcdState) empty() bool { return e.epoch == 0 && len(e.writes) == 0 }
+
+func (e *etcdState) appendTo(b []byte) []byte {
+	b = wire.AppendArray(wire.AppendUint(b, uint64(e.epoch)), len(e.writes))
+	for _, p := range e.writes {
+		b = p.appendTo(wire.AppendArray(b, 3))
+	}
+	return b
+}
+
+func decodeEtcdState(d *wire.Decoder) etcdState {
+	e := etcdState{epoch: znode.Zxid(d.Uint())}
+	for range d.Array(0, CommandsMax) {
+		d.Array(3, 3)
+		e.writes = append(e.writes, decodePosition(d))
+	}
+	return e
+}
+
+// Etcd adds a write from an etcd client to the keyspace at root. request is an encoded [kv.Op].
+// number counts the proposing server's etcd writes in this boot. Unless it exceeds all that were
+// applied, the write only fails with [wire.CodeForgotten]. client identifies the connection in the
+// [RepliedEtcd] effect. Etcd has no effect below [LevelEtcd].
+func (b *Batch) Etcd(number uint64, client session.ID, who *access.Identity, root string, request []byte) {
+	b.begin(commandEtcd, 5)
+	b.commands = wire.AppendUint(b.commands, number)
+	b.commands = wire.AppendIdentity(wire.AppendUint(b.commands, uint64(client)), who)
+	b.commands = wire.AppendBytes(wire.AppendString(b.commands, root), request)
+}
+
+// Keyspace returns caller's view of the etcd keyspace at root, without a history.
+func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
+	v := kv.View{
+		Space: keyspace.At(root), Tree: s.tree, Caller: caller,
+		Revision: max(s.zxid, kv.FirstRevision), Epoch: s.etcd.epoch, ClockMS: int64(s.sessions.Clock()),
+	}
+	for i := range s.mirrors {
+		if m := &s.mirrors[i]; m.Phase != wire.MirrorStandby && nodepath.Within(v.Keys, m.Path) {
+			v.Floor = m.Fence // clients may bring revisions from the source
+		}
+	}
+	return v
+}
+
+// skipTo sets the zxid.
+func (s *State) skipTo(z znode.Zxid) {
+	if z > s.zxid+1 && s.level >= LevelEtcd {
+		s.etcd.epoch = z
+	}
+	s.zxid = z
+}
+
+// continueAfter makes later transactions exceed a revision of another service.
+func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
+	txn := s.txn(by)
+	keys := keyspace.At(keyspace.Root(s.NamespaceOf(by))).Keys
+	switch {
+	case revision <= s.zxid:
+		return nil
+	case revision > zxidMax/2:
+		return &znode.Error{Code: znode.CodeBadArguments, Detail: "the other service cannot have revision " + revision.String()}
+	case !txn.Caller.Allowed(access.Create, keys, nil), revision > foreignRevisionMax && !txn.Caller.Administrator():
+		return &znode.Error{Code: znode.CodeNoAuth, Path: keys, Detail: "advancing the revision this far needs an administrator"}
+	}
+	txn.Zxid = revision
+	s.commit(txn, nil)
+	return nil
+}
+
+// writeEtcd applies a [Batch.Etcd]. [State.LastWrite] then has the operations that it attempted.
+func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity, root string, request []byte) {
+	s.request.Reset()
+	s.request.Kind = wire.Multi
+	e := Effect{Kind: RepliedEtcd, Session: client, Detail: s.homeOf(who.User)}
+	switch op, err := kv.Decode(request); {
+	case !s.etcd.writes.advance(position{s.header.Server, s.header.Boot, number}):
+		e.Failed = &znode.Error{Code: znode.Code(wire.CodeForgotten)}
+	case !s.serves():
+		e.Failed = &znode.Error{Code: znode.Code(wire.CodeBusy), Detail: "a ZooKeeper migration is in progress"}
+	case err != nil:
+		e.Failed = &znode.Error{Code: znode.Code(wire.CodeMarshalling), Detail: err.Error()}
+	default:
+		e.Etcd, e.Failed = s.transactEtcd(who, root, &op)
+	}
+	if e.Zxid = s.zxid; e.Failed != nil {
+		e.Code = wire.Code(e.Failed.Code)
+	}
+	s.effects = append(s.effects, e)
+}
+
+func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (result *kv.Result, failed *znode.Error) {
+	txn := s.txn(0)
+	txn.Caller = s.CallerOf(who)
+	view := s.Keyspace(root, txn.Caller)
+	txn.Zxid = view.Revision + 1
+	s.limitSpace(&txn)
+	if len(s.mirrors) > 0 {
+		txn.Veto = directWriter{s, txn.Caller, who.User}
+	}
+	s.changes, failed = s.tree.Transact(txn, s.changes, func(do func(*znode.Op) *znode.Error) (err *znode.Error) {
+		result, err = view.Write(op, func(op znode.Op) *znode.Error {
+			s.request.Ops = append(s.request.Ops, op)
+			return do(&s.request.Ops[len(s.request.Ops)-1])
+		})
+		return err
+	})
+	if failed != nil {
+		return nil, failed
+	}
+	if len(s.changes) > 0 {
+		s.commit(txn, s.changes)
+	}
+	return result, nil
+}
