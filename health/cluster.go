@@ -49,7 +49,8 @@ type Report struct {
 	Sessions    int       `json:"sessions"` // attached to it
 	Connections int       `json:"connections"`
 	Problems    []Problem `json:"problems,omitempty"`
-	Timing      *Timing   `json:"timing,omitempty"` // nil if its release does not measure
+	Timing      *Timing   `json:"timing,omitempty"`   // nil if its release does not measure
+	EtcdURL     string    `json:"etcd_url,omitempty"` // its host is empty if the port listens on all addresses
 
 	// Notices concern one team and not the cluster. They are separate from Problems, because scripts
 	// and older clients treat any problem as a failure.

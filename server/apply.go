@@ -34,6 +34,7 @@ type waiter struct {
 	conn  *conn
 	hello bool         // the command is an Open or Attach rather than a write
 	audit *audit.Write // nil unless the write is audited
+	etcd  *etcdWrite   // instead of the other fields
 }
 
 type batch = proposer.Batch[waiter]
@@ -101,6 +102,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 	case state.Changed:
 		r.lockMixes.observe(r.st.Tree(), e.Changes)
 		r.fire(e.Zxid, e.Changes)
+		r.watches.etcd.Notify(e.Zxid, e.Changes)
 		r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
 	case state.Replied:
 		if w.conn != nil && !w.hello {
@@ -109,6 +111,10 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		}
 		if w.audit != nil { // after the response, because an audit failure closes the connection
 			r.audit.applied(w.audit, e)
+		}
+	case state.RepliedEtcd:
+		if w.etcd != nil {
+			w.etcd.applied(e)
 		}
 	case state.Opened, state.Attached:
 		if e.Code == wire.CodeOK {

@@ -38,6 +38,9 @@ type Config struct {
 	// HTTPAddr is the IP address and port of an HTTP gateway in this process, if any. The server
 	// does not listen on it, but includes it in [Status].OpenToAll.
 	HTTPAddr string
+	// EtcdAddr opens a port for etcd clients on this address, which the serve command attaches to
+	// [Server.Etcd]. ClientTLS applies.
+	EtcdAddr string
 	// ZooKeeperWords lists the enabled four-letter words, or "*" for all (default srvr, ruok, isro
 	// and mntr).
 	ZooKeeperWords []string

@@ -26,6 +26,7 @@ const acceptPauseMin, acceptPauseMax = 5 * time.Millisecond, time.Second
 type listeners struct {
 	native                     net.Listener
 	zookeeper, zookeeperSecure net.Listener          // nil if disabled
+	etcd                       net.Listener          // nil if disabled
 	tls                        *tlsfiles.Credentials // nil without TLS
 	zookeeperTLS               *tlsfiles.Credentials // nil unless the ZooKeeper ports have their own
 }
@@ -54,11 +55,32 @@ func listen(config *Config) (l *listeners, err error) {
 	if l.native, err = openPort(config, config.ClientAddr, secure); err != nil {
 		return nil, fmt.Errorf("client address %s: %w: %schoose another --client-addr", config.ClientAddr, err, inUseHint(err, "another server"))
 	}
-	if err := l.listenZooKeeper(config); err != nil {
+	if err = l.listenZooKeeper(config); err == nil && config.EtcdAddr != "" {
+		err = l.listenEtcd(config)
+	}
+	if err != nil {
 		l.close()
 		return nil, err
 	}
 	return l, nil
+}
+
+func (l *listeners) listenEtcd(config *Config) (err error) {
+	var secure *tls.Config
+	if l.tls != nil {
+		base := l.tls.ServerConfig(config.ClientAuth(), nil)
+		secure = &tls.Config{MinVersion: base.MinVersion, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			c, err := base.GetConfigForClient(hello)
+			if err == nil {
+				c.NextProtos = []string{"http/1.1", "h2"} // only gRPC clients insist on HTTP/2
+			}
+			return c, err
+		}}
+	}
+	if l.etcd, err = openPort(config, config.EtcdAddr, secure); err != nil {
+		return fmt.Errorf("etcd address %s: %w: %schoose another --etcd-addr", config.EtcdAddr, err, inUseHint(err, "an etcd"))
+	}
+	return nil
 }
 
 func (l *listeners) listenZooKeeper(config *Config) (err error) {
@@ -107,7 +129,7 @@ func openPort(config *Config, addr string, secure *tls.Config) (net.Listener, er
 }
 
 func (l *listeners) close() {
-	for _, listener := range []net.Listener{l.native, l.zookeeper, l.zookeeperSecure} {
+	for _, listener := range []net.Listener{l.native, l.zookeeper, l.zookeeperSecure, l.etcd} {
 		if listener != nil {
 			listener.Close()
 		}
@@ -141,6 +163,9 @@ func (s *Server) ZooKeeperAddr() string { return listenAddr(s.ports.zookeeper) }
 
 // ZooKeeperSecureAddr returns the address of the TLS-only ZooKeeper port, or "" if it is disabled.
 func (s *Server) ZooKeeperSecureAddr() string { return listenAddr(s.ports.zookeeperSecure) }
+
+// EtcdAddr returns the address of the etcd port, or "" if it is disabled.
+func (s *Server) EtcdAddr() string { return listenAddr(s.ports.etcd) }
 
 func listenAddr(l net.Listener) string {
 	if l == nil {

@@ -37,7 +37,7 @@ func (s *Server) openToAll(st *store) string {
 func (s *Server) unprotectedAddrs() (addrs []string) {
 	certified := s.config.ClientTLS.CA != "" && !s.config.ClientCertOptional
 	if !certified || s.config.ClientPlaintext {
-		addrs = append(addrs, s.ClientAddr())
+		addrs = append(addrs, s.ClientAddr(), s.EtcdAddr())
 	}
 	if !s.config.zooKeeperAuthenticates(s.config.zooKeeperPlaintext()) {
 		addrs = append(addrs, s.ZooKeeperAddr())

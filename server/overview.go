@@ -86,7 +86,7 @@ func (m *monitor) report() *health.Report {
 	sessions, _, _ := m.conns.usage()
 	r := &health.Report{
 		Ready: m.ready(), Leader: raft.Leader, Applied: raft.Applied, FreeDisk: m.resources.freeDisk.Load(),
-		Sessions: sessions, Connections: m.conns.count(), Timing: m.raft.timing(),
+		Sessions: sessions, Connections: m.conns.count(), Timing: m.raft.timing(), EtcdURL: m.ports.etcdURL(&m.config),
 	}
 	for _, p := range m.problems.Current() {
 		if p.Code == health.QuotaReached {

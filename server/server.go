@@ -27,9 +27,11 @@ type Server struct {
 	backend
 	ports     *listeners
 	zookeeper *zookeeperPort
+	etcd      etcdServer
 	monitor   *monitor
 	archive   *archive.Archive // nil without periodic backups
 
+	running   context.Context // until Close
 	cancel    context.CancelFunc
 	tasks     sync.WaitGroup
 	closeOnce sync.Once
@@ -55,6 +57,7 @@ func newServer(e *env, ports *listeners) *Server {
 	s.resources = &resources{env: e, replica: s.replica, freshness: s.freshness, proposer: s.proposer}
 	s.attacher = &attacher{env: e, proposer: s.proposer, lease: s.lease, resources: s.resources}
 	s.tenants = &tenants{replica: s.replica, watches: s.watches, requests: &s.meter.requests}
+	s.etcd.server = s
 	s.archive = s.newArchive()
 	s.monitor = &monitor{backend: &s.backend, ports: ports, archive: s.archive}
 	return s
@@ -76,7 +79,7 @@ func Start(config Config) (*Server, error) {
 	}
 	s := newServer(newEnv(config), ports)
 	ctx, cancel := context.WithCancel(context.Background())
-	s.cancel = cancel
+	s.running, s.cancel = ctx, cancel
 	accept := sync.OnceFunc(func() {
 		s.serve(ctx, ports.native, newNativeConn)
 		s.serve(ctx, ports.zookeeper, s.zookeeper.newConn)

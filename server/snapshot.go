@@ -64,6 +64,7 @@ func (r *replica) Recover(from io.Reader) error {
 		st.Replace(before.State)
 		r.st.State, r.st.emptied, r.st.clockAt = st, false, r.now()
 		r.st.history.Reset(st.Zxid())
+		r.watches.etcd.Rewind(before.Zxid())
 		r.reaper.Restored(st)
 		r.closeRevoked()
 		if r.boot != 0 {

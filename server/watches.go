@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -17,6 +18,7 @@ type watchTable struct {
 	mu      sync.Mutex
 	table   *watch.Table[*conn]
 	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
+	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
 }
 
 func newWatchTable(l *limits) *watchTable {

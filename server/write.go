@@ -185,12 +185,17 @@ func (r *replica) observeLoad(effects []state.Effect) {
 	switch last := &effects[len(effects)-1]; last.Kind {
 	case state.Ended:
 		r.scheduler.Contention.Forget(last.Session)
-	case state.Replied:
+	case state.Replied, state.RepliedEtcd:
 		req, size := r.st.LastWrite(), 0 // failed writes load the log too
 		for i := range req.Ops {
 			size += len(req.Ops[i].Data)
 		}
 		cost := tenant.Cost(max(operations(req), len(effects[0].Changes)), size)
-		r.scheduler.Contention.Observe(time.Duration(r.st.appliedAt)*time.Millisecond, last.Session, cost, r.st.NamespaceOf)
+		r.scheduler.Contention.Observe(time.Duration(r.st.appliedAt)*time.Millisecond, last.Session, cost, func(id session.ID) string {
+			if last.Kind == state.RepliedEtcd {
+				return last.Detail
+			}
+			return r.st.NamespaceOf(id)
+		})
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/coxswain-io/coxswain/gateway"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/gateway/nameserver"
+	"github.com/coxswain-io/coxswain/internal/etcd/port"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/admin"
@@ -101,13 +102,15 @@ func closeAdmin(l *admin.Listener, log zerolog.Logger) {
 	}
 }
 
-// gateways holds the HTTP, DNS and console front ends.
+// gateways holds the HTTP, DNS, etcd and console front ends.
 type gateways struct {
-	console *gateway.Gateway    // for the pages of the admin port; nil: none
-	http    *gateway.Listener   // nil: none
-	dns     *nameserver.Server  // nil: none
-	prober  *healthcheck.Prober // nil: none
-	log     zerolog.Logger
+	console  *gateway.Gateway   // for the pages of the admin port; nil: none
+	http     *gateway.Listener  // nil: none
+	dns      *nameserver.Server // nil: none
+	etcd     *port.Port         // nil: none
+	etcdAddr string
+	prober   *healthcheck.Prober // nil: none
+	log      zerolog.Logger
 
 	consoleURL string // empty without a console
 }
@@ -142,7 +145,7 @@ func httpConnections(o *options) int {
 }
 
 // listenSettings names the settings that open a port.
-var listenSettings = []string{"client-addr", "zookeeper-addr", "zookeeper-secure-addr", "raft-addr", "admin-addr", "http-addr", "dns-addr"}
+var listenSettings = []string{"client-addr", "zookeeper-addr", "zookeeper-secure-addr", "raft-addr", "admin-addr", "http-addr", "dns-addr", "etcd-addr"}
 
 // listenAddrs returns the listen addresses by setting name. A disabled port's address is empty.
 func (o *options) listenAddrs() map[string]string {
@@ -184,6 +187,9 @@ func (g *gateways) started(s *server.Server) {
 	if g.dns != nil {
 		g.dns.Follow(s.ConnectReader)
 	}
+	if g.etcdAddr = s.EtcdAddr(); g.etcdAddr != "" {
+		g.etcd = port.Serve(s.Etcd(), g.log)
+	}
 }
 
 // writeMetrics writes samples of the ports in Prometheus's text format.
@@ -200,6 +206,9 @@ func (g *gateways) writeMetrics(w io.Writer) {
 func (g *gateways) addTo(line *zerolog.Event) {
 	if g.http != nil {
 		line.Str("http", g.http.Addr())
+	}
+	if g.etcd != nil {
+		line.Str("etcd", g.etcdAddr)
 	}
 	if g.consoleURL != "" {
 		line.Str("console", g.consoleURL)
@@ -247,6 +256,9 @@ func (g *gateways) close(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+	if g.etcd != nil {
+		g.etcd.Close(ctx)
+	}
 	if g.console != nil {
 		g.console.Close(ctx)
 	}
@@ -260,7 +272,7 @@ func (g *gateways) close(ctx context.Context) {
 
 // warnOpenPorts warns about non-loopback client ports that accept plaintext.
 func warnOpenPorts(log zerolog.Logger, o *options) {
-	for _, addr := range []string{o.ClientAddr, o.httpAddr} {
+	for _, addr := range []string{o.ClientAddr, o.httpAddr, o.EtcdAddr} {
 		warnOpenPort(log, o, addr)
 	}
 	z := &o.ZooKeeper

@@ -54,6 +54,8 @@ func (o *options) settings() []setting {
 			"listen for ZooKeeper clients on `HOST:PORT`, such as :2181; off by default"),
 		fixed("zookeeper-words", &o.ZooKeeperWords, words, "srvr,ruok,isro,mntr",
 			"four-letter `WORDS` to enable on the ZooKeeper port, or * for all"),
+		fixed("etcd-addr", &o.EtcdAddr, verbatim, "",
+			"listen for etcd clients on `HOST:PORT`, such as 127.0.0.1:2379; off by default"),
 		fixed("raft-addr", &o.RaftAddr, verbatim, "127.0.0.1:7182",
 			"listen for Raft peers on `HOST:PORT`"),
 		fixed("advertise-raft-addr", &o.AdvertiseRaftAddr, advertised, "",

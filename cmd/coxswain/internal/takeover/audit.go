@@ -103,7 +103,7 @@ func checkOtherPorts(local *zoocfg.Server, settings *zoocfg.Settings) (problems,
 	if requiresCertificate("") && !plaintext {
 		return nil, nil
 	}
-	for _, name := range []string{"client-addr", "http-addr"} {
+	for _, name := range []string{"client-addr", "http-addr", "etcd-addr"} {
 		host, _, err := net.SplitHostPort(settings.Get(name))
 		if err == nil && host != "localhost" && !net.ParseIP(host).IsLoopback() {
 			problems = append(problems, fmt.Sprintf("ZooKeeper requires credentials, but --%s would not; keep it on loopback, or set --tls-client-ca", name))

@@ -1,0 +1,78 @@
+package backend
+
+import (
+	"context"
+	"net"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// ErrNoLogin is the error of an anonymous client in a cluster that requires logins.
+var ErrNoLogin = &znode.Error{Code: znode.CodeNoAuth, Detail: "log in first"}
+
+// Server is one member of a cluster.
+type Server interface {
+	// Serve calls handle in a new goroutine for each admitted connection, until the server drains.
+	Serve(handle func(Conn))
+	// Status describes this server without contacting others.
+	Status() Status
+	// Cluster asks all members for their health.
+	Cluster(context.Context) health.Cluster
+}
+
+// Status is the state of a server.
+type Status struct {
+	Cluster, Member, Leader, Term uint64
+	Revision                      znode.Zxid
+	// Err is why the server cannot keep its watches current, or nil. It is set after a few seconds
+	// without a quorum.
+	Err error
+}
+
+// Conn is a client's connection. It is safe for concurrent use, and must be closed.
+type Conn interface {
+	net.Conn
+	// Established ends the handshake timeout. It fails if the client lacks the required TLS.
+	Established() error
+	// Authenticate checks a password and returns a token that any server accepts.
+	Authenticate(user, password string) (token string, err error)
+	// Client returns the client that a token identifies. Without a token, that is the user of the
+	// certificate, or nobody.
+	Client(token string) (Client, error)
+}
+
+// Client is one login on a connection. It is safe for concurrent use.
+type Client interface {
+	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
+	// [wire.CodeForgotten] may still take effect, once.
+	Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, Reservation, error)
+	// Reserve waits until there is memory for a response.
+	Reserve(ctx context.Context, bytes int) (Reservation, error)
+	// Usage returns the index of the last applied entry, the estimated size of the data, and whether
+	// the cluster rejects more.
+	Usage() (index uint64, bytes int64, full bool, err error)
+	// Watch opens a stream of watches, which signals wake when it should be polled.
+	Watch(wake chan<- struct{}) Stream
+}
+
+// Reservation is the memory of a response, which must be released when it has been sent. It is nil
+// for a small response.
+type Reservation interface {
+	// Sending starts the time within which the client must read the response if memory is short.
+	Sending()
+	Release()
+}
+
+// Stream is a group of watches. It is not safe for concurrent use, and must be closed.
+type Stream interface {
+	// Add starts a watch at a revision, or for 0 after the current one, which it returns.
+	Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)
+	Remove(*kv.Watch)
+	// Poll returns the next events. A watch whose batch has an error is removed.
+	Poll() ([]kv.Batch, error)
+	// Progress returns the current revision, and calls visit with each watch that has all its events.
+	Progress(visit func(*kv.Watch)) znode.Zxid
+	Close()
+}

@@ -1,0 +1,180 @@
+package port
+
+import (
+	"context"
+	"io"
+	"runtime/debug"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	protocodec "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/protoadapt"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// call is the context of a unary call.
+type call struct {
+	context.Context
+	reservation backend.Reservation // of its response; may be nil
+}
+
+// reserved is a response together with the memory that was reserved for it.
+type reserved struct {
+	message any
+	backend.Reservation
+}
+
+func withReservation(message any, r backend.Reservation) any {
+	if r == nil {
+		return message
+	}
+	return reserved{message, r}
+}
+
+func connOf(ctx context.Context) *conn {
+	if p, ok := peer.FromContext(ctx); ok {
+		return p.LocalAddr.(connAddr).conn
+	}
+	return ctx.Value(connKey{}).(*conn)
+}
+
+func metadataOf(ctx context.Context, key string) string {
+	if values := metadata.ValueFromIncomingContext(ctx, key); len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// clientOf returns the client that made a call.
+func clientOf(ctx context.Context) (backend.Client, error) {
+	token := metadataOf(ctx, rpctypes.TokenFieldNameGRPC)
+	if token == "" {
+		token = strings.TrimPrefix(metadataOf(ctx, rpctypes.TokenFieldNameSwagger), "Bearer ")
+	}
+	return connOf(ctx).Client(token)
+}
+
+// do runs op for the client that made a call. A unary call keeps the memory for the result until its
+// response has been sent.
+func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
+	client, err := clientOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	result, r, err := client.Do(ctx, op, stale)
+	if c, unary := ctx.(*call); unary && c.reservation == nil {
+		c.reservation = r
+	} else if r != nil {
+		r.Release()
+	}
+	return result, err
+}
+
+func (p *Port) header(revision znode.Zxid) *pb.ResponseHeader {
+	s := p.server.Status()
+	if revision == 0 {
+		revision = s.Revision
+	}
+	return &pb.ResponseHeader{ClusterId: s.Cluster, MemberId: s.Member, Revision: int64(revision), RaftTerm: s.Term}
+}
+
+func (p *Port) interceptUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (response any, err error) {
+	c := &call{Context: ctx}
+	defer func() {
+		if err = p.finish(info.FullMethod, err, recover()); err == nil {
+			response = withReservation(response, c.reservation)
+		} else if c.reservation != nil {
+			c.reservation.Release()
+		}
+	}()
+	if proto.Size(messageOf(request)) > requestBytesMax {
+		return nil, rpctypes.ErrGRPCRequestTooLarge
+	}
+	return handle(c, request)
+}
+
+func (p *Port) interceptStream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
+	defer func() { err = p.finish(info.FullMethod, err, recover()) }()
+	return handle(service, stream)
+}
+
+// finish returns the status of a call that has returned err or panicked.
+func (p *Port) finish(method string, err error, panicked any) error {
+	switch {
+	case panicked != nil:
+		p.log.Error().Str("method", method).Any("panic", panicked).Bytes("stack", debug.Stack()).Msg("an etcd request panicked; report this bug")
+		return status.Error(codes.Internal, "coxswain: internal error; see the server log")
+	case err == nil:
+		return nil
+	case status.Code(err) == codes.Unimplemented: // from an embedded server
+		return unimplemented(method)
+	}
+	return statusOf(err).Err()
+}
+
+// messageOf accepts generated messages and those of the Lock and Election services.
+func messageOf(v any) proto.Message { return protoadapt.MessageV2Of(v.(protoadapt.MessageV1)) }
+
+// codec releases a response's reservation when gRPC frees its encoding. A send returns as soon as
+// the message is queued, however slowly the client reads.
+type codec struct{ encoding.CodecV2 }
+
+func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
+
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+	r, ok := v.(reserved)
+	if !ok {
+		return c.CodecV2.Marshal(v)
+	}
+	encoded, err := proto.Marshal(messageOf(r.message))
+	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(encoded)) {
+		r.Release()
+		return mem.BufferSlice{mem.SliceBuffer(encoded)}, err
+	}
+	r.Sending()
+	return mem.BufferSlice{mem.NewBuffer(&encoded, releasingPool{reservation: r.Reservation})}, nil
+}
+
+type releasingPool struct {
+	mem.NopBufferPool
+	reservation backend.Reservation
+}
+
+func (p releasingPool) Put(*[]byte) { p.reservation.Release() }
+
+// receive passes the requests of a stream to a channel, which is closed when the client has sent all
+// of them. Any other error cancels the returned context.
+func receive[T any](ctx context.Context, next func() (*T, error), capacity int) (<-chan *T, context.Context) {
+	requests := make(chan *T, capacity)
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for {
+			request, err := next()
+			if err == io.EOF {
+				close(requests)
+				return
+			} else if err != nil {
+				cancel(err)
+				return
+			}
+			select {
+			case requests <- request:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return requests, ctx
+}

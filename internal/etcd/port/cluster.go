@@ -1,0 +1,120 @@
+package port
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"strconv"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Clients choose their behavior by these versions. 3.5.13 is the first whose progress notifications
+// they trust.
+const serverVersion, clusterVersion = "3.5.13", "3.5.0"
+
+type authService struct {
+	pb.UnimplementedAuthServer
+	*Port
+}
+
+func (s authService) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	token, err := connOf(ctx).Authenticate(r.Name, r.Password)
+	if failed, ok := err.(*znode.Error); ok && wire.Code(failed.Code) == wire.CodeAuthFailed {
+		return nil, rpctypes.ErrGRPCAuthFailed
+	} else if err != nil {
+		return nil, err
+	}
+	return &pb.AuthenticateResponse{Header: s.header(0), Token: token}, nil
+}
+
+type clusterService struct {
+	pb.UnimplementedClusterServer
+	*Port
+}
+
+// MemberList needs no login, because clients discover the members before they log in. Only a client
+// that is admitted sees their Raft addresses.
+func (s clusterService) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	_, _, _, denied := usage(ctx)
+	response := &pb.MemberListResponse{Header: s.header(0)}
+	for _, server := range s.server.Cluster(context.WithoutCancel(ctx)).Servers { // other callers share the result
+		m := &pb.Member{ID: server.ID, Name: "coxswain-" + strconv.FormatUint(server.ID, 10), IsLearner: server.Role == "joining"}
+		if denied == nil {
+			m.PeerURLs = []string{"raft://" + server.RaftAddr}
+		}
+		if u := s.clientURL(&server); u != "" {
+			m.ClientURLs = []string{u}
+		}
+		response.Members = append(response.Members, m)
+	}
+	return response, nil
+}
+
+// clientURL returns the URL of a member's etcd port, or "". A member that is down keeps its last
+// one, or clients would drop it for good.
+func (p *Port) clientURL(s *health.Server) string {
+	if s.Report == nil {
+		last, _ := p.urls.Load(s.ID)
+		text, _ := last.(string)
+		return text
+	}
+	text := s.Report.EtcdURL
+	if u, err := url.Parse(text); err == nil && text != "" && u.Hostname() == "" {
+		host, _, _ := net.SplitHostPort(s.RaftAddr)
+		u.Host = net.JoinHostPort(host, u.Port())
+		text = u.String()
+	}
+	p.urls.Store(s.ID, text)
+	return text
+}
+
+func usage(ctx context.Context) (index uint64, bytes int64, full bool, err error) {
+	client, err := clientOf(ctx)
+	if err != nil {
+		return 0, 0, false, err
+	}
+	return client.Usage()
+}
+
+type maintenanceService struct {
+	pb.UnimplementedMaintenanceServer
+	*Port
+}
+
+func (s maintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
+	index, bytes, _, err := usage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	status := s.server.Status()
+	response := &pb.StatusResponse{
+		Header: s.header(0), Version: serverVersion, DbSize: bytes, DbSizeInUse: bytes,
+		Leader: status.Leader, RaftTerm: status.Term, RaftIndex: index, RaftAppliedIndex: index,
+	}
+	if status.Err != nil {
+		response.Errors = []string{statusOf(status.Err).Message()}
+	}
+	return response, nil
+}
+
+// Alarm only lists alarms, which etcdctl endpoint health needs.
+func (s maintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+	if r.Action != pb.AlarmRequest_GET {
+		return s.UnimplementedMaintenanceServer.Alarm(ctx, r)
+	}
+	_, _, full, err := usage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	response := &pb.AlarmResponse{Header: s.header(0)}
+	if full {
+		response.Alarms = []*pb.AlarmMember{{MemberID: response.Header.MemberId, Alarm: pb.AlarmType_NOSPACE}}
+	}
+	return response, nil
+}

@@ -1,0 +1,239 @@
+package port
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/genproto/googleapis/api/annotations"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+)
+
+// jsonBytesMax leaves room for base64.
+const jsonBytesMax = 2 * receiveBytesMax
+
+// route is a method of the JSON gateway. One of unary and stream is set.
+type route struct {
+	method  string
+	service any
+	unary   grpc.MethodHandler
+	stream  grpc.StreamHandler
+}
+
+func (p *Port) addRoutes(desc *grpc.ServiceDesc, service any) {
+	add := func(r route) {
+		for _, path := range pathsOf(desc.ServiceName, r.method) {
+			p.routes[path] = r
+		}
+	}
+	for _, m := range desc.Methods {
+		add(route{method: m.MethodName, service: service, unary: m.Handler})
+	}
+	for _, s := range desc.Streams {
+		add(route{method: s.StreamName, service: service, stream: s.Handler})
+	}
+}
+
+// pathsOf returns the paths that the API module declares for a method. The services that it lacks
+// use their names.
+func pathsOf(service, method string) (paths []string) {
+	d, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service + "." + method))
+	if err != nil {
+		_, name, _ := strings.Cut(service, ".")
+		return []string{strings.ToLower("/v3/" + name + "/" + method)}
+	}
+	rule := proto.GetExtension(d.Options(), annotations.E_Http).(*annotations.HttpRule)
+	for _, binding := range append([]*annotations.HttpRule{rule}, rule.GetAdditionalBindings()...) {
+		if path := binding.GetPost(); path != "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// olderPaths are the prefixes of earlier etcd releases, which some clients still default to.
+var olderPaths = strings.NewReplacer("/v3beta/", "/v3/", "/v3alpha/", "/v3/")
+
+// ServeHTTP serves the JSON gateway.
+func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	ctx, cancel := context.WithCancel(metadata.NewIncomingContext(r.Context(), metadata.Pairs(
+		rpctypes.TokenFieldNameSwagger, r.Header.Get("Authorization"),
+		rpctypes.TokenFieldNameGRPC, r.Header.Get("Grpc-Metadata-Token"),
+		rpctypes.MetadataRequireLeaderKey, r.Header.Get("Grpc-Metadata-Hasleader"),
+	)))
+	defer cancel()
+	s := newJSONStream(ctx, w, r.Body)
+	var err error
+	switch route, known := p.routes[olderPaths.Replace(r.URL.Path)]; {
+	case r.URL.Path == "/version":
+		err = s.write(fmt.Appendf(nil, `{"etcdserver":%q,"etcdcluster":%q}`, serverVersion, clusterVersion))
+	case r.URL.Path == "/health":
+		err = p.serveHealth(s)
+	case r.Header.Get("Origin") != "": // any web page could otherwise write to a loopback port
+		err = status.Error(codes.PermissionDenied, "coxswain: requests from web pages are not accepted")
+	case !known:
+		err = status.Error(codes.NotFound, "Not Found")
+	case r.Method != http.MethodPost:
+		err = status.Error(codes.Unimplemented, "Method Not Allowed")
+	case route.unary != nil:
+		err = s.serveUnary(route, p.interceptUnary)
+	default:
+		defer s.beginStream()()
+		err = p.interceptStream(route.service, s, &grpc.StreamServerInfo{FullMethod: route.method}, route.stream)
+	}
+	if err != nil {
+		s.fail(statusOf(err))
+	}
+}
+
+func (p *Port) serveHealth(s *jsonStream) error {
+	health := map[string]string{"health": "true", "reason": ""}
+	if err := p.server.Status().Err; err != nil {
+		health["health"], health["reason"] = "false", statusOf(err).Message()
+		s.w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	body, _ := json.Marshal(health) // strings cannot fail
+	return s.write(body)
+}
+
+// jsonStream is a [grpc.ServerStream] over one HTTP request, whose body is a sequence of messages.
+type jsonStream struct {
+	grpc.ServerStream // nil: the handlers use no headers or trailers
+	ctx               context.Context
+	w                 http.ResponseWriter
+	control           *http.ResponseController
+	streaming, sent   bool
+
+	reading sync.Mutex // held during a read, which may outlast the handler
+	body    io.LimitedReader
+	decoder *json.Decoder // nil once the request is over
+}
+
+func newJSONStream(ctx context.Context, w http.ResponseWriter, body io.Reader) *jsonStream {
+	s := &jsonStream{ctx: ctx, w: w, control: http.NewResponseController(w), body: io.LimitedReader{R: body}}
+	s.decoder = json.NewDecoder(&s.body)
+	return s
+}
+
+func (s *jsonStream) Context() context.Context { return s.ctx }
+
+func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) error {
+	response, err := r.unary(r.service, s.ctx, func(request any) error {
+		_ = s.control.SetReadDeadline(time.Now().Add(3 * ioTimeout)) // on failure, so does the read
+		defer s.control.SetReadDeadline(time.Time{})
+		if err := s.RecvMsg(request); err != nil && err != io.EOF {
+			return err
+		}
+		// Only a body that was read to its end lets the server notice a client that hangs up.
+		if _, err := s.decoder.Token(); err != io.EOF {
+			return status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object")
+		}
+		return nil
+	}, intercept)
+	if err != nil {
+		return err
+	}
+	return s.SendMsg(response)
+}
+
+// beginStream lets requests and responses overlap. The returned function ends any read in progress.
+func (s *jsonStream) beginStream() (end func()) {
+	s.streaming = true
+	_ = s.control.EnableFullDuplex() // HTTP/1 supports it
+	s.w.Header().Set("Connection", "close")
+	return func() {
+		_ = s.control.SetReadDeadline(time.Now())
+		s.reading.Lock()
+		defer s.reading.Unlock()
+		s.decoder = nil
+	}
+}
+
+func (s *jsonStream) RecvMsg(m any) error {
+	s.reading.Lock()
+	defer s.reading.Unlock()
+	if s.decoder == nil {
+		return io.EOF
+	}
+	var text json.RawMessage
+	s.body.N = jsonBytesMax
+	err := s.decoder.Decode(&text)
+	if err == nil {
+		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, messageOf(m))
+	}
+	switch {
+	case err != nil && s.body.N == 0:
+		return rpctypes.ErrGRPCRequestTooLarge
+	case err == nil, err == io.EOF:
+		return err
+	}
+	return status.Error(codes.InvalidArgument, err.Error())
+}
+
+func (s *jsonStream) SendMsg(m any) error {
+	if r, ok := m.(reserved); ok {
+		defer r.Release()
+		r.Sending()
+		m = r.message
+	}
+	spaced, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(messageOf(m))
+	if err != nil {
+		return err
+	}
+	if s.streaming {
+		spaced = fmt.Appendf(nil, `{"result":%s}`, spaced)
+	}
+	var text bytes.Buffer // protojson adds random spaces
+	if err := json.Compact(&text, spaced); err != nil {
+		return err
+	}
+	return s.write(text.Bytes())
+}
+
+// write sends one message. In a stream that is one line, and one chunk, which some clients rely on.
+func (s *jsonStream) write(text []byte) error {
+	if s.sent = true; s.streaming {
+		text = append(text, '\n')
+	}
+	const bytesPerSecond = 64 << 10
+	_ = s.control.SetWriteDeadline(time.Now().Add(ioTimeout + time.Duration(len(text)/bytesPerSecond)*time.Second))
+	_, err := s.w.Write(text)
+	if err != nil || !s.streaming {
+		return err
+	}
+	return s.control.Flush()
+}
+
+// fail sends an error with the fields of both etcd 3.5 and later releases.
+func (s *jsonStream) fail(failure *status.Status) {
+	code := runtime.HTTPStatusFromCode(failure.Code())
+	body := map[string]any{"code": failure.Code(), "message": failure.Message()}
+	if s.streaming {
+		body["grpc_code"], body["http_code"], body["http_status"] = failure.Code(), code, http.StatusText(code)
+		body = map[string]any{"error": body}
+	} else {
+		body["error"] = failure.Message()
+	}
+	if !s.sent {
+		s.w.WriteHeader(code)
+	}
+	text, _ := json.Marshal(body) // strings and numbers cannot fail
+	_ = s.write(text)             // the client is gone
+}

@@ -1,0 +1,97 @@
+package port
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+)
+
+// etcd publishes the Lock and Election services only in its server module, which would bring all of
+// its dependencies. Package protobuf derives these messages from their tags.
+
+// message makes a struct a protoadapt.MessageV1. Messages are never reused or printed.
+type message struct{}
+
+func (*message) Reset()         {}
+func (*message) String() string { return "" }
+func (*message) ProtoMessage()  {}
+
+// campaignRequest is also a LockRequest and a LeaderRequest, which lack its last fields.
+type campaignRequest struct {
+	message
+	Name  []byte `protobuf:"bytes,1,opt,name=name,proto3"`
+	Lease int64  `protobuf:"varint,2,opt,name=lease,proto3"`
+	Value []byte `protobuf:"bytes,3,opt,name=value,proto3"`
+}
+
+// lockResponse is also the response of the methods that return only a header.
+type lockResponse struct {
+	message
+	Header *pb.ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3"`
+	Key    []byte             `protobuf:"bytes,2,opt,name=key,proto3"`
+}
+
+type unlockRequest struct {
+	message
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3"`
+}
+
+type leaderKey struct {
+	message
+	Name  []byte `protobuf:"bytes,1,opt,name=name,proto3"`
+	Key   []byte `protobuf:"bytes,2,opt,name=key,proto3"`
+	Rev   int64  `protobuf:"varint,3,opt,name=rev,proto3"`
+	Lease int64  `protobuf:"varint,4,opt,name=lease,proto3"`
+}
+
+type campaignResponse struct {
+	message
+	Header *pb.ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3"`
+	Leader *leaderKey         `protobuf:"bytes,2,opt,name=leader,proto3"`
+}
+
+// proclaimRequest is also a ResignRequest, which lacks the value.
+type proclaimRequest struct {
+	message
+	Leader *leaderKey `protobuf:"bytes,1,opt,name=leader,proto3"`
+	Value  []byte     `protobuf:"bytes,2,opt,name=value,proto3"`
+}
+
+type leaderResponse struct {
+	message
+	Header *pb.ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3"`
+	Kv     *mvccpb.KeyValue   `protobuf:"bytes,2,opt,name=kv,proto3"`
+}
+
+var lockDesc = grpc.ServiceDesc{
+	ServiceName: "v3lockpb.Lock", HandlerType: (*any)(nil),
+	Methods: []grpc.MethodDesc{unary("Lock", (*Port).lock), unary("Unlock", (*Port).unlock)},
+}
+
+var electionDesc = grpc.ServiceDesc{
+	ServiceName: "v3electionpb.Election", HandlerType: (*any)(nil),
+	Methods: []grpc.MethodDesc{
+		unary("Campaign", (*Port).campaign), unary("Proclaim", (*Port).proclaim), unary("Leader", (*Port).leader), unary("Resign", (*Port).resign),
+	},
+	Streams: []grpc.StreamDesc{{StreamName: "Observe", ServerStreams: true, Handler: func(p any, stream grpc.ServerStream) error {
+		r := new(campaignRequest)
+		if err := stream.RecvMsg(r); err != nil {
+			return err
+		}
+		return p.(*Port).observe(r, stream)
+	}}},
+}
+
+func unary[Request, Response any](name string, handle func(*Port, context.Context, *Request) (*Response, error)) grpc.MethodDesc {
+	return grpc.MethodDesc{MethodName: name, Handler: func(p any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
+		r := new(Request)
+		if err := decode(r); err != nil {
+			return nil, err
+		}
+		return intercept(ctx, r, &grpc.UnaryServerInfo{FullMethod: name}, func(ctx context.Context, _ any) (any, error) {
+			return handle(p.(*Port), ctx, r)
+		})
+	}}
+}

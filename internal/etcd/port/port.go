@@ -1,0 +1,172 @@
+package port
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+)
+
+const (
+	// requestBytesMax is etcd's default. Messages up to receiveBytesMax get its error rather than gRPC's.
+	requestBytesMax = 3 << 19
+	receiveBytesMax = requestBytesMax + 512<<10
+
+	// streamsMax bounds the concurrent calls on a connection. Further ones wait in the client.
+	streamsMax = 1024
+
+	// windowBytes is fixed, because sizing the flow control window costs a ping per request.
+	windowBytes = 1 << 20
+
+	// workers are reused between calls, which saves growing a stack for each.
+	workers = 128
+
+	// A client that is silent for pingAfter must respond to a ping within ioTimeout.
+	pingAfter = time.Minute
+	ioTimeout = 10 * time.Second
+)
+
+// Port is a running etcd port.
+type Port struct {
+	server backend.Server
+	log    zerolog.Logger
+
+	grpc           *grpc.Server
+	http           http.Server
+	grpcIn, httpIn *handoff
+	routes         map[string]route
+	closing        context.Context // ends the calls that would otherwise never return
+	cancel         context.CancelFunc
+	serving        sync.WaitGroup
+
+	urls sync.Map // member ID to its last known client URL
+}
+
+// Serve serves the etcd port of s until Close.
+func Serve(s backend.Server, logger zerolog.Logger) *Port {
+	p := &Port{server: s, log: logger, grpcIn: newHandoff(), httpIn: newHandoff(), routes: map[string]route{}}
+	p.closing, p.cancel = context.WithCancel(context.Background())
+	p.grpc = grpc.NewServer(
+		grpc.UnaryInterceptor(p.interceptUnary), grpc.StreamInterceptor(p.interceptStream), grpc.ForceServerCodecV2(newCodec()),
+		grpc.MaxRecvMsgSize(receiveBytesMax), grpc.MaxConcurrentStreams(streamsMax), grpc.MaxHeaderListSize(16<<10),
+		grpc.StaticStreamWindowSize(windowBytes), grpc.StaticConnWindowSize(windowBytes),
+		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(ioTimeout),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: ioTimeout}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+	)
+	for desc, service := range map[*grpc.ServiceDesc]any{
+		&pb.KV_ServiceDesc: kvService{Port: p}, &pb.Watch_ServiceDesc: watchService{Port: p}, &pb.Lease_ServiceDesc: leaseService{Port: p},
+		&pb.Auth_ServiceDesc: authService{Port: p}, &pb.Cluster_ServiceDesc: clusterService{Port: p},
+		&pb.Maintenance_ServiceDesc: maintenanceService{Port: p}, &lockDesc: p, &electionDesc: p,
+	} {
+		p.grpc.RegisterService(desc, service)
+		p.addRoutes(desc, service)
+	}
+	p.http = http.Server{
+		Handler: p, ReadHeaderTimeout: ioTimeout, IdleTimeout: 2 * pingAfter, MaxHeaderBytes: 16 << 10,
+		ErrorLog:    log.New(io.Discard, "", 0), // any client can cause any number of lines
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+	}
+	// Both return only when their listener is closed.
+	p.serving.Go(func() { _ = p.grpc.Serve(p.grpcIn) })
+	p.serving.Go(func() { _ = p.http.Serve(p.httpIn) })
+	s.Serve(p.dispatch)
+	return p
+}
+
+// Close sends clients to other servers, and waits for requests in flight until ctx is done. Call it
+// before the server drains.
+func (p *Port) Close(ctx context.Context) {
+	stop := context.AfterFunc(ctx, func() {
+		p.http.Close()
+		p.grpc.Stop()
+	})
+	defer stop()
+	p.serving.Go(p.grpc.GracefulStop)
+	p.cancel()
+	_ = p.http.Shutdown(ctx) // the forced close follows
+	p.serving.Wait()
+}
+
+// dispatch passes a connection to the transport that its first bytes select.
+func (p *Port) dispatch(socket backend.Conn) {
+	c := &conn{Conn: socket, head: bufio.NewReaderSize(socket, 16)}
+	preface, err := c.head.Peek(len("PRI "))
+	to := p.httpIn
+	if string(preface) == "PRI " {
+		to = p.grpcIn
+	}
+	if err == nil {
+		if err = socket.Established(); err != nil && to == p.httpIn {
+			_ = socket.SetWriteDeadline(time.Now().Add(time.Second))
+			fmt.Fprintf(socket, "HTTP/1.0 400 Bad Request\r\n\r\n%s\n", statusOf(err).Message())
+		}
+	}
+	if err != nil || !to.offer(c) {
+		socket.Close()
+	}
+}
+
+// conn is a connection whose first bytes were inspected.
+type conn struct {
+	backend.Conn
+	head *bufio.Reader // larger reads bypass it
+}
+
+func (c *conn) Read(b []byte) (int, error) { return c.head.Read(b) }
+
+// LocalAddr lets a gRPC handler find its connection.
+func (c *conn) LocalAddr() net.Addr { return connAddr{c.Conn.LocalAddr(), c} }
+
+type connAddr struct {
+	net.Addr
+	conn *conn
+}
+
+type connKey struct{}
+
+// handoff is a listener for connections that were accepted elsewhere.
+type handoff struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func newHandoff() *handoff { return &handoff{conns: make(chan net.Conn), closed: make(chan struct{})} }
+
+func (h *handoff) offer(c net.Conn) bool {
+	select {
+	case h.conns <- c:
+		return true
+	case <-h.closed:
+		return false
+	}
+}
+
+func (h *handoff) Accept() (net.Conn, error) {
+	select {
+	case c := <-h.conns:
+		return c, nil
+	case <-h.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (h *handoff) Close() error {
+	h.once.Do(func() { close(h.closed) })
+	return nil
+}
+
+func (h *handoff) Addr() net.Addr { return &net.TCPAddr{} }

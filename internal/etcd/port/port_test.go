@@ -1,0 +1,328 @@
+package port
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server"
+)
+
+func TestOtherProtocolsChangeKeysAndLeases(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
+		lease := must(e.Grant(ctx, 60)).ID
+		must(e.Put(ctx, "/app/x", "1", clientv3.WithLease(lease)))
+		events, _ := watch(ctx, e, "")
+		const path = "/etcd/keys/.~app.~x"
+		if n := must(native.Get(ctx, path)); string(n.Data) != "1" || n.Stat.Kind != client.KindEphemeral || n.Stat.Owner != uint64(lease) {
+			t.Errorf("the key's node is %+v", n)
+		}
+		_, _, err := native.Create(ctx, path+"/child", nil)
+		c.wantError(err, client.ErrNoChildrenForEphemerals)
+		c.wantError(errorOf(native.Multi(ctx, client.MoveTreeOp(path, "/moved"))), "etcd lease")
+		must(native.Multi(ctx, client.CreateOp("/etcd/keys/not a key", nil), client.SetOp(path, []byte("2"))))
+		if got := must(events.Recv()).Events; len(got) != 1 || string(got[0].Kv.Value) != "2" || got[0].Kv.Lease != int64(lease) || got[0].Kv.Version != 2 {
+			t.Errorf("a native set is reported as %v", got)
+		}
+		must(0, native.Delete(ctx, fmt.Sprintf("/etcd/leases/%016x", lease)))
+		if got := must(events.Recv()).Events; len(got) != 1 || got[0].Type != clientv3.EventTypeDelete {
+			t.Errorf("deleting the lease is reported as %v", got)
+		}
+		if all := must(e.Get(ctx, "", clientv3.WithPrefix())); all.Count != 0 {
+			t.Errorf("left: %v", all.Kvs)
+		}
+
+		must(e.Put(ctx, "parent", ""))
+		must(native.Multi(ctx, client.CreateOp("/etcd/keys/parent/child", nil)))
+		c.wantError(errorOf(e.Delete(ctx, "parent")), "not empty")
+		c.wantError(errorOf(e.Put(ctx, "parent", "", clientv3.WithLease(must(e.Grant(ctx, 60)).ID))), "without children")
+	})
+}
+
+func TestLimitsRejectWithoutEffect(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e, ctx := c.etcd(0), c.ctx
+		before := must(e.Put(ctx, "a", strings.Repeat("x", 1<<20))).Header.Revision
+		after := func(op clientv3.Op) error { return errorOf(e.Txn(ctx).Then(clientv3.OpDelete("a"), op).Commit()) }
+		c.wantError(after(clientv3.OpPut("b", strings.Repeat("x", 1<<20+1))), rpctypes.ErrRequestTooLarge)
+		c.wantError(after(clientv3.OpPut(strings.Repeat("k", 5000), "")), rpctypes.ErrRequestTooLarge)
+		c.wantError(after(clientv3.OpGet(strings.Repeat("k", requestBytesMax))), rpctypes.ErrRequestTooLarge)
+		c.wantError(after(clientv3.OpPut("b", strings.Repeat("x", 3<<20))), "larger than max")
+		c.wantError(after(clientv3.OpGet("a", clientv3.WithRev(before))), "cannot read at a revision")
+		c.wantError(errorOf(e.Grant(ctx, kv.TTLMax+1)), rpctypes.ErrLeaseTTLTooLarge)
+		c.wantError(errorOf(e.MemberRemove(ctx, 1)), "use coxswain members")
+		c.wantError(errorOf(e.UserList(ctx)), "use cox user")
+		if got := must(e.Get(ctx, "a")); got.Count != 1 || got.Header.Revision != before {
+			t.Errorf("%d keys at revision %d, after a put at %d", got.Count, got.Header.Revision, before)
+		}
+	})
+}
+
+func TestLevelIsRequired(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, func(c *server.Config) { c.NewestLevel = false })
+		c.wantError(errorOf(c.etcd(0).Put(c.ctx, "a", "")), "coxswain members level 10")
+	})
+}
+
+func TestNamespaceLimitsAndAuditApply(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		super, log := filepath.Join(dir, "super"), filepath.Join(dir, "audit")
+		must(0, os.WriteFile(super, []byte("root:the root password"), 0o600))
+		c := start(t, 1, func(c *server.Config) { c.SuperUserFile, c.AuditLog = super, log })
+		ctx := c.ctx
+		root := c.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("the root password") })
+		spaces, users := admin.NamespacesOf(root), admin.UsersOf(root)
+		must(0, spaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Watches: 1}, Bytes: 100}))
+		must(0, users.Put(ctx, "pay", "pay"))
+		must(0, admin.Require(ctx, root, true))
+		c.wantError(errorOf(c.etcd(0).Get(ctx, "a")), rpctypes.ErrUserEmpty)
+		c.wantError(errorOf(c.etcd(0).Put(ctx, "a", "")), rpctypes.ErrUserEmpty)
+		c.wantError(errorOf(c.login("root", "wrong", 0)), rpctypes.ErrAuthFailed)
+		c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "invalid auth token", "Authorization", "root.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA")
+		must(must(c.login("root", "the root password", 0)).Put(ctx, "a", "root's"))
+
+		e := must(c.login("pay", must(users.NewToken(ctx, "pay", "t", time.Hour)).Reveal(), 0))
+		if got := must(e.Get(ctx, "a")); got.Count != 0 {
+			t.Errorf("a namespace sees %v", got.Kvs)
+		}
+		lease := must(e.Grant(ctx, 600)).ID
+		must(e.Put(ctx, "a", "", clientv3.WithLease(lease)))
+		c.wantError(errorOf(e.Put(ctx, "a", strings.Repeat("x", 101))), "quota of /namespaces/pay")
+		for _, rejected := range []bool{false, true} {
+			if _, created := watch(ctx, e, "a"); strings.Contains(created.CancelReason, "limit") != rejected {
+				t.Errorf("want rejected: %t, got %v", rejected, created)
+			}
+		}
+
+		must(0, spaces.Change(ctx, "pay", func(n *admin.NamespaceSpec) { n.WriteRate = 1 }))
+		poll.Eventually(t, "the write rate applies", func() bool { return errorOf(e.Put(ctx, "b", "")) == rpctypes.ErrTooManyRequests })
+		must(e.KeepAliveOnce(ctx, lease))
+		must(e.Revoke(ctx, lease))
+		synctest.Wait()
+		if text := string(must(os.ReadFile(log))); !strings.Contains(text, `"operation":"create","path":"/namespaces/pay/etcd/keys/a","result":"OK"`) {
+			t.Errorf("audit log:\n%s", text)
+		}
+	})
+}
+
+func TestUnreadableKeyFailsRangesAndWatches(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
+		events, _ := watch(ctx, e, "s")
+		must(native.Multi(ctx, client.CreateOp("/etcd/keys", nil, client.Parents()),
+			client.CreateOp("/etcd/keys/secret", nil, client.WithACL(must(access.ParseList("user:other:r"))))))
+		c.wantError(errorOf(e.Get(ctx, "s", clientv3.WithPrefix())), rpctypes.ErrPermissionDenied)
+		c.wantError(errorOf(e.Txn(ctx).If(clientv3.Compare(clientv3.Version("secret"), "=", 0)).Commit()), rpctypes.ErrPermissionDenied)
+		if ended := must(events.Recv()); !ended.Canceled || ended.CancelReason != rpctypes.ErrGRPCPermissionDenied.Error() {
+			t.Errorf("the watch got %v", ended)
+		}
+	})
+}
+
+func TestLeaseOutlastsOutageAndThenExpires(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		e, ctx := c.etcd(0, 1, 2), c.ctx
+		lease := must(e.Grant(ctx, 8)).ID
+		must(e.Put(ctx, "a", "", clientv3.WithLease(lease)))
+		c.Partition([]int{0}, []int{1}, []int{2})
+		time.Sleep(15 * time.Second)
+		c.Heal()
+		var renewed time.Time
+		poll.Eventually(t, "the lease is renewed", func() bool {
+			renewed = time.Now()
+			return errorOf(e.KeepAliveOnce(ctx, lease)) == nil
+		})
+		events, _ := watch(ctx, e, "a")
+		if got, lasted := must(events.Recv()), time.Since(renewed); len(got.Events) != 1 || lasted < 8*time.Second || lasted > 10*time.Second {
+			t.Errorf("%v after %v", got, lasted)
+		}
+	})
+}
+
+func TestWatchLeavesServerWithoutQuorum(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		e, ctx := c.etcd(0), c.ctx
+		moving, _ := watch(ctx, e, "a")
+		strict, _ := watch(clientv3.WithRequireLeader(ctx), e, "a")
+		c.Partition([]int{0}, []int{1, 2})
+		must(c.etcd(2).Put(ctx, "a", "1"))
+		if _, err := moving.Recv(); status.Code(err) != codes.Unavailable || errors.Is(err, rpctypes.ErrGRPCNoLeader) {
+			t.Errorf("clients do not resume a watch after %v", err)
+		}
+		c.wantError(errorOf(strict.Recv()), rpctypes.ErrGRPCNoLeader)
+		c.wantError(errorOf(e.Put(ctx, "a", "2")), rpctypes.ErrNoLeader)
+		if got := must(e.Get(ctx, "a", clientv3.WithSerializable())); got.Count != 0 {
+			t.Errorf("the partitioned server has %v", got.Kvs)
+		}
+		c.wantJSON("/health", "", `503 Service Unavailable {"health":"false"`)
+	})
+}
+
+func TestLargeRevisionIsFragmented(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e, ctx := c.etcd(0), c.ctx
+		for i := range 3 {
+			must(e.Put(ctx, fmt.Sprint("k", i), strings.Repeat("x", 1<<20)))
+		}
+		stream, _ := watch(ctx, e, "k")
+		must(e.Delete(ctx, "k", clientv3.WithPrefix(), clientv3.WithPrevKV()))
+		for i := range 3 {
+			if r := must(stream.Recv()); len(r.Events) != 1 || r.Fragment != (i < 2) {
+				t.Errorf("response %d has %d events; fragment: %t", i, len(r.Events), r.Fragment)
+			}
+		}
+	})
+}
+
+type reservation struct{ released bool }
+
+func (*reservation) Sending()   {}
+func (r *reservation) Release() { r.released = true }
+
+func TestReservationLastsUntilResponseIsFreed(t *testing.T) {
+	r := new(reservation)
+	encoded := must(newCodec().Marshal(reserved{&pb.AuthenticateResponse{Token: strings.Repeat("x", 1<<16)}, r}))
+	early := r.released
+	if encoded.Free(); early || !r.released {
+		t.Errorf("released before Free: %t, after: %t", early, r.released)
+	}
+}
+
+func TestLockServiceExcludesMutex(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e, ctx := c.etcd(0), c.ctx
+		mutex := concurrency.NewMutex(must(concurrency.NewSession(e)), "a")
+		must(0, mutex.Lock(ctx))
+		c.wantJSON("/v3/lease/grant", `{"ID":7,"TTL":600}`, `"ID":"7"`)
+		const request = `{"name":"YQ==","lease":7}`
+		brief, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		c.wantError(errorOf(c.post(brief, "/v3/lock/lock", request)), context.DeadlineExceeded)
+		poll.Eventually(t, "the abandoned request is withdrawn", func() bool { return must(e.Get(ctx, "a/7")).Count == 0 })
+
+		time.AfterFunc(time.Second, func() { must(0, mutex.Unlock(ctx)) })
+		c.wantJSON("/v3/lock/lock", request, `"key":"YS83"`)
+		c.wantError(concurrency.NewMutex(must(concurrency.NewSession(e)), "a").TryLock(ctx), concurrency.ErrLocked)
+
+		c.wantJSON("/v3/lease/grant", `{"ID":8,"TTL":2}`, `"ID":"8"`)
+		c.wantJSON("/v3/lock/lock", `{"name":"YQ==","lease":8}`, "session is expired")
+		c.wantJSON("/v3/lock/unlock", `{"key":"YS83"}`, "200 OK")
+		must(0, mutex.TryLock(ctx))
+	})
+}
+
+func TestElectionService(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e, ctx := c.etcd(0), c.ctx
+		c.wantJSON("/v3/election/leader", `{"name":"YQ=="}`, "election: no leader")
+		observed := make(chan string)
+		go func() {
+			r := must(c.post(ctx, "/v3/election/observe", `{"name":"YQ=="}`))
+			defer r.Body.Close()
+			for lines := bufio.NewScanner(r.Body); lines.Scan(); {
+				observed <- lines.Text()
+			}
+		}()
+		wantObserved := func(value string) {
+			t.Helper()
+			if got := <-observed; !strings.Contains(got, `"value":"`+value+`"`) {
+				t.Errorf("observed %s, want %s", got, value)
+			}
+		}
+		var won struct{ Leader json.RawMessage }
+		must(0, json.Unmarshal([]byte(c.wantJSON("/v3/election/campaign", `{"name":"YQ==","value":"MQ=="}`, "200 OK")), &won))
+		wantObserved("MQ==")
+		proclaim := `{"leader":` + string(won.Leader) + `,"value":"Mg=="}`
+		c.wantJSON("/v3/election/proclaim", proclaim, "200 OK")
+		wantObserved("Mg==")
+		time.AfterFunc(time.Second, func() { c.wantJSON("/v3/election/resign", proclaim, "200 OK") })
+		c.wantJSON("/v3/election/campaign", `{"name":"YQ==","value":"Mw=="}`, "200 OK")
+		wantObserved("Mw==")
+		if leader := must(concurrency.NewElection(must(concurrency.NewSession(e)), "a").Leader(ctx)); string(leader.Kvs[0].Value) != "3" {
+			t.Errorf("etcd's own election sees %v", leader.Kvs)
+		}
+		c.wantJSON("/v3/election/proclaim", proclaim, "election: not leader")
+		c.wantJSON("/v3/election/resign", `{}`, "must be provided")
+	})
+}
+
+func TestJSONGateway(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		for _, r := range [][3]string{
+			{"/version", "", `{"etcdserver":"3.5.13","etcdcluster":"3.5.0"}`},
+			{"/v3/kv/put", `{"key":"YQ==","value":"Yg==","future":1}`, `"revision":"2"`},
+			{"/v3beta/kv/range", `{"key":"YQ=="}`, `"kvs":[{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"Yg=="}],"count":"1"}`},
+			{"/v3/kv/put", `{"key":"YQ=="} {}`, "400 Bad Request"},
+			{"/v3/kv/put", `{"key":"` + strings.Repeat("A", jsonBytesMax) + `"}`, "request is too large"},
+			{"/v3/kv/put", ``, `400 Bad Request {"code":3,"error":"etcdserver: key is not provided","message":"etcdserver: key is not provided"}`},
+			{"/v3/kv/lease/timetolive", `{"ID":1}`, `"TTL":"-1"`},
+			{"/v3/lease/keepalive", `{"ID":1}{"ID":2}`, `"ID":"1"}}` + "\n" + `{"result":`},
+			{"/v3/watch", `{"create_request":7}`, `400 Bad Request {"error":{"code":3,"grpc_code":3`},
+			{"/v3/cluster/member/list", `{}`, `"clientURLs":["http://127.0.0.1:2379"]`},
+			{"/v3/maintenance/snapshot", `{}`, "use coxswain backup"},
+			{"/v2/keys", ``, "404 Not Found"},
+		} {
+			c.wantJSON(r[0], r[1], r[2])
+		}
+		c.wantJSON("/v3/kv/put", `{"key":"YQ=="}`, "403 Forbidden", "Origin", "https://localhost")
+
+		r := must(c.post(c.ctx, "/v3/watch", `{"create_request":{"key":"YQ==","start_revision":2,"progress_notify":true}}`))
+		defer r.Body.Close()
+		lines := bufio.NewScanner(r.Body)
+		for _, want := range []string{`"created":true`, `"value":"Yg=="`, `"raft_term":"2"}}}`} {
+			if lines.Scan(); !strings.Contains(lines.Text(), want) {
+				t.Errorf("got %s, want %s", lines.Text(), want)
+			}
+		}
+	})
+}
+
+// FuzzRequest checks that whatever the port accepts as a transaction, every replica can decode.
+func FuzzRequest(f *testing.F) {
+	f.Add(`{"compare":[{"key":"YQ==","target":"MOD"}],"success":[{"request_txn":{"failure":[{"request_put":{"key":"YQ=="}}]}}]}`)
+	f.Add(`{"failure":[{"request_range":{"key":"YQ==","sort_target":4,"limit":-1}},{"request_delete_range":{}},null]}`)
+	f.Add(strings.Repeat(`{"success":[{"request_txn":`, kv.OpsMax) + "{}" + strings.Repeat("}]}", kv.OpsMax))
+	f.Fuzz(func(t *testing.T, body string) {
+		r := new(pb.TxnRequest)
+		if newJSONStream(t.Context(), httptest.NewRecorder(), strings.NewReader(body)).RecvMsg(r) != nil {
+			return
+		}
+		if op, err := checkedTxnOp(r); err == nil {
+			must(kv.Decode(op.Append(nil)))
+		}
+	})
+}

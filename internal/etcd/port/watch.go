@@ -1,0 +1,274 @@
+package port
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// checkEvery is how often a waiting call checks that its server is current.
+	checkEvery = time.Second
+
+	// progressEvery is the interval of requested progress notifications. It is well below the age of
+	// the history, so that a watch that gets them can always resume.
+	progressEvery = time.Minute
+
+	// noWatch is the ID in a response that concerns no watch, or all of them.
+	noWatch = -1
+)
+
+type watchService struct {
+	pb.UnimplementedWatchServer
+	*Port
+}
+
+// watcher is one watch of a stream.
+type watcher struct {
+	*pb.WatchCreateRequest
+	watch *kv.Watch
+	quiet bool // it has had no events since the last progress interval began
+}
+
+// watchStream is the state of one Watch call.
+type watchStream struct {
+	*Port
+	out     pb.Watch_WatchServer
+	wake    chan struct{}
+	client  backend.Client // nil until the first watch
+	watches backend.Stream // likewise
+
+	byID           map[int64]*watcher
+	byWatch        map[*kv.Watch]*watcher
+	nextID         int64
+	progressWanted bool
+}
+
+func (s watchService) Watch(out pb.Watch_WatchServer) error {
+	w := &watchStream{Port: s.Port, out: out, wake: make(chan struct{}, 1), byID: map[int64]*watcher{}, byWatch: map[*kv.Watch]*watcher{}}
+	defer func() {
+		if w.watches != nil {
+			w.watches.Close()
+		}
+	}()
+	err := w.run()
+	// Clients abandon their watches on etcd's "no leader", which only those that require one expect.
+	// On any other Unavailable they resume at the next server.
+	if failed, ok := err.(*znode.Error); ok && wire.Code(failed.Code) == wire.CodeNoQuorum &&
+		metadataOf(out.Context(), rpctypes.MetadataRequireLeaderKey) != rpctypes.MetadataHasLeader {
+		return status.Error(codes.Unavailable, "coxswain: "+failed.Detail)
+	}
+	return err
+}
+
+func (w *watchStream) run() (err error) {
+	requests, ctx := receive(w.out.Context(), w.out.Recv, 0)
+	check, progress := time.NewTicker(checkEvery), time.NewTicker(progressEvery)
+	defer check.Stop()
+	defer progress.Stop()
+	for err == nil {
+		select {
+		case r, open := <-requests:
+			if !open {
+				requests = nil // the watches outlive the client's last request
+			} else {
+				err = w.handle(r)
+			}
+		case <-w.wake:
+			err = w.deliver(ctx)
+		case <-check.C:
+			err = w.server.Status().Err
+		case <-progress.C:
+			err = w.notifyQuiet()
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		case <-w.closing.Done():
+			err = rpctypes.ErrGRPCStopped
+		}
+		if err == nil && w.progressWanted {
+			err = w.reportProgress()
+		}
+	}
+	return err
+}
+
+func (w *watchStream) handle(r *pb.WatchRequest) error {
+	switch r := r.RequestUnion.(type) {
+	case *pb.WatchRequest_CreateRequest:
+		return w.create(r.CreateRequest)
+	case *pb.WatchRequest_CancelRequest:
+		if watcher := w.byID[r.CancelRequest.GetWatchId()]; watcher != nil {
+			w.watches.Remove(watcher.watch)
+			w.forget(watcher)
+			return w.out.Send(&pb.WatchResponse{Header: w.header(0), WatchId: watcher.WatchId, Canceled: true})
+		}
+	case *pb.WatchRequest_ProgressRequest:
+		w.progressWanted = len(w.byID) > 0
+	}
+	return nil
+}
+
+func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
+	reject := func(reason string) error {
+		return w.out.Send(&pb.WatchResponse{Header: w.header(0), WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason})
+	}
+	span := kv.Span{Key: cmp.Or(string(r.Key), "\x00"), End: string(r.RangeEnd)}
+	switch { // with etcd's reasons
+	case r.StartRevision < 0:
+		return reject(rpctypes.ErrCompacted.Error())
+	case span.End != "" && span.End != kv.Unbounded && span.End <= span.Key:
+		return reject("mvcc: watcher range is empty")
+	case r.WatchId != 0 && w.byID[r.WatchId] != nil:
+		return reject("mvcc: duplicate watch ID provided on the WatchStream")
+	}
+	watcher, now := &watcher{WatchCreateRequest: r, quiet: true}, znode.Zxid(0)
+	if w.watches == nil {
+		if w.client, err = clientOf(w.out.Context()); err == nil {
+			w.watches = w.client.Watch(w.wake)
+		}
+	}
+	if err == nil {
+		watcher.watch, now, err = w.watches.Add(span, znode.Zxid(r.StartRevision))
+	}
+	if err != nil {
+		if s := statusOf(err); s.Code() != codes.Unavailable {
+			return reject(s.Err().Error())
+		}
+		return err
+	}
+	if r.WatchId == 0 {
+		for w.byID[w.nextID] != nil {
+			w.nextID++
+		}
+		r.WatchId = w.nextID
+		w.nextID++
+	}
+	r.Key, r.RangeEnd = nil, nil // only the backend's copy is charged
+	w.byID[r.WatchId], w.byWatch[watcher.watch] = watcher, watcher
+	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
+}
+
+func (w *watchStream) forget(watcher *watcher) {
+	delete(w.byID, watcher.WatchId)
+	delete(w.byWatch, watcher.watch)
+}
+
+func (w *watchStream) deliver(ctx context.Context) error {
+	batches, err := w.watches.Poll()
+	for i := 0; i < len(batches) && err == nil; i++ {
+		b := &batches[i]
+		watcher := w.byWatch[b.Watch]
+		if b.Err == nil {
+			err = w.sendEvents(ctx, watcher, b)
+			continue
+		}
+		w.forget(watcher)
+		response := &pb.WatchResponse{Header: w.header(0), WatchId: watcher.WatchId, Canceled: true}
+		if b.Err.Code == kv.CodeCompacted {
+			response.CompactRevision = int64(b.Revision)
+		} else {
+			response.CancelReason = statusOf(b.Err).Err().Error()
+		}
+		err = w.out.Send(response)
+	}
+	return err
+}
+
+// sendEvents sends a batch in one response, or in fragments if the client accepts them.
+func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Batch) error {
+	reservation, err := w.client.Reserve(ctx, b.Bytes())
+	if err != nil {
+		return err
+	}
+	events := watcher.eventsOf(b)
+	if len(events) == 0 && reservation != nil {
+		reservation.Release()
+	}
+	for len(events) > 0 {
+		n := len(events)
+		if watcher.Fragment {
+			n = fragmentLength(events)
+		}
+		var response any = &pb.WatchResponse{Header: w.header(b.Revision), WatchId: watcher.WatchId, Events: events[:n], Fragment: n < len(events)}
+		if events, watcher.quiet = events[n:], false; len(events) == 0 {
+			response, reservation = withReservation(response, reservation), nil
+		}
+		if err := w.out.SendMsg(response); err != nil {
+			if reservation != nil {
+				reservation.Release()
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+func fragmentLength(events []*mvccpb.Event) int {
+	bytes := 0
+	for i, e := range events {
+		const framingBytes = 8
+		if bytes += framingBytes + proto.Size(e); bytes >= requestBytesMax && i > 0 {
+			return i
+		}
+	}
+	return len(events)
+}
+
+func (w *watcher) eventsOf(b *kv.Batch) (events []*mvccpb.Event) {
+	for _, e := range b.Events {
+		event, filter := &mvccpb.Event{Kv: keyValue(e.New)}, pb.WatchCreateRequest_NOPUT
+		if e.New == nil {
+			event.Type, filter = mvccpb.Event_DELETE, pb.WatchCreateRequest_NODELETE
+			event.Kv = &mvccpb.KeyValue{Key: keyOf(e.Old), ModRevision: int64(e.Revision)}
+		}
+		if w.PrevKv {
+			event.PrevKv = keyValue(e.Old)
+		}
+		if !slices.Contains(w.Filters, filter) {
+			events = append(events, event)
+		}
+	}
+	return events
+}
+
+// reportProgress responds to a progress request once it holds for all watches.
+func (w *watchStream) reportProgress() error {
+	current := 0
+	now := w.watches.Progress(func(*kv.Watch) { current++ })
+	if w.progressWanted = current < len(w.byID); w.progressWanted || current == 0 {
+		return nil
+	}
+	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: noWatch})
+}
+
+// notifyQuiet sends the periodic progress notifications.
+func (w *watchStream) notifyQuiet() (err error) {
+	if w.watches == nil {
+		return nil
+	}
+	var due []int64
+	now := w.watches.Progress(func(watch *kv.Watch) {
+		watcher := w.byWatch[watch]
+		if watcher.ProgressNotify && watcher.quiet {
+			due = append(due, watcher.WatchId)
+		}
+		watcher.quiet = true
+	})
+	for i := 0; i < len(due) && err == nil; i++ {
+		err = w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: due[i]})
+	}
+	return err
+}

@@ -1,0 +1,233 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/server/login"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// etcdCutOffAfter is how stale the state may get before etcd clients are sent elsewhere. They have
+	// no session whose heartbeats would reveal it.
+	etcdCutOffAfter = 3 * ageEvery
+
+	// etcdLoginsMax bounds the logins on one connection. Only a proxy has more than one.
+	etcdLoginsMax = 64
+)
+
+// Etcd returns the server's side of the port at [Config].EtcdAddr, for the serve command.
+func (s *Server) Etcd() etcd.Server { return &s.etcd }
+
+type etcdServer struct {
+	server  *Server
+	clients atomic.Uint32 // made so far
+	writes  atomic.Uint64 // proposed in this boot
+}
+
+func (e *etcdServer) Serve(handle func(etcd.Conn)) {
+	s := e.server
+	s.conns.unlessDraining(func() {
+		s.tasks.Go(func() {
+			acceptLoop(s.running, s.ports.etcd, s.log, func(socket net.Conn) {
+				if !s.replica.hasServed() { // clients keep to the other servers while they cannot connect
+					socket.Close()
+					return
+				}
+				c := &etcdConn{Conn: socket, server: e, logins: map[string]*etcdClient{}}
+				c.closing, c.cancel = context.WithCancel(context.Background())
+				if c.base = c.newClient(); s.conns.register(c.base.conn) != nil {
+					c.base.holder.Close()
+					socket.Close()
+					return
+				}
+				c.base.holder.Set(budget.Resident, c.base.fixedBytes())
+				s.tasks.Go(func() { handle(c) })
+			})
+		})
+	})
+}
+
+func (e *etcdServer) Cluster(ctx context.Context) health.Cluster { return e.server.Cluster(ctx) }
+
+func (e *etcdServer) Status() etcd.Status {
+	s := e.server
+	id := s.replica.clusterID()
+	leader, term, _ := s.raft.Leader()
+	return etcd.Status{
+		Cluster: binary.BigEndian.Uint64(id[8:]), Member: uint64(s.me), Leader: leader, Term: term,
+		Revision: max(s.replica.zxid(), kv.FirstRevision), Err: cmp.Or(s.checkEtcd(), s.checkCutOff()),
+	}
+}
+
+func etcdError(code wire.Code, detail string) error {
+	return &znode.Error{Code: znode.Code(code), Detail: detail}
+}
+
+// checkEtcd returns why the server cannot serve etcd clients at all, or nil.
+func (b *backend) checkEtcd() error {
+	switch level := b.replica.level(); {
+	case level < state.LevelEtcd:
+		return etcdError(wire.CodeVersionMismatch, fmt.Sprintf("the etcd port requires a newer feature level; run coxswain members level %d", state.LevelEtcd))
+	case b.replica.standby():
+		return etcdError(wire.CodeBusy, standbyDetail)
+	}
+	return nil
+}
+
+// checkCutOff returns an error if the server has lost the quorum for some time.
+func (b *backend) checkCutOff() error {
+	if age := b.freshness.ageMS(); age != wire.AgeUnknown && age > (etcdCutOffAfter+b.raft.leaseGrace()).Milliseconds() {
+		return etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
+	}
+	return nil
+}
+
+// etcdURL returns the URL of the etcd port, or "" if it is disabled. It has no host if the port
+// listens on all addresses.
+func (l *listeners) etcdURL(config *Config) string {
+	if l.etcd == nil {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(config.EtcdAddr)
+	if net.ParseIP(host).IsUnspecified() {
+		host = ""
+	}
+	_, port, _ := net.SplitHostPort(l.etcd.Addr().String())
+	u := url.URL{Scheme: "http", Host: net.JoinHostPort(host, port)}
+	if l.tls != nil {
+		u.Scheme = "https"
+	}
+	return u.String()
+}
+
+// etcdConn implements [etcd.Conn]. Each request carries its own login, so a socket can have several
+// clients.
+type etcdConn struct {
+	net.Conn
+	server *etcdServer
+	base   *etcdClient // counts the socket against the connection limits; it makes no requests
+
+	closing context.Context
+	cancel  context.CancelFunc
+
+	mu     sync.Mutex             // held during a login
+	logins map[string]*etcdClient // by token; nil once closed
+}
+
+func (c *etcdConn) newClient() *etcdClient {
+	s := c.server.server
+	client := &etcdClient{owner: c, number: 1<<63 | session.ID(s.me)<<32 | session.ID(c.server.clients.Add(1))}
+	client.conn = newConn(&s.backend, c.Conn, func(*conn) protocol { return etcdProtocol{socket: c.Conn} })
+	return client
+}
+
+// etcdProtocol stands in for the protocol of a [conn] whose socket another package reads and writes.
+// Such a conn has no queue, so it only ever says goodbye.
+type etcdProtocol struct {
+	protocol
+	socket net.Conn
+}
+
+func (etcdProtocol) traits() traits                    { return traits{} }
+func (p etcdProtocol) appendGoodbye(wire.Code, string) { p.socket.Close() }
+
+func (c *etcdConn) Established() error {
+	switch {
+	case c.base.plaintextRefused():
+		return etcdError(wire.CodeVersionMismatch, "this server requires TLS")
+	case !c.base.conns.helloArrived(c.base.conn):
+		return etcdError(wire.CodeBusy, "connection limit reached; try another server")
+	}
+	return c.SetReadDeadline(time.Time{})
+}
+
+func (c *etcdConn) Authenticate(user, password string) (string, error) {
+	b := c.base
+	if err := b.checkEtcd(); err != nil {
+		return "", err
+	}
+	if password == "" {
+		return "", etcdError(wire.CodeAuthFailed, "the password is empty")
+	}
+	attempt := login.Attempt{User: user, Secret: wire.Secret(password), Certificate: b.certificate()}
+	if _, err := b.logins.logIn(0, c.RemoteAddr(), attempt, forSession); err != nil {
+		return "", etcdError(state.RefusalOf(err))
+	}
+	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), nil
+}
+
+func (c *etcdConn) Client(token string) (etcd.Client, error) {
+	if err := c.base.checkEtcd(); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if client := c.logins[token]; client != nil {
+		return client, nil
+	}
+	if c.logins == nil || len(c.logins) >= etcdLoginsMax {
+		c.Conn.Close()
+		return nil, etcdError(wire.CodeBusy, "too many logins on one connection; reconnect")
+	}
+	attempt, err := c.open(token)
+	if err != nil {
+		return nil, err
+	}
+	client := c.newClient()
+	if err := client.start(attempt); err != nil {
+		client.close()
+		return nil, err
+	}
+	c.logins[token] = client
+	return client, nil
+}
+
+// open returns the credentials in a token. Only current state may reject one.
+func (c *etcdConn) open(token string) (login.Attempt, error) {
+	b := c.base
+	if token == "" {
+		return login.Attempt{}, nil
+	}
+	for current := false; ; current = true {
+		switch attempt, ok := b.logins.auth.door.OpenTicket(token, *b.replica.users()); {
+		case ok:
+			return attempt, nil
+		case current:
+			return attempt, etcdError(wire.CodeAuthFailed, "invalid token")
+		case !b.freshness.awaitCurrent():
+			return attempt, etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
+		}
+	}
+}
+
+func (c *etcdConn) Close() error {
+	err := c.Conn.Close()
+	c.cancel()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.logins != nil {
+		for _, client := range c.logins {
+			client.close()
+		}
+		c.logins = nil
+		c.base.close()
+		c.base.conns.unregister(c.base.conn)
+	}
+	return err
+}

@@ -1,0 +1,282 @@
+package server
+
+import (
+	"context"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/login"
+	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// etcdClient implements [etcd.Client]. Its conn has no session, reader or writer. It holds the login
+// and applies the limits, as for any other protocol.
+type etcdClient struct {
+	*conn
+	owner  *etcdConn
+	number session.ID // tells it from other writers; see [tenant.Contention]
+
+	submitting sync.Mutex // for the scheduler
+	watched    uint64     // watches made so far; guarded by the watch table's lock
+}
+
+// start logs the client in. The state that serves a request authorizes it, so the login needs no
+// quorum.
+func (c *etcdClient) start(attempt login.Attempt) error {
+	who, err := c.logIn(attempt, forOptionalStaleLogin)
+	if err != nil {
+		return etcdError(state.RefusalOf(err))
+	}
+	c.principal.SetIdentity(who)
+	c.charge(who.User)
+	c.holder.Set(budget.Resident, c.fixedBytes())
+	if err := c.holder.Check(); err != nil && !c.mayExceedShare() {
+		c.refusedForMemory(err)
+		return etcdError(wire.CodeBusy, err.Error())
+	}
+	if who.User != "" {
+		if r := c.conns.setUser(c.owner.base.conn, who.User, 0); r != nil {
+			return etcdError(r.code, r.detail)
+		}
+	}
+	c.beginAudit(*who)
+	return nil
+}
+
+// close leaves the scheduler alone: each write that it holds is still proposed or abandoned.
+func (c *etcdClient) close() {
+	c.done.Store(true)
+	c.holder.Close()
+	c.logins.forget(c.conn)
+}
+
+func (c *etcdClient) root() string { return keyspace.Root(c.principal.Membership().Namespace.Name) }
+
+// view calls f with the client's keyspace, under the state lock.
+func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
+	c.refreshMembership()
+	c.replica.read(func(st *store) {
+		c.mu.Lock()
+		v := st.Keyspace(c.root(), c.access())
+		c.mu.Unlock()
+		v.History = st.history
+		if st.emptied {
+			err = etcdError(wire.CodeNoQuorum, loadingDetail)
+		} else if v.Caller.LacksLogin() {
+			err = c.loginError()
+		} else if failed := f(st, &v); failed != nil {
+			err = failed
+		}
+	})
+	return err
+}
+
+func (c *etcdClient) loginError() error {
+	if c.principal.Who().User == "" {
+		return etcd.ErrNoLogin
+	}
+	return etcdError(wire.CodeAuthFailed, "the login was revoked")
+}
+
+func (c *etcdClient) Usage() (index uint64, bytes int64, full bool, err error) {
+	err = c.view(func(st *store, _ *kv.View) *znode.Error {
+		index, bytes, full = st.index, st.Footprint(), st.Sessions().LowDisk()
+		return nil
+	})
+	return index, bytes, full, err
+}
+
+// etcdKinds names requests in the metrics and the slow log.
+var etcdKinds = map[kv.Kind]wire.Kind{
+	kv.Range: wire.Get, kv.Put: wire.Set, kv.Delete: wire.Delete, kv.Txn: wire.Txn, kv.Compact: wire.Set,
+	kv.Grant: wire.Create, kv.Revoke: wire.Delete, kv.Inspect: wire.Exists, kv.Leases: wire.Children,
+}
+
+func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool) (result *kv.Result, r etcd.Reservation, err error) {
+	request := subject{kind: etcdKinds[op.Kind], path: c.root(), arrived: measure.Now()}
+	if op.Writes() {
+		if result, err = c.write(op); err == nil {
+			result.Finish(op)
+			r, err = c.Reserve(ctx, result.Bytes())
+		}
+	} else {
+		result, r, err = c.read(ctx, op, stale)
+	}
+	code := wire.CodeOK
+	if failed, ok := err.(*znode.Error); ok {
+		code = wire.Code(failed.Code)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.meter.served(c.conn, &request, code)
+	return result, r, err
+}
+
+func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *kv.Result, r etcd.Reservation, err error) {
+	// A server that lags must not take a revision from another for a future one.
+	op.Each(func(op *kv.Op) { stale = stale && op.Revision <= int64(c.replica.zxid()) })
+	if !stale {
+		if err := c.awaitCurrent(); err != nil {
+			return nil, nil, err
+		}
+	}
+	for {
+		err := c.view(func(_ *store, v *kv.View) (failed *znode.Error) {
+			result, failed = v.Read(op)
+			return failed
+		})
+		if err != nil {
+			if r != nil {
+				r.Release()
+			}
+			return nil, nil, err
+		}
+		result.Finish(op)
+		bytes := result.Bytes()
+		if r != nil || bytes < outKeepBytes {
+			return result, r, nil
+		}
+		if !c.holder.Fits(budget.Output, 0) {
+			result = nil // it is large itself, so read again after the wait
+		}
+		if r, err = c.Reserve(ctx, bytes); err != nil || result != nil {
+			return result, r, err
+		}
+	}
+}
+
+func (c *etcdClient) awaitCurrent() error {
+	if err := c.checkCutOff(); err != nil {
+		return err
+	}
+	if !c.freshness.awaitCurrent() {
+		return etcdError(wire.CodeNoQuorum, c.freshness.noQuorum())
+	}
+	return nil
+}
+
+func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
+	if bytes < outKeepBytes {
+		return nil, nil
+	}
+	h := c.budget.NewHolder(c.principal.Membership().Namespace.Name, c.evict)
+	if !h.Await(ctx.Done(), budget.Output, bytes) {
+		h.Close()
+		return nil, ctx.Err()
+	}
+	return etcdReservation{h, context.AfterFunc(c.owner.closing, h.Close)}, nil
+}
+
+type etcdReservation struct {
+	holder *budget.Holder
+	stop   func() bool
+}
+
+func (r etcdReservation) Sending() { r.holder.Block(budget.Output) }
+
+func (r etcdReservation) Release() {
+	r.stop()
+	r.holder.Close()
+}
+
+// etcdWrite is a write that awaits its result.
+type etcdWrite struct {
+	client    *etcdClient
+	bytes     int
+	scheduled bool
+
+	done   chan struct{} // closed when one of these is set
+	result *kv.Result
+	failed *znode.Error
+}
+
+func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
+	if err := c.checkCutOff(); err != nil {
+		return nil, err
+	}
+	if c.replica.published.loginRequired.Load() && c.principal.Who().User == "" {
+		return nil, etcd.ErrNoLogin
+	}
+	c.refreshMembership()
+	root, body := c.root(), op.Append(make([]byte, 0, 64+len(op.Key)+len(op.Value)))
+	outline, cost := outlineOf(op, root)
+	if full := c.shed(outline, len(body)); full != "" {
+		return nil, etcdError(wire.CodeThrottled, full)
+	}
+	w := &etcdWrite{client: c, bytes: len(body), done: make(chan struct{})}
+	c.work.Add(1, w.bytes)
+	propose := func() {
+		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
+			b.Cost += cost
+			b.Commands.Etcd(c.owner.server.writes.Add(1), c.number, c.principal.Identity(), root, body)
+			b.Await(&c.writer, waiter{etcd: w})
+		}) {
+			w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})
+		}
+	}
+	c.submitting.Lock()
+	if w.scheduled = c.scheduler.Applies(&c.scheduled); !w.scheduled {
+		propose()
+	} else if c.scheduler.Submit(&c.scheduled, tenant.Write{
+		Namespace: c.principal.Membership().Namespace.Name, Cost: tenant.Cost(len(outline.Ops), len(body)+cost),
+		Release: tenant.Releases(outline, len(body)), Propose: propose,
+	}) {
+		c.counters.Inc(metric.WritesHeld)
+	}
+	c.submitting.Unlock()
+	switch {
+	case !c.freshness.awaitLog(w.done):
+		return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
+	case w.failed != nil:
+		return nil, w.failed
+	}
+	return w.result, nil
+}
+
+// outlineOf describes a write in native terms for the limits, which exempt what only frees memory or
+// keeps a lock. It also returns the write's [proposer.Cost].
+func outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
+	outline = &wire.Request{Kind: wire.Multi}
+	op.Each(func(op *kv.Op) {
+		switch op.Kind {
+		case kv.Delete, kv.Revoke, kv.Renew:
+			outline.Ops = append(outline.Ops, znode.Op{Kind: znode.OpDelete, Path: root})
+		case kv.Put, kv.Grant, kv.Compact:
+			outline.Ops = append(outline.Ops, znode.Op{Kind: znode.OpCreate, Path: root})
+		}
+		if op.Kind == kv.Delete && op.End != "" {
+			cost = proposer.TreeCost
+		}
+	})
+	return outline, cost
+}
+
+// applied runs in Apply.
+func (w *etcdWrite) applied(e *state.Effect) {
+	c := w.client
+	c.reportWriteRefusal(e)
+	if attempted := c.replica.locked().LastWrite(); c.principal.Audit != nil && (len(attempted.Ops) > 0 || e.Failed != nil) {
+		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, attempted), e.Code, e.Zxid, nil, e.Failed)
+	}
+	w.finish(e.Etcd, e.Failed)
+}
+
+func (w *etcdWrite) finish(result *kv.Result, failed *znode.Error) {
+	c := w.client
+	if c.work.Add(-1, -w.bytes); w.scheduled {
+		c.scheduler.Done(&c.scheduled)
+	}
+	w.result, w.failed = result, failed
+	close(w.done)
+}
