@@ -140,7 +140,7 @@ func (c *Client) copyTree(ctx context.Context, name string, op Op) (Stat, int64,
 // semantics.
 func (c *Client) ImportPart(ctx context.Context, part *wire.ImportPart) error {
 	const name = "import"
-	if c.root != "" {
+	if c.root != "" && (part.ID != 0 || len(part.Nodes) > 0) {
 		return &Error{Code: wire.CodeBadArguments, Op: name, Detail: "cannot import through a view; use the root client"}
 	}
 	cl := c.newCall(&wire.Request{Kind: wire.Import, Import: *part})

@@ -1,15 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 func importVerb() *verb {
@@ -18,6 +23,7 @@ func importVerb() *verb {
 			Name: "import", Args: "FILE|-", ArgsMin: 1, ArgsMax: 1,
 			Options: []parse.Option{
 				parse.Setting("", "to", "PATH", "import under this path instead of the original one"),
+				parse.Flag("", "etcd", "store an etcd export for etcd clients, under /etcd or --to"),
 				parse.Flag("", "replace", "overwrite existing nodes whose data differs"),
 				parse.Flag("", "delete", "delete existing nodes that are not in FILE"),
 				parse.Flag("", "delete-acls", "with --replace: remove the ACL of nodes that have none in FILE"),
@@ -31,7 +37,8 @@ func importVerb() *verb {
 		summary: "import nodes from an export file",
 		details: `FILE is the output of export, which you may edit, or - for standard input. The output of "etcdctl
 get --prefix -w json" and "consul kv export" is also accepted, and may be concatenated. Leased etcd
-keys are skipped. Missing pages and trailing data are errors.
+keys are skipped. Missing pages and trailing data are errors. Keys become paths, unless you pass
+--etcd: then clients of the etcd port find them, and revisions continue above the export's.
 
 Missing nodes are created. If an existing node has different data, nothing is imported unless you
 pass --replace. Existing nodes keep their kind. Ephemeral and unreadable nodes are never changed or
@@ -42,6 +49,7 @@ says so. Rerun an interrupted import to resume it.
 
   cox import app.jsonl
   cox import --replace --delete --dry-run app.jsonl
+  etcdctl get --prefix "" -w json | cox import --etcd -
   consul kv export | cox import --to /consul -`,
 		run: runImport, readOnly: func(c *call) bool { return c.Has("dry-run") },
 	}
@@ -82,7 +90,12 @@ func runImport(c *call) error {
 	if len(to) > 1 {
 		to = strings.TrimSuffix(to, "/") // completion leaves one
 	}
-	options := export.Options{Root: to, DropFields: c.Has("drop-fields")}
+	options := export.Options{Root: to, DropFields: c.Has("drop-fields"), Etcd: c.Has("etcd")}
+	var space keyspace.Space
+	if options.Etcd {
+		space = keyspace.At(cmp.Or(to, keyspace.Root("")))
+		to, options.Root = space.Keys, space.Keys
+	}
 	if c.Has("skip") {
 		options.Skip = strings.Split(c.Values["skip"], ",")
 	}
@@ -124,11 +137,43 @@ func runImport(c *call) error {
 			render.Count(int64(len(p.steps)), "change"), p.bytes)
 	}
 	if !c.Has("dry-run") {
+		if options.Etcd {
+			if err := c.continueAfter(space, file.Revision); err != nil {
+				return err
+			}
+		}
 		if err := p.carryOut(); err != nil {
 			return err
 		}
 	}
 	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, atomic, c.Has("dry-run")})
+}
+
+// continueAfter makes the revisions in space exceed the last one of its source, and compacts the
+// earlier ones: a client that resumes a watch from one of them has missed the source's deletions.
+func (c *call) continueAfter(space keyspace.Space, last client.Zxid) error {
+	if last == 0 {
+		return errors.New("the export has no revisions, which --etcd needs; export it again with -w json")
+	}
+	cl, err := c.client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	if err := cl.ImportPart(ctx, &wire.ImportPart{Zxid: last + 1}); errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrUnimplemented) {
+		return fmt.Errorf("--etcd needs feature level 10; see coxswain members level (%w)", err)
+	} else if err != nil {
+		return err
+	}
+	old, err := cl.Get(ctx, space.Compacted())
+	if err != nil && !errors.Is(err, client.ErrNoNode) {
+		return err
+	}
+	compacted, _ := strconv.ParseUint(string(old.Data), 10, 64) // 0 if there is none
+	_, err = cl.Multi(ctx, client.CreateOp(space.Compacted(), nil, client.Parents(), client.IfAbsent()),
+		client.SetOp(space.Compacted(), strconv.AppendUint(nil, max(compacted, uint64(last+1)), 10)))
+	return err
 }
 
 // readExport opens a file of export, or standard input for "-". If it has several mistakes they are printed before the error is returned.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -75,6 +76,10 @@ func (f *File) checkFields(n *Node, value []byte) error {
 
 func (f *File) skips(path string) bool {
 	return slices.ContainsFunc(f.options.Skip, func(prefix string) bool {
+		if f.options.Etcd {
+			key, _ := keyspace.AppendKey(nil, path)
+			return strings.HasPrefix(string(key), prefix)
+		}
 		return strings.HasPrefix(path+"/", strings.TrimPrefix(prefix, "/"))
 	})
 }

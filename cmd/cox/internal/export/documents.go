@@ -10,9 +10,10 @@ import (
 
 // documents reads a sequence of etcd responses or Consul exports, up to the end of the input.
 type documents struct {
-	input   *boundedReader
-	decoder *json.Decoder
-	visit   func(value []byte, at int64) error
+	input       *boundedReader
+	decoder     *json.Decoder
+	visit       func(value []byte, at int64) error
+	sawRevision func(json.RawMessage)
 
 	previous etcdPage
 }
@@ -25,11 +26,12 @@ type etcdPage struct {
 	first, last json.RawMessage
 }
 
-// eachKey calls visit with the JSON value and offset of every key in s.
-func eachKey(s *source, f form, visit func(value []byte, at int64) error) error {
+// eachKey calls visit with the JSON value and offset of every key in the file.
+func (f *File) eachKey(form form, visit func(value []byte, at int64) error) error {
+	s := f.source
 	input := &boundedReader{in: io.NewSectionReader(s.SectionReader, 0, s.Size()), most: valueMax}
-	d := &documents{input: input, decoder: json.NewDecoder(input), visit: visit}
-	switch err := d.read(f); {
+	d := &documents{input: input, decoder: json.NewDecoder(input), visit: visit, sawRevision: f.sawRevision}
+	switch err := d.read(form); {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New(s.position(s.Size()) + ": the file is truncated")
 	case err != nil:
@@ -111,7 +113,13 @@ func (d *documents) readEtcdField(page *etcdPage) error {
 	}
 	switch name {
 	case "header":
-		return d.decode(new(json.RawMessage))
+		var text json.RawMessage
+		var header struct{ Revision json.RawMessage }
+		err := d.decode(&text)
+		if err == nil && json.Unmarshal(text, &header) == nil {
+			d.sawRevision(header.Revision)
+		}
+		return err
 	case "more":
 		return d.decode(&page.more)
 	case "count":

@@ -16,10 +16,11 @@ import (
 
 // File is a subtree in a file, whose nodes are read when they are needed.
 type File struct {
-	Root    string      // where the subtree belongs
-	Zxid    client.Zxid // of [Header]; 0 if the file has none
-	Foreign string      // the service whose keys these are, "etcd" or "Consul"; "" for an export of cox
-	Leased  int         // keys of etcd with a lease, which are left out
+	Root     string      // where the subtree belongs
+	Zxid     client.Zxid // of [Header]; 0 if the file has none
+	Foreign  string      // the service whose keys these are, "etcd" or "Consul"; "" for an export of cox
+	Leased   int         // keys of etcd with a lease, which are left out
+	Revision client.Zxid // the highest etcd revision in the file
 
 	Unreadable int // nodes that the user of the export could not read
 	Skipped    int // keys that match Options.Skip
@@ -36,6 +37,8 @@ type Options struct {
 	Root       string   // replaces the root in the file, unless empty
 	Skip       []string // prefixes of keys or relative paths to leave out
 	DropFields bool     // accept fields that nodes cannot store, such as Consul's flags
+	// Etcd reads an etcd export as the children of Root that etcd clients see as those keys.
+	Etcd bool
 	// CompareOnly accepts ACLs that could not be written.
 	CompareOnly bool
 }
@@ -87,11 +90,13 @@ func (f *File) read() error {
 	case err != nil:
 		return err
 	case form == formEtcd:
-		f.Foreign, f.decode = "etcd", decodeEtcd
-		each = func(visit func([]byte, int64) error) error { return eachKey(f.source, form, visit) }
+		f.Foreign, f.decode = "etcd", f.decodeEtcd
+		each = func(visit func([]byte, int64) error) error { return f.eachKey(form, visit) }
+	case f.options.Etcd:
+		return errors.New(`--etcd needs the output of "etcdctl get --prefix -w json"`)
 	case form == formConsul:
 		f.Foreign, f.decode = "Consul", decodeConsul
-		each = func(visit func([]byte, int64) error) error { return eachKey(f.source, form, visit) }
+		each = func(visit func([]byte, int64) error) error { return f.eachKey(form, visit) }
 	default:
 		f.decode = decodeLine
 		each = func(visit func([]byte, int64) error) error { return eachLine(f.source, f.afterHeader(visit)) }

@@ -6,7 +6,11 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 )
 
 // form is what has written a file.
@@ -46,18 +50,29 @@ func recognise(s *source) (form, error) {
 // errLeased is the error of a key of etcd with a lease: like an ephemeral node, it belongs to a process that lives there.
 var errLeased = errors.New("the key has a lease")
 
-func decodeEtcd(value []byte) (Node, error) {
+func (f *File) decodeEtcd(value []byte) (Node, error) {
 	var kv struct {
 		Key, Value []byte
 		Lease      json.Number
+		Revision   json.RawMessage `json:"mod_revision"`
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
 		return Node{}, explainType(err)
 	}
-	if kv.Lease != "" && kv.Lease != "0" {
+	switch f.sawRevision(kv.Revision); {
+	case kv.Lease != "" && kv.Lease != "0":
 		return Node{}, errLeased
+	case f.options.Etcd && len(kv.Key) > 0:
+		return Node{Path: keyspace.Name(string(kv.Key)), Data: kv.Value}, nil
 	}
 	return foreignNode(string(kv.Key), kv.Value)
+}
+
+// sawRevision raises f.Revision to a number, which etcd's gateway quotes and --hex prints in hex.
+func (f *File) sawRevision(number json.RawMessage) {
+	if n, err := strconv.ParseInt(strings.Trim(string(number), `"`), 0, 64); err == nil && n > int64(f.Revision) {
+		f.Revision = client.Zxid(n)
+	}
 }
 
 func decodeConsul(value []byte) (Node, error) {
