@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // tokenProtocols are those that log in with Options.Token.
-var tokenProtocols = []Protocol{Native, ZooKeeper, HTTP, Cox}
+var tokenProtocols = []Protocol{Native, ZooKeeper, HTTP, Cox, Etcd}
 
 // newToken issues a token for s.user.
 func (s *scenario) newToken() (token client.Secret, revoke func()) {
@@ -36,7 +37,7 @@ func (s *scenario) loginAndWrite(p Protocol, o Options) error {
 }
 
 func TestPermissionsConfineUser(t *testing.T) {
-	eachProtocol(t, []string{Confined}, func(s *scenario, p Protocol) {
+	eachPathProtocol(t, []string{Confined}, func(s *scenario, p Protocol) {
 		outside := "/locks/" + rand.Text()
 		_, _, err := operator.Create(s.ctx, outside, []byte("secret"))
 		s.ok("create", err)
@@ -55,7 +56,7 @@ func TestPermissionsConfineUser(t *testing.T) {
 
 // TestNamespaceExcludesOthers uses world:anyone, the default ACL of ZooKeeper clients.
 func TestNamespaceExcludesOthers(t *testing.T) {
-	eachProtocol(t, []string{Confined}, func(s *scenario, p Protocol) {
+	eachPathProtocol(t, []string{Confined}, func(s *scenario, p Protocol) {
 		present := access.NamespacePath(Namespace) + s.node
 		_, _, err := operator.Create(s.ctx, present, []byte("secret"), client.WithACL(access.Open()))
 		s.ok("create", err)
@@ -70,8 +71,32 @@ func TestNamespaceExcludesOthers(t *testing.T) {
 	})
 }
 
+// An etcd client names no paths, so its role and namespace decide which keys it gets.
+func TestEtcdClientIsConfinedToItsKeyspace(t *testing.T) {
+	s := newScenario(t, Member)
+	users, stranger := admin.UsersOf(operator), "u"+strings.ToLower(rand.Text())
+	s.ok("add a user", users.Put(s.ctx, stranger))
+	options := s.options(0)
+	_, err := s.dial(Etcd, options).Get(s.ctx, s.node)
+	s.ok("read in the namespace", err)
+	options.Token = deployment.Tokens[Confined]
+	_, err = s.dial(Etcd, options).Get(s.ctx, s.node)
+	s.want("read outside the namespace", err, ErrRejected)
+	options.Token, err = users.NewToken(s.ctx, stranger, "default", credentialLifetime)
+	s.ok("new token", err)
+	c := s.dial(Etcd, options)
+	_, err = c.Get(s.ctx, s.node)
+	s.want("read of an absent key without a role", err, ErrDenied)
+	_, err = c.Set(s.ctx, s.node, "value", Guard{})
+	s.want("write", err, ErrDenied)
+	_, err = c.Leader(s.ctx, s.election)
+	s.want("leader", err, ErrDenied)
+	s.want("create", c.CreateEphemeral(s.ctx, s.node), ErrDenied)
+	s.want("watch", c.Watch(s.ctx, s.node, s.created, nil), ErrDenied)
+}
+
 func TestUnreadableLeaderIsNotAbsent(t *testing.T) {
-	eachProtocol(t, []string{Confined}, func(s *scenario, p Protocol) {
+	eachPathProtocol(t, []string{Confined}, func(s *scenario, p Protocol) {
 		// An ACL applies to one node, so the user may list the election but not read its leader.
 		election := "/elections/" + rand.Text()
 		acl, err := access.ParseList("user:" + Confined + ":cdrw")

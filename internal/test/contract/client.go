@@ -57,7 +57,7 @@ type Guard struct {
 }
 
 // Endpoint holds the addresses of one server.
-type Endpoint struct{ Native, ZooKeeper, HTTP string }
+type Endpoint struct{ Native, ZooKeeper, HTTP, Etcd string }
 
 // Options configure a Client.
 type Options struct {
@@ -79,9 +79,15 @@ var (
 	SASL      = Protocol{"sasl", dialSASL} // uses only the user name in Options.Token
 	HTTP      = Protocol{"http", dialHTTP}
 	Cox       = Protocol{"cox", dialCox}
+	Etcd      = Protocol{"etcd", dialEtcd} // shares only the nodes below KeysRoot, and no locks, with the others
 
-	Protocols = []Protocol{Native, ZooKeeper, HTTP, Cox, SASL}
+	Protocols = []Protocol{Native, ZooKeeper, HTTP, Cox, SASL, Etcd}
 )
+
+// sharesLocks reports whether the locks and elections of p exclude those of other.
+func (p Protocol) sharesLocks(other Protocol) bool {
+	return (p.Name == Etcd.Name) == (other.Name == Etcd.Name)
+}
 
 const (
 	// pollInterval separates retries and polls.

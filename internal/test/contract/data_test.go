@@ -13,7 +13,7 @@ func TestReadSeesAcknowledgedWrite(t *testing.T) {
 		s.ok("write", err)
 		node, err := reader.Get(s.ctx, s.node)
 		s.ok("read", err)
-		if string(node.Data) != "first" || node.Stat != stat {
+		if string(node.Data) != "first" || !sameStat(node.Stat, stat) {
 			s.Fatalf("read %q with %+v, want the write with %+v", node.Data, node.Stat, stat)
 		}
 		_, err = reader.Set(s.ctx, s.node, "second", Guard{Version: new(int64(0))})
@@ -30,8 +30,8 @@ func TestWriteWithLostResponseAppliesOnce(t *testing.T) {
 			return err != nil || node.Stat.Version == 0 || dropped.Swap(true)
 		})
 		c := s.dial(p, options)
-		// A ZooKeeper client reports the connection loss, and reads to learn the outcome.
-		if _, err := c.Set(s.ctx, s.node, "once", Guard{}); p.Name != ZooKeeper.Name && p.Name != SASL.Name {
+		// A ZooKeeper or etcd client reports the connection loss, and reads to learn the outcome.
+		if _, err := c.Set(s.ctx, s.node, "once", Guard{}); p.Name != ZooKeeper.Name && p.Name != SASL.Name && p.Name != Etcd.Name {
 			s.ok("write", err)
 		}
 		node, err := c.Get(s.ctx, s.node)

@@ -38,6 +38,8 @@ const (
 	DataRoot     = "/team"
 	LockRoot     = "/locks/team"
 	ElectionRoot = "/elections/team"
+	EtcdRoot     = "/etcd"
+	KeysRoot     = EtcdRoot + "/keys" // its children are reachable over every protocol
 )
 
 // credentialLifetime outlasts the longest soak test.
@@ -64,14 +66,14 @@ func NewDeployment(cox, dir string, places []process.Place) (*Deployment, error)
 		if err != nil {
 			return nil, err
 		}
-		addrs, err := FreeAddrs(host, 2)
+		addrs, err := FreeAddrs(host, 3)
 		if err != nil {
 			return nil, err
 		}
 		hosts = append(hosts, host)
-		d.Endpoints = append(d.Endpoints, Endpoint{place.Client, addrs[0], addrs[1]})
+		d.Endpoints = append(d.Endpoints, Endpoint{place.Client, addrs[0], addrs[1], addrs[2]})
 		places[i].Through = append(slices.Clone(place.Through), "env",
-			"COXSWAIN_ZOOKEEPER_ADDR="+addrs[0], "COXSWAIN_HTTP_ADDR="+addrs[1],
+			"COXSWAIN_ZOOKEEPER_ADDR="+addrs[0], "COXSWAIN_HTTP_ADDR="+addrs[1], "COXSWAIN_ETCD_ADDR="+addrs[2],
 			"COXSWAIN_ZOOKEEPER_JAAS_FILE="+d.file("jaas"), "COXSWAIN_ZOOKEEPER_MIN_SESSION_TIMEOUT=1s",
 			"COXSWAIN_TLS_CERT="+d.file("tls-cert"), "COXSWAIN_TLS_KEY="+d.file("tls-key"),
 			"COXSWAIN_RAFT_CERT="+d.file("raft-cert"), "COXSWAIN_RAFT_KEY="+d.file("raft-key"),
@@ -125,7 +127,7 @@ func (d *Deployment) issue(name string, hosts []string) error {
 // Secure creates the users and their subtrees in a new cluster, and makes it require a login.
 func (d *Deployment) Secure(ctx context.Context, cluster *process.Cluster) (err error) {
 	for i := 0; i < cluster.Len(); {
-		if status, err := cluster.Status(ctx, i); err == nil && status.Level >= uint64(state.LevelNamespaces) {
+		if status, err := cluster.Status(ctx, i); err == nil && status.Level >= uint64(state.LevelEtcd) {
 			i++
 		} else if !pause(ctx, pollInterval) {
 			return errors.Join(errors.New("the new cluster did not raise its feature level"), err)
@@ -142,7 +144,7 @@ func (d *Deployment) Secure(ctx context.Context, cluster *process.Cluster) (err 
 		return err
 	}
 	var grants []access.Grant
-	for _, path := range []string{DataRoot, LockRoot, ElectionRoot} {
+	for _, path := range []string{DataRoot, LockRoot, ElectionRoot, EtcdRoot, KeysRoot} {
 		inside := access.NamespacePath(Namespace) + path
 		if _, err := root.Multi(ctx, client.CreateOp(path, nil, client.Parents()), client.CreateOp(inside, nil, client.Parents())); err != nil {
 			return err

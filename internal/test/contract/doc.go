@@ -1,7 +1,7 @@
 // Package contract checks that every protocol gives every user the same guarantees.
 //
 // [Client] is the common subset of the native client, the ZooKeeper protocol, the HTTP API, cox,
-// and the Python and TypeScript packages, which -short omits. Each implementation uses its protocol
+// etcd's Go client, and the Python and TypeScript packages, which -short omits. Each implementation uses its protocol
 // as the manual recommends, including the retry rules. The
 // tests run each scenario over every protocol or pair of protocols, as an administrator and as a
 // confined user, against server processes that require a login. All clients use TLS.

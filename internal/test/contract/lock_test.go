@@ -21,7 +21,7 @@ func (s *scenario) handOver(holder Client, old Hold, acquire func() (Hold, error
 	}
 	_, err = holder.Set(s.ctx, s.node, "late", Guard{Hold: &old})
 	s.want("write under a released hold", err, ErrRejected)
-	if node, err := s.operator.Get(s.ctx, s.node); err != nil || node.Stat != written {
+	if node, err := s.operator.Get(s.ctx, s.node); err != nil || !sameStat(node.Stat, written) {
 		s.Fatalf("after a rejected transaction: %q, %v", node.Data, err)
 	}
 }
@@ -35,7 +35,7 @@ func (s *scenario) wantHolder(c Client, hold Hold) {
 }
 
 func TestLockExcludesAndFences(t *testing.T) {
-	eachPair(t, func(s *scenario, first, second Client) {
+	eachPairIf(t, Protocol.sharesLocks, func(s *scenario, first, second Client) {
 		hold, err := first.Lock(s.ctx, s.lock, long)
 		s.ok("lock", err)
 		_, err = second.Lock(s.ctx, s.lock, brief)
@@ -45,20 +45,22 @@ func TestLockExcludesAndFences(t *testing.T) {
 }
 
 func TestLockHolderIsVisibleToOtherUsers(t *testing.T) {
-	eachProtocol(t, testUsers(), func(s *scenario, p Protocol) {
+	eachPathProtocol(t, testUsers(), func(s *scenario, p Protocol) {
 		holder := s.options(0)
 		holder.Token = deployment.Tokens[Administrator]
 		hold, err := s.dial(p, holder).Lock(s.ctx, s.lock, long)
 		s.ok("lock", err)
 		for _, viewer := range Protocols {
-			s.wantHolder(s.dial(viewer, s.options(1)), hold)
+			if viewer.sharesLocks(p) {
+				s.wantHolder(s.dial(viewer, s.options(1)), hold)
+			}
 		}
 	})
 }
 
 func TestRepeatedReleaseKeepsNextHold(t *testing.T) {
 	// cox unlock takes the name of a lock, and the commands of a session file run one at a time.
-	for _, p := range []Protocol{Native, ZooKeeper, HTTP} {
+	for _, p := range []Protocol{Native, ZooKeeper, HTTP, Etcd} {
 		run(t, p.Name, testUsers(), func(s *scenario) {
 			c := s.dial(p, s.options(0))
 			old, err := c.Lock(s.ctx, s.lock, long)
@@ -75,7 +77,7 @@ func TestRepeatedReleaseKeepsNextHold(t *testing.T) {
 }
 
 func TestElectionHasOneLeader(t *testing.T) {
-	eachPair(t, func(s *scenario, first, second Client) {
+	eachPairIf(t, Protocol.sharesLocks, func(s *scenario, first, second Client) {
 		wantLeader := func(c Client, want string) {
 			s.Helper()
 			if got, err := c.Leader(s.ctx, s.election); err != nil || got != want {

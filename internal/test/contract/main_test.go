@@ -101,7 +101,7 @@ func newScenario(t *testing.T, user string) *scenario {
 	ctx, cancel := context.WithTimeout(t.Context(), long)
 	t.Cleanup(cancel)
 	name := "/" + rand.Text()
-	s := &scenario{T: t, ctx: ctx, user: user, node: DataRoot + name, lock: LockRoot + name, election: ElectionRoot + name}
+	s := &scenario{T: t, ctx: ctx, user: user, node: KeysRoot + name, lock: LockRoot + name, election: ElectionRoot + name}
 	if s.deployment, s.operator = deployment, operator; user == Member {
 		s.deployment, s.operator = deployment.inNamespace(operator, Namespace)
 	}
@@ -134,10 +134,26 @@ func eachProtocol(t *testing.T, users []string, test func(*scenario, Protocol)) 
 	}
 }
 
+// eachPathProtocol is like eachProtocol, for the protocols that can name any path.
+func eachPathProtocol(t *testing.T, users []string, test func(*scenario, Protocol)) {
+	for _, p := range Protocols {
+		if p.Name != Etcd.Name {
+			run(t, p.Name, users, func(s *scenario) { test(s, p) })
+		}
+	}
+}
+
 // eachPair runs test with two clients that start at different servers, for all protocol pairs.
 func eachPair(t *testing.T, test func(s *scenario, first, second Client)) {
+	eachPairIf(t, func(_, _ Protocol) bool { return true }, test)
+}
+
+func eachPairIf(t *testing.T, applies func(a, b Protocol) bool, test func(s *scenario, first, second Client)) {
 	for _, a := range Protocols {
 		for _, b := range Protocols {
+			if !applies(a, b) {
+				continue
+			}
 			run(t, a.Name+"+"+b.Name, testUsers(), func(s *scenario) {
 				test(s, s.dial(a, s.options(0)), s.dial(b, s.options(1)))
 			})
@@ -167,6 +183,14 @@ func (s *scenario) want(what string, got, want error) {
 	if !errors.Is(got, want) {
 		s.Fatalf("%s: got error %v, want %v", what, got, want)
 	}
+}
+
+// sameStat compares stats. Times count only if both have them, which those from etcd do not.
+func sameStat(a, b client.Stat) bool {
+	if a.CtimeMS == 0 || b.CtimeMS == 0 {
+		a.CtimeMS, a.MtimeMS = b.CtimeMS, b.MtimeMS
+	}
+	return a == b
 }
 
 // change writes s.node as the operator.

@@ -29,7 +29,7 @@ func (s *scenario) relay(target Endpoint, pass func() bool) []Endpoint {
 		}()
 		return listener.Addr().String()
 	}
-	return []Endpoint{{listen(target.Native), listen(target.ZooKeeper), listen(target.HTTP)}}
+	return []Endpoint{{listen(target.Native), listen(target.ZooKeeper), listen(target.HTTP), listen(target.Etcd)}}
 }
 
 func forward(to io.WriteCloser, from io.Reader, pass func() bool) {

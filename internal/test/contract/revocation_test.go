@@ -30,7 +30,11 @@ func TestRevokedTokenLosesLock(t *testing.T) {
 				_ = holder.Renew(ctx) // only its effect on the lock matters
 			}
 		})
-		_, err = s.dial(Native, s.options(1)).Lock(s.ctx, s.lock, 5*ttl)
+		contender := Native
+		if !contender.sharesLocks(p) {
+			contender = p
+		}
+		_, err = s.dial(contender, s.options(1)).Lock(s.ctx, s.lock, 5*ttl)
 		s.ok("lock of a revoked token", err)
 	}
 	var subtests sync.WaitGroup // they mostly wait, so -parallel should not limit them

@@ -35,13 +35,14 @@ var operations = []operation{
 	{"lock", 2, (*worker).holdLock},
 	{"election", 2, (*worker).lead},
 	{"revocation", 1, (*worker).revoke},
+	{"expiry", 1, (*worker).outlastLease},
 }
 
 func (w *worker) run(ctx context.Context) {
 	defer w.closeSession(ctx)
 	// SASL logs in with a password from the JAAS file, so it has no token to revoke.
 	supported := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool {
-		return op.name == "revocation" && w.protocol.Name == SASL.Name
+		return op.name == "revocation" && w.protocol.Name == SASL.Name || op.name == "expiry" && w.protocol.Name != Etcd.Name
 	})
 	var weighted []operation
 	for _, op := range supported {
@@ -149,7 +150,10 @@ func (w *worker) lead(ctx context.Context) error {
 // use writes to path twice under a hold, then releases it. The guard only checks that the hold's
 // node exists, so overlapping holders show up as a fence that decreases in zxid order.
 func (w *worker) use(ctx context.Context, path string, hold Hold) error {
-	holder := w.rng.Int()
+	holder, name := w.rng.Int(), path
+	if !w.protocol.sharesLocks(Native) {
+		name = w.protocol.Name + " " + path
+	}
 	for i := range 2 {
 		if i > 0 {
 			w.think(ctx)
@@ -159,10 +163,20 @@ func (w *worker) use(ctx context.Context, path string, hold Hold) error {
 			return err
 		}
 		w.mu.Lock()
-		w.uses[path] = append(w.uses[path], history.Use{At: int64(stat.Mzxid), Holder: holder, Fence: hold.Fence, Admitted: true})
+		w.uses[name] = append(w.uses[name], history.Use{At: int64(stat.Mzxid), Holder: holder, Fence: hold.Fence, Admitted: true})
 		w.mu.Unlock()
 	}
 	return w.client.Release(ctx, hold)
+}
+
+// outlastLease lets an etcd lease expire, and checks that it lasted for its TTL.
+func (w *worker) outlastLease(ctx context.Context) error {
+	const ttl = 2 * time.Second
+	lasted, err := w.client.(*etcdClient).outlast(ctx, ttl, func() { w.think(ctx) })
+	if err == nil && lasted < ttl {
+		w.violate("an etcd lease for %v ended %v after its renewal was sent", ttl, lasted)
+	}
+	return err
 }
 
 // revoke checks that a token works as soon as it is issued, and not after it is revoked.

@@ -60,7 +60,7 @@ func (w Workload) Run(ctx context.Context) (*Result, error) {
 	name := "/" + strconv.FormatUint(w.Seed, 16)
 	r := &workloadRun{
 		Workload: w, start: time.Now(), uses: map[string][]history.Use{},
-		register: DataRoot + name, lock: LockRoot + name, election: ElectionRoot + name,
+		register: KeysRoot + name, lock: LockRoot + name, election: ElectionRoot + name,
 	}
 	r.user, r.users = Confined, admin.UsersOf(w.Operator)
 	if w.Seed%2 == 1 {
@@ -73,7 +73,7 @@ func (w Workload) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.result.History.Start = []history.Node{{Path: "/"}, {Path: DataRoot}, {Path: r.register, Stat: created[0].Stat}}
+	r.result.History.Start = []history.Node{{Path: "/"}, {Path: EtcdRoot}, {Path: KeysRoot}, {Path: r.register, Stat: created[0].Stat}}
 
 	var workers, watchers sync.WaitGroup
 	var writes audit
@@ -81,6 +81,9 @@ func (w Workload) Run(ctx context.Context) (*Result, error) {
 	watchers.Go(func() { auditErr = writes.watch(ctx, r.Operator, r.register, created[0].Stat.Czxid) })
 	for i, p := range Protocols {
 		for j, user := range []string{Administrator, r.user} {
+			if p.Name == Etcd.Name {
+				user = r.user // an administrator has no namespace, and so another keyspace
+			}
 			worker := &worker{workloadRun: r, protocol: p, user: user, rng: rand.New(rand.NewPCG(w.Seed, uint64(2*i+j)))}
 			workers.Go(func() { worker.run(ctx) })
 		}

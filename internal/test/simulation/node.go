@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/test/simdisk"
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
@@ -61,6 +62,7 @@ type instance struct {
 	ready      bool
 	syncFailed bool // it may crash
 	listeners  []net.Listener
+	etcd       []backend.Conn // accepted at the etcd port
 }
 
 func (c *cluster) newNode(joins bool) *node {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/workload"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -83,6 +84,9 @@ func (r *serverRun) work(level state.Level) {
 	faults.Go(func() { r.raiseUnderFaults(ctx, level, time.Duration(1+r.rng.Int64N(int64(raisePauseMax)))) })
 	for i := range r.rng.IntN(zooKeeperClients + 1) {
 		foreign.Go(func() { r.useZooKeeper(ctx, r.workers+1+i) })
+	}
+	if r.rng.IntN(2) == 0 {
+		foreign.Go(func() { r.useEtcd(ctx) })
 	}
 	var err error
 	if r.rng.IntN(lockRuns) == 0 {
@@ -179,7 +183,9 @@ func (r *serverRun) judge(counts map[string]int) (violations []error) {
 		violations = append(violations, errors.New("the history is undecided: it may be wrong"))
 	}
 	counts["operations"], counts["watches"], counts["watch events"] = len(r.history.Operations), len(r.history.Streams), report.Events
-	ours := slices.DeleteFunc(r.truth.changes, func(c history.Change) bool { return strings.HasPrefix(c.Path, foreignPrefix) })
+	ours := slices.DeleteFunc(r.truth.changes, func(c history.Change) bool {
+		return strings.HasPrefix(c.Path, foreignPrefix) || strings.HasPrefix(c.Path, keyspace.Root(""))
+	})
 	for _, v := range append(report.Violations, history.CheckTruth(r.history, ours)...) {
 		violations = append(violations, v)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/session"
@@ -34,6 +35,7 @@ func clientHost(i int) string { return fmt.Sprintf("client-%d", i) }
 
 func clientAddr(slot int) string    { return fmt.Sprintf("slot-%d:7181", slot) }
 func zooKeeperAddr(slot int) string { return fmt.Sprintf("slot-%d:2181", slot) }
+func etcdAddr(slot int) string      { return fmt.Sprintf("slot-%d:2379", slot) }
 
 // allSlots returns the addresses that clients are configured with. Some have no server.
 func allSlots(addr func(slot int) string) (addrs []string) {
@@ -47,14 +49,19 @@ func (s *servers) launch(in *instance) (service, error) {
 	n := in.node
 	cfg := server.Config{
 		DataDir: n.dataDir(), ID: n.id, RaftAddr: n.raftAddr(), Join: n.joins,
-		ClientAddr: clientAddr(n.slot), ZooKeeperAddr: zooKeeperAddr(n.slot), Listen: in.listenOn(s.clients.Network),
+		ClientAddr: clientAddr(n.slot), ZooKeeperAddr: zooKeeperAddr(n.slot), EtcdAddr: etcdAddr(n.slot), Listen: in.listenOn(s.clients.Network),
 		Clock: n.clock, Fatal: in.crash,
 		OpenLog: func(cfg consensus.Config, m consensus.Machine) (server.Log, error) { return in.openLog(cfg, m) },
 	}
 	if !n.joins {
 		cfg.Members = s.founders
 	}
-	return server.Start(cfg)
+	started, err := server.Start(cfg)
+	if err != nil {
+		return nil, err
+	}
+	started.Etcd().Serve(func(c backend.Conn) { in.etcd = append(in.etcd, c) })
+	return started, nil
 }
 
 func serverOf(in *instance) *server.Server { return in.service.(*server.Server) }

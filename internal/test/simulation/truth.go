@@ -21,6 +21,7 @@ type truth struct {
 	// expires is called for each session that ends without being closed.
 	expires func(id session.ID, zxid znode.Zxid)
 	broken  func(error)
+	deleted func(path string) // may be nil
 
 	st      *state.State
 	changes []history.Change
@@ -44,6 +45,9 @@ func (t *truth) apply(cmd []byte) {
 			case state.Changed:
 				for _, c := range e.Changes {
 					t.changes = append(t.changes, history.Change{Zxid: e.Zxid, Type: client.EventType(c.Type), Path: c.Path})
+					if c.New == nil && t.deleted != nil {
+						t.deleted(c.Path)
+					}
 				}
 			case state.Ended:
 				if e.Code == wire.CodeSessionExpired && !asked {
@@ -57,7 +61,7 @@ func (t *truth) apply(cmd []byte) {
 	}
 }
 
-// left returns what still is in the tables: sessions, and nodes that belong to one.
+// left returns what still is in the tables: sessions and etcd leases, and nodes that belong to one.
 func (t *truth) left() (sessions int, ephemerals []string) {
 	tree := t.st.Tree()
 	below := []string{"/"}
@@ -72,7 +76,8 @@ func (t *truth) left() (sessions int, ephemerals []string) {
 			return true
 		})
 	}
-	return t.st.Sessions().Len(), ephemerals
+	leases, _ := tree.Descendants(etcdSpace.Leases())
+	return t.st.Sessions().Len() + int(leases), ephemerals
 }
 
 // replay applies all entries to an empty state, and those behind the first cut of them to a state that was written and read as

@@ -1,0 +1,93 @@
+//go:build interop
+
+package etcdpeer
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/server/process"
+)
+
+func TestMain(m *testing.M) {
+	binaries.Prebuild("cmd/coxswain", "cmd/cox")
+	defer binaries.Remove()
+	m.Run()
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// startCoxswain starts three servers and returns the addresses of their etcd ports.
+func startCoxswain(t testing.TB, flags ...string) (*process.Cluster, []string) {
+	places, addrs := must(process.Loopback(3)), must(ports.Free(3))
+	for i := range places {
+		places[i].Through = []string{"env", "COXSWAIN_ETCD_ADDR=" + addrs[i]}
+	}
+	cluster := must(process.StartAt(t.Context(), binaries.Path(t, "coxswain"), t.TempDir(), places, flags...))
+	t.Cleanup(func() { cluster.Close() })
+	return cluster, addrs
+}
+
+// startEtcd starts n servers of the etcd that bench/peers pins, and returns their addresses.
+func startEtcd(t testing.TB, n int, flags ...string) []string {
+	dir, addrs := t.TempDir(), must(ports.Free(2*n))
+	binary := filepath.Join(dir, "etcd")
+	build := exec.Command("go", "build", "-o", binary, ".")
+	build.Dir = "../../../bench/peers/etcd"
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building etcd: %v\n%s", err, output)
+	}
+	var members []string
+	for i, peer := range addrs[n:] {
+		members = append(members, strconv.Itoa(i)+"=http://"+peer)
+	}
+	for i := range n {
+		client, peer := "http://"+addrs[i], "http://"+addrs[n+i]
+		start(t, exec.Command(binary, slices.Concat([]string{
+			"--name", strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)), "--log-level", "fatal",
+			"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
+			"--initial-advertise-peer-urls", peer, "--initial-cluster", strings.Join(members, ","),
+		}, flags)...))
+	}
+	for _, addr := range addrs[:n] {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		must(dial(t, addr).Get(ctx, "ready"))
+		cancel()
+	}
+	return addrs[:n]
+}
+
+// start runs a program until the test ends.
+func start(t testing.TB, cmd *exec.Cmd) {
+	cmd.Stderr = os.Stderr
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have exited
+		_ = cmd.Wait()
+	})
+}
+
+func dial(t testing.TB, addrs ...string) *clientv3.Client {
+	c := must(clientv3.New(clientv3.Config{Endpoints: addrs, Logger: zap.NewNop()}))
+	t.Cleanup(func() { c.Close() })
+	return c
+}
