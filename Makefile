@@ -152,6 +152,7 @@ test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and P
 # CI fills the build cache for later targets while earlier ones wait for their clusters.
 COMPILE = -export -deps -f '{{""}}'
 precompile-e2e:
+	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) .
 	$(GO) list $(TOOLEXEC) $(COMPILE) -overlay "$$($(GO) run ./internal/test/overlay/make wallclock)" ./cmd/coxswain
 	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
 precompile:

@@ -29,12 +29,13 @@ COUNT ?= 1
 SCENARIO ?=
 SIZES ?= 100,1000
 LOAD ?= 10s
+REQUESTS ?= 100000
 
 # In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
 
 .PHONY: simulate chaos chaos-mixed soak kills watches schedules reconnects children imports locks
-.PHONY: pool bench-clients elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
+.PHONY: etcd bench-etcd pool bench-clients elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
 
 ##@ Fault suites
 
@@ -111,6 +112,9 @@ fuzz: ## run every fuzz target for SECONDS=60
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
 		echo "== $$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(SECONDS)s || exit 1; done; done
 
+etcd: ## compare REQUESTS=100000 requests from SEED=n with etcd, and run etcdctl
+	$(GO) test -tags interop ./internal/test/etcdpeer -count 1 -v -timeout 0 -args -etcd.requests $(REQUESTS) -etcd.seed $(SEED)
+
 zookeeper-suites: build ## run ZooKeeper clients' own suites, AGAINST=coxswain or zookeeper; SUITES=kazoo selects
 	@cd bench/peers && $(GO) test -c -o ../../bin/go-zookeeper.test github.com/go-zookeeper/zk && $(GO) build -o ../../bin/coxsuites ./suites
 	@bin/coxsuites --against $(AGAINST) $(SUITES)
@@ -142,6 +146,9 @@ bench-peers: build ## compare with ZooKeeper and etcd over PEER_ROUNDS=5; PEER_R
 	@cd bench/peers/etcd && $(GO) build -trimpath -o ../../../bin/peers-etcd .
 	@cd bench/peers && $(GO) build -trimpath -o ../../bin/coxpeers .
 	@bin/coxpeers --rounds $(PEER_ROUNDS) $(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
+
+bench-etcd: ## compare the etcd port with etcd, using etcd's client
+	$(GO) test -tags interop ./internal/test/etcdpeer -run '^$$' -bench . -benchtime 1x
 
 stability: binaries ## measure slow disks and links, COUNT=1 times each; SCENARIO=failover selects (root)
 	$(GO) test ./internal/test/chaos -run '^$$' -bench 'Stability/$(SCENARIO)' -benchtime 1x -count $(COUNT) -timeout 0

@@ -42,6 +42,9 @@
 # four-letter WORDS to enable on the ZooKeeper port, or * for all
 #zookeeper-words: srvr,ruok,isro,mntr
 
+# listen for etcd clients on HOST:PORT, such as 127.0.0.1:2379; off by default
+#etcd-addr: ""
+
 # listen for Raft peers on HOST:PORT
 #raft-addr: 127.0.0.1:7182
 
