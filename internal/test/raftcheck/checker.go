@@ -31,6 +31,7 @@ type Checker struct {
 	entries   map[entryID]entry
 	leaders   map[uint64]uint64 // by term
 	committed []uint64          // terms by index; index 0 is not used
+	settledIn []uint64          // by index: the term in which the entry was committed
 	configs   []config          // committed; oldest first
 }
 
@@ -67,7 +68,8 @@ func (d *durable) has(index, term uint64) bool { return index <= d.last() && d.t
 func New(violated func(error), observe func(e Event, replica uint64)) *Checker {
 	return &Checker{
 		violated: violated, observe: observe, disks: map[uint64]*durable{}, entries: map[entryID]entry{},
-		leaders: map[uint64]uint64{}, committed: []uint64{0}, configs: []config{{voters: map[uint64]bool{}}},
+		leaders: map[uint64]uint64{}, committed: []uint64{0}, settledIn: []uint64{0},
+		configs: []config{{voters: map[uint64]bool{}}},
 	}
 }
 
@@ -113,7 +115,7 @@ func (c *Checker) saved(replica uint64, u *raftpb.Update) {
 		c.observe(Installed, replica)
 	}
 	if len(u.EntriesToSave) > 0 {
-		c.appended(replica, u.EntriesToSave)
+		c.appended(replica, max(d.Term, u.Term), u.EntriesToSave)
 	}
 	if raftpb.IsEmptyState(u.State) {
 		return
@@ -134,14 +136,16 @@ func (c *Checker) saved(replica uint64, u *raftpb.Update) {
 	d.State = u.State
 }
 
-func (c *Checker) appended(replica uint64, entries []raftpb.Entry) {
+// appended records entries that a replica has received in a term. A leader from before an entry was
+// committed may still replace it, on a replica that was not among its majority.
+func (c *Checker) appended(replica, term uint64, entries []raftpb.Entry) {
 	d, first := c.disk(replica), entries[0].Index
 	if first > d.last()+1 {
 		c.fail("R5: server %d syncs entry %d, but its disk ends with entry %d", replica, first, d.last())
 		return
 	}
 	held := min(d.last(), uint64(len(c.committed)-1))
-	for held >= first && d.terms[held] != c.committed[held] {
+	for held >= first && (d.terms[held] != c.committed[held] || term < c.settledIn[held]) {
 		held--
 	}
 	c.match(replica, d.terms[first-1], entries)

@@ -38,6 +38,7 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 			c.fail("R4: server %d %s %d, but no majority has synced entry %d and an entry of term %d", replica, claim, index, next, leaderTerm)
 			return
 		}
+		c.settledIn = append(c.settledIn, leaderTerm)
 		if c.committed = append(c.committed, term); change != nil && c.reconfigure(next, change) {
 			c.observe(Changed, replica)
 		}

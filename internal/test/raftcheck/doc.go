@@ -9,7 +9,8 @@
 //	R3  Logs match: an index and a term identify an entry and its predecessor.
 //	R4  An entry is declared committed or applied only when a majority has synced it, along with an
 //	    entry from the term of the leader that commits it.
-//	R5  A replica never loses a committed entry, a term or a vote that it has synced.
+//	R5  A replica never loses a term or a vote that it has synced, nor a committed entry once it has
+//	    reached the term of that commit.
 //	R6  A change of voters is acknowledged only when the new majority has synced that it is
 //	    committed. A removed replica exits only when one of the remaining voters has.
 //
