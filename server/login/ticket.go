@@ -4,6 +4,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"strings"
@@ -12,47 +13,54 @@ import (
 )
 
 // A ticket is a login that a client presents with each request, to any server. It holds the secret,
-// encrypted with a key derived from the user's stored password hash. A ticket thus does not reveal
-// the password, the hash in a backup is not enough to make one, and servers keep no state for it.
+// encrypted with a key derived from what the servers store to verify that secret. A ticket thus does
+// not reveal the secret, a hash from a backup is not enough to make one, and it needs no state.
 
 // Ticket returns the ticket for a user and secret that have passed [Door.Authenticate].
 func (d *Door) Ticket(user string, secret wire.Secret, cluster Cluster) string {
-	key := d.ticketKey(user, cluster)
-	aead := newAEAD(key)
+	record, _ := cluster.User(user)
+	verifier := record.Password
+	if token := tokenOf(record, secret); token != nil {
+		verifier = string(token.Hash[:])
+	} else if line, err := d.super.read(); err == nil && d.passwords.sumOf(line) == d.passwords.sumOf(user+":"+string(secret)) {
+		verifier = line
+	}
+	aead := newAEAD(verifier)
 	// A nonce derived from the secret makes repeated logins yield the same ticket.
-	nonce := derive(key, "nonce", string(secret))[:aead.NonceSize()]
+	nonce := derive(verifier, "nonce", string(secret))[:aead.NonceSize()]
 	return user + "." + base64.RawURLEncoding.EncodeToString(aead.Seal(nonce, nonce, []byte(secret), []byte(user)))
 }
 
-// OpenTicket returns the credentials in a ticket, which must still be authenticated. It returns
-// false if the ticket is malformed or the user's password has changed.
-func (d *Door) OpenTicket(ticket string, cluster Cluster) (Attempt, bool) {
+// OpenTicket returns the credentials in a ticket, for [Door.Authenticate]. A ticket that is
+// malformed, forged or revoked yields a wrong secret, so guessing tickets is as slow as guessing
+// passwords.
+func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened bool) {
 	dot := strings.LastIndexByte(ticket, '.')
-	user := ticket[:max(dot, 0)]
-	aead := newAEAD(d.ticketKey(user, cluster))
-	sealed, err := base64.RawURLEncoding.Strict().DecodeString(ticket[dot+1:])
-	if err != nil || len(sealed) < aead.NonceSize() {
-		return Attempt{}, false
+	a = Attempt{User: ticket[:max(dot, 0)], Secret: wire.Secret(rand.Text())}
+	sealed, _ := base64.RawURLEncoding.DecodeString(ticket[dot+1:]) // a prefix does not open
+	record, _ := cluster.User(a.User)
+	line, _ := d.super.read() // empty after an error
+	verifiers := []string{record.Password, line}
+	for i := range record.Tokens {
+		verifiers = append(verifiers, string(record.Tokens[i].Hash[:]))
 	}
-	secret, err := aead.Open(nil, sealed[:aead.NonceSize()], sealed[aead.NonceSize():], []byte(user))
-	return Attempt{User: user, Secret: wire.Secret(secret)}, err == nil && len(secret) > 0
+	for _, verifier := range verifiers {
+		if aead := newAEAD(verifier); verifier != "" && len(sealed) > aead.NonceSize()+aead.Overhead() {
+			if secret, err := aead.Open(nil, sealed[:aead.NonceSize()], sealed[aead.NonceSize():], []byte(a.User)); err == nil {
+				a.Secret, opened = wire.Secret(secret), true
+			}
+		}
+	}
+	return a, opened
 }
 
-func (d *Door) ticketKey(user string, cluster Cluster) []byte {
-	record, known := cluster.User(user)
-	if line, err := d.super.read(); !known && err == nil && strings.HasPrefix(line, user+":") {
-		record.Password = line
-	}
-	return derive([]byte(record.Password), "key", user)
-}
-
-func derive(key []byte, purpose, input string) []byte {
-	h := hmac.New(sha256.New, key)
+func derive(key, purpose, input string) []byte {
+	h := hmac.New(sha256.New, []byte(key))
 	h.Write([]byte("coxswain ticket " + purpose + "\x00" + input))
 	return h.Sum(nil)
 }
 
-func newAEAD(key []byte) cipher.AEAD {
+func newAEAD(key string) cipher.AEAD {
 	block, _ := aes.NewCipher(derive(key, "cipher", "")) // the key has a valid length
 	aead, _ := cipher.NewGCM(block)
 	return aead

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
 	"strings"
 	"testing"
@@ -26,6 +27,18 @@ func TestTicketOpensAnywhereUntilPasswordChanges(t *testing.T) {
 	}
 	if _, ok := other.OpenTicket(ticket, withPasswordHash("new")); ok {
 		t.Error("the ticket outlives the password")
+	}
+}
+
+func TestTicketOfTokenNeedsItsHash(t *testing.T) {
+	door, record := NewDoor(Config{}), access.UserRecord{Tokens: []access.Token{{Hash: sha256.Sum256([]byte("user:token"))}}}
+	cluster := Cluster{User: func(string) (access.UserRecord, bool) { return record, true }}
+	ticket := door.Ticket("user", "user:token", cluster)
+	if a, _ := door.OpenTicket(ticket, cluster); a.Secret != "user:token" {
+		t.Error("the ticket does not open")
+	}
+	if a, opened := door.OpenTicket(ticket, withPasswordHash("")); opened || a.Secret == "" {
+		t.Errorf("without the hash, opened is %t; the secret must be wrong rather than absent", opened)
 	}
 }
 
