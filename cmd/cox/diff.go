@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -49,7 +49,7 @@ func runDiff(c *call) error {
 			if len(name) > 1 {
 				name = strings.TrimSuffix(name, "/") // completion leaves one
 			}
-			sides[i] = withoutEphemerals(c.nodes(name, &unreadable[i], asOf...))
+			sides[i] = withoutEphemerals(name, c.nodes(name, &unreadable[i], asOf...))
 			asOf = nil // of FROM only
 			continue
 		}
@@ -85,10 +85,10 @@ func runDiff(c *call) error {
 }
 
 // withoutEphemerals returns the nodes that an export has, too.
-func withoutEphemerals(nodes iter.Seq2[export.Node, error]) iter.Seq2[export.Node, error] {
+func withoutEphemerals(root string, nodes iter.Seq2[export.Node, error]) iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
 		for n, err := range nodes {
-			if n.Kind != client.KindEphemeral && !yield(n, err) {
+			if !keyspace.Transient(nodepath.Join(root, n.Path), n.Kind) && !yield(n, err) {
 				return
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -69,7 +70,7 @@ func runExport(c *call) error {
 				return err
 			}
 		}
-		if n.Kind == client.KindEphemeral {
+		if keyspace.Transient(nodepath.Join(root, n.Path), n.Kind) {
 			ephemerals++
 			continue
 		}

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 func importVerb() *verb {
@@ -137,43 +134,15 @@ func runImport(c *call) error {
 			render.Count(int64(len(p.steps)), "change"), p.bytes)
 	}
 	if !c.Has("dry-run") {
+		write := p.carryOut
 		if options.Etcd {
-			if err := c.continueAfter(space, file.Revision); err != nil {
-				return err
-			}
+			write = func() error { return p.carryOutForEtcd(space) }
 		}
-		if err := p.carryOut(); err != nil {
+		if err := write(); err != nil {
 			return err
 		}
 	}
 	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, atomic, c.Has("dry-run")})
-}
-
-// continueAfter makes the revisions in space exceed the last one of its source, and compacts the
-// earlier ones: a client that resumes a watch from one of them has missed the source's deletions.
-func (c *call) continueAfter(space keyspace.Space, last client.Zxid) error {
-	if last == 0 {
-		return errors.New("the export has no revisions, which --etcd needs; export it again with -w json")
-	}
-	cl, err := c.client()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.requestContext()
-	defer cancel()
-	if err := cl.ImportPart(ctx, &wire.ImportPart{Zxid: last + 1}); errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrUnimplemented) {
-		return fmt.Errorf("--etcd needs feature level 10; see coxswain members level (%w)", err)
-	} else if err != nil {
-		return err
-	}
-	old, err := cl.Get(ctx, space.Compacted())
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
-		return err
-	}
-	compacted, _ := strconv.ParseUint(string(old.Data), 10, 64) // 0 if there is none
-	_, err = cl.Multi(ctx, client.CreateOp(space.Compacted(), nil, client.Parents(), client.IfAbsent()),
-		client.SetOp(space.Compacted(), strconv.AppendUint(nil, max(compacted, uint64(last+1)), 10)))
-	return err
 }
 
 // readExport opens a file of export, or standard input for "-". If it has several mistakes they are printed before the error is returned.

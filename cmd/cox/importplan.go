@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -195,7 +196,7 @@ func (p *importPlan) findKept() error {
 		}
 	}
 	unreadable, err := p.call.readableSubtree(p.file.Root, func(e client.Entry) error {
-		if e.Stat.Kind == client.KindEphemeral {
+		if keyspace.Transient(e.Path, e.Stat.Kind) {
 			keep(e.Path)
 		}
 		return nil

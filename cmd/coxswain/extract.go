@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/export"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/backup"
@@ -54,7 +55,7 @@ func writeExport(w io.Writer, tree *znode.Tree, root string) (ephemerals int, er
 	var write func(path string, node *znode.Node) bool
 	write = func(path string, node *znode.Node) bool {
 		stat := node.Stat()
-		if stat.Kind == znode.Ephemeral {
+		if keyspace.Transient(path, stat.Kind) {
 			ephemerals++
 			return true
 		}

@@ -61,6 +61,12 @@ func IsLease(path string) bool {
 	return ok && (owner == "" || nodepath.Parent(owner) == access.NamespaceParent) && LeaseID(nodepath.Name(path)) != 0
 }
 
+// Transient reports whether copies of the data must leave a node out. That includes a lease: its
+// holder could otherwise renew it, although the keys that it holds are gone.
+func Transient(path string, kind znode.Kind) bool {
+	return kind == znode.Ephemeral || kind == znode.TTL && IsLease(path)
+}
+
 // Bytes up to low and from high onward are written as that byte and two hex digits. No escape starts
 // with "~", so slash sorts after "." followed by anything, and before "0".
 const (

@@ -100,6 +100,7 @@ func (s *shell) useEtcdctl() {
 
 	lease := strings.Fields(s.want("etcdctl lease grant 60", "granted with TTL(60s)"))[1]
 	s.want("etcdctl put --lease "+lease+" leased x; etcdctl lease timetolive --keys "+lease, "attached keys([leased])")
+	s.want("cox export /etcd >export; cox import --replace --delete export; grep -c -e leased -e "+lease+" export || echo none", "0 none")
 	s.want("etcdctl lease keep-alive --once "+lease+"; etcdctl lease list", "keepalived with TTL(60) found 1 leases")
 	s.want("etcdctl lease revoke "+lease+"; etcdctl get leased; echo end", "revoked end")
 
@@ -133,7 +134,7 @@ func TestInteropImportKeepsKeysAndRevisions(t *testing.T) {
 	}) {
 		t.Errorf("imported %v, want %v above revision %d", got, want, last)
 	}
-	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(last)); r.CompactRevision <= last {
+	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(last+1)); r.CompactRevision <= last {
 		t.Errorf("a watch from the source's history got %+v", r)
 	}
 }

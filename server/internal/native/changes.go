@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
@@ -244,10 +245,15 @@ func (b *batcher) addListing() (err *znode.Error) {
 	return err
 }
 
-// durable returns n, or nil if it is ephemeral. So is an etcd lease, which must not outlive its keys.
+// durable returns n, or nil if it is ephemeral. So is an etcd lease, with anything below it.
 func durable(n *znode.Node) *znode.Node {
-	if n == nil || n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL && n.Stat().NumChildren == 0 && keyspace.IsLease(n.Path()) {
+	if n == nil || n.Kind() == znode.Ephemeral {
 		return nil
+	}
+	for path := n.Path(); strings.Contains(path, "/"+znode.LeasesName+"/"); path = nodepath.Parent(path) {
+		if keyspace.IsLease(path) {
+			return nil
+		}
 	}
 	return n
 }
