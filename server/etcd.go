@@ -29,6 +29,9 @@ const (
 
 	// etcdLoginsMax bounds the logins on one connection. Only a proxy has more than one.
 	etcdLoginsMax = 64
+
+	// A response is built whole, so it may only take a fraction of the memory limit, if there is one.
+	etcdResponseShare, etcdResponseBytesMax = 8, 1 << 30
 )
 
 // Etcd returns the server's side of the port at [Config].EtcdAddr, for the serve command.
@@ -49,7 +52,7 @@ func (e *etcdServer) Serve(handle func(etcd.Conn)) {
 					socket.Close()
 					return
 				}
-				c := &etcdConn{Conn: socket, server: e, logins: map[string]*etcdClient{}}
+				c := &etcdConn{Conn: socket, server: e, copies: 1, logins: map[string]*etcdClient{}}
 				c.closing, c.cancel = context.WithCancel(context.Background())
 				if c.base = c.newClient(); s.conns.register(c.base.conn) != nil {
 					c.base.holder.Close()
@@ -122,6 +125,7 @@ type etcdConn struct {
 	net.Conn
 	server *etcdServer
 	base   *etcdClient // counts the socket against the connection limits; it makes no requests
+	copies int         // of a response; set before the first request
 
 	closing context.Context
 	cancel  context.CancelFunc
@@ -147,7 +151,8 @@ type etcdProtocol struct {
 func (etcdProtocol) traits() traits                    { return traits{} }
 func (p etcdProtocol) appendGoodbye(wire.Code, string) { p.socket.Close() }
 
-func (c *etcdConn) Established() error {
+func (c *etcdConn) Established(copies int) error {
+	c.copies = copies
 	switch {
 	case c.base.plaintextRefused():
 		return etcdError(wire.CodeVersionMismatch, "this server requires TLS")
@@ -204,16 +209,15 @@ func (c *etcdConn) open(token string) (login.Attempt, error) {
 	if token == "" {
 		return login.Attempt{}, nil
 	}
-	for current := false; ; current = true {
-		switch attempt, ok := b.logins.auth.door.OpenTicket(token, *b.replica.users()); {
-		case ok:
-			return attempt, nil
-		case current:
-			return attempt, etcdError(wire.CodeAuthFailed, "invalid token")
-		case !b.freshness.awaitCurrent():
-			return attempt, etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
-		}
+	attempt, opened := b.logins.auth.door.OpenTicket(token, *b.replica.users())
+	if opened {
+		return attempt, nil
 	}
+	if !b.freshness.awaitCurrent() {
+		return attempt, etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
+	}
+	attempt, _ = b.logins.auth.door.OpenTicket(token, *b.replica.users()) // the login fails if this did
+	return attempt, nil
 }
 
 func (c *etcdConn) Close() error {

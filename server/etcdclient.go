@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -27,7 +28,10 @@ type etcdClient struct {
 	owner  *etcdConn
 	number session.ID // tells it from other writers; see [tenant.Contention]
 
-	submitting sync.Mutex // for the scheduler
+	// Unlike conn.scheduled, writes is never closed: each write that it holds must reach
+	// [etcdWrite.finish].
+	writes     tenant.Client
+	submitting sync.Mutex // serializes the submissions to writes
 	watched    uint64     // watches made so far; guarded by the watch table's lock
 }
 
@@ -54,7 +58,6 @@ func (c *etcdClient) start(attempt login.Attempt) error {
 	return nil
 }
 
-// close leaves the scheduler alone: each write that it holds is still proposed or abandoned.
 func (c *etcdClient) close() {
 	c.done.Store(true)
 	c.holder.Close()
@@ -107,8 +110,10 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool) (result *kv.
 	request := subject{kind: etcdKinds[op.Kind], path: c.root(), arrived: measure.Now()}
 	if op.Writes() {
 		if result, err = c.write(op); err == nil {
-			result.Finish(op)
-			r, err = c.Reserve(ctx, result.Bytes())
+			bytes := result.Finish(op)
+			if err = c.checkResponse(bytes, "the write was applied, but its response"); err == nil {
+				r, err = c.Reserve(ctx, bytes)
+			}
 		}
 	} else {
 		result, r, err = c.read(ctx, op, stale)
@@ -136,14 +141,17 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 			result, failed = v.Read(op)
 			return failed
 		})
+		var bytes int
+		if err == nil {
+			bytes = result.Finish(op)
+			err = c.checkResponse(bytes, "the response")
+		}
 		if err != nil {
 			if r != nil {
 				r.Release()
 			}
 			return nil, nil, err
 		}
-		result.Finish(op)
-		bytes := result.Bytes()
 		if r != nil || bytes < outKeepBytes {
 			return result, r, nil
 		}
@@ -166,12 +174,24 @@ func (c *etcdClient) awaitCurrent() error {
 	return nil
 }
 
+// checkResponse rejects a response that would endanger the memory limit.
+func (c *etcdClient) checkResponse(bytes int, subject string) error {
+	limit := etcdResponseBytesMax
+	if memory := c.limits.Load().MemoryLimit; memory > 0 {
+		limit = int(min(memory/etcdResponseShare, etcdResponseBytesMax))
+	}
+	if limit /= c.owner.copies; bytes > limit {
+		return etcdError(wire.CodeTooMany, fmt.Sprintf("%s needs %d KiB, and the limit is %d KiB; narrow the range or set a limit", subject, bytes>>10, limit>>10))
+	}
+	return nil
+}
+
 func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
 	if bytes < outKeepBytes {
 		return nil, nil
 	}
 	h := c.budget.NewHolder(c.principal.Membership().Namespace.Name, c.evict)
-	if !h.Await(ctx.Done(), budget.Output, bytes) {
+	if !h.Await(ctx.Done(), budget.Output, bytes*c.owner.copies) {
 		h.Close()
 		return nil, ctx.Err()
 	}
@@ -195,6 +215,7 @@ type etcdWrite struct {
 	client    *etcdClient
 	bytes     int
 	scheduled bool
+	renews    bool // it is a batch of renewals
 
 	done   chan struct{} // closed when one of these is set
 	result *kv.Result
@@ -214,7 +235,7 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 	if full := c.shed(outline, len(body)); full != "" {
 		return nil, etcdError(wire.CodeThrottled, full)
 	}
-	w := &etcdWrite{client: c, bytes: len(body), done: make(chan struct{})}
+	w := &etcdWrite{client: c, bytes: len(body), renews: len(op.Then) > 0 && op.Then[0].Kind == kv.Renew, done: make(chan struct{})}
 	c.work.Add(1, w.bytes)
 	propose := func() {
 		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
@@ -226,9 +247,9 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 		}
 	}
 	c.submitting.Lock()
-	if w.scheduled = c.scheduler.Applies(&c.scheduled); !w.scheduled {
+	if w.scheduled = c.scheduler.Applies(&c.writes); !w.scheduled {
 		propose()
-	} else if c.scheduler.Submit(&c.scheduled, tenant.Write{
+	} else if c.scheduler.Submit(&c.writes, tenant.Write{
 		Namespace: c.principal.Membership().Namespace.Name, Cost: tenant.Cost(len(outline.Ops), len(body)+cost),
 		Release: tenant.Releases(outline, len(body)), Propose: propose,
 	}) {
@@ -266,7 +287,7 @@ func outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
 func (w *etcdWrite) applied(e *state.Effect) {
 	c := w.client
 	c.reportWriteRefusal(e)
-	if attempted := c.replica.locked().LastWrite(); c.principal.Audit != nil && (len(attempted.Ops) > 0 || e.Failed != nil) {
+	if attempted := c.replica.locked().LastWrite(); c.principal.Audit != nil && (len(attempted.Ops) > 0 && !w.renews || e.Failed != nil) {
 		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, attempted), e.Code, e.Zxid, nil, e.Failed)
 	}
 	w.finish(e.Etcd, e.Failed)
@@ -275,7 +296,7 @@ func (w *etcdWrite) applied(e *state.Effect) {
 func (w *etcdWrite) finish(result *kv.Result, failed *znode.Error) {
 	c := w.client
 	if c.work.Add(-1, -w.bytes); w.scheduled {
-		c.scheduler.Done(&c.scheduled)
+		c.scheduler.Done(&c.writes)
 	}
 	w.result, w.failed = result, failed
 	close(w.done)

@@ -92,7 +92,7 @@ func (w connWatches) guardsOwnNode(path string) bool {
 		return false
 	}
 	n := w.c.replica.locked().Tree().Get(path)
-	return n != nil && session.ID(n.Stat().Owner) == w.c.id
+	return n != nil && n.Lease() == 0 && session.ID(n.Stat().Owner) == w.c.id
 }
 
 func (w connWatches) Has(kind wire.WatchKind, path string) (found bool) {

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// foreignRevisionMax bounds the zxid that a client can skip to unless it is an administrator. etcd
+// foreignRevisionMax bounds the zxid that anyone can skip to in an open cluster. etcd
 // needs three years at 10,000 writes per second to get there.
 const foreignRevisionMax = 1 << 40
 
@@ -81,14 +81,13 @@ func (s *State) skipTo(z znode.Zxid) {
 // continueAfter makes later transactions exceed a revision of another service.
 func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
 	txn := s.txn(by)
-	keys := keyspace.At(keyspace.Root(s.NamespaceOf(by))).Keys
 	switch {
 	case revision <= s.zxid:
 		return nil
 	case revision > zxidMax/2:
 		return &znode.Error{Code: znode.CodeBadArguments, Detail: "the other service cannot have revision " + revision.String()}
-	case !txn.Caller.Allowed(access.Create, keys, nil), revision > foreignRevisionMax && !txn.Caller.Administrator():
-		return &znode.Error{Code: znode.CodeNoAuth, Path: keys, Detail: "advancing the revision this far needs an administrator"}
+	case !txn.Caller.Administrator() && (revision > foreignRevisionMax || s.Access().Required() || s.NamespaceOf(by) != ""):
+		return &znode.Error{Code: znode.CodeNoAuth, Path: "/", Detail: "advancing the cluster's revision needs an administrator"}
 	}
 	txn.Zxid = revision
 	s.commit(txn, nil)
@@ -135,8 +134,12 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 	if failed != nil {
 		return nil, failed
 	}
-	if len(s.changes) > 0 {
+	if own := len(s.changes); own > 0 {
+		first := len(s.effects)
 		s.commit(txn, s.changes)
+		for _, c := range s.effects[first].Changes[own:] { // the keys of a revoked lease
+			s.request.Ops = append(s.request.Ops, znode.Op{Kind: znode.OpDelete, Path: c.Path})
+		}
 	}
 	return result, nil
 }

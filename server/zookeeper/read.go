@@ -171,7 +171,7 @@ func (v *View) answerEphemerals(out []byte, req *wire.Request) ([]byte, Next) {
 		return bytes <= answerBytesMax
 	}
 	tree := v.State.Tree()
-	if n := tree.Get(req.Path); n != nil && n.Kind() == znode.Ephemeral && n.Stat().Owner == uint64(v.Session) {
+	if n := tree.Get(req.Path); n != nil && n.Kind() == znode.Ephemeral && n.Lease() == 0 && n.Stat().Owner == uint64(v.Session) {
 		add(req.Path)
 	}
 	tree.Ephemerals(uint64(v.Session), "", req.Path, add)

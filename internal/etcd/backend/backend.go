@@ -34,8 +34,9 @@ type Status struct {
 // Conn is a client's connection. It is safe for concurrent use, and must be closed.
 type Conn interface {
 	net.Conn
-	// Established ends the handshake timeout. It fails if the client lacks the required TLS.
-	Established() error
+	// Established ends the handshake timeout. It fails if the client lacks the required TLS. copies is
+	// how often the transport holds a response in memory.
+	Established(copies int) error
 	// Authenticate checks a password and returns a token that any server accepts.
 	Authenticate(user, password string) (token string, err error)
 	// Client returns the client that a token identifies. Without a token, that is the user of the

@@ -154,8 +154,10 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 	case e.History == nil:
 		return nil, &znode.Error{Code: znode.CodeUnimplemented, Detail: "a transaction that writes cannot read at a revision"}
 	}
-	if was, known := e.rewind(in, revision); known {
+	if was, known := e.rewind(in, revision, &e.budget); known {
 		return was, nil
+	} else if e.budget < 0 {
+		return nil, in.tooWide()
 	}
 	return nil, &znode.Error{Code: CodeCompacted}
 }

@@ -17,7 +17,8 @@ const (
 	// TTLMin and TTLMax bound a lease's TTL, in seconds. etcd's default minimum is the same.
 	TTLMin, TTLMax = 2, znode.MaxTTLMS / 1000
 
-	// writeScanMax and readScanMax bound the keys that one request visits while it blocks Apply.
+	// writeScanMax and readScanMax bound the keys and past changes that one request visits while it
+	// blocks Apply.
 	writeScanMax, readScanMax = 2 * znode.MaxTreeNodes, 1_000_000
 )
 
@@ -97,6 +98,10 @@ type Op struct {
 	Query                Query
 	If                   []Compare
 	Then, Else           []Op
+
+	// Brief says that the response omits a range's values, or the previous keys of a write. It only
+	// affects [Result.Finish], and is not in the log.
+	Brief bool
 }
 
 // Each calls visit with op, or for a transaction with the operations in all its branches.

@@ -19,15 +19,26 @@ type Result struct {
 	Results   []Result
 }
 
-// Finish filters, sorts and cuts the ranges in r, the result of op. It needs no lock.
-func (r *Result) Finish(op *Op) {
+// Finish filters, sorts and cuts the ranges in r, the result of op, and estimates the memory of the
+// response. It needs no lock.
+func (r *Result) Finish(op *Op) (bytes int) {
 	for i := range r.Results {
-		r.Results[i].Finish(&op.branch(r.Succeeded)[i])
+		bytes += r.Results[i].Finish(&op.branch(r.Succeeded)[i])
 	}
-	if op.Kind != Range {
-		return
+	if op.Kind == Range {
+		r.selectKeys(&op.Query)
+	} else if op.Brief {
+		r.Nodes = nil
 	}
-	q := &op.Query
+	for _, n := range r.Nodes {
+		if bytes += nodeBytes(n); op.Brief {
+			bytes -= len(n.Data())
+		}
+	}
+	return bytes
+}
+
+func (r *Result) selectKeys(q *Query) {
 	if !q.inKeyOrder() {
 		r.Nodes = slices.DeleteFunc(r.Nodes, func(n *znode.Node) bool {
 			return outside(FieldCreate.Of(n), q.MinCreate, q.MaxCreate) || outside(FieldMod.Of(n), q.MinMod, q.MaxMod)
@@ -58,17 +69,6 @@ func (q *Query) needed() int {
 		return int(q.Limit) + 1
 	}
 	return math.MaxInt
-}
-
-// Bytes estimates the memory of a response with all of r.
-func (r *Result) Bytes() (bytes int) {
-	for _, n := range r.Nodes {
-		bytes += nodeBytes(n)
-	}
-	for i := range r.Results {
-		bytes += r.Results[i].Bytes()
-	}
-	return bytes
 }
 
 // nodeBytes estimates the memory of n, which may be nil, in a response.

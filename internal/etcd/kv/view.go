@@ -81,6 +81,10 @@ func (in interval) contains(path string) bool {
 	return in.from <= path && path < in.to && keyspace.IsKey(in.name(path))
 }
 
+func (in interval) tooWide() *znode.Error {
+	return &znode.Error{Code: znode.CodeTooMany, Path: in.dir, Detail: "the request visits too many keys or changes; narrow the range, set a limit or use a later revision"}
+}
+
 // each visits the current keys of an interval in order, until visit returns false.
 func (v *View) each(in interval, visit func(*znode.Node) bool) {
 	if n := v.Tree.Get(in.from); n != nil && in.contains(in.from) && !visit(n) || in.to == "" {
@@ -155,24 +159,29 @@ func (v *View) compacted() znode.Zxid {
 type past map[string]*znode.Node
 
 // rewind returns the past of an interval at a revision. It returns false if the history has lost
-// changes to the interval, or may have.
-func (v *View) rewind(in interval, revision znode.Zxid) (past, bool) {
+// changes to the interval, or may have, or if budget runs out.
+func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool) {
+	const changedKeyCost = 4 // it is hashed and sorted
 	was := past{}
 	for _, changes := range v.History.Since(revision) {
 		for c := range changes {
-			if in.contains(c.Path) {
-				if _, seen := was[c.Path]; !seen {
-					was[c.Path] = c.Old
-				}
+			if *budget--; *budget < 0 {
+				return nil, false
+			}
+			if !in.contains(c.Path) {
+				continue
+			}
+			if _, seen := was[c.Path]; !seen {
+				was[c.Path], *budget = c.Old, *budget-changedKeyCost
 			}
 		}
 	}
-	return was, v.History.Covers(in.dir, revision) || v.unchanged(in, revision, was, v.History.PzxidAtFloor)
+	return was, v.History.Covers(in.dir, revision) || v.unchanged(in, revision, was, v.History.PzxidAtFloor, budget)
 }
 
 // unchanged reports whether the tree proves that no key in an interval changed between a revision
 // and the point in time that was and pzxid describe.
-func (v *View) unchanged(in interval, revision znode.Zxid, was past, pzxid func(*znode.Node) znode.Zxid) bool {
+func (v *View) unchanged(in interval, revision znode.Zxid, was past, pzxid func(*znode.Node) znode.Zxid, budget *int) bool {
 	old, exists := revision >= v.Epoch, false
 	check := func(n *znode.Node) bool {
 		exists, old = true, old && n.Stat().Mzxid <= revision
@@ -183,10 +192,9 @@ func (v *View) unchanged(in interval, revision znode.Zxid, was past, pzxid func(
 			check(n)
 		}
 	}
-	visited := 0
 	v.each(in, func(n *znode.Node) bool {
-		visited++
-		old = old && visited <= writeScanMax
+		*budget--
+		old = old && *budget >= 0
 		if _, changed := was[n.Path()]; changed {
 			return old
 		}
@@ -222,7 +230,7 @@ func (v *View) scan(in interval, was past, needed int, budget *int) (nodes []*zn
 		return complete && *budget >= 0
 	})
 	if *budget < 0 {
-		return nil, 0, &znode.Error{Code: znode.CodeTooMany, Path: in.dir, Detail: "the request covers too many keys; narrow the range or set a limit"}
+		return nil, 0, in.tooWide()
 	}
 	if count = int64(len(nodes)); !complete {
 		count = v.count(in)

@@ -209,16 +209,17 @@ func (w *Watch) recover(v *View, scanned *int) bool {
 	if covered && !w.resumed {
 		return true
 	}
+	budget := readScanMax
+	defer func() { *scanned += readScanMax - budget }()
 	// Most watches that resume have missed nothing, and the tree shows that without a scan.
-	if v.unchanged(w.interval, w.next-1, nil, func(n *znode.Node) znode.Zxid { return n.Stat().Pzxid }) {
+	if v.unchanged(w.interval, w.next-1, nil, func(n *znode.Node) znode.Zxid { return n.Stat().Pzxid }, &budget) {
 		w.next = max(w.next, v.Revision+1)
 		return true
 	}
 	if covered {
 		return true
 	}
-	*scanned += v.History.Len()
-	_, known := v.rewind(w.interval, w.next-1)
+	_, known := v.rewind(w.interval, w.next-1, &budget)
 	w.next = max(w.next, v.History.Floor()+1)
 	return known
 }

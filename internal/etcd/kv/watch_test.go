@@ -212,6 +212,21 @@ func TestEarlierEpochIsCompacted(t *testing.T) {
 	}
 }
 
+func TestHistoryScansCountAgainstBudget(t *testing.T) {
+	w := newWorld()
+	w.History.Resize(watch.RingBytes)
+	w.transact(func(do func(*znode.Op) *znode.Error) (err *znode.Error) {
+		for i := 0; i < readScanMax/OpsMax+1 && err == nil; i++ {
+			err = do(&znode.Op{Kind: znode.OpCreate, Path: fmt.Sprint("/other-", i)})
+		}
+		return err
+	})
+	old := Op{Kind: Range, Span: Span{Key: "a"}, Revision: FirstRevision}
+	if _, err := w.Read(&Op{Kind: Txn, Then: slices.Repeat([]Op{old}, OpsMax)}); err == nil || err.Code != znode.CodeTooMany {
+		t.Errorf("got %v", err)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	op := Op{Kind: Txn, If: []Compare{{Span: Span{"a", "b"}, Value: []byte("v")}}, Else: []Op{{Kind: Range, Query: Query{Limit: 1}}}}
 	f.Add(op.Append(nil))

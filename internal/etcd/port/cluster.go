@@ -5,11 +5,13 @@ import (
 	"net"
 	"net/url"
 	"strconv"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -72,6 +74,16 @@ func (p *Port) clientURL(s *health.Server) string {
 	}
 	p.urls.Store(s.ID, text)
 	return text
+}
+
+// learnURLs asks for the members' URLs until the port closes, so that they are known in an outage.
+func (p *Port) learnURLs() {
+	const interval = 10 * time.Second
+	for sleep.For(p.closing, interval) == nil {
+		for _, server := range p.server.Cluster(p.closing).Servers {
+			p.clientURL(&server)
+		}
+	}
 }
 
 func usage(ctx context.Context) (index uint64, bytes int64, full bool, err error) {

@@ -24,8 +24,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// jsonBytesMax leaves room for base64.
-const jsonBytesMax = 2 * receiveBytesMax
+const (
+	// jsonBytesMax leaves room for base64.
+	jsonBytesMax = 2 * receiveBytesMax
+
+	// jsonCopies is the memory that encoding a response takes, as a multiple of its data.
+	jsonCopies = 4
+)
 
 // route is a method of the JSON gateway. One of unary and stream is set.
 type route struct {

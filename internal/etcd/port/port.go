@@ -82,6 +82,7 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 	// Both return only when their listener is closed.
 	p.serving.Go(func() { _ = p.grpc.Serve(p.grpcIn) })
 	p.serving.Go(func() { _ = p.http.Serve(p.httpIn) })
+	p.serving.Go(p.learnURLs)
 	s.Serve(p.dispatch)
 	return p
 }
@@ -104,12 +105,12 @@ func (p *Port) Close(ctx context.Context) {
 func (p *Port) dispatch(socket backend.Conn) {
 	c := &conn{Conn: socket, head: bufio.NewReaderSize(socket, 16)}
 	preface, err := c.head.Peek(len("PRI "))
-	to := p.httpIn
+	to, copies := p.httpIn, jsonCopies
 	if string(preface) == "PRI " {
-		to = p.grpcIn
+		to, copies = p.grpcIn, 1
 	}
 	if err == nil {
-		if err = socket.Established(); err != nil && to == p.httpIn {
+		if err = socket.Established(copies); err != nil && to == p.httpIn {
 			_ = socket.SetWriteDeadline(time.Now().Add(time.Second))
 			fmt.Fprintf(socket, "HTTP/1.0 400 Bad Request\r\n\r\n%s\n", statusOf(err).Message())
 		}

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
@@ -107,6 +109,9 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		c.wantError(errorOf(c.login("root", "wrong", 0)), rpctypes.ErrAuthFailed)
 		c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "invalid auth token", "Authorization", "root.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA")
 		must(must(c.login("root", "the root password", 0)).Put(ctx, "a", "root's"))
+		poll.Eventually(t, "guessing tokens is slowed down", func() bool {
+			return strings.Contains(c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "", "Authorization", "root.AAAA"), "too many failed logins")
+		})
 
 		e := must(c.login("pay", must(users.NewToken(ctx, "pay", "t", time.Hour)).Reveal(), 0))
 		if got := must(e.Get(ctx, "a")); got.Count != 0 {
@@ -126,8 +131,11 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		must(e.KeepAliveOnce(ctx, lease))
 		must(e.Revoke(ctx, lease))
 		synctest.Wait()
-		if text := string(must(os.ReadFile(log))); !strings.Contains(text, `"operation":"create","path":"/namespaces/pay/etcd/keys/a","result":"OK"`) {
-			t.Errorf("audit log:\n%s", text)
+		text := string(must(os.ReadFile(log)))
+		for _, operation := range []string{"create", "delete"} {
+			if !strings.Contains(text, `"operation":"`+operation+`","path":"/namespaces/pay/etcd/keys/a","result":"OK"`) {
+				t.Errorf("no %s in the audit log:\n%s", operation, text)
+			}
 		}
 	})
 }
@@ -188,13 +196,17 @@ func TestWatchLeavesServerWithoutQuorum(t *testing.T) {
 	})
 }
 
-func TestLargeRevisionIsFragmented(t *testing.T) {
+func TestLargeResponsesAreBoundedOrFragmented(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1)
 		e, ctx := c.etcd(0), c.ctx
 		for i := range 3 {
 			must(e.Put(ctx, fmt.Sprint("k", i), strings.Repeat("x", 1<<20)))
 		}
+		body := must(protojson.Marshal(&pb.TxnRequest{Success: slices.Repeat([]*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{
+			RequestRange: &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")},
+		}}}, kv.OpsMax)}))
+		c.wantJSON("/v3/kv/txn", string(body), "narrow the range or set a limit")
 		stream, _ := watch(ctx, e, "k")
 		must(e.Delete(ctx, "k", clientv3.WithPrefix(), clientv3.WithPrevKV()))
 		for i := range 3 {
@@ -217,6 +229,16 @@ func TestReservationLastsUntilResponseIsFreed(t *testing.T) {
 	if encoded.Free(); early || !r.released {
 		t.Errorf("released before Free: %t, after: %t", early, r.released)
 	}
+}
+
+func TestMemberListKeepsURLOfSilentMember(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		time.Sleep(time.Minute)
+		c.Partition([]int{0, 1}, []int{2})
+		time.Sleep(5 * time.Second)
+		c.wantJSON("/v3/cluster/member/list", "", "http://127.0.0.1:2381")
+	})
 }
 
 func TestLockServiceExcludesMutex(t *testing.T) {

@@ -30,7 +30,7 @@ func rangeOp(r *pb.RangeRequest) (kv.Op, error) {
 	case !known, r.SortOrder < pb.RangeRequest_NONE, r.SortOrder > pb.RangeRequest_DESCEND:
 		return kv.Op{}, rpctypes.ErrGRPCInvalidSortOption
 	}
-	return kv.Op{Kind: kv.Range, Span: kv.Span{Key: string(r.Key), End: string(r.RangeEnd)}, Revision: r.Revision, Query: kv.Query{
+	return kv.Op{Kind: kv.Range, Span: kv.Span{Key: string(r.Key), End: string(r.RangeEnd)}, Revision: r.Revision, Brief: r.KeysOnly, Query: kv.Query{
 		Limit: r.Limit, CountOnly: r.CountOnly, Sort: sort, Descend: r.SortOrder == pb.RangeRequest_DESCEND,
 		MinCreate: r.MinCreateRevision, MaxCreate: r.MaxCreateRevision, MinMod: r.MinModRevision, MaxMod: r.MaxModRevision,
 	}}, nil
@@ -45,14 +45,17 @@ func putOp(r *pb.PutRequest) (kv.Op, error) {
 	case r.IgnoreLease && r.Lease != 0:
 		return kv.Op{}, rpctypes.ErrGRPCLeaseProvided
 	}
-	return kv.Op{Kind: kv.Put, Span: kv.Span{Key: string(r.Key)}, Value: r.Value, Lease: r.Lease, KeepValue: r.IgnoreValue, KeepLease: r.IgnoreLease}, nil
+	return kv.Op{
+		Kind: kv.Put, Span: kv.Span{Key: string(r.Key)}, Value: r.Value, Lease: r.Lease,
+		KeepValue: r.IgnoreValue, KeepLease: r.IgnoreLease, Brief: !r.PrevKv,
+	}, nil
 }
 
 func deleteOp(r *pb.DeleteRangeRequest) (kv.Op, error) {
 	if len(r.GetKey()) == 0 {
 		return kv.Op{}, rpctypes.ErrGRPCEmptyKey
 	}
-	return kv.Op{Kind: kv.Delete, Span: kv.Span{Key: string(r.Key), End: string(r.RangeEnd)}}, nil
+	return kv.Op{Kind: kv.Delete, Span: kv.Span{Key: string(r.Key), End: string(r.RangeEnd)}, Brief: !r.PrevKv}, nil
 }
 
 func compareOf(r *pb.Compare) (kv.Compare, error) {
