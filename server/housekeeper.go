@@ -25,7 +25,7 @@ type housekeeper struct {
 }
 
 func (h *housekeeper) run(ctx context.Context) {
-	var advanced, measured, checked, probed session.Mono
+	var advanced, measured, checked, probed, ticked session.Mono
 	var still standstill
 	var grace freezeGrace
 	paused := false // see standstill
@@ -59,7 +59,8 @@ func (h *housekeeper) run(ctx context.Context) {
 			if leader && !paused && (due(&advanced, now, advanceEvery) || st.Sessions().Overdue()) {
 				next |= proposer.Advance
 			}
-			steady := !paused && now-st.appliedAt <= session.MaxStepMS // an idle cluster applies clock steps
+			// An idle cluster applies clock steps. After a pause, Apply may run before this tick.
+			steady := !paused && now-min(st.appliedAt, ticked) <= session.MaxStepMS
 			if !leader || h.replica.standby() {
 				h.replica.reaper.StepDown()
 			} else if h.replica.reaper.Tick(st.State, h.now(), steady) {
@@ -67,6 +68,7 @@ func (h *housekeeper) run(ctx context.Context) {
 			}
 		})
 		h.proposer.Schedule(next)
+		ticked = now
 	})
 }
 
