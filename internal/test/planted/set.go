@@ -195,8 +195,20 @@ var coreBugs = []Bug{
 		Name:   "ephemeral-left",
 		Breaks: "ephemeral nodes end with their session: of several one is left behind",
 		Edits: []overlay.Replacement{edit("znode/close.go",
-			"for _, n := range doomed {", "for _, n := range doomed[:max(1, len(doomed)-1)] {")},
+			"for _, n := range set.nodes() {", "doomed := set.nodes()\nfor _, n := range doomed[:max(min(1, len(doomed)), len(doomed)-1)] {")},
 		Suite: simulated(`\bP(1|4)\b`),
+	},
+	{
+		Name:   "etcd-write-twice",
+		Breaks: "an etcd write is applied at most once: a resent entry applies it again",
+		Edits:  []overlay.Replacement{edit("server/state/etcd.go", "case !s.etcd.writes.advance(", "case false && !s.etcd.writes.advance(")},
+		Suite:  simulated(`P3: .*etcd key`),
+	},
+	{
+		Name:   "etcd-renewal-lost",
+		Breaks: "an etcd lease lasts for its TTL: a renewal is acknowledged but changes nothing",
+		Edits:  []overlay.Replacement{edit("internal/etcd/kv/lease.go", "if op.Kind == Renew {", "if op.Kind == Renew && false {")},
+		Suite:  simulated(`P5: /etcd/leases`),
 	},
 	{
 		Name:   "abandoned-for-ever",

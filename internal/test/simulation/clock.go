@@ -12,6 +12,7 @@ type clock struct {
 	from    time.Time     // when rate was set, on the bubble's clock
 	reading time.Duration // what it showed then
 	rate    float64       // seconds of it in a second
+	leaps   []time.Time   // when it was moved forward
 }
 
 func newClock() *clock { return &clock{from: time.Now(), rate: 1} }
@@ -38,7 +39,7 @@ func (k *clock) setRate(rate float64) {
 func (k *clock) step(by time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.reading += by
+	k.reading, k.leaps = k.reading+by, append(k.leaps, time.Now())
 }
 
 // Ticker implements server.Clock. A tick that is not taken is skipped.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strconv"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -53,13 +55,23 @@ func (s *servers) useEtcd(ctx context.Context) {
 	})
 }
 
+// serveEtcd offers c to the client until the server closes it.
+func (in *instance) serveEtcd(c backend.Conn) {
+	defer c.Close()
+	if c.Established(1) == nil {
+		in.etcd = c
+		_, _ = io.Copy(io.Discard, c) // any error ends it
+		in.etcd = nil
+	}
+}
+
 // connect runs step on the instance's connection, or opens one for the next step.
 func (e *etcdClient) connect(ctx context.Context, in *instance, step func(backend.Client) error) error {
-	if len(in.etcd) == 0 {
+	if in.etcd == nil {
 		_, err := e.clients.Host(in.node.host()).Dial(ctx, "tcp", etcdAddr(in.node.slot))
 		return errors.Join(err, errors.New("connecting"))
 	}
-	c, err := in.etcd[0].Client("")
+	c, err := in.etcd.Client("")
 	if err != nil {
 		return err
 	}
@@ -164,9 +176,18 @@ func (e *etcdClient) extend(c backend.Client, op kv.Op) error {
 	return err
 }
 
-// checkLease allows for clock rates that differ by an eighth, as sessions do.
+// checkLease allows for clock rates that differ by an eighth, as sessions do. A clock that leaps
+// looks like a suspension, of which one step of the cluster clock counts.
 func (e *etcdClient) checkLease(path string) {
-	if ended, ok := e.ended[path]; ok && ended.Sub(e.renewed[path]) < etcdTTL*7/8 {
+	least := etcdTTL * 7 / 8
+	for _, n := range e.nodes {
+		for _, at := range n.clock.leaps {
+			if at.After(e.renewed[path]) {
+				least -= session.MaxStepMS * time.Millisecond
+			}
+		}
+	}
+	if ended, ok := e.ended[path]; ok && ended.Sub(e.renewed[path]) < least {
 		e.fail("P5: %s ended %v after a renewal for %v", path, ended.Sub(e.renewed[path]), etcdTTL)
 	}
 }

@@ -62,7 +62,7 @@ type instance struct {
 	ready      bool
 	syncFailed bool // it may crash
 	listeners  []net.Listener
-	etcd       []backend.Conn // accepted at the etcd port
+	etcd       backend.Conn // the latest open connection to the etcd port, if any
 }
 
 func (c *cluster) newNode(joins bool) *node {

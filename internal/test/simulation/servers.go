@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/session"
@@ -60,7 +59,7 @@ func (s *servers) launch(in *instance) (service, error) {
 	if err != nil {
 		return nil, err
 	}
-	started.Etcd().Serve(func(c backend.Conn) { in.etcd = append(in.etcd, c) })
+	started.Etcd().Serve(in.serveEtcd)
 	return started, nil
 }
 
