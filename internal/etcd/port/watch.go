@@ -228,14 +228,25 @@ func fragmentLength(events []*mvccpb.Event) int {
 }
 
 func (w *watcher) eventsOf(b *kv.Batch) (events []*mvccpb.Event) {
+	var before map[string]kv.Event // by path: the first event of the latest revision
+	if w.PrevKv && len(b.Events) > 1 {
+		before = map[string]kv.Event{}
+	}
 	for _, e := range b.Events {
 		event, filter := &mvccpb.Event{Kv: keyValue(e.New)}, pb.WatchCreateRequest_NOPUT
 		if e.New == nil {
 			event.Type, filter = mvccpb.Event_DELETE, pb.WatchCreateRequest_NODELETE
 			event.Kv = &mvccpb.KeyValue{Key: keyOf(e.Old), ModRevision: int64(e.Revision)}
 		}
-		if w.PrevKv {
-			event.PrevKv = keyValue(e.Old)
+		// If a revision changes a key twice, the previous value is still that of an earlier revision.
+		first := e
+		if path := cmp.Or(e.New, e.Old).Path(); before[path].Revision == e.Revision {
+			first = before[path]
+		} else if before != nil {
+			before[path] = e
+		}
+		if w.PrevKv && event.Kv.CreateRevision != event.Kv.ModRevision {
+			event.PrevKv = keyValue(first.Old)
 		}
 		if !slices.Contains(w.Filters, filter) {
 			events = append(events, event)

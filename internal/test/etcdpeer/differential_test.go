@@ -246,6 +246,9 @@ func (d *differ) episode(theirs, ours []*follower) {
 	collectOurs()
 	for i := range theirs {
 		if want, got := &theirs[i].seen, &ours[i].seen; !proto.Equal(got, want) {
+			for len(got.Events) > 0 && len(want.Events) > 0 && proto.Equal(got.Events[0], want.Events[0]) {
+				got.Events, want.Events = got.Events[1:], want.Events[1:]
+			}
 			d.Fatalf("seed %d: watch %v\n    etcd: %v\ncoxswain: %v", *seed, theirs[i].request, want, got)
 		}
 		d.outcomes["watch events"] += len(theirs[i].seen.Events)
