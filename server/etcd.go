@@ -96,9 +96,18 @@ func (b *backend) checkEtcd() error {
 // checkCutOff returns an error if the server has lost the quorum for some time.
 func (b *backend) checkCutOff() error {
 	if age := b.freshness.ageMS(); age != wire.AgeUnknown && age > (etcdCutOffAfter+b.raft.leaseGrace()).Milliseconds() {
-		return etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
+		return b.notCurrent()
 	}
 	return nil
+}
+
+// notCurrent returns the error of a server that cannot catch up. Only a missing leader makes some
+// clients give up rather than try another server.
+func (b *backend) notCurrent() error {
+	if _, _, known := b.raft.Leader(); known {
+		return etcdError(wire.CodeBusy, "this server is behind the leader; try another server")
+	}
+	return etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
 }
 
 // etcdURL returns the URL of the etcd port, or "" if it is disabled. It has no host if the port
@@ -153,11 +162,8 @@ func (p etcdProtocol) appendGoodbye(wire.Code, string) { p.socket.Close() }
 
 func (c *etcdConn) Established(copies int) error {
 	c.copies = copies
-	switch {
-	case c.base.plaintextRefused():
+	if c.base.plaintextRefused() {
 		return etcdError(wire.CodeVersionMismatch, "this server requires TLS")
-	case !c.base.conns.helloArrived(c.base.conn):
-		return etcdError(wire.CodeBusy, "connection limit reached; try another server")
 	}
 	return c.SetReadDeadline(time.Time{})
 }
@@ -200,6 +206,10 @@ func (c *etcdConn) Client(token string) (etcd.Client, error) {
 		return nil, err
 	}
 	c.logins[token] = client
+	// Until it has a client that is admitted, the socket gives way to others at the connection limit.
+	if admitted := client.principal.Who().User != "" || !c.base.replica.published.loginRequired.Load(); admitted && !c.base.conns.helloArrived(c.base.conn) {
+		c.Conn.Close()
+	}
 	return client, nil
 }
 
@@ -214,7 +224,7 @@ func (c *etcdConn) open(token string) (login.Attempt, error) {
 		return attempt, nil
 	}
 	if !b.freshness.awaitCurrent() {
-		return attempt, etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
+		return attempt, b.notCurrent()
 	}
 	attempt, _ = b.logins.auth.door.OpenTicket(token, *b.replica.users()) // the login fails if this did
 	return attempt, nil

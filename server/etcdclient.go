@@ -75,7 +75,7 @@ func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
 		c.mu.Unlock()
 		v.History = st.history
 		if st.emptied {
-			err = etcdError(wire.CodeNoQuorum, loadingDetail)
+			err = etcdError(wire.CodeBusy, loadingDetail)
 		} else if v.Caller.LacksLogin() {
 			err = c.loginError()
 		} else if failed := f(st, &v); failed != nil {
@@ -169,7 +169,7 @@ func (c *etcdClient) awaitCurrent() error {
 		return err
 	}
 	if !c.freshness.awaitCurrent() {
-		return etcdError(wire.CodeNoQuorum, c.freshness.noQuorum())
+		return c.notCurrent()
 	}
 	return nil
 }
@@ -190,7 +190,10 @@ func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, 
 	if bytes < outKeepBytes {
 		return nil, nil
 	}
-	h := c.budget.NewHolder(c.principal.Membership().Namespace.Name, c.evict)
+	h := c.budget.NewHolder(c.principal.Membership().Namespace.Name, func() {
+		c.counters.Inc(metric.SlowClientsEvicted)
+		go c.socket.Close() // a deadline would not reach a stream that waits for its flow control window
+	})
 	if !h.Await(ctx.Done(), budget.Output, bytes*c.owner.copies) {
 		h.Close()
 		return nil, ctx.Err()

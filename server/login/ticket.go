@@ -13,8 +13,9 @@ import (
 )
 
 // A ticket is a login that a client presents with each request, to any server. It holds the secret,
-// encrypted with a key derived from what the servers store to verify that secret. A ticket thus does
-// not reveal the secret, a hash from a backup is not enough to make one, and it needs no state.
+// encrypted with a key derived from what the servers store to verify that secret. It needs no state.
+// Neither a ticket nor a hash from a backup reveals the secret, but the two together do. The super
+// user's key is its password, so its ticket allows guessing offline.
 
 // Ticket returns the ticket for a user and secret that have passed [Door.Authenticate].
 func (d *Door) Ticket(user string, secret wire.Secret, cluster Cluster) string {

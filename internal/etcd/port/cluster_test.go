@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -29,13 +31,28 @@ type cluster struct {
 	t     *testing.T
 	ctx   context.Context
 	ports []*Port
+
+	accepted atomic.Value // the latest backend.Conn
+}
+
+// recorder notes the connections of a server.
+type recorder struct {
+	backend.Server
+	latest *atomic.Value
+}
+
+func (r recorder) Serve(handle func(backend.Conn)) {
+	r.Server.Serve(func(c backend.Conn) {
+		r.latest.Store(c)
+		handle(c)
+	})
 }
 
 func start(t *testing.T, n int, options ...servertest.Option) *cluster {
 	withPort := func(c *server.Config) { c.EtcdAddr = fmt.Sprintf("127.0.0.1:%d", 2378+c.ID) }
 	c := &cluster{Cluster: servertest.StartVirtual(t, n, append([]servertest.Option{servertest.WithNewestLevel(), withPort}, options...)...), t: t}
 	for i := range n {
-		c.ports = append(c.ports, Serve(c.Server(i).Etcd(), zerolog.New(zerolog.NewTestWriter(t))))
+		c.ports = append(c.ports, Serve(recorder{c.Server(i).Etcd(), &c.accepted}, zerolog.New(zerolog.NewTestWriter(t))))
 	}
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithTimeout(t.Context(), 20*time.Minute)

@@ -51,22 +51,36 @@ func (p *Port) unlock(ctx context.Context, r *unlockRequest) (*lockResponse, err
 }
 
 func (p *Port) campaign(ctx context.Context, r *campaignRequest) (*campaignResponse, error) {
-	if r.Lease == 0 {
-		granted, err := leaseService{Port: p}.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: defaultLeaseTTL})
-		if err != nil {
-			return nil, err
-		}
-		r.Lease = granted.ID
+	if r.Lease != 0 {
+		return p.contend(ctx, r)
 	}
+	granted, err := leaseService{Port: p}.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: defaultLeaseTTL})
+	if err != nil {
+		return nil, err
+	}
+	r.Lease = granted.ID
+	won, err := p.contend(ctx, r)
+	if err != nil {
+		_, _ = do(context.WithoutCancel(ctx), &kv.Op{Kind: kv.Revoke, Lease: r.Lease}, false) // or it expires
+	}
+	return won, err
+}
+
+// contend puts the key of r's lease, and waits until no older key is left. A retry keeps its place.
+func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignResponse, error) {
 	key := fmt.Sprintf("%s/%x", r.Name, r.Lease)
-	// A retry keeps its place, and its put disarms the withdrawal below of an earlier attempt.
 	put, err := do(ctx, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: key}, Value: r.Value, Lease: r.Lease}, false)
 	if err != nil {
 		return nil, err
 	}
-	created, mayHold := int64(put.Revision), len(put.Nodes) > 0
-	if mayHold {
+	created := int64(put.Revision)
+	// Several calls may share the key, and one must not delete what another was granted. So only the
+	// latest withdraws it, and only while it waits, unless it is the only one.
+	withdraw := kv.Op{Kind: kv.Txn, If: keyIs(key, kv.FieldMod, int64(put.Revision)), Then: []kv.Op{{Kind: kv.Delete, Span: kv.Span{Key: key}}}}
+	if len(put.Nodes) > 0 {
 		created = kv.FieldCreate.Of(put.Nodes[0])
+		first := kv.Compare{Span: contenders(r.Name), Field: kv.FieldCreate, Equal: true, Greater: true, Number: created}
+		withdraw = kv.Op{Kind: kv.Txn, If: []kv.Compare{first}, Else: []kv.Op{withdraw}}
 	}
 	ahead := kv.Op{Kind: kv.Range, Span: contenders(r.Name), Query: kv.Query{Sort: kv.FieldCreate, Descend: true, MaxCreate: created - 1, Limit: 1}}
 	for err == nil {
@@ -78,14 +92,12 @@ func (p *Port) campaign(ctx context.Context, r *campaignRequest) (*campaignRespo
 		case len(queue.Results[0].Nodes) == 0:
 			return &campaignResponse{Header: p.header(queue.Revision), Leader: &leaderKey{Name: r.Name, Key: []byte(key), Rev: created, Lease: r.Lease}}, nil
 		default:
-			mayHold = false
 			spans := []kv.Span{{Key: key}, {Key: string(keyOf(queue.Results[0].Nodes[0]))}}
 			err = p.follow(ctx, spans, queue.Revision+1, func(e kv.Event) (bool, error) { return e.New == nil, nil })
 		}
 	}
-	if !mayHold { // if this fails too, the key lasts as long as its lease
-		withdraw := kv.Op{Kind: kv.Txn, If: keyIs(key, kv.FieldMod, int64(put.Revision)), Then: []kv.Op{{Kind: kv.Delete, Span: kv.Span{Key: key}}}}
-		_, _ = do(context.WithoutCancel(ctx), &withdraw, false)
+	if p.closing.Err() == nil { // otherwise the client retries elsewhere
+		_, _ = do(context.WithoutCancel(ctx), &withdraw, false) // or the key lasts as long as its lease
 	}
 	return nil, err
 }

@@ -85,6 +85,7 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	)))
 	defer cancel()
 	s := newJSONStream(ctx, w, r.Body)
+	_ = s.control.SetReadDeadline(time.Now().Add(3 * ioTimeout)) // on failure, so does the read
 	var err error
 	switch route, known := p.routes[olderPaths.Replace(r.URL.Path)]; {
 	case r.URL.Path == "/version":
@@ -125,6 +126,7 @@ type jsonStream struct {
 	w                 http.ResponseWriter
 	control           *http.ResponseController
 	streaming, sent   bool
+	started           sync.Once // lifts the read deadline after a stream's first request, unless it has ended
 
 	reading sync.Mutex // held during a read, which may outlast the handler
 	body    io.LimitedReader
@@ -141,8 +143,6 @@ func (s *jsonStream) Context() context.Context { return s.ctx }
 
 func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) error {
 	response, err := r.unary(r.service, s.ctx, func(request any) error {
-		_ = s.control.SetReadDeadline(time.Now().Add(3 * ioTimeout)) // on failure, so does the read
-		defer s.control.SetReadDeadline(time.Time{})
 		if err := s.RecvMsg(request); err != nil && err != io.EOF {
 			return err
 		}
@@ -150,7 +150,7 @@ func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) 
 		if _, err := s.decoder.Token(); err != io.EOF {
 			return status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object")
 		}
-		return nil
+		return s.control.SetReadDeadline(time.Time{}) // a lock may take any time
 	}, intercept)
 	if err != nil {
 		return err
@@ -164,6 +164,7 @@ func (s *jsonStream) beginStream() (end func()) {
 	_ = s.control.EnableFullDuplex() // HTTP/1 supports it
 	s.w.Header().Set("Connection", "close")
 	return func() {
+		s.started.Do(func() {})
 		_ = s.control.SetReadDeadline(time.Now())
 		s.reading.Lock()
 		defer s.reading.Unlock()
@@ -182,6 +183,9 @@ func (s *jsonStream) RecvMsg(m any) error {
 	err := s.decoder.Decode(&text)
 	if err == nil {
 		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, messageOf(m))
+	}
+	if err == nil && s.streaming {
+		s.started.Do(func() { err = s.control.SetReadDeadline(time.Time{}) })
 	}
 	switch {
 	case err != nil && s.body.N == 0:

@@ -26,6 +26,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -169,9 +170,12 @@ func TestLeaseOutlastsOutageAndThenExpires(t *testing.T) {
 			renewed = time.Now()
 			return errorOf(e.KeepAliveOnce(ctx, lease)) == nil
 		})
-		events, _ := watch(ctx, e, "a")
-		if got, lasted := must(events.Recv()), time.Since(renewed); len(got.Events) != 1 || lasted < 8*time.Second || lasted > 10*time.Second {
-			t.Errorf("%v after %v", got, lasted)
+		poll.Eventually(t, "the key is deleted", func() bool {
+			got, err := e.Get(ctx, "a")
+			return err == nil && got.Count == 0
+		})
+		if lasted := time.Since(renewed); lasted < 8*time.Second || lasted > 13*time.Second {
+			t.Errorf("the lease lasted %v", lasted)
 		}
 	})
 }
@@ -248,13 +252,14 @@ func TestLockServiceExcludesMutex(t *testing.T) {
 		mutex := concurrency.NewMutex(must(concurrency.NewSession(e)), "a")
 		must(0, mutex.Lock(ctx))
 		c.wantJSON("/v3/lease/grant", `{"ID":7,"TTL":600}`, `"ID":"7"`)
+		held := mutex.Key()
 		const request = `{"name":"YQ==","lease":7}`
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		c.wantError(errorOf(c.post(brief, "/v3/lock/lock", request)), context.DeadlineExceeded)
 		poll.Eventually(t, "the abandoned request is withdrawn", func() bool { return must(e.Get(ctx, "a/7")).Count == 0 })
 
-		time.AfterFunc(time.Second, func() { must(0, mutex.Unlock(ctx)) })
+		time.AfterFunc(time.Second, func() { must(e.Delete(ctx, held)) })
 		c.wantJSON("/v3/lock/lock", request, `"key":"YS83"`)
 		c.wantError(concurrency.NewMutex(must(concurrency.NewSession(e)), "a").TryLock(ctx), concurrency.ErrLocked)
 
@@ -262,6 +267,60 @@ func TestLockServiceExcludesMutex(t *testing.T) {
 		c.wantJSON("/v3/lock/lock", `{"name":"YQ==","lease":8}`, "session is expired")
 		c.wantJSON("/v3/lock/unlock", `{"key":"YS83"}`, "200 OK")
 		must(0, mutex.TryLock(ctx))
+	})
+}
+
+// A stalled call must not withdraw the key that another call with its lease was granted.
+func TestCanceledRetryKeepsGrantedLock(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e := c.etcd(0)
+		must(pb.NewLeaseClient(e.ActiveConnection()).LeaseGrant(c.ctx, &pb.LeaseGrantRequest{ID: 7, TTL: 600}))
+		must(e.Put(c.ctx, "a/holder", ""))
+		must(e.Put(c.ctx, "a/7", "", clientv3.WithLease(7))) // by the first call
+		// The retry's server is too slow to see the release before the client hangs up.
+		ctx, cancel := context.WithCancel(c.ctx)
+		slow := deafClient{must(c.accepted.Load().(backend.Conn).Client("")), func() {
+			must(e.Delete(c.ctx, "a/holder"))
+			cancel()
+		}}
+		ctx = context.WithValue(ctx, connKey{}, &conn{Conn: fixedConn{client: slow}})
+		c.wantError(errorOf(c.ports[0].lock(ctx, &campaignRequest{Name: []byte("a"), Lease: 7})), context.Canceled)
+		if must(e.Get(c.ctx, "a/7")).Count != 1 {
+			t.Error("the granted key was withdrawn")
+		}
+	})
+}
+
+// deafClient calls onWatch when it opens a stream, which is never woken.
+type deafClient struct {
+	backend.Client
+	onWatch func()
+}
+
+func (c deafClient) Watch(chan<- struct{}) backend.Stream {
+	c.onWatch()
+	return c.Client.Watch(nil)
+}
+
+type fixedConn struct {
+	backend.Conn
+	client backend.Client
+}
+
+func (c fixedConn) Client(string) (backend.Client, error) { return c.client, nil }
+
+func TestAnonymousConnectionsGiveWay(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		super := filepath.Join(t.TempDir(), "super")
+		must(0, os.WriteFile(super, []byte("root:the root password"), 0o600))
+		c := start(t, 1, func(c *server.Config) { c.SuperUserFile, c.ConnectionsMax = super, 4 })
+		root := c.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("the root password") })
+		must(0, admin.Require(c.ctx, root, true))
+		for range 3 {
+			defer must(c.post(c.ctx, "/v3/watch", `{"create_request":{"key":"YQ=="}}`)).Body.Close()
+		}
+		must(must(c.login("root", "the root password", 0)).Put(c.ctx, "a", ""))
 	})
 }
 
