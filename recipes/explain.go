@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -65,13 +66,16 @@ type Claim struct {
 
 	// Session describes the node's owner: its client name, its server and, if detached, the time
 	// until expiry. Only its own server reports the last contact. If Ended is set, the session
-	// ended after the snapshot and only its ID is known. An ID of 0 means that the node has no
-	// owner and will not expire.
+	// ended after the snapshot and only its ID is known. An ID of 0 without a Lease means that the
+	// node has no owner and will not expire.
 	Session client.SessionEntry
 	Ended   bool
 
 	// Hidden means that the caller may not see the session, so only its ID is known.
 	Hidden bool
+
+	// Lease is the path of the etcd lease that owns the node. Such a node has no Session.
+	Lease string
 }
 
 // Holders returns the granted claims.
@@ -222,7 +226,33 @@ func addSessions(ctx context.Context, c *client.Client, all []Explanation) error
 			break
 		}
 	}
-	return markHidden(ctx, c, claims)
+	if err := markHidden(ctx, c, claims); err != nil {
+		return err
+	}
+	return markLeased(ctx, c, all)
+}
+
+// markLeased corrects the claims of etcd keys, whose owner is normally a lease. Clients may choose
+// lease IDs, so one can equal a session's.
+func markLeased(ctx context.Context, c *client.Client, all []Explanation) error {
+	for i := range all {
+		for j := range all[i].Claims {
+			claim := &all[i].Claims[j]
+			lease := keyspace.LeaseOf(claim.Path, int64(claim.Stat.Owner))
+			if lease == "" {
+				continue
+			}
+			if !claim.Ended && !claim.Hidden {
+				if _, exists, err := c.Exists(ctx, lease); err != nil {
+					return err
+				} else if !exists {
+					continue
+				}
+			}
+			claim.Lease, claim.Session, claim.Ended, claim.Hidden = lease, client.SessionEntry{}, false, false
+		}
+	}
+	return nil
 }
 
 // markHidden corrects the claims of unlisted sessions if the caller cannot list all sessions.

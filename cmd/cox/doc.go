@@ -86,8 +86,8 @@
 //	config                {"path", "version", "value", "zxid", "time_ms", "by", "user", "comment", "error"}, the last four in a history,
 //	                      which is {"path", "versions"}; value is the JSON itself, and absent if it is none
 //	why                   {"path", "purpose", "zxid", "stat", "claims", "permits", "left_ms"} for each path, a claim being {"path",
-//	                      "holds", "shared", "permits", "waits_for", "fence", "since_ms", "session", "ended", "data", "encoding"},
-//	                      its session as sessions prints it; and {"circle": claims} for each circle
+//	                      "holds", "shared", "permits", "waits_for", "fence", "since_ms", "session", "ended", "lease", "data",
+//	                      "encoding"}, its session as sessions prints it; and {"circle": claims} for each circle
 //	multi                 {"results": [{"op", "path", "stat", "existed", "from", "nodes", "value", "data", "encoding"}, …]}: each has what
 //	                      its operation gives
 //	txn                   {"held", "failed", "results", "zxid"}: failed is the first condition that does not hold, from 1

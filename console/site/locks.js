@@ -156,7 +156,8 @@ function label({data, encoding}) {
 	return encoding ? h("span", {class: "muted"}, "binary") : user(data.slice(0, 200));
 }
 
-function alive({session, ended, hidden}) {
+function alive({session, ended, hidden, lease}) {
+	if (lease) return nodeLink(lease, "etcd lease " + nameOf(lease));
 	if (!session) return h("span", {class: "muted"}, "none (persists until deleted)");
 	if (hidden) return h("span", {class: "muted"}, "not visible to you");
 	if (ended) return "ended";

@@ -176,11 +176,12 @@ const historyOf = ({path, use}) => use?.purpose === "config" && configAddress(pa
 const contention = {lock: "This is a lock", election: "This is an election", semaphore: "This is a semaphore", members: "Members", place: "Queue entry"};
 
 function details({path, stat, list, may, use}, protect) {
-	const history = historyOf({path, use});
+	const history = historyOf({path, use}), lease = use?.purpose === "ephemeral" && use.claims[0].lease;
 	const facts = [
 		stat.mtime_ms && ["Changed", since(stat.mtime_ms, " ago")], ["Version", history ? h("a", {href: history}, "see its history") : count(stat.version)],
 		stat.ctime_ms && ["Created", since(stat.ctime_ms, " ago")], ["Children", count(stat.num_children)],
-		["Kind", stat.kind], stat.owner && ["Session", sessionLink(stat.owner)], stat.ttl_ms && ["Expires after", lasted(stat.ttl_ms) + " without a change"],
+		["Kind", stat.kind], stat.owner && (lease ? ["Lease", nodeLink(lease, nameOf(lease))] : ["Session", sessionLink(stat.owner)]),
+		stat.ttl_ms && ["Expires after", lasted(stat.ttl_ms) + " without a change"],
 		["Last transaction", h("span", {class: "path"}, stat.mzxid)],
 		may !== undefined && ["Access list", [!list ? "not readable" : list.acl.length ? h("ul", {class: "plain path"}, list.acl.map((entry) => h("li", null, user(entry)))) : "none (roles apply) ",
 			list && may.includes("a") && h("button", {class: "inline", onclick: protect}, "Change")]],

@@ -48,6 +48,7 @@ type Claim struct {
 	Session  *Session `json:"session,omitempty"`
 	Ended    bool     `json:"ended,omitempty"`
 	Hidden   bool     `json:"hidden,omitempty"` // only the ID of the session is known
+	Lease    string   `json:"lease,omitempty"`  // of an etcd key, which has no session
 	*Data
 }
 
@@ -57,7 +58,7 @@ func NewClaims(claims []recipes.Claim) []Claim {
 	for _, c := range claims {
 		r := Claim{
 			Path: c.Path, Holds: c.Holds, Shared: c.Shared, Permits: c.Permits, WaitsFor: c.WaitsFor,
-			Fence: uint64(c.Stat.Czxid), SinceMS: c.Stat.CtimeMS, Ended: c.Ended, Hidden: c.Hidden,
+			Fence: uint64(c.Stat.Czxid), SinceMS: c.Stat.CtimeMS, Ended: c.Ended, Hidden: c.Hidden, Lease: c.Lease,
 		}
 		if c.Session.ID != client.SessionID(0) {
 			r.Session = NewSession(c.Session)

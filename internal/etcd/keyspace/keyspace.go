@@ -61,6 +61,15 @@ func IsLease(path string) bool {
 	return ok && (owner == "" || nodepath.Parent(owner) == access.NamespaceParent) && LeaseID(nodepath.Name(path)) != 0
 }
 
+// LeaseOf returns the path that lease id would have if it owned the node at path, or "" if the node
+// is in no keyspace or id is 0.
+func LeaseOf(path string, id int64) string {
+	if keys := nodepath.Parent(path); nodepath.Name(keys) == KeysName && IsLease(znode.LeasePath(keys, id)) {
+		return znode.LeasePath(keys, id)
+	}
+	return ""
+}
+
 // Transient reports whether copies of the data must leave a node out. That includes a lease: its
 // holder could otherwise renew it, although the keys that it holds are gone.
 func Transient(path string, kind znode.Kind) bool {

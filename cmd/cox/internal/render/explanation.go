@@ -77,6 +77,8 @@ func sessionID(c recipes.Claim) string {
 // sessionEnd says when the session of a claim ends.
 func sessionEnd(c recipes.Claim) string {
 	switch {
+	case c.Lease != "":
+		return "with the lease " + c.Lease
 	case c.Session.ID == 0:
 		return "never: the node stays until somebody deletes it"
 	case c.Hidden:

@@ -45,6 +45,9 @@ func describePurpose(e recipes.Explanation) string {
 	case recipes.PurposePlace:
 		return "a place in the line of " + nodepath.Parent(e.Path)
 	case recipes.PurposeEphemeral:
+		if len(hold) > 0 && hold[0].Lease != "" {
+			return "an etcd key with a lease"
+		}
 		return "a node of one session"
 	case recipes.PurposeLease:
 		return fmt.Sprintf("a node with a time to live, gone in about %s if nobody sets it", timeLeft(e))
