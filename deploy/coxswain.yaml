@@ -45,6 +45,10 @@
 # listen for etcd clients on HOST:PORT, such as 127.0.0.1:2379; off by default
 #etcd-addr: ""
 
+# HOST:PORT that etcd clients discover, if different from --etcd-addr; required
+# with NAT
+#advertise-etcd-addr: ""
+
 # listen for Raft peers on HOST:PORT
 #raft-addr: 127.0.0.1:7182
 

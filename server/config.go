@@ -41,6 +41,9 @@ type Config struct {
 	// EtcdAddr opens a port for etcd clients on this address, which the serve command attaches to
 	// [Server.Etcd]. ClientTLS applies.
 	EtcdAddr string
+	// AdvertiseEtcdAddr is the host and port that etcd's member list gives for this server (default
+	// EtcdAddr, with RaftAddr's host in place of a wildcard).
+	AdvertiseEtcdAddr string
 	// ZooKeeperWords lists the enabled four-letter words, or "*" for all (default srvr, ruok, isro
 	// and mntr).
 	ZooKeeperWords []string

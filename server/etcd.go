@@ -121,7 +121,7 @@ func (l *listeners) etcdURL(config *Config) string {
 		host = ""
 	}
 	_, port, _ := net.SplitHostPort(l.etcd.Addr().String())
-	u := url.URL{Scheme: "http", Host: net.JoinHostPort(host, port)}
+	u := url.URL{Scheme: "http", Host: cmp.Or(config.AdvertiseEtcdAddr, net.JoinHostPort(host, port))}
 	if l.tls != nil {
 		u.Scheme = "https"
 	}

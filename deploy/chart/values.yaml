@@ -11,6 +11,9 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # Secret names
 
+# Serve etcd's API on port 2379.
+etcd: false
+
 # Flags of coxswain serve without the dashes, such as {max-connections: 5000}.
 settings: {}
 
@@ -68,7 +71,7 @@ restore:
 # The lists contain NetworkPolicyPeers. Only the servers may reach the Raft port.
 networkPolicy:
   enabled: false
-  # Who may reach the native, ZooKeeper and HTTP ports; by default the release's namespace.
+  # Who may reach the client ports; by default the release's namespace.
   clients:
     - podSelector: {}
   # More ports for clients, as NetworkPolicyPorts.

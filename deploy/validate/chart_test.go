@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -226,6 +227,17 @@ func TestNetworkPolicyWithoutClientsAdmitsNone(t *testing.T) {
 	for _, rule := range render(t, "networkPolicy.enabled=true,networkPolicy.clients=null")["NetworkPolicy/coxswain"].(*networkingv1.NetworkPolicy).Spec.Ingress {
 		if len(rule.From) == 0 {
 			t.Errorf("%v admits everyone", rule)
+		}
+	}
+}
+
+func TestChartOpensEtcdPortOnRequest(t *testing.T) {
+	for _, on := range []bool{false, true} {
+		all := render(t, fmt.Sprintf("networkPolicy.enabled=true,etcd=%t", on))
+		for _, name := range []string{"StatefulSet/coxswain", "Service/coxswain", "Service/coxswain-client", "NetworkPolicy/coxswain"} {
+			if text, err := yaml.Marshal(all[name]); err != nil || strings.Contains(string(text), "2379") != on {
+				t.Errorf("with etcd=%t, %s is (%v):\n%s", on, name, err, text)
+			}
 		}
 	}
 }

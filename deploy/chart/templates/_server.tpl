@@ -47,6 +47,10 @@ spec:
         - {name: COXSWAIN_DATA_DIR, value: {{ .Values.storage.dataDir }}}
         - {name: COXSWAIN_ZOOKEEPER_ADDR, value: ":2181"}
         - {name: COXSWAIN_HTTP_ADDR, value: ":7184"}
+        {{- if .Values.etcd }}
+        - {name: COXSWAIN_ETCD_ADDR, value: ":2379"}
+        - {name: COXSWAIN_ADVERTISE_ETCD_ADDR, value: "{{ $name }}-$(POD).{{ $name }}.{{ .Release.Namespace }}.svc:2379"}
+        {{- end }}
         - {name: COXSWAIN_RAFT_ADDR, value: ":7182"}
         - {name: COXSWAIN_ADVERTISE_RAFT_ADDR, value: "{{ $name }}-$(POD).{{ $name }}:7182"}
         - {name: COXSWAIN_RAFT_CA, value: /tls/raft-ca.pem}
@@ -79,6 +83,9 @@ spec:
         - {name: admin, containerPort: 7183}
         - {name: http, containerPort: 7184}
         - {name: zookeeper, containerPort: 2181}
+        {{- if .Values.etcd }}
+        - {name: etcd, containerPort: 2379}
+        {{- end }}
       livenessProbe:
         httpGet: {path: /livez, port: admin, scheme: HTTPS}
         periodSeconds: 10

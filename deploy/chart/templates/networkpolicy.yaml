@@ -24,6 +24,9 @@ spec:
         - {port: 7181}
         - {port: 7184}
         - {port: 2181}
+        {{- if $.Values.etcd }}
+        - {port: 2379}
+        {{- end }}
         {{- range $.Values.networkPolicy.extraPorts }}
         - {{ toJson . }}
         {{- end }}

@@ -14,6 +14,9 @@ spec:
     - {name: admin, port: 7183}
     - {name: http, port: 7184}
     - {name: zookeeper, port: 2181}
+    {{- if .Values.etcd }}
+    - {name: etcd, port: 2379}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -30,3 +33,6 @@ spec:
     - {name: clients, port: 7181, targetPort: clients}
     - {name: http, port: 7184, targetPort: http}
     - {name: zookeeper, port: 2181, targetPort: zookeeper}
+    {{- if .Values.etcd }}
+    - {name: etcd, port: 2379, targetPort: etcd}
+    {{- end }}

@@ -30,6 +30,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -63,6 +64,28 @@ func TestOtherProtocolsChangeKeysAndLeases(t *testing.T) {
 		must(native.Multi(ctx, client.CreateOp("/etcd/keys/parent/child", nil)))
 		c.wantError(errorOf(e.Delete(ctx, "parent")), "not empty")
 		c.wantError(errorOf(e.Put(ctx, "parent", "", clientv3.WithLease(must(e.Grant(ctx, 60)).ID))), "without children")
+	})
+}
+
+func TestExplainTellsLeasesFromSessions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
+		id := must(e.Grant(ctx, 60)).ID
+		must(e.Put(ctx, "a", "", clientv3.WithLease(id)))
+		_, _, err := native.Create(ctx, "/etcd/keys/b", nil, client.Ephemeral())
+		must(0, err)
+		claims := must(recipes.Explain(ctx, native, "/etcd/keys")).Claims
+		if a, b := claims[0], claims[1]; a.Lease != fmt.Sprintf("/etcd/leases/%016x", id) || a.Ended || b.Lease != "" || b.Session.ID != native.Session().ID {
+			t.Errorf("the claims are %+v", claims)
+		}
+
+		twin := int64(native.Session().ID)
+		must(pb.NewLeaseClient(e.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: twin, TTL: 60}))
+		must(e.Put(ctx, "c", "", clientv3.WithLease(clientv3.LeaseID(twin))))
+		if claim := must(recipes.Explain(ctx, native, "/etcd/keys/c")).Claims[0]; claim.Lease == "" || claim.Session.ID != 0 {
+			t.Errorf("a lease with a session's ID is explained as %+v", claim)
+		}
 	})
 }
 
@@ -237,11 +260,16 @@ func TestReservationLastsUntilResponseIsFreed(t *testing.T) {
 
 func TestMemberListKeepsURLOfSilentMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := start(t, 3)
+		c := start(t, 3, func(c *server.Config) {
+			if c.ID == 2 {
+				c.AdvertiseEtcdAddr = "b.example:80"
+			}
+		})
 		time.Sleep(time.Minute)
 		c.Partition([]int{0, 1}, []int{2})
 		time.Sleep(5 * time.Second)
 		c.wantJSON("/v3/cluster/member/list", "", "http://127.0.0.1:2381")
+		c.wantJSON("/v3/cluster/member/list", "", "http://b.example:80")
 	})
 }
 
