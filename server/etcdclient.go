@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"io"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -152,7 +153,7 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 			}
 			return nil, nil, err
 		}
-		if r != nil || bytes < outKeepBytes {
+		if r != nil || bytes < etcd.LargeBytes {
 			return result, r, nil
 		}
 		if !c.holder.Fits(budget.Output, 0) {
@@ -186,14 +187,44 @@ func (c *etcdClient) checkResponse(bytes int, subject string) error {
 	return nil
 }
 
-func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
-	if bytes < outKeepBytes {
-		return nil, nil
-	}
-	h := c.budget.NewHolder(c.principal.Membership().Namespace.Name, func() {
+// newHolder returns a holder for one request or response.
+func (c *etcdClient) newHolder() *budget.Holder {
+	return c.budget.NewHolder(c.principal.Membership().Namespace.Name, func() {
 		c.counters.Inc(metric.SlowClientsEvicted)
 		go c.socket.Close() // a deadline would not reach a stream that waits for its flow control window
 	})
+}
+
+func (c *etcdClient) Receive(ctx context.Context, bytes int, source io.Reader) (io.ReadCloser, error) {
+	h := c.newHolder()
+	if !h.Fits(budget.Input, 0) {
+		if err := h.Resize(min(bytes, etcd.UnreadBytesMax)); err != nil {
+			h.Close()
+			return nil, etcdError(wire.CodeThrottled, err.Error())
+		}
+	}
+	if !h.Await(ctx.Done(), budget.Input, bytes*budget.RequestCopies) {
+		h.Close()
+		return nil, ctx.Err()
+	}
+	return etcdRequest{h.Reader(source), h}, nil
+}
+
+type etcdRequest struct {
+	io.Reader
+	holder *budget.Holder
+}
+
+func (r etcdRequest) Close() error {
+	r.holder.Close()
+	return nil
+}
+
+func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
+	if bytes < etcd.LargeBytes {
+		return nil, nil
+	}
+	h := c.newHolder()
 	if !h.Await(ctx.Done(), budget.Output, bytes*c.owner.copies) {
 		h.Close()
 		return nil, ctx.Err()

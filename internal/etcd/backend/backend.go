@@ -2,11 +2,20 @@ package backend
 
 import (
 	"context"
+	"io"
 	"net"
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// LargeBytes is the size from which a request or response must wait for memory.
+	LargeBytes = 16 << 10
+	// UnreadBytesMax is how much of a request a transport may buffer while it waits. It is gRPC's
+	// smallest flow control window.
+	UnreadBytesMax = 64 << 10
 )
 
 // ErrNoLogin is the error of an anonymous client in a cluster that requires logins.
@@ -49,6 +58,9 @@ type Client interface {
 	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
 	// [wire.CodeForgotten] may still take effect, once.
 	Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, Reservation, error)
+	// Receive waits until there is memory for a request, and returns a reader of it from source, which
+	// holds the memory until it is closed. It fails if too many requests are waiting.
+	Receive(ctx context.Context, bytes int, source io.Reader) (io.ReadCloser, error)
 	// Reserve waits until there is memory for a response.
 	Reserve(ctx context.Context, bytes int) (Reservation, error)
 	// Usage returns the index of the last applied entry, the estimated size of the data, and whether

@@ -33,26 +33,38 @@ type cluster struct {
 	ports []*Port
 
 	accepted atomic.Value // the latest backend.Conn
+	received atomic.Int64 // bytes that the servers have read
 }
 
 // recorder notes the connections of a server.
 type recorder struct {
 	backend.Server
-	latest *atomic.Value
+	cluster *cluster
 }
 
 func (r recorder) Serve(handle func(backend.Conn)) {
 	r.Server.Serve(func(c backend.Conn) {
-		r.latest.Store(c)
-		handle(c)
+		r.cluster.accepted.Store(c)
+		handle(countingConn{c, &r.cluster.received})
 	})
+}
+
+type countingConn struct {
+	backend.Conn
+	received *atomic.Int64
+}
+
+func (c countingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.received.Add(int64(n))
+	return n, err
 }
 
 func start(t *testing.T, n int, options ...servertest.Option) *cluster {
 	withPort := func(c *server.Config) { c.EtcdAddr = fmt.Sprintf("127.0.0.1:%d", 2378+c.ID) }
 	c := &cluster{Cluster: servertest.StartVirtual(t, n, append([]servertest.Option{servertest.WithNewestLevel(), withPort}, options...)...), t: t}
 	for i := range n {
-		c.ports = append(c.ports, Serve(recorder{c.Server(i).Etcd(), &c.accepted}, zerolog.New(zerolog.NewTestWriter(t))))
+		c.ports = append(c.ports, Serve(recorder{c.Server(i).Etcd(), c}, zerolog.New(zerolog.NewTestWriter(t))))
 	}
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithTimeout(t.Context(), 20*time.Minute)

@@ -2,6 +2,7 @@ package port
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -84,7 +85,7 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rpctypes.MetadataRequireLeaderKey, r.Header.Get("Grpc-Metadata-Hasleader"),
 	)))
 	defer cancel()
-	s := newJSONStream(ctx, w, r.Body)
+	s := newJSONStream(ctx, w, r.Body, r.ContentLength)
 	_ = s.control.SetReadDeadline(time.Now().Add(3 * ioTimeout)) // on failure, so does the read
 	var err error
 	switch route, known := p.routes[olderPaths.Replace(r.URL.Path)]; {
@@ -129,12 +130,15 @@ type jsonStream struct {
 	started           sync.Once // lifts the read deadline after a stream's first request, unless it has ended
 
 	reading sync.Mutex // held during a read, which may outlast the handler
-	body    io.LimitedReader
+	body    jsonBody
 	decoder *json.Decoder // nil once the request is over
 }
 
-func newJSONStream(ctx context.Context, w http.ResponseWriter, body io.Reader) *jsonStream {
-	s := &jsonStream{ctx: ctx, w: w, control: http.NewResponseController(w), body: io.LimitedReader{R: body}}
+func newJSONStream(ctx context.Context, w http.ResponseWriter, body io.Reader, length int64) *jsonStream {
+	s := &jsonStream{ctx: ctx, w: w, control: http.NewResponseController(w), body: jsonBody{ctx: ctx, source: body, size: jsonBytesMax}}
+	if length >= 0 {
+		s.body.size = int(min(length, jsonBytesMax))
+	}
 	s.decoder = json.NewDecoder(&s.body)
 	return s
 }
@@ -142,13 +146,14 @@ func newJSONStream(ctx context.Context, w http.ResponseWriter, body io.Reader) *
 func (s *jsonStream) Context() context.Context { return s.ctx }
 
 func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) error {
+	defer s.body.release()
 	response, err := r.unary(r.service, s.ctx, func(request any) error {
 		if err := s.RecvMsg(request); err != nil && err != io.EOF {
 			return err
 		}
 		// Only a body that was read to its end lets the server notice a client that hangs up.
 		if _, err := s.decoder.Token(); err != io.EOF {
-			return status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object")
+			return cmp.Or(s.body.err, status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object"))
 		}
 		return s.control.SetReadDeadline(time.Time{}) // a lock may take any time
 	}, intercept)
@@ -179,7 +184,9 @@ func (s *jsonStream) RecvMsg(m any) error {
 		return io.EOF
 	}
 	var text json.RawMessage
-	s.body.N = jsonBytesMax
+	if s.streaming {
+		defer s.body.release()
+	}
 	err := s.decoder.Decode(&text)
 	if err == nil {
 		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, messageOf(m))
@@ -187,10 +194,9 @@ func (s *jsonStream) RecvMsg(m any) error {
 	if err == nil && s.streaming {
 		s.started.Do(func() { err = s.control.SetReadDeadline(time.Time{}) })
 	}
-	switch {
-	case err != nil && s.body.N == 0:
-		return rpctypes.ErrGRPCRequestTooLarge
-	case err == nil, err == io.EOF:
+	if s.body.err != nil {
+		return s.body.err
+	} else if err == nil || err == io.EOF {
 		return err
 	}
 	return status.Error(codes.InvalidArgument, err.Error())

@@ -27,8 +27,8 @@ const (
 	// streamsMax bounds the concurrent calls on a connection. Further ones wait in the client.
 	streamsMax = 1024
 
-	// windowBytes is fixed, because sizing the flow control window costs a ping per request.
-	windowBytes = 1 << 20
+	// The flow control windows are fixed, because sizing them costs a ping per request.
+	connWindowBytes = 1 << 20
 
 	// workers are reused between calls, which saves growing a stack for each.
 	workers = 128
@@ -60,8 +60,8 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 	p.closing, p.cancel = context.WithCancel(context.Background())
 	p.grpc = grpc.NewServer(
 		grpc.UnaryInterceptor(p.interceptUnary), grpc.StreamInterceptor(p.interceptStream), grpc.ForceServerCodecV2(newCodec()),
-		grpc.MaxRecvMsgSize(receiveBytesMax), grpc.MaxConcurrentStreams(streamsMax), grpc.MaxHeaderListSize(16<<10),
-		grpc.StaticStreamWindowSize(windowBytes), grpc.StaticConnWindowSize(windowBytes),
+		grpc.MaxConcurrentStreams(streamsMax), grpc.MaxHeaderListSize(16<<10),
+		grpc.StaticStreamWindowSize(backend.UnreadBytesMax), grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(ioTimeout),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: ioTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
@@ -71,7 +71,7 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 		&pb.Auth_ServiceDesc: authService{Port: p}, &pb.Cluster_ServiceDesc: clusterService{Port: p},
 		&pb.Maintenance_ServiceDesc: maintenanceService{Port: p}, &lockDesc: p, &electionDesc: p,
 	} {
-		p.grpc.RegisterService(desc, service)
+		p.grpc.RegisterService(budgeted(desc), service)
 		p.addRoutes(desc, service)
 	}
 	p.http = http.Server{

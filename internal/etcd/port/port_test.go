@@ -426,8 +426,8 @@ func FuzzRequest(f *testing.F) {
 	f.Add(`{"failure":[{"request_range":{"key":"YQ==","sort_target":4,"limit":-1}},{"request_delete_range":{}},null]}`)
 	f.Add(strings.Repeat(`{"success":[{"request_txn":`, kv.OpsMax) + "{}" + strings.Repeat("}]}", kv.OpsMax))
 	f.Fuzz(func(t *testing.T, body string) {
-		r := new(pb.TxnRequest)
-		if newJSONStream(t.Context(), httptest.NewRecorder(), strings.NewReader(body)).RecvMsg(r) != nil {
+		r, body := new(pb.TxnRequest), body[:min(len(body), backend.LargeBytes-1)] // more needs a server
+		if newJSONStream(t.Context(), httptest.NewRecorder(), strings.NewReader(body), -1).RecvMsg(r) != nil {
 			return
 		}
 		if op, err := checkedTxnOp(r); err == nil {

@@ -95,3 +95,29 @@ func BenchmarkLeasesAndWatches(b *testing.B) {
 	b.ReportMetric(float64(must(resident.PeakBytes(cluster.PID(0)))>>20), "peak-MiB")
 	b.ReportMetric(0, "ns/op")
 }
+
+// BenchmarkLargePuts sends 1,000 values of 1 MB at once to a server with a memory limit.
+func BenchmarkLargePuts(b *testing.B) {
+	const puts = 1000
+	value := strings.Repeat("x", 1e6)
+	for _, connections := range []int{1, 30, puts} {
+		b.Run(strconv.Itoa(connections), func(b *testing.B) {
+			cluster, addrs := startCoxswain(b, "--memory-limit", "256MiB")
+			var running sync.WaitGroup
+			var failed atomic.Int64
+			for range connections {
+				c := dial(b, addrs[0])
+				for range puts / connections {
+					running.Go(func() {
+						if _, err := c.Put(b.Context(), "key", value); err != nil && failed.Add(1) == 1 {
+							b.Log(err)
+						}
+					})
+				}
+			}
+			running.Wait()
+			b.ReportMetric(float64(failed.Load()), "rejected")
+			b.ReportMetric(float64(must(resident.PeakBytes(cluster.PID(0)))>>20), "peak-MiB")
+		})
+	}
+}
