@@ -232,9 +232,13 @@ func addSessions(ctx context.Context, c *client.Client, all []Explanation) error
 	return markLeased(ctx, c, all)
 }
 
-// markLeased corrects the claims of etcd keys, whose owner is normally a lease. Clients may choose
-// lease IDs, so one can equal a session's.
-func markLeased(ctx context.Context, c *client.Client, all []Explanation) error {
+// markLeased corrects the claims of etcd keys whose owner is a lease. Clients may choose lease IDs,
+// so one can equal a session's.
+func markLeased(ctx context.Context, c *client.Client, all []Explanation) (err error) {
+	exists := map[string]bool{}
+	for _, e := range all {
+		exists[e.Path] = e.Purpose == PurposeLease
+	}
 	for i := range all {
 		for j := range all[i].Claims {
 			claim := &all[i].Claims[j]
@@ -242,14 +246,14 @@ func markLeased(ctx context.Context, c *client.Client, all []Explanation) error 
 			if lease == "" {
 				continue
 			}
-			if !claim.Ended && !claim.Hidden {
-				if _, exists, err := c.Exists(ctx, lease); err != nil {
+			if !claim.Ended && !exists[lease] {
+				if _, exists[lease], err = c.Exists(ctx, lease); err != nil && !errors.Is(err, client.ErrNoAuth) {
 					return err
-				} else if !exists {
-					continue
 				}
 			}
-			claim.Lease, claim.Session, claim.Ended, claim.Hidden = lease, client.SessionEntry{}, false, false
+			if claim.Ended || exists[lease] {
+				claim.Lease, claim.Session, claim.Ended, claim.Hidden = lease, client.SessionEntry{}, false, false
+			}
 		}
 	}
 	return nil
