@@ -78,6 +78,7 @@ func TestRefusals(t *testing.T) {
 		{"every interface among several servers", "serve " + data + " --members 1=" + first + ",2=" + second + " --raft-addr 0.0.0.0:" + port, 1, "--advertise-raft-addr HOST:" + port},
 		{"every interface of a server that joins", "serve " + data + " --join --raft-addr [::]:" + port, 1, "--advertise-raft-addr HOST:" + port},
 		{"every interface advertised", "serve " + data + " --advertise-raft-addr 0.0.0.0:" + port, 1, "--advertise-raft-addr HOST:" + port},
+		{"every interface advertised to etcd clients", "serve --advertise-etcd-addr [::]:" + port, 2, "clients cannot dial"},
 		{"advertised address without a host", "serve --advertise-raft-addr :" + port, 2, "--advertise-raft-addr: address \":" + port + "\": the host is missing"},
 		{"backup without a file", "backup", 2, "usage: coxswain backup FILE"},
 		{"backup of no server", "backup " + filepath.Join(dir, "backup") + " " + data, 1, "no server is running on data directory"},

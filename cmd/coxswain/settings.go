@@ -56,7 +56,7 @@ func (o *options) settings() []setting {
 			"four-letter `WORDS` to enable on the ZooKeeper port, or * for all"),
 		fixed("etcd-addr", &o.EtcdAddr, verbatim, "",
 			"listen for etcd clients on `HOST:PORT`, such as 127.0.0.1:2379; off by default"),
-		fixed("advertise-etcd-addr", &o.AdvertiseEtcdAddr, advertised, "",
+		fixed("advertise-etcd-addr", &o.AdvertiseEtcdAddr, advertisedToClients, "",
 			"`HOST:PORT` that etcd clients discover, if different from --etcd-addr; required with NAT"),
 		fixed("raft-addr", &o.RaftAddr, verbatim, "127.0.0.1:7182",
 			"listen for Raft peers on `HOST:PORT`"),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -104,6 +105,14 @@ func advertised(text string) (string, error) {
 		return "", nil
 	}
 	return addr.ParseMember(text)
+}
+
+func advertisedToClients(text string) (string, error) {
+	address, err := advertised(text)
+	if host, _, _ := net.SplitHostPort(address); net.ParseIP(host).IsUnspecified() {
+		return "", fmt.Errorf("clients cannot dial %s; name this server's host", address)
+	}
+	return address, err
 }
 
 // backupIntervalMin bounds the disk and memory cost of periodic backups.
