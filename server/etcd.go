@@ -136,6 +136,8 @@ type etcdConn struct {
 	base   *etcdClient // counts the socket against the connection limits; it makes no requests
 	copies int         // of a response; set before the first request
 
+	uploads uploads
+
 	closing context.Context
 	cancel  context.CancelFunc
 

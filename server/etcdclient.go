@@ -2,8 +2,6 @@ package server
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -173,75 +171,6 @@ func (c *etcdClient) awaitCurrent() error {
 		return c.notCurrent()
 	}
 	return nil
-}
-
-// checkResponse rejects a response that would endanger the memory limit.
-func (c *etcdClient) checkResponse(bytes int, subject string) error {
-	limit := etcdResponseBytesMax
-	if memory := c.limits.Load().MemoryLimit; memory > 0 {
-		limit = int(min(memory/etcdResponseShare, etcdResponseBytesMax))
-	}
-	if limit /= c.owner.copies; bytes > limit {
-		return etcdError(wire.CodeTooMany, fmt.Sprintf("%s needs %d KiB, and the limit is %d KiB; narrow the range or set a limit", subject, bytes>>10, limit>>10))
-	}
-	return nil
-}
-
-// newHolder returns a holder for one request or response.
-func (c *etcdClient) newHolder() *budget.Holder {
-	return c.budget.NewHolder(c.principal.Membership().Namespace.Name, func() {
-		c.counters.Inc(metric.SlowClientsEvicted)
-		go c.socket.Close() // a deadline would not reach a stream that waits for its flow control window
-	})
-}
-
-func (c *etcdClient) Receive(ctx context.Context, bytes int, source io.Reader) (io.ReadCloser, error) {
-	h := c.newHolder()
-	if !h.Fits(budget.Input, 0) {
-		if err := h.Resize(min(bytes, etcd.UnreadBytesMax)); err != nil {
-			h.Close()
-			return nil, etcdError(wire.CodeThrottled, err.Error())
-		}
-	}
-	if !h.Await(ctx.Done(), budget.Input, bytes*budget.RequestCopies) {
-		h.Close()
-		return nil, ctx.Err()
-	}
-	return etcdRequest{h.Reader(source), h}, nil
-}
-
-type etcdRequest struct {
-	io.Reader
-	holder *budget.Holder
-}
-
-func (r etcdRequest) Close() error {
-	r.holder.Close()
-	return nil
-}
-
-func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
-	if bytes < etcd.LargeBytes {
-		return nil, nil
-	}
-	h := c.newHolder()
-	if !h.Await(ctx.Done(), budget.Output, bytes*c.owner.copies) {
-		h.Close()
-		return nil, ctx.Err()
-	}
-	return etcdReservation{h, context.AfterFunc(c.owner.closing, h.Close)}, nil
-}
-
-type etcdReservation struct {
-	holder *budget.Holder
-	stop   func() bool
-}
-
-func (r etcdReservation) Sending() { r.holder.Block(budget.Output) }
-
-func (r etcdReservation) Release() {
-	r.stop()
-	r.holder.Close()
 }
 
 // etcdWrite is a write that awaits its result.

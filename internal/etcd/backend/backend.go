@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"io"
 	"net"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -58,9 +57,8 @@ type Client interface {
 	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
 	// [wire.CodeForgotten] may still take effect, once.
 	Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, Reservation, error)
-	// Receive waits until there is memory for a request, and returns a reader of it from source, which
-	// holds the memory until it is closed. It fails if too many requests are waiting.
-	Receive(ctx context.Context, bytes int, source io.Reader) (io.ReadCloser, error)
+	// Admit waits until there is memory for a request. It fails if too many requests are waiting.
+	Admit(ctx context.Context, bytes int) (Admission, error)
 	// Reserve waits until there is memory for a response.
 	Reserve(ctx context.Context, bytes int) (Reservation, error)
 	// Usage returns the index of the last applied entry, the estimated size of the data, and whether
@@ -68,6 +66,13 @@ type Client interface {
 	Usage() (index uint64, bytes int64, full bool, err error)
 	// Watch opens a stream of watches, which signals wake when it should be polled.
 	Watch(wake chan<- struct{}) Stream
+}
+
+// Admission is the memory of a request, which must be released when it has been served.
+type Admission interface {
+	// Received ends the time in which the client must keep sending if memory is short.
+	Received()
+	Release()
 }
 
 // Reservation is the memory of a response, which must be released when it has been sent. It is nil

@@ -73,6 +73,8 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 	if err != nil {
 		return nil, err
 	}
+	r.Value = nil
+	releaseRequest(ctx)
 	created := int64(put.Revision)
 	// Several calls may share the key, and one must not delete what another was granted. So only the
 	// latest withdraws it, and only while it waits, unless it is the only one.

@@ -2,11 +2,11 @@ package port
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
@@ -18,167 +18,190 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// chunkBytes is how much of a large message a client may send per round trip.
-const chunkBytes = 256 << 10
+// admission is the memory of a request. The zero value holds none, as for a small request.
+type admission struct{ held backend.Admission }
 
-// admit returns a reader of a request of up to size bytes, once there is memory for it. Closing the
-// reader releases the memory.
-func admit(ctx context.Context, size int, source io.Reader) (io.ReadCloser, error) {
+// admissionKey finds the admission of a unary call in its context.
+type admissionKey struct{}
+
+// await waits until there is memory for size bytes.
+func (a *admission) await(ctx context.Context, size int) error {
 	client, err := clientOf(ctx)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		a.held, err = client.Admit(ctx, size)
 	}
-	return client.Receive(ctx, size, source)
+	return err
 }
 
-// jsonBody reads the messages of an HTTP request within the memory budget.
-type jsonBody struct {
-	ctx    context.Context
-	source io.Reader
-	size   int // bounds a message
-
-	read     int           // of the current message
-	admitted io.ReadCloser // nil until it proves large
-	err      error         // why it was rejected
+func (a *admission) received() {
+	if a.held != nil {
+		a.held.Received()
+	}
 }
 
-func (b *jsonBody) Read(p []byte) (n int, err error) {
-	if b.read >= jsonBytesMax {
-		b.err = rpctypes.ErrGRPCRequestTooLarge
-	} else if b.read >= backend.LargeBytes && b.admitted == nil && b.err == nil {
-		b.admitted, b.err = admit(b.ctx, b.size, b.source)
+func (a *admission) release() {
+	if a.held != nil {
+		a.held.Release()
+		a.held = nil
 	}
-	switch p = p[:min(len(p), backend.LargeBytes)]; {
-	case b.err != nil:
-		return 0, b.err
-	case b.admitted != nil:
-		n, err = b.admitted.Read(p)
-	default:
-		n, err = b.source.Read(p)
-	}
-	b.read += n
-	return n, err
 }
 
-// release ends the current message.
-func (b *jsonBody) release() {
-	if b.admitted != nil {
-		b.admitted.Close()
+// releaseRequest is for a unary call that has dropped its request's data and may now wait long.
+func releaseRequest(ctx context.Context) {
+	if a, ok := ctx.Value(admissionKey{}).(*admission); ok {
+		a.release()
 	}
-	b.read, b.admitted = 0, nil
 }
 
-// rawStream is gRPC's transport stream. Its RecvMsg cannot be used, because that reveals a message's
-// size only when all of it is in memory, for all calls at once.
+// rawStream is gRPC's transport stream. RecvMsg cannot be used, because it reveals a message's size
+// only when all of it is in memory, for all calls at once.
 type rawStream interface {
 	ReadMessageHeader([]byte) error
 	Read(n int) (mem.BufferSlice, error)
 	RecvCompress() string
 }
 
-// input reads one gRPC message within the memory budget.
+// input reads the messages of a gRPC call within the memory budget.
 type input struct {
-	raw      rawStream
-	admitted io.ReadCloser // nil for a small message
+	admission
+	raw    rawStream
+	single bool // the client sends exactly one message
 }
 
-func newInput(ctx context.Context) *input {
-	return &input{raw: grpc.ServerTransportStreamFromContext(ctx).(rawStream)}
+func newInput(ctx context.Context, single bool) (*input, error) {
+	in := &input{raw: grpc.ServerTransportStreamFromContext(ctx).(rawStream), single: single}
+	if in.raw.RecvCompress() == "" {
+		return in, nil
+	}
+	return in, grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would escape the budget
 }
 
-// Read implements [io.Reader]. p must not exceed the rest of the message.
-func (in *input) Read(p []byte) (int, error) {
-	data, err := in.raw.Read(min(len(p), chunkBytes))
-	defer data.Free()
-	return data.CopyTo(p), err
+var errCardinality = status.Error(codes.Internal, "cardinality violation: the call takes exactly one request message")
+
+// decode reads the next message into m. It returns io.EOF at the end of a stream.
+func (in *input) decode(ctx context.Context, m any) error {
+	data, err := in.next(ctx)
+	switch {
+	case err == io.EOF && in.single:
+		return errCardinality
+	case err == io.EOF:
+		return err
+	case err == nil:
+		if err = (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, messageOf(m)); err == nil {
+			return nil
+		}
+	}
+	if s := statusOf(err); s.Code() != codes.Unknown {
+		return s.Err()
+	}
+	return status.Errorf(codes.Internal, "grpc: error unmarshalling request: %v", err)
 }
 
-// decode reads the message into m. It returns io.EOF if the client has sent its last.
-func (in *input) decode(ctx context.Context, m any) (err error) {
+func (in *input) next(ctx context.Context) ([]byte, error) {
 	var header [5]byte
 	if err := in.raw.ReadMessageHeader(header[:]); err != nil {
-		return err
+		return nil, err
 	}
-	compressed, size := header[0] != 0, binary.BigEndian.Uint32(header[1:])
+	compressed, size := header[0] != 0, int64(binary.BigEndian.Uint32(header[1:]))
 	if size > receiveBytesMax {
-		return errMessageTooLarge(int(size))
+		return nil, errMessageTooLarge(size)
 	}
-	source, need := io.Reader(in), int(size)
-	if compressed {
-		need = receiveBytesMax
-	}
-	if need >= backend.LargeBytes {
-		if in.admitted, err = admit(ctx, need, in); err != nil {
-			return statusOf(err).Err()
+	if need := int(size); need >= backend.LargeBytes {
+		if compressed {
+			need = receiveBytesMax
 		}
-		source = in.admitted
-	}
-	data := make([]byte, size)
-	if _, err = io.ReadFull(source, data); err == nil && compressed {
-		if data, err = decompress(in.raw.RecvCompress(), data); len(data) < backend.LargeBytes {
-			in.release()
+		if err := in.await(ctx, need); err != nil {
+			return nil, err
 		}
 	}
-	if err == nil {
-		err = proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, messageOf(m))
+	buffers, err := in.raw.Read(int(size))
+	if err == io.EOF {
+		return nil, io.ErrUnexpectedEOF
+	} else if err != nil {
+		return nil, err
 	}
-	if _, known := status.FromError(err); !known {
-		return status.Errorf(codes.Internal, "grpc: error unmarshalling request: %v", err)
+	data := buffers.Materialize()
+	buffers.Free()
+	if in.single {
+		if err := in.raw.ReadMessageHeader(header[:]); err != io.EOF {
+			return nil, cmp.Or(err, errCardinality)
+		}
 	}
-	return err
+	if in.received(); compressed {
+		return in.decompress(ctx, data)
+	}
+	return data, nil
 }
 
-func (in *input) release() {
-	if in.admitted != nil {
-		in.admitted.Close()
-		in.admitted = nil
-	}
-}
-
-func errMessageTooLarge(size int) error {
+func errMessageTooLarge(size int64) error {
 	return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", size, receiveBytesMax)
 }
 
-func decompress(algorithm string, data []byte) ([]byte, error) {
-	compressor := encoding.GetCompressor(algorithm)
+// decompress waits for memory only once the message proves large.
+func (in *input) decompress(ctx context.Context, compressed []byte) ([]byte, error) {
+	compressor := encoding.GetCompressor(in.raw.RecvCompress())
 	if compressor == nil {
 		return nil, status.Error(codes.Internal, "grpc: compressed flag set without an encoding")
 	}
-	r, err := compressor.Decompress(bytes.NewReader(data))
-	if err != nil {
-		return nil, err
+	inflate := func(limit int64) ([]byte, error) {
+		r, err := compressor.Decompress(bytes.NewReader(compressed))
+		if err != nil {
+			return nil, status.Errorf(codes.Internal, "grpc: failed to decompress the message: %v", err)
+		}
+		return io.ReadAll(io.LimitReader(r, limit))
 	}
-	if data, err = io.ReadAll(io.LimitReader(r, receiveBytesMax+1)); len(data) > receiveBytesMax {
-		return nil, errMessageTooLarge(len(data))
+	if in.held == nil {
+		if data, err := inflate(backend.LargeBytes); len(data) < backend.LargeBytes {
+			return data, err
+		}
+		if err := in.await(ctx, receiveBytesMax); err != nil {
+			return nil, err
+		}
+		in.received()
+	}
+	data, err := inflate(receiveBytesMax + 1)
+	if len(data) > receiveBytesMax {
+		return nil, errMessageTooLarge(int64(len(data)))
 	}
 	return data, err
 }
 
-// budgeted returns a copy of desc whose methods read their requests with an [input]. A unary call
-// holds the memory until its handler returns.
+// budgeted returns a copy of desc whose methods read their requests with an [input].
 func budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	d := grpc.ServiceDesc{ServiceName: desc.ServiceName, HandlerType: desc.HandlerType}
 	for _, m := range desc.Methods {
 		handle := m.Handler
 		m.Handler = func(service any, ctx context.Context, _ func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
-			in := newInput(ctx)
+			in, err := newInput(ctx, true)
+			if err != nil {
+				return nil, err
+			}
 			defer in.release()
+			ctx = context.WithValue(ctx, admissionKey{}, &in.admission)
 			return handle(service, ctx, func(request any) error { return in.decode(ctx, request) }, intercept)
 		}
 		d.Methods = append(d.Methods, m)
 	}
 	for _, s := range desc.Streams {
 		handle := s.Handler
-		s.Handler = func(service any, stream grpc.ServerStream) error { return handle(service, budgetedStream{stream}) }
+		s.Handler = func(service any, stream grpc.ServerStream) error {
+			in, err := newInput(stream.Context(), !s.ClientStreams)
+			if err != nil {
+				return err
+			}
+			return handle(service, budgetedStream{stream, in})
+		}
 		d.Streams = append(d.Streams, s)
 	}
 	return &d
 }
 
-type budgetedStream struct{ grpc.ServerStream }
+type budgetedStream struct {
+	grpc.ServerStream
+	in *input
+}
 
 func (s budgetedStream) RecvMsg(m any) error {
-	in := newInput(s.Context())
-	defer in.release()
-	return in.decode(s.Context(), m)
+	defer s.in.release()
+	return s.in.decode(s.Context(), m)
 }

@@ -23,6 +23,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
 const (
@@ -31,6 +33,8 @@ const (
 
 	// jsonCopies is the memory that encoding a response takes, as a multiple of its data.
 	jsonCopies = 4
+
+	jsonReadTimeout = 3 * ioTimeout
 )
 
 // route is a method of the JSON gateway. One of unary and stream is set.
@@ -86,7 +90,7 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	)))
 	defer cancel()
 	s := newJSONStream(ctx, w, r.Body, r.ContentLength)
-	_ = s.control.SetReadDeadline(time.Now().Add(3 * ioTimeout)) // on failure, so does the read
+	_ = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)) // on failure, so does the read
 	var err error
 	switch route, known := p.routes[olderPaths.Replace(r.URL.Path)]; {
 	case r.URL.Path == "/version":
@@ -129,32 +133,57 @@ type jsonStream struct {
 	streaming, sent   bool
 	started           sync.Once // lifts the read deadline after a stream's first request, unless it has ended
 
-	reading sync.Mutex // held during a read, which may outlast the handler
-	body    jsonBody
-	decoder *json.Decoder // nil once the request is over
+	reading sync.Mutex    // held during a read, which may outlast the handler
+	decoder *json.Decoder // reads from s; nil once the request is over
+	body    io.Reader
+	size    int // bounds a message
+
+	// Of the current message:
+	admission
+	read     int
+	rejected error
 }
 
 func newJSONStream(ctx context.Context, w http.ResponseWriter, body io.Reader, length int64) *jsonStream {
-	s := &jsonStream{ctx: ctx, w: w, control: http.NewResponseController(w), body: jsonBody{ctx: ctx, source: body, size: jsonBytesMax}}
+	s := &jsonStream{w: w, control: http.NewResponseController(w), body: body, size: jsonBytesMax}
 	if length >= 0 {
-		s.body.size = int(min(length, jsonBytesMax))
+		s.size = int(min(length, jsonBytesMax))
 	}
-	s.decoder = json.NewDecoder(&s.body)
+	s.ctx, s.decoder = context.WithValue(ctx, admissionKey{}, &s.admission), json.NewDecoder(s)
 	return s
+}
+
+// Read reads the body for the decoder, and waits for memory once a message proves large.
+func (s *jsonStream) Read(p []byte) (int, error) {
+	if s.read >= jsonBytesMax {
+		s.rejected = rpctypes.ErrGRPCRequestTooLarge
+	} else if s.read >= backend.LargeBytes && s.held == nil && s.rejected == nil {
+		if s.rejected = s.await(s.ctx, s.size); s.rejected == nil && !s.streaming {
+			s.rejected = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)) // the wait does not count
+		}
+	}
+	if s.rejected != nil {
+		return 0, s.rejected
+	}
+	n, err := s.body.Read(p[:min(len(p), backend.LargeBytes)])
+	s.read += n
+	return n, err
 }
 
 func (s *jsonStream) Context() context.Context { return s.ctx }
 
 func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) error {
-	defer s.body.release()
+	defer s.release()
 	response, err := r.unary(r.service, s.ctx, func(request any) error {
 		if err := s.RecvMsg(request); err != nil && err != io.EOF {
 			return err
 		}
 		// Only a body that was read to its end lets the server notice a client that hangs up.
 		if _, err := s.decoder.Token(); err != io.EOF {
-			return cmp.Or(s.body.err, status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object"))
+			return cmp.Or(s.rejected, status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object"))
 		}
+		s.received()
+		s.decoder = nil                               // and its buffer
 		return s.control.SetReadDeadline(time.Time{}) // a lock may take any time
 	}, intercept)
 	if err != nil {
@@ -185,7 +214,8 @@ func (s *jsonStream) RecvMsg(m any) error {
 	}
 	var text json.RawMessage
 	if s.streaming {
-		defer s.body.release()
+		s.read = 0
+		defer s.release()
 	}
 	err := s.decoder.Decode(&text)
 	if err == nil {
@@ -194,8 +224,8 @@ func (s *jsonStream) RecvMsg(m any) error {
 	if err == nil && s.streaming {
 		s.started.Do(func() { err = s.control.SetReadDeadline(time.Time{}) })
 	}
-	if s.body.err != nil {
-		return s.body.err
+	if s.rejected != nil {
+		return s.rejected
 	} else if err == nil || err == io.EOF {
 		return err
 	}
