@@ -112,10 +112,10 @@ func runWithGrace(ctx context.Context, f func(context.Context) error) {
 
 // contextForRelease calls end to cancel the context of the resource being released, and returns the
 // context to use for the release: ctx, or a [withdrawGrace] timeout if end also canceled ctx.
-func contextForRelease(ctx context.Context, end func()) (context.Context, context.CancelFunc) {
+func contextForRelease(ctx context.Context, end context.CancelCauseFunc) (context.Context, context.CancelFunc) {
 	alive := ctx.Err() == nil
-	end()
-	if alive && ctx.Err() != nil {
+	end(ErrReleased)
+	if alive && errors.Is(context.Cause(ctx), ErrReleased) { // the caller may have canceled it meanwhile
 		return context.WithTimeout(detach(ctx), withdrawGrace)
 	}
 	return ctx, func() {}

@@ -234,7 +234,7 @@ func (h *Hold) Release(ctx context.Context) error {
 
 // cancelHold ends the hold's context and returns the one for releasing the hold.
 func (h *Hold) cancelHold(ctx context.Context) (context.Context, context.CancelFunc) {
-	return contextForRelease(ctx, func() { h.cancel(ErrReleased) })
+	return contextForRelease(ctx, h.cancel)
 }
 
 func (h *Hold) release(ctx context.Context) error {

@@ -152,7 +152,7 @@ func (h *LeaseHold) renewed(began time.Time) error {
 // server is reachable. Either way the node is deleted on reconnect or expires. Other errors come
 // from [client.Client.Delete]. If ctx is the hold's own context, Release waits up to half a second.
 func (h *LeaseHold) Release(ctx context.Context) error {
-	ctx, cancel := contextForRelease(ctx, func() { h.cancel(ErrReleased) })
+	ctx, cancel := contextForRelease(ctx, h.cancel)
 	defer cancel()
 	h.timer.Stop()
 	err := releaseWhileAlive(ctx, h.lease.c, h.lease.path, "it will be once a server is reachable or the lease expires", &h.releaser,
