@@ -120,7 +120,8 @@ CORE = $(addprefix ./,znode session wire server/state server/watch client/intern
 # The compiler is faster without debug information, and gcc without optimization. Password hashing
 # takes three times as long if the standard library's primitives are instrumented.
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
-RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false'
+RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false' \
+	-overlay "$$($(GO) run ./internal/test/overlay/make race)"
 
 # A race-enabled process otherwise sleeps for a second before it exits.
 race test-system: export GORACE = atexit_sleep_ms=0

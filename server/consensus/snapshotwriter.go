@@ -146,8 +146,8 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	if now := p.activity(); now != p.seen {
 		p.seen, p.active = now, time.Now()
 	}
-	if err == nil && time.Since(p.active) < snapshotIdleAfter && !p.hurry() {
-		pause := time.NewTimer(min(snapshotPauses*time.Since(p.worked), snapshotPauseMax))
+	if work := time.Since(p.worked); err == nil && work > 0 && time.Since(p.active) < snapshotIdleAfter && !p.hurry() {
+		pause := time.NewTimer(min(snapshotPauses*work, snapshotPauseMax))
 		defer pause.Stop()
 		select {
 		case <-pause.C:

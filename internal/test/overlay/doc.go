@@ -4,12 +4,12 @@
 //
 //	GOROOT/src, the project ──▶ Replacement: file, old text, new text ──▶ changed copies + overlay.json ──▶ go test -overlay
 //
-// There are two sets. [Deterministic] makes a testing/synctest bubble run the same way for the same
+// There are three sets. [Deterministic] makes a testing/synctest bubble run the same way for the same
 // seed: the runtime's random choices (select, map iteration, simultaneous timers, math/rand) come
 // from a seeded stream, goroutines are not preempted, and hashes and addresses are the same in every
 // process. It also adds simulated processes, which can be stopped and killed. [WallClock] shifts the
-// wall clock of a running program by the content of a file. Callers can add replacements, such as
-// planted bugs.
+// wall clock of a running program by the content of a file. [Race] fixes a crash of the race
+// detector. Callers can add replacements, such as planted bugs.
 //
 // # What it does not do
 //

@@ -119,7 +119,7 @@ func TestSetsFitThisGo(t *testing.T) {
 	if err != nil {
 		t.Skip("there is no Go tree here:", err)
 	}
-	for name, set := range map[string][]Replacement{"deterministic": Deterministic(), "wallclock": WallClock()} {
+	for name, set := range map[string][]Replacement{"deterministic": Deterministic(), "wallclock": WallClock(), "race": Race()} {
 		path, err := tree.Write(t.TempDir(), set)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -26,9 +26,9 @@ func main() {
 }
 
 func write(dir string, args []string) (string, error) {
-	sets := map[string]func() []overlay.Replacement{"deterministic": overlay.Deterministic, "wallclock": overlay.WallClock}
+	sets := map[string]func() []overlay.Replacement{"deterministic": overlay.Deterministic, "wallclock": overlay.WallClock, "race": overlay.Race}
 	if len(args) != 1 || sets[args[0]] == nil {
-		return "", errors.New("want the name of a set: deterministic or wallclock")
+		return "", errors.New("want the name of a set: deterministic, wallclock or race")
 	}
 	if dir == "" {
 		cache, err := os.UserCacheDir()
