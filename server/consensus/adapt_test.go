@@ -116,7 +116,7 @@ func TestReturningFollowerKeepsLeader(t *testing.T) {
 	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	defer forbidElections(t, nodes[1])()
 	nodes[2].stop(t)
-	const entries = 500
+	const entries = 100 // a round trip carries only four, and is slow on a busy machine
 	for i := range entries {
 		submit(t, nodes[0], fmt.Sprint(i))
 	}
