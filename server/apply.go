@@ -76,6 +76,7 @@ func (r *replica) applyEntry(entry []byte) {
 		if nodes := r.st.ReplacedACLs(); len(nodes) > 0 {
 			r.st.history.AppendACLs(r.st.Zxid(), nodes, int64(r.st.appliedAt))
 		}
+		r.st.promoted.observe(r.st.State)
 		r.observeLoad(effects)
 		r.reaper.Observe(r.st.State, effects)
 		for j := range effects {

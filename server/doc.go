@@ -26,7 +26,8 @@
 //   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
 //   - Connections: conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
 //     send, splice, budget, watches, events; protocol, with native and zookeeper*.
-//   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdwatch.
+//   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdmemory,
+//     etcdpromotions, etcdwatch.
 //   - Identity: identity, loginpolicy, authenticator, openaccess, audit, tenants. Package principal
 //     holds the identity, permissions and namespace of a connection.
 //   - Timers and health: housekeeper, lease, resources, monitor, status, metrics.

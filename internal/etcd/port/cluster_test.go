@@ -103,9 +103,13 @@ func (c *cluster) etcd(servers ...int) *clientv3.Client { return must(c.login(""
 // watch starts a watch of a prefix, and returns the response to that. It bypasses the client's
 // watcher, which waits on a global channel and so stops virtual time.
 func watch(ctx context.Context, e *clientv3.Client, prefix string) (pb.Watch_WatchClient, *pb.WatchResponse) {
+	return watchFrom(ctx, e, prefix, 0)
+}
+
+func watchFrom(ctx context.Context, e *clientv3.Client, prefix string, revision int64) (pb.Watch_WatchClient, *pb.WatchResponse) {
 	stream := must(pb.NewWatchClient(e.ActiveConnection()).Watch(ctx))
 	must(0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
-		Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), PrevKv: true, Fragment: true,
+		Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), StartRevision: revision, PrevKv: true, Fragment: true,
 	}}}))
 	return stream, must(stream.Recv())
 }

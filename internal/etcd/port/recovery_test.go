@@ -1,0 +1,91 @@
+package port
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+func TestSnapshotCancelsOnlyWatchesThatMissedEvents(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const entries = 20
+		c := start(t, 3, func(c *server.Config) { c.SnapshotEntries = entries })
+		old := c.Leader() // a follower needs no snapshot so soon, because its leader keeps the log for it
+		others := []int{(old + 1) % 3, (old + 2) % 3}
+		e, lagging, ctx := c.etcd(others...), c.etcd(old), c.ctx
+		must(e.Put(ctx, "busy", ""))
+		must(e.Put(ctx, "idle", ""))
+		busy, _ := watch(ctx, lagging, "busy")
+		idle, _ := watch(ctx, lagging, "idle")
+
+		c.Partition([]int{old}, others)
+		for range 10 * entries {
+			must(e.Put(ctx, "busy", ""))
+		}
+		c.Heal()
+		if got := must(busy.Recv()); !got.Canceled || got.CompactRevision == 0 {
+			t.Errorf("the watch that missed events got %d of them", len(got.Events))
+		}
+		revision := must(e.Put(ctx, "idle", "")).Header.Revision
+		if got := must(idle.Recv()); len(got.Events) != 1 || got.Events[0].Kv.ModRevision != revision {
+			t.Errorf("the watch that missed nothing got %v", got)
+		}
+	})
+}
+
+func (c *cluster) side(path string) mirror.Side {
+	return mirror.Side{Path: path, Dial: func(ctx context.Context) (*client.Client, error) {
+		return client.Dial(ctx, client.Config{Servers: c.Addrs(), DialContext: c.DialContext})
+	}}
+}
+
+func TestPromotedStandbyDropsLeasesAndSourceRevisions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		source, c := start(t, 1), start(t, 1)
+		from, e, native, ctx := source.etcd(0), c.etcd(0), c.Client(t), c.ctx
+		lease := must(from.Grant(ctx, 600)).ID
+		must(from.Put(ctx, "leased", "", clientv3.WithLease(lease)))
+		must(from.Put(ctx, "a", "mirrored"))
+		mirroring, stop := context.WithCancel(ctx)
+		stopped := make(chan error)
+		go func() {
+			stopped <- (&mirror.Mirror{Source: source.side("/etcd"), Target: c.side("/etcd"), Timeout: time.Minute, Notify: func(mirror.Event) {}}).Run(mirroring)
+		}()
+		poll.Eventually(t, "only the key without a lease is mirrored", func() bool {
+			return must(e.Get(ctx, "", clientv3.WithPrefix())).Count == 1
+		})
+		c.wantError(errorOf(e.Put(ctx, "a", "")), "read-only standby")
+		stop()
+		<-stopped
+		var lost int64
+		for range 20 { // until the source's revisions exceed the standby's
+			lost = must(from.Put(ctx, "a", "lost")).Header.Revision
+		}
+
+		must(mirror.Promote(ctx, native, "/etcd", 0, false, time.Minute))
+		c.wantError(errorOf(e.KeepAliveOnce(ctx, lease)), "lease not found")
+		wantCompacted := func() {
+			t.Helper()
+			c.wantError(errorOf(e.Get(ctx, "a", clientv3.WithRev(lost))), "compacted")
+			resumed, _ := watchFrom(ctx, e, "a", lost+1)
+			if revision := must(e.Put(ctx, "a", "")).Header.Revision; revision <= lost {
+				t.Errorf("revision %d follows the source's %d", revision, lost)
+			}
+			if got := must(resumed.Recv()); !got.Canceled || got.CompactRevision <= lost {
+				t.Errorf("a watch that saw a lost write got %v", got)
+			}
+		}
+		wantCompacted()
+		must(0, native.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/etcd"}))
+		wantCompacted()
+	})
+}
