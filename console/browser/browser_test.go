@@ -18,6 +18,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -28,6 +29,7 @@ const patience = 3 * time.Minute
 var (
 	server  string // its address for clients
 	console string // URL
+	etcd    string // URL of its etcd port
 	browser context.Context
 	binary  string // path of coxswain
 )
@@ -63,12 +65,16 @@ func run(m *testing.M) (code int, err error) {
 	if err := os.WriteFile(superUser, []byte("root:secret\n"), 0o600); err != nil {
 		return 1, err
 	}
-	cluster, err := process.StartAt(ctx, binary, dir, places, "--super-user-file", superUser)
+	etcdAddr, err := ports.Free(1)
+	if err != nil {
+		return 1, err
+	}
+	cluster, err := process.StartAt(ctx, binary, dir, places, "--super-user-file", superUser, "--etcd-addr", etcdAddr[0])
 	if err != nil {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	server, console = places[0].Client, "http://"+places[0].Admin+"/console/"
+	server, console, etcd = places[0].Client, "http://"+places[0].Admin+"/console/", "http://"+etcdAddr[0]
 
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(chromium), chromedp.UserDataDir(filepath.Join(dir, "profile")),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))

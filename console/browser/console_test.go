@@ -3,6 +3,7 @@ package browser
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -95,6 +96,23 @@ func TestALockMovesAndASessionIsEnded(t *testing.T) {
 	}
 	p.visit("#/sessions/" + stuck.Session().ID.String())
 	p.shows("This session has ended.")
+}
+
+func TestEtcdKeyLinksToItsLease(t *testing.T) {
+	t.Parallel()
+	for _, call := range [][2]string{{"lease/grant", `{"ID":255,"TTL":600}`}, {"kv/put", `{"key":"YQ==","lease":255}`}} {
+		r, err := http.Post(etcd+"/v3/"+call[0], "application/json", strings.NewReader(call[1]))
+		must(t, err)
+		if r.Body.Close(); r.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %s", call[0], r.Status)
+		}
+	}
+	p := open(t, "#/nodes/etcd/keys/a")
+	p.shows("Lease")
+	p.click("00000000000000ff")
+	p.shows("Expires after")
+	p.visit("#/locks/etcd/keys")
+	p.shows("etcd lease 00000000000000ff")
 }
 
 // Not parallel: a failing service changes the overview.
