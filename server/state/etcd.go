@@ -70,6 +70,35 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	return v
 }
 
+// revokeLeases is part of [State.Refound]. A holder could otherwise renew its lease, and never learn
+// that the restore had lost its lock.
+func (s *State) revokeLeases() {
+	if s.level < LevelEtcd {
+		return
+	}
+	namespaces := []string{""}
+	s.tree.Children(access.NamespaceParent, "", func(name string, _ *znode.Node) bool {
+		namespaces = append(namespaces, name)
+		return true
+	})
+	var revoke []znode.Op
+	for _, namespace := range namespaces {
+		s.tree.Children(keyspace.At(keyspace.Root(namespace)).Leases(), "", func(_ string, n *znode.Node) bool {
+			if keyspace.Transient(n.Path(), n.Kind()) {
+				revoke = append(revoke, znode.Op{Kind: znode.OpDelete, Path: n.Path()})
+			}
+			return true
+		})
+	}
+	for i := range revoke {
+		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid}, revoke[i:i+1], nil, nil) // a lease with children stays, as ever
+		s.tree.EndLeases(s.zxid, changes)
+	}
+}
+
+// Epoch returns the latest zxid that did not follow its predecessor, or 0 below [LevelEtcd].
+func (s *State) Epoch() znode.Zxid { return s.etcd.epoch }
+
 // skipTo sets the zxid.
 func (s *State) skipTo(z znode.Zxid) {
 	if z > s.zxid+1 && s.level >= LevelEtcd {

@@ -149,17 +149,29 @@ func TestOnlyAdministratorSkipsToHugeRevision(t *testing.T) {
 	}
 }
 
-func TestRestoredClusterKeepsLeasesAndStartsEpoch(t *testing.T) {
+func TestRefoundRevokesLeasesAndStartsEpoch(t *testing.T) {
 	r := newReplicaAt(t, LevelEtcd)
-	r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Grant, Lease: 7, TTL: 60}))
-	r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Put, Span: kv.Span{Key: "a"}, Lease: 7}))
+	namespaces := []string{"", "pay"}
+	for _, namespace := range namespaces {
+		for _, op := range []kv.Op{{Kind: kv.Grant, Lease: 7, TTL: 60}, {Kind: kv.Put, Span: kv.Span{Key: "a"}, Lease: 7}, {Kind: kv.Put, Span: kv.Span{Key: "b"}}} {
+			r.applyEtcd(r.entry(func(b *Batch) {
+				b.Etcd(r.header.Number+1, 1, &access.Identity{}, keyspace.Root(namespace), op.Append(nil))
+			}))
+		}
+	}
+	before := r.s.Tree().Len()
 	if err := r.s.Refound(); err != nil {
 		t.Fatal(err)
 	}
+	for _, namespace := range namespaces {
+		if space := keyspace.At(keyspace.Root(namespace)); r.s.Tree().Get(space.Keys+"/b") == nil || r.s.Tree().Len() != before-4 {
+			t.Errorf("%s: %d of %d nodes are left, want all but two leases and their keys", space.Keys, r.s.Tree().Len(), before)
+		}
+	}
 	r.restoreFromSnapshot()
 	r.header.Number = 0 // the new cluster's servers count from the start
-	if code := r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Renew, Lease: 7})); code != wire.CodeOK || len(r.s.Tree().Leased(etcdSpace.Lease(7))) != 1 {
-		t.Errorf("renewal after the restore: %v", code)
+	if code := r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Grant, Lease: 7, TTL: 60})); code != wire.CodeOK {
+		t.Errorf("granting the same ID after the restore: %v", code)
 	}
 	if v := r.s.Keyspace(keyspace.Root(""), nil); v.Epoch != r.s.Zxid()-1 {
 		t.Errorf("epoch %v at zxid %v", v.Epoch, r.s.Zxid())

@@ -42,10 +42,10 @@ const zxidMax = 1 << 62
 // errZxidsUsedUp is returned by [State.Refound] for a zxid that no cluster reaches.
 var errZxidsUsedUp = errors.New("its zxid is too high to be that of a cluster")
 
-// Refound turns the state into that of a new cluster: it closes all sessions in one transaction and
-// forgets all servers. The result depends only on the state, so members that are restored
-// separately agree. The first log entry then moves the zxid past those of earlier clusters and
-// makes the identity unique.
+// Refound turns the state into that of a new cluster: it closes all sessions and revokes all etcd
+// leases in one transaction, and forgets all servers. The result depends only on the state, so
+// members that are restored separately agree. The first log entry then moves the zxid past those of
+// earlier clusters and makes the identity unique.
 func (s *State) Refound() error {
 	if s.zxid > zxidMax {
 		return errZxidsUsedUp
@@ -62,6 +62,7 @@ func (s *State) Refound() error {
 		s.callers.forget(id)
 		s.tree.EndLeases(s.zxid, s.tree.CloseOwner(znode.Txn{Zxid: s.zxid, Owner: uint64(id)}, uint64(id), nil))
 	}
+	s.revokeLeases()
 	clock, _, _, tombstones := s.sessions.Snapshot()
 	var err error
 	if s.sessions, err = session.Restore(clock, nil, nil, tombstones); err != nil {
