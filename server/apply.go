@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
@@ -69,7 +70,11 @@ func (r *replica) applyEntry(entry []byte) {
 			w.conn.respondBeforeWrite()
 		}
 		detached, accessVersion := r.st.Sessions().Detached(), r.st.AccessVersion()
+		zxid, epoch := r.st.Zxid(), r.st.Epoch()
 		effects := r.st.Step()
+		if r.st.Epoch() != epoch {
+			r.watches.etcd.Skip(max(zxid, kv.FirstRevision), r.st.Epoch())
+		}
 		if len(effects) == 1 && effects[0].Kind == state.Attached {
 			r.st.reattached += uint64(detached - r.st.Sessions().Detached())
 		}

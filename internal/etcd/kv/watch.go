@@ -18,6 +18,7 @@ type Watch struct {
 	next    znode.Zxid // it needs no events before this revision
 	behind  bool       // it is in stream.behind; otherwise no event since next is undelivered
 	resumed bool       // next is the client's start revision, and was not checked yet
+	foreign bool       // next is a revision that this cluster has skipped
 }
 
 // Stream is a group of watches with one reader. Wake must not block.
@@ -54,8 +55,8 @@ func (b *Batch) Bytes() (bytes int) {
 // Index finds the watches that a change concerns. Each is filed under the longest prefix that all
 // its paths share. The zero value is empty.
 //
-// Add and Remove need the shared state lock and must not run concurrently. Notify and Rewind need
-// the exclusive lock.
+// Add and Remove need the shared state lock and must not run concurrently. Notify, Rewind and Skip
+// need the exclusive lock.
 type Index struct {
 	buckets map[string][]*Watch
 	lengths map[int]int // number of buckets by the length of their prefix
@@ -136,6 +137,20 @@ func (x *Index) Rewind(zxid znode.Zxid) {
 	}
 }
 
+// Skip reports that revision next follows last. A client that awaits one in between got it from
+// another cluster, whose changes it would otherwise never find out about.
+func (x *Index) Skip(last, next znode.Zxid) {
+	for _, bucket := range x.buckets {
+		for _, w := range bucket {
+			if last+1 < w.next && w.next < next {
+				if w.foreign = true; !w.behind {
+					w.fallBehind(w.next)
+				}
+			}
+		}
+	}
+}
+
 func (w *Watch) fallBehind(next znode.Zxid) {
 	w.next, w.behind = next, true
 	w.stream.behind = append(w.stream.behind, w)
@@ -177,8 +192,8 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 	if b.Err = v.permitInterval(w.interval); b.Err != nil {
 		return b
 	}
-	if w.resumed && w.next < v.compacted() || !w.recover(v, scanned) {
-		return Batch{Watch: w, Revision: max(v.compacted(), v.History.Floor()+1), Err: &znode.Error{Code: CodeCompacted}}
+	if w.foreign || w.resumed && w.next < v.compacted() || !w.recover(v, scanned) {
+		return Batch{Watch: w, Revision: max(v.compacted(), v.History.Floor()+1, v.Epoch), Err: &znode.Error{Code: CodeCompacted}}
 	}
 	w.resumed = false
 	bytes, start := 0, *scanned

@@ -71,7 +71,11 @@ func TestPromotedStandbyDropsLeasesAndSourceRevisions(t *testing.T) {
 			lost = must(from.Put(ctx, "a", "lost")).Header.Revision
 		}
 
+		early, _ := watchFrom(ctx, e, "a", lost+1)
 		must(mirror.Promote(ctx, native, "/etcd", 0, false, time.Minute))
+		if got := must(early.Recv()); got.CompactRevision <= lost {
+			t.Errorf("a watch that resumed before the promotion got %v", got)
+		}
 		c.wantError(errorOf(e.KeepAliveOnce(ctx, lease)), "lease not found")
 		wantCompacted := func() {
 			t.Helper()
