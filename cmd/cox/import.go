@@ -128,6 +128,11 @@ func runImport(c *call) error {
 	if err := p.make(); err != nil {
 		return err
 	}
+	if options.Etcd {
+		if err := p.checkEtcdImport(space); err != nil {
+			return err
+		}
+	}
 	atomic := p.fitsOne()
 	if !atomic && c.Has("atomic") {
 		return fmt.Errorf("%s with %d bytes exceed the transaction limit; omit --atomic to import in batches",

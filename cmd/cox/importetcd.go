@@ -5,24 +5,42 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 )
+
+// etcdRevisionGap skips the revisions that the source issues after the export, for example when the
+// leases of its stopped writers expire. Its clients may resume their watches from those.
+const etcdRevisionGap = 1_000_000_000
+
+// checkEtcdImport rejects an import with --etcd that would hide or lose keys.
+func (p *importPlan) checkEtcdImport(space keyspace.Space) error {
+	switch root := p.call.shell.wholePath(nodepath.Parent(space.Keys)); {
+	case !keyspace.IsRoot(root):
+		return p.call.Misuse("etcd clients cannot see %s; import to /etcd or /namespaces/NAME/etcd", parse.Quote(root))
+	case p.file.Revision == 0:
+		return errors.New("the export has no revisions, which --etcd needs; export it again with -w json")
+	case p.file.Len() <= 1 && p.delete:
+		return errors.New("the export has no keys to import, so --delete would delete all keys")
+	}
+	return nil
+}
 
 // carryOutForEtcd writes the keys at revisions above those of their source. It compacts all earlier
 // revisions, because a watch that resumed from one would miss the keys that were not imported.
 func (p *importPlan) carryOutForEtcd(space keyspace.Space) error {
-	if p.file.Revision == 0 {
-		return errors.New("the export has no revisions, which --etcd needs; export it again with -w json")
-	}
 	cl, err := p.call.client()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := p.call.requestContext()
 	defer cancel()
-	if err := cl.ImportPart(ctx, &wire.ImportPart{Zxid: p.file.Revision + 1}); errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrUnimplemented) {
-		return fmt.Errorf("--etcd needs feature level 10; see coxswain members level (%w)", err)
+	err = cl.ImportPart(ctx, &wire.ImportPart{Zxid: p.file.Revision + etcdRevisionGap})
+	if errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrUnimplemented) {
+		// A wrapped error would be printed alone.
+		return fmt.Errorf("--etcd needs feature level 10; see coxswain members level (%v)", err)
 	} else if err != nil {
 		return err
 	}

@@ -24,18 +24,16 @@ func Root(namespace string) string {
 	return access.NamespacePath(namespace) + defaultRoot
 }
 
-// Encloses reports whether the subtree at path can contain all keys of a keyspace.
-func Encloses(path string) bool {
-	for _, suffix := range [...]string{defaultRoot + "/" + KeysName, defaultRoot, ""} {
-		if owner, ok := strings.CutSuffix(path, suffix); ok && isOwner(owner) {
-			return true
-		}
-	}
-	return path == "/" || path == access.NamespaceParent
+// IsRoot reports whether path is the root of a keyspace.
+func IsRoot(path string) bool {
+	owner, ok := strings.CutSuffix(path, defaultRoot)
+	return ok && (owner == "" || nodepath.Parent(owner) == access.NamespaceParent)
 }
 
-// isOwner reports whether path followed by defaultRoot is the root of a keyspace.
-func isOwner(path string) bool { return path == "" || nodepath.Parent(path) == access.NamespaceParent }
+// Encloses reports whether the subtree at path can contain all keys of a keyspace.
+func Encloses(path string) bool {
+	return path == "/" || path == access.NamespaceParent || IsRoot(path+defaultRoot) || IsRoot(strings.TrimSuffix(path, "/"+KeysName))
+}
 
 // Space locates one keyspace.
 type Space struct {
@@ -70,8 +68,8 @@ func LeaseID(name string) int64 {
 
 // IsLease reports whether path is that of a lease in any keyspace.
 func IsLease(path string) bool {
-	owner, ok := strings.CutSuffix(nodepath.Parent(path), defaultRoot+"/"+znode.LeasesName)
-	return ok && isOwner(owner) && LeaseID(nodepath.Name(path)) != 0
+	root, ok := strings.CutSuffix(nodepath.Parent(path), "/"+znode.LeasesName)
+	return ok && IsRoot(root) && LeaseID(nodepath.Name(path)) != 0
 }
 
 // LeaseOf returns the path that lease id would have if it owned the node at path, or "" if the node

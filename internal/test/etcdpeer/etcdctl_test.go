@@ -134,7 +134,14 @@ func TestInteropImportKeepsKeysAndRevisions(t *testing.T) {
 	}) {
 		t.Errorf("imported %v, want %v above revision %d", got, want, last)
 	}
-	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(last+1)); r.CompactRevision <= last {
+	// The source's revision still grows after the export, as leases expire.
+	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(last+1e6)); r.CompactRevision <= last {
 		t.Errorf("a watch from the source's history got %+v", r)
+	}
+	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /app -`, "cannot see /app")
+	s.want(`! etcdctl get absent -w json | cox import --etcd --delete -`, "would delete all keys")
+	s.want(`etcdctl get absent -w json | cox import --etcd -`, "1 unchanged")
+	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(got[0].ModRevision)); r.CompactRevision == 0 {
+		t.Errorf("a watch from before an empty import got %+v", r)
 	}
 }

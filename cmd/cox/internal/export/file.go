@@ -137,6 +137,8 @@ func (f *File) read() error {
 	f.sort(&mistakes)
 	switch {
 	case mistakes.Count > 0 || len(f.index) > 0:
+	case f.options.Etcd && f.Revision > 0: // the revision is worth importing
+		f.index = []entry{{implied: true}}
 	case f.Leased > 0:
 		return errors.New("all its keys have a lease, and leased keys are not imported")
 	default:
