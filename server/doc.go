@@ -26,7 +26,7 @@
 //   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
 //   - Connections: conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
 //     send, splice, budget, watches, events; protocol, with native and zookeeper*.
-//   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdmemory,
+//   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdhome, etcdmemory,
 //     etcdpromotions, etcdwatch.
 //   - Identity: identity, loginpolicy, authenticator, openaccess, audit, tenants. Package principal
 //     holds the identity, permissions and namespace of a connection.

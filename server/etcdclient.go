@@ -3,10 +3,10 @@ package server
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
@@ -26,6 +26,7 @@ type etcdClient struct {
 	*conn
 	owner  *etcdConn
 	number session.ID // tells it from other writers; see [tenant.Contention]
+	home   atomic.Pointer[etcdHome]
 
 	// Unlike conn.scheduled, writes is never closed: each write that it holds must reach
 	// [etcdWrite.finish].
@@ -63,14 +64,15 @@ func (c *etcdClient) close() {
 	c.logins.forget(c.conn)
 }
 
-func (c *etcdClient) root() string { return keyspace.Root(c.principal.Membership().Namespace.Name) }
-
 // view calls f with the client's keyspace, under the state lock.
 func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
-	c.refreshMembership()
+	home := c.findHome()
+	if home.err != nil {
+		return home.err
+	}
 	c.replica.read(func(st *store) {
 		c.mu.Lock()
-		v := st.Keyspace(c.root(), c.access())
+		v := st.Keyspace(home.root, c.access())
 		c.mu.Unlock()
 		v.History, v.Floor = st.history, max(v.Floor, st.promoted.fenceOf(v.Keys))
 		if st.emptied {
@@ -106,7 +108,7 @@ var etcdKinds = map[kv.Kind]wire.Kind{
 }
 
 func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool) (result *kv.Result, r etcd.Reservation, err error) {
-	request := subject{kind: etcdKinds[op.Kind], path: c.root(), arrived: measure.Now()}
+	request := subject{kind: etcdKinds[op.Kind], path: c.findHome().root, arrived: measure.Now()}
 	if op.Writes() {
 		if result, err = c.write(op); err == nil {
 			bytes := result.Finish(op)
@@ -192,8 +194,11 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 	if c.replica.published.loginRequired.Load() && c.principal.Who().User == "" {
 		return nil, etcd.ErrNoLogin
 	}
-	c.refreshMembership()
-	root, body := c.root(), op.Append(make([]byte, 0, 64+len(op.Key)+len(op.Value)))
+	home := c.findHome()
+	if home.err != nil {
+		return nil, home.err
+	}
+	root, body := home.root, op.Append(make([]byte, 0, 64+len(op.Key)+len(op.Value)))
 	outline, cost := outlineOf(op, root)
 	if full := c.shed(outline, len(body)); full != "" {
 		return nil, etcdError(wire.CodeThrottled, full)

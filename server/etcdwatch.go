@@ -16,7 +16,7 @@ import (
 type etcdStream struct {
 	client *etcdClient
 	stream kv.Stream
-	root   string // of the client's keyspace when the stream was opened
+	space  keyspace.Space // the client's when the stream was opened
 
 	// Each watch has a placeholder in the watch table, which no path matches. It counts against the
 	// limits and the memory budget.
@@ -24,8 +24,7 @@ type etcdStream struct {
 }
 
 func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
-	c.refreshMembership()
-	return &etcdStream{client: c, root: c.root(), placeholders: map[*kv.Watch]string{}, stream: kv.Stream{Wake: func() {
+	return &etcdStream{client: c, space: keyspace.At(c.findHome().root), placeholders: map[*kv.Watch]string{}, stream: kv.Stream{Wake: func() {
 		select {
 		case wake <- struct{}{}:
 		default:
@@ -36,8 +35,8 @@ func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
 // view is like [etcdClient.view], but fails if the user has moved to another namespace.
 func (s *etcdStream) view(f func(*kv.View) *znode.Error) error {
 	return s.client.view(func(_ *store, v *kv.View) *znode.Error {
-		if s.client.root() != s.root {
-			return &znode.Error{Code: znode.CodeNoAuth, Path: s.root}
+		if v.Space != s.space {
+			return &znode.Error{Code: znode.CodeNoAuth, Path: s.space.Keys}
 		}
 		return f(v)
 	})

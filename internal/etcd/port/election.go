@@ -124,7 +124,9 @@ func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, vi
 		case <-wake:
 			batches, err = stream.Poll()
 		case <-check.C:
-			err = p.server.Status().Err
+			if err = p.server.Status().Err; err == nil {
+				batches, err = stream.Poll()
+			}
 		case <-ctx.Done():
 			err = ctx.Err()
 		case <-p.closing.Done():

@@ -164,6 +164,40 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 	})
 }
 
+func TestRolesForSeveralKeyspacesAreRejected(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		super := filepath.Join(t.TempDir(), "super")
+		must(0, os.WriteFile(super, []byte("root:the root password"), 0o600))
+		c := start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
+		ctx := c.ctx
+		root := c.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("the root password") })
+		users := admin.UsersOf(root)
+		for _, name := range []string{"ads", "pay"} {
+			must(0, admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}))
+		}
+		must(0, admin.RolesOf(root).Put(ctx, "shared", access.Grant{Perms: access.Read, Pattern: "/etcd"}))
+		must(0, users.Put(ctx, "app", "pay"))
+		e := must(c.login("app", must(users.NewToken(ctx, "app", "t", time.Hour)).Reveal(), 0))
+		must(e.Put(ctx, "a", ""))
+		for _, added := range []string{"ads", "ads.read", "shared", access.AdminRole} {
+			events, _ := watch(ctx, e, "a")
+			must(0, users.Put(ctx, "app", "pay", added))
+			const want = "several etcd keyspaces"
+			c.wantError(errorOf(e.Get(ctx, "a")), want)
+			c.wantError(errorOf(e.Put(ctx, "a", "")), want)
+			c.wantError(errorOf(events.Recv()), want)
+
+			must(0, users.Put(ctx, "app", "pay", "pay.read"))
+			if must(e.Get(ctx, "a")).Count != 1 {
+				t.Errorf("the key is missing after removing the role %s", added)
+			}
+		}
+		events, _ := watch(ctx, e, "a")
+		must(0, users.Put(ctx, "app", "ads"))
+		c.wantError(errorOf(events.Recv()), rpctypes.ErrGRPCPermissionDenied)
+	})
+}
+
 func TestUnreadableKeyFailsRangesAndWatches(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1)

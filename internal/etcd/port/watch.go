@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// checkEvery is how often a waiting call checks that its server is current.
+	// checkEvery is how often a waiting call checks that its server is current, and that its user
+	// still has the same keyspace.
 	checkEvery = time.Second
 
 	// progressEvery is the interval of requested progress notifications. It is well below the age of
@@ -90,7 +91,9 @@ func (w *watchStream) run() (err error) {
 		case <-w.wake:
 			err = w.deliver(ctx)
 		case <-check.C:
-			err = w.server.Status().Err
+			if err = w.server.Status().Err; err == nil && len(w.byID) > 0 {
+				err = w.deliver(ctx) // fails if the user's keyspace has changed
+			}
 		case <-progress.C:
 			err = w.notifyQuiet()
 		case <-ctx.Done():

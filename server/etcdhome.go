@@ -1,0 +1,55 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// etcdHome is the keyspace of a client. etcd's requests cannot name one, so it follows from the roles.
+type etcdHome struct {
+	root    string
+	err     error  // set if the roles name several keyspaces
+	version uint64 // see [state.State.AccessVersion]
+}
+
+// findHome returns the client's keyspace. The caller holds no lock.
+func (c *etcdClient) findHome() *etcdHome {
+	c.refreshMembership()
+	home := c.home.Load()
+	if home == nil || home.version != c.replica.published.accessVersion.Load() {
+		c.replica.read(func(st *store) {
+			home = etcdHomeOf(st.Access(), c.principal.Who())
+			home.version = st.AccessVersion()
+		})
+		c.home.Store(home)
+	}
+	return home
+}
+
+// etcdHomeOf never chooses among several keyspaces: granting a role could otherwise hide a user's
+// keys, and give its lock a second holder.
+func etcdHomeOf(t *access.Table, who access.Identity) *etcdHome {
+	var roots []string
+	user, _ := t.User(who.User)
+	for _, role := range user.Roles {
+		name, _, _ := strings.Cut(role, ".")
+		if n, ok := t.Namespace(name); ok && (role == name || role == n.ReaderRole()) {
+			roots = append(roots, keyspace.Root(name))
+		}
+	}
+	if shared := keyspace.Root(""); len(roots) == 0 || t.StrictCaller(who).AllowedThroughout(access.Read, keyspace.At(shared).Keys) {
+		roots = append(roots, shared)
+	}
+	slices.Sort(roots)
+	home := &etcdHome{root: roots[0]}
+	if roots = slices.Compact(roots); len(roots) > 1 {
+		home.err = etcdError(wire.CodeBadArguments, fmt.Sprintf(
+			"user %s has roles for several etcd keyspaces (%s); log in as a user with only one", who.User, strings.Join(roots, ", ")))
+	}
+	return home
+}
