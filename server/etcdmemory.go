@@ -15,6 +15,19 @@ import (
 // its goroutine and its stream, and the collector's headroom for them.
 const etcdWaitingBytes = 2 * etcd.UnreadBytesMax
 
+// etcdCallBytes is the memory of an idle call: two goroutines and a gRPC stream.
+const etcdCallBytes = 32 << 10
+
+func (c *etcdClient) ChargeCall() (release func(), err error) {
+	h := c.newHolder()
+	if err := h.Resize(etcdCallBytes); err != nil {
+		h.Close()
+		c.refusedForMemory(err)
+		return nil, etcdError(wire.CodeThrottled, err.Error())
+	}
+	return h.Close, nil
+}
+
 func (c *etcdClient) Admit(ctx context.Context, bytes int) (etcd.Admission, error) {
 	h := c.newHolder()
 	if !h.Fits(budget.Input, 0) {

@@ -6,7 +6,9 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"sync/atomic"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
@@ -166,12 +168,46 @@ func (in *input) decompress(ctx context.Context, compressed []byte) ([]byte, err
 	return data, err
 }
 
-// budgeted returns a copy of desc whose methods read their requests with an [input].
+// A connection's first calls of each kind are free, and further ones are charged to the memory budget.
+// gRPC's own limit would make them wait in the client, and so forever behind calls that never return:
+// etcd3 for Node has a stream for each lease.
+const (
+	freeUnaryCalls, freeStreams = 1024, 16
+	callsMax                    = 100_000
+)
+
+// enter counts a call until leave.
+func enter(ctx context.Context, calls *atomic.Int32, free int32) (leave func(), err error) {
+	release := func() {}
+	if n := calls.Add(1); n > callsMax {
+		err = rpctypes.ErrGRPCRequestTooManyRequests
+	} else if n > free {
+		var client backend.Client
+		if client, err = clientOf(ctx); err == nil {
+			release, err = client.ChargeCall()
+		}
+	}
+	if err != nil {
+		calls.Add(-1)
+		return nil, statusOf(err).Err()
+	}
+	return func() {
+		release()
+		calls.Add(-1)
+	}, nil
+}
+
+// budgeted returns a copy of desc whose methods are counted, and read their requests with an [input].
 func budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	d := grpc.ServiceDesc{ServiceName: desc.ServiceName, HandlerType: desc.HandlerType}
 	for _, m := range desc.Methods {
 		handle := m.Handler
 		m.Handler = func(service any, ctx context.Context, _ func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
+			leave, err := enter(ctx, &connOf(ctx).unary, freeUnaryCalls)
+			if err != nil {
+				return nil, err
+			}
+			defer leave()
 			in, err := newInput(ctx, true)
 			if err != nil {
 				return nil, err
@@ -185,7 +221,13 @@ func budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	for _, s := range desc.Streams {
 		handle := s.Handler
 		s.Handler = func(service any, stream grpc.ServerStream) error {
-			in, err := newInput(stream.Context(), !s.ClientStreams)
+			ctx := stream.Context()
+			leave, err := enter(ctx, &connOf(ctx).streams, freeStreams)
+			if err != nil {
+				return err
+			}
+			defer leave()
+			in, err := newInput(ctx, !s.ClientStreams)
 			if err != nil {
 				return err
 			}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -27,6 +28,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -71,6 +73,31 @@ func TestLargeRequestsWaitForMemory(t *testing.T) {
 // startSmall starts servers whose memory fits only a few large requests.
 func startSmall(t *testing.T, n int) *cluster {
 	return start(t, n, func(c *server.Config) { c.MemoryLimit = 64 << 20 })
+}
+
+func TestStreamsFailAtMemoryLimitAndBlockNoCalls(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, func(c *server.Config) { c.MemoryLimit = 256 << 20 })
+		e := c.etcd(0)
+		open := func(ctx context.Context) error {
+			stream := must(pb.NewWatchClient(e.ActiveConnection()).Watch(ctx))
+			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{ // Recv has the error
+				CreateRequest: &pb.WatchCreateRequest{StartRevision: -1},
+			}})
+			return errorOf(stream.Recv())
+		}
+		ctx, cancel := context.WithCancel(c.ctx)
+		streams, err := 0, open(ctx)
+		for ; err == nil; err = open(ctx) {
+			streams++
+		}
+		if c.wantError(err, rpctypes.ErrGRPCRequestTooManyRequests); streams <= freeUnaryCalls || streams > 8192 {
+			t.Errorf("%d streams were admitted", streams)
+		}
+		must(e.Delete(ctx, "a"))
+		cancel()
+		poll.Eventually(t, "the memory is free again", func() bool { return open(c.ctx) == nil })
+	})
 }
 
 // slowConn writes 320 KiB per second.

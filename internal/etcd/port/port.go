@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -23,9 +24,6 @@ const (
 	// requestBytesMax is etcd's default. Messages up to receiveBytesMax get its error rather than gRPC's.
 	requestBytesMax = 3 << 19
 	receiveBytesMax = requestBytesMax + 512<<10
-
-	// streamsMax bounds the concurrent calls on a connection. Further ones wait in the client.
-	streamsMax = 1024
 
 	// The flow control windows are fixed, because sizing them costs a ping per request.
 	connWindowBytes = 1 << 20
@@ -60,7 +58,7 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 	p.closing, p.cancel = context.WithCancel(context.Background())
 	p.grpc = grpc.NewServer(
 		grpc.UnaryInterceptor(p.interceptUnary), grpc.StreamInterceptor(p.interceptStream), grpc.ForceServerCodecV2(newCodec()),
-		grpc.MaxConcurrentStreams(streamsMax), grpc.MaxHeaderListSize(16<<10),
+		grpc.MaxHeaderListSize(16<<10),
 		grpc.StaticStreamWindowSize(backend.UnreadBytesMax), grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(ioTimeout),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: ioTimeout}),
@@ -124,6 +122,8 @@ func (p *Port) dispatch(socket backend.Conn) {
 type conn struct {
 	backend.Conn
 	head *bufio.Reader // larger reads bypass it
+
+	unary, streams atomic.Int32 // gRPC calls in progress
 }
 
 func (c *conn) Read(b []byte) (int, error) { return c.head.Read(b) }
