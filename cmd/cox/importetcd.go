@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -24,6 +25,17 @@ func (p *importPlan) checkEtcdImport(space keyspace.Space) error {
 		return errors.New("the export has no revisions, which --etcd needs; export it again with -w json")
 	case p.file.Len() <= 1 && p.delete:
 		return errors.New("the export has no keys to import, so --delete would delete all keys")
+	}
+	cl, err := p.call.client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := p.call.requestContext()
+	defer cancel()
+	if owner := nodepath.Parent(nodepath.Parent(space.Keys)); owner != "/" {
+		if _, exists, err := cl.Exists(ctx, owner); err != nil || !exists {
+			return cmp.Or(err, fmt.Errorf("%s does not exist; run cox namespace create first", parse.Quote(owner)))
+		}
 	}
 	return nil
 }
