@@ -209,7 +209,7 @@ func (c *etcdConn) Client(token string) (etcd.Client, error) {
 	}
 	c.logins[token] = client
 	// Until it has a client that is admitted, the socket gives way to others at the connection limit.
-	if admitted := client.principal.Who().User != "" || !c.base.replica.published.loginRequired.Load(); admitted && !c.base.conns.helloArrived(c.base.conn) {
+	if !client.lockedOut() && !c.base.conns.helloArrived(c.base.conn) {
 		c.Conn.Close()
 	}
 	return client, nil

@@ -45,9 +45,8 @@ func (c *etcdClient) start(attempt login.Attempt) error {
 	c.principal.SetIdentity(who)
 	c.charge(who.User)
 	c.holder.Set(budget.Resident, c.fixedBytes())
-	if err := c.holder.Check(); err != nil && !c.mayExceedShare() {
-		c.refusedForMemory(err)
-		return etcdError(wire.CodeBusy, err.Error())
+	if err := c.checkShare(wire.CodeBusy); err != nil {
+		return err
 	}
 	if who.User != "" {
 		if r := c.conns.setUser(c.owner.base.conn, who.User, 0); r != nil {
@@ -84,6 +83,11 @@ func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
 		}
 	})
 	return err
+}
+
+// lockedOut reports whether the client is anonymous although logins are required.
+func (c *etcdClient) lockedOut() bool {
+	return c.replica.published.loginRequired.Load() && c.principal.Who().User == ""
 }
 
 func (c *etcdClient) loginError() error {
@@ -191,8 +195,13 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 	if err := c.checkCutOff(); err != nil {
 		return nil, err
 	}
-	if c.replica.published.loginRequired.Load() && c.principal.Who().User == "" {
+	if c.lockedOut() {
 		return nil, etcd.ErrNoLogin
+	}
+	if op.Kind == kv.Grant { // its renewals may need a stream, which may exceed the share
+		if err := c.checkShare(wire.CodeThrottled); err != nil {
+			return nil, err
+		}
 	}
 	home := c.findHome()
 	if home.err != nil {

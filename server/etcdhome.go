@@ -31,7 +31,7 @@ func (c *etcdClient) findHome() *etcdHome {
 	return home
 }
 
-// etcdHomeOf never chooses among several keyspaces: granting a role could otherwise hide a user's
+// etcdHomeOf never chooses among several keyspaces: a second role could otherwise hide a user's
 // keys, and give its lock a second holder.
 func etcdHomeOf(t *access.Table, who access.Identity) *etcdHome {
 	var roots []string

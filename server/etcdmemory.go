@@ -18,9 +18,16 @@ const etcdWaitingBytes = 2 * etcd.UnreadBytesMax
 // etcdCallBytes is the memory of an idle call: two goroutines and a gRPC stream.
 const etcdCallBytes = 32 << 10
 
-func (c *etcdClient) ChargeCall() (release func(), err error) {
+func (c *etcdClient) ChargeCall(renews bool) (release func(), err error) {
+	if c.lockedOut() {
+		return nil, etcd.ErrNoLogin
+	}
 	h := c.newHolder()
-	if err := h.Resize(etcdCallBytes); err != nil {
+	switch err := h.Resize(etcdCallBytes); {
+	case err == nil:
+	case renews && (!c.budget.Exhausted() || c.mayExceedShare()): // like a session that resumes
+		h.Set(budget.Resident, etcdCallBytes)
+	default:
 		h.Close()
 		c.refusedForMemory(err)
 		return nil, etcdError(wire.CodeThrottled, err.Error())
@@ -28,7 +35,19 @@ func (c *etcdClient) ChargeCall() (release func(), err error) {
 	return h.Close, nil
 }
 
+// checkShare fails with code if the client's namespace has no memory for another client or lease.
+func (c *etcdClient) checkShare(code wire.Code) error {
+	if err := c.holder.Check(); err != nil && !c.mayExceedShare() {
+		c.refusedForMemory(err)
+		return etcdError(code, err.Error())
+	}
+	return nil
+}
+
 func (c *etcdClient) Admit(ctx context.Context, bytes int) (etcd.Admission, error) {
+	if c.lockedOut() {
+		return nil, etcd.ErrNoLogin
+	}
 	h := c.newHolder()
 	if !h.Fits(budget.Input, 0) {
 		if err := h.Resize(etcdWaitingBytes); err != nil {

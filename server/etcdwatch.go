@@ -16,7 +16,7 @@ import (
 type etcdStream struct {
 	client *etcdClient
 	stream kv.Stream
-	space  keyspace.Space // the client's when the stream was opened
+	space  keyspace.Space // of its watches
 
 	// Each watch has a placeholder in the watch table, which no path matches. It counts against the
 	// limits and the memory budget.
@@ -24,7 +24,7 @@ type etcdStream struct {
 }
 
 func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
-	return &etcdStream{client: c, space: keyspace.At(c.findHome().root), placeholders: map[*kv.Watch]string{}, stream: kv.Stream{Wake: func() {
+	return &etcdStream{client: c, placeholders: map[*kv.Watch]string{}, stream: kv.Stream{Wake: func() {
 		select {
 		case wake <- struct{}{}:
 		default:
@@ -35,7 +35,9 @@ func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
 // view is like [etcdClient.view], but fails if the user has moved to another namespace.
 func (s *etcdStream) view(f func(*kv.View) *znode.Error) error {
 	return s.client.view(func(_ *store, v *kv.View) *znode.Error {
-		if v.Space != s.space {
+		if len(s.placeholders) == 0 {
+			s.space = v.Space
+		} else if v.Space != s.space {
 			return &znode.Error{Code: znode.CodeNoAuth, Path: s.space.Keys}
 		}
 		return f(v)

@@ -57,8 +57,9 @@ type Client interface {
 	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
 	// [wire.CodeForgotten] may still take effect, once.
 	Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, Reservation, error)
-	// ChargeCall takes the memory for a call in progress, or fails if there is none.
-	ChargeCall() (release func(), err error)
+	// ChargeCall takes the memory for a call in progress, or fails if there is none. A call that
+	// renews leases may exceed the namespace's share.
+	ChargeCall(renews bool) (release func(), err error)
 	// Admit waits until there is memory for a request. It fails if too many requests are waiting.
 	Admit(ctx context.Context, bytes int) (Admission, error)
 	// Reserve waits until there is memory for a response.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"sync/atomic"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -184,7 +185,8 @@ func enter(ctx context.Context, calls *atomic.Int32, free int32) (leave func(), 
 	} else if n > free {
 		var client backend.Client
 		if client, err = clientOf(ctx); err == nil {
-			release, err = client.ChargeCall()
+			method, _ := grpc.Method(ctx)
+			release, err = client.ChargeCall(method == pb.Lease_LeaseKeepAlive_FullMethodName)
 		}
 	}
 	if err != nil {

@@ -75,7 +75,7 @@ func startSmall(t *testing.T, n int) *cluster {
 	return start(t, n, func(c *server.Config) { c.MemoryLimit = 64 << 20 })
 }
 
-func TestStreamsFailAtMemoryLimitAndBlockNoCalls(t *testing.T) {
+func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, func(c *server.Config) { c.MemoryLimit = 256 << 20 })
 		e := c.etcd(0)
@@ -86,6 +86,7 @@ func TestStreamsFailAtMemoryLimitAndBlockNoCalls(t *testing.T) {
 			}})
 			return errorOf(stream.Recv())
 		}
+		lease := must(e.Grant(c.ctx, 600)).ID
 		ctx, cancel := context.WithCancel(c.ctx)
 		streams, err := 0, open(ctx)
 		for ; err == nil; err = open(ctx) {
@@ -94,6 +95,12 @@ func TestStreamsFailAtMemoryLimitAndBlockNoCalls(t *testing.T) {
 		if c.wantError(err, rpctypes.ErrGRPCRequestTooManyRequests); streams <= freeUnaryCalls || streams > 8192 {
 			t.Errorf("%d streams were admitted", streams)
 		}
+		for range 10 {
+			renewals := must(pb.NewLeaseClient(e.ActiveConnection()).LeaseKeepAlive(ctx))
+			must(0, renewals.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}))
+			must(renewals.Recv())
+		}
+		c.wantError(errorOf(e.Grant(ctx, 600)), rpctypes.ErrTooManyRequests)
 		must(e.Delete(ctx, "a"))
 		cancel()
 		poll.Eventually(t, "the memory is free again", func() bool { return open(c.ctx) == nil })

@@ -130,6 +130,11 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		must(0, admin.Require(ctx, root, true))
 		c.wantError(errorOf(c.etcd(0).Get(ctx, "a")), rpctypes.ErrUserEmpty)
 		c.wantError(errorOf(c.etcd(0).Put(ctx, "a", "")), rpctypes.ErrUserEmpty)
+		anonymous := c.etcd(0)
+		for range freeStreams {
+			watch(ctx, anonymous, "a")
+		}
+		c.wantError(errorOf(must(pb.NewWatchClient(anonymous.ActiveConnection()).Watch(ctx)).Recv()), rpctypes.ErrGRPCUserEmpty)
 		c.wantError(errorOf(c.login("root", "wrong", 0)), rpctypes.ErrAuthFailed)
 		c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "invalid auth token", "Authorization", "root.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA")
 		must(must(c.login("root", "the root password", 0)).Put(ctx, "a", "root's"))
@@ -186,8 +191,13 @@ func TestRolesForSeveralKeyspacesAreRejected(t *testing.T) {
 			c.wantError(errorOf(e.Get(ctx, "a")), want)
 			c.wantError(errorOf(e.Put(ctx, "a", "")), want)
 			c.wantError(errorOf(events.Recv()), want)
+			events, _ = watch(ctx, e, "a")
 
 			must(0, users.Put(ctx, "app", "pay", "pay.read"))
+			must(0, events.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{}}}))
+			if got := must(events.Recv()); got.Canceled {
+				t.Errorf("a watch after removing the role %s: %v", added, got)
+			}
 			if must(e.Get(ctx, "a")).Count != 1 {
 				t.Errorf("the key is missing after removing the role %s", added)
 			}
