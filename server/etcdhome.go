@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// etcdHome is the keyspace of a client. etcd's requests cannot name one, so it follows from the roles.
+// etcdHome is a client's keyspace. etcd's requests cannot name one, so it follows from the roles.
 type etcdHome struct {
 	root    string
 	err     error  // set if the roles name several keyspaces

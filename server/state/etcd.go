@@ -91,7 +91,8 @@ func (s *State) revokeLeases() {
 		})
 	}
 	for i := range revoke {
-		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid}, revoke[i:i+1], nil, nil) // a lease with children stays, as ever
+		// This fails only for a lease with children, whose data must not be lost.
+		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid}, revoke[i:i+1], nil, nil)
 		s.tree.EndLeases(s.zxid, changes)
 	}
 }

@@ -169,9 +169,9 @@ func (in *input) decompress(ctx context.Context, compressed []byte) ([]byte, err
 	return data, err
 }
 
-// A connection's first calls of each kind are free, and further ones are charged to the memory budget.
-// gRPC's own limit would make them wait in the client, and so forever behind calls that never return:
-// etcd3 for Node has a stream for each lease.
+// A connection's first calls of each kind are free, and further ones are charged to the memory
+// budget. gRPC's own limit would queue them in the client, behind calls that may never return: etcd3
+// for Node has a stream for each lease.
 const (
 	freeUnaryCalls, freeStreams = 1024, 16
 	callsMax                    = 100_000
