@@ -169,6 +169,7 @@ export class Sessions {
       try {
         await until(this.#opening, signal);
       } catch (error) {
+        signal?.throwIfAborted(); // its reason may look like an outage
         if (!(persistent && this.transport.outage(error))) throw error;
       }
     }

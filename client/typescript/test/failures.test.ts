@@ -59,6 +59,12 @@ test("a waiter at a limit does not spin", async (t) => {
   assert.ok(requests < 14, `${requests} requests`);
 });
 
+test("a waiter gives up if an outage keeps it from opening a session", async (t) => {
+  const client = await scripted(t, (request) => (request.includes("/sessions") ? [503, { code: "NoQuorum", detail: "" }] : [200, { held: true, results: [] }]));
+  await client.transaction([op.incr("/a")]); // only a cluster that was reached before is waited for
+  await assert.rejects(client.lock("a", () => {}, { timeoutMs: 0 }), { name: "UnavailableError", message: /gave up waiting/ });
+});
+
 test("commit outlasts the timeout while the hold is valid", async (t) => {
   const commits: Reply[] = [[200, { held: true, results: [] }], ...Array<Reply>(7).fill(unknown)];
   const respond = (request: string) => (request.includes("/transactions") ? commits.pop()! : request.includes("/sessions") ? session : held);
