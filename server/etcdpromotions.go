@@ -10,7 +10,7 @@ import (
 
 // promotions holds the fences of promoted standbys with etcd keys, by path. Earlier revisions may be
 // the source's, so the history must not serve them, even once the state has forgotten the mirror.
-// It needs no place in snapshots, because the history starts anew with each.
+// It is not stored in snapshots, because loading a snapshot resets the history.
 type promotions map[string]znode.Zxid
 
 // observe must follow each [state.State.Step].

@@ -135,8 +135,10 @@ func TestInteropImportKeepsKeysAndRevisions(t *testing.T) {
 		t.Errorf("imported %v, want %v above revision %d", got, want, last)
 	}
 	// The source's revision still grows after the export, as leases expire.
-	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(last+1e6)); r.CompactRevision <= last {
-		t.Errorf("a watch from the source's history got %+v", r)
+	for _, start := range []int64{last + 1, last + 1e6} {
+		if r := <-ours.Watch(ctx, "/", clientv3.WithRev(start)); r.CompactRevision <= last {
+			t.Errorf("a watch from the source's revision %d got %+v", start, r)
+		}
 	}
 	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /app -`, "cannot see /app")
 	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /namespaces/typo/etcd -`, "does not exist")
