@@ -28,7 +28,7 @@ BUILD = $(GO) build $(TOOLEXEC) -ldflags='-s -w'
 TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
-.PHONY: help run demo test build binaries install clean ci lint lint-scripts race test-core test-long
+.PHONY: help run demo test build binaries install clean ci download lint lint-scripts race test-core test-long
 .PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile precompile-e2e kubernetes release tag
 
 help:
@@ -69,6 +69,15 @@ ci: ## run all of them, installing what they need
 
 # Directories with a go.mod of their own.
 MODULES = bench/peers bench/peers/etcd console/browser deploy/validate
+RELEASES = 7b3f4b7 92e22f8 921a926
+
+# Fetches what CI's offline steps need, and compiles nothing.
+download: bin/_js/installed
+	for module in . $(MODULES); do $(GO) -C $$module mod download || exit 1; done
+	for tool in $(STATICCHECK) $(APIDIFF); do $(GO) install -n $$tool 2>bin/download.log || { cat bin/download.log; exit 1; }; done
+	for release in $$(git rev-list --ignore-missing --no-walk $(RELEASES)); do \
+		mkdir -p bin/_release && git archive $$release go.mod go.sum | tar -x -C bin/_release && \
+		$(GO) -C bin/_release mod download || exit 1; done
 
 TAGS = interop,planted,deterministic,engines
 
@@ -88,14 +97,15 @@ bin/python/bin/pytest:
 	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) aiohttp
 client/typescript/node_modules: client/typescript/package.json
 	cd $(@D) && npm install --silent --ignore-scripts --no-audit --no-package-lock && touch node_modules
+bin/_js/installed:
+	npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(JS_TOOLS) && touch $@
 
-lint-scripts: clients bin/python/bin/pytest client/typescript/node_modules ## lint and type-check shell, Java, Python, JavaScript and TypeScript sources
+lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules ## lint and type-check shell, Java, Python, JavaScript and TypeScript sources
 	shellcheck .ci/run deploy/clients deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES) client/python
 	MYPYPATH=client/python bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $(PYTHON_SOURCES)
 	cd client/python && ../../bin/python/bin/mypy --cache-dir /dev/null coxswain tests
-	[ -d bin/_js/node_modules/typescript-eslint ] || npm install --silent --ignore-scripts --no-audit --prefix bin/_js $(JS_TOOLS)
 	NODE_PATH=bin/_js/node_modules bin/_js/node_modules/.bin/eslint $(JS_SOURCES) client/typescript/src client/typescript/test
 	@# Scripts are checked against the installed package. make test-clients type-checks its own sources.
 	echo '{"compilerOptions": {"paths": {"coxswain": ["./node_modules/coxswain/dist/index.d.ts"]}},' \
@@ -181,7 +191,7 @@ FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/serve
 compatible: ## check every importable package against the releases (needs the git history)
 	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
-	$$apidiff -m -w "$$dir/new" $$module && for release in 7b3f4b7 92e22f8 921a926; do \
+	$$apidiff -m -w "$$dir/new" $$module && for release in $(RELEASES); do \
 		mkdir "$$dir/$$release" && git archive $$release | tar -x -C "$$dir/$$release" && \
 		(cd "$$dir/$$release" && $$apidiff -m -w api $$module && $$apidiff -m -incompatible api ../new >changes) || exit 1; \
 	done && ! { grep -E '^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]' "$$dir/7b3f4b7/changes"; \
