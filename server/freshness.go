@@ -29,7 +29,7 @@ type freshness struct {
 	upToDateAt atomic.Int64 // when the state was last known to be current; -1 if never
 	probing    atomic.Bool  // the periodic barrier is in flight
 	probedAt   atomic.Int64 // when it was requested
-	catchingUp atomic.Int64 // barriers in flight for awaitCurrent
+	abandoned  atomic.Int64 // barriers in flight that awaitCurrent has given up on
 }
 
 func newFreshness(e *env, raft *raftLog, r *replica, p *proposer.Proposer[waiter]) *freshness {
@@ -97,13 +97,17 @@ func (f *freshness) awaitCurrent() bool {
 	if !f.awaitLog(f.replica.raised) {
 		return false
 	}
-	if f.catchingUp.Add(1) > int64(f.limits.Load().ConnectionsMax)+int64(max(0, f.config.OtherFiles)) {
-		f.catchingUp.Add(-1)
+	if f.abandoned.Load() >= int64(f.limits.Load().ConnectionsMax)+int64(max(0, f.config.OtherFiles)) {
 		return false
 	}
-	b := &countedBarrier{done: make(chan struct{}), waiting: &f.catchingUp}
+	b := &countedBarrier{done: make(chan struct{}), abandoned: &f.abandoned}
 	f.raft.Barrier(b)
-	return f.awaitLog(b.done) && b.err == nil
+	if f.awaitLog(b.done) {
+		return b.err == nil
+	}
+	f.abandoned.Add(1)
+	b.release()
+	return false
 }
 
 // awaitLog reports whether done is closed before the log stops making progress. If the pending
@@ -144,16 +148,24 @@ func (f *freshness) noQuorum() string {
 }
 
 // countedBarrier waits at a read barrier. The log retains it even after its client has given up,
-// and without a quorum clients keep retrying, so waiting counts them.
+// and without a quorum clients keep retrying, so abandoned barriers are counted.
 type countedBarrier struct {
-	done    chan struct{}
-	err     error // set before done is closed
-	waiting *atomic.Int64
+	done      chan struct{}
+	err       error // set before done is closed
+	released  atomic.Bool
+	abandoned *atomic.Int64
+}
+
+// release is called by the log, and by a client that gives up. The later call uncounts b.
+func (b *countedBarrier) release() {
+	if b.released.Swap(true) {
+		b.abandoned.Add(-1)
+	}
 }
 
 // BarrierDone implements consensus.Waiter.
 func (b *countedBarrier) BarrierDone(_ bool, err error) {
-	b.waiting.Add(-1)
+	b.release()
 	b.err = err
 	close(b.done)
 }

@@ -132,7 +132,7 @@ func TestWritesTakeNoRoomFromTime(t *testing.T) {
 // barrierless is a log without a leader, as a read barrier sees it.
 type barrierless struct {
 	Log
-	waiting atomic.Int64
+	waiting chan consensus.Waiter
 }
 
 func (l *barrierless) Barrier(w consensus.Waiter) {
@@ -140,7 +140,7 @@ func (l *barrierless) Barrier(w consensus.Waiter) {
 		l.Log.Barrier(w)
 		return
 	}
-	l.waiting.Add(1)
+	l.waiting <- w
 }
 
 // TestClientsWhoComeAgainWithoutAQuorumCostLittle: the log keeps what they have asked for until it goes on.
@@ -172,7 +172,7 @@ func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
 			c.ConnectionsMax = 1
 			c.OpenLog = func(cfg consensus.Config, m consensus.Machine) (Log, error) {
 				l, err := openLog(cfg, m)
-				log = &barrierless{Log: l}
+				log = &barrierless{Log: l, waiting: make(chan consensus.Waiter, 3)}
 				return log, err
 			}
 		})
@@ -182,8 +182,12 @@ func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
 			}
 			poll.Eventually(t, "the connection has ended", func() bool { return s.conns.count() == 0 })
 		}
-		if n := log.waiting.Load(); n != 1 {
-			t.Errorf("%d wait, at most one may", n)
+		if n := len(log.waiting); n != 1 {
+			t.Fatalf("%d wait, at most one may", n)
+		}
+		(<-log.waiting).BarrierDone(true, nil)
+		if n := s.freshness.abandoned.Load(); n != 0 {
+			t.Errorf("%d barriers count as abandoned after the log resumed", n)
 		}
 	})
 }

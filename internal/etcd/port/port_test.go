@@ -396,6 +396,22 @@ func TestAnonymousConnectionsGiveWay(t *testing.T) {
 	})
 }
 
+func TestConcurrentReadsExceedConnectionLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3, func(c *server.Config) { c.ConnectionsMax = 4 })
+		e := pb.NewKVClient(c.etcd(0).ActiveConnection()) // does not retry
+		errs := make(chan error, 500)
+		for range cap(errs) {
+			go func() { errs <- errorOf(e.Range(c.ctx, &pb.RangeRequest{Key: []byte("a")})) }()
+		}
+		for range cap(errs) {
+			if err := <-errs; err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
 func TestElectionService(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1)
