@@ -1,13 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/namespace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -18,7 +18,8 @@ const etcdRevisionGap = 1_000_000_000
 
 // checkEtcdImport rejects an import with --etcd that would hide or lose keys.
 func (p *importPlan) checkEtcdImport(space keyspace.Space) error {
-	switch root := p.call.shell.wholePath(nodepath.Parent(space.Keys)); {
+	root := p.call.shell.wholePath(nodepath.Parent(space.Keys))
+	switch {
 	case !keyspace.IsRoot(root):
 		return p.call.Misuse("etcd clients cannot see %s; import to /etcd or /namespaces/NAME/etcd", parse.Quote(root))
 	case p.file.Revision == 0:
@@ -26,18 +27,17 @@ func (p *importPlan) checkEtcdImport(space keyspace.Space) error {
 	case p.file.Len() <= 1 && p.delete:
 		return errors.New("the export has no keys to import, so --delete would delete all keys")
 	}
-	cl, err := p.call.client()
-	if err != nil {
+	cluster, _, err := p.call.scopedCluster()
+	if err != nil || root == keyspace.Root("") {
 		return err
 	}
 	ctx, cancel := p.call.requestContext()
 	defer cancel()
-	if owner := nodepath.Parent(nodepath.Parent(space.Keys)); owner != "/" {
-		if _, exists, err := cl.Exists(ctx, owner); err != nil || !exists {
-			return cmp.Or(err, fmt.Errorf("%s does not exist; run cox namespace create first", parse.Quote(owner)))
-		}
+	_, err = namespace.Scope(nodepath.Name(nodepath.Parent(root))).Enter(ctx, cluster)
+	if _, unknown := errors.AsType[*namespace.UnknownError](err); unknown {
+		return fmt.Errorf("%w; run cox namespace create first", err)
 	}
-	return nil
+	return err
 }
 
 // carryOutForEtcd writes the keys at revisions above those of their source. It compacts all earlier
