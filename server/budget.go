@@ -43,10 +43,13 @@ func (c *conn) checkMemory() bool {
 // mayExceedShare reports whether c is admitted beyond its namespace's share: to intervene, to keep a
 // session alive, or to delete data from a full server.
 func (c *conn) mayExceedShare() bool {
+	return c.principal.Fixed != nil || c.isAdministrator() || c.hello.SessionID != 0 && !c.budget.Exhausted() || c.repairable()
+}
+
+// repairable reports whether the data has filled the memory, but not yet the margin for clients.
+func (c *conn) repairable() bool {
 	used, _ := c.resources.memory.Used()
-	return c.principal.Fixed != nil || c.isAdministrator() ||
-		c.hello.SessionID != 0 && !c.budget.Exhausted() ||
-		c.resources.memory.Low() && !critical(used, c.limits.Load().MemoryLimit)
+	return c.resources.memory.Low() && !critical(used, c.limits.Load().MemoryLimit)
 }
 
 func (c *conn) isAdministrator() (is bool) {

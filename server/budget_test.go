@@ -196,7 +196,7 @@ func TestZooKeeperReadersShareAValue(t *testing.T) {
 func TestFullServerAdmitsClientsForRepair(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, func(c *Config) {
-			c.MemoryLimit, c.readHeap = 300<<20, func() overload.Heap { return overload.Heap{Collections: 1, Live: 210 << 20} }
+			c.MemoryLimit, c.ReadHeap = 300<<20, func() overload.Heap { return overload.Heap{Collections: 1, Live: 210 << 20} }
 		})
 		s.budget.NewHolder("", nil).Set(budget.Resident, 20<<20)
 		if !s.budget.Exhausted() || !s.Status().LowMemory {

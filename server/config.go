@@ -119,6 +119,8 @@ type Config struct {
 	// cluster rejects writes that add data. The caller is responsible for
 	// [runtime/debug.SetMemoryLimit].
 	MemoryLimit uint64
+	// ReadHeap measures the memory in use (default [overload.ReadHeap], which covers the whole process).
+	ReadHeap func() overload.Heap
 	// TuneGC lets the server call [runtime/debug.SetGCPercent], to keep less garbage as the tree
 	// grows. Set it only if the process runs nothing else.
 	TuneGC bool
@@ -168,7 +170,6 @@ type Config struct {
 
 	// Test hooks.
 	freeDisk  func(dir string) (uint64, error)
-	readHeap  func() overload.Heap
 	openFiles func() (uint64, error)
 }
 
@@ -206,8 +207,8 @@ func (c *Config) validate() error {
 	if c.freeDisk == nil {
 		c.freeDisk = consensus.FreeDisk
 	}
-	if c.readHeap == nil {
-		c.readHeap = overload.ReadHeap
+	if c.ReadHeap == nil {
+		c.ReadHeap = overload.ReadHeap
 	}
 	if c.openFiles == nil {
 		c.openFiles = openFiles

@@ -53,6 +53,7 @@ func (e *etcdServer) Serve(handle func(etcd.Conn)) {
 					return
 				}
 				c := &etcdConn{Conn: socket, server: e, copies: 1, logins: map[string]*etcdClient{}}
+				c.uploads.kind, c.downloads.kind = budget.Input, budget.Output
 				c.closing, c.cancel = context.WithCancel(context.Background())
 				if c.base = c.newClient(); s.conns.register(c.base.conn) != nil {
 					c.base.holder.Close()
@@ -136,7 +137,7 @@ type etcdConn struct {
 	base   *etcdClient // counts the socket against the connection limits; it makes no requests
 	copies int         // of a response; set before the first request
 
-	uploads uploads
+	uploads, downloads transfers
 
 	closing context.Context
 	cancel  context.CancelFunc
@@ -185,7 +186,7 @@ func (c *etcdConn) Authenticate(user, password string) (string, error) {
 	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), nil
 }
 
-func (c *etcdConn) Client(token string) (etcd.Client, error) {
+func (c *etcdConn) Client(token string, renews bool) (etcd.Client, error) {
 	if err := c.base.checkEtcd(); err != nil {
 		return nil, err
 	}
@@ -203,13 +204,13 @@ func (c *etcdConn) Client(token string) (etcd.Client, error) {
 		return nil, err
 	}
 	client := c.newClient()
-	if err := client.start(attempt); err != nil {
+	if err := client.start(attempt, renews); err != nil {
 		client.close()
 		return nil, err
 	}
 	c.logins[token] = client
 	// Until it has a client that is admitted, the socket gives way to others at the connection limit.
-	if !client.lockedOut() && !c.base.conns.helloArrived(c.base.conn) {
+	if !client.LockedOut() && !c.base.conns.helloArrived(c.base.conn) {
 		c.Conn.Close()
 	}
 	return client, nil

@@ -37,7 +37,7 @@ type etcdClient struct {
 
 // start logs the client in. The state that serves a request authorizes it, so the login needs no
 // quorum.
-func (c *etcdClient) start(attempt login.Attempt) error {
+func (c *etcdClient) start(attempt login.Attempt, renews bool) error {
 	who, err := c.logIn(attempt, forOptionalStaleLogin)
 	if err != nil {
 		return etcdError(state.RefusalOf(err))
@@ -45,8 +45,8 @@ func (c *etcdClient) start(attempt login.Attempt) error {
 	c.principal.SetIdentity(who)
 	c.charge(who.User)
 	c.holder.Set(budget.Resident, c.fixedBytes())
-	if err := c.checkShare(wire.CodeBusy); err != nil {
-		return err
+	if err := c.holder.Check(); err != nil && !c.mayExceedShare() && (!renews || c.budget.Depleted()) {
+		return c.rejectAtShare(wire.CodeBusy, err)
 	}
 	if who.User != "" {
 		if r := c.conns.setUser(c.owner.base.conn, who.User, 0); r != nil {
@@ -85,8 +85,7 @@ func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
 	return err
 }
 
-// lockedOut reports whether the client is anonymous although logins are required.
-func (c *etcdClient) lockedOut() bool {
+func (c *etcdClient) LockedOut() bool {
 	return c.replica.published.loginRequired.Load() && c.principal.Who().User == ""
 }
 
@@ -157,7 +156,7 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 			}
 			return nil, nil, err
 		}
-		if r != nil || bytes < etcd.LargeBytes {
+		if r != nil || bytes < etcd.LargeResponseBytes {
 			return result, r, nil
 		}
 		if !c.holder.Fits(budget.Output, 0) {
@@ -195,12 +194,12 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 	if err := c.checkCutOff(); err != nil {
 		return nil, err
 	}
-	if c.lockedOut() {
+	if c.LockedOut() {
 		return nil, etcd.ErrNoLogin
 	}
 	if op.Kind == kv.Grant { // its renewals may need a stream, which may exceed the share
-		if err := c.checkShare(wire.CodeThrottled); err != nil {
-			return nil, err
+		if err := c.holder.Check(); err != nil {
+			return nil, c.rejectAtShare(wire.CodeThrottled, err)
 		}
 	}
 	home := c.findHome()

@@ -3,7 +3,9 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
@@ -11,46 +13,47 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// etcdWaitingBytes is the heap of a request that waits for memory: what the transport has buffered,
-// its goroutine and its stream, and the collector's headroom for them.
-const etcdWaitingBytes = 2 * etcd.UnreadBytesMax
+// etcdCallBytes is the memory of a call: its goroutines, its gRPC stream and its small responses.
+var etcdCallBytes = [...]int{etcd.ShortCall: 12 << 10, etcd.LongCall: 32 << 10, etcd.Renewals: 32 << 10}
 
-// etcdCallBytes is the memory of an idle call: two goroutines and a gRPC stream.
-const etcdCallBytes = 32 << 10
+// etcdWaitingBytes is what a call adds while its request waits for memory: what the transport has
+// buffered, and the collector's headroom for that.
+var etcdWaitingBytes = 2*etcd.UnreadBytesMax - etcdCallBytes[etcd.ShortCall]
 
-func (c *etcdClient) ChargeCall(renews bool) (release func(), err error) {
-	if c.lockedOut() {
-		return nil, etcd.ErrNoLogin
-	}
+func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) {
 	h := c.newHolder()
-	switch err := h.Resize(etcdCallBytes); {
+	switch err := h.Borrow(etcdCallBytes[kind]); {
 	case err == nil:
-	case renews && (!c.budget.Exhausted() || c.mayExceedShare()): // like a session that resumes
-		h.Set(budget.Resident, etcdCallBytes)
+	case kind == etcd.Renewals && (!c.budget.Exhausted() || c.repairable()): // like a session that resumes
+		h.Set(budget.Resident, etcdCallBytes[kind])
 	default:
 		h.Close()
-		c.refusedForMemory(err)
-		return nil, etcdError(wire.CodeThrottled, err.Error())
+		return nil, c.rejectAtShare(wire.CodeThrottled, err)
 	}
-	return h.Close, nil
+	return c.owner.bind(h.Close), nil
 }
 
-// checkShare fails with code if the client's namespace has no memory for another client or lease.
-func (c *etcdClient) checkShare(code wire.Code) error {
-	if err := c.holder.Check(); err != nil && !c.mayExceedShare() {
-		c.refusedForMemory(err)
-		return etcdError(code, err.Error())
+// bind returns a function that calls release, which also runs if the connection closes first.
+func (c *etcdConn) bind(release func()) func() {
+	stop := context.AfterFunc(c.closing, release)
+	return func() {
+		stop()
+		release()
 	}
-	return nil
+}
+
+func (c *etcdClient) rejectAtShare(code wire.Code, full error) error {
+	c.refusedForMemory(full)
+	return etcdError(code, full.Error())
 }
 
 func (c *etcdClient) Admit(ctx context.Context, bytes int) (etcd.Admission, error) {
-	if c.lockedOut() {
+	if c.LockedOut() {
 		return nil, etcd.ErrNoLogin
 	}
 	h := c.newHolder()
 	if !h.Fits(budget.Input, 0) {
-		if err := h.Resize(etcdWaitingBytes); err != nil {
+		if err := h.Borrow(etcdWaitingBytes); err != nil {
 			h.Close()
 			return nil, etcdError(wire.CodeThrottled, err.Error())
 		}
@@ -59,59 +62,21 @@ func (c *etcdClient) Admit(ctx context.Context, bytes int) (etcd.Admission, erro
 		h.Close()
 		return nil, ctx.Err()
 	}
-	c.owner.uploads.add(h)
-	return etcdAdmission{h, &c.owner.uploads}, nil
+	t := c.owner.newTransfer(h, &c.owner.uploads)
+	t.Sending()
+	return t, nil
 }
 
-type etcdAdmission struct {
-	holder  *budget.Holder
-	uploads *uploads
-}
-
-func (a etcdAdmission) Received() { a.uploads.remove(a.holder) }
-
-func (a etcdAdmission) Release() {
-	a.Received()
-	a.holder.Close()
-}
-
-// uploads are the admitted requests that a connection is receiving. They share its bandwidth, so
-// progress of the connection counts for all of them.
-type uploads struct {
-	mu      sync.Mutex
-	holders map[*budget.Holder]struct{}
-	bytes   int // since the last progress
-}
-
-func (u *uploads) add(h *budget.Holder) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.holders == nil {
-		u.holders = map[*budget.Holder]struct{}{}
+func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
+	if bytes < etcd.LargeResponseBytes {
+		return nil, nil
 	}
-	u.holders[h] = struct{}{}
-	h.Block(budget.Input)
-}
-
-func (u *uploads) remove(h *budget.Holder) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	delete(u.holders, h)
-	h.Unblock(budget.Input)
-}
-
-func (c *etcdConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	u := &c.uploads
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.bytes += n; u.bytes >= budget.ProgressBytes {
-		u.bytes = 0
-		for h := range u.holders {
-			h.Block(budget.Input)
-		}
+	h := c.newHolder()
+	if !h.Await(ctx.Done(), budget.Output, bytes*c.owner.copies) {
+		h.Close()
+		return nil, ctx.Err()
 	}
-	return n, err
+	return c.owner.newTransfer(h, &c.owner.downloads), nil
 }
 
 // checkResponse rejects a response that would endanger the memory limit.
@@ -134,26 +99,74 @@ func (c *etcdClient) newHolder() *budget.Holder {
 	})
 }
 
-func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
-	if bytes < etcd.LargeBytes {
-		return nil, nil
-	}
-	h := c.newHolder()
-	if !h.Await(ctx.Done(), budget.Output, bytes*c.owner.copies) {
-		h.Close()
-		return nil, ctx.Err()
-	}
-	return etcdReservation{h, context.AfterFunc(c.owner.closing, h.Close)}, nil
+// transfer is the memory of a large message. It implements [etcd.Admission] and [etcd.Reservation].
+type transfer struct {
+	holder  *budget.Holder
+	all     *transfers
+	release func()
 }
 
-type etcdReservation struct {
-	holder *budget.Holder
-	stop   func() bool
+func (c *etcdConn) newTransfer(h *budget.Holder, all *transfers) transfer {
+	return transfer{h, all, c.bind(h.Close)}
 }
 
-func (r etcdReservation) Sending() { r.holder.Block(budget.Output) }
+func (t transfer) Sending() {
+	t.all.mu.Lock()
+	defer t.all.mu.Unlock()
+	if t.all.holders == nil {
+		t.all.holders = map[*budget.Holder]struct{}{}
+	}
+	t.all.holders[t.holder] = struct{}{}
+	t.holder.Block(t.all.kind)
+}
 
-func (r etcdReservation) Release() {
-	r.stop()
-	r.holder.Close()
+func (t transfer) Received() {
+	t.all.mu.Lock()
+	defer t.all.mu.Unlock()
+	delete(t.all.holders, t.holder)
+	t.holder.Unblock(t.all.kind)
+}
+
+func (t transfer) Release() {
+	t.Received()
+	t.release()
+}
+
+// transfers are the large messages in transit in one direction of a connection. They share its
+// bandwidth, so progress of the connection counts for all of them.
+type transfers struct {
+	kind budget.Kind
+
+	mu       sync.Mutex
+	holders  map[*budget.Holder]struct{}
+	bytes    int       // since the last progress
+	progress time.Time // recorded at intervals, because there may be thousands of holders
+}
+
+func (t *transfers) advance(bytes int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.bytes += bytes; t.bytes >= budget.ProgressBytes && time.Since(t.progress) >= budget.StallMax/10 {
+		t.bytes, t.progress = 0, time.Now()
+		for h := range t.holders {
+			h.Block(t.kind)
+		}
+	}
+}
+
+func (c *etcdConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.uploads.advance(n)
+	return n, err
+}
+
+func (c *etcdConn) Write(p []byte) (written int, _ error) {
+	for part := range slices.Chunk(p, budget.ProgressBytes) {
+		n, err := c.Conn.Write(part)
+		if written += n; err != nil {
+			return written, err
+		}
+		c.downloads.advance(n)
+	}
+	return written, nil
 }

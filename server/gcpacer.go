@@ -20,7 +20,7 @@ func (r *resources) paceGC() {
 	}
 	var tree int64
 	r.replica.read(func(st *store) { tree = st.Tree().Footprint() })
-	if percent := garbagePercent(r.config.readHeap().Live, uint64(tree)); percent != r.gcPercent {
+	if percent := garbagePercent(r.config.ReadHeap().Live, uint64(tree)); percent != r.gcPercent {
 		r.gcPercent = percent
 		debug.SetGCPercent(percent)
 	}

@@ -43,7 +43,7 @@ func (r *resources) measureMemory() {
 	if loading {
 		return
 	}
-	heap := r.config.readHeap()
+	heap := r.config.ReadHeap()
 	if peak := uint64(r.budget.TakePeak() + r.budget.Held(budget.Input)); heap.Collections != r.collections {
 		r.collections, r.clientBytes = heap.Collections, peak
 	}

@@ -17,7 +17,7 @@ import (
 
 // withSmallMemory sets the lowest memory limit, and ignores the heap of the test process.
 func withSmallMemory(c *Config) {
-	c.MemoryLimit, c.readHeap = overload.MemoryLimitMin, func() overload.Heap { return overload.Heap{} }
+	c.MemoryLimit, c.ReadHeap = overload.MemoryLimitMin, func() overload.Heap { return overload.Heap{} }
 }
 
 func TestMemoryLimitBoundsHistory(t *testing.T) {
@@ -70,7 +70,7 @@ func TestFullObserverStopsOnlyItsOwnWrites(t *testing.T) {
 func TestSessionsCannotBreakMemoryLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withSmallMemory, func(c *Config) {
-			c.readHeap = func() overload.Heap { return overload.Heap{Collections: 1, Live: overload.MemoryLimitMin} }
+			c.ReadHeap = func() overload.Heap { return overload.Heap{Collections: 1, Live: overload.MemoryLimitMin} }
 		})
 		open(t, s) // the repair of a full cluster needs a session
 		large := access.Identity{IDs: []access.ID{{Scheme: access.SASL, Name: strings.Repeat("x", 64<<10)}}}

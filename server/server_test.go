@@ -412,7 +412,7 @@ func TestMemoryLimit(t *testing.T) {
 		var live atomic.Uint64
 		s := startOne(t, func(c *Config) {
 			c.MemoryLimit = 300 << 20
-			c.readHeap = func() overload.Heap { return overload.Heap{Collections: live.Load(), Live: live.Load()} }
+			c.ReadHeap = func() overload.Heap { return overload.Heap{Collections: live.Load(), Live: live.Load()} }
 		})
 		p := open(t, s)
 		for _, path := range []string{"/a", "/b", "/c"} {

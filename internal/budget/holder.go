@@ -95,6 +95,15 @@ func (h *Holder) Resize(n int) error { return h.resize(n, false) }
 // Overdraw is like Resize, but may exceed the account's limit until the pool is [Pool.Exhausted].
 func (h *Holder) Overdraw(n int) error { return h.resize(n, true) }
 
+// Borrow is like Resize, for memory that comes in bursts together with Output. It also fails before
+// it leaves so little free that the account's Output would be reclaimed.
+func (h *Holder) Borrow(n int) error {
+	if a := h.account.Load(); a.held[Output].Load() > h.pool.outputMax()*2/3 {
+		return &Full{a.namespace, a.held[Resident].Load() + a.held[Output].Load()}
+	}
+	return h.Resize(n)
+}
+
 func (h *Holder) resize(n int, overdraw bool) (err error) {
 	if n := int64(n &^ (Quantum - 1)); n != h.used[Resident].Load() {
 		h.update(func() {

@@ -118,8 +118,11 @@ func (p *Pool) fits(a *account, k Kind, n int64) bool {
 // floor returns the Input and Output that an account may hold even if nothing is free.
 func (p *Pool) floor() int64 { return p.capacity.Load() / floorShare }
 
-func (p *Pool) overdrawn(a *account) bool {
-	return a.held[Output].Load() > max(generousShare*p.free(), generousShare*p.floor(), outputFloorBytes)
+func (p *Pool) overdrawn(a *account) bool { return a.held[Output].Load() > p.outputMax() }
+
+// outputMax returns the Output from which an account's holders are evicted at once.
+func (p *Pool) outputMax() int64 {
+	return max(generousShare*p.free(), generousShare*p.floor(), outputFloorBytes)
 }
 
 // Full is the error for Resident memory that exceeds a namespace's share.
@@ -151,6 +154,9 @@ func (p *Pool) admit(a *account, n int64) error {
 
 // Exhausted reports whether Resident memory takes seven eighths of the pool.
 func (p *Pool) Exhausted() bool { return p.exhaustedBy(0) }
+
+// Depleted reports whether Resident memory also takes half of the last eighth.
+func (p *Pool) Depleted() bool { return p.exhaustedBy(-p.capacity.Load() / 16) }
 
 func (p *Pool) exhaustedBy(more int64) bool {
 	capacity := p.capacity.Load()

@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// LargeBytes is the size from which a request or response must wait for memory.
+	// LargeBytes is the size from which a request must wait for memory.
 	LargeBytes = 16 << 10
+	// LargeResponseBytes is the same for a response. Smaller ones are part of their call's charge.
+	LargeResponseBytes = 4 << 10
 	// UnreadBytesMax is how much of a request a transport may buffer while it waits. It is gRPC's
 	// smallest flow control window.
 	UnreadBytesMax = 64 << 10
@@ -48,18 +50,33 @@ type Conn interface {
 	// Authenticate checks a password and returns a token that any server accepts.
 	Authenticate(user, password string) (token string, err error)
 	// Client returns the client that a token identifies. Without a token, that is the user of the
-	// certificate, or nobody.
-	Client(token string) (Client, error)
+	// certificate, or nobody. A client that renews leases may log in beyond its namespace's share of
+	// memory.
+	Client(token string, renews bool) (Client, error)
 }
+
+// CallKind classifies calls by how they are charged.
+type CallKind int
+
+const (
+	// ShortCall waits for no other client.
+	ShortCall CallKind = iota
+	// LongCall is a stream, or waits for a lock.
+	LongCall
+	// Renewals is a stream of lease renewals. It may exceed its namespace's share.
+	Renewals
+)
 
 // Client is one login on a connection. It is safe for concurrent use.
 type Client interface {
 	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
 	// [wire.CodeForgotten] may still take effect, once.
 	Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, Reservation, error)
-	// ChargeCall takes the memory for a call in progress, or fails if there is none. A call that
-	// renews leases may exceed the namespace's share.
-	ChargeCall(renews bool) (release func(), err error)
+	// LockedOut reports whether the client is anonymous although logins are required.
+	LockedOut() bool
+	// ChargeCall takes the memory for a call until release or the end of the connection. It fails if
+	// there is none.
+	ChargeCall(CallKind) (release func(), err error)
 	// Admit waits until there is memory for a request. It fails if too many requests are waiting.
 	Admit(ctx context.Context, bytes int) (Admission, error)
 	// Reserve waits until there is memory for a response.

@@ -10,9 +10,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/encoding"
-	protocodec "google.golang.org/grpc/encoding/proto"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -30,17 +27,13 @@ type call struct {
 	reservation backend.Reservation // of its response; may be nil
 }
 
-// reserved is a response together with the memory that was reserved for it.
-type reserved struct {
-	message any
-	backend.Reservation
-}
-
-func withReservation(message any, r backend.Reservation) any {
-	if r == nil {
-		return message
+// detach returns the context for operations whose results are not the response of a call, and so must
+// not keep their reservations while the call waits.
+func detach(ctx context.Context) context.Context {
+	if c, unary := ctx.(*call); unary {
+		return c.Context
 	}
-	return reserved{message, r}
+	return ctx
 }
 
 func connOf(ctx context.Context) *conn {
@@ -58,12 +51,15 @@ func metadataOf(ctx context.Context, key string) string {
 }
 
 // clientOf returns the client that made a call.
-func clientOf(ctx context.Context) (backend.Client, error) {
+func clientOf(ctx context.Context) (backend.Client, error) { return logIn(ctx, false) }
+
+// logIn is like clientOf, with the argument of [backend.Conn.Client].
+func logIn(ctx context.Context, renews bool) (backend.Client, error) {
 	token := metadataOf(ctx, rpctypes.TokenFieldNameGRPC)
 	if token == "" {
 		token = strings.TrimPrefix(metadataOf(ctx, rpctypes.TokenFieldNameSwagger), "Bearer ")
 	}
-	return connOf(ctx).Client(token)
+	return connOf(ctx).Client(token, renews)
 }
 
 // do runs op for the client that made a call. A unary call keeps the memory for the result until its
@@ -126,33 +122,6 @@ func (p *Port) finish(method string, err error, panicked any) error {
 
 // messageOf accepts generated messages and those of the Lock and Election services.
 func messageOf(v any) proto.Message { return protoadapt.MessageV2Of(v.(protoadapt.MessageV1)) }
-
-// codec releases a response's reservation when gRPC frees its encoding. A send returns as soon as
-// the message is queued, however slowly the client reads.
-type codec struct{ encoding.CodecV2 }
-
-func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
-
-func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	r, ok := v.(reserved)
-	if !ok {
-		return c.CodecV2.Marshal(v)
-	}
-	encoded, err := proto.Marshal(messageOf(r.message))
-	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(encoded)) {
-		r.Release()
-		return mem.BufferSlice{mem.SliceBuffer(encoded)}, err
-	}
-	r.Sending()
-	return mem.BufferSlice{mem.NewBuffer(&encoded, releasingPool{reservation: r.Reservation})}, nil
-}
-
-type releasingPool struct {
-	mem.NopBufferPool
-	reservation backend.Reservation
-}
-
-func (p releasingPool) Put(*[]byte) { p.reservation.Release() }
 
 // receive passes the requests of a stream to a channel, which is closed when the client has sent all
 // of them. Any other error cancels the returned context.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -75,6 +76,13 @@ func start(t *testing.T, n int, options ...servertest.Option) *cluster {
 		}
 	})
 	return c
+}
+
+// withMemory sets a memory limit that ignores the heap, which parallel tests share.
+func withMemory(limit uint64) servertest.Option {
+	return func(c *server.Config) {
+		c.MemoryLimit, c.ReadHeap = limit, func() overload.Heap { return overload.Heap{} }
+	}
 }
 
 func must[T any](v T, err error) T {

@@ -51,6 +51,7 @@ func (p *Port) unlock(ctx context.Context, r *unlockRequest) (*lockResponse, err
 }
 
 func (p *Port) campaign(ctx context.Context, r *campaignRequest) (*campaignResponse, error) {
+	ctx = detach(ctx)
 	if r.Lease != 0 {
 		return p.contend(ctx, r)
 	}
@@ -190,15 +191,24 @@ func (p *Port) leader(ctx context.Context, r *campaignRequest) (*leaderResponse,
 
 // observe sends each leader, and each value that it proclaims.
 func (p *Port) observe(r *campaignRequest, stream grpc.ServerStream) error {
+	ctx := stream.Context()
+	client, err := clientOf(ctx)
+	if err != nil {
+		return err
+	}
 	var leader *znode.Node // as last sent
 	send := func(n *znode.Node, revision znode.Zxid) error {
 		if leader != nil && leader.Path() == n.Path() && leader.Stat().Mzxid == n.Stat().Mzxid {
 			return nil
 		}
 		leader = n
-		return stream.SendMsg(&leaderResponse{Header: p.header(revision), Kv: keyValue(n)})
+		reservation, err := client.Reserve(ctx, len(n.Path())+len(n.Data()))
+		if err != nil {
+			return err
+		}
+		return stream.SendMsg(withReservation(&leaderResponse{Header: p.header(revision), Kv: keyValue(n)}, reservation))
 	}
-	for ctx := stream.Context(); ; {
+	for {
 		first, err := firstContender(ctx, r.Name)
 		if err != nil {
 			return err

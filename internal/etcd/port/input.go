@@ -6,10 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
-	"sync/atomic"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
@@ -167,85 +164,4 @@ func (in *input) decompress(ctx context.Context, compressed []byte) ([]byte, err
 		return nil, errMessageTooLarge(int64(len(data)))
 	}
 	return data, err
-}
-
-// A connection's first calls of each kind are free, and further ones are charged to the memory
-// budget. gRPC's own limit would queue them in the client, behind calls that may never return: etcd3
-// for Node has a stream for each lease.
-const (
-	freeUnaryCalls, freeStreams = 1024, 16
-	callsMax                    = 100_000
-)
-
-// enter counts a call until leave.
-func enter(ctx context.Context, calls *atomic.Int32, free int32) (leave func(), err error) {
-	release := func() {}
-	if n := calls.Add(1); n > callsMax {
-		err = rpctypes.ErrGRPCRequestTooManyRequests
-	} else if n > free {
-		var client backend.Client
-		if client, err = clientOf(ctx); err == nil {
-			method, _ := grpc.Method(ctx)
-			release, err = client.ChargeCall(method == pb.Lease_LeaseKeepAlive_FullMethodName)
-		}
-	}
-	if err != nil {
-		calls.Add(-1)
-		return nil, statusOf(err).Err()
-	}
-	return func() {
-		release()
-		calls.Add(-1)
-	}, nil
-}
-
-// budgeted returns a copy of desc whose methods are counted, and read their requests with an [input].
-func budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
-	d := grpc.ServiceDesc{ServiceName: desc.ServiceName, HandlerType: desc.HandlerType}
-	for _, m := range desc.Methods {
-		handle := m.Handler
-		m.Handler = func(service any, ctx context.Context, _ func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
-			leave, err := enter(ctx, &connOf(ctx).unary, freeUnaryCalls)
-			if err != nil {
-				return nil, err
-			}
-			defer leave()
-			in, err := newInput(ctx, true)
-			if err != nil {
-				return nil, err
-			}
-			defer in.release()
-			ctx = context.WithValue(ctx, admissionKey{}, &in.admission)
-			return handle(service, ctx, func(request any) error { return in.decode(ctx, request) }, intercept)
-		}
-		d.Methods = append(d.Methods, m)
-	}
-	for _, s := range desc.Streams {
-		handle := s.Handler
-		s.Handler = func(service any, stream grpc.ServerStream) error {
-			ctx := stream.Context()
-			leave, err := enter(ctx, &connOf(ctx).streams, freeStreams)
-			if err != nil {
-				return err
-			}
-			defer leave()
-			in, err := newInput(ctx, !s.ClientStreams)
-			if err != nil {
-				return err
-			}
-			return handle(service, budgetedStream{stream, in})
-		}
-		d.Streams = append(d.Streams, s)
-	}
-	return &d
-}
-
-type budgetedStream struct {
-	grpc.ServerStream
-	in *input
-}
-
-func (s budgetedStream) RecvMsg(m any) error {
-	defer s.in.release()
-	return s.in.decode(s.Context(), m)
 }

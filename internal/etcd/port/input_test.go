@@ -17,7 +17,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -27,9 +26,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/server"
 )
 
 func TestLargeRequestsWaitForMemory(t *testing.T) {
@@ -72,39 +70,7 @@ func TestLargeRequestsWaitForMemory(t *testing.T) {
 
 // startSmall starts servers whose memory fits only a few large requests.
 func startSmall(t *testing.T, n int) *cluster {
-	return start(t, n, func(c *server.Config) { c.MemoryLimit = 64 << 20 })
-}
-
-func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := start(t, 1, func(c *server.Config) { c.MemoryLimit = 256 << 20 })
-		e := c.etcd(0)
-		open := func(ctx context.Context) error {
-			stream := must(pb.NewWatchClient(e.ActiveConnection()).Watch(ctx))
-			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{ // Recv has the error
-				CreateRequest: &pb.WatchCreateRequest{StartRevision: -1},
-			}})
-			return errorOf(stream.Recv())
-		}
-		lease := must(e.Grant(c.ctx, 600)).ID
-		ctx, cancel := context.WithCancel(c.ctx)
-		streams, err := 0, open(ctx)
-		for ; err == nil; err = open(ctx) {
-			streams++
-		}
-		if c.wantError(err, rpctypes.ErrGRPCRequestTooManyRequests); streams <= freeUnaryCalls || streams > 8192 {
-			t.Errorf("%d streams were admitted", streams)
-		}
-		for range 10 {
-			renewals := must(pb.NewLeaseClient(e.ActiveConnection()).LeaseKeepAlive(ctx))
-			must(0, renewals.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}))
-			must(renewals.Recv())
-		}
-		c.wantError(errorOf(e.Grant(ctx, 600)), rpctypes.ErrTooManyRequests)
-		must(e.Delete(ctx, "a"))
-		cancel()
-		poll.Eventually(t, "the memory is free again", func() bool { return open(c.ctx) == nil })
-	})
+	return start(t, n, withMemory(64<<20))
 }
 
 // slowConn writes 320 KiB per second.
@@ -148,7 +114,7 @@ func TestSlowUploadsDelayOnlyLargeRequests(t *testing.T) {
 	})
 }
 
-// admitting counts the admissions that a client holds.
+// admitting counts the admissions and reservations that a client holds.
 type admitting struct {
 	backend.Client
 	held atomic.Int32
@@ -159,6 +125,13 @@ func (a *admitting) Admit(context.Context, int) (backend.Admission, error) {
 	return a, nil
 }
 
+func (a *admitting) Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, backend.Reservation, error) {
+	result, _, err := a.Client.Do(ctx, op, stale)
+	a.held.Add(1)
+	return result, a, err
+}
+
+func (*admitting) Sending()   {}
 func (*admitting) Received()  {}
 func (a *admitting) Release() { a.held.Add(-1) }
 
@@ -167,7 +140,7 @@ func TestWaitingCandidateHoldsNoMemory(t *testing.T) {
 		c := start(t, 1)
 		e := c.etcd(0)
 		must(e.Put(c.ctx, "e/first", ""))
-		client := &admitting{Client: must(c.accepted.Load().(backend.Conn).Client(""))}
+		client := &admitting{Client: must(c.accepted.Load().(backend.Conn).Client("", false))}
 		ctx, cancel := context.WithCancel(context.WithValue(c.ctx, connKey{}, &conn{Conn: fixedConn{client: client}}))
 		body := fmt.Sprintf(`{"name":"ZQ==","value":%q}`, strings.Repeat("A", 2*backend.LargeBytes))
 		var running sync.WaitGroup

@@ -219,7 +219,7 @@ func (s *jsonStream) RecvMsg(m any) error {
 	}
 	err := s.decoder.Decode(&text)
 	if err == nil {
-		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, messageOf(m))
+		err = unmarshalJSON(text, messageOf(m))
 	}
 	if err == nil && s.streaming {
 		s.started.Do(func() { err = s.control.SetReadDeadline(time.Time{}) })

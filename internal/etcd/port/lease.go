@@ -60,6 +60,9 @@ func (s leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error
 		for len(requests) > 0 && len(txn.Then) < kv.OpsMax {
 			txn.Then = append(txn.Then, kv.Op{Kind: kv.Renew, Lease: (<-requests).ID})
 		}
+		if _, err := logIn(ctx, true); err != nil {
+			return err
+		}
 		result, err := do(ctx, &txn, false)
 		if err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -57,8 +56,7 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 	p := &Port{server: s, log: logger, grpcIn: newHandoff(), httpIn: newHandoff(), routes: map[string]route{}}
 	p.closing, p.cancel = context.WithCancel(context.Background())
 	p.grpc = grpc.NewServer(
-		grpc.UnaryInterceptor(p.interceptUnary), grpc.StreamInterceptor(p.interceptStream), grpc.ForceServerCodecV2(newCodec()),
-		grpc.MaxHeaderListSize(16<<10),
+		grpc.ForceServerCodecV2(newCodec()), grpc.MaxHeaderListSize(16<<10),
 		grpc.StaticStreamWindowSize(backend.UnreadBytesMax), grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(ioTimeout),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: ioTimeout}),
@@ -69,7 +67,7 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 		&pb.Auth_ServiceDesc: authService{Port: p}, &pb.Cluster_ServiceDesc: clusterService{Port: p},
 		&pb.Maintenance_ServiceDesc: maintenanceService{Port: p}, &lockDesc: p, &electionDesc: p,
 	} {
-		p.grpc.RegisterService(budgeted(desc), service)
+		p.grpc.RegisterService(p.budgeted(desc), service)
 		p.addRoutes(desc, service)
 	}
 	p.http = http.Server{
@@ -121,9 +119,8 @@ func (p *Port) dispatch(socket backend.Conn) {
 // conn is a connection whose first bytes were inspected.
 type conn struct {
 	backend.Conn
-	head *bufio.Reader // larger reads bypass it
-
-	unary, streams atomic.Int32 // gRPC calls in progress
+	head  *bufio.Reader // larger reads bypass it
+	calls calls
 }
 
 func (c *conn) Read(b []byte) (int, error) { return c.head.Read(b) }

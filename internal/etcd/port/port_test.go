@@ -131,7 +131,7 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		c.wantError(errorOf(c.etcd(0).Get(ctx, "a")), rpctypes.ErrUserEmpty)
 		c.wantError(errorOf(c.etcd(0).Put(ctx, "a", "")), rpctypes.ErrUserEmpty)
 		anonymous := c.etcd(0)
-		for range freeStreams {
+		for range allowances[backend.LongCall].unknown {
 			watch(ctx, anonymous, "a")
 		}
 		c.wantError(errorOf(must(pb.NewWatchClient(anonymous.ActiveConnection()).Watch(ctx)).Recv()), rpctypes.ErrGRPCUserEmpty)
@@ -288,20 +288,6 @@ func TestLargeResponsesAreBoundedOrFragmented(t *testing.T) {
 	})
 }
 
-type reservation struct{ released bool }
-
-func (*reservation) Sending()   {}
-func (r *reservation) Release() { r.released = true }
-
-func TestReservationLastsUntilResponseIsFreed(t *testing.T) {
-	r := new(reservation)
-	encoded := must(newCodec().Marshal(reserved{&pb.AuthenticateResponse{Token: strings.Repeat("x", 1<<16)}, r}))
-	early := r.released
-	if encoded.Free(); early || !r.released {
-		t.Errorf("released before Free: %t, after: %t", early, r.released)
-	}
-}
-
 func TestMemberListKeepsURLOfSilentMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 3, func(c *server.Config) {
@@ -352,7 +338,7 @@ func TestCanceledRetryKeepsGrantedLock(t *testing.T) {
 		must(e.Put(c.ctx, "a/7", "", clientv3.WithLease(7))) // by the first call
 		// The retry's server is too slow to see the release before the client hangs up.
 		ctx, cancel := context.WithCancel(c.ctx)
-		slow := deafClient{must(c.accepted.Load().(backend.Conn).Client("")), func() {
+		slow := deafClient{must(c.accepted.Load().(backend.Conn).Client("", false)), func() {
 			must(e.Delete(c.ctx, "a/holder"))
 			cancel()
 		}}
@@ -380,7 +366,7 @@ type fixedConn struct {
 	client backend.Client
 }
 
-func (c fixedConn) Client(string) (backend.Client, error) { return c.client, nil }
+func (c fixedConn) Client(string, bool) (backend.Client, error) { return c.client, nil }
 
 func TestAnonymousConnectionsGiveWay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -455,6 +441,10 @@ func TestJSONGateway(t *testing.T) {
 			{"/version", "", `{"etcdserver":"3.5.13","etcdcluster":"3.5.0"}`},
 			{"/v3/kv/put", `{"key":"YQ==","value":"Yg==","future":1}`, `"revision":"2"`},
 			{"/v3beta/kv/range", `{"key":"YQ=="}`, `"kvs":[{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"Yg=="}],"count":"1"}`},
+			{"/v3/kv/txn", `{"compare":[{"key":"Yg==","result":"NOTEQUAL"}]}`, `400 Bad Request {"code":3,"error":"coxswain: invalid value \"NOTEQUAL\" for result`},
+			{"/v3/kv/txn", `{"future":{"result":"x"},"success":[{"requestRange":{"key":"YQ==","sortOrder":"descend"}}]}`, "for sortOrder"},
+			{"/v3/kv/txn", `{"future":1,"compare":[{"key":"Yg==","result":"LESS","target":"MOD","mod_revision":1}]}`, `"succeeded":true`},
+			{"/v3/watch", `{"create_request":{"filters":["NOPUT","nodelete"]}}`, "for filters"},
 			{"/v3/kv/put", `{"key":"YQ=="} {}`, "400 Bad Request"},
 			{"/v3/kv/put", `{"key":"` + strings.Repeat("A", jsonBytesMax) + `"}`, "request is too large"},
 			{"/v3/kv/put", ``, `400 Bad Request {"code":3,"error":"etcdserver: key is not provided","message":"etcdserver: key is not provided"}`},

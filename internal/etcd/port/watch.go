@@ -208,6 +208,8 @@ func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Ba
 		var response any = &pb.WatchResponse{Header: w.header(b.Revision), WatchId: watcher.WatchId, Events: events[:n], Fragment: n < len(events)}
 		if events, watcher.quiet = events[n:], false; len(events) == 0 {
 			response, reservation = withReservation(response, reservation), nil
+		} else if reservation != nil {
+			reservation.Sending()
 		}
 		if err := w.out.SendMsg(response); err != nil {
 			if reservation != nil {

@@ -1,0 +1,112 @@
+package port
+
+import (
+	"context"
+	"sync/atomic"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+)
+
+// callsMax bounds each kind of call on a connection. gRPC's own limit would queue calls in the client,
+// behind others that may never return: etcd3 for Node has a stream for each lease.
+const callsMax = 100_000
+
+// allowances are how many calls of each kind a connection has without a charge. Kinds are counted
+// apart, so that lock waiters cannot keep a client from unlocking or from renewing its lease.
+var allowances = [...]struct {
+	free    int32
+	unknown int32 // without a valid login; a client that replaces its token makes many at once
+}{
+	backend.ShortCall: {16, 1024}, backend.LongCall: {2, 16}, backend.Renewals: {1, 16},
+}
+
+// calls counts the gRPC calls of a connection by kind.
+type calls [len(allowances)]atomic.Int32
+
+// enter counts a call until leave, and charges it to the memory budget unless it is free.
+func enter(ctx context.Context, kind backend.CallKind) (leave func(), err error) {
+	count, release := &connOf(ctx).calls[kind], func() {}
+	if n := count.Add(1); n > callsMax {
+		err = rpctypes.ErrGRPCRequestTooManyRequests
+	} else if n > allowances[kind].free {
+		var client backend.Client
+		if client, err = logIn(ctx, kind == backend.Renewals); err == nil && !client.LockedOut() {
+			release, err = client.ChargeCall(kind)
+		} else if n <= allowances[kind].unknown {
+			err = nil // the method reports it, if it needs a login
+		} else if err == nil {
+			err = backend.ErrNoLogin
+		}
+	}
+	if err != nil {
+		count.Add(-1)
+		return nil, statusOf(err).Err()
+	}
+	return func() {
+		release()
+		count.Add(-1)
+	}, nil
+}
+
+// budgeted returns a copy of desc whose calls, requests and responses stay within the memory budget.
+// Unary methods become streams, which is the same on the wire and lets them call [send].
+func (p *Port) budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
+	d := grpc.ServiceDesc{ServiceName: desc.ServiceName, HandlerType: desc.HandlerType}
+	for _, m := range desc.Methods {
+		d.Streams = append(d.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: p.unaryHandler(m)})
+	}
+	for _, s := range desc.Streams {
+		s.Handler = p.streamHandler(desc.ServiceName, s)
+		d.Streams = append(d.Streams, s)
+	}
+	return &d
+}
+
+// unaryHandler counts a call until its response has been written.
+func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
+	kind, intercept := backend.ShortCall, p.interceptUnary
+	if m.MethodName == "Lock" || m.MethodName == "Campaign" {
+		kind = backend.LongCall
+	}
+	return func(service any, stream grpc.ServerStream) error {
+		ctx := stream.Context()
+		leave, err := enter(ctx, kind)
+		if err != nil {
+			return err
+		}
+		var response any
+		in, err := newInput(ctx, true)
+		if err == nil {
+			ctx = context.WithValue(ctx, admissionKey{}, &in.admission)
+			response, err = m.Handler(service, ctx, func(request any) error { return in.decode(ctx, request) }, intercept)
+			in.release()
+		}
+		if err != nil {
+			leave()
+			return err
+		}
+		return send(stream, response, leave)
+	}
+}
+
+func (p *Port) streamHandler(serviceName string, s grpc.StreamDesc) grpc.StreamHandler {
+	kind, info := backend.LongCall, &grpc.StreamServerInfo{FullMethod: "/" + serviceName + "/" + s.StreamName}
+	if s.StreamName == "LeaseKeepAlive" {
+		kind = backend.Renewals
+	}
+	return func(service any, stream grpc.ServerStream) error {
+		leave, err := enter(stream.Context(), kind)
+		if err != nil {
+			return err
+		}
+		defer leave()
+		in, err := newInput(stream.Context(), !s.ClientStreams)
+		if err != nil {
+			return err
+		}
+		return p.interceptStream(service, &budgetedStream{ServerStream: stream, in: in, written: make(chan struct{}, 1)}, info, s.Handler)
+	}
+}

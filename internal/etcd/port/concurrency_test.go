@@ -1,0 +1,118 @@
+package port
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server"
+)
+
+func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withMemory(256<<20))
+		e := c.etcd(0)
+		open := func(ctx context.Context) error {
+			stream := must(pb.NewWatchClient(e.ActiveConnection()).Watch(ctx))
+			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{ // Recv has the error
+				CreateRequest: &pb.WatchCreateRequest{StartRevision: -1},
+			}})
+			return errorOf(stream.Recv())
+		}
+		lease := must(e.Grant(c.ctx, 600)).ID
+		ctx, cancel := context.WithCancel(c.ctx)
+		streams, err := 0, open(ctx)
+		for ; err == nil; err = open(ctx) {
+			streams++
+		}
+		if c.wantError(err, rpctypes.ErrGRPCRequestTooManyRequests); streams <= 1024 || streams > 8192 {
+			t.Errorf("%d streams were admitted", streams)
+		}
+		for range 10 {
+			renewals := must(pb.NewLeaseClient(e.ActiveConnection()).LeaseKeepAlive(ctx))
+			must(0, renewals.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}))
+			must(renewals.Recv())
+		}
+		c.wantError(errorOf(e.Grant(ctx, 600)), rpctypes.ErrTooManyRequests)
+		must(e.Delete(ctx, "a"))
+		cancel()
+		poll.Eventually(t, "the memory is free again", func() bool { return open(c.ctx) == nil })
+	})
+}
+
+// renew renews a lease on a new stream, which stays open.
+func renew(ctx context.Context, e *clientv3.Client, lease clientv3.LeaseID) error {
+	stream := must(pb.NewLeaseClient(e.ActiveConnection()).LeaseKeepAlive(ctx))
+	_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}) // Recv has the error
+	return errorOf(stream.Recv())
+}
+
+func TestRenewalStreamsLeaveMemoryForLateLeaseHolders(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		super := filepath.Join(t.TempDir(), "super")
+		must(0, os.WriteFile(super, []byte("root:the root password"), 0o600))
+		c := start(t, 1, withMemory(64<<20), func(c *server.Config) { c.SuperUserFile = super })
+		root := must(c.login("root", "the root password", 0))
+		lease := must(root.Grant(c.ctx, 600)).ID
+		var err error
+		for streams := 0; err == nil && streams < 8192; streams++ {
+			err = renew(c.ctx, root, lease)
+		}
+		c.wantError(err, rpctypes.ErrGRPCRequestTooManyRequests)
+		c.wantError(errorOf(root.Grant(c.ctx, 600)), rpctypes.ErrTooManyRequests)
+
+		late := c.etcd(0)
+		c.wantError(errorOf(late.Put(c.ctx, "a", "")), "share of --memory-limit")
+		must(0, renew(c.ctx, late, lease))
+		must(late.Revoke(c.ctx, lease))
+	})
+}
+
+func TestLockWaitersAreChargedButAllowUnlocking(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withMemory(256<<20))
+		e := c.etcd(0)
+		must(e.Put(c.ctx, "l/holder", ""))
+		var leases []int64
+		for range 20 {
+			leases = append(leases, int64(must(e.Grant(c.ctx, 600)).ID))
+		}
+		c.fillShare(8)
+		results := make(chan error, len(leases))
+		for _, lease := range leases {
+			go func() {
+				results <- e.ActiveConnection().Invoke(c.ctx, "/v3lockpb.Lock/Lock", &campaignRequest{Name: []byte("l"), Lease: lease}, new(lockResponse))
+			}()
+		}
+		time.Sleep(time.Second)
+		if len(results) == 0 {
+			t.Fatal("all waiters were admitted")
+		}
+		for len(results) > 0 {
+			c.wantError(<-results, rpctypes.ErrGRPCRequestTooManyRequests)
+		}
+		must(0, e.ActiveConnection().Invoke(c.ctx, "/v3lockpb.Lock/Unlock", &unlockRequest{Key: []byte("l/holder")}, new(lockResponse)))
+		must(0, <-results)
+	})
+}
+
+// fillShare leaves the latest connection's namespace memory for only that many streams.
+func (c *cluster) fillShare(streams int) {
+	client := must(c.accepted.Load().(backend.Conn).Client("", false))
+	var releases []func()
+	for release, err := client.ChargeCall(backend.LongCall); err == nil; release, err = client.ChargeCall(backend.LongCall) {
+		releases = append(releases, release)
+	}
+	for _, release := range releases[:streams] {
+		release()
+	}
+}

@@ -1,0 +1,118 @@
+package port
+
+import (
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
+	protocodec "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+)
+
+// reserved is a response together with the memory that was reserved for it.
+type reserved struct {
+	message any
+	backend.Reservation
+}
+
+func withReservation(message any, r backend.Reservation) any {
+	if r == nil {
+		return message
+	}
+	return reserved{message, r}
+}
+
+// send queues m, which may be [reserved], and calls done once gRPC has written or dropped it. That
+// takes as long as the client likes, and may never happen if the connection closes.
+func send(stream grpc.ServerStream, m any, done func()) error {
+	q := &queued{done: done}
+	if r, ok := m.(reserved); ok {
+		r.Sending()
+		m, q.reservation = r.message, r.Reservation
+	}
+	err := stream.SendMsg(outgoing{m, q})
+	if err != nil || stream.Context().Err() != nil { // gRPC never frees a message that races with a reset
+		q.Put(nil)
+	}
+	return err
+}
+
+// outgoing is the only type that [codec] encodes.
+type outgoing struct {
+	message any
+	queued  *queued
+}
+
+// queued is a message in gRPC's queue. It poses as a buffer pool to learn when the message is freed.
+type queued struct {
+	mem.NopBufferPool
+	reservation backend.Reservation // may be nil
+	done        func()
+	freed       atomic.Bool
+}
+
+func (q *queued) Put(*[]byte) {
+	if q.freed.Swap(true) {
+		return
+	}
+	if q.reservation != nil {
+		q.reservation.Release()
+	}
+	q.done()
+}
+
+// emptyBuffer ends each encoding. gRPC only returns buffers above 1 KiB to their pool.
+var emptyBuffer = make([]byte, 0, 2<<10)
+
+type codec struct{ encoding.CodecV2 }
+
+func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
+
+func (codec) Marshal(v any) (mem.BufferSlice, error) {
+	o := v.(outgoing)
+	encoded, err := proto.Marshal(messageOf(o.message))
+	return mem.BufferSlice{mem.SliceBuffer(encoded), mem.NewBuffer(&emptyBuffer, o.queued)}, err
+}
+
+// queuedMessageBytes is the memory of a queued message besides its encoding.
+const queuedMessageBytes = 256
+
+// budgetedStream reads within the memory budget, and bounds the small messages in gRPC's queue, which
+// would otherwise take 64 KiB of them from each stream.
+type budgetedStream struct {
+	grpc.ServerStream
+	in      *input
+	queued  atomic.Int64  // bytes without a reservation
+	written chan struct{} // capacity 1: queued has fallen
+}
+
+func (s *budgetedStream) RecvMsg(m any) error {
+	defer s.in.release()
+	return s.in.decode(s.Context(), m)
+}
+
+func (s *budgetedStream) SendMsg(m any) error {
+	var bytes int64
+	if _, ok := m.(reserved); !ok {
+		bytes = queuedMessageBytes + int64(proto.Size(messageOf(m)))
+	}
+	s.queued.Add(bytes)
+	err := send(s.ServerStream, m, func() {
+		s.queued.Add(-bytes)
+		select {
+		case s.written <- struct{}{}:
+		default:
+		}
+	})
+	for err == nil && s.queued.Load() >= backend.LargeResponseBytes {
+		select {
+		case <-s.written:
+		case <-s.Context().Done():
+			err = s.Context().Err()
+		}
+	}
+	return err
+}
