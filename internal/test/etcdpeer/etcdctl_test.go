@@ -141,7 +141,7 @@ func TestInteropImportKeepsKeysAndRevisions(t *testing.T) {
 		}
 	}
 	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /app -`, "cannot see /app")
-	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /namespaces/typo/etcd -`, "does not exist")
+	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /namespaces/typo/etcd -`, "there is no namespace typo")
 	s.want(`! etcdctl get absent -w json | cox import --etcd --delete -`, "would delete all keys")
 	s.want(`etcdctl get absent -w json | cox import --etcd -`, "1 unchanged")
 	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(got[0].ModRevision)); r.CompactRevision == 0 {
