@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,13 +23,19 @@ func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) 
 	h := c.newHolder()
 	switch err := h.Borrow(etcdCallBytes[kind]); {
 	case err == nil:
-	case kind == etcd.Renewals && (!c.budget.Exhausted() || c.repairable()): // like a session that resumes
+	case kind == etcd.Renewals && c.mayRenewBeyondShare():
 		h.Set(budget.Resident, etcdCallBytes[kind])
 	default:
 		h.Close()
 		return nil, c.rejectAtShare(wire.CodeThrottled, err)
 	}
 	return c.owner.bind(h.Close), nil
+}
+
+// mayRenewBeyondShare treats a renewal stream like a session that resumes. A full server leaves
+// clients so little that its streams may also use the margin up to critical memory.
+func (c *etcdClient) mayRenewBeyondShare() bool {
+	return !c.budget.Exhausted() || c.repairable() && uint64(c.budget.Held(budget.Resident)) < c.limits.Load().MemoryLimit/8
 }
 
 // bind returns a function that calls release, which also runs if the connection closes first.
@@ -113,12 +118,14 @@ func (c *etcdConn) newTransfer(h *budget.Holder, all *transfers) transfer {
 func (t transfer) Sending() {
 	t.all.mu.Lock()
 	defer t.all.mu.Unlock()
-	if t.all.holders == nil {
-		t.all.holders = map[*budget.Holder]struct{}{}
+	if len(t.all.holders) == 0 {
+		t.all.holders, t.all.moved = map[*budget.Holder]struct{}{}, time.Now()
 	}
 	t.all.holders[t.holder] = struct{}{}
 	t.holder.Block(t.all.kind)
 }
+
+func (t transfer) Sent(bytes int) { t.all.advance(bytes, true) }
 
 func (t transfer) Received() {
 	t.all.mu.Lock()
@@ -133,21 +140,36 @@ func (t transfer) Release() {
 }
 
 // transfers are the large messages in transit in one direction of a connection. They share its
-// bandwidth, so progress of the connection counts for all of them.
+// bandwidth, so the progress of one counts for all.
 type transfers struct {
 	kind budget.Kind
 
 	mu       sync.Mutex
 	holders  map[*budget.Holder]struct{}
+	moved    time.Time // when the first began, or any of them last advanced
 	bytes    int       // since the last progress
 	progress time.Time // recorded at intervals, because there may be thousands of holders
 }
 
-func (t *transfers) advance(bytes int) {
+// etcdBacklogMax is how long incoming bytes count as progress of responses, whose window updates may
+// be queued behind a burst of requests. It is finite because the client may never read some streams.
+const etcdBacklogMax = 5 * time.Second
+
+// advance counts bytes as progress. own tells whether they belong to t.
+func (t *transfers) advance(bytes int, own bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.bytes += bytes; t.bytes >= budget.ProgressBytes && time.Since(t.progress) >= budget.StallMax/10 {
-		t.bytes, t.progress = 0, time.Now()
+	if len(t.holders) == 0 {
+		return
+	}
+	now := time.Now()
+	if own {
+		t.moved = now
+	} else if now.Sub(t.moved) > etcdBacklogMax {
+		return
+	}
+	if t.bytes += bytes; t.bytes >= budget.ProgressBytes && now.Sub(t.progress) >= budget.StallMax/10 {
+		t.bytes, t.progress = 0, now
 		for h := range t.holders {
 			h.Block(t.kind)
 		}
@@ -156,17 +178,7 @@ func (t *transfers) advance(bytes int) {
 
 func (c *etcdConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.uploads.advance(n)
+	c.uploads.advance(n, true)
+	c.downloads.advance(n, false)
 	return n, err
-}
-
-func (c *etcdConn) Write(p []byte) (written int, _ error) {
-	for part := range slices.Chunk(p, budget.ProgressBytes) {
-		n, err := c.Conn.Write(part)
-		if written += n; err != nil {
-			return written, err
-		}
-		c.downloads.advance(n)
-	}
-	return written, nil
 }

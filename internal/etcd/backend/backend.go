@@ -100,6 +100,8 @@ type Admission interface {
 type Reservation interface {
 	// Sending starts the time within which the client must read the response if memory is short.
 	Sending()
+	// Sent records progress, which counts for all large responses of the connection.
+	Sent(bytes int)
 	Release()
 }
 

@@ -13,7 +13,6 @@ import (
 	_ "google.golang.org/grpc/encoding/gzip" // etcd accepts it
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
@@ -87,7 +86,7 @@ func (in *input) decode(ctx context.Context, m any) error {
 	case err == io.EOF:
 		return err
 	case err == nil:
-		if err = (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, messageOf(m)); err == nil {
+		if err = unmarshalProto(data, messageOf(m)); err == nil {
 			return nil
 		}
 	}

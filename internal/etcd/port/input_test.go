@@ -131,6 +131,7 @@ func (a *admitting) Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, 
 	return result, a, err
 }
 
+func (*admitting) Sent(int)   {}
 func (*admitting) Sending()   {}
 func (*admitting) Received()  {}
 func (a *admitting) Release() { a.held.Add(-1) }

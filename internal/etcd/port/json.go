@@ -226,7 +226,7 @@ func (s *jsonStream) RecvMsg(m any) error {
 	}
 	if s.rejected != nil {
 		return s.rejected
-	} else if err == nil || err == io.EOF {
+	} else if err == nil || err == io.EOF || err == rpctypes.ErrGRPCTooManyOps {
 		return err
 	}
 	return status.Error(codes.InvalidArgument, err.Error())
@@ -236,7 +236,9 @@ func (s *jsonStream) SendMsg(m any) error {
 	if r, ok := m.(reserved); ok {
 		defer r.Release()
 		r.Sending()
-		m = r.message
+		c := connOf(s.ctx)
+		m, c.response = r.message, r.Reservation
+		defer func() { c.response = nil }()
 	}
 	spaced, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(messageOf(m))
 	if err != nil {

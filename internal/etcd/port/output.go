@@ -1,6 +1,7 @@
 package port
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -74,8 +75,27 @@ func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
 func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	o := v.(outgoing)
 	encoded, err := proto.Marshal(messageOf(o.message))
-	return mem.BufferSlice{mem.SliceBuffer(encoded), mem.NewBuffer(&emptyBuffer, o.queued)}, err
+	buffers := make(mem.BufferSlice, 0, 2)
+	if r := o.queued.reservation; r == nil {
+		buffers = append(buffers, mem.SliceBuffer(encoded))
+	} else {
+		for part := range slices.Chunk(encoded, partBytes) {
+			buffers = append(buffers, mem.NewBuffer(&part, progress{reservation: r}))
+		}
+	}
+	return append(buffers, mem.NewBuffer(&emptyBuffer, o.queued)), err
 }
+
+// partBytes is the unit in which a large message reports progress. It is the size of an HTTP/2 frame.
+const partBytes = 16 << 10
+
+// progress is the buffer pool for the parts of a large message.
+type progress struct {
+	mem.NopBufferPool
+	reservation backend.Reservation
+}
+
+func (p progress) Put(part *[]byte) { p.reservation.Sent(len(*part)) }
 
 // queuedMessageBytes is the memory of a queued message besides its encoding.
 const queuedMessageBytes = 256

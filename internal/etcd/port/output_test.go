@@ -1,6 +1,7 @@
 package port
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -142,6 +143,27 @@ func TestStoppedObserversAreDisconnectedButSlowOnesAreNot(t *testing.T) {
 	}
 }
 
+func TestUnreadStreamsAreDisconnectedDespiteOtherTraffic(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startNearShare(t, 1<<20)
+		must(c.etcd(0).Put(c.ctx, "small", strings.Repeat("x", 3000)))
+		conn := c.dial(new(link))
+		for range 40 {
+			stream := must(conn.NewStream(c.ctx, &electionDesc.Streams[0], "/v3electionpb.Election/Observe"))
+			must(0, stream.SendMsg(&campaignRequest{Name: []byte("e")}))
+		}
+		ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
+		defer cancel()
+		go func() {
+			for sleep.For(ctx, 10*time.Millisecond) == nil {
+				_, _ = pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("small"), RangeEnd: bytes.Repeat([]byte("z"), 1000)}) // fails on eviction
+			}
+		}()
+		time.Sleep(100 * time.Millisecond)
+		must(c.etcd(0).Get(ctx, "e/k"))
+	})
+}
+
 // queue is a stream whose messages stay in gRPC's queue until the test frees them.
 type queue struct {
 	grpc.ServerStream
@@ -158,6 +180,7 @@ func (q queue) SendMsg(m any) error {
 
 type reservation struct{ released int }
 
+func (*reservation) Sent(int)   {}
 func (*reservation) Sending()   {}
 func (r *reservation) Release() { r.released++ }
 

@@ -8,6 +8,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -121,9 +122,25 @@ type conn struct {
 	backend.Conn
 	head  *bufio.Reader // larger reads bypass it
 	calls calls
+
+	response backend.Reservation // of the large JSON message that is being written, or nil
 }
 
 func (c *conn) Read(b []byte) (int, error) { return c.head.Read(b) }
+
+func (c *conn) Write(b []byte) (written int, _ error) {
+	if c.response == nil {
+		return c.Conn.Write(b)
+	}
+	for part := range slices.Chunk(b, partBytes) {
+		n, err := c.Conn.Write(part)
+		if written += n; err != nil {
+			return written, err
+		}
+		c.response.Sent(n)
+	}
+	return written, nil
+}
 
 // LocalAddr lets a gRPC handler find its connection.
 func (c *conn) LocalAddr() net.Addr { return connAddr{c.Conn.LocalAddr(), c} }

@@ -209,7 +209,7 @@ func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Ba
 		if events, watcher.quiet = events[n:], false; len(events) == 0 {
 			response, reservation = withReservation(response, reservation), nil
 		} else if reservation != nil {
-			reservation.Sending()
+			response = reserved{response, retained{reservation}}
 		}
 		if err := w.out.SendMsg(response); err != nil {
 			if reservation != nil {
@@ -220,6 +220,11 @@ func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Ba
 	}
 	return nil
 }
+
+// retained is a reservation that later fragments still need.
+type retained struct{ backend.Reservation }
+
+func (retained) Release() {}
 
 func fragmentLength(events []*mvccpb.Event) int {
 	bytes := 0

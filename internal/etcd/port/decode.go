@@ -1,0 +1,94 @@
+package port
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// messagesMax bounds the messages nested in a request. It is checked before decoding, because two
+// bytes of input can become more than a hundred.
+const messagesMax = 1 << 16
+
+func unmarshalProto(data []byte, m proto.Message) error {
+	if len(data) > 2*messagesMax && countMessages(data, m.ProtoReflect().Descriptor(), protowire.DefaultRecursionLimit) > messagesMax {
+		return rpctypes.ErrGRPCTooManyOps
+	}
+	return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, m)
+}
+
+// countMessages returns the number of messages nested in data. It stops where decoding would fail.
+func countMessages(data []byte, d protoreflect.MessageDescriptor, depth int) (count int) {
+	for depth > 0 {
+		number, kind, length := protowire.ConsumeField(data)
+		if length < 0 {
+			break
+		}
+		if field := d.Fields().ByNumber(number); field != nil && field.Message() != nil && kind == protowire.BytesType {
+			_, _, tagLength := protowire.ConsumeTag(data)
+			nested, _ := protowire.ConsumeBytes(data[tagLength:])
+			count += 1 + countMessages(nested, field.Message(), depth-1)
+		}
+		data = data[length:]
+	}
+	return count
+}
+
+// unmarshalJSON ignores unknown fields, which newer clients send, but rejects unknown enum names.
+// protojson would ignore those too, so that a misspelled comparison would test something else.
+func unmarshalJSON(text []byte, m proto.Message) error {
+	if bytes.Count(text, []byte("{")) > messagesMax { // keys and values are in base64
+		return rpctypes.ErrGRPCTooManyOps
+	}
+	if protojson.Unmarshal(text, m) == nil {
+		return nil
+	}
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, m); err != nil {
+		return err
+	}
+	return checkEnums(json.NewDecoder(bytes.NewReader(text)), m.ProtoReflect().Descriptor(), nil)
+}
+
+// checkEnums reads the next value of d, which protojson has accepted as a message, an enum or a list
+// of either.
+func checkEnums(d *json.Decoder, message protoreflect.MessageDescriptor, enum protoreflect.EnumDescriptor) error {
+	token, err := d.Token()
+	if name, ok := token.(string); ok && enum != nil && enum.Values().ByName(protoreflect.Name(name)) == nil {
+		return fmt.Errorf("coxswain: invalid %s %.40q", enum.Name(), name)
+	}
+	if _, nested := token.(json.Delim); !nested {
+		return err
+	}
+	for err == nil && d.More() {
+		if token == json.Delim('[') {
+			err = checkEnums(d, message, enum)
+		} else {
+			err = checkField(d, message.Fields())
+		}
+	}
+	if err == nil {
+		_, err = d.Token() // the closing delimiter
+	}
+	return err
+}
+
+func checkField(d *json.Decoder, fields protoreflect.FieldDescriptors) error {
+	token, err := d.Token()
+	if err != nil {
+		return err
+	}
+	field := fields.ByJSONName(token.(string))
+	if field == nil {
+		field = fields.ByTextName(token.(string))
+	}
+	if field == nil || field.Message() == nil && field.Enum() == nil {
+		return d.Decode(new(json.RawMessage))
+	}
+	return checkEnums(d, field.Message(), field.Enum())
+}
