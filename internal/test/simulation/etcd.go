@@ -71,7 +71,7 @@ func (e *etcdClient) connect(ctx context.Context, in *instance, step func(backen
 		_, err := e.clients.Host(in.node.host()).Dial(ctx, "tcp", etcdAddr(in.node.slot))
 		return errors.Join(err, errors.New("connecting"))
 	}
-	c, err := in.etcd.Client("")
+	c, err := in.etcd.Client("", false)
 	if err != nil {
 		return err
 	}
