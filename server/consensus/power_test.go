@@ -148,8 +148,11 @@ func TestPowerLossAfterPowerLoss(t *testing.T) {
 func TestPowerLossFindsWhatIsNotSynced(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t, 1)
-	o.run(t, "alone", func(_ []*Log, write func(int, string) bool) {
+	o.run(t, "alone", func(logs []*Log, write func(int, string) bool) {
 		for i := 0; i < 20 && write(0, fmt.Sprintf("writer 0 write %d", i)); i++ {
+			if i == 14 { // the trace needs a complete snapshot, and syncs after it
+				waitFor(t, "a snapshot", func() bool { return logs[0].stats.snapshotsCreated.Get() > 0 })
+			}
 		}
 	})
 	log := map[uint64]bool{}
