@@ -50,8 +50,8 @@ type Conn interface {
 	// Authenticate checks a password and returns a token that any server accepts.
 	Authenticate(user, password string) (token string, err error)
 	// Client returns the client that a token identifies. Without a token, that is the user of the
-	// certificate, or nobody. A client that renews leases may log in beyond its namespace's share of
-	// memory.
+	// certificate, or the anonymous user. If renews is set, the login may exceed the namespace's
+	// memory share.
 	Client(token string, renews bool) (Client, error)
 }
 

@@ -38,9 +38,7 @@ func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
 			t.Errorf("%d streams were admitted", streams)
 		}
 		for range 10 {
-			renewals := must(pb.NewLeaseClient(e.ActiveConnection()).LeaseKeepAlive(ctx))
-			must(0, renewals.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}))
-			must(renewals.Recv())
+			must(0, renew(ctx, e, lease))
 		}
 		c.wantError(errorOf(e.Grant(ctx, 600)), rpctypes.ErrTooManyRequests)
 		must(e.Delete(ctx, "a"))
