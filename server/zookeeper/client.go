@@ -81,7 +81,7 @@ func (c *Client) Refused(out []byte, xid wire.Xid, f Form, code wire.Code, zxid 
 		return appendHeader(out, xid, 0, jute.Code(code)), Close
 	case code == CodeReadOnly:
 		return appendHeader(out, xid, zxid, jute.Code(code)), Go
-	case ends:
+	case ends, f.restoresWatches():
 		return out, Close
 	case f.failed > 0 && len(f.parts) > 0:
 		return appendFailedMulti(out, xid, zxid, len(f.parts), f.failed-1, sent), Go

@@ -79,7 +79,7 @@ func (v *View) catchUp(since znode.Zxid, list watch.List, deliver func(watch.Not
 // catchUpMax is the number of one-shot watches that are set again in one step, under the locks of the state and the watches.
 const catchUpMax = wire.WatchPathsPerFrameMax
 
-// addWatches answers an addWatch or setWatches. It notifies the client of what its watches have missed, as far as there is room.
+// addWatches responds to an addWatch or setWatches, after the events that the watches have missed.
 func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]byte, Next) {
 	deliver := func(n watch.Notification) {
 		if n.Event.Type != wire.EventGap { // the client has just lost a connection, and reads again
@@ -88,7 +88,7 @@ func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]b
 	}
 	fail := func() ([]byte, Next) {
 		c.caughtUp = 0
-		return appendHeader(out, req.Xid, v.State.Zxid(), jute.CodeSystemError), Go
+		return c.Refused(out, req.Xid, f, wire.CodeTooMany, v.State.Zxid())
 	}
 	if list, n := c.nextWatches(req); n > 0 {
 		if v.catchUp(req.Since, list, deliver) != nil {
@@ -114,12 +114,18 @@ func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]b
 		return out, More
 	}
 	c.caughtUp, c.replaying = 0, false
-	out, start := beginReply(out, req.Xid, v.State.Zxid(), jute.CodeOK)
-	if f.op == jute.OpAddWatch {
-		out = jute.AppendInt(out, 0)
+	if f.restoresWatches() {
+		// Clients send their watches in batches, and after a disconnect restore all of them from the
+		// zxid of the latest response. A newer one would hide what the remaining batches have missed.
+		return appendHeader(out, req.Xid, req.Since, jute.CodeOK), Go
 	}
-	return jute.EndFrame(out, start), Go
+	out, start := beginReply(out, req.Xid, v.State.Zxid(), jute.CodeOK)
+	return jute.EndFrame(jute.AppendInt(out, 0), start), Go
 }
+
+// restoresWatches reports whether the request is a setWatches. Clients ignore its error code, so a
+// rejection must close the connection.
+func (f Form) restoresWatches() bool { return f.op == jute.OpSetWatches || f.op == jute.OpSetWatches2 }
 
 // nextWatches returns the next one-shot watches of a setWatches that are to be set again, and their number.
 func (c *Client) nextWatches(req *wire.Request) (list watch.List, n int) {

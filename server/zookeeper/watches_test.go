@@ -175,9 +175,45 @@ func TestAWatchBeyondTheLimitIsRefused(t *testing.T) {
 	if err := s.table.Add(c, wire.WatchData, "/x"); err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range []jute.Request{{Op: jute.OpExists, Path: "/", Watch: true}, addWatch("/", 0), {Op: jute.OpSetWatches, ExistPaths: []string{"/y"}}} {
+	for _, r := range []jute.Request{{Op: jute.OpExists, Path: "/", Watch: true}, addWatch("/", 0)} {
 		if got := c.do(r).Code; got != jute.CodeSystemError {
 			t.Errorf("%v: %v", r.Op, got)
 		}
+	}
+}
+
+func TestRejectedSetWatchesClosesTheConnection(t *testing.T) {
+	two := []string{"/", "/zookeeper/config"}
+	for name, r := range map[string]jute.Request{
+		"data":       {Op: jute.OpSetWatches, DataPaths: two},
+		"exists":     {Op: jute.OpSetWatches, ExistPaths: []string{"/a", "/b"}},
+		"children":   {Op: jute.OpSetWatches, ChildPaths: two},
+		"persistent": {Op: jute.OpSetWatches2, PersistentPaths: two},
+		"recursive":  {Op: jute.OpSetWatches2, RecursivePaths: two},
+	} {
+		s := newServer(t)
+		s.table.Max = 1
+		c := s.connect()
+		c.send(&r)
+		if got := c.notifications(); got != "" || !c.closed {
+			t.Errorf("%s: got %q, closed: %t", name, got, c.closed)
+		}
+	}
+}
+
+// A client that is disconnected between two batches of setWatches must still learn what the second
+// batch has missed.
+func TestSetWatchesDoesNotAdvanceTheClientsZxid(t *testing.T) {
+	s := newServer(t)
+	c, other := s.connect(), s.connect()
+	other.make("/first", "/second")
+	seen := s.state.Zxid()
+	other.do(set("/second"))
+	c = c.reconnect(seen)
+	seen = c.do(jute.Request{Op: jute.OpSetWatches, Since: seen, DataPaths: []string{"/first"}}).Zxid
+	c = c.reconnect(seen)
+	c.send(&jute.Request{Op: jute.OpSetWatches, Since: seen, DataPaths: []string{"/first", "/second"}})
+	if got := c.notifications(); got != "changed /second, answer" {
+		t.Error(got)
 	}
 }
