@@ -70,6 +70,38 @@ func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
 	return slices.DeleteFunc(messages, func(m raftpb.Message) bool { return m.Type == raftpb.LeaderTransfer })
 }
 
+// withoutUnguardedRemoval drops appends with an uncommitted entry that removes this replica, until
+// OwnRemoval reports that entry. Raft sends entries before it passes them to the log store, so an
+// acknowledgement could otherwise arrive too early to be withheld. Raft resends the append.
+func (t *Transport) withoutUnguardedRemoval(messages []raftpb.Message) []raftpb.Message {
+	for i := len(messages) - 1; i >= 0; i-- {
+		removal := uncommittedRemoval(&messages[i])
+		if removal != 0 && removal != t.cfg.Leadership.OwnRemoval() {
+			messages = slices.Delete(messages, i, i+1)
+		}
+	}
+	return messages
+}
+
+// uncommittedRemoval returns the index of an uncommitted entry in the append m that removes the
+// sender, or 0.
+func uncommittedRemoval(m *raftpb.Message) uint64 {
+	if m.Type != raftpb.Replicate {
+		return 0
+	}
+	for i := range m.Entries {
+		e := &m.Entries[i]
+		if !e.IsConfigChange() || e.Index <= m.Commit {
+			continue
+		}
+		var change raftpb.ConfigChange
+		if change.Unmarshal(e.Cmd) == nil && change.Type == raftpb.RemoveNode && change.ReplicaID == m.From {
+			return e.Index
+		}
+	}
+	return 0
+}
+
 // withholdOwnRemoval keeps a leader from committing its own removal. It would exit as the only
 // server that knows of the commit, and the others might need its vote to find out. Instead it
 // disregards acknowledgements of that entry. It accepts no further proposals, and hands over to a

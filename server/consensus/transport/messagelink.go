@@ -45,6 +45,9 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 	if l.t.cfg.DurableTerm != nil {
 		batch.Requests = withoutUnsavedTerm(batch.Requests, l.t.cfg.DurableTerm())
 	}
+	if l.t.cfg.Leadership != nil {
+		batch.Requests = l.t.withoutUnguardedRemoval(batch.Requests)
+	}
 	if l.t.cfg.DurableIndex != nil {
 		limitCommit(batch.Requests, l.t.cfg.DurableIndex())
 	}
