@@ -260,3 +260,42 @@ func TestVotersIsNeverNil(t *testing.T) {
 		t.Error("got a nil map")
 	}
 }
+
+// keepReadIndexPending makes sure that a ReadIndex is pending at each of the leader's heartbeats.
+func keepReadIndexPending(t *testing.T, leader *node, hosts []*slowHost) {
+	for _, h := range hosts {
+		h.setDelay(10 * time.Millisecond)
+	}
+	var reader sync.WaitGroup
+	t.Cleanup(reader.Wait)
+	reader.Go(func() {
+		for ticks := time.Tick(7 * time.Millisecond); t.Context().Err() == nil; <-ticks {
+			leader.log.raft.readIndex(time.Second)
+		}
+	})
+}
+
+// Dragonboat sends non-voters no heartbeats while a ReadIndex is pending, and resends a lost append
+// only after a heartbeat response.
+func TestNonVoterIsServedDuringReadIndexes(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 3, 0)
+		leader, host := nodes[0], hosts[0].network.Host("ports")
+		observer := newJoiner(t, 4, func(c *Config) { c.Listen, c.Dial = host.Listen, host.Dial })
+		keepReadIndexPending(t, leader, hosts)
+		patience, cancel := testContext()
+		defer cancel()
+		observer.cfg.Interrupt = patience.Done()
+		addBy(t, leader.log.AddObserver, observer)
+
+		// A new leader has never sent the observer a message, and the log is idle.
+		observer.stop(t)
+		keepReadIndexPending(t, nodes[1], hosts)
+		if err := leader.log.TransferLeadershipTo(t.Context(), nodes[1].cfg.ReplicaID); err != nil {
+			t.Fatal(err)
+		}
+		submit(t, nodes[1], "while the observer is down")
+		observer.start(t)
+		barrierOn(t, observer)
+	})
+}

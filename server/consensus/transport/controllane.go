@@ -83,6 +83,13 @@ func (c *controlLane) send(batch raftpb.MessageBatch, now time.Time) {
 	c.lane.send(batch)
 }
 
+// lastHeartbeat returns when the latest heartbeat or heartbeat response was sent, except repeats.
+func (c *controlLane) lastHeartbeat() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.heartbeatAt
+}
+
 // redundant reports whether a heartbeat response neither follows a new heartbeat from Raft nor
 // confirms a new ReadIndex. See Transport.throttle.
 func (c *controlLane) redundant(m *raftpb.Message) bool {

@@ -70,6 +70,7 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 		signal(l.data.wake)
 	}
 	if batch.Requests = control; len(control) > 0 {
+		l.t.noteReadHeartbeat(batch, now)
 		l.control.send(batch, now)
 	}
 	return l.control.lane.ctx.Err()

@@ -24,6 +24,7 @@ func (t *Transport) Probe(ctx context.Context, id uint64, name string, report fu
 	ticker := time.NewTicker(probeEvery)
 	defer ticker.Stop()
 	next := func() bool {
+		t.supplyHeartbeat(id, p) // also to a joining member, which fails probes until it gets one
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

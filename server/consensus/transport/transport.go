@@ -125,6 +125,8 @@ type Transport struct {
 	released atomic.Bool    // messages reach Dragonboat
 	contacts contacts
 
+	readHeartbeat atomic.Pointer[readHeartbeat] // the latest; nil before the first
+
 	mu       sync.Mutex
 	closed   bool
 	inbound  map[net.Conn]struct{}
