@@ -46,6 +46,7 @@ func (l *Log) addMember(ctx context.Context, id uint64, raftAddr string, observe
 			if learns && l.cfg.Observes(id) != observer {
 				return otherRoleRefusal(id, observer)
 			}
+			l.roster.note(m)
 			return nil
 		}
 		if err := m.checkAdd(ctx, id, raftAddr); err != nil {
@@ -135,19 +136,24 @@ func (l *Log) PromoteObserver(ctx context.Context, id uint64) error {
 //
 // It returns a [*Refusal] for this replica, the last voter or an unknown ID, or if no running
 // majority would remain. Without a quorum it waits, and returns an error that wraps ctx's; the
-// change may still be applied.
+// change may still be applied. A repeated call returns [ReasonRemoved], but only once the removal
+// would survive the leader's failure.
 func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 	for proposed := false; ; proposed = true {
 		m, err := l.roster.read(ctx)
 		if err != nil {
 			return err
 		}
-		if _, removed := m.removed[id]; removed && proposed {
+		if _, removed := m.removed[id]; removed {
+			// An earlier call may have returned before the removal was confirmed.
 			l.roster.note(m)
-			if err = l.confirm(ctx, m); err == nil {
-				l.cfg.Log.Info().Uint64("member", id).Msg("member removed")
+			if err := l.confirm(ctx, m); err != nil {
+				return err
 			}
-			return err
+			if proposed {
+				l.cfg.Log.Info().Uint64("member", id).Msg("member removed")
+				return nil
+			}
 		}
 		if err := m.checkRemove(id, l.cfg.ReplicaID); err != nil {
 			return err

@@ -299,3 +299,28 @@ func TestNonVoterIsServedDuringReadIndexes(t *testing.T) {
 		barrierOn(t, observer)
 	})
 }
+
+func TestRepeatedRemovalIsConfirmed(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 3, 0, func(c *Config) { c.Fatal = func(error) {} })
+		leader, survivor, removed := nodes[0], nodes[1], nodes[2].cfg.ReplicaID
+		hosts[0].setDelay(20 * time.Millisecond)
+		m, err := leader.log.roster.read(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		// This is as far as a call gets that gives up before the confirmation.
+		err = leader.log.withHost(t.Context(), func(ctx context.Context, host *dragonboat.NodeHost) error {
+			return host.SyncRequestDeleteReplica(ctx, shardID, removed, m.change)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		hosts[1].setDelay(50 * time.Millisecond)
+		removal := leader.log.durable.Load()
+		refusedFor(t, leader.log.RemoveMember(t.Context(), removed), ReasonRemoved, "removed already")
+		if synced := survivor.log.durable.Load(); synced <= removal {
+			t.Errorf("the survivor has synced entry %d, and no confirmation of the removal at %d", synced, removal)
+		}
+	})
+}
