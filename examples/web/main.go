@@ -33,13 +33,13 @@ func main() {
 		fmt.Println(answer)
 		return
 	}
-	if err := serve(ctx, registry); err != nil {
+	if err := serve(ctx, registry, os.Stdout); err != nil {
 		log.Print(err)
 	}
 }
 
 // serve registers an instance when its port is open, and removes it before the port is closed.
-func serve(ctx context.Context, registry *recipes.Registry) error {
+func serve(ctx context.Context, registry *recipes.Registry, out io.Writer) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0") // callers on other machines need an address that they reach
 	if err != nil {
 		return err
@@ -53,6 +53,7 @@ func serve(ctx context.Context, registry *recipes.Registry) error {
 	address := listener.Addr().String()
 	instance, err := registry.Register(ctx, recipes.Service{Name: "web", ID: address, Address: address})
 	if err == nil {
+		fmt.Fprintln(out, "serving at", address)
 		<-ctx.Done()
 		err = instance.Close(context.WithoutCancel(ctx)) // callers go elsewhere from now on
 	}

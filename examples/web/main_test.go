@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -13,17 +15,17 @@ import (
 // TestWeb: an instance is found while it serves, and not when it has ended.
 func TestWeb(t *testing.T) {
 	registry := recipes.NewRegistry(servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t), "/services")
-	web, err := registry.Watch(t.Context(), "web")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer web.Close()
-	_, changed := web.Instances()
-
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() { ended <- serve(ctx, registry) }()
-	<-changed
+	defer stop()
+	output, out := io.Pipe()
+	ended := make(chan error, 1)
+	go func() {
+		defer out.Close()
+		ended <- serve(ctx, registry, out)
+	}()
+	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
+		t.Fatal(<-ended)
+	}
 	if answer, err := call(t.Context(), registry); !strings.HasPrefix(answer, "hello from 127.0.0.1:") {
 		t.Errorf("%q, %v", answer, err)
 	}
