@@ -134,7 +134,7 @@ RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fip
 	-overlay "$$($(GO) run ./internal/test/overlay/make race)"
 
 # A race-enabled process otherwise sleeps for a second before it exits.
-race test-system: export GORACE = atexit_sleep_ms=0
+race race-some test-system: export GORACE = atexit_sleep_ms=0
 race: ## run the full in-process tests and the contract suite's servers under the race detector (needs gcc)
 	@$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
 	$(RACE_GO) test $(RACE) -vet=off -p 3 -short $(CORE)
@@ -144,6 +144,9 @@ race: ## run the full in-process tests and the contract suite's servers under th
 	rm -f bin/race/report.*
 	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) -short ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
 	@! grep -rh --include='report.*' '' bin/race
+
+race-some: ## run the tests of PACKAGES that match RUN under the race detector
+	$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m -run '$(RUN)' $(FLAGS) $(PACKAGES)
 
 test-long: ## run the full tests of both tiers, or of PACKAGES, without the race detector
 	$(TEST) -timeout 20m $(or $(PACKAGES),./...)
