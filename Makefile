@@ -69,7 +69,7 @@ ci: ## run all of them, installing what they need
 
 # Directories with a go.mod of their own.
 MODULES = bench/peers bench/peers/etcd console/browser deploy/validate
-RELEASES = 7b3f4b7 92e22f8 921a926
+RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9
 
 # Fetches what CI's offline steps need, and compiles nothing.
 download: bin/_js/installed
@@ -198,7 +198,7 @@ compatible: ## check every importable package against the releases (needs the gi
 		mkdir "$$dir/$$release" && git archive $$release | tar -x -C "$$dir/$$release" && \
 		(cd "$$dir/$$release" && $$apidiff -m -w api $$module && $$apidiff -m -incompatible api ../new >changes) || exit 1; \
 	done && ! { grep -E '^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]' "$$dir/7b3f4b7/changes"; \
-		cat "$$dir/92e22f8/changes" "$$dir/921a926/changes"; } | grep -v $(HARMLESS)
+		cat "$$dir/92e22f8/changes" "$$dir/921a926/changes" "$$dir/50da10d9/changes"; } | grep -v $(HARMLESS)
 
 ##@ Releases
 

@@ -71,6 +71,13 @@ func recordFiles(t *testing.T, r release) {
 	s := newSite(t, r)
 	s.run("coxswain restore " + filepath.Join(first.dir, "first.backup"))
 	s.start()
+	if r.level >= 10 {
+		s.request("POST", "/v3/kv/put", `{"key":"L2FwcC9r","value":"b25l"}`) // /app/k, one
+		source := " --force --from " + first.place.Client + " --from-path /app/box"
+		s.run("cox mirror reset /standby" + source)
+		s.run("cox mirror reset /promoted" + source)
+		s.run("cox mirror promote /promoted --force")
+	}
 	for _, command := range []string{
 		"set /app/text changed", "incr /app/counter --by 41", "cp /app/box /app/copy", "setquota -N 100 /app", "access required",
 	} {

@@ -30,7 +30,7 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	if *record != "" && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		t.Fatal("select the release to record with -run /RELEASE")
 	}
-	for _, r := range []release{{"92e22f8", 6}, {"921a926", 8}} {
+	for _, r := range []release{{"92e22f8", 6}, {"921a926", 8}, {"50da10d9", 10}} {
 		t.Run(r.commit, func(t *testing.T) { test(t, r) })
 	}
 }
@@ -50,18 +50,19 @@ func TestMain(m *testing.M) {
 type site struct {
 	*testing.T
 	release
-	dir, httpAddr string
-	place         process.Place
-	cluster       *process.Cluster
-	variables     map[string]string // for transcripts
+	dir, httpAddr, etcdAddr string
+	place                   process.Place
+	cluster                 *process.Cluster
+	variables               map[string]string // for transcripts
 }
 
 func newSite(t *testing.T, r release) *site {
 	binaries.Use(t)
 	s := &site{T: t, release: r, dir: t.TempDir(), variables: map[string]string{}}
-	addrs, err := ports.Free(4)
+	addrs, err := ports.Free(5)
 	s.must(err)
-	s.place, s.httpAddr = process.Place{Client: addrs[0], Raft: addrs[1], Admin: addrs[2]}, addrs[3]
+	s.place = process.Place{Client: addrs[0], Raft: addrs[1], Admin: addrs[2]}
+	s.httpAddr, s.etcdAddr = addrs[3], addrs[4]
 	for name, content := range map[string]string{"super-user": "root:test-password", "password": "test-password"} {
 		s.must(os.WriteFile(filepath.Join(s.dir, name), []byte(content), 0o600))
 	}
@@ -81,8 +82,11 @@ func (s *site) start() {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
-	cluster, err := process.StartAt(ctx, filepath.Join(binDir, "coxswain"), s.dir, []process.Place{s.place},
-		"--http-addr", s.httpAddr, "--super-user-file", filepath.Join(s.dir, "super-user"))
+	flags := []string{"--http-addr", s.httpAddr, "--super-user-file", filepath.Join(s.dir, "super-user")}
+	if s.level >= 10 {
+		flags = append(flags, "--etcd-addr", s.etcdAddr)
+	}
+	cluster, err := process.StartAt(ctx, filepath.Join(binDir, "coxswain"), s.dir, []process.Place{s.place}, flags...)
 	s.must(err)
 	s.cluster = cluster
 	s.Cleanup(func() { s.must(cluster.Close()) })

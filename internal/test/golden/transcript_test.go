@@ -78,6 +78,8 @@ func (s *site) request(method, target string, args ...string) (head, body string
 	addr, header := s.place.Admin, http.Header{}
 	if strings.HasPrefix(target, "/v1/") {
 		addr = s.httpAddr
+	} else if strings.HasPrefix(target, "/v3/") {
+		addr = s.etcdAddr
 	}
 	for _, arg := range args {
 		if name, value, ok := strings.Cut(arg, "="); ok {
@@ -133,6 +135,7 @@ var masks = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d[ T][\d:.]+|\w{3} \w{3} +\d+ [\d:]+ UTC \d+`), "TIME"},
 	{regexp.MustCompile(`(fence|term) \d+`), "$1 0"},
 	{regexp.MustCompile(`"(\w*(?:time|since|left|for|end)_ms|fence|term|writes)":\d+`), `"$1":0`},
+	{regexp.MustCompile(`"(cluster_id|member_id|raft_term|\w*revision)":"\d+"`), `"$1":"0"`},
 	{regexp.MustCompile(`"(message|detail|why|token)":"(?:[^"\\]|\\.)*"`), `"$1":"…"`},
 }
 

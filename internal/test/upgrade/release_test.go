@@ -16,13 +16,14 @@ import (
 )
 
 // releases are the versions that a cluster can be upgraded from, as git names them.
-var releases = []string{level1Release, level6Release, level8Release}
+var releases = []string{level1Release, level6Release, level8Release, level10Release}
 
 // The releases, named after their newest feature level.
 const (
-	level1Release = "7b3f4b7d5e66e54bbdd9c32c42f38e5f2084dc3e"
-	level6Release = "92e22f8db42414a78d026e12ec906f9bdeb54882"
-	level8Release = "921a926ba23f50b1a228e76932184ddd1afd00b9"
+	level1Release  = "7b3f4b7d5e66e54bbdd9c32c42f38e5f2084dc3e"
+	level6Release  = "92e22f8db42414a78d026e12ec906f9bdeb54882"
+	level8Release  = "921a926ba23f50b1a228e76932184ddd1afd00b9"
+	level10Release = "50da10d9fd1062c2909e9192f0436085498f72e3"
 )
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
