@@ -19,6 +19,7 @@ type connections struct {
 
 	mu           sync.Mutex
 	open         map[net.Conn]*list.Element // the element in idle or excess; nil while active
+	rejected     map[net.Conn]bool          // those in excess
 	idle, excess list.List                  // of net.Conn, oldest first
 }
 
@@ -40,6 +41,7 @@ func (c *connections) admit(ctx context.Context, conn net.Conn) context.Context 
 		c.closeOldest(&c.excess)
 	}
 	c.open[conn] = c.excess.PushBack(conn)
+	c.rejected[conn] = true
 	return context.WithValue(ctx, excessKey{}, true)
 }
 
@@ -47,6 +49,7 @@ func (c *connections) admit(ctx context.Context, conn net.Conn) context.Context 
 func (c *connections) closeOldest(queue *list.List) {
 	conn := queue.Remove(queue.Front()).(net.Conn)
 	delete(c.open, conn)
+	delete(c.rejected, conn)
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn() // sending the TLS close alert could block
 	}
@@ -63,13 +66,14 @@ func (c *connections) track(conn net.Conn, state http.ConnState) {
 	}
 	switch {
 	case !ok:
-	case state == http.StateIdle: // never an excess connection, which closes after one response
+	case state == http.StateIdle && !c.rejected[conn]: // an HTTP/2 connection starts idle
 		c.open[conn] = c.idle.PushBack(conn)
 	case state == http.StateClosed:
 		if element != nil {
 			c.excess.Remove(element)
 		}
 		delete(c.open, conn)
+		delete(c.rejected, conn)
 	}
 }
 

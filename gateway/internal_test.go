@@ -105,7 +105,7 @@ func TestCheckLimitIsPerNamespace(t *testing.T) {
 }
 
 func TestNamespaceLeavesStreamsForOthers(t *testing.T) {
-	l, n := newLimits(nil, 80), 0
+	l, n := &newLimits(nil, 80).dedicated, 0
 	for _, ok := l.addStream("greedy"); ok; _, ok = l.addStream("greedy") {
 		n++
 	}

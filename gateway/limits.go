@@ -36,17 +36,28 @@ var limitNames = [...]string{"connections", "streams", "bodies"}
 
 // limits accounts for the resources that requests use.
 type limits struct {
-	server     Server
-	streamsMax int
-	rejected   [len(limitNames)]atomic.Uint64
+	server   Server
+	rejected [len(limitNames)]atomic.Uint64
+
+	dedicated   streamCount // over HTTP/1, where each takes a connection
+	multiplexed streamCount // over HTTP/2
+}
+
+// streamCount limits event streams and lock waits.
+type streamCount struct {
+	max int
 
 	mu          sync.Mutex
 	streams     int
-	byNamespace map[string]int // streams
+	byNamespace map[string]int
 }
 
 func newLimits(s Server, streams int) *limits {
-	return &limits{server: s, streamsMax: streams, byNamespace: map[string]int{}}
+	return &limits{
+		server:      s,
+		dedicated:   streamCount{max: streams, byNamespace: map[string]int{}},
+		multiplexed: streamCount{max: multiplexedStreamsMax, byNamespace: map[string]int{}},
+	}
 }
 
 // reject counts and reports a request that exceeds a limit, and returns its response.
@@ -78,21 +89,25 @@ func (r *request) admitStream() (release func(), err error) {
 	if err := r.keep(streamBytes); err != nil {
 		return nil, err
 	}
-	if limit, ok := l.addStream(namespace); !ok {
+	count := &l.dedicated
+	if isMultiplexed(r.Request) {
+		count = &l.multiplexed
+	}
+	if limit, ok := count.addStream(namespace); !ok {
 		p := l.reject(limitStreams, "HTTP stream and wait limit (%d) reached", limit)
 		p.disconnect = true
 		return nil, p
 	}
-	return func() { l.removeStream(namespace) }, nil
+	return func() { count.removeStream(namespace) }, nil
 }
 
 // addStream counts a stream unless it exceeds the returned limit. A namespace may use seven eighths
 // of what the others leave.
-func (l *limits) addStream(namespace string) (limit int, ok bool) {
+func (l *streamCount) addStream(namespace string) (limit int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	own := l.byNamespace[namespace]
-	if limit = l.streamsMax - (l.streams - own); namespace != "" {
+	if limit = l.max - (l.streams - own); namespace != "" {
 		limit -= limit / 8
 	}
 	if ok = own < limit; ok {
@@ -101,7 +116,7 @@ func (l *limits) addStream(namespace string) (limit int, ok bool) {
 	return limit, ok
 }
 
-func (l *limits) removeStream(namespace string) {
+func (l *streamCount) removeStream(namespace string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.streams--

@@ -36,14 +36,16 @@ type Listener struct {
 	answers [6]atomic.Uint64        // by the first digit of their status
 	addr    net.Addr
 	conns   connections
+	streams atomic.Int64 // HTTP/2 requests in progress
 	ended   chan struct{}
 	err     error // of serving; valid when ended is closed
 }
 
 // Listen opens an HTTP port, or an HTTPS port if config is not nil. Port 0 picks a free port.
 // Requests beyond the connection limit receive status 429. Event streams and lock waits may use
-// seven eighths of the connections, which leaves capacity for renewals and releases. Until
-// [Listener.Started] is called, requests receive status 503.
+// seven eighths of the connections, which leaves capacity for renewals and releases. The port
+// also serves HTTP/2, with a separate limit. Until [Listener.Started] is called, requests receive
+// status 503.
 func Listen(addr string, connections int, config *tls.Config) (*Listener, error) {
 	socket, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -57,13 +59,15 @@ func Listen(addr string, connections int, config *tls.Config) (*Listener, error)
 func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 	l := &Listener{addr: socket.Addr(), ended: make(chan struct{})}
 	l.conns.limit, l.conns.open = connections, map[net.Conn]*list.Element{}
+	l.conns.rejected = map[net.Conn]bool{}
 	l.http = http.Server{
 		ConnContext: l.conns.admit, ConnState: l.conns.track, DisableGeneralOptionsHandler: true,
 		Handler: l, ReadHeaderTimeout: headerTimeout, IdleTimeout: keepAlive, MaxHeaderBytes: headerBytesMax,
 		ErrorLog: log.New(io.Discard, "", 0), // anybody can cause any number of lines
 	}
+	enableHTTP2(&l.http)
 	if config != nil {
-		socket = tls.NewListener(socket, config)
+		socket = tls.NewListener(socket, offerHTTP2(config))
 	}
 	go func() {
 		defer close(l.ended)
@@ -86,12 +90,20 @@ func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	w := &countingWriter{ResponseWriter: to, listener: l}
 	defer w.count(http.StatusOK) // an event stream, which writes no header of its own
+	var multiplexed int64
+	if isMultiplexed(r) {
+		multiplexed = l.streams.Add(1)
+		defer l.streams.Add(-1)
+	}
 	var p *problem
 	switch g := l.gateway.Load(); {
 	case g == nil:
 		p = problemOf(wire.CodeNoQuorum, "the server is starting: see its log")
 	case r.Context().Value(excessKey{}) != nil:
 		p = g.limits.reject(limitConnections, "HTTP connection limit (%d) reached", l.conns.limit)
+		w.Header().Set("Connection", "close") // also over HTTP/2
+	case multiplexed > multiplexedMax:
+		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", multiplexedMax)
 	default:
 		g.ServeHTTP(w, r)
 		return

@@ -48,7 +48,7 @@ func (p *problem) write(w http.ResponseWriter, r *http.Request) {
 	p.Type, p.Title = "about:blank", http.StatusText(p.Status)
 	h := w.Header()
 	if p.disconnect {
-		h.Set("Connection", "close")
+		closeAfterResponse(w, r)
 	}
 	if p.transient() && isEventSource(r) {
 		askToReconnect(w, r, p)

@@ -38,8 +38,8 @@ func (r *request) stream() *stream {
 	if r.events == nil {
 		h := r.w.Header()
 		h.Set("Content-Type", mediaEvents)
-		h.Set("X-Accel-Buffering", "no") // nginx would keep events back
-		h.Set("Connection", "close")     // the deadlines of the stream are not for other requests
+		h.Set("X-Accel-Buffering", "no")   // nginx would keep events back
+		closeAfterResponse(r.w, r.Request) // the deadlines of the stream are not for other requests
 		r.events = &stream{r: r}
 		if r.Method == http.MethodHead {
 			r.events.err = http.ErrBodyNotAllowed
