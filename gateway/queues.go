@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -69,31 +70,33 @@ type enqueueJSON struct {
 
 // putOp returns the operation that adds an item to the named queue.
 func putOp(name string, data []byte, priority *int64) (client.Op, error) {
+	path, err := namedPath("queue", layout.QueuesRoot, name)
 	var options []recipes.PutOption
 	switch {
-	case name == "":
-		return client.Op{}, badRequest("the queue has no name")
+	case err != nil:
+		return client.Op{}, err
 	case priority == nil:
 	case *priority < 0 || *priority > 999:
 		return client.Op{}, badRequest("priority: want 0 to 999, not %d", *priority)
 	default:
 		options = append(options, recipes.Priority(int(*priority)))
 	}
-	return recipes.NewQueue(nil, layout.QueuesRoot+"/"+name).PutOp(data, options...), nil
+	return recipes.NewQueue(nil, path).PutOp(data, options...), nil
 }
 
-// queue returns the path of the queue that the URL names. The route guarantees a name.
-func (r *request) queue() string { return layout.QueuesRoot + "/" + r.PathValue("name") }
+// queue returns the path of the queue that the URL names.
+func (r *request) queue() (string, error) { return r.named("queue", layout.QueuesRoot) }
 
 func getQueue(r *request) error {
-	if err := r.queryLevel(); err != nil {
+	path, err := r.queue()
+	if err := cmp.Or(r.queryLevel(), err); err != nil {
 		return err
 	}
-	n, err := recipes.NewQueue(r.client, r.queue()).Len(r.ctx)
+	n, err := recipes.NewQueue(r.client, path).Len(r.ctx)
 	if err != nil {
 		return err
 	}
-	return r.reply(http.StatusOK, queueJSON{r.queue(), n})
+	return r.reply(http.StatusOK, queueJSON{path, n})
 }
 
 func postItem(r *request) error {
@@ -115,6 +118,10 @@ func postItem(r *request) error {
 }
 
 func postTake(r *request) error {
+	path, err := r.queue()
+	if err != nil {
+		return err
+	}
 	w, err := r.beginWait()
 	if err != nil {
 		return err
@@ -122,17 +129,17 @@ func postTake(r *request) error {
 	defer w.end()
 	var item recipes.Item
 	replayed, err := r.once(func(commit recipes.CommitFunc) (err error) {
-		item, err = recipes.NewQueue(w.client, r.queue()).TakeFor(w.ctx, w.waits, commit)
+		item, err = recipes.NewQueue(w.client, path).TakeFor(w.ctx, w.waits, commit)
 		return w.interrupted(err, recipes.ErrEmpty)
 	})
 	if replayed {
-		item, err = recipes.NewQueue(r.client, r.queue()).Claimed(r.ctx, r.zxid)
+		item, err = recipes.NewQueue(r.client, path).Claimed(r.ctx, r.zxid)
 	}
 	switch {
 	case errors.Is(err, recipes.ErrEmpty), errors.Is(err, errCompleted):
 		return r.replyEmpty(http.StatusNoContent)
 	case errors.Is(err, recipes.ErrLost):
-		return lostProblem(r.queue(), "the claim or the place among the consumers was lost; retry with a new key")
+		return lostProblem(path, "the claim or the place among the consumers was lost; retry with a new key")
 	case err != nil:
 		return err
 	}
@@ -144,7 +151,11 @@ func (r *request) ackOp() (client.Op, error) {
 	if r.hold == (hold{}) {
 		return client.Op{}, badRequest("pass the item's hold in the header %s", holdHeader)
 	}
-	return recipes.NewQueue(r.client, r.queue()).AckOp(r.hold.path)
+	path, err := r.queue()
+	if err != nil {
+		return client.Op{}, err
+	}
+	return recipes.NewQueue(r.client, path).AckOp(r.hold.path)
 }
 
 func postAck(r *request) error {

@@ -169,12 +169,19 @@ func value[T any](r *request, name string, parse func(string) (T, error)) (v T, 
 // node returns the path of the node that the URL names.
 func (r *request) node() string { return "/" + r.PathValue("path") }
 
-// named returns the path of the node below root that the URL names: for /v1/locks/NAME and /locks it is /locks/NAME. what it names is for
-// people.
+// named returns the path of the recipe that the URL names. See [namedPath].
 func (r *request) named(what, root string) (string, error) {
-	name := r.PathValue("name")
-	if name == "" {
+	return namedPath(what, root, r.PathValue("name"))
+}
+
+// namedPath resolves the name of a recipe, such as a lock. A name that starts with a slash is a path,
+// as in cox. Any other is relative to root.
+func namedPath(what, root, name string) (string, error) {
+	switch {
+	case name == "" || name == "/":
 		return "", badRequest("the %s has no name: /v1%s/NAME", what, root)
+	case strings.HasPrefix(name, "/"):
+		return name, nil
 	}
 	return root + "/" + name, nil
 }
