@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -204,6 +205,7 @@ func TestLongReplayIsNoStandstill(t *testing.T) {
 }
 
 func TestWatchesAreResumedInChunks(t *testing.T) {
+	slow.Skip(t)
 	inBubble(t, func(t *testing.T, s *service, c *Client) {
 		const n = 10_000
 		list := make([]observer, n)

@@ -8,9 +8,11 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/decoy"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 func TestCheckFailsClosed(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	const instance = "/v1/services/web/a?namespace=inside"
 	for name, lose := range map[string]func(*testing.T, *site, admin.Users, string) error{
@@ -50,6 +52,7 @@ func awaitWebHealth(t *testing.T, s *site, c *decoy.Cluster, want string) {
 }
 
 func TestProbeFailsClosedAndResumesWithNewToken(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	c, m := decoy.Start(t, 2), startMock(t)
 	s, unchecked, member := serve(t, c.Cluster, 0), serveWith(t, c.Cluster, 1, nil), "Authorization: Bearer "+c.Member

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -76,6 +77,7 @@ func await(t *testing.T, d *recipes.Discovery, health recipes.Health, note strin
 
 // The server that has the session asks the instance, and writes only what has changed. The next server that gets the session goes on.
 func TestAServerChecksInstances(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	cluster, sites := upToDate(t, 2)
 	m, d := startMock(t), discovery(t, cluster)

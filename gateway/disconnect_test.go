@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // longRequests has a request for each route that streams events or waits.
@@ -34,6 +35,7 @@ var longRequests = map[string]string{
 //
 // It counts goroutines, so it must not run in parallel with other tests.
 func TestEveryStreamEndsWithItsConnection(t *testing.T) {
+	slow.Skip(t)
 	const hop, setup = 250 * time.Microsecond, 20 * time.Millisecond // a message takes two hops
 	for route, path := range longRequests {
 		t.Run(route, func(t *testing.T) {

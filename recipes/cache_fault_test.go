@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -92,6 +93,7 @@ func TestCacheTellsWhatItHasMissed(t *testing.T) {
 // forget what was long ago, each view of each cache is exactly the tree of its zxid, views do not go back, and the changes lead
 // from each to the next.
 func TestCacheIsExactThroughFaults(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) { c.SnapshotEntries = 100 })
 		setup, judge := cluster.Client(t), cluster.Client(t)

@@ -24,6 +24,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/tap"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -53,6 +54,7 @@ const (
 //
 // It counts goroutines, so it must not run in parallel with other tests.
 func TestEveryCallHonoursItsContext(t *testing.T) {
+	slow.Skip(t)
 	build, _ := debug.ReadBuildInfo()
 	raceDetector := build != nil && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 	for _, subject := range blockingCalls {

@@ -17,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -50,6 +51,7 @@ const (
 // every term and every value once, in order. See [electionRecord.judge] for what is checked. A failure names its seed;
 // -elections.seed SEED makes the same faults happen again, at about the same moments.
 func TestElections(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) {
 			log := c.Log.Level(zerolog.ErrorLevel) // elections are no news here

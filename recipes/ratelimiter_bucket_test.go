@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // world is processes with clocks that are not quite right, which use one bucket over a network that takes its time.
@@ -147,6 +149,7 @@ func (w *world) check() (tokens int) {
 }
 
 func TestBucketIsNeverOverdrawn(t *testing.T) {
+	slow.Skip(t)
 	for seed := range uint64(300) {
 		w := newWorld(t, seed, time.Duration(seed%7)*20*time.Millisecond)
 		for range 1 + w.random.IntN(8) {

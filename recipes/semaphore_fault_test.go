@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -52,6 +53,7 @@ func contests() []contest {
 // TestSharedHoldsUnderFaults: what each fault means for who has something and for who waits for it, be it a lock with readers
 // and writers or a semaphore. Package process has tests in which processes are killed and stopped.
 func TestSharedHoldsUnderFaults(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
 		watcher := cluster.Client(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
@@ -147,6 +148,7 @@ func TestEventComesBeforeItsChangeIsSeen(t *testing.T) {
 
 // Who compares the servers by the index that they have applied finds equal states.
 func TestTheDigestBelongsToTheAppliedIndex(t *testing.T) {
+	slow.Skip(t)
 	s := startOne(t, overTCP(t))
 	writer := open(t, s)
 	writer.ask(create("/n"))

@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/saslclient"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -146,6 +147,7 @@ func (h *holder) run(d time.Duration) bool {
 }
 
 func TestLostLoginEndsZooKeeperSession(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	token := func(h *holder) { h.addToken("t", time.Hour) }
 	sasl := func(h *holder) { h.sasl = "first" }
@@ -174,9 +176,6 @@ func TestLostLoginEndsZooKeeperSession(t *testing.T) {
 		{"removed SASL password", sasl, func(h *holder) { h.write(h.jaas, "Server { M required; };") }},
 	} {
 		for _, required := range []bool{true, false} {
-			if !required && testing.Short() {
-				continue
-			}
 			bubble.Run(t, fmt.Sprint(tt.name, ", required ", required), func(t *testing.T) {
 				h := newHolder(t, required)
 				tt.logIn(h)
@@ -193,6 +192,7 @@ func TestLostLoginEndsZooKeeperSession(t *testing.T) {
 }
 
 func TestZooKeeperSessionSurvivesWithValidCredentials(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	for name, change := range map[string]func(*holder){
 		"new token before the revocation": func(h *holder) {
@@ -263,6 +263,7 @@ func TestLaggingServerDoesNotExpireSessionThatLoggedInAgain(t *testing.T) {
 }
 
 func TestLateReconnectDoesNotProlongRevokedSession(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	for _, delay := range []time.Duration{holderTimeout / 4, holderTimeout / 2, 3 * holderTimeout / 4} {
 		bubble.Run(t, delay.String(), func(t *testing.T) {
@@ -290,6 +291,7 @@ func TestAnonymousZooKeeperSessionEndsOnceLoginIsRequired(t *testing.T) {
 }
 
 func TestContainersFollowTheirUsersTiming(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		h := newHolder(t, false)
 		h.create("/made", znode.ModeContainer)

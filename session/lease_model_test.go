@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 var (
@@ -111,6 +113,7 @@ func (s *sightings) add(o sightings) {
 
 // Every rule is needed: without it the same model finds an overlap.
 func TestEachSimplificationIsFoundUnsafe(t *testing.T) {
+	slow.Skip(t)
 	const most = 10_000
 	for f := sound + 1; f < flaws; f++ {
 		t.Run(f.String(), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 
 	"github.com/coxswain-io/coxswain/internal/test/allocation"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -136,6 +137,7 @@ func places(value []byte) map[string][]byte {
 }
 
 func TestBombsAreRefusedWithinBounds(t *testing.T) {
+	slow.Skip(t)
 	for bomb, value := range bombs() {
 		all := places(value)
 		if len(value) > 1<<19 { // the deepest nesting takes time, and is met in few ways

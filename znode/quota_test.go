@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // slowUse counts what the nodes at and below a path use, one by one.
@@ -53,6 +54,7 @@ func reload(t *testing.T, tree *Tree) *Tree {
 // TestQuotasAreTheSlowCount: after random transactions, of which many fail, expiries, ends of sessions and restored snapshots, the use of
 // each quota is what a count of the nodes finds; and an operation fails if and only if it crosses a hard limit.
 func TestQuotasAreTheSlowCount(t *testing.T) {
+	slow.Skip(t)
 	exceeded := 0
 	for seed := range uint64(30) {
 		g, tree, quotas := newGenerator(seed), NewTree(), map[string]access.Quota{}

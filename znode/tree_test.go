@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"unsafe"
+
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // mustApply applies one transaction.
@@ -97,6 +99,7 @@ func TestDigestCoversEverything(t *testing.T) {
 // TestEphemeralLimit: the number of ephemeral nodes of one owner is limited, that
 // of the others is not touched by it, and a delete makes room.
 func TestEphemeralLimit(t *testing.T) {
+	slow.Skip(t)
 	tree := NewTree()
 	create := func(zxid int, owner uint64) *Error {
 		_, _, err := tree.Apply(Txn{Zxid: Zxid(zxid), Owner: owner}, []Op{{Kind: OpCreate, Path: "/e-", Mode: ModeEphemeralSequential}}, nil, nil)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -19,6 +20,7 @@ import (
 // Without a majority of the servers no session can be opened. The error differs from that for servers that are down. Reads at level stale are
 // answered all the same.
 func TestNoQuorum(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
 	if status, _, stderr := cox(cluster, "", "create", "/a", "x"); status != 0 {

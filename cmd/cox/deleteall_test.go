@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -64,6 +65,7 @@ func TestLargeTree(t *testing.T) {
 
 // A tree with too many nodes for one transaction is deleted in parts.
 func TestDeleteallInParts(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
 	c := cluster.Client(t)

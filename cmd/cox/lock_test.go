@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -70,6 +71,7 @@ func TestLockIsLostAndTheProgramEnds(t *testing.T) {
 
 // A holder that loses the connection ends its program while no other session can have the lock. SIGTERM comes first.
 func TestLockIsUncertainAndTheProgramEnds(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
 	c := cluster.Client(t)
@@ -237,6 +239,7 @@ func TestStoppedProgramEnds(t *testing.T) {
 
 // The exit status is that of the program, even if the lock cannot be released.
 func TestStatusWithoutRelease(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
 	done := t.TempDir() + "/done"
@@ -254,6 +257,7 @@ func TestStatusWithoutRelease(t *testing.T) {
 
 // Without a majority of the servers, --wait and --timeout bound a lock, too.
 func TestLockWithoutQuorum(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
 	var out, errs strings.Builder

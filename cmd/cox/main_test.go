@@ -17,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/together"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -40,6 +41,7 @@ func TestMain(m *testing.M) {
 // TestScripts runs the command lines of testdata/script, each file with a server of its own. They are the specification of
 // what a user sees.
 func TestScripts(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	files, err := filepath.Glob("testdata/script/*.txtar")
 	if err != nil || len(files) == 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/test/decoy"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // trait describes a command of the walk.
@@ -157,6 +158,7 @@ func (step walkStep) run(t *testing.T, c *decoy.Cluster, token string, options .
 }
 
 func TestEveryCommandHonoursOrRejectsNamespace(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	c := decoy.Start(t, 1)
 	for _, step := range walk {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // runProgram runs coxswain in a process of its own, and returns its exit status and all that it prints.
@@ -27,6 +28,7 @@ func runProgram(t *testing.T, args ...string) (int, string) {
 
 // TestCheck: each thing that an operator can have wrong is found before the start, with what to do.
 func TestCheck(t *testing.T) {
+	slow.Skip(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

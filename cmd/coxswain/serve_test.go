@@ -15,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // asProgram makes the test's binary behave as coxswain.
@@ -161,6 +162,7 @@ func TestAServerOutlivesTheReaderOfItsLog(t *testing.T) {
 
 // TestABackupOfAStoppedServer: one that is alone has all data of its cluster. Others may have newer ones, so their backup would be no backup.
 func TestABackupOfAStoppedServer(t *testing.T) {
+	slow.Skip(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	alone := startProcess(t)
 	alone.signal(t, syscall.SIGTERM)

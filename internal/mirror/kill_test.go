@@ -16,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/server/watch"
 )
@@ -226,6 +227,7 @@ func (k *killTest) run(t *testing.T, seed uint64, more func(round int) bool) {
 }
 
 func TestKillsOnVirtualTime(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		source, target := servertest.StartVirtual(t, 3, servertest.WithNewestLevel()), servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
 		k := killTest{source: configOf(source), target: configOf(target), pause: 50 * time.Millisecond}

@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -236,6 +237,7 @@ func TestLagIncludesDelayOfBatchInTarget(t *testing.T) {
 
 // A batch that is complete in the source can leave the target incomplete.
 func TestMirrorAnnouncesFollowingOnlyIfTargetIsComplete(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		// Each level holds copies of the previous one. The last has more nodes than two batches may delete.

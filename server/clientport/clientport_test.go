@@ -20,6 +20,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
@@ -270,6 +271,7 @@ func TestBadNewFilesAreNotUsed(t *testing.T) {
 
 // Clients that begin a handshake and never end it are given up after five seconds, and keep nobody waiting until then.
 func TestUnfinishedHandshakesKeepNobodyWaiting(t *testing.T) {
+	slow.Skip(t)
 	s := start(t)
 	var idle []net.Conn
 	for range 50 {

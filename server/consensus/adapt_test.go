@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
@@ -43,6 +44,7 @@ func awaitMetric(t *testing.T, n *node, prefix string, least time.Duration) {
 }
 
 func TestSlowDisksElectLeader(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, 0)
 	for _, h := range hosts {
@@ -92,6 +94,7 @@ func TestLargeEntryOnNarrowLinkKeepsLeader(t *testing.T) {
 }
 
 func TestCatchUpOnNarrowLinkSendsEntriesOnce(t *testing.T) {
+	slow.Skip(t)
 	virtually(t, func(t *testing.T) {
 		nodes, hosts := newSlowCluster(t, 3, steadyElection)
 		nodes[2].stop(t)
@@ -112,6 +115,7 @@ func TestCatchUpOnNarrowLinkSendsEntriesOnce(t *testing.T) {
 }
 
 func TestReturningFollowerKeepsLeader(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	defer forbidElections(t, nodes[1])()
@@ -126,6 +130,7 @@ func TestReturningFollowerKeepsLeader(t *testing.T) {
 }
 
 func TestSlowLeaderStepsAside(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	hosts[0].sync.Store(int64(150 * time.Millisecond))
@@ -191,6 +196,7 @@ func TestPacerBacksOffOnlyAfterMisfires(t *testing.T) {
 
 // Overlapping barriers see every earlier write, also across changes of leader.
 func TestOverlappingBarriersAreLinearizable(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, 0)
 	for i, h := range hosts {

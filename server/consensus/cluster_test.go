@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 func TestSubmitAppliesOnTheServerThatSubmitted(t *testing.T) {
@@ -287,6 +289,7 @@ func TestRestartFromSnapshotAndLog(t *testing.T) {
 }
 
 func TestAFollowerThatIsFarBehindGetsASnapshot(t *testing.T) {
+	slow.Skip(t)
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, func(c *Config) { c.SnapshotEntries = 20 })
 		submit(t, nodes[0], "first")

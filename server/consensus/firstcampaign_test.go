@@ -3,6 +3,8 @@ package consensus
 import (
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 func TestSoleVoterLeadsWithoutAnElectionTimeout(t *testing.T) {
@@ -21,6 +23,7 @@ func TestSoleVoterLeadsWithoutAnElectionTimeout(t *testing.T) {
 }
 
 func TestClusterCampaignsRightAfterALongReplay(t *testing.T) {
+	slow.Skip(t)
 	virtually(t, func(t *testing.T) {
 		const timeout = 4 * time.Second
 		nodes := newCluster(t, 3, func(c *Config) { c.ElectionTimeout = timeout })

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // hookedMachine calls before ahead of each Apply.
@@ -171,6 +172,7 @@ func TestSnapshotDiscardsAConflictingTail(t *testing.T) {
 }
 
 func TestTransferUnderLoadTakesAFewRoundTrips(t *testing.T) {
+	slow.Skip(t)
 	virtually(t, func(t *testing.T) {
 		const rtt = 40 * time.Millisecond
 		nodes, hosts := newSlowCluster(t, 3, 0, packs)

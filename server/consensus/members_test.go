@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
 
@@ -240,6 +241,7 @@ func TestARemovedServerCannotComeBack(t *testing.T) {
 
 // A server loses its disk: it is refused, removed, and another one takes its place at the same address.
 func TestALostServerIsReplacedUnderLoad(t *testing.T) {
+	slow.Skip(t)
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		for _, n := range nodes {

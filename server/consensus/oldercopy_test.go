@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/livedir"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
 
@@ -154,6 +155,7 @@ func TestACopyIsRefusedByAMemberThatHasNotReadItsLog(t *testing.T) {
 }
 
 func TestAnIntactDirectoryIsNeverTakenForACopy(t *testing.T) {
+	slow.Skip(t)
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		for round := range 5 {

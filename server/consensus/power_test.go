@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 var (
@@ -83,6 +85,7 @@ func powerLossWhileTheLeaderChanges(t *testing.T, backgroundSync bool) {
 
 // A server that was away for so long that the log does not go back that far is sent a snapshot.
 func TestPowerLossWhileASnapshotIsReceived(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	o := newOutage(t, 3)
 	o.run(t, "late", func(logs []*Log, write func(int, string) bool) {
@@ -146,6 +149,7 @@ func TestPowerLossAfterPowerLoss(t *testing.T) {
 
 // A disk that forgets in a way that it must not is found out.
 func TestPowerLossFindsWhatIsNotSynced(t *testing.T) {
+	slow.Skip(t)
 	t.Parallel()
 	o := newOutage(t, 1)
 	o.run(t, "alone", func(logs []*Log, write func(int, string) bool) {

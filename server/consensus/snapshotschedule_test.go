@@ -13,6 +13,7 @@ import (
 
 	"github.com/lni/vfs"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
@@ -74,6 +75,7 @@ func (f forgetful) Apply(entries []Entry) {
 }
 
 func TestLargeEntriesDoNotFillTheDisk(t *testing.T) {
+	slow.Skip(t)
 	virtually(t, func(t *testing.T) {
 		n := newNode(t, 1, freeAddrs(t, 1))
 		n.machine = newLedger()

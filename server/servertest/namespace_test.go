@@ -24,6 +24,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
@@ -284,6 +285,7 @@ func TestNamespaceLimitsSpareHolders(t *testing.T) {
 
 // Each keyed read of a large node takes 1 MiB of the idempotency key table.
 func TestBusyUsersLeaveIdempotencyKeysForOthers(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster, root, _ := withNamespaces(t, 1)
 		ctx := t.Context()

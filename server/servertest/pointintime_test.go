@@ -15,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -33,6 +34,7 @@ const (
 // TestListShowsOnePointInTime: a recursive list of many pages is exactly the tree after the transaction that it names, although
 // writers set, create, delete and move nodes between the pages, and the client has to change its connection.
 func TestListShowsOnePointInTime(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
 		h := &history{}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -60,6 +61,7 @@ func TestRefoundRejectsImpossibleZxid(t *testing.T) {
 // TestFencesNeverRepeat runs random sequences of backup, restore, recover and import. Clusters
 // write at up to the assumed rate, and each has a clock error smaller than the downtime.
 func TestFencesNeverRepeat(t *testing.T) {
+	slow.Skip(t)
 	const skewMS, downtimeMS = 400, 1000
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 0))

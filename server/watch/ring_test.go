@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -62,6 +63,7 @@ func TestRingEvictsWholeTransactions(t *testing.T) {
 
 // TestRingModel compares a ring with a slice of transactions.
 func TestRingModel(t *testing.T) {
+	slow.Skip(t)
 	type txn struct {
 		zxid    znode.Zxid
 		changes int

@@ -14,10 +14,12 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server"
 )
 
 func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, withMemory(256<<20))
 		e := c.etcd(0)
@@ -55,6 +57,7 @@ func renew(ctx context.Context, e *clientv3.Client, lease clientv3.LeaseID) erro
 }
 
 func TestRenewalStreamsLeaveMemoryForLateLeaseHolders(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		super := filepath.Join(t.TempDir(), "super")
 		must(0, os.WriteFile(super, []byte("root:the root password"), 0o600))

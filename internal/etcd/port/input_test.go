@@ -28,9 +28,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 func TestLargeRequestsWaitForMemory(t *testing.T) {
+	slow.Skip(t)
 	const requests, size = 24, 1 << 20
 	key := strings.Repeat("k", size)
 	body := string(must(protojson.Marshal(&pb.RangeRequest{Key: []byte(key)})))

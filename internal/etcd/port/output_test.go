@@ -22,6 +22,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // pacedConn reads at the pace of its link.
@@ -101,6 +102,7 @@ func TestCallsCountUntilResponsesAreWritten(t *testing.T) {
 }
 
 func TestBurstOfReadsKeepsItsConnection(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, withMemory(64<<20))
 		must(c.etcd(0).Put(c.ctx, "k", strings.Repeat("x", 15_000)))

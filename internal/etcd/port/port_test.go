@@ -30,6 +30,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 )
@@ -117,6 +118,7 @@ func TestLevelIsRequired(t *testing.T) {
 }
 
 func TestNamespaceLimitsAndAuditApply(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		super, log := filepath.Join(dir, "super"), filepath.Join(dir, "audit")
@@ -289,6 +291,7 @@ func TestLargeResponsesAreBoundedOrFragmented(t *testing.T) {
 }
 
 func TestMemberListKeepsURLOfSilentMember(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 3, func(c *server.Config) {
 			if c.ID == 2 {

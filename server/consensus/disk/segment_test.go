@@ -17,6 +17,7 @@ import (
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/test/livedir"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // store is tan on a directory, and what was saved in it.
@@ -180,6 +181,7 @@ func TestEverySavedRecordIsReadWhileTheSegmentGrows(t *testing.T) {
 }
 
 func TestAFullSegmentIsFollowedByAnother(t *testing.T) {
+	slow.Skip(t)
 	rng := rand.New(rand.NewPCG(6, 6))
 	s := newStore(t, newRaftFS(NewOSFS()))
 	defer s.close()

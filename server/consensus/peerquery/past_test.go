@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // logModel is a cluster of replicas that vote, replicate and restart, without a network: a message arrives at once or never. Copies of
@@ -235,6 +237,7 @@ func (m *logModel) step() {
 // A directory that was not put back from a copy is never refused, whoever is asked, and whichever releases have run on it. A copy is refused
 // if it lacks anything that an asked member remembers, also when it is started again.
 func TestACopyThatLacksAPromiseIsRefusedAndNothingElse(t *testing.T) {
+	slow.Skip(t)
 	refused, harmless := 0, 0
 	for seed := range uint64(3000) {
 		m := &logModel{rng: rand.New(rand.NewPCG(seed, 0))}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
@@ -194,6 +195,7 @@ func mustMarshal(t testing.TB, m interface{ Marshal() ([]byte, error) }) []byte 
 }
 
 func TestASlowPeerIsDisconnected(t *testing.T) {
+	slow.Skip(t)
 	tr, _ := bareTransport(t, listen(t), nil, 1, nil, nil)
 	c := dial(t, tr.cfg.Listener.Addr().String())
 	start := time.Now()

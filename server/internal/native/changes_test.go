@@ -13,6 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
@@ -217,6 +218,7 @@ func (l *modelLink) check() {
 // TestMirrorModel runs a chain of two mirrors through random writes, gaps, restarts and competing
 // mirror processes, and then promotes the end of the chain.
 func TestMirrorModel(t *testing.T) {
+	slow.Skip(t)
 	var partial, gaps int64
 	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -314,6 +316,7 @@ func (c *cluster) fill(root string, n int) {
 }
 
 func TestMirrorAtLimits(t *testing.T) {
+	slow.Skip(t)
 	source, target := newCluster(t, 1, state.LevelNewest), newCluster(t, 2, state.LevelNewest)
 	source.fill("/app/a", 20_000)
 	target.fill("/app/stale", 110_000) // more than one batch may delete

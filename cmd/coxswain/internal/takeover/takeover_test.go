@@ -20,6 +20,7 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -194,6 +195,7 @@ func TestSwitchWaitsForIntactFilesAndEnsemble(t *testing.T) {
 }
 
 func TestFollowerGivesUpOnDamagedFinalRecord(t *testing.T) {
+	slow.Skip(t)
 	r := newRig(t, false)
 	r.stallSwitch()
 	_, err := r.log.Write(append(jute.AppendString(jute.AppendLong(nil, 1), "record"), 'B'))

@@ -1,0 +1,2 @@
+// Package slow keeps expensive tests out of the edit loop.
+package slow
