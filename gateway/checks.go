@@ -125,7 +125,7 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	started := c.clients.attend(s, func() {
 		holder := s.peer().NewHolder(nil)
 		defer holder.Close()
-		holder.Set(budget.Resident, checkBytes)
+		_ = holder.Charge(checkBytes, budget.Always) // its registration was admitted
 		c.run(ctx, k)
 		c.end(k)
 	})

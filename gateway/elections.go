@@ -138,7 +138,7 @@ func (r *request) followElection(path string) error {
 	return subscribe(r, subscription[*journal]{
 		path: path, kind: "election",
 		open: func(reader *client.Client, holder *budget.Holder) (*journal, error) {
-			if err := holder.Resize(feedBytes + r.subtreeBytes(path)); err != nil {
+			if err := holder.Charge(feedBytes+r.subtreeBytes(path), r.priority()); err != nil {
 				return nil, err
 			}
 			terms, err := recipes.NewElection(reader, path).Observe(r.ctx, recipes.ObserveAfter(recipes.Term{At: from.zxid}))

@@ -41,7 +41,15 @@ func (r *request) memory() *budget.Holder {
 
 // keep charges memory that lasts until the request ends, in place of any earlier charge.
 func (r *request) keep(bytes int) error {
-	return r.gateway.limits.rejectIfFull(r.memory().Resize(bytes))
+	return r.gateway.limits.rejectIfFull(r.memory().Charge(bytes, r.priority()))
+}
+
+// priority classifies the memory that r keeps.
+func (r *request) priority() budget.Priority {
+	if r.route.id == "renewSession" || r.Header.Get("Last-Event-ID") != "" {
+		return budget.Resume
+	}
+	return budget.Ordinary
 }
 
 // expect waits until there is memory to read and encode a response of about the given size. The

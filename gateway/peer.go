@@ -7,20 +7,12 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// peer is the server's end of a client's connection. The connections that package server returns
-// from Connect implement it, and document its methods. Paths are absolute.
-type peer interface {
-	Namespace() string
-	NewHolder(interrupt func()) *budget.Holder
-	ValueBytes(path string) int
-	SubtreeBytes(path string) (nodes, bytes int)
-	Granted(path string) bool
-	Visible(zxid client.Zxid, events []wire.Event) (visible []bool, known bool)
-	Delegate() (net.Conn, error)
-}
+// peer is the server's end of a client's connection.
+type peer = inprocess.Peer
 
 // foreignPeer stands in for a [Server] whose connections do not implement peer.
 type foreignPeer struct{ pool *budget.Pool }
@@ -29,6 +21,7 @@ func (foreignPeer) Namespace() string { return "" }
 func (p foreignPeer) NewHolder(interrupt func()) *budget.Holder {
 	return p.pool.NewHolder("", interrupt)
 }
+func (foreignPeer) Repair()                                          {}
 func (foreignPeer) ValueBytes(string) int                            { return 0 }
 func (foreignPeer) SubtreeBytes(string) (nodes, bytes int)           { return 0, 0 }
 func (foreignPeer) Granted(string) bool                              { return false }
@@ -63,5 +56,9 @@ func (c *clients) connect(who caller) (net.Conn, error) {
 	if s, ok := c.server.(administeredServer); ok && who.gateway {
 		return s.ConnectAdministrator()
 	}
-	return c.server.Connect(who.from, who.certificate)
+	conn, err := c.server.Connect(who.from, who.certificate)
+	if end, ok := conn.(peer); ok && who.deletes {
+		end.Repair()
+	}
+	return conn, err
 }

@@ -61,7 +61,7 @@ func (s *snapshots) use(filter instanceFilter) (done func()) {
 		}
 		if e := s.encoded[filter]; e != nil {
 			s.bytes -= cap(e.data)
-			s.holder.Set(budget.Resident, feedBytes+s.bytes)
+			_ = s.holder.Charge(feedBytes+s.bytes, budget.Always)
 		}
 		delete(s.followers, filter)
 		delete(s.encoded, filter)
@@ -79,7 +79,7 @@ func (s *snapshots) latest(filter instanceFilter) (_ *encoding, changed <-chan s
 	e := s.encoded[filter]
 	if e == nil {
 		data := encodeJSON(s.state.value(filter))
-		if err := s.holder.Resize(feedBytes + s.bytes + cap(data)); err != nil {
+		if err := s.holder.Charge(feedBytes+s.bytes+cap(data), budget.Resume); err != nil {
 			return nil, nil, nil, err
 		}
 		e = &encoding{data, sha256.Sum256(data)}
@@ -108,6 +108,9 @@ func (r *request) followLatest(path, kind string, filter instanceFilter, open fu
 	return subscribe(r, subscription[*snapshots]{
 		path: path, kind: kind,
 		open: func(reader *client.Client, holder *budget.Holder) (*snapshots, error) {
+			if err := holder.Charge(feedBytes+r.subtreeBytes(path), r.priority()); err != nil {
+				return nil, err
+			}
 			if err := r.expectSubtree(path); err != nil {
 				return nil, err
 			}

@@ -70,7 +70,7 @@ func (r *request) followChanges(path string, recursive, data bool) error {
 			if data {
 				options = append(options, client.WithNode())
 			}
-			if err := holder.Resize(feedBytes); err != nil {
+			if err := holder.Charge(feedBytes, r.priority()); err != nil {
 				return nil, err
 			}
 			changes, err := reader.WatchTransactions(r.ctx, path, options...)

@@ -145,6 +145,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			c.goodbye(e.Code, e.Detail)
 			r.touch(c)
 		}
+		r.budget.Forget(e.Session)
 	case state.Renewed:
 		if e.Server == r.me && e.Boot == r.boot {
 			r.lease.renewed(e.Number)
@@ -192,6 +193,7 @@ func (r *replica) moved(e *state.Effect, to *conn) {
 		}
 	}
 	if e.Server != r.me || e.Boot != r.boot {
+		r.budget.Forget(e.Session)
 		r.lease.forget(e.Session) // last, or a request could close the connection with NoLease
 	}
 }
@@ -210,8 +212,7 @@ func (r *replica) closeRevoked() {
 		return
 	}
 	for _, revoked := range r.auth.revoked(r.st.users()) {
-		revoked.conn.goodbye(state.RefusalOf(revoked.reason))
-		r.touch(revoked.conn)
+		revoked.caller.endpoint.disconnect(state.RefusalOf(revoked.reason))
 	}
 }
 
@@ -219,7 +220,7 @@ func (r *replica) closeRevoked() {
 // because there can be 100,000 changes with many watchers each.
 func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
 	for i := range changes {
-		r.watches.with(func(t *watch.Table[*conn]) { t.Fire(zxid, changes[i:i+1], r.addFired) })
+		r.watches.with(func(t *watch.Table[*caller]) { t.Fire(zxid, changes[i:i+1], r.addFired) })
 		r.deliverFired()
 	}
 }
@@ -230,8 +231,9 @@ type fired struct {
 	notification watch.Notification
 }
 
-func (r *replica) addFired(c *conn, n watch.Notification) {
-	r.firing = append(r.firing, fired{c, n})
+// addFired is never called for etcd watches, whose placeholders match no path.
+func (r *replica) addFired(c *caller, n watch.Notification) {
+	r.firing = append(r.firing, fired{c.endpoint.(*conn), n})
 }
 
 func (r *replica) deliverFired() {
@@ -246,7 +248,7 @@ func (r *replica) deliverFired() {
 		if c := r.firing[i].conn; c.event(r.firing[i].notification, shared) {
 			r.touch(c)
 		} else {
-			r.watches.dropSome(c) // so that a closed connection soon stops matching
+			r.watches.dropSome(&c.caller) // so that a closed connection soon stops matching
 		}
 	}
 	r.counters.Add(metric.WatchEvents, len(r.firing))

@@ -18,8 +18,8 @@ type authenticator struct {
 	door *login.Door
 
 	mu     sync.Mutex
-	logins map[*conn]*trackedLogin
-	sasl   map[*conn]*sasl.Password // of DIGEST-MD5 logins
+	logins map[*caller]*trackedLogin
+	sasl   map[*caller]*sasl.Password // of DIGEST-MD5 logins
 }
 
 // trackedLogin is the immutable outcome of a login.
@@ -39,7 +39,7 @@ type unverifiedLogin struct {
 
 // revocation is a connection that must be closed, and the reason.
 type revocation struct {
-	conn   *conn
+	caller *caller
 	reason error
 }
 
@@ -48,7 +48,7 @@ var errSASLChanged = &wire.Refusal{Code: wire.CodeAuthFailed, Detail: "the SASL 
 var errLoginsEnabled = &wire.Refusal{Code: wire.CodeBusy, Detail: "the cluster now verifies logins; reconnect"}
 
 func newAuthenticator(config login.Config) *authenticator {
-	return &authenticator{door: login.NewDoor(config), logins: map[*conn]*trackedLogin{}, sasl: map[*conn]*sasl.Password{}}
+	return &authenticator{door: login.NewDoor(config), logins: map[*caller]*trackedLogin{}, sasl: map[*caller]*sasl.Password{}}
 }
 
 // authenticate checks an attempt against users, which is nil below [state.LevelAccess]. It may
@@ -84,7 +84,7 @@ func (a *authenticator) verify(l *trackedLogin, users *login.Cluster) error {
 }
 
 // track records l as the login of c. It fails if l was revoked since it was authenticated.
-func (a *authenticator) track(c *conn, l *trackedLogin, users *login.Cluster) error {
+func (a *authenticator) track(c *caller, l *trackedLogin, users *login.Cluster) error {
 	a.mu.Lock()
 	a.logins[c] = l
 	a.mu.Unlock()
@@ -94,7 +94,7 @@ func (a *authenticator) track(c *conn, l *trackedLogin, users *login.Cluster) er
 // preferred returns the login that c should use after it has also logged in with l. ZooKeeper
 // clients resend all their credentials in any order, and an old token must not displace its
 // successor.
-func (a *authenticator) preferred(c *conn, l *trackedLogin, users *login.Cluster) *trackedLogin {
+func (a *authenticator) preferred(c *caller, l *trackedLogin, users *login.Cluster) *trackedLogin {
 	a.mu.Lock()
 	current := a.logins[c]
 	a.mu.Unlock()
@@ -111,7 +111,7 @@ func (a *authenticator) preferred(c *conn, l *trackedLogin, users *login.Cluster
 	return l
 }
 
-func (a *authenticator) trackSASL(c *conn, password *sasl.Password) {
+func (a *authenticator) trackSASL(c *caller, password *sasl.Password) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.sasl[c] = password
@@ -123,7 +123,7 @@ func (a *authenticator) valid(who access.Identity, users *login.Cluster) bool {
 	return a.door.Verify(&login.Proof{Identity: who}, *users) == nil
 }
 
-func (a *authenticator) forget(c *conn) {
+func (a *authenticator) forget(c *caller) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.logins, c)

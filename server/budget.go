@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -14,6 +15,9 @@ const (
 	// responses: see [budget.Quantum].
 	connectionBytes = 32 << 10
 
+	// handshakeBytes is the memory of a connection that has sent no Hello.
+	handshakeBytes = 16 << 10
+
 	// localConnectionBytes also covers the client in this process.
 	localConnectionBytes = 3 * connectionBytes
 
@@ -21,53 +25,30 @@ const (
 	spliceOverheadBytes  = 96  // a splice and its pin
 )
 
-// fixedBytes returns what c is charged regardless of its watches.
-func (c *conn) fixedBytes() int {
-	if c.local {
-		return localConnectionBytes
+// claimGrace is how long a claim outlasts its session's timeout, which stands still without a quorum.
+// Normally the claim ends earlier, with the session.
+const claimGrace = time.Minute
+
+// priority classifies c by its Hello. The program name proves nothing, and need not: it only opens
+// a small part of the reserve.
+func (c *conn) priority() budget.Priority {
+	switch id := c.hello.SessionID; {
+	case id != 0 && c.conns.bound(id) != nil: // it frees the connection that it replaces
+		return budget.Always
+	case c.repairs.Load(), strings.HasPrefix(c.hello.Name, "cox@"):
+		return budget.Repair
+	case id != 0:
+		return budget.Resume
 	}
-	return connectionBytes
+	return budget.Connect
 }
 
-// checkMemory closes c and returns false if its namespace has no memory for another connection.
-func (c *conn) checkMemory() bool {
-	err := c.holder.Check()
-	if err == nil || c.mayExceedShare() {
-		return true
+// drawOnClaim gives c the memory that its session held here before. A ZooKeeper client has not logged
+// in yet, so the claim also determines its namespace.
+func (c *conn) drawOnClaim() {
+	if namespace, ok := c.holder.Identify(c.hello.SessionID, 0); ok {
+		_ = c.holder.Move(namespace, budget.Always) // it holds nothing yet
 	}
-	c.refusedForMemory(err)
-	c.disconnect(wire.CodeBusy, err.Error())
-	return false
-}
-
-// mayExceedShare reports whether c is admitted beyond its namespace's share: to intervene, to keep a
-// session alive, or to delete data from a full server.
-func (c *conn) mayExceedShare() bool {
-	return c.principal.Fixed != nil || c.isAdministrator() || c.hello.SessionID != 0 && !c.budget.Exhausted() || c.repairable()
-}
-
-// repairable reports whether the data has filled the memory, but not yet the margin for clients.
-func (c *conn) repairable() bool {
-	used, _ := c.resources.memory.Used()
-	return c.resources.memory.Low() && !critical(used, c.limits.Load().MemoryLimit)
-}
-
-func (c *conn) isAdministrator() (is bool) {
-	c.replica.read(func(*store) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		caller := c.access()
-		is = caller != nil && caller.Administrator()
-	})
-	return is
-}
-
-// chargeWatches implements [watch.Table].Charge.
-func (c *conn) chargeWatches(bytes int) error {
-	if c.watchExempt {
-		return c.holder.Overdraw(c.fixedBytes() + bytes)
-	}
-	return c.holder.Resize(c.fixedBytes() + bytes)
 }
 
 // settle reports the size of c's queue and output to the budget, and closes c if it was evicted.

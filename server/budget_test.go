@@ -12,7 +12,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
@@ -119,58 +118,6 @@ func TestBudgetEvictsOnlyClientsThatStopReading(t *testing.T) {
 	})
 }
 
-func TestBudgetBoundsWatchesAndConnections(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t, withSmallMemory)
-		s.budget.NewHolder("", nil).Set(budget.Resident, 34<<20) // of about 35
-		p, add := open(t, s), wire.Request{Kind: wire.SetWatches}
-		for i := range 400 {
-			add.ExistPaths = append(add.ExistPaths, fmt.Sprintf("/%04000d", i))
-		}
-		p.ask(add)
-		p.want("1 TooMany")
-		s.budget.NewHolder("", nil).Set(budget.Resident, 1<<20)
-		if w := connect(t, s).hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1}); w.Code != wire.CodeBusy || !strings.Contains(w.Detail, "--memory-limit") {
-			t.Errorf("a new connection got %v %q", w.Code, w.Detail)
-		}
-		p.done(create("/a"))
-		p.socket.Close()
-		p, resume := connect(t, s), wire.Hello{SessionID: p.welcome.SessionID, Password: p.welcome.Password, Attempt: 2}
-		if w := p.hello(resume); w.Code != wire.CodeOK {
-			t.Errorf("resuming the session: %v %s", w.Code, w.Detail)
-		}
-		p.socket.Close()
-		poll.Eventually(t, "the memory is returned", func() bool { return s.budget.Held(budget.Resident) == 35<<20 })
-	})
-}
-
-// A holder that cannot watch its node, or restore that watch, has to give up its lock.
-func TestFullShareCostsNoHolderItsWatches(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t, withSmallMemory)
-		p, restore := open(t, s), wire.Request{Kind: wire.SetWatches}
-		s.budget.NewHolder("", nil).Set(budget.Resident, 36<<20) // of about 47, so beyond the share
-		for i := range 20 {
-			lock := create(fmt.Sprint("/lock", i))
-			lock.Ops[0].Mode = znode.ModeEphemeral
-			restore.Since = p.done(lock).Zxid
-			p.done(get(lock.Ops[0].Path, wire.Session, true))
-			restore.DataPaths = append(restore.DataPaths, lock.Ops[0].Path)
-		}
-		p.socket.Close()
-		p, resume := connect(t, s), wire.Hello{SessionID: p.welcome.SessionID, Password: p.welcome.Password, Attempt: 2}
-		p.hello(resume)
-		p.done(restore)
-		for i := range 2000 {
-			restore.ExistPaths = append(restore.ExistPaths, fmt.Sprintf("/%01000d", i))
-		}
-		s.budget.NewHolder("", nil).Set(budget.Resident, 4<<20)
-		if p.ask(restore); p.frame().Code != wire.CodeTooMany {
-			t.Error("restored watches take the memory of other namespaces")
-		}
-	})
-}
-
 func TestZooKeeperReadersShareAValue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startZooKeeper(t)
@@ -190,19 +137,6 @@ func TestZooKeeperReadersShareAValue(t *testing.T) {
 		if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak != len(value) {
 			t.Errorf("reading %d bytes took %d", len(value), peak)
 		}
-	})
-}
-
-func TestFullServerAdmitsClientsForRepair(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t, func(c *Config) {
-			c.MemoryLimit, c.ReadHeap = 300<<20, func() overload.Heap { return overload.Heap{Collections: 1, Live: 210 << 20} }
-		})
-		s.budget.NewHolder("", nil).Set(budget.Resident, 20<<20)
-		if !s.budget.Exhausted() || !s.Status().LowMemory {
-			t.Fatal("memory is left")
-		}
-		open(t, s).done(get("/", wire.Linearizable, true))
 	})
 }
 

@@ -43,7 +43,7 @@ func TestConnectionHasTheCertificateOfItsClient(t *testing.T) {
 				t.Fatalf("%s: %v %s", client.name, w.Code, w.Detail)
 			}
 			user := ""
-			if cert := s.conns.bound(w.SessionID).certificate(); cert != nil {
+			if cert := certificateOf(s.conns.bound(w.SessionID).socket); cert != nil {
 				user = cert.Subject.CommonName
 			}
 			if user != client.user {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/x509"
 	"io"
 	"net"
 	"sync"
@@ -10,9 +9,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/server/clientport"
-	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -52,17 +48,12 @@ type reporter interface {
 // requests and serves or queues them. Responses and events collect in out, which the reader or the
 // writer goroutine sends: see [sender].
 type conn struct {
-	*backend
-	socket    net.Conn
-	protocol  protocol
-	policy    portPolicy
-	latency   *latency            // nil unless the protocol reports it
-	principal principal.Principal // after the handshake, its identity is guarded by mu
-	writer    proposer.Writer
-	scheduled tenant.Client
+	caller
+	socket   net.Conn
+	protocol protocol
 
-	holder *budget.Holder
-	local  bool // the client is in this process, and has reserved the memory for what it sends and reads
+	local   bool        // the client is in this process, and has reserved the memory for what it sends and reads
+	repairs atomic.Bool // see [localConn.Repair]
 
 	welcomed chan struct{} // closed when the handshake has been applied
 	wake     chan struct{} // capacity 1: the writer has work
@@ -74,14 +65,13 @@ type conn struct {
 	batchFull     atomic.Bool // like backpressured, for a write that is blocked in the proposer
 
 	// Owned by the reader.
-	frames            *wire.FrameReader
-	reservedFrame     io.Reader // of a frame that has a reservation; see [conn.reserveFrame]
-	request           *wire.Request
-	arrived           time.Duration // of request, by [measure.Now]
-	trace             *wire.Trace   // of request; may be nil
-	writeDeferred     bool          // the latest write is waiting to share an entry
-	readingInput      bool          // see panic.go
-	credentialOmitted bool          // the replicated identity does not say which token logged in
+	frames        *wire.FrameReader
+	reservedFrame io.Reader // of a frame that has a reservation; see [conn.reserveFrame]
+	request       *wire.Request
+	arrived       time.Duration // of request, by [measure.Now]
+	trace         *wire.Trace   // of request; may be nil
+	writeDeferred bool          // the latest write is waiting to share an entry
+	readingInput  bool          // see panic.go
 
 	sendingOutput bool // owned by the writer; see panic.go
 	touched       bool // guarded by the state lock; see [replica.touch]
@@ -93,9 +83,8 @@ type conn struct {
 	serverAssignsAttempt bool // the client does not number its attach attempts
 	stale                bool // the client reads without a session
 
-	mu              sync.Mutex
+	// Guarded by mu.
 	capacity        sync.Cond // signaled when out or queue shrinks
-	id              session.ID
 	attempt         session.Attempt
 	replacedAttempt session.Attempt // of the previous connection of a resumed session
 	attachTries     int
@@ -105,22 +94,23 @@ type conn struct {
 	send            sender
 	queue           queue
 	barrier         barrierState
-	replay          *watch.Replay[*conn] // of a partly served AddWatches
-	withheld        []wire.Event         // hidden events whose one-shot watches must be rearmed
-	stalled         bool                 // queued reads are waiting for resume
-	reserved        bool                 // the first queued read has, or is waiting for, a reservation
-	closing         bool                 // out is final; the writer sends it and closes the socket
-	established     bool                 // the handshake succeeded
-	sawAllWrites    bool                 // each applied write got a response, and none applies after a reattach
-	watchExempt     bool                 // see [connWatches.exemptIf]
-	inWatches       bool                 // see panic.go
+	replay          *watch.Replay[*caller] // of a partly served AddWatches
+	withheld        []wire.Event           // hidden events whose one-shot watches must be rearmed
+	stalled         bool                   // queued reads are waiting for resume
+	reserved        bool                   // the first queued read has, or is waiting for, a reservation
+	closing         bool                   // out is final; the writer sends it and closes the socket
+	established     bool                   // the handshake succeeded
+	sawAllWrites    bool                   // each applied write got a response, and none applies after a reattach
+	unrestored      error                  // see [connWatches.restore]
+	inWatches       bool                   // see panic.go
 }
 
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {
 	c := &conn{
-		backend: b, socket: socket, request: new(wire.Request), queue: queue{work: b.work},
+		socket: socket, request: new(wire.Request), queue: queue{work: b.work},
 		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
+	c.init(b, c, connectionBytes, c.evict)
 	c.policy.plaintext = b.config.ClientPlaintext
 	c.protocol = newProtocol(c)
 	c.writer = proposer.Writer{Closed: c.done.Load, Blocked: func(blocked bool) {
@@ -130,15 +120,13 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 	}}
 	c.capacity.L = &c.mu
 	c.send.init(socket)
-	c.holder = b.budget.NewHolder("", c.evict) // the login may move it to a namespace
 	return c
 }
 
-// admit registers c and returns its handler, which either serves or rejects the client.
-func (c *conn) admit() func() {
+// accept registers c and returns its handler, which either serves or rejects the client.
+func (c *conn) accept() func() {
 	r := c.conns.register(c)
 	if r == nil {
-		c.holder.Set(budget.Resident, c.fixedBytes())
 		return c.run
 	}
 	c.holder.Close()
@@ -170,9 +158,9 @@ func (c *conn) run() {
 		_, _ = io.Copy(io.Discard, c.socket) // until EOF or the deadline
 		c.socket.Close()
 	}
-	c.watches.drop(c)
+	c.watches.drop(&c.caller)
 	c.holder.Close()
-	c.logins.forget(c)
+	c.logins.forget(&c.caller)
 	c.protocol.closed()
 	c.conns.unregister(c)
 }
@@ -190,6 +178,9 @@ func (c *conn) readLoop() {
 // closeLocked drops the queue and any held writes, and lets the writer close the socket once out is
 // sent. The caller holds c.mu and wakes the writer.
 func (c *conn) closeLocked() {
+	if !c.closing {
+		c.holder.Vacate() // now, because the session's next connection may be waiting for the memory
+	}
 	c.closing = true
 	c.done.Store(true)
 	c.queue.clear()
@@ -255,19 +246,10 @@ func (c *conn) skippedEntries() {
 	c.sawAllWrites = false
 }
 
-// certificate returns the verified client certificate, or nil. It is valid after the first read.
-func (c *conn) certificate() *x509.Certificate {
-	if socket, ok := c.socket.(interface{ Certificate() *x509.Certificate }); ok {
-		return socket.Certificate()
-	}
-	return nil
-}
+func (c *conn) netConn() net.Conn { return c.socket }
 
 // plaintextRefused reports whether the client uses plaintext although TLS is required.
-func (c *conn) plaintextRefused() bool {
-	socket, ok := c.socket.(*clientport.Conn)
-	return ok && socket.Plaintext() && !c.policy.plaintext
-}
+func (c *conn) plaintextRefused() bool { return isPlaintext(c.socket) && !c.policy.plaintext }
 
 // session returns the attached session, or zero during the handshake.
 func (c *conn) session() (session.ID, session.Attempt) {

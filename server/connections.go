@@ -35,11 +35,11 @@ type connections struct {
 	unaudited atomic.Bool // the required audit log is not writable
 
 	mu            sync.Mutex
-	entries       map[*conn]*connEntry
+	entries       map[endpoint]*connEntry
 	bySession     map[session.ID]*conn
 	byAddr        overload.Tally[netip.Addr]
 	byUser        overload.Tally[string]
-	awaitingHello list.List // of *conn, oldest first
+	awaitingHello list.List // of endpoint, oldest first
 	accepted      uint64
 	evicted       int    // evicted connections that are still registered
 	starting      string // what the first start is waiting for, if anything
@@ -57,12 +57,12 @@ type connEntry struct {
 }
 
 func newConnections(e *env) *connections {
-	return &connections{env: e, entries: map[*conn]*connEntry{}, bySession: map[session.ID]*conn{}}
+	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}}
 }
 
 // register admits c or returns the reason for rejecting it. At the limit it evicts the oldest
 // connection that has sent no Hello, so that idle sockets cannot lock clients out.
-func (cs *connections) register(c *conn) *rejection {
+func (cs *connections) register(c endpoint) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	switch overloaded := cs.work.Crowded(); {
@@ -75,7 +75,7 @@ func (cs *connections) register(c *conn) *rejection {
 	case overloaded != "":
 		return cs.busy("requests", "%s", overloaded)
 	}
-	limits, addr := cs.limits.Load(), remoteAddr(c.socket.RemoteAddr())
+	limits, addr := cs.limits.Load(), remoteAddr(c.netConn().RemoteAddr())
 	if addr.IsLoopback() {
 		addr = netip.Addr{}
 	}
@@ -83,7 +83,8 @@ func (cs *connections) register(c *conn) *rejection {
 		return cs.busy("connections_per_address", "the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
 			n, addr, limits.ConnectionsPerAddressMax)
 	}
-	if cs.budget.Exhausted() && cs.awaitingHello.Len() >= evictedMax && !cs.evict() { // see also checkMemory
+	// A connection is charged when its Hello shows what it is for. Until then it uses free memory.
+	if n := cs.awaitingHello.Len(); n >= evictedMax && int64(n)*handshakeBytes > cs.budget.Free() && !cs.evict() {
 		cs.byAddr.Remove(addr)
 		return cs.busy("memory", "no memory for another connection (--memory-limit)")
 	}
@@ -91,7 +92,7 @@ func (cs *connections) register(c *conn) *rejection {
 		cs.byAddr.Remove(addr)
 		return cs.busy("connections", "connection limit (%d) reached", limits.ConnectionsMax)
 	}
-	_ = c.socket.SetReadDeadline(time.Now().Add(helloTimeout)) // under mu, so it cannot undo an eviction
+	_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout)) // under mu, so it cannot undo an eviction
 	cs.accepted++
 	cs.entries[c] = &connEntry{number: cs.accepted, addr: addr, awaiting: cs.awaitingHello.PushBack(c)}
 	return nil
@@ -119,26 +120,26 @@ func (cs *connections) evict() bool {
 	if oldest == nil || cs.evicted >= evictedMax {
 		return false
 	}
-	c := cs.awaitingHello.Remove(oldest).(*conn)
+	c := cs.awaitingHello.Remove(oldest).(endpoint)
 	cs.entries[c].evicted = true
 	cs.evicted++
 	cs.counters.Inc(metric.HandshakesOusted)
-	_ = c.socket.SetReadDeadline(time.Now())
+	_ = c.netConn().SetReadDeadline(time.Now())
 	return true
 }
 
 // startHelloTimeout restarts the timeout when c's reader begins, which in a connection storm can be
 // long after accept.
-func (cs *connections) startHelloTimeout(c *conn) {
+func (cs *connections) startHelloTimeout(c endpoint) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if !cs.entries[c].evicted && !cs.draining {
-		_ = c.socket.SetReadDeadline(time.Now().Add(helloTimeout))
+		_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout))
 	}
 }
 
 // helloArrived exempts c from eviction. It returns false if c was already evicted.
-func (cs *connections) helloArrived(c *conn) bool {
+func (cs *connections) helloArrived(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.awaitingHello.Remove(cs.entries[c].awaiting)
@@ -147,7 +148,7 @@ func (cs *connections) helloArrived(c *conn) bool {
 
 // setUser charges c to user, or rejects it at the user's limit. The connection that c replaces by
 // resuming a session does not count.
-func (cs *connections) setUser(c *conn, user string, resumes session.ID) *rejection {
+func (cs *connections) setUser(c endpoint, user string, resumes session.ID) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	limit := cs.limits.Load().ConnectionsPerUserMax
@@ -169,7 +170,7 @@ func (cs *connections) bind(c *conn, id session.ID) {
 	cs.bySession[id], cs.entries[c].session = c, id
 }
 
-func (cs *connections) unregister(c *conn) {
+func (cs *connections) unregister(c endpoint) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e := cs.entries[c]
@@ -200,11 +201,11 @@ func (cs *connections) allBound() []*conn {
 }
 
 // all returns all connections in accept order, which keeps simulations reproducible.
-func (cs *connections) all() []*conn {
+func (cs *connections) all() []endpoint {
 	cs.mu.Lock()
 	entries := maps.Clone(cs.entries)
 	cs.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(entries), func(a, b *conn) int { return cmp.Compare(entries[a].number, entries[b].number) })
+	return slices.SortedFunc(maps.Keys(entries), func(a, b endpoint) int { return cmp.Compare(entries[a].number, entries[b].number) })
 }
 
 func (cs *connections) interruptAll(code wire.Code, detail string) {

@@ -56,7 +56,7 @@ func TestConnectionsEvictOldestWithoutHello(t *testing.T) {
 	}
 	registerFrom(t, cs, "192.0.2.1", wire.CodeBusy)
 	cs.unregister(oldest)
-	if _, perAddress, _ := cs.usage(); perAddress != 3 || !slices.Equal(cs.all(), []*conn{active, newer, newest}) {
+	if _, perAddress, _ := cs.usage(); perAddress != 3 || !slices.Equal(cs.all(), []endpoint{active, newer, newest}) {
 		t.Errorf("%d connections, %d per address; want 3 in accept order", cs.count(), perAddress)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
@@ -52,15 +53,13 @@ func (e *etcdServer) Serve(handle func(etcd.Conn)) {
 					socket.Close()
 					return
 				}
-				c := &etcdConn{Conn: socket, server: e, copies: 1, logins: map[string]*etcdClient{}}
+				c := &etcdConn{Conn: socket, backend: &s.backend, server: e, accepted: s.now(), copies: 1, logins: map[string]*etcdClient{}}
 				c.uploads.kind, c.downloads.kind = budget.Input, budget.Output
 				c.closing, c.cancel = context.WithCancel(context.Background())
-				if c.base = c.newClient(); s.conns.register(c.base.conn) != nil {
-					c.base.holder.Close()
+				if s.conns.register(c) != nil {
 					socket.Close()
 					return
 				}
-				c.base.holder.Set(budget.Resident, c.base.fixedBytes())
 				s.tasks.Go(func() { handle(c) })
 			})
 		})
@@ -133,9 +132,10 @@ func (l *listeners) etcdURL(config *Config) string {
 // clients.
 type etcdConn struct {
 	net.Conn
-	server *etcdServer
-	base   *etcdClient // counts the socket against the connection limits; it makes no requests
-	copies int         // of a response; set before the first request
+	server   *etcdServer
+	backend  *backend
+	accepted session.Mono
+	copies   int // of a response; set before the first request
 
 	uploads, downloads transfers
 
@@ -146,48 +146,48 @@ type etcdConn struct {
 	logins map[string]*etcdClient // by token; nil once closed
 }
 
+func (c *etcdConn) netConn() net.Conn { return c.Conn }
+
+// disconnect closes the socket. The port then closes c.
+func (c *etcdConn) disconnect(wire.Code, string) {
+	c.cancel()
+	c.Conn.Close()
+}
+
+func (c *etcdConn) interrupt(code wire.Code, detail string) { c.disconnect(code, detail) }
+
 func (c *etcdConn) newClient() *etcdClient {
-	s := c.server.server
-	client := &etcdClient{owner: c, number: 1<<63 | session.ID(s.me)<<32 | session.ID(c.server.clients.Add(1))}
-	client.conn = newConn(&s.backend, c.Conn, func(*conn) protocol { return etcdProtocol{socket: c.Conn} })
+	client := &etcdClient{owner: c, number: 1<<63 | session.ID(c.backend.me)<<32 | session.ID(c.server.clients.Add(1))}
+	client.init(c.backend, c, etcdLoginBytes, nil)
+	client.writer = proposer.Writer{Closed: func() bool { return c.closing.Err() != nil }, Blocked: func(bool) {}}
 	return client
 }
 
-// etcdProtocol stands in for the protocol of a [conn] whose socket another package reads and writes.
-// Such a conn has no queue, so it only ever says goodbye.
-type etcdProtocol struct {
-	protocol
-	socket net.Conn
-}
-
-func (etcdProtocol) traits() traits                    { return traits{} }
-func (p etcdProtocol) appendGoodbye(wire.Code, string) { p.socket.Close() }
-
 func (c *etcdConn) Established(copies int) error {
 	c.copies = copies
-	if c.base.plaintextRefused() {
+	if isPlaintext(c.Conn) && !c.backend.config.ClientPlaintext {
 		return etcdError(wire.CodeVersionMismatch, "this server requires TLS")
 	}
 	return c.SetReadDeadline(time.Time{})
 }
 
 func (c *etcdConn) Authenticate(user, password string) (string, error) {
-	b := c.base
+	b := c.backend
 	if err := b.checkEtcd(); err != nil {
 		return "", err
 	}
 	if password == "" {
 		return "", etcdError(wire.CodeAuthFailed, "the password is empty")
 	}
-	attempt := login.Attempt{User: user, Secret: wire.Secret(password), Certificate: b.certificate()}
+	attempt := login.Attempt{User: user, Secret: wire.Secret(password), Certificate: certificateOf(c.Conn)}
 	if _, err := b.logins.logIn(0, c.RemoteAddr(), attempt, forSession); err != nil {
 		return "", etcdError(state.RefusalOf(err))
 	}
 	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), nil
 }
 
-func (c *etcdConn) Client(token string, renews bool) (etcd.Client, error) {
-	if err := c.base.checkEtcd(); err != nil {
+func (c *etcdConn) Client(token string, repairs bool) (etcd.Client, error) {
+	if err := c.backend.checkEtcd(); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -204,13 +204,13 @@ func (c *etcdConn) Client(token string, renews bool) (etcd.Client, error) {
 		return nil, err
 	}
 	client := c.newClient()
-	if err := client.start(attempt, renews); err != nil {
+	if err := client.start(attempt, repairs); err != nil {
 		client.close()
 		return nil, err
 	}
 	c.logins[token] = client
 	// Until it has a client that is admitted, the socket gives way to others at the connection limit.
-	if !client.LockedOut() && !c.base.conns.helloArrived(c.base.conn) {
+	if !client.LockedOut() && !c.backend.conns.helloArrived(c) {
 		c.Conn.Close()
 	}
 	return client, nil
@@ -218,7 +218,7 @@ func (c *etcdConn) Client(token string, renews bool) (etcd.Client, error) {
 
 // open returns the credentials in a token. Only current state may reject one.
 func (c *etcdConn) open(token string) (login.Attempt, error) {
-	b := c.base
+	b := c.backend
 	if token == "" {
 		return login.Attempt{}, nil
 	}
@@ -243,8 +243,7 @@ func (c *etcdConn) Close() error {
 			client.close()
 		}
 		c.logins = nil
-		c.base.close()
-		c.base.conns.unregister(c.base.conn)
+		c.backend.conns.unregister(c)
 	}
 	return err
 }

@@ -8,10 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
-	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -20,36 +18,36 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// etcdClient implements [etcd.Client]. Its conn has no session, reader or writer. It holds the login
-// and applies the limits, as for any other protocol.
+// etcdClient implements [etcd.Client].
 type etcdClient struct {
-	*conn
+	caller // its scheduler client is never closed, because each write must reach [etcdWrite.finish]
 	owner  *etcdConn
 	number session.ID // tells it from other writers; see [tenant.Contention]
 	home   atomic.Pointer[etcdHome]
 
-	// Unlike conn.scheduled, writes is never closed: each write that it holds must reach
-	// [etcdWrite.finish].
-	writes     tenant.Client
-	submitting sync.Mutex // serializes the submissions to writes
-	watched    uint64     // watches made so far; guarded by the watch table's lock
+	returns    atomic.Bool // it has watched or renewed, so it will reconnect
+	submitting sync.Mutex  // serializes the submissions to the scheduler
+	watched    uint64      // watches made so far; guarded by the watch table's lock
 }
 
 // start logs the client in. The state that serves a request authorizes it, so the login needs no
 // quorum.
-func (c *etcdClient) start(attempt login.Attempt, renews bool) error {
-	who, err := c.logIn(attempt, forOptionalStaleLogin)
+func (c *etcdClient) start(attempt login.Attempt, repairs bool) error {
+	who, err := c.logIn(0, attempt, forOptionalStaleLogin)
 	if err != nil {
 		return etcdError(state.RefusalOf(err))
 	}
 	c.principal.SetIdentity(who)
-	c.charge(who.User)
-	c.holder.Set(budget.Resident, c.fixedBytes())
-	if err := c.holder.Check(); err != nil && !c.mayExceedShare() && (!renews || c.budget.Depleted()) {
-		return c.rejectAtShare(wire.CodeBusy, err)
+	priority := budget.Connect
+	if repairs {
+		priority = budget.Repair
+	}
+	c.identifyTo(c.holder)
+	if err := c.admit(who.User, priority); err != nil {
+		return etcdError(wire.CodeBusy, err.Error())
 	}
 	if who.User != "" {
-		if r := c.conns.setUser(c.owner.base.conn, who.User, 0); r != nil {
+		if r := c.conns.setUser(c.owner, who.User, 0); r != nil {
 			return etcdError(r.code, r.detail)
 		}
 	}
@@ -58,9 +56,11 @@ func (c *etcdClient) start(attempt login.Attempt, renews bool) error {
 }
 
 func (c *etcdClient) close() {
-	c.done.Store(true)
+	if c.returns.Load() {
+		c.holder.Vacate()
+	}
 	c.holder.Close()
-	c.logins.forget(c.conn)
+	c.logins.forget(&c.caller)
 }
 
 // view calls f with the client's keyspace, under the state lock.
@@ -128,7 +128,7 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool) (result *kv.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.meter.served(c.conn, &request, code)
+	c.meter.served(&c.caller, &request, code)
 	return result, r, err
 }
 
@@ -203,9 +203,9 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 	if c.LockedOut() {
 		return nil, etcd.ErrNoLogin
 	}
-	if op.Kind == kv.Grant { // its renewals may need a stream, which may exceed the share
-		if err := c.holder.Check(); err != nil {
-			return nil, c.rejectAtShare(wire.CodeThrottled, err)
+	if op.Kind == kv.Grant {
+		if err := c.admitLease(); err != nil {
+			return nil, err
 		}
 	}
 	home := c.findHome()
@@ -218,6 +218,9 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 		return nil, etcdError(wire.CodeThrottled, full)
 	}
 	w := &etcdWrite{client: c, bytes: len(body), renews: len(op.Then) > 0 && op.Then[0].Kind == kv.Renew, done: make(chan struct{})}
+	if w.renews {
+		c.returns.Store(true)
+	}
 	c.work.Add(1, w.bytes)
 	propose := func() {
 		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
@@ -229,13 +232,11 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 		}
 	}
 	c.submitting.Lock()
-	if w.scheduled = c.scheduler.Applies(&c.writes); !w.scheduled {
+	w.scheduled = c.scheduler.Applies(&c.scheduled)
+	if w.scheduled {
+		c.schedule(outline, len(body), cost, propose)
+	} else {
 		propose()
-	} else if c.scheduler.Submit(&c.writes, tenant.Write{
-		Namespace: c.principal.Membership().Namespace.Name, Cost: tenant.Cost(len(outline.Ops), len(body)+cost),
-		Release: tenant.Releases(outline, len(body)), Propose: propose,
-	}) {
-		c.counters.Inc(metric.WritesHeld)
 	}
 	c.submitting.Unlock()
 	switch {
@@ -277,8 +278,9 @@ func (w *etcdWrite) applied(e *state.Effect) {
 
 func (w *etcdWrite) finish(result *kv.Result, failed *znode.Error) {
 	c := w.client
-	if c.work.Add(-1, -w.bytes); w.scheduled {
-		c.scheduler.Done(&c.writes)
+	c.work.Add(-1, -w.bytes)
+	if w.scheduled {
+		c.scheduler.Done(&c.scheduled)
 	}
 	w.result, w.failed = result, failed
 	close(w.done)

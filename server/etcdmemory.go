@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -12,30 +13,69 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// etcdCallBytes is the memory of a call: its goroutines, its gRPC stream and its small responses.
-var etcdCallBytes = [...]int{etcd.ShortCall: 12 << 10, etcd.LongCall: 32 << 10, etcd.Renewals: 32 << 10}
+const (
+	// etcdLoginBytes covers a connection's transport and its free calls.
+	etcdLoginBytes = 64 << 10
+	// etcdWatchBytes is the memory of a watch besides its placeholder.
+	etcdWatchBytes = 512
 
-// etcdWaitingBytes is what a call adds while its request waits for memory: what the transport has
-// buffered, and the collector's headroom for that.
-var etcdWaitingBytes = 2*etcd.UnreadBytesMax - etcdCallBytes[etcd.ShortCall]
+	// etcdResumeTime takes the place of a session timeout: a client has that long to reconnect, and
+	// again to resume its watches.
+	etcdResumeTime = 30 * time.Second
+)
+
+// etcdCalls has the memory of a call (its goroutines, its gRPC stream and its small responses), and
+// its priority.
+var etcdCalls = [...]struct {
+	bytes    int
+	priority budget.Priority
+}{
+	etcd.ShortCall: {12 << 10, budget.Burst},
+	etcd.LongCall:  {32 << 10, budget.Ordinary},
+	etcd.Renewals:  {32 << 10, budget.Resume},
+}
+
+// etcdClaimant identifies a client across connections, since the protocol has no sessions.
+type etcdClaimant struct {
+	user string
+	addr netip.Addr
+}
+
+func (c *etcdClient) identifyTo(h *budget.Holder) {
+	h.Identify(etcdClaimant{c.principal.Who().User, remoteAddr(c.addr())}, etcdResumeTime)
+}
 
 func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) {
 	h := c.newHolder()
-	switch err := h.Borrow(etcdCallBytes[kind]); {
-	case err == nil:
-	case kind == etcd.Renewals && c.mayRenewBeyondShare():
-		h.Set(budget.Resident, etcdCallBytes[kind])
-	default:
-		h.Close()
-		return nil, c.rejectAtShare(wire.CodeThrottled, err)
+	if kind != etcd.ShortCall {
+		c.identifyTo(h)
 	}
-	return c.owner.bind(h.Close), nil
+	if err := c.chargeOrClose(h, etcdCalls[kind].bytes, etcdCalls[kind].priority); err != nil {
+		return nil, err
+	}
+	return c.owner.bind(func() {
+		if c.owner.closing.Err() != nil {
+			h.Vacate()
+		}
+		h.Close()
+	}), nil
 }
 
-// mayRenewBeyondShare treats a renewal stream like a session that resumes. A full server leaves
-// clients so little that its streams may also use the margin up to critical memory.
-func (c *etcdClient) mayRenewBeyondShare() bool {
-	return !c.budget.Exhausted() || c.repairable() && uint64(c.budget.Held(budget.Resident)) < c.limits.Load().MemoryLimit/8
+// admitLease rejects a new lease unless there is memory for a stream, which its renewals may need.
+func (c *etcdClient) admitLease() error {
+	h := c.newHolder()
+	defer h.Close()
+	return c.chargeOrClose(h, etcdCalls[etcd.Renewals].bytes, budget.Ordinary)
+}
+
+func (c *etcdClient) chargeOrClose(h *budget.Holder, bytes int, priority budget.Priority) error {
+	err := h.Charge(bytes, priority)
+	if err == nil {
+		return nil
+	}
+	h.Close()
+	c.refusedForMemory(err)
+	return etcdError(wire.CodeThrottled, err.Error())
 }
 
 // bind returns a function that calls release, which also runs if the connection closes first.
@@ -47,20 +87,14 @@ func (c *etcdConn) bind(release func()) func() {
 	}
 }
 
-func (c *etcdClient) rejectAtShare(code wire.Code, full error) error {
-	c.refusedForMemory(full)
-	return etcdError(code, full.Error())
-}
-
 func (c *etcdClient) Admit(ctx context.Context, bytes int) (etcd.Admission, error) {
 	if c.LockedOut() {
 		return nil, etcd.ErrNoLogin
 	}
 	h := c.newHolder()
 	if !h.Fits(budget.Input, 0) {
-		if err := h.Borrow(etcdWaitingBytes); err != nil {
-			h.Close()
-			return nil, etcdError(wire.CodeThrottled, err.Error())
+		if err := c.chargeOrClose(h, etcd.UnreadBytesMax, budget.Burst); err != nil {
+			return nil, err
 		}
 	}
 	if !h.Await(ctx.Done(), budget.Input, bytes*budget.RequestCopies) {
@@ -98,9 +132,9 @@ func (c *etcdClient) checkResponse(bytes int, subject string) error {
 
 // newHolder returns a holder for one request or response.
 func (c *etcdClient) newHolder() *budget.Holder {
-	return c.budget.NewHolder(c.principal.Membership().Namespace.Name, func() {
+	return c.budget.NewHolder(c.namespace(), func() {
 		c.counters.Inc(metric.SlowClientsEvicted)
-		go c.socket.Close() // a deadline would not reach a stream that waits for its flow control window
+		go c.owner.Conn.Close() // a deadline would not reach a stream that waits for its flow control window
 	})
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
@@ -51,35 +52,49 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (w *kv.Watch, now znode
 			return nil, 0, err
 		}
 	}
+	priority := budget.Ordinary
+	if start != 0 && int64(c.now()-c.owner.accepted) < etcdResumeTime.Milliseconds() {
+		priority = budget.Resume
+	}
+	c.returns.Store(true)
 	var full error
 	err = s.view(func(v *kv.View) (failed *znode.Error) {
 		now = v.Revision
-		c.watches.with(func(t *watch.Table[*conn]) {
+		full = c.changeWatches(priority, func(t *watch.Table[*caller]) error {
 			c.watched++
 			placeholder := fmt.Sprintf("etcd %d %s %s", c.watched, keyspace.Name(span.Key), keyspace.Name(span.End))
-			if full = t.Add(c.conn, wire.WatchData, placeholder); full != nil {
-				return
+			c.fixedBytes += etcdWatchBytes
+			full := t.Add(&c.caller, wire.WatchData, placeholder)
+			if full == nil {
+				w, failed = c.watches.etcd.Add(v, &s.stream, span, start)
 			}
-			if w, failed = c.watches.etcd.Add(v, &s.stream, span, start); failed != nil {
-				t.Remove(c.conn, wire.WatchData, placeholder)
+			if w == nil {
+				c.removePlaceholder(t, placeholder)
 			} else {
 				s.placeholders[w] = placeholder
 			}
+			return full
 		})
 		return failed
 	})
 	if full != nil {
-		return nil, now, etcdError(wire.CodeTooMany, connWatches{c.conn}.countRejection(full).Error())
+		return nil, now, etcdError(wire.CodeTooMany, full.Error())
 	}
 	return w, now, err
+}
+
+func (c *etcdClient) removePlaceholder(t *watch.Table[*caller], placeholder string) {
+	c.fixedBytes -= etcdWatchBytes
+	t.Remove(&c.caller, wire.WatchData, placeholder)
 }
 
 func (s *etcdStream) Remove(w *kv.Watch) {
 	c := s.client
 	c.replica.read(func(*store) {
-		c.watches.with(func(t *watch.Table[*conn]) {
-			t.Remove(c.conn, wire.WatchData, s.placeholders[w])
+		_ = c.changeWatches(budget.Ordinary, func(t *watch.Table[*caller]) error {
+			c.removePlaceholder(t, s.placeholders[w])
 			c.watches.etcd.Remove(w)
+			return nil
 		})
 	})
 	delete(s.placeholders, w)

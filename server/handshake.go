@@ -63,6 +63,7 @@ func (c *conn) handshake() bool {
 		}
 		return false
 	}
+	c.drawOnClaim()
 	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0) {
 		return false
 	}
@@ -187,6 +188,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 	c.id, c.attempt, c.replacedAttempt, c.established = e.Session, e.Attempt, e.Previous, true
 	c.sawAllWrites = c.replica.hasAccess() // at lower levels, writes do not carry their attempt
 	c.conns.bind(c, c.id)
+	c.holder.Identify(c.id, time.Duration(e.TimeoutMS)*time.Millisecond+claimGrace)
 	var password wire.Password // sent only for a new session
 	if c.hello.SessionID == 0 {
 		if password = c.hello.Password; c.policy.derivesPasswords {

@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/clientport"
 )
 
@@ -50,12 +51,12 @@ func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *a
 		return nil, err
 	}
 	c := newConn(&s.backend, socket, newNativeConn)
-	c.principal.Fixed, c.local = caller, true
+	c.principal.Fixed, c.local, c.fixedBytes = caller, true, localConnectionBytes
 	if payer != "" {
-		c.charge(payer)
+		_ = c.charge(payer, budget.Always)
 	}
 	// Close drains before it waits, so no task can start after the wait has begun.
-	if !s.conns.unlessDraining(func() { s.tasks.Go(func() { c.admit()() }) }) {
+	if !s.conns.unlessDraining(func() { s.tasks.Go(func() { c.accept()() }) }) {
 		_, _ = client.Close(), socket.Close()
 		c.holder.Close()
 		return nil, errors.New(drainingDetail)

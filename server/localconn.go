@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -21,13 +22,18 @@ type localConn struct {
 	conn   *conn
 }
 
+var _ inprocess.Peer = (*localConn)(nil)
+
 // Namespace returns the namespace that the client is charged to, or "".
-func (l *localConn) Namespace() string { return l.conn.principal.Membership().Namespace.Name }
+func (l *localConn) Namespace() string { return l.conn.namespace() }
 
 // NewHolder returns a holder of memory in that namespace.
 func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
 	return l.server.budget.NewHolder(l.Namespace(), interrupt)
 }
+
+// Repair tells that the client has come to delete or release something. It must precede the Hello.
+func (l *localConn) Repair() { l.conn.repairs.Store(true) }
 
 // Delegate opens a connection with every permission that is charged to that namespace.
 func (l *localConn) Delegate() (net.Conn, error) {

@@ -125,13 +125,13 @@ func (p *loginPolicy) mayBeUser(name string) bool {
 }
 
 // track adds l to the logins of c, and returns the login that is now in force.
-func (p *loginPolicy) track(c *conn, l *trackedLogin) (*trackedLogin, error) {
+func (p *loginPolicy) track(c *caller, l *trackedLogin) (*trackedLogin, error) {
 	users := p.replica.users()
 	l = p.auth.preferred(c, l, users)
 	return l, p.auth.track(c, l, users)
 }
 
-func (p *loginPolicy) forget(c *conn) { p.auth.forget(c) }
+func (p *loginPolicy) forget(c *caller) { p.auth.forget(c) }
 
 // close makes pending and future password checks fail with Busy.
 func (p *loginPolicy) close() { p.auth.door.Close() }
@@ -141,8 +141,10 @@ func (p *loginPolicy) close() { p.auth.door.Close() }
 func (p *loginPolicy) closeExpired(ctx context.Context) {
 	repeat(ctx, machineClock{}, loginExpiryEvery, func(time.Time) {
 		for _, r := range append(p.auth.expired(p.replica.users()), p.auth.changedSASL(p.config.ZooKeeper.sasl)...) {
-			r.conn.reportRevoked()
-			r.conn.disconnect(state.RefusalOf(r.reason))
+			if c, ok := r.caller.endpoint.(*conn); ok {
+				c.reportRevoked()
+			}
+			r.caller.endpoint.disconnect(state.RefusalOf(r.reason))
 		}
 	})
 }

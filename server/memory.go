@@ -27,30 +27,39 @@ const (
 // collectPauseFactor limits forced garbage collection to about 5% of the time.
 const collectPauseFactor = 20
 
-// measureMemory compares the memory in use with the limit. The change history does not count as
-// used: it shrinks to fit what the data leaves free. Neither does the clients' reserved share, so
-// that they cannot make the server reject writes.
+// measureMemory compares the memory in use with the limit, and sizes the clients' budget. The change
+// history does not count as used: it shrinks to fit what the data leaves free.
 func (r *resources) measureMemory() {
 	limit := r.limits.Load().MemoryLimit
 	if _, usable := r.memory.Used(); limit == 0 && usable == 0 {
 		return
 	}
 	var data, history, historyMax int64
-	var loading bool
+	var loading, shared bool
 	r.replica.read(func(st *store) {
 		data, history, historyMax, loading = st.Footprint(), st.history.Bytes(), st.history.MaxBytes(), st.emptied
+		for range st.Namespaces("") {
+			shared = true
+			break
+		}
 	})
 	if loading {
 		return
 	}
 	heap := r.config.ReadHeap()
-	if peak := uint64(r.budget.TakePeak() + r.budget.Held(budget.Input)); heap.Collections != r.collections {
-		r.collections, r.clientBytes = heap.Collections, peak
+	charged := uint64(r.budget.TakePeak() + r.budget.Held(budget.Input))
+	if heap.Collections != r.collections {
+		// Clients count against the data with what they have committed, including their claims, but
+		// not with their own share or the reserve.
+		usage := r.budget.Usage()
+		r.collections, r.clientBytes = heap.Collections, max(charged, uint64(usage.Committed))
+		r.clientBytes -= min(r.clientBytes, limit/clientsShare+uint64(usage.Overdraft))
+		heap.Live += r.clientBytes
+		heap.Live -= min(heap.Live, charged)
 	}
-	reserved := min(r.clientBytes, limit/clientsShare)
-	heap.Live -= min(heap.Live, uint64(history)+reserved)
+	heap.Live -= min(heap.Live, uint64(history))
 	changed := r.memory.Look(limit, uint64(data), heap)
-	r.budget.SetCapacity(r.clientBudget(limit, uint64(data), r.clientBytes-reserved))
+	r.budget.Configure(int64(min(limit, math.MaxInt64/8)), r.clientBudget(limit, uint64(data)), shared)
 	if budget := r.historyBudget(limit); budget != historyMax {
 		r.replica.resizeHistory(budget)
 	}
@@ -69,10 +78,10 @@ func (r *resources) measureMemory() {
 }
 
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
-// free. borrowed is how much of the memory in use is theirs.
-func (r *resources) clientBudget(limit, data, borrowed uint64) int64 {
+// free.
+func (r *resources) clientBudget(limit, data uint64) int64 {
 	used, usable := r.memory.Used()
-	used = max(data, used-min(used, borrowed))
+	used = max(data, used-min(used, r.clientBytes))
 	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8)) // package budget multiplies it
 }
 
@@ -91,14 +100,15 @@ func (r *resources) historyBudget(limit uint64) int64 {
 func critical(used, limit uint64) bool { return limit > 0 && used > limit-limit/criticalShare }
 
 // collectWhileLow forces garbage collections while memory is low, until ctx is canceled. A server
-// that rejects writes allocates little, and would otherwise count freed buffers for minutes.
+// that rejects work allocates little, and would otherwise count freed buffers for minutes.
 func (r *resources) collectWhileLow(ctx context.Context) {
 	for pause := time.Second; ; {
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
 		began := time.Now()
-		if r.memory.Low() {
+		rejected := r.rejected.Swap(false)
+		if rejected || r.memory.Low() {
 			runtime.GC()
 		}
 		pause = max(time.Second, collectPauseFactor*time.Since(began))

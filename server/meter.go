@@ -91,7 +91,7 @@ func (m *meter) finishApply(committed time.Duration) {
 		w.conn.principal.Membership().Account.Served(o.Took)
 		if w.trace != nil || m.isSlow(o.Took) {
 			o.Session, _ = w.conn.session()
-			m.describe(w.conn, &w.subject, w.code, o)
+			m.describe(&w.conn.caller, &w.subject, w.code, o)
 		}
 	}
 	clear(m.writes)
@@ -101,7 +101,7 @@ func (m *meter) finishApply(committed time.Duration) {
 }
 
 // served records a request that completed without the log. The caller holds c.mu.
-func (m *meter) served(c *conn, r *subject, code wire.Code) {
+func (m *meter) served(c *caller, r *subject, code wire.Code) {
 	took := measure.Now() - r.arrived
 	m.requests.Add(r.kind, code, took)
 	c.latency.add(took)
@@ -117,7 +117,7 @@ func (m *meter) isSlow(took time.Duration) bool {
 }
 
 // describe passes a request to the slow log and the tracer.
-func (m *meter) describe(c *conn, r *subject, code wire.Code, o measure.Operation) {
+func (m *meter) describe(c *caller, r *subject, code wire.Code, o measure.Operation) {
 	o.Kind, o.Path, o.Code, o.Ended = r.kind, r.path, code, time.Now()
 	c.attribute(&o)
 	if m.isSlow(o.Took) {
@@ -130,9 +130,9 @@ func (m *meter) describe(c *conn, r *subject, code wire.Code, o measure.Operatio
 }
 
 // attribute names the client in o.
-func (c *conn) attribute(o *measure.Operation) {
+func (c *caller) attribute(o *measure.Operation) {
 	m := c.principal.Membership()
-	o.Client, o.User, o.Namespace = c.socket.RemoteAddr().String(), m.User, m.Namespace.Name
+	o.Client, o.User, o.Namespace = c.addr().String(), m.User, m.Namespace.Name
 }
 
 // sent records how long a client took to accept output.

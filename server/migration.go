@@ -79,8 +79,7 @@ func (r *replica) publishStandby() {
 	standby := !phase.Serves() || phase == migration.None && r.config.ZooKeeper.TakeOver
 	if !r.published.standby.Swap(standby) && standby {
 		for _, c := range r.conns.all() {
-			c.goodbye(wire.CodeBusy, standbyDetail)
-			r.touch(c)
+			c.disconnect(wire.CodeBusy, standbyDetail)
 		}
 	}
 	if phase == migration.Serving && !isClosed(r.tookOver) {

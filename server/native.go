@@ -171,10 +171,15 @@ func (c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code w
 		}
 		c.out = wire.AppendAge(c.out, c.freshness.ageMS())
 	}
+	mark := len(c.out)
 	c.out, code, complete = c.responder.Respond(c.out, native.View{
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
 		Capacity: c.outSpace(),
 	}, req)
+	if c.unrestored != nil { // the response would end the watches, which another server may accept
+		c.out = c.out[:mark]
+		c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
+	}
 	return code, complete
 }
 

@@ -28,7 +28,7 @@ func theConn(s *Server) *conn {
 	s.conns.mu.Lock()
 	defer s.conns.mu.Unlock()
 	for c := range s.conns.entries {
-		return c
+		return c.(*conn)
 	}
 	return nil
 }

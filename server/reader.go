@@ -161,7 +161,7 @@ func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open
 				c.enqueue(req, form, bytes)
 			} else if code, complete := c.respond(req.Xid, req, form); complete {
 				subject := c.subjectOf(req)
-				c.meter.served(c, &subject, code)
+				c.meter.served(&c.caller, &subject, code)
 			} else {
 				c.enqueue(req, form, bytes)
 			}
@@ -217,7 +217,7 @@ func (c *conn) handleRejected(p pending, code wire.Code, detail string) bool {
 	p.bytes, p.rejection, p.subject = len(detail), &rejection{code: code, detail: detail}, c.subjectOf(c.request)
 	if c.queue.len() == 0 {
 		c.protocol.appendRejection(p.xid, p.rejection, p.form)
-		c.meter.served(c, &p.subject, code)
+		c.meter.served(&c.caller, &p.subject, code)
 		c.wakeIfLarge()
 	} else {
 		c.queue.push(p)

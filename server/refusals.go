@@ -23,7 +23,7 @@ func (e *env) refused(limit, reason string) {
 }
 
 // refusedInNamespace reports a rejection at a limit of c's namespace.
-func (c *conn) refusedInNamespace(limit tenant.Limit, reason string) {
+func (c *caller) refusedInNamespace(limit tenant.Limit, reason string) {
 	m := c.principal.Membership()
 	m.Account.Refused(limit)
 	r := problem.Refusal{Code: health.QuotaReached, Limit: limitTitle("namespace ", limit.String()), Namespace: m.Namespace.Name}
@@ -32,15 +32,16 @@ func (c *conn) refusedInNamespace(limit tenant.Limit, reason string) {
 
 // refusedAtQuota reports a rejection at a limit that applies to one subtree, user or namespace.
 // limit is a label of [metric.Refused].
-func (c *conn) refusedAtQuota(limit, reason string) {
+func (c *caller) refusedAtQuota(limit, reason string) {
 	c.counters.Inc(metric.Refused.With(limit))
-	r := problem.Refusal{Code: health.QuotaReached, Limit: limitTitle("", limit), Namespace: c.principal.Membership().Namespace.Name}
+	r := problem.Refusal{Code: health.QuotaReached, Limit: limitTitle("", limit), Namespace: c.namespace()}
 	c.refusals.Add(time.Now(), r, reason)
 }
 
 // refusedForMemory reports a rejection by the memory budget. A namespace that has used its share is
 // no problem of the server.
-func (c *conn) refusedForMemory(err error) {
+func (c *caller) refusedForMemory(err error) {
+	c.resources.rejected.Store(true)
 	if full, ok := err.(*budget.Full); ok && full.Namespace != "" {
 		c.refusedAtQuota("memory", err.Error())
 	} else {
@@ -53,7 +54,7 @@ func limitTitle(scope, label string) string {
 }
 
 // reportWriteRefusal reports e if Apply rejected c's write at a limit.
-func (c *conn) reportWriteRefusal(e *state.Effect) {
+func (c *caller) reportWriteRefusal(e *state.Effect) {
 	if e.Replayed {
 		return
 	}
@@ -69,7 +70,7 @@ func (c *conn) reportWriteRefusal(e *state.Effect) {
 }
 
 // reportSessionRefusal reports e if Apply rejected or ended c's session at a limit.
-func (c *conn) reportSessionRefusal(e *state.Effect) {
+func (c *caller) reportSessionRefusal(e *state.Effect) {
 	switch {
 	case e.Code != wire.CodeTooMany:
 	case e.Detail != "":

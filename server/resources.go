@@ -24,10 +24,11 @@ type resources struct {
 	freeDisk atomic.Uint64
 	lowDisk  atomic.Bool
 	memory   overload.Memory
+	rejected atomic.Bool // the budget has rejected a client since the last forced collection
 
 	// Owned by measureMemory.
 	collections uint64 // garbage collections so far
-	clientBytes uint64 // what the budget held during the latest one
+	clientBytes uint64 // the clients' part of the memory in use, as of the latest one
 
 	gcPercent int // owned by paceGC
 }

@@ -58,14 +58,14 @@ func (c *conn) respondFront(front *pending) bool {
 	if p.rejection != nil {
 		c.queue.pop()
 		c.protocol.appendRejection(p.xid, p.rejection, p.form)
-		c.meter.served(c, &p.subject, p.rejection.code)
+		c.meter.served(&c.caller, &p.subject, p.rejection.code)
 	} else {
 		code, complete := c.respond(p.xid, p.read, p.form)
 		if !complete || c.closing { // closing has emptied the queue
 			return complete
 		}
 		c.queue.pop()
-		c.meter.served(c, &p.subject, code)
+		c.meter.served(&c.caller, &p.subject, code)
 		requests.Put(p.read)
 	}
 	c.capacity.Broadcast()

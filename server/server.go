@@ -145,7 +145,7 @@ func (s *Server) startTasks(ctx context.Context) {
 // serve starts accepting connections on listener, unless it is nil.
 func (s *Server) serve(ctx context.Context, listener net.Listener, newProtocol func(*conn) protocol) {
 	if listener != nil {
-		handle := func(socket net.Conn) { s.tasks.Go(newConn(&s.backend, socket, newProtocol).admit()) }
+		handle := func(socket net.Conn) { s.tasks.Go(newConn(&s.backend, socket, newProtocol).accept()) }
 		s.tasks.Go(func() { acceptLoop(ctx, listener, s.log, handle) })
 	}
 }

@@ -83,7 +83,9 @@ func restoreState(from io.Reader) (*state.State, error) {
 // resync delivers the events that a snapshot skipped, and closes the connections whose sessions
 // expired or moved.
 func (r *replica) resync(before *store) {
-	r.watches.with(func(t *watch.Table[*conn]) { t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, r.addFired) })
+	r.watches.with(func(t *watch.Table[*caller]) {
+		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, r.addFired)
+	})
 	r.deliverFired()
 	r.proposer.SnapshotInstalled()
 	r.lease.reconcile(r.st.Sessions(), r.now())

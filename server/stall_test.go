@@ -84,7 +84,7 @@ func TestLateRenewalHoldsRequests(t *testing.T) {
 		"slow commits, not renewed": {sluggishLog{}, false, false},
 		"fast commits":              {nil, true, false},
 	} {
-		c := &conn{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease)}}
+		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease)}}}
 		synctest.Test(t, func(t *testing.T) {
 			began := c.now() - session.LeaseMS
 			c.lease.start(1, 1, began)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -16,27 +17,27 @@ import (
 // watchTable holds the watches of all connections.
 type watchTable struct {
 	mu      sync.Mutex
-	table   *watch.Table[*conn]
-	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
-	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
+	table   *watch.Table[*caller]
+	leaving map[*caller]*watch.Leaving[*caller] // closed connections that still have watches
+	etcd    kv.Index                            // changed only under the state lock, so Apply reads it without mu
 }
 
 func newWatchTable(l *limits) *watchTable {
-	table := watch.NewTable[*conn]()
-	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*conn).watchGroup
-	table.Charge = (*conn).chargeWatches
-	return &watchTable{table: table, leaving: map[*conn]*watch.Leaving[*conn]{}}
+	table := watch.NewTable[*caller]()
+	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*caller).watchGroup
+	table.Charge = (*caller).chargeWatches
+	return &watchTable{table: table, leaving: map[*caller]*watch.Leaving[*caller]{}}
 }
 
 // with calls f with the table locked. f must take no other lock.
-func (w *watchTable) with(f func(*watch.Table[*conn])) {
+func (w *watchTable) with(f func(*watch.Table[*caller])) {
 	w.mu.Lock()
 	f(w.table)
 	w.mu.Unlock()
 }
 
 // dropSome removes some watches of a closed connection and reports whether none are left.
-func (w *watchTable) dropSome(c *conn) (done bool) {
+func (w *watchTable) dropSome(c *caller) (done bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.leaving[c] == nil {
@@ -49,7 +50,7 @@ func (w *watchTable) dropSome(c *conn) (done bool) {
 }
 
 // drop removes all watches of a closed connection, in steps so as not to block Apply.
-func (w *watchTable) drop(c *conn) {
+func (w *watchTable) drop(c *caller) {
 	for !w.dropSome(c) {
 	}
 }
@@ -59,30 +60,41 @@ func (w *watchTable) drop(c *conn) {
 type connWatches struct{ c *conn }
 
 // with is like [watchTable.with], but makes a panic in f fatal: see panic.go.
-func (w connWatches) with(f func(*watch.Table[*conn])) {
+func (w connWatches) with(f func(*watch.Table[*caller])) {
 	w.c.inWatches = true
 	w.c.watches.with(f)
 	w.c.inWatches = false
 }
 
-// restore is like with, but lifts the namespace's limits for a session that has just reattached.
-// Otherwise a failover could drop watches that lock waiters depend on.
-func (w connWatches) restore(f func(*watch.Table[*conn])) {
+// change is like with, for a function that adds or removes watches.
+func (w connWatches) change(priority budget.Priority, f func(*watch.Table[*caller]) error) error {
+	w.c.inWatches = true
+	err := w.c.changeWatches(priority, f)
+	w.c.inWatches = false
+	return err
+}
+
+// restore is like change, for watches that a session may have had on its previous connection. If they
+// do not fit, the connection must close.
+func (w connWatches) restore(f func(*watch.Table[*caller]) error) error {
 	c := w.c
 	info, _ := c.replica.locked().Sessions().Get(c.id)
-	w.exemptIf(c.hello.SessionID != 0 && int64(c.now()-c.helloAt) < info.TimeoutMS, f)
+	if c.hello.SessionID == 0 || int64(c.now()-c.helloAt) >= info.TimeoutMS {
+		return w.change(budget.Ordinary, f)
+	}
+	err := w.change(budget.Resume, f)
+	if _, full := err.(*budget.Full); full {
+		c.unrestored = err
+	}
+	return err
 }
 
-// exemptIf is like with, but lifts the namespace's watch limit and memory share if exempt is set.
-func (w connWatches) exemptIf(exempt bool, f func(*watch.Table[*conn])) {
-	w.c.watchExempt = exempt
-	w.with(f)
-	w.c.watchExempt = false
-}
-
-func (w connWatches) Add(kind wire.WatchKind, path string) (err error) {
-	w.exemptIf(w.guardsOwnNode(path), func(t *watch.Table[*conn]) { err = t.Add(w.c, kind, path) })
-	return w.countRejection(err)
+func (w connWatches) Add(kind wire.WatchKind, path string) error {
+	priority := budget.Ordinary
+	if w.guardsOwnNode(path) {
+		priority = budget.Resume
+	}
+	return w.change(priority, func(t *watch.Table[*caller]) error { return t.Add(&w.c.caller, kind, path) })
 }
 
 // guardsOwnNode reports whether a session under a limit owns the ephemeral node at path. A
@@ -96,50 +108,57 @@ func (w connWatches) guardsOwnNode(path string) bool {
 }
 
 func (w connWatches) Has(kind wire.WatchKind, path string) (found bool) {
-	w.with(func(t *watch.Table[*conn]) { found = t.Has(w.c, kind, path) })
+	w.with(func(t *watch.Table[*caller]) { found = t.Has(&w.c.caller, kind, path) })
 	return found
 }
 
 func (w connWatches) Remove(kind wire.WatchKind, path string) (found bool) {
-	w.with(func(t *watch.Table[*conn]) { found = t.Remove(w.c, kind, path) })
+	_ = w.change(budget.Ordinary, func(t *watch.Table[*caller]) error {
+		found = t.Remove(&w.c.caller, kind, path)
+		return nil
+	})
 	return found
 }
 
 func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
-	w.with(func(t *watch.Table[*conn]) { found = t.RemoveID(w.c, id) })
+	_ = w.change(budget.Ordinary, func(t *watch.Table[*caller]) error {
+		found = t.RemoveID(&w.c.caller, id)
+		return nil
+	})
 	return found
 }
 
-func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) (err error) {
-	w.restore(func(t *watch.Table[*conn]) {
-		err = t.CatchUp(w.c, since, list, w.c.replica.locked().stat, func(c *conn, n watch.Notification) {
-			if c.filterEvent(&n) {
+func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) error {
+	return w.restore(func(t *watch.Table[*caller]) error {
+		return t.CatchUp(&w.c.caller, since, list, w.c.replica.locked().stat, func(_ *caller, n watch.Notification) {
+			if w.c.filterEvent(&n) {
 				deliver(n)
 			}
 		})
 	})
-	return w.countRejection(err)
 }
 
-func (w connWatches) Begin(specs []wire.WatchSpec) (err error) {
-	var replay *watch.Replay[*conn]
-	w.restore(func(t *watch.Table[*conn]) { replay, err = t.Begin(w.c, specs) })
-	if err == nil {
-		w.c.replay = replay
+func (w connWatches) Begin(specs []wire.WatchSpec) error {
+	begin := func(t *watch.Table[*caller]) (err error) {
+		w.c.replay, err = t.Begin(&w.c.caller, specs)
+		return err
 	}
-	return w.countRejection(err)
+	if slices.ContainsFunc(specs, func(s wire.WatchSpec) bool { return !s.FromNow }) {
+		return w.restore(begin)
+	}
+	return w.change(budget.Ordinary, begin)
 }
 
 func (w connWatches) Replaying() bool { return w.c.replay != nil }
 
 func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done bool) {
 	st := w.c.replica.locked()
-	w.with(func(t *watch.Table[*conn]) {
-		done = t.Step(w.c.replay, st.history, st.Zxid(), capacity, func(c *conn, n watch.Notification) {
-			if c.filterEvent(&n) {
+	w.with(func(t *watch.Table[*caller]) {
+		done = t.Step(w.c.replay, st.history, st.Zxid(), capacity, func(_ *caller, n watch.Notification) {
+			if w.c.filterEvent(&n) {
 				deliver(n)
 			}
-			c.counters.Inc(metric.WatchReplayedEvents)
+			w.c.counters.Inc(metric.WatchReplayedEvents)
 		})
 	})
 	if done {
@@ -148,18 +167,38 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 	return done
 }
 
-func (w connWatches) countRejection(err error) error {
+// changeWatches calls f with the watch table locked, and reports a rejection. At priority Resume, the
+// namespace's watch limit does not apply either.
+func (c *caller) changeWatches(priority budget.Priority, f func(*watch.Table[*caller]) error) (err error) {
+	c.watches.with(func(t *watch.Table[*caller]) {
+		c.watchPriority = priority
+		err = f(t)
+		c.watchPriority = budget.Always
+	})
 	switch err.(type) {
 	case *watch.Full:
-		w.c.refused("watches", err.Error())
+		c.refused("watches", err.Error())
 	case *budget.Full:
-		w.c.refusedForMemory(err)
+		c.refusedForMemory(err)
 	case *watch.GroupFull:
-		w.c.refusedInNamespace(tenant.Watches, err.Error())
+		c.refusedInNamespace(tenant.Watches, err.Error())
 	default:
 		if err == watch.ErrTooMany {
-			w.c.refused("watches_per_connection", err.Error())
+			c.refused("watches_per_connection", err.Error())
 		}
 	}
 	return err
+}
+
+// chargeWatches implements [watch.Table].Charge.
+func (c *caller) chargeWatches(bytes int) error {
+	if c.watchPriority == budget.Always { // a watch may have fired, and the client will set it again
+		c.holder.Yield(c.fixedBytes + bytes)
+	}
+	return c.holder.Charge(c.fixedBytes+bytes, c.watchPriority)
+}
+
+// watchGroup implements [watch.Table].GroupOf.
+func (c *caller) watchGroup() *watch.Group {
+	return c.principal.Membership().WatchGroup(c.watchPriority == budget.Resume)
 }

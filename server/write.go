@@ -6,75 +6,13 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
-	"github.com/coxswain-io/coxswain/server/internal/visible"
-	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/znode"
 )
-
-// shed is like throttle, and audits a rejection.
-func (c *conn) shed(req *wire.Request, size int) string {
-	reason := c.throttle(req, size)
-	if reason != "" && c.principal.Audit != nil {
-		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, req), wire.CodeThrottled, 0, nil, &znode.Error{})
-	}
-	return reason
-}
-
-// throttle returns why a write of the given size must be rejected under overload, at a key share or
-// at a write rate, or "". Its [tenant.Effect] may exempt it.
-func (c *conn) throttle(req *wire.Request, size int) string {
-	m := c.principal.Membership()
-	overload, rate := c.work.Full(), m.Namespace.WriteRate
-	if overload != "" && c.holder.Minor(budget.Input) { // other namespaces have caused it
-		overload = ""
-	}
-	var keys string
-	var replay bool
-	if key := req.Idempotency.Key; key != "" {
-		c.replica.read(func(st *store) {
-			keys, replay = st.KeyRefusal(m.User, key), rate > 0 && st.Replays(m.User, req.Idempotency)
-		})
-	}
-	if overload == "" && keys == "" && rate == 0 {
-		return ""
-	}
-	switch effect := tenant.EffectOf(req, size, c.lookup); {
-	case effect == tenant.Relieves && (size <= tenant.ReleaseBytesMax || rate == 0 || m.Account.Probe(measure.Now(), rate)):
-		return "" // a large one may fail on a guard, and could then be repeated without limit
-	case overload != "":
-		c.refused("requests", overload)
-		return overload
-	case keys != "":
-		c.refusedAtQuota("idempotency_keys", keys)
-		return keys
-	case (replay || effect == tenant.Probes) && m.Account.Probe(measure.Now(), rate):
-		return ""
-	}
-	reason := m.Account.Throttle(measure.Now(), rate, operations(req))
-	if reason != "" {
-		c.refusedInNamespace(tenant.WriteRate, reason)
-	}
-	return reason
-}
-
-// lookup returns the node at path, or nil if it is absent or the client may not read it.
-func (c *conn) lookup(path string) (n *znode.Node) {
-	c.replica.read(func(st *store) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if n = st.Tree().Get(path); n != nil && !visible.Node(c.access(), n) {
-			n = nil
-		}
-	})
-	return n
-}
 
 func operations(req *wire.Request) int {
 	if req.Mirror != nil {
@@ -130,7 +68,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 		w.audit = audit.WriteOf(c.principal.Audit, c.request)
 	}
 	if p.scheduled { // entries are frequent under contention, so deferring gains nothing
-		c.schedule(w)
+		c.scheduleWrite(w)
 		return !c.done.Load()
 	}
 	if proposer.MayJoinLockQueue(c.request.Ops) {
@@ -147,18 +85,10 @@ func (c *conn) canQueueWrite() bool {
 		(c.queue.replies < outKeepBytes || c.holder.Fits(budget.Output, c.queue.replies-c.queue.promised))
 }
 
-// schedule hands w to the scheduler, which may propose it after the reader has moved on.
-func (c *conn) schedule(w proposal) {
+// scheduleWrite hands w to the scheduler, which may propose it after the reader has moved on.
+func (c *conn) scheduleWrite(w proposal) {
 	w.body = bytes.Clone(w.body)
-	held := c.scheduler.Submit(&c.scheduled, tenant.Write{
-		Namespace: c.principal.Membership().Namespace.Name,
-		Cost:      tenant.Cost(operations(c.request), len(w.body)+w.cost),
-		Release:   tenant.Releases(c.request, len(w.body)),
-		Propose:   func() { c.propose(&w) },
-	})
-	if held {
-		c.counters.Inc(metric.WritesHeld)
-	}
+	c.schedule(c.request, len(w.body), w.cost, func() { c.propose(&w) })
 }
 
 // propose adds w to the open batch. It returns false if c or the proposer is closed.

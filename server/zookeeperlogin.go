@@ -56,7 +56,7 @@ func (c *zookeeperConn) logInDigest(name string, secret wire.Secret) (*access.Id
 	case !c.logins.mayBeUser(name):
 		return nil, nil
 	}
-	who, err := c.logIn(login.Attempt{User: name, Secret: secret}, c.optionalLogin())
+	who, err := c.logIn(c.hello.SessionID, login.Attempt{User: name, Secret: secret}, c.optionalLogin())
 	if errors.Is(err, wire.CodeAuthFailed) {
 		c.log.Debug().Err(err).Stringer("client", c.socket.RemoteAddr()).Msg("ZooKeeper client login failed")
 		return nil, nil
@@ -92,11 +92,11 @@ func (c *zookeeperConn) continueSASL(a zookeeper.Action) bool {
 		return c.rejectLogin(a, fmt.Sprintf("SASL name %.64q cannot be used in an ACL", name))
 	}
 	if digest := c.exchange.Password(); digest != nil {
-		c.logins.auth.trackSASL(c.conn, digest)
+		c.logins.auth.trackSASL(&c.caller, digest)
 	}
 	c.exchange, c.saslName = nil, id.String()
 	return c.extendIdentity(a, []access.ID{id}, func() (*access.Identity, error) {
-		return c.logIn(login.Attempt{Principal: name}, c.optionalLogin())
+		return c.logIn(c.hello.SessionID, login.Attempt{Principal: name}, c.optionalLogin())
 	})
 }
 

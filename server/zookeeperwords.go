@@ -73,7 +73,8 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 	switch word {
 	case "cons", "stat":
 		for _, other := range b.conns.all() {
-			if z := p.find(other); z != nil {
+			c, _ := other.(*conn)
+			if z := p.find(c); z != nil {
 				f.Clients = append(f.Clients, z.figures())
 			}
 		}
@@ -88,7 +89,7 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 	case "envi":
 		f.Host, _ = os.Hostname() // empty if unknown
 	case "wchs":
-		b.watches.with(func(t *watch.Table[*conn]) { f.WatchingConnections, f.WatchedPaths = t.Spread() })
+		b.watches.with(func(t *watch.Table[*caller]) { f.WatchingConnections, f.WatchedPaths = t.Spread() })
 	case "dirs":
 		f.DataDirBytes = bytesBelow(b.config.DataDir)
 	case "mntr":

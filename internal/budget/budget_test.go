@@ -1,7 +1,6 @@
 package budget
 
 import (
-	"errors"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
@@ -12,26 +11,8 @@ const mib = 1 << 20
 
 func newPool(capacity int64) *Pool {
 	p := new(Pool)
-	p.SetCapacity(capacity)
+	p.Configure(capacity, capacity, true)
 	return p
-}
-
-func TestResidentShareLeavesMemoryForOthers(t *testing.T) {
-	p := newPool(100 * mib)
-	greedy, other := p.NewHolder("a", nil), p.NewHolder("b", nil)
-	n := 0
-	for greedy.Resize(n+mib) == nil {
-		n += mib
-	}
-	if full, _ := errors.AsType[*Full](greedy.Resize(n + mib)); n != 75*mib || full.Namespace != "a" {
-		t.Errorf("refused at %d MiB with %v", n/mib, full)
-	}
-	if err := other.Resize(18 * mib); err != nil {
-		t.Error(err)
-	}
-	if greedy.Check() == nil || greedy.Resize(n-mib) != nil {
-		t.Error("an account above its share must only be able to shrink")
-	}
 }
 
 func TestPinnedBufferIsChargedOnce(t *testing.T) {
@@ -109,11 +90,11 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 				i := rng.IntN(len(holders))
 				if holders[i] == nil || holders[i].Evicted() {
 					holders[i] = p.NewHolder("", func() {})
-					holders[i].Move("greedy")
+					_ = holders[i].Move("greedy", Always)
 				}
 				switch h, k := holders[i], Input+Kind(rng.IntN(2)); rng.IntN(9) {
 				case 0:
-					_ = h.Resize(rng.IntN(20 * mib)) // may be refused
+					_ = h.Charge(rng.IntN(20*mib), Ordinary) // may be refused
 				case 1:
 					h.Set(Output, rng.IntN(8*mib))
 				case 2:
@@ -135,7 +116,7 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 					h.Close()
 					holders[i] = nil
 				}
-				if modest.Resize(mib) != nil || modest.Resize(0) != nil || p.total() > capacity+8*mib {
+				if modest.Charge(mib, Ordinary) != nil || modest.Charge(0, Ordinary) != nil || p.total() > capacity+8*mib {
 					t.Fatalf("seed %d: %d MiB are held, %d of them resident", seed, p.total()/mib, p.Held(Resident)/mib)
 				}
 				if !modest.Reserve(Output, mib, nil) || !modest.Reserve(Input, mib, nil) {

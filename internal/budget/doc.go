@@ -2,22 +2,42 @@
 //
 //	Pool ──▶ one account per namespace ──▶ Holder: a connection, an HTTP request, a shared cache
 //
-// An account may only take a multiple of what is still free in the pool. A namespace therefore
-// reaches its own limit while memory remains for the others, without fixed shares that would
-// leave most of the pool idle.
+// The server sets the pool's capacity to what its data leaves of two thirds of the memory limit,
+// plus a sixteenth of the limit that data never gets.
+//
+// # Admission
+//
+// Resident memory is admitted by [Holder.Charge], under four rules.
+//
+//  1. Any work is admitted while the pool has room. The last 1/32 of the limit is withheld, so that
+//     clients are rejected before writes are.
+//  2. Otherwise, work overdraws the pool into a reserve, as far as its [Priority] allows. The
+//     reserve is a fixed part of the limit: data does not shrink it, and what is in it does not count
+//     against the data.
+//  3. In a cluster with namespaces, an account takes at most three quarters of what the others
+//     leave, of the pool and of the reserve. A team therefore reaches its own limit first, without
+//     fixed shares that would leave most memory idle.
+//  4. A client that disconnects, or whose one-shot watches fire, keeps a claim to that memory and
+//     gets it back without admission. Other work and data cannot use it meanwhile. Claims withhold
+//     at most 1/6 of the limit per account, so that crashed clients cannot make a half-empty server
+//     reject work. What they cover beyond that is admitted at priority [Resume].
+//
+// Nothing that was admitted is taken back. The table in admission.go has the priorities.
+//
+// # Flow control
+//
+// Input and Output drain, so they wait instead of being rejected. They use what Resident memory
+// leaves of the pool.
 //
 //	Kind       Limit per account        At the limit
-//	Resident   3 × free                 new connections, watches and streams are refused
 //	Input      1 × free                 large requests wait
 //	Output     1 × free                 large responses wait
 //	           3 × free                 holders are evicted at once, because events cannot wait
 //
 // While an account is at its Input or Output limit, those of its holders that have been blocked on
-// their client for [StallMax] are evicted. Resident memory takes precedence over the other kinds,
-// which drain. Usage below [Quantum] is part of a holder's fixed cost, so small requests neither
-// wait nor take a lock.
+// their client for [StallMax] are evicted. Holders that share an immutable buffer pin it, and their
+// account pays for it once.
 //
-// Holders that share an immutable buffer pin it, and their account pays for it once.
-//
-// All methods are safe for concurrent use. The pool's lock is a leaf in any lock order.
+// Usage below [Quantum] is part of a holder's fixed cost, so small requests neither wait nor take a
+// lock. All methods are safe for concurrent use. The pool's lock is a leaf in any lock order.
 package budget

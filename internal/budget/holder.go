@@ -21,6 +21,9 @@ type Holder struct {
 	evicted atomic.Bool
 
 	// Guarded by the pool's lock.
+	client   any           // see [Holder.Identify]
+	patience time.Duration // likewise
+	vacated  bool
 	closed   bool
 	reserved [kinds]reservation
 	pins     [][]byte // oldest first
@@ -39,9 +42,10 @@ type reservation struct {
 func (p *Pool) NewHolder(namespace string, interrupt func()) *Holder {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.holders++; p.turns == nil {
-		p.turns = make(chan struct{}, 1)
+	if p.holders == 0 {
+		p.turns, p.accounts, p.claims = make(chan struct{}, 1), map[string]*account{}, map[any]*claim{}
 	}
+	p.holders++
 	h := &Holder{pool: p, number: p.holders, interrupt: interrupt}
 	h.account.Store(p.join(namespace))
 	return h
@@ -80,7 +84,7 @@ func (h *Holder) holds(k Kind) int64 {
 	return n
 }
 
-// Set records that h uses n bytes of one kind, whether or not they fit.
+// Set records that h uses n bytes of Input or Output, whether or not they fit.
 func (h *Holder) Set(k Kind, n int) {
 	if n := int64(n &^ (Quantum - 1)); n != h.used[k].Load() {
 		h.update(func() { h.set(k, n) })
@@ -88,38 +92,6 @@ func (h *Holder) Set(k Kind, n int) {
 }
 
 func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.used[k].Swap(n)) }
-
-// Resize is like Set for Resident memory, but returns a [*Full] instead of growing beyond the limit.
-func (h *Holder) Resize(n int) error { return h.resize(n, false) }
-
-// Overdraw is like Resize, but may exceed the account's limit until the pool is [Pool.Exhausted].
-func (h *Holder) Overdraw(n int) error { return h.resize(n, true) }
-
-// Borrow is like Resize, for memory that comes in bursts together with Output. It also fails before
-// it leaves so little free that the account's Output would be reclaimed.
-func (h *Holder) Borrow(n int) error {
-	if a := h.account.Load(); a.held[Output].Load() > h.pool.outputMax()*2/3 {
-		return &Full{a.namespace, a.held[Resident].Load() + a.held[Output].Load()}
-	}
-	return h.Resize(n)
-}
-
-func (h *Holder) resize(n int, overdraw bool) (err error) {
-	if n := int64(n &^ (Quantum - 1)); n != h.used[Resident].Load() {
-		h.update(func() {
-			if more := n - h.used[Resident].Load(); more > 0 && (!overdraw || h.pool.exhaustedBy(more)) {
-				err = h.pool.admit(h.account.Load(), more)
-			}
-			if err == nil {
-				h.set(Resident, n)
-			}
-		})
-	}
-	return err
-}
-
-// Check returns a [*Full] if h's account has exceeded its Resident limit.
-func (h *Holder) Check() error { return h.pool.admit(h.account.Load(), 0) }
 
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
@@ -163,8 +135,8 @@ func (h *Holder) Await(done <-chan struct{}, k Kind, n int) bool {
 func (h *Holder) Release(k Kind) { h.update(func() { h.cancel(k) }) }
 
 func (h *Holder) take(k Kind, n int64) {
-	if k == Output { // a mere estimate must not overdraw the account
-		n = min(n, max(h.pool.free()/generousShare, Quantum))
+	if k == Output { // a mere estimate must not flood the account
+		n = min(n, max(h.pool.Free()/generousShare, Quantum))
 	}
 	h.reserved[k] = reservation{bytes: n}
 	h.pool.charge(h.account.Load(), k, n)
@@ -257,15 +229,17 @@ func (r *blockingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Move charges all that h holds to another namespace.
-func (h *Holder) Move(namespace string) {
+// Move charges all that h holds to another namespace. If its Resident memory is not admitted there,
+// Move returns a [*Full] and the owner must free that memory.
+func (h *Holder) Move(namespace string, priority Priority) (err error) {
 	h.update(func() {
 		p, from := h.pool, h.account.Load()
 		if from.namespace == namespace {
 			return
 		}
-		to := p.join(namespace)
-		for k := range kinds {
+		to, resident := p.join(namespace), h.used[Resident].Load()
+		_ = h.charge(0, Always)
+		for k := Input; k <= Output; k++ {
 			n, r := h.used[k].Load(), &h.reserved[k]
 			if r.waiting == nil {
 				n += r.bytes
@@ -283,7 +257,9 @@ func (h *Holder) Move(namespace string) {
 		h.account.Store(to)
 		p.leave(from)
 		p.grant(from)
+		err = h.charge(resident, priority)
 	})
+	return err
 }
 
 // Evicted reports whether h was evicted.
@@ -291,6 +267,7 @@ func (h *Holder) Evicted() bool { return h.evicted.Load() }
 
 func (h *Holder) evict() {
 	h.evicted.Store(true)
+	h.vacate()
 	h.close()
 	h.interrupt()
 }
@@ -299,7 +276,8 @@ func (h *Holder) evict() {
 func (h *Holder) Close() { h.update(h.close) }
 
 func (h *Holder) close() {
-	for k := range kinds {
+	_ = h.charge(0, Always)
+	for k := Input; k <= Output; k++ {
 		h.cancel(k)
 		h.set(k, 0)
 	}

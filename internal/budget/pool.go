@@ -3,7 +3,6 @@ package budget
 import (
 	"cmp"
 	"container/list"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -26,7 +25,7 @@ const (
 )
 
 const (
-	// Quantum is the granularity of [Holder.Set], in bytes.
+	// Quantum is the granularity of [Holder.Charge] and [Holder.Set], in bytes.
 	Quantum = 4 << 10
 
 	// RequestCopies is how often a large request is in memory on its way through the log.
@@ -36,8 +35,7 @@ const (
 	ProgressBytes = 64 << 10
 	StallMax      = time.Second
 
-	// generousShare is the multiple of the free memory at which Resident memory is refused and
-	// Output is reclaimed. An account that is alone gets three quarters of the pool.
+	// generousShare is the multiple of the free memory at which Output is reclaimed.
 	generousShare = 3
 
 	// floorShare is the fraction of the pool that other accounts cannot take away, as a divisor.
@@ -58,11 +56,17 @@ const (
 
 // Pool is the memory available to the clients of one server. The zero value has no memory limit.
 type Pool struct {
-	capacity atomic.Int64
-	held     [kinds]atomic.Int64 // written under mu
+	// Written under mu.
+	capacity  atomic.Int64
+	held      [kinds]atomic.Int64
+	overdraft atomic.Int64 // of all accounts
 
 	mu        sync.Mutex
-	accounts  map[string]*account // those that have holders
+	limit     int64
+	shared    bool
+	committed int64               // by all accounts
+	claims    map[any]*claim      // by client
+	accounts  map[string]*account // those that have holders or claims
 	holders   uint64              // created so far
 	peak      int64
 	reviewing bool // a review is scheduled
@@ -74,18 +78,13 @@ type Pool struct {
 type account struct {
 	namespace string
 	held      [kinds]atomic.Int64
-	holders   int
+	claimed   int64                // the sum of its claims
+	committed int64                // its Resident memory, and what its claims withhold
+	overdraft int64                // the part of that which is in the reserve
+	holders   int                  // and claims
 	busy      map[*Holder]struct{} // those with Input or Output
 	pinned    map[*byte]int        // pins by the first byte of the buffer
 	waiting   [kinds]list.List     // of *Holder, in arrival order
-}
-
-// SetCapacity sets the size of the pool in bytes. 0 means that there is no memory limit.
-func (p *Pool) SetCapacity(bytes int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.capacity.Store(bytes)
-	p.scheduleReview()
 }
 
 // Held returns the bytes of one kind that all accounts hold.
@@ -102,74 +101,36 @@ func (p *Pool) TakePeak() int64 {
 
 func (p *Pool) total() int64 { return p.Held(Resident) + p.Held(Input) + p.Held(Output) }
 
-func (p *Pool) free() int64 {
+// Free returns the memory that is left for Input and Output.
+func (p *Pool) Free() int64 {
 	capacity := p.capacity.Load()
 	if capacity == 0 {
 		capacity = unlimitedBytes + p.Held(Resident)
 	}
-	return max(capacity-p.total(), 0)
+	return max(capacity+p.overdraft.Load()-p.total(), 0)
 }
 
 // fits reports whether a is within its Input or Output limit after taking n more bytes.
 func (p *Pool) fits(a *account, k Kind, n int64) bool {
-	return a.held[k].Load()+n <= max(p.free()-n, p.floor())
+	return a.held[k].Load()+n <= max(p.Free()-n, p.floor())
 }
 
 // floor returns the Input and Output that an account may hold even if nothing is free.
 func (p *Pool) floor() int64 { return p.capacity.Load() / floorShare }
 
-func (p *Pool) overdrawn(a *account) bool { return a.held[Output].Load() > p.outputMax() }
+func (p *Pool) flooded(a *account) bool { return a.held[Output].Load() > p.outputMax() }
+
+func (p *Pool) nearlyFlooded(a *account) bool { return a.held[Output].Load() > p.outputMax()*2/3 }
 
 // outputMax returns the Output from which an account's holders are evicted at once.
 func (p *Pool) outputMax() int64 {
-	return max(generousShare*p.free(), generousShare*p.floor(), outputFloorBytes)
-}
-
-// Full is the error for Resident memory that exceeds a namespace's share.
-type Full struct {
-	Namespace string // empty for clients outside namespaces
-	Held      int64  // bytes
-}
-
-// Error implements error.
-func (e *Full) Error() string { return e.Reason() + "; close some, or use another server" }
-
-// Reason describes the limit that was reached.
-func (e *Full) Reason() string {
-	owner := "clients outside namespaces"
-	if e.Namespace != "" {
-		owner = "namespace " + e.Namespace
-	}
-	return fmt.Sprintf("the connections, watches and streams of %s take %d MiB, their share of --memory-limit", owner, e.Held>>20)
-}
-
-// admit returns a [*Full] unless a may take n more Resident bytes.
-func (p *Pool) admit(a *account, n int64) error {
-	capacity, held := p.capacity.Load(), a.held[Resident].Load()
-	if capacity > 0 && held+n > generousShare*(capacity-p.Held(Resident)-n) {
-		return &Full{a.namespace, held}
-	}
-	return nil
-}
-
-// Exhausted reports whether Resident memory takes seven eighths of the pool.
-func (p *Pool) Exhausted() bool { return p.exhaustedBy(0) }
-
-// Depleted reports whether Resident memory also takes half of the last eighth.
-func (p *Pool) Depleted() bool { return p.exhaustedBy(-p.capacity.Load() / 16) }
-
-func (p *Pool) exhaustedBy(more int64) bool {
-	capacity := p.capacity.Load()
-	return capacity > 0 && p.Held(Resident)+more >= capacity-capacity/8
+	return max(generousShare*p.Free(), generousShare*p.floor(), outputFloorBytes)
 }
 
 // join returns the account of a namespace for one more holder.
 func (p *Pool) join(namespace string) *account {
 	a := p.accounts[namespace]
 	if a == nil {
-		if p.accounts == nil {
-			p.accounts = map[string]*account{}
-		}
 		a = &account{namespace: namespace, busy: map[*Holder]struct{}{}, pinned: map[*byte]int{}}
 		p.accounts[namespace] = a
 	}
@@ -178,7 +139,8 @@ func (p *Pool) join(namespace string) *account {
 }
 
 func (p *Pool) leave(a *account) {
-	if a.holders--; a.holders == 0 {
+	a.holders--
+	if a.holders == 0 {
 		delete(p.accounts, a.namespace)
 	}
 }
@@ -190,13 +152,15 @@ func (p *Pool) charge(a *account, k Kind, n int64) {
 }
 
 func (p *Pool) pin(a *account, buffer []byte) {
-	if a.pinned[&buffer[0]]++; a.pinned[&buffer[0]] == 1 {
+	a.pinned[&buffer[0]]++
+	if a.pinned[&buffer[0]] == 1 {
 		p.charge(a, Output, int64(len(buffer)))
 	}
 }
 
 func (p *Pool) unpin(a *account, buffer []byte) {
-	if a.pinned[&buffer[0]]--; a.pinned[&buffer[0]] == 0 {
+	a.pinned[&buffer[0]]--
+	if a.pinned[&buffer[0]] == 0 {
 		delete(a.pinned, &buffer[0])
 		p.charge(a, Output, -int64(len(buffer)))
 	}
@@ -204,8 +168,8 @@ func (p *Pool) unpin(a *account, buffer []byte) {
 
 // settle restores the limits after a's usage has changed.
 func (p *Pool) settle(a *account) {
-	if p.overdrawn(a) {
-		for _, a := range p.byOutput() { // a may be overdrawn only because another account is
+	if p.flooded(a) {
+		for _, a := range p.byOutput() { // a may be flooded only because another account is
 			p.reclaim(a)
 		}
 	}
@@ -236,10 +200,10 @@ func (p *Pool) grant(a *account) {
 	}
 }
 
-// reclaim evicts holders of an overdrawn account until it is within its Output limit. It spares the
+// reclaim evicts holders of a flooded account until it is within its Output limit. It spares the
 // last one, so that a response of any size can be sent to a client that reads.
 func (p *Pool) reclaim(a *account) {
-	if !p.overdrawn(a) {
+	if !p.flooded(a) {
 		return
 	}
 	suspects := a.suspects(Output)
@@ -271,7 +235,7 @@ func (a *account) suspects(k Kind) (all []suspect) {
 
 // scheduleReview starts the timer if any account may be at a limit.
 func (p *Pool) scheduleReview() {
-	if !p.reviewing && max(p.Held(Input), p.Held(Output)) > p.free() {
+	if !p.reviewing && max(p.Held(Input), p.Held(Output)) > p.Free() {
 		p.reviewing = true
 		time.AfterFunc(reviewEvery, p.review)
 	}

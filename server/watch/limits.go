@@ -32,6 +32,11 @@ const (
 	// a microsecond each, that takes about a millisecond.
 	DropWatchesMax = 1024
 
+	// The memory of watches without their paths. TestChargesFollowTheHeap checks these.
+	oneShotBytes    = 96  // a slot in two maps
+	watcherSetBytes = 272 // the one-shot watchers of one path and kind
+	persistentBytes = 192
+
 	// notificationBytes estimates the size of an event without its path and data, in bytes.
 	notificationBytes = 64
 

@@ -46,7 +46,7 @@ func (t *Table[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
 		return r, nil
 	}
 	mine := t.ownedBy(w)
-	err := t.room(w, mine, len(specs), bytes)
+	err := t.room(w, mine, len(specs), bytes, len(specs)*persistentBytes)
 	for i := 0; i < len(specs) && err == nil; i++ {
 		if old := mine.ids[specs[i].ID]; old != nil && old.replay == nil && old.spec.Same(&specs[i]) {
 			bytes -= len(specs[i].Path) // a resent request: the watch is already live

@@ -33,7 +33,8 @@ type Table[W comparable] struct {
 	GroupOf func(W) *Group
 
 	// Charge, if set, is told how much memory a watcher's watches take, before they are added and
-	// after they are removed. An error prevents the addition, and is returned.
+	// after they are removed. An error prevents the addition, and is returned. One watcher of each
+	// path pays for what they share, so removing a watch can also raise another watcher's charge.
 	Charge func(w W, bytes int) error
 
 	index      index[W]
@@ -45,7 +46,8 @@ type Table[W comparable] struct {
 
 // owned holds one watcher's watches.
 type owned[W comparable] struct {
-	keys  map[key]struct{}
+	keys  map[key]bool                         // true if this watcher pays for the set of watchers
+	sets  int                                  // for which it pays
 	ids   map[wire.WatchID]*persistentWatch[W] // also those that are not live yet
 	bytes int                                  // of their paths
 	group *Group
@@ -66,7 +68,7 @@ func (t *Table[W]) Spread() (watchers, paths int) { return len(t.owned), len(t.i
 func (t *Table[W]) ownedBy(w W) *owned[W] {
 	mine := t.owned[w]
 	if mine == nil {
-		mine = &owned[W]{keys: map[key]struct{}{}, ids: map[wire.WatchID]*persistentWatch[W]{}}
+		mine = &owned[W]{keys: map[key]bool{}, ids: map[wire.WatchID]*persistentWatch[W]{}}
 		t.owned[w] = mine
 	}
 	if t.GroupOf != nil {
@@ -89,8 +91,9 @@ func (e *Full) Error() string {
 	return fmt.Sprintf("the server has %d watches in total, and its limit is %d (--max-watches): remove some, or use another server", e.Watches, e.Max)
 }
 
-// room returns an error if adding the given number of watches and path bytes would exceed a limit.
-func (t *Table[W]) room(w W, mine *owned[W], watches, bytes int) error {
+// room returns an error if adding the given number of watches would exceed a limit. bytes is the
+// size of their paths, and overhead the rest of their memory.
+func (t *Table[W]) room(w W, mine *owned[W], watches, bytes, overhead int) error {
 	switch g := mine.group; {
 	case !mine.fits(watches, bytes, cmp.Or(t.PerWatcher, MaxPerWatcher)):
 		return ErrTooMany
@@ -99,18 +102,15 @@ func (t *Table[W]) room(w W, mine *owned[W], watches, bytes int) error {
 	case t.Max > 0 && t.count+watches > t.Max:
 		return &Full{t.count, t.Max}
 	}
-	return t.charge(w, mine, watches, bytes)
+	return t.charge(w, mine, bytes+overhead)
 }
 
-// overheadBytes is the memory of a watch, excluding its path.
-const overheadBytes = 400
-
-// charge calls t.Charge for w's watches and the given number of further watches and path bytes.
-func (t *Table[W]) charge(w W, mine *owned[W], watches, bytes int) error {
+// charge calls t.Charge for the memory of w's watches and the given further bytes.
+func (t *Table[W]) charge(w W, mine *owned[W], more int) error {
 	if t.Charge == nil {
 		return nil
 	}
-	return t.Charge(w, (len(mine.keys)+len(mine.ids)+watches)*overheadBytes+mine.bytes+bytes)
+	return t.Charge(w, len(mine.keys)*oneShotBytes+mine.sets*watcherSetBytes+len(mine.ids)*persistentBytes+mine.bytes+more)
 }
 
 // Add sets a one-shot watch on path, which need not exist. It fails with [ErrTooMany], a [*Full] or
@@ -121,19 +121,28 @@ func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
 	if _, ok := mine.keys[k]; ok {
 		return nil
 	}
-	if err := t.room(w, mine, 1, len(path)); err != nil {
+	at := t.index.paths[path]
+	first, overhead := at == nil || *at.watchers(kind) == nil, oneShotBytes
+	if first {
+		overhead += watcherSetBytes
+	}
+	if err := t.room(w, mine, 1, len(path), overhead); err != nil {
 		if len(mine.keys)+len(mine.ids) == 0 {
 			delete(t.owned, w)
 		}
 		return err
 	}
-	mine.keys[k] = struct{}{}
-	mine.bytes += len(path)
-	watchers := t.index.at(path).watchers(kind)
-	if *watchers == nil {
-		*watchers = map[W]struct{}{}
+	if at == nil {
+		at = &pathWatches[W]{}
+		t.index.paths[path] = at
 	}
-	(*watchers)[w] = struct{}{}
+	if first {
+		*at.watchers(kind) = map[W]struct{}{}
+		mine.sets++
+	}
+	(*at.watchers(kind))[w] = struct{}{}
+	mine.keys[k] = first
+	mine.bytes += len(path)
 	t.count++
 	mine.group.add(1)
 	return nil
@@ -164,7 +173,8 @@ func (t *Table[W]) Remove(w W, kind wire.WatchKind, path string) bool {
 	if mine == nil {
 		return false
 	}
-	if _, ok := mine.keys[k]; !ok {
+	paid, ok := mine.keys[k]
+	if !ok {
 		return false
 	}
 	t.forget(w, k)
@@ -174,8 +184,21 @@ func (t *Table[W]) Remove(w W, kind wire.WatchKind, path string) bool {
 	if len(*watchers) == 0 {
 		*watchers = nil
 		t.index.prune(path, s)
+	} else if paid {
+		t.passOn(k, *watchers)
 	}
 	return true
+}
+
+// passOn makes any one of the remaining watchers pay for their set.
+func (t *Table[W]) passOn(k key, watchers map[W]struct{}) {
+	for w := range watchers {
+		heir := t.owned[w]
+		heir.keys[k] = true
+		heir.sets++
+		_ = t.charge(w, heir, 0) // the memory is already in use
+		return
+	}
 }
 
 // RemoveID removes a persistent watch, live or not, and reports whether there was one.
@@ -241,6 +264,9 @@ func (t *Table[W]) Drop(w W) {
 // forget removes a one-shot watch from the watches of w.
 func (t *Table[W]) forget(w W, k key) {
 	mine := t.owned[w]
+	if mine.keys[k] {
+		mine.sets--
+	}
 	delete(mine.keys, k)
 	t.forgot(w, mine, k.path)
 }
@@ -253,7 +279,7 @@ func (t *Table[W]) forgot(w W, mine *owned[W], path string) {
 	}
 	t.count--
 	mine.group.add(-1)
-	_ = t.charge(w, mine, 0, 0) // only additions fail
+	_ = t.charge(w, mine, 0) // only additions fail
 }
 
 // Fire delivers the events for one transaction's changes (trigger table W-1), and removes the

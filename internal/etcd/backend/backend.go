@@ -50,9 +50,9 @@ type Conn interface {
 	// Authenticate checks a password and returns a token that any server accepts.
 	Authenticate(user, password string) (token string, err error)
 	// Client returns the client that a token identifies. Without a token, that is the user of the
-	// certificate, or the anonymous user. If renews is set, the login may exceed the namespace's
-	// memory share.
-	Client(token string, renews bool) (Client, error)
+	// certificate, or the anonymous user. repairs tells that the call deletes, revokes or renews,
+	// for which a full server still admits a login.
+	Client(token string, repairs bool) (Client, error)
 }
 
 // CallKind classifies calls by how they are charged.
@@ -63,7 +63,7 @@ const (
 	ShortCall CallKind = iota
 	// LongCall is a stream, or waits for a lock.
 	LongCall
-	// Renewals is a stream of lease renewals. It may exceed its namespace's share.
+	// Renewals is a stream of lease renewals. It is admitted when other streams no longer are.
 	Renewals
 )
 

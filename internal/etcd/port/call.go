@@ -54,18 +54,18 @@ func metadataOf(ctx context.Context, key string) string {
 func clientOf(ctx context.Context) (backend.Client, error) { return logIn(ctx, false) }
 
 // logIn is like clientOf, with the argument of [backend.Conn.Client].
-func logIn(ctx context.Context, renews bool) (backend.Client, error) {
+func logIn(ctx context.Context, repairs bool) (backend.Client, error) {
 	token := metadataOf(ctx, rpctypes.TokenFieldNameGRPC)
 	if token == "" {
 		token = strings.TrimPrefix(metadataOf(ctx, rpctypes.TokenFieldNameSwagger), "Bearer ")
 	}
-	return connOf(ctx).Client(token, renews)
+	return connOf(ctx).Client(token, repairs)
 }
 
 // do runs op for the client that made a call. A unary call keeps the memory for the result until its
 // response has been sent.
 func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
-	client, err := clientOf(ctx)
+	client, err := logIn(ctx, op.Kind == kv.Delete || op.Kind == kv.Revoke)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,264 @@
+package budget
+
+import (
+	"fmt"
+	"math"
+	"time"
+)
+
+// Priority classifies the work that asks for Resident memory.
+type Priority int
+
+const (
+	// Burst is a short call. It is also rejected before it would get queued responses evicted.
+	Burst Priority = iota
+	// Ordinary is a new watch, stream, cache or lease.
+	Ordinary
+	// Connect is a new connection, which may have come to delete something.
+	Connect
+	// Resume keeps a session, lock, watch or stream that the cluster has already accepted.
+	Resume
+	// Repair is a connection that is known to release, delete or renew.
+	Repair
+	// Always is never rejected: administrators, the server itself, and memory that is already in use.
+	Always
+)
+
+// reserveParts is how far each priority may fill the reserve, in 64ths of the memory limit.
+var reserveParts = [Always]int64{Burst: 0, Ordinary: 0, Connect: 2, Resume: 6, Repair: 7}
+
+// Parts of the memory limit, as divisors. The package documentation has the rules that use them.
+const (
+	withheldShare = 32
+	claimsShare   = 6
+)
+
+// Full is the error for Resident memory that does not fit.
+type Full struct {
+	Namespace string // empty for clients outside namespaces
+	Held      int64  // bytes
+}
+
+// Error implements error.
+func (e *Full) Error() string { return e.Reason() + "; close some, or use another server" }
+
+// Reason describes the limit that was reached.
+func (e *Full) Reason() string {
+	owner := "clients outside namespaces"
+	if e.Namespace != "" {
+		owner = "namespace " + e.Namespace
+	}
+	return fmt.Sprintf("the connections, watches and streams of %s take %d MiB, their share of --memory-limit", owner, e.Held>>20)
+}
+
+// claim is memory that a client has yielded and may take back.
+type claim struct {
+	account *account
+	bytes   int64
+	expires time.Time
+}
+
+// Configure sets the server's memory limit and the pool's capacity in bytes, or 0 and 0 if there is
+// no limit. shared tells whether the cluster has namespaces. It also expires claims, so it must be
+// called regularly.
+func (p *Pool) Configure(limit, capacity int64, shared bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.limit, p.shared = limit, shared
+	p.capacity.Store(capacity)
+	now := time.Now()
+	for client, c := range p.claims {
+		if now.After(c.expires) {
+			p.forget(client)
+		}
+	}
+	for _, a := range p.accounts {
+		p.recount(a)
+	}
+	for _, a := range p.accounts {
+		p.overdraw(a, -min(a.overdraft, max(p.room(a), 0)))
+	}
+	p.scheduleReview()
+}
+
+// share returns how much more an account that has own may take of a size of which all have total.
+func (p *Pool) share(size, total, own int64) int64 {
+	available := size - (total - own)
+	if p.shared {
+		available = available / 4 * 3
+	}
+	return available - own
+}
+
+// room returns how much more a may take from the pool. It is negative if the pool has shrunk.
+func (p *Pool) room(a *account) int64 {
+	if p.limit == 0 {
+		return math.MaxInt64 / 2
+	}
+	return p.share(p.capacity.Load()-p.limit/withheldShare, p.committed-p.overdraft.Load(), a.committed-a.overdraft)
+}
+
+// reserveRoom returns how much more a may take from the reserve.
+func (p *Pool) reserveRoom(a *account, priority Priority) int64 {
+	return max(p.share(p.limit/64*reserveParts[priority], p.overdraft.Load(), a.overdraft), 0)
+}
+
+// admit decides whether a may commit n more bytes, and takes what the pool lacks from the reserve.
+// A negative n repays the reserve.
+func (p *Pool) admit(a *account, n int64, priority Priority) error {
+	if n <= 0 {
+		p.overdraw(a, max(n, -a.overdraft))
+		return nil
+	}
+	lacking := max(n-max(p.room(a), 0), 0)
+	switch {
+	case priority == Always:
+	case lacking > p.reserveRoom(a, priority), priority == Burst && p.nearlyFlooded(a):
+		return &Full{a.namespace, a.committed}
+	}
+	p.overdraw(a, lacking)
+	return nil
+}
+
+func (p *Pool) overdraw(a *account, n int64) {
+	a.overdraft += n
+	p.overdraft.Add(n)
+}
+
+// commit changes a's Resident memory and its claims by the given bytes, if that is admitted.
+func (p *Pool) commit(a *account, resident, claimed int64, priority Priority) error {
+	more := a.held[Resident].Load() + resident + min(a.claimed+claimed, p.limit/claimsShare) - a.committed
+	if err := p.admit(a, more, priority); err != nil {
+		return err
+	}
+	p.charge(a, Resident, resident)
+	a.claimed += claimed
+	a.committed += more
+	p.committed += more
+	return nil
+}
+
+// recount brings a's commitment up to date with the memory limit.
+func (p *Pool) recount(a *account) { _ = p.commit(a, 0, 0, Always) }
+
+// Charge sets h's Resident memory to n bytes, or returns a [*Full]. Shrinking always succeeds.
+func (h *Holder) Charge(n int, priority Priority) (err error) {
+	if n := int64(n &^ (Quantum - 1)); n != h.used[Resident].Load() {
+		h.update(func() { err = h.charge(n, priority) })
+	}
+	return err
+}
+
+func (h *Holder) charge(n int64, priority Priority) error {
+	if h.vacated {
+		return nil
+	}
+	p, a := h.pool, h.account.Load()
+	more := n - h.used[Resident].Load()
+	c := p.claims[h.client]
+	if c == nil || c.account != a {
+		c = new(claim)
+	}
+	drawn := min(max(more, 0), c.bytes)
+	if drawn == more {
+		priority = max(priority, Resume)
+	}
+	if err := p.commit(a, more, -drawn, priority); err != nil {
+		return err
+	}
+	h.used[Resident].Store(n)
+	c.bytes -= drawn
+	return nil
+}
+
+// Identify names h's client with a comparable value, such as a session ID, and says how long its
+// claims last. With 0, h creates none. h draws on that client's claim from now on, and if there is
+// one, Identify returns its namespace.
+func (h *Holder) Identify(client any, patience time.Duration) (namespace string, hasClaim bool) {
+	h.update(func() {
+		h.client, h.patience = client, patience
+		if c := h.pool.claims[client]; c != nil {
+			namespace, hasClaim = c.account.namespace, true
+		}
+	})
+	return namespace, hasClaim
+}
+
+// Yield shrinks h's Resident memory to n bytes, and gives its client a claim to the difference.
+func (h *Holder) Yield(n int) {
+	if n := int64(n &^ (Quantum - 1)); n < h.used[Resident].Load() {
+		h.update(func() { h.yield(n) })
+	}
+}
+
+// Vacate yields all of h's Resident memory, as does an eviction. The owner must be about to free it:
+// later charges are ignored.
+func (h *Holder) Vacate() { h.update(h.vacate) }
+
+func (h *Holder) vacate() {
+	h.yield(0)
+	h.vacated = true
+}
+
+func (h *Holder) yield(n int64) {
+	p, a := h.pool, h.account.Load()
+	freed := max(h.used[Resident].Load()-n, 0)
+	h.used[Resident].Add(-freed)
+	c := p.claims[h.client]
+	if c == nil && h.patience > 0 && p.limit > 0 {
+		c = &claim{account: p.join(a.namespace)}
+		p.claims[h.client] = c
+	}
+	if c == nil || c.account != a {
+		_ = p.commit(a, -freed, 0, Always)
+		return
+	}
+	_ = p.commit(a, -freed, freed, Always)
+	c.bytes += freed
+	if expires := time.Now().Add(h.patience); expires.After(c.expires) {
+		c.expires = expires
+	}
+}
+
+// Forget drops the claim of a client that will not return, if it has one.
+func (p *Pool) Forget(client any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forget(client)
+}
+
+func (p *Pool) forget(client any) {
+	if c := p.claims[client]; c != nil {
+		delete(p.claims, client)
+		_ = p.commit(c.account, 0, -c.bytes, Always)
+		p.leave(c.account)
+	}
+}
+
+// Usage describes a pool's Resident memory in bytes.
+type Usage struct {
+	Committed int64 // in use or withheld for claims
+	Overdraft int64 // the part of it that is in the reserve, up to the reserve's size
+
+	// Namespace is the account that has committed most. Room and ResumeRoom are how much more it may
+	// take at priorities Ordinary and Resume.
+	Namespace        string
+	Room, ResumeRoom int64
+}
+
+// Usage returns the current usage.
+func (p *Pool) Usage() Usage {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	largest := new(account)
+	for _, a := range p.accounts {
+		if a.committed > largest.committed {
+			largest = a
+		}
+	}
+	room := max(p.room(largest), 0)
+	return Usage{
+		Committed: p.committed, Overdraft: min(p.overdraft.Load(), p.limit/64*reserveParts[Repair]),
+		Namespace: largest.namespace, Room: room, ResumeRoom: room + p.reserveRoom(largest, Resume),
+	}
+}

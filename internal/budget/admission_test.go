@@ -1,0 +1,159 @@
+package budget
+
+import (
+	"errors"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fill charges h until it is rejected, and returns the MiB that it then has.
+func fill(h *Holder, priority Priority) int {
+	n := int(h.used[Resident].Load())
+	for h.Charge(n+mib, priority) == nil {
+		n += mib
+	}
+	return n / mib
+}
+
+func TestPrioritiesAreRejectedInOrder(t *testing.T) {
+	var p Pool
+	p.Configure(640*mib, 420*mib, false)
+	h := p.NewHolder("", nil)
+	for priority, want := range []int{Burst: 400, Ordinary: 400, Connect: 420, Resume: 460, Repair: 470} {
+		if got := fill(h, Priority(priority)); got != want {
+			t.Errorf("priority %d reached %d MiB, want %d", priority, got, want)
+		}
+	}
+	if err := h.Charge(700*mib, Always); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestNamespacesLeaveMemoryForEachOther(t *testing.T) {
+	var p Pool
+	p.Configure(640*mib, 420*mib, true)
+	greedy, other := p.NewHolder("a", nil), p.NewHolder("b", nil)
+	if ordinary, resumed := fill(greedy, Ordinary), fill(greedy, Resume); ordinary != 300 || resumed != 345 {
+		t.Errorf("the first namespace got %d and %d MiB", ordinary, resumed)
+	}
+	if ordinary, resumed := fill(other, Ordinary), fill(other, Resume); ordinary != 75 || resumed != 86 {
+		t.Errorf("the second namespace got %d and %d MiB", ordinary, resumed)
+	}
+	if full, ok := errors.AsType[*Full](greedy.Charge(346*mib, Resume)); !ok || full.Namespace != "a" {
+		t.Errorf("got %v", full)
+	}
+}
+
+func TestClaimsExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p Pool
+		for _, end := range []func(){func() { p.Forget(1) }, func() { time.Sleep(time.Minute + 1) }} {
+			p.Configure(640*mib, 420*mib, false)
+			h := p.NewHolder("", nil)
+			h.Identify(1, time.Minute)
+			fill(h, Ordinary)
+			h.Vacate()
+			h.Close()
+			if u := p.Usage(); u.Committed != 640*mib/claimsShare {
+				t.Errorf("%d MiB are withheld", u.Committed/mib)
+			}
+			end()
+			p.Configure(640*mib, 420*mib, false)
+			if u := p.Usage(); u.Committed != 0 || len(p.accounts) != 0 {
+				t.Errorf("%d bytes and %d accounts remain", u.Committed, len(p.accounts))
+			}
+		}
+	})
+}
+
+
+// modelClient is a session in [TestAdmissionModel].
+type modelClient struct {
+	namespace string
+	holder    *Holder // nil while disconnected
+	has, had  int     // bytes now, and before it yielded them
+}
+
+// Clients come, grow, leave and return while the data grows and shrinks as a server would allow it.
+func TestAdmissionModel(t *testing.T) {
+	const (
+		limit    = 256 * mib
+		capacity = limit/3*2 + limit/16 // without data
+		reserve  = limit / 64 * 7
+	)
+	for seed := range uint64(40) {
+		rng, shared := rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
+		var p Pool
+		p.Configure(limit, capacity, shared)
+		clients := make([]modelClient, 40)
+		for i := range clients {
+			if shared {
+				clients[i].namespace = string(rune('a' + i%3))
+			}
+		}
+		var data int64
+		returned := 0
+		for step := range 1500 {
+			id := rng.IntN(len(clients))
+			c := &clients[id]
+			var resident, yielded int64
+			for _, other := range clients {
+				resident += int64(other.has)
+				yielded += int64(other.had - other.has)
+			}
+			if c.holder == nil {
+				c.holder = p.NewHolder(c.namespace, nil)
+				c.holder.Identify(id, time.Hour)
+			}
+			switch action := rng.IntN(12); {
+			case c.had > c.has && action < 8:
+				err := c.holder.Charge(c.had, Ordinary)
+				if err == nil {
+					c.has = c.had
+					returned++
+				} else if yielded <= limit/claimsShare {
+					t.Fatalf("seed %d, step %d: a returning client is rejected: %v", seed, step, err)
+				}
+			case action < 7:
+				more, priority := rng.IntN(1024)*Quantum, Priority(rng.IntN(int(Always)))
+				err := c.holder.Charge(c.has+more, priority)
+				if err == nil {
+					c.has += more
+					c.had = c.has
+				} else if !shared && data+resident+int64(more) <= limit/2 {
+					t.Fatalf("seed %d, step %d: rejected with half of the limit free", seed, step)
+				}
+			case action == 8:
+				c.has = rng.IntN(c.has/Quantum+1) * Quantum
+				c.holder.Yield(c.has)
+			case action == 9:
+				c.holder.Vacate()
+				c.holder.Close()
+				c.holder, c.has = nil, 0
+				if rng.IntN(3) == 0 {
+					p.Forget(id)
+					c.had = 0
+				}
+			case action >= 10:
+				usage := p.Usage()
+				dataMax := capacity - max(usage.Committed-usage.Overdraft, limit/16)
+				data = min(max(data+rng.Int64N(32*mib)-14*mib, 0), max(dataMax, data))
+				p.Configure(limit, capacity-data, shared)
+			}
+			if total := data + p.Held(Resident); total > capacity+reserve {
+				t.Fatalf("seed %d, step %d: data and clients take %d MiB", seed, step, total/mib)
+			}
+		}
+		for id, c := range clients {
+			if c.holder != nil {
+				c.holder.Close()
+			}
+			p.Forget(id)
+		}
+		if p.total() != 0 || p.committed != 0 || p.overdraft.Load() != 0 || len(p.accounts) != 0 || returned == 0 {
+			t.Errorf("seed %d: after %d returns, %+v and %d accounts remain", seed, returned, p.Usage(), len(p.accounts))
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package inprocess
+
+import (
+	"net"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Peer is the server's end of a client's connection. The connections that package server returns
+// from Connect implement it, and document its methods. Paths are absolute.
+type Peer interface {
+	Namespace() string
+	NewHolder(interrupt func()) *budget.Holder
+	Repair()
+	ValueBytes(path string) int
+	SubtreeBytes(path string) (nodes, bytes int)
+	Granted(path string) bool
+	Visible(zxid znode.Zxid, events []wire.Event) (visible []bool, known bool)
+	Delegate() (net.Conn, error)
+}

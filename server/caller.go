@@ -1,0 +1,202 @@
+package server
+
+import (
+	"net"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/server/internal/principal"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
+	"github.com/coxswain-io/coxswain/server/login"
+	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// caller is one login in any protocol: whom requests are authorized as, charged to, scheduled for and
+// reported against. A native or ZooKeeper connection has one, and an etcd connection one per token.
+type caller struct {
+	*backend
+	endpoint  endpoint
+	policy    portPolicy
+	latency   *latency            // nil unless the protocol reports it
+	principal principal.Principal // after the login, its identity is guarded by mu
+	writer    proposer.Writer
+	scheduled tenant.Client
+	holder    *budget.Holder
+
+	// Owned by the goroutine that logs in.
+	admitted          bool
+	credentialOmitted bool // the replicated identity does not say which token logged in
+
+	// Guarded by the watch table's lock, once there are watches.
+	fixedBytes    int             // the charge without watches
+	watchPriority budget.Priority // Always, except while the caller itself changes its watches
+
+	mu sync.Mutex
+	id session.ID // zero without a session
+}
+
+// init prepares c. evict is called when c must give up its output: see [budget.Pool.NewHolder].
+func (c *caller) init(b *backend, e endpoint, fixedBytes int, evict func()) {
+	c.backend, c.endpoint, c.fixedBytes, c.watchPriority = b, e, fixedBytes, budget.Always
+	c.holder = b.budget.NewHolder("", evict) // the login may move it to a namespace
+}
+
+func (c *caller) addr() net.Addr { return c.endpoint.netConn().RemoteAddr() }
+
+func (c *caller) namespace() string { return c.principal.Membership().Namespace.Name }
+
+// logIn authenticates the client and tracks its credentials. The identity is nil below
+// [state.LevelAccess].
+func (c *caller) logIn(id session.ID, attempt login.Attempt, purpose loginPurpose) (*access.Identity, error) {
+	attempt.Certificate = certificateOf(c.endpoint.netConn())
+	l, err := c.logins.logIn(id, c.addr(), attempt, purpose)
+	if err == nil && !anonymous(attempt) {
+		l, err = c.logins.track(c, l)
+	}
+	if err != nil || l.unverified != nil {
+		return nil, err
+	}
+	who := l.Identity
+	who.IDs, who.Super = principal.UsableIDs(who.IDs, c.replica.level()), who.Super || c.policy.isSuper(who.IDs)
+	if who.User != "" || attempt.Principal != "" {
+		c.counters.Inc(metric.Logins.With("ok"))
+	}
+	if c.replica.level() < state.LevelStrict {
+		c.credentialOmitted, who.Credential = who.Credential != "", "" // older members cannot decode it
+	}
+	return &who, nil
+}
+
+// beginAudit audits the client's login and all its later writes.
+func (c *caller) beginAudit(who access.Identity) {
+	c.mu.Lock()
+	id := c.id
+	c.mu.Unlock()
+	c.principal.Audit = c.audit.loggedIn(id, c.addr(), who)
+}
+
+// access returns the client's permissions. The caller holds the state lock and c.mu.
+func (c *caller) access() *access.Caller { return c.principal.Access(c.replica.locked().State) }
+
+// admit charges c to user's home namespace, or reports that there is no memory for it. It is called
+// again if c logs in later. The caller holds no lock.
+func (c *caller) admit(user string, priority budget.Priority) (err error) {
+	if c.principal.Fixed != nil || c.isAdministrator() {
+		priority = budget.Always
+	}
+	if user != "" {
+		err = c.charge(user, priority)
+	}
+	if err == nil && !c.admitted {
+		c.admitted = true
+		err = c.holder.Charge(c.fixedBytes, priority)
+	}
+	if err != nil {
+		c.refusedForMemory(err)
+	}
+	return err
+}
+
+func (c *caller) isAdministrator() (is bool) {
+	c.replica.read(func(*store) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		permissions := c.access()
+		is = permissions != nil && permissions.Administrator()
+	})
+	return is
+}
+
+// charge moves c's requests and memory to user's home namespace. The caller holds no lock.
+func (c *caller) charge(user string, priority budget.Priority) error {
+	c.replica.read(func(st *store) { c.principal.Charge(user, st.State, &c.tenants.Accounts) })
+	return c.holder.Move(c.namespace(), priority)
+}
+
+// refreshMembership picks up changed roles and limits. The caller holds no lock.
+func (c *caller) refreshMembership() {
+	if m := c.principal.Membership(); m.Outdated(c.replica.published.accessVersion.Load()) {
+		_ = c.charge(m.User, budget.Always)
+	}
+}
+
+// shed is like throttle, and audits a rejection.
+func (c *caller) shed(req *wire.Request, size int) string {
+	reason := c.throttle(req, size)
+	if reason != "" && c.principal.Audit != nil {
+		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, req), wire.CodeThrottled, 0, nil, &znode.Error{})
+	}
+	return reason
+}
+
+// throttle returns why a write of the given size must be rejected under overload, at a key share or
+// at a write rate, or "". Its [tenant.Effect] may exempt it.
+func (c *caller) throttle(req *wire.Request, size int) string {
+	m := c.principal.Membership()
+	overload, rate := c.work.Full(), m.Namespace.WriteRate
+	if overload != "" && c.holder.Minor(budget.Input) { // other namespaces have caused it
+		overload = ""
+	}
+	var keys string
+	var replay bool
+	if key := req.Idempotency.Key; key != "" {
+		c.replica.read(func(st *store) {
+			keys, replay = st.KeyRefusal(m.User, key), rate > 0 && st.Replays(m.User, req.Idempotency)
+		})
+	}
+	if overload == "" && keys == "" && rate == 0 {
+		return ""
+	}
+	switch effect := tenant.EffectOf(req, size, c.lookup); {
+	case effect == tenant.Relieves && (size <= tenant.ReleaseBytesMax || rate == 0 || m.Account.Probe(measure.Now(), rate)):
+		return "" // a large one may fail on a guard, and could then be repeated without limit
+	case overload != "":
+		c.refused("requests", overload)
+		return overload
+	case keys != "":
+		c.refusedAtQuota("idempotency_keys", keys)
+		return keys
+	case (replay || effect == tenant.Probes) && m.Account.Probe(measure.Now(), rate):
+		return ""
+	}
+	reason := m.Account.Throttle(measure.Now(), rate, operations(req))
+	if reason != "" {
+		c.refusedInNamespace(tenant.WriteRate, reason)
+	}
+	return reason
+}
+
+// lookup returns the node at path, or nil if it is absent or the client may not read it.
+func (c *caller) lookup(path string) (n *znode.Node) {
+	c.replica.read(func(st *store) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if n = st.Tree().Get(path); n != nil && !visible.Node(c.access(), n) {
+			n = nil
+		}
+	})
+	return n
+}
+
+// schedule hands a write to the scheduler, which calls propose now or later. cost is its
+// [proposer.Cost].
+func (c *caller) schedule(req *wire.Request, size, cost int, propose func()) {
+	held := c.scheduler.Submit(&c.scheduled, tenant.Write{
+		Namespace: c.namespace(),
+		Cost:      tenant.Cost(operations(req), size+cost),
+		Release:   tenant.Releases(req, size),
+		Propose:   propose,
+	})
+	if held {
+		c.counters.Inc(metric.WritesHeld)
+	}
+}

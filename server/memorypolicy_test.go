@@ -1,0 +1,193 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// fillMemory takes all the memory that s admits at a priority.
+func fillMemory(s *Server, priority budget.Priority) *budget.Holder {
+	h, n := s.budget.NewHolder("", nil), 0
+	for step := 1 << 30; step >= budget.Quantum; {
+		if h.Charge(n+step, priority) == nil {
+			n += step
+		} else {
+			step /= 2
+		}
+	}
+	return h
+}
+
+// existsWatches returns a request for about 1 MiB of watches on absent nodes.
+func existsWatches(prefix string) wire.Request {
+	r := wire.Request{Kind: wire.SetWatches}
+	for i := range 250 {
+		r.ExistPaths = append(r.ExistPaths, fmt.Sprintf("/%s%03800d", prefix, i))
+	}
+	return r
+}
+
+// resume attaches p's session to a new connection.
+func (p *peer) resume(s *Server) (*peer, wire.Welcome) {
+	next := connect(p.t, s)
+	w := next.hello(wire.Hello{SessionID: p.welcome.SessionID, Password: p.welcome.Password, TimeoutMS: sessionMS})
+	next.welcome = p.welcome
+	return next, w
+}
+
+// hangUp closes p's connection and waits until s has noticed.
+func (p *peer) hangUp(s *Server) {
+	p.socket.Close()
+	poll.Eventually(p.t, "the connection is closed", func() bool { return s.conns.bound(p.welcome.SessionID) == nil })
+}
+
+func TestMemoryRejectsNewWorkFirst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		hello := func(name string) wire.Welcome {
+			return connect(t, s).hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1, Name: name})
+		}
+		fillMemory(s, budget.Ordinary)
+		p := open(t, s)
+		p.ask(existsWatches("a"))
+		p.want("1 TooMany")
+		p.done(create("/a"))
+
+		fillMemory(s, budget.Connect)
+		if w := hello("app"); w.Code != wire.CodeBusy || !strings.Contains(w.Detail, "--memory-limit") {
+			t.Errorf("a new connection got %v %q", w.Code, w.Detail)
+		}
+		for i := range 20 { // a holder that cannot watch its node has to give up its lock
+			lock := create(fmt.Sprint("/lock", i))
+			lock.Ops[0].Mode = znode.ModeEphemeral
+			p.done(lock)
+			p.done(get(lock.Ops[0].Path, wire.Session, true))
+		}
+
+		fillMemory(s, budget.Resume)
+		if w := hello("cox@host/1"); w.Code != wire.CodeOK {
+			t.Errorf("cox got %v %q", w.Code, w.Detail)
+		}
+	})
+}
+
+func TestSessionReconnectsToFullServer(t *testing.T) {
+	for _, noticed := range []bool{true, false} {
+		bubble.Run(t, fmt.Sprint("server noticed the disconnect: ", noticed), func(t *testing.T) {
+			s := startOne(t, withSmallMemory)
+			p := open(t, s)
+			p.done(existsWatches("a"))
+			if noticed {
+				p.hangUp(s)
+			}
+			fillMemory(s, budget.Repair)
+			p, w := p.resume(s)
+			if w.Code != wire.CodeOK {
+				t.Fatalf("got %v %q", w.Code, w.Detail)
+			}
+			p.done(existsWatches("a"))
+
+			// Another server may have room for what this one never held.
+			p.ask(existsWatches("b"))
+			p.want("goodbye Busy", "closed")
+		})
+	}
+}
+
+func TestFiredWatchesCanBeSetAgainOnFullServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p, writer, path := open(t, s), open(t, s), "/"+strings.Repeat("n", 4000)
+		writer.done(create(path))
+		p.done(get(path, wire.Linearizable, true))
+		writer.done(set(path))
+		p.frame() // the event
+		fillMemory(s, budget.Repair)
+		p.done(get(path, wire.Linearizable, true))
+	})
+}
+
+func TestClaimEndsWithItsSession(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p := open(t, s)
+		p.done(existsWatches("a"))
+		p.hangUp(s)
+		wrong := connect(t, s).hello(wire.Hello{SessionID: p.welcome.SessionID, TimeoutMS: sessionMS})
+		unknown := connect(t, s).hello(wire.Hello{SessionID: p.welcome.SessionID + 1, TimeoutMS: sessionMS})
+		if n := s.budget.Usage().Committed; n < 1_000_000 || wrong.Code != wire.CodeSessionExpired || unknown.Code != wire.CodeSessionExpired {
+			t.Errorf("%d bytes are committed after %v and %v", n, wrong.Code, unknown.Code)
+		}
+		time.Sleep(2 * sessionMS * time.Millisecond)
+		if n := s.budget.Usage().Committed; n != 0 {
+			t.Errorf("%d bytes are still committed", n)
+		}
+	})
+}
+
+// heapOf returns a configuration whose heap is data plus what the clients are charged.
+func heapOf(s *atomic.Pointer[Server], data *atomic.Uint64) func(*Config) {
+	var collections atomic.Uint64
+	return func(c *Config) {
+		c.MemoryLimit = 96 << 20
+		c.ReadHeap = func() overload.Heap {
+			heap := overload.Heap{Collections: collections.Add(1), Live: data.Load()}
+			if s := s.Load(); s != nil {
+				heap.Live += uint64(s.budget.Held(budget.Resident))
+			}
+			return heap
+		}
+	}
+}
+
+func TestDataCannotTakeClaimedMemory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var server atomic.Pointer[Server]
+		var data atomic.Uint64
+		s := startOne(t, heapOf(&server, &data))
+		server.Store(s)
+		absent := s.budget.NewHolder("", nil)
+		absent.Identify("absent", time.Hour)
+		if err := absent.Charge(16<<20, budget.Ordinary); err != nil {
+			t.Fatal(err)
+		}
+		absent.Vacate()
+		for !s.Status().LowMemory {
+			data.Add(1 << 20)
+			time.Sleep(2 * periodicEvery)
+		}
+		if got := data.Load() >> 20; got != 64+6-16 {
+			t.Errorf("the data has grown to %d MiB", got)
+		}
+		open(t, s).done(get("/", wire.Linearizable, true)) // it may have come to delete
+	})
+}
+
+func TestClientsCannotStopWrites(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var server atomic.Pointer[Server]
+		var data atomic.Uint64
+		data.Store(20 << 20)
+		s := startOne(t, heapOf(&server, &data))
+		server.Store(s)
+		p := open(t, s)
+		for range 5 {
+			fillMemory(s, budget.Repair)
+			time.Sleep(2 * periodicEvery)
+		}
+		p.done(create("/a"))
+		if got := s.budget.Held(budget.Resident) >> 20; got != 57 {
+			t.Errorf("clients have %d MiB", got)
+		}
+	})
+}
