@@ -52,6 +52,12 @@ type Report struct {
 	Timing      *Timing   `json:"timing,omitempty"`   // nil if its release does not measure
 	EtcdURL     string    `json:"etcd_url,omitempty"` // its host is empty if the port listens on all addresses
 
+	// ClientBytes is the memory that its connections, watches and streams take. SpareBytes is how much
+	// more it accepts from sessions that fail over. It is nil without a memory limit, or if its
+	// release does not report it.
+	ClientBytes int64  `json:"client_bytes,omitempty"`
+	SpareBytes  *int64 `json:"spare_bytes,omitempty"`
+
 	// Notices concern one team and not the cluster. They are separate from Problems, because scripts
 	// and older clients treat any problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`
@@ -107,6 +113,7 @@ func (c *Cluster) Complete() {
 	}
 	c.addSilent(time.Now())
 	c.addNotReady(time.Now())
+	c.addFailoverRisk(time.Now())
 	Sort(c.Problems)
 	for i := range c.Servers {
 		s := &c.Servers[i]
@@ -155,5 +162,33 @@ func (c *Cluster) addNotReady(now time.Time) {
 			Code: NotReady, Server: s.ID, Since: now, What: fmt.Sprintf("server %d is not ready: %s", s.ID, why),
 			Do: "if this persists, check its log and its /readyz",
 		})
+	}
+}
+
+// addFailoverRisk adds the servers whose clients would not fit into the memory of the others.
+func (c *Cluster) addFailoverRisk(now time.Time) {
+	var ready []Server
+	var spare int64
+	for _, s := range c.Servers {
+		if s.Report == nil || !s.Report.Ready {
+			continue
+		}
+		if s.Report.SpareBytes == nil {
+			return // it accepts any client
+		}
+		ready = append(ready, s)
+		spare += *s.Report.SpareBytes
+	}
+	if len(ready) < 2 {
+		return
+	}
+	for _, s := range ready {
+		if needed, others := s.Report.ClientBytes, spare-*s.Report.SpareBytes; needed > others {
+			c.Problems = append(c.Problems, Problem{
+				Code: FailoverAtRisk, Server: s.ID, Since: now,
+				What: fmt.Sprintf("server %d has clients that take %d MiB, and if it fails, the other servers have memory for only %d MiB", s.ID, needed>>20, others>>20),
+				Do:   "raise --memory-limit, add an observer, or reduce watches and data",
+			})
+		}
 	}
 }

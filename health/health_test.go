@@ -82,3 +82,27 @@ func TestProblemNamesItsServer(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestFailoverRiskNamesServersThatOthersCannotReplace(t *testing.T) {
+	server := func(id uint64, clients int64, spare *int64) health.Server {
+		return health.Server{ID: id, Answers: true, Report: &health.Report{Ready: true, ClientBytes: clients, SpareBytes: spare}}
+	}
+	busy := server(1, 41, new(int64(100)))
+	for name, test := range map[string]struct {
+		others []health.Server
+		atRisk bool
+	}{
+		"alone":            {nil, false},
+		"enough together":  {[]health.Server{server(2, 9, new(int64(20))), server(3, 9, new(int64(21)))}, false},
+		"too little":       {[]health.Server{server(2, 9, new(int64(20))), server(3, 9, new(int64(20)))}, true},
+		"one is down":      {[]health.Server{server(2, 9, new(int64(40))), {ID: 3}}, true},
+		"one has no limit": {[]health.Server{server(2, 9, new(int64(0))), server(3, 9, nil)}, false},
+	} {
+		c := health.Cluster{Servers: append(test.others, busy)}
+		c.Complete()
+		atRisk := len(c.Problems) == 1 && c.Problems[0].Code == health.FailoverAtRisk && c.Problems[0].Server == 1
+		if atRisk != test.atRisk || !atRisk && len(c.Problems) > 0 {
+			t.Errorf("%s: %+v", name, c.Problems)
+		}
+	}
+}

@@ -37,13 +37,18 @@ const (
 	MigrationLostWrites  Code = "migration-lost-writes"  // a client saw ZooKeeper writes that were not taken over
 	MigrationSplit       Code = "migration-split"        // ZooKeeper serves clients after the take-over
 	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
+
+	MemoryLow      Code = "memory-low"       // the server will soon reject new watches, connections or writes
+	ShareLow       Code = "share-low"        // a namespace has nearly used its share of the server's memory
+	FailoverAtRisk Code = "failover-at-risk" // the other servers lack the memory for this one's clients
 )
 
-// Codes are all kinds of problems, the gravest first. [QuotaReached] is only a notice, and has no
-// series in coxswain_problem.
+// Codes are all kinds of problems, the gravest first. It omits the notices [QuotaReached] and
+// [ShareLow], and [FailoverAtRisk], which no single server can tell. Those have no series in
+// coxswain_problem.
 var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
-	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
+	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -190,4 +191,30 @@ func TestClientsCannotStopWrites(t *testing.T) {
 			t.Errorf("clients have %d MiB", got)
 		}
 	})
+}
+
+func TestStatusWarnsBeforeMemoryRejectsWork(t *testing.T) {
+	for namespace, want := range map[string]health.Code{"": health.MemoryLow, "pay": health.ShareLow} {
+		bubble.Run(t, string(want), func(t *testing.T) {
+			s := startOne(t, withSmallMemory)
+			warnings := func() []health.Problem {
+				time.Sleep(problemsEvery + overviewAge)
+				cluster := s.Cluster(t.Context())
+				return append(cluster.Problems, cluster.Notices...)
+			}
+			h := s.budget.NewHolder(namespace, nil)
+			for n := 36 << 20; len(warnings()) == 0; n += 1 << 20 {
+				if err := h.Charge(n, budget.Ordinary); err != nil {
+					t.Fatalf("without a warning: %v", err)
+				}
+			}
+			if got := warnings(); len(got) != 1 || got[0].Code != want {
+				t.Errorf("got %+v", got)
+			}
+			h.Close()
+			if got := warnings(); len(got) != 0 {
+				t.Errorf("still %+v", got)
+			}
+		})
+	}
 }

@@ -31,6 +31,7 @@ func (m *monitor) run(ctx context.Context) {
 	var polled time.Time
 	repeat(ctx, machineClock{}, problemsEvery, func(now time.Time) {
 		m.checkCapacity(now)
+		m.checkMemory(now)
 		m.checkCertificates(now)
 		m.checkBackups(now)
 		m.refusals.Check(now)
@@ -66,6 +67,30 @@ func (m *monitor) checkCapacity(now time.Time) {
 		Code: health.ConnectionsFull, Server: uint64(m.me), What: fmt.Sprintf("more than %d clients are connected, and the limit is %d", near, limit),
 		Do: "raise --max-connections, or find the responsible clients with cox sessions",
 	}, "the connection count is back below the limit")
+}
+
+// checkMemory warns before the budget rejects new work. Data shrinks the budget, so the warning also
+// precedes [health.MemoryFull].
+func (m *monitor) checkMemory(now time.Time) {
+	me, limit, usage := uint64(m.me), m.limits.Load().MemoryLimit, m.budget.Usage()
+	threshold := limit / 16
+	_, wasLow := m.problems.Has(health.MemoryLow, me)
+	_, shareWasLow := m.problems.Has(health.ShareLow, me)
+	if wasLow || shareWasLow { // hysteresis
+		threshold = limit / 12
+	}
+	low := uint64(usage.Room) < threshold && !m.resources.memory.Low()
+	used, usable := m.resources.memory.Used()
+	oneTeam := usage.Namespace != "" && used+threshold < usable
+	m.problems.Set(now, low && !oneTeam, health.Problem{
+		Code: health.MemoryLow, Server: me,
+		What: fmt.Sprintf("less than %s of --memory-limit (%s) is left for new data, watches and connections", binaryBytes(threshold), binaryBytes(limit)),
+		Do:   "raise --memory-limit, delete nodes, or move clients to other servers",
+	}, "the memory-low warning has ended")
+	m.problems.Set(now, low && oneTeam, health.Problem{
+		Code: health.ShareLow, Server: me, What: "a namespace has nearly used its share of --memory-limit for watches and connections",
+		Do: "find it with cox namespace list; reduce its watches, or raise --memory-limit",
+	}, "the share-low warning has ended")
 }
 
 func (m *monitor) checkCertificates(now time.Time) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -88,8 +89,12 @@ func (m *monitor) report() *health.Report {
 		Ready: m.ready(), Leader: raft.Leader, Applied: raft.Applied, FreeDisk: m.resources.freeDisk.Load(),
 		Sessions: sessions, Connections: m.conns.count(), Timing: m.raft.timing(), EtcdURL: m.ports.etcdURL(&m.config),
 	}
+	r.ClientBytes = m.budget.Held(budget.Resident)
+	if m.limits.Load().MemoryLimit > 0 {
+		r.SpareBytes = new(m.budget.Usage().ResumeRoom)
+	}
 	for _, p := range m.problems.Current() {
-		if p.Code == health.QuotaReached {
+		if p.Code == health.QuotaReached || p.Code == health.ShareLow {
 			r.Notices = append(r.Notices, p)
 		} else {
 			r.Problems = append(r.Problems, p)
