@@ -16,6 +16,17 @@ type Levels struct {
 	Next    uint64        `json:"next"`
 	Changes string        `json:"changes"`
 	Members []MemberLevel `json:"members"` // sorted by id
+
+	Bounds []LevelBound `json:"bounds,omitempty"` // by path
+}
+
+// LevelBound is usage that is close to or over a limit which a later feature level enforces.
+type LevelBound struct {
+	Level uint64 `json:"level"`
+	Path  string `json:"path"` // of the quota
+	What  string `json:"what"`
+	Used  int64  `json:"used_bytes"`
+	Limit int64  `json:"limit_bytes"`
 }
 
 // MemberLevel describes the release of one member.
@@ -32,6 +43,7 @@ func (s *Server) Levels(ctx context.Context) Levels {
 	if next := state.Level(levels.Level) + 1; next <= state.LevelNewest {
 		levels.Next, levels.Changes = uint64(next), next.Changes()
 	}
+	s.replica.read(func(st *store) { levels.Bounds = comingBounds(st.State) })
 	if raft := s.raft.process; raft != nil {
 		for _, m := range raft.MemberLevels(ctx) {
 			member := MemberLevel{ID: m.ID, Release: m.Release, Newest: m.Newest}
@@ -42,6 +54,27 @@ func (s *Server) Levels(ctx context.Context) Levels {
 		}
 	}
 	return levels
+}
+
+// comingBounds returns the usage that is at 90% or more of a limit which is not enforced yet.
+func comingBounds(st *state.State) (bounds []LevelBound) {
+	if st.Level() >= state.LevelAccounts {
+		return nil
+	}
+	quotas := st.Tree().AllQuotas()
+	st.AddOverhead(quotas)
+	for _, q := range quotas {
+		check := func(what string, used, limit int64) {
+			if limit > 0 && used >= limit/10*9 {
+				bounds = append(bounds, LevelBound{uint64(state.LevelAccounts), q.Path, what, used, limit})
+			}
+		}
+		check("long paths and ACLs", q.Metadata.Used, q.Metadata.Limit)
+		check("sessions", q.Sessions.Used, q.Sessions.Limit)
+		check("unacknowledged write outcomes", q.Outcomes.Used, q.Outcomes.Limit)
+		check("idempotency keys", q.Keys.Used, q.Keys.Limit/2) // they may all be one user's
+	}
+	return bounds
 }
 
 // RaiseLevel raises the cluster's feature level and returns once that is applied locally. Every

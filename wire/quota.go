@@ -15,11 +15,23 @@ func appendQuotas(dst []byte, all []znode.QuotaUse) []byte {
 	dst = AppendArray(dst, len(all))
 	for i := range all {
 		q := &all[i]
-		dst = AppendString(AppendArray(dst, 3), q.Path)
+		var overheads []*znode.Overhead
+		if q.Metadata.Limit > 0 || q.Sessions.Limit > 0 {
+			overheads = overheadsOf(q)
+		}
+		dst = AppendString(AppendArray(dst, 3+len(overheads)), q.Path)
 		dst = appendLimit(dst, q.Nodes, q.UsedNodes)
 		dst = appendLimit(dst, q.Bytes, q.UsedBytes)
+		for _, o := range overheads {
+			dst = AppendInt(AppendInt(AppendArray(dst, 2), o.Used), o.Limit)
+		}
 	}
 	return dst
+}
+
+// overheadsOf returns the optional fields of a quota in wire order.
+func overheadsOf(q *znode.QuotaUse) []*znode.Overhead {
+	return []*znode.Overhead{&q.Metadata, &q.Sessions, &q.Outcomes, &q.Keys}
 }
 
 func appendLimit(dst []byte, l access.Limit, used int64) []byte {
@@ -53,6 +65,13 @@ func decodeQuota(d *Decoder) (q znode.QuotaUse) {
 	}
 	if f.Next() {
 		q.Bytes, q.UsedBytes = decodeLimitUse(d)
+	}
+	for _, o := range overheadsOf(&q) {
+		if f.Next() {
+			pair := d.Fields(0)
+			pair.ints(&o.Used, &o.Limit)
+			pair.End()
+		}
 	}
 	f.End()
 	return q

@@ -15,7 +15,17 @@ type QuotaUse struct {
 	access.Quota
 	UsedNodes int64
 	UsedBytes int64 // of data
+
+	// Metadata is what long paths and ACLs take. It is zero without a hard byte limit.
+	Metadata Overhead
+	// Sessions, Outcomes and Keys are what a namespace's sessions, unacknowledged write outcomes and
+	// idempotency keys take. They are zero for other quotas.
+	Sessions, Outcomes, Keys Overhead
 }
+
+// Overhead is memory besides nodes and data, in bytes. Since feature level 9, requests that need more
+// are rejected at the limit.
+type Overhead struct{ Used, Limit int64 }
 
 // SoftExceeded reports whether a soft limit is exceeded.
 func (u *QuotaUse) SoftExceeded() bool {
@@ -42,6 +52,14 @@ type quota struct {
 	warned  bool     // a soft limit was exceeded when the last transaction was over
 
 	metadata, metadataBefore int64 // sum of Node.metadata, now and as of before
+}
+
+func (q *quota) use() QuotaUse {
+	u := q.QuotaUse
+	if q.Bytes.Hard > 0 {
+		u.Metadata = Overhead{q.metadata, q.Allowance()}
+	}
+	return u
 }
 
 // quotas has all quotas of a tree. Without any, a step costs one comparison.
@@ -191,7 +209,7 @@ func (t *Tree) QuotasCrossed(exceeded func(QuotaUse)) {
 
 // Quotas returns the quotas at and above path, from the root down.
 func (t *Tree) Quotas(path string) (all []QuotaUse) {
-	t.quotas.above(path, func(q *quota) { all = append(all, q.QuotaUse) })
+	t.quotas.above(path, func(q *quota) { all = append(all, q.use()) })
 	slices.Reverse(all)
 	return all
 }
@@ -208,7 +226,7 @@ func (t *Tree) Quota(path string) QuotaUse {
 func (t *Tree) AllQuotas() []QuotaUse {
 	all := make([]QuotaUse, 0, len(t.quotas.byPath))
 	for _, path := range slices.Sorted(maps.Keys(t.quotas.byPath)) {
-		all = append(all, t.quotas.byPath[path].QuotaUse)
+		all = append(all, t.quotas.byPath[path].use())
 	}
 	return all
 }

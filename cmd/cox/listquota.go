@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func listQuotaVerb() *verb {
@@ -18,6 +19,9 @@ func listQuotaVerb() *verb {
 		summary: "show quota limits and usage for a path",
 		details: `Lists the quotas on PATH and its ancestors; a write must satisfy all of them. Administrators can
 omit PATH to list every quota.
+
+Once they use any, further rows give the bytes of long paths and ACLs, and of a namespace's sessions,
+unacknowledged write outcomes and idempotency keys. Their limits follow from the hard byte limit.
 
   listquota /app
   listquota`,
@@ -44,6 +48,11 @@ type quotaRecord struct {
 	Path  string      `json:"path"`
 	Nodes limitRecord `json:"nodes"`
 	Bytes limitRecord `json:"bytes"`
+
+	Metadata limitRecord `json:"metadata,omitzero"`
+	Sessions limitRecord `json:"sessions,omitzero"`
+	Outcomes limitRecord `json:"outcomes,omitzero"`
+	Keys     limitRecord `json:"keys,omitzero"`
 }
 
 // limitRecord has 0 for no limit.
@@ -70,8 +79,12 @@ func (r *quotasRecord) PrintText(o *render.Output) {
 		return strconv.FormatInt(n, 10)
 	}
 	for _, q := range r.Quotas {
-		rows = append(rows, []string{q.Path, "nodes", strconv.FormatInt(q.Nodes.Used, 10), number(q.Nodes.Soft), number(q.Nodes.Hard)},
-			[]string{q.Path, "bytes", strconv.FormatInt(q.Bytes.Used, 10), number(q.Bytes.Soft), number(q.Bytes.Hard)})
+		for i, l := range []limitRecord{q.Nodes, q.Bytes, q.Metadata, q.Sessions, q.Outcomes, q.Keys} {
+			what := [...]string{"nodes", "bytes", "paths+acls", "sessions", "outcomes", "keys"}[i]
+			if l.Used > 0 || what == "nodes" || what == "bytes" {
+				rows = append(rows, []string{q.Path, what, strconv.FormatInt(l.Used, 10), number(l.Soft), number(l.Hard)})
+			}
+		}
 	}
 	o.PrintTable("", rows)
 }
@@ -105,9 +118,11 @@ func (c *call) listAllQuotas() error {
 
 func (c *call) printQuotas(path string, all []client.QuotaUse) error {
 	r := &quotasRecord{Path: path, Quotas: make([]quotaRecord, 0, len(all))}
+	overhead := func(o znode.Overhead) limitRecord { return limitRecord{Hard: o.Limit, Used: o.Used} }
 	for _, q := range all {
 		r.Quotas = append(r.Quotas, quotaRecord{
 			q.Path, limitRecord{q.Nodes.Soft, q.Nodes.Hard, q.UsedNodes}, limitRecord{q.Bytes.Soft, q.Bytes.Hard, q.UsedBytes},
+			overhead(q.Metadata), overhead(q.Sessions), overhead(q.Outcomes), overhead(q.Keys),
 		})
 	}
 	return c.print(r)

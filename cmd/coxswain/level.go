@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -47,6 +48,10 @@ func (o *operator) showLevel() error {
 		return err
 	}
 	fmt.Fprintf(o.out, "Level %d: %s.\n", levels.Next, levels.Changes)
+	for _, b := range levels.Bounds {
+		fmt.Fprintf(o.out, "Level %d limits the %s of %s to %d KiB, and they take %d KiB. Raise that quota's byte limit first, or requests that add more may fail.\n",
+			b.Level, b.What, nodepath.Printable(b.Path), b.Limit>>10, b.Used>>10)
+	}
 	ready := true
 	for _, m := range levels.Members {
 		switch {

@@ -1,19 +1,24 @@
 package servertest_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // A cluster for tests has the first feature level, or the newest one, as the clusters of coxswain serve have. The first refuses what came
@@ -127,6 +132,35 @@ func TestARaisedFeatureLevelIsLoggedOnce(t *testing.T) {
 		}
 		if risen != 1 {
 			t.Errorf("it is logged %d times", risen)
+		}
+	})
+}
+
+func TestLevelsListUsageOverAComingBound(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, ctx := servertest.StartVirtual(t, 1), t.Context()
+		s := cluster.Server(0)
+		wantError(t, s.RaiseLevel(ctx, uint64(state.LevelAccounts-1)), nil)
+		socket, err := s.ConnectAdministrator()
+		wantError(t, err, nil)
+		c := cluster.Client(t, func(c *client.Config) {
+			c.DialContext = func(context.Context, string, string) (net.Conn, error) { return socket, nil }
+		})
+		for _, path := range []string{"/registry", "/small"} {
+			wantError(t, admin.ChangeQuota(ctx, c, path, func(q *access.Quota) { q.Bytes.Hard = 10 << 20 }), nil)
+		}
+		for i := range 1200 {
+			_, _, err := c.Create(ctx, fmt.Sprintf("/registry/%04000d", i), nil, client.Parents())
+			wantError(t, err, nil)
+		}
+		bounds := s.Levels(ctx).Bounds
+		if len(bounds) != 1 || bounds[0].Path != "/registry" || bounds[0].Limit != 4<<20 || bounds[0].Used <= bounds[0].Limit {
+			t.Fatalf("got %+v", bounds)
+		}
+		wantError(t, s.RaiseLevel(ctx, uint64(state.LevelAccounts)), nil)
+		quotas, err := c.Quotas(ctx, "/registry")
+		if err != nil || quotas[0].Metadata.Used != bounds[0].Used || len(s.Levels(ctx).Bounds) > 0 {
+			t.Errorf("got %+v, %v", quotas, err)
 		}
 	})
 }

@@ -560,3 +560,15 @@ func TestRetainedOutcomesThrottleOnlyLargeResults(t *testing.T) {
 		wantError(t, errorOf(pay.Multi(ctx, client.GetOp("/big"))), nil)
 	})
 }
+
+func TestQuotasShowANamespacesOverhead(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, _, pay := withNamespaces(t, 1)
+		wantError(t, errorOf(pay.Set(client.WithIdempotencyKey(t.Context(), "k"), "/", nil)), nil)
+		quotas, err := pay.Quotas(t.Context(), "/")
+		wantError(t, err, nil)
+		if q := quotas[0]; q.Sessions.Used == 0 || q.Keys.Used == 0 || q.Outcomes.Limit == 0 || q.Keys.Limit != 2*q.Outcomes.Limit {
+			t.Errorf("got %+v", q)
+		}
+	})
+}

@@ -124,6 +124,26 @@ type account struct {
 // account returns the account that user's holding is charged to.
 func (s *State) account(user string, h holding) account {
 	home, _ := s.callers.table.Home(user)
+	return s.accountOf(home, h)
+}
+
+// AddOverhead completes the quotas of namespaces with their usage outside the tree.
+func (s *State) AddOverhead(quotas []znode.QuotaUse) {
+	for i := range quotas {
+		q := &quotas[i]
+		home, ok := s.callers.table.Namespace(s.callers.table.NamespaceAt(q.Path))
+		if !ok || q.Path != access.NamespacePath(home.Name) {
+			continue
+		}
+		overhead := func(h holding) znode.Overhead {
+			a := s.accountOf(home, h)
+			return znode.Overhead{Used: a.used, Limit: a.limit}
+		}
+		q.Sessions, q.Outcomes, q.Keys = overhead(heldSessions), overhead(heldReplies), overhead(heldKeys)
+	}
+}
+
+func (s *State) accountOf(home access.Namespace, h holding) account {
 	a := account{home.Name, h, s.ledger.namespaces[home.Name][h], sharedLimits[h]}
 	if home.Name == "" {
 		return a

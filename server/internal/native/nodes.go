@@ -54,6 +54,7 @@ func (r *Responder) quotas(tree *znode.Tree, path string, n *znode.Node) {
 	if n == nil {
 		quotas = slices.DeleteFunc(quotas, func(q znode.QuotaUse) bool { return !visible.Path(r.view.Caller, tree, q.Path) })
 	}
+	r.view.State.AddOverhead(quotas)
 	r.out = wire.AppendQuotasReply(r.out, r.xid, r.zxid, quotas)
 }
 
