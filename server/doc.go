@@ -12,6 +12,7 @@
 //
 //   - replica holds the replicated state and applies the log.
 //   - connections admits and indexes client connections.
+//   - caller is one login: its permissions, memory, write scheduling and rejection reports.
 //   - conn orders the requests and responses of one client. Its protocol, native or ZooKeeper,
 //     encodes them.
 //   - proposer batches commands into log entries.
@@ -24,18 +25,18 @@
 //
 //   - Wiring: server, config, env, listen, inprocess, localconn, limits.
 //   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
-//   - Connections: conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
+//   - Connections: endpoint, conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
 //     send, splice, budget, watches, events; protocol, with native and zookeeper*.
 //   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdhome, etcdmemory,
 //     etcdpromotions, etcdwatch.
-//   - Identity: identity, loginpolicy, authenticator, openaccess, audit, tenants. Package principal
-//     holds the identity, permissions and namespace of a connection.
+//   - Identity: caller, identity, loginpolicy, authenticator, openaccess, audit, tenants. Package
+//     principal holds the identity, permissions and namespace of a connection.
 //   - Timers and health: housekeeper, lease, resources, monitor, status, metrics.
 //   - Operations: backup, restore, survivor, migration.
 //
 // # Locks
 //
-// The lock order is replica.mu (the state lock), then conn.mu, then the lock of one other
+// The lock order is replica.mu (the state lock), then caller.mu, then the lock of one other
 // component. The lease's lock may also be taken under the proposer's.
 //
 // # Writes
@@ -63,7 +64,8 @@
 //
 // Large values and the events of many watchers are spliced into output buffers by reference. Each
 // connection reports its watches, queue and output to the memory budget (package budget), which
-// delays its large requests and responses, refuses its watches or evicts it.
+// delays its large requests and responses, rejects its watches or evicts it. The server only
+// classifies work by priority; the rules are in that package.
 //
 // # History
 //
