@@ -86,7 +86,7 @@ func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, g
 		return r.reply(http.StatusOK, granted(body))
 	case errors.Is(err, recipes.ErrHeld), errors.Is(err, errCompleted):
 		return r.reply(http.StatusAccepted, body)
-	case joins && r.conclusive(err) && !errors.Is(err, client.ErrKeyReused):
+	case joins && ticket.Path() != "" && r.conclusive(err) && !errors.Is(err, client.ErrKeyReused):
 		// The client will neither retry nor learn the ticket.
 		if err := r.deleteTicket(ticket.Via(r.client)); err != nil && !errors.Is(err, recipes.ErrLost) {
 			return err

@@ -231,3 +231,14 @@ func TestRenewalReportsLostHolds(t *testing.T) {
 		}
 	})
 }
+
+func TestReplayOfALostPermitReportsTheLoss(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s, key := sites[0], "Idempotency-Key: k"
+		session := s.open(t, "?ttl=10m")
+		permit := s.expect(t, 200, "POST /v1/semaphores/a?permits=1&ticket=new", "", session, key).contender()
+		s.expect(t, 204, "DELETE /v1/semaphores/a?ticket="+permit.Ticket, "", session)
+		s.expect(t, 409, "POST /v1/semaphores/a?permits=1&ticket=new", "", session, key)
+	})
+}
