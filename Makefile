@@ -19,6 +19,7 @@ AXE = axe-core@4.14.1
 RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
 PYTEST = pytest==8.4.2
+GEVENT = gevent==26.9.0
 JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript-eslint@8.46.0 typescript@5.9.3 @types/node@20.19.43
 
 # The compiler is about 15% faster with fewer garbage collections. -toolexec keeps the setting from
@@ -93,8 +94,8 @@ PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py' 'internal/test
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
-bin/python/bin/pytest:
-	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) aiohttp
+bin/python/bin/pytest: client/python/pyproject.toml
+	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) $(GEVENT) && touch $@
 client/typescript/node_modules: client/typescript/package.json
 	cd $(@D) && npm install --silent --ignore-scripts --no-audit --no-package-lock && touch node_modules
 bin/_js/installed:

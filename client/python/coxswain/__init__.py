@@ -5,7 +5,7 @@ Both retry, fail over and renew their session by themselves, and apply each writ
 """
 
 from . import aio, op
-from ._blocking import Client, Hold, Item, Registration
+from ._blocking import Client, Hold, Item, Lock, Registration, Watch
 from ._errors import (
     AuthFailed,
     BadRequest,
@@ -23,6 +23,7 @@ from ._errors import (
     Unavailable,
     WaitTimeout,
 )
+from ._state import State
 from ._values import Config, Event, Instance, Leader, Node, Outcome, Result, Stat
 
 __all__ = [
@@ -39,6 +40,7 @@ __all__ = [
     "Instance",
     "Item",
     "Leader",
+    "Lock",
     "NoAuth",
     "NoNode",
     "NoSpace",
@@ -51,8 +53,10 @@ __all__ = [
     "Result",
     "SessionExpired",
     "Stat",
+    "State",
     "Unavailable",
     "WaitTimeout",
+    "Watch",
     "aio",
     "op",
 ]

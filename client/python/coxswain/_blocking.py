@@ -1,76 +1,34 @@
 """The blocking client, which runs the asyncio client in a background thread."""
 
 import asyncio
-import concurrent.futures
+import atexit
 import functools
 import os
 import threading
-from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
+from contextlib import ContextDecorator, suppress
+from types import TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack
 
 from . import aio
-from ._contender import Contender
-from ._errors import Closed, Error
-from ._session import Grant
+from ._errors import Closed, Error, WaitTimeout
+from ._locks import Entry
+from ._registration import Registering
+from ._runner import Runner
 from ._settings import Options
-from ._transport import log
+from ._state import State, log
 from ._values import Data, _Payload
 
-A = TypeVar("A")
-H = TypeVar("H", bound=aio.Hold)
+A = TypeVar("A", covariant=True)
+H = TypeVar("H", bound="Hold", covariant=True)
 P = ParamSpec("P")
 T = TypeVar("T")
 
-
-class _Runner:
-    """An event loop in a thread of its own, which renews the session whatever the callers do."""
-
-    def __init__(self) -> None:
-        self._loop, self._pid = asyncio.new_event_loop(), os.getpid()
-        self._submitting = threading.Lock()
-        self._stopped = False
-        self._thread = threading.Thread(target=self._loop.run_forever, name="coxswain", daemon=True)
-        self._thread.start()
-
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
-        if os.getpid() != self._pid:
-            work.close()
-            raise Closed("a client cannot be used after a fork; create it in the child process")
-        with self._submitting:
-            if self._stopped:
-                work.close()
-                raise Closed("the client is closed")
-            future = asyncio.run_coroutine_threadsafe(work, self._loop)
-        try:
-            return future.result()
-        except concurrent.futures.CancelledError:
-            raise Closed("the client is closed") from None
-        finally:
-            future.cancel()  # after a KeyboardInterrupt
-
-    def stop(self) -> None:
-        async def drain() -> None:
-            others = asyncio.all_tasks() - {asyncio.current_task()}
-            if others:  # so that an interrupted write can report its unknown outcome
-                await asyncio.wait(others, timeout=1)
-            for task in others:
-                task.cancel()
-            await asyncio.gather(*others, return_exceptions=True)
-            await self._loop.shutdown_asyncgens()
-
-        with self._submitting:
-            if self._stopped:
-                return
-            self._stopped = True
-        asyncio.run_coroutine_threadsafe(drain(), self._loop).result()
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
-        self._loop.close()
+_open_clients: set["Client"] = set()
 
 
 class _Wrapper(Generic[A]):
-    def __init__(self, runner: _Runner, inner: A) -> None:
+    def __init__(self, runner: Runner, inner: A) -> None:
         self._runner, self._inner = runner, inner
 
 
@@ -84,20 +42,38 @@ def _blocking(
     return call
 
 
+class Watch(_Wrapper[aio.Watch[T]], Generator[T, None, None]):
+    """An endless iterator. Interrupting a wait for its next value loses nothing, and an error repeats."""
+
+    def next_within(self, seconds: float | None) -> T:
+        """Return the next value, or raise WaitTimeout after seconds."""
+        try:
+            value = self._runner.run(self._inner._peek(seconds))
+        except StopAsyncIteration:
+            raise StopIteration from None
+        self._inner._advance()
+        return value
+
+    def close(self) -> None:
+        with suppress(Closed):
+            self._runner.run(self._inner.aclose())
+
+    def send(self, value: None, /) -> T:
+        return self.next_within(None)
+
+    def throw(self, error: Any, value: object = None, traceback: TracebackType | None = None, /) -> T:
+        self.close()
+        raise error
+
+
 def _iterating(
-    method: Callable[Concatenate[Any, P], AsyncGenerator[T, None]],
-) -> Callable[Concatenate[Any, P], Generator[T, None, None]]:
+    method: Callable[Concatenate[Any, P], aio.Watch[T]],
+) -> Callable[Concatenate[Any, P], Watch[T]]:
     @functools.wraps(method)
-    def iterate(self: _Wrapper[Any], /, *args: P.args, **kwargs: P.kwargs) -> Generator[T, None, None]:
-        values = method(self._inner, *args, **kwargs)
-        while True:  # a watch never ends, and the loop closes one that is dropped
-            yield self._runner.run(_next(values))
+    def watch(self: _Wrapper[Any], /, *args: P.args, **kwargs: P.kwargs) -> Watch[T]:
+        return Watch(self._runner, method(self._inner, *args, **kwargs))
 
-    return iterate
-
-
-async def _next(values: AsyncGenerator[T, None]) -> T:
-    return await anext(values)
+    return watch
 
 
 def _completed(result: T) -> T:
@@ -131,7 +107,7 @@ class Hold(_Wrapper[aio.Hold]):
         return self._inner.valid
 
     def check(self) -> None:
-        """Raise HoldLost unless the hold is valid."""
+        """Raise HoldLost unless the hold is valid, or Closed in a forked child."""
         self._inner.check()
 
     sleep = _blocking(aio.Hold.sleep)
@@ -141,7 +117,7 @@ class Hold(_Wrapper[aio.Hold]):
 class Item(Hold, _Payload):
     """A claimed queue item. Unless it is acknowledged, it returns to the queue."""
 
-    def __init__(self, runner: _Runner, inner: aio.Item) -> None:
+    def __init__(self, runner: Runner, inner: aio.Item) -> None:
         super().__init__(runner, inner)
         self.path, self.data = inner.path, inner.data
         self.attempt = inner.attempt
@@ -161,12 +137,107 @@ class Registration(_Wrapper[aio.Registration]):
     report = _blocking(aio.Registration.report)
 
 
-class Client(_Wrapper[aio.Client]):
-    """A connection to a cluster, safe for use by several threads. See coxswain.aio.Client."""
+class _Registering(ContextDecorator):
+    def __init__(self, client: "Client", inner: Registering) -> None:
+        self._client, self._inner = client, inner
+
+    def __enter__(self) -> Registration:
+        runner = self._client._runner
+        return Registration(runner, runner.run(self._inner.__aenter__()))
+
+    def __exit__(self, *_: object) -> None:
+        with suppress(Closed):
+            self._client._runner.run(self._inner.__aexit__())
+
+
+class Lock(ContextDecorator, Generic[H]):
+    """A lock, semaphore, election or queue, for a with block or for acquire and release.
+
+    It can be reused and shared by threads. Each acquisition waits for its own turn.
+    """
+
+    def __init__(self, client: "Client", inner: aio.Lock[Any], wrap: Callable[[Runner, Any], H]) -> None:
+        self._client, self._inner, self._wrap = client, inner, wrap
+
+    def acquire(self, blocking: bool = True, timeout: float | None = None) -> H | None:
+        """Wait for the hold, and raise WaitTimeout after timeout seconds, by default the lock's.
+
+        If blocking is false, return None instead of waiting.
+        """
+        try:
+            return self._enter(self._inner._limit(blocking, timeout))
+        except WaitTimeout:
+            if blocking:
+                raise
+            return None
+
+    def release(self) -> None:
+        """Give up the hold, and raise HoldLost if it had been lost."""
+        self.__exit__(None, None, None)
+
+    def locked(self) -> bool:
+        """Report whether a valid hold was acquired through this object and not released."""
+        return self._inner.locked()
+
+    def __enter__(self) -> H:
+        return self._enter(self._inner._timeout)
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        entry, last = self._inner._entries.remove(threading.get_ident())
+        entry.hold._grant.valid()  # notices a lapse
+        if last:
+            with suppress(Closed):
+                self._client._runner.run(entry.hold._contender.release())
+        entry.hold._conclude(error)
+
+    def _enter(self, timeout: float | None) -> H:
+        runner, entries, owner = self._client._runner, self._inner._entries, threading.get_ident()
+        if entry := entries.reenter(owner):
+            return self._wrap(runner, entry.hold)
+        contender = self._inner._contender()
+        try:
+            hold = self._inner._kind(contender, runner.run(contender.acquire(timeout)))
+        except BaseException:
+            with suppress(Closed):
+                runner.run(contender.release())
+            raise
+        entries.add(Entry(owner, hold))
+        return self._wrap(runner, hold)
+
+
+class Client:
+    """A connection to a cluster, safe for use by several threads or greenlets. See coxswain.aio.Client."""
 
     def __init__(self, servers: str | Sequence[str] | None = None, **options: Unpack[Options]) -> None:
-        inner = aio.Client(servers, **options)
-        super().__init__(_Runner(), inner)
+        self._inner = aio.Client(servers, **options)
+        self._runners: dict[int, Runner] = {}  # by process
+        self._start_runner()
+        _open_clients.add(self)
+
+    @property
+    def _runner(self) -> Runner:
+        return self._runners.get(os.getpid()) or self._start_runner()
+
+    def _start_runner(self) -> Runner:
+        runner = Runner()
+        chosen = self._runners.setdefault(os.getpid(), runner)  # several threads may race after a fork
+        if chosen is runner:
+            runner.start()
+        else:
+            runner.discard()
+        return chosen
+
+    @property
+    def state(self) -> State:
+        """One of connecting, connected, suspended (holds remain valid), lost (they do not) and closed."""
+        return self._inner.state
+
+    def add_listener(self, listener: Callable[[State], object]) -> Callable[[], None]:
+        """Call listener with each new state, until the returned function is called.
+
+        It runs in the client's thread, and must neither block nor call the client.
+        """
+        return self._inner.add_listener(listener)
 
     def __enter__(self) -> Self:
         return self
@@ -176,6 +247,7 @@ class Client(_Wrapper[aio.Client]):
 
     def close(self) -> None:
         """End the session, which releases everything that it holds. Waiting calls raise Closed."""
+        _open_clients.discard(self)
         with suppress(Closed):
             self._runner.run(self._inner.close())
             self._runner.stop()
@@ -208,20 +280,25 @@ class Client(_Wrapper[aio.Client]):
         shared: bool = False,
         label: Data = b"",
         compatible: aio.Library | None = None,
-    ) -> AbstractContextManager[Hold]:
-        """Hold a lock during a with block, as a reader if shared is set.
+        reentrant: bool = False,
+    ) -> Lock[Hold]:
+        """Return a lock to hold during a with block, as a reader if shared is set.
 
-        Locks are granted in request order and are not reentrant. WaitTimeout is raised after timeout
-        seconds, and HoldLost at the end of the block if the hold was lost. compatible names a
-        ZooKeeper library whose clients use the same lock.
+        Locks are granted in request order. WaitTimeout is raised after timeout seconds; 0 tries without
+        waiting. HoldLost is raised at the end of the block if the hold was lost. compatible names a
+        ZooKeeper library whose clients use the same lock. A thread that acquires the lock twice waits
+        for itself, unless reentrant is set and it uses the same object.
         """
-        return self._holding(self._inner._lock(name, timeout, shared, label, compatible), aio.Hold, Hold)
+        inner = self._inner.lock(
+            name, timeout=timeout, shared=shared, label=label, compatible=compatible, reentrant=reentrant
+        )
+        return Lock(self, inner, Hold)
 
     def semaphore(
         self, name: str, permits: int | None = None, *, take: int = 1, timeout: float | None = None
-    ) -> AbstractContextManager[Hold]:
+    ) -> Lock[Hold]:
         """Like lock, for take of a semaphore's permits. The first user stores their number."""
-        return self._holding(self._inner._semaphore(name, permits, take, timeout), aio.Hold, Hold)
+        return Lock(self, self._inner.semaphore(name, permits, take=take, timeout=timeout), Hold)
 
     def campaign(
         self,
@@ -230,13 +307,13 @@ class Client(_Wrapper[aio.Client]):
         *,
         timeout: float | None = None,
         compatible: aio.Library | None = None,
-    ) -> AbstractContextManager[Hold]:
+    ) -> Lock[Hold]:
         """Like lock, for one term of an election. Observers see value."""
-        return self._holding(self._inner._campaign(name, value, timeout, compatible), aio.Hold, Hold)
+        return Lock(self, self._inner.campaign(name, value, timeout=timeout, compatible=compatible), Hold)
 
-    def take(self, queue: str, *, timeout: float | None = None) -> AbstractContextManager[Item]:
+    def take(self, queue: str, *, timeout: float | None = None) -> Lock[Item]:
         """Like lock, for a queue's next item. It returns to the queue unless the block calls ack."""
-        return self._holding(self._inner._take(queue, timeout), aio.Item, Item)
+        return Lock(self, self._inner.take(queue, timeout=timeout), Item)
 
     def lead(self, name: str, work: Callable[[Hold], T], value: Data = b"") -> T:
         """Run work as the leader and return its result. After a loss, campaign again."""
@@ -268,7 +345,6 @@ class Client(_Wrapper[aio.Client]):
                     raise
                 log.warning("skipping an item: %s", e)
 
-    @contextmanager
     def register(
         self,
         service: str,
@@ -277,27 +353,25 @@ class Client(_Wrapper[aio.Client]):
         id: str | None = None,
         tags: Sequence[str] = (),
         metadata: Mapping[str, str] | None = None,
-    ) -> Iterator[Registration]:
+    ) -> _Registering:
         """Keep an instance at HOST:PORT registered during a with block, across sessions.
 
-        Without an id the address is the ID, and replaces an earlier process's instance.
+        Without an id the address is the ID, and replaces an earlier process's instance. If the instance
+        is deleted, or replaced by one that then leaves, it is registered again.
         """
-        registration = self._inner._registration(service, address, id, tags, metadata)
-        try:
-            self._runner.run(registration._start())
-            yield Registration(self._runner, registration)
-        finally:
-            with suppress(Closed):
-                self._runner.run(registration._stop())
+        return _Registering(self, self._inner.register(service, address, id=id, tags=tags, metadata=metadata))
 
-    @contextmanager
-    def _holding(
-        self, contender: Contender, kind: Callable[[Contender, Grant], H], wrap: Callable[[_Runner, H], T]
-    ) -> Iterator[T]:
-        try:
-            hold = kind(contender, self._runner.run(contender.acquire()))
-            yield wrap(self._runner, hold)
-            hold._finish()
-        finally:
+
+@atexit.register
+def _end_sessions() -> None:
+    """Free the locks of a program that exits without closing its clients.
+
+    If other threads are still running, they may be using the locks, which then expire instead.
+    """
+    others = (t for t in threading.enumerate() if t is not threading.current_thread())
+    if any(not thread.name.startswith("coxswain") for thread in others):
+        return
+    for client in list(_open_clients):
+        if os.getpid() in client._runners:
             with suppress(Closed):
-                self._runner.run(contender.release())
+                client._runner.run(client._inner._sessions.end_current())

@@ -1,15 +1,18 @@
 """Waiting for a lock, leadership, permits or a queue item, and giving it up."""
 
 import asyncio
+import json
 import math
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from . import op
 from ._errors import Error, SessionExpired, Unavailable, WaitTimeout
 from ._session import POLL, Grant, Session, Sessions
-from ._transport import Request, log
+from ._state import log
+from ._transport import Request
 from ._values import Json
 
 RELEASE_WAIT = 5.0  # after which a release continues in the background
@@ -23,7 +26,6 @@ class Contender:
 
     sessions: Sessions
     path: str
-    timeout: float | None
     query: dict[str, Any] = field(default_factory=dict)
     body: bytes | None = None
     takes_item: bool = False
@@ -34,13 +36,14 @@ class Contender:
     _session: Session | None = None
     _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
 
-    async def acquire(self) -> Grant:
-        if self.timeout is not None and not self.timeout >= 0:
-            raise ValueError(f"timeout must not be negative, not {self.timeout}")
-        deadline = time.monotonic() + (math.inf if self.timeout is None else self.timeout)
+    async def acquire(self, timeout: float | None) -> Grant:
+        if timeout is not None and not timeout >= 0:
+            raise ValueError(f"timeout must not be negative, not {timeout}")
+        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
         try:
-            async with asyncio.timeout(None if self.timeout is None else self.timeout + LAST_ATTEMPT):
+            async with asyncio.timeout(None if timeout is None else timeout + LAST_ATTEMPT):
                 while True:
+                    await self.sessions.transport.pacer.turn()
                     began = time.monotonic()
                     grant = await self._step(min(max(deadline - began, 0), POLL))
                     if grant or (self._session and time.monotonic() >= deadline):
@@ -50,7 +53,7 @@ class Contender:
             reason = self.sessions.transport.last_failure
             raise Unavailable(f"gave up waiting for {self.path}; last error: {reason}") from None
         if grant is None:
-            raise WaitTimeout(f"{self.path} did not become available within {self.timeout:g} s")
+            raise WaitTimeout(f"{self.path} did not become available within {timeout:g} s")
         self.grant = grant
         return grant
 
@@ -92,21 +95,49 @@ class Contender:
         self._unsettled = None
 
     async def release(self) -> None:
-        if self.grant:
-            self.grant.end()
+        """Remove this contender's node. If it was granted and is gone, the grant counts as lost."""
         session, transport = self._session, self.sessions.transport
-        if (
-            session
-            and not session.ended.is_set()
-            and not transport.closed
-            and (self.state or self._unsettled)
-        ):
+        if transport.inherited:
+            return
+        if self.grant:
+            self.grant.valid()  # notices a lapse
+            self.grant.end()
+        if session is None or session.ended.is_set() or transport.closed:
+            return
+        if self.state or self._unsettled:
             await asyncio.wait([transport.spawn(self._remove(session))], timeout=RELEASE_WAIT)
+
+    async def _give_back(self, session: Session, grant: Grant) -> None:
+        """End a hold with a write whose result is recorded.
+
+        The route for tickets is not enough: after a lost response, its NotHeld may mean that the
+        first attempt succeeded or that the hold was gone. It is still needed for the extra node of a
+        compatible lock, and if the cluster cannot store the result.
+        """
+        operation = op.check if self.query.get("compatible") else op.delete
+        body = json.dumps({"then": [operation(grant.node, czxid=grant.fence).body]}).encode()
+        request = Request("POST", "/v1/transactions", body=body, persistent=True)
+        done = session.transport.number(request)
+        try:
+            await session.call(request)
+            if operation is op.delete:
+                self.state = None
+        except SessionExpired:
+            grant.refute("the session has expired")
+            raise
+        except Error as e:
+            if e.code in ("NoNode", "Mismatch"):
+                grant.refute("its node was deleted")
+                self.state = None
+        finally:
+            done()
 
     async def _remove(self, session: Session) -> None:
         try:
             if self._unsettled:
                 await self._resolve(session, replace(self._unsettled[0], wait=0))
+            if self.grant:
+                await self._give_back(session, self.grant)
             if self.state and self.takes_item:
                 headers = {"Coxswain-Hold": self.state["hold"]}
                 await session.call(Request("POST", self.path + "/release", headers=headers, persistent=True))

@@ -1,5 +1,6 @@
 """The client's exceptions, and their mapping from the server's problem documents."""
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -56,6 +57,9 @@ class SessionExpired(Error):
 class HoldLost(Error):
     """A lock, leadership, permit or queue item is no longer certain to be held."""
 
+    commits: int = 0
+    """The hold's earlier commits, which remain applied. Do not repeat work that has committed."""
+
 
 class WaitTimeout(Error, TimeoutError):
     """Others kept the lock, or the queue stayed empty, until the timeout."""
@@ -96,6 +100,8 @@ def from_problem(status: int, problem: Mapping[str, Any]) -> Error:
     code, detail = problem["code"], problem.get("detail", "")
     if status == 501 or detail.startswith('unknown parameter "sequence"'):
         detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)"
+    if code == "BadArguments" and re.search(r"/(locks|elections|semaphores|queues|config)//", detail):
+        detail += "; a name that starts with / needs upgraded servers"
     error = (_BY_CODE.get(code) or _BY_STATUS.get(status, Error))(detail)
     error.code, error.path, error.operation = code, problem.get("path"), problem.get("operation")
     return error

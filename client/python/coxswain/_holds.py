@@ -1,37 +1,15 @@
 """What an asyncio program gets while it holds a lock or a queue item."""
 
 import asyncio
-import json
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager
-from typing import TypeVar
-from urllib.parse import unquote
+from collections.abc import Sequence
 
 from ._contender import Contender
-from ._errors import HoldLost, OutcomeUnknown, SessionExpired, Unavailable
-from ._session import VALID_SHARE, Grant, Sessions
-from ._transport import Request
-from ._values import Json, Outcome, Result, _Payload, data_of, outcome_of
+from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
+from ._outcomes import after_block
+from ._session import Grant
+from ._values import Json, Result, _Payload, data_of
+from ._writes import transact
 from .op import Op
-
-
-async def transact(
-    sessions: Sessions, path: str, branches: Mapping[str, Sequence[Op]], grant: Grant | None = None
-) -> Outcome:
-    body = json.dumps({name: [op.body for op in ops] for name, ops in branches.items()}).encode()
-    request = Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token} if grant else {})
-    if grant:  # an outage must not fail the write while the hold lasts
-        request.timeout_min = grant.session.ttl * VALID_SHARE + 1
-    session = None
-    if any(op.needs_session for ops in branches.values() for op in ops):
-        session = grant.session if grant else await sessions.get(persistent=False)
-        request.headers |= session.header
-    try:
-        return outcome_of((await sessions.transport.write(request)).body)
-    except (SessionExpired, OutcomeUnknown) as e:
-        if session and SessionExpired in (type(e), type(e.__cause__)):
-            session.end("the session has expired")
-        raise
 
 
 class Hold:
@@ -43,9 +21,9 @@ class Hold:
 
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
-        self.fence: int = contender.state.get("fence") or contender.state["term"]
+        self.fence: int = grant.fence
         """Exceeds the fence of every earlier holder."""
-        self.node = unquote(grant.token.rpartition("@")[0])
+        self.node = grant.node
         """The ephemeral node that represents the hold. Its czxid is the fence."""
 
     @property
@@ -54,12 +32,14 @@ class Hold:
         return self._grant.valid()
 
     def check(self) -> None:
-        """Raise HoldLost unless the hold is valid."""
+        """Raise HoldLost unless the hold is valid, or Closed in a forked child."""
+        self._grant.session.transport.check_owned()
         if not self.valid:
             raise self._grant.error()
 
     async def sleep(self, seconds: float | None = None) -> None:
         """Sleep, by default forever, and raise HoldLost as soon as the hold ends."""
+        self.check()
         try:
             async with asyncio.timeout(seconds):
                 await self._grant.lost.wait()
@@ -74,19 +54,42 @@ class Hold:
     async def _write(self, path: str, ops: Sequence[Op]) -> tuple[Result, ...]:
         self.check()
         try:
-            return (await transact(self._contender.sessions, path, {"then": ops}, self._grant)).results
-        except HoldLost:
+            outcome = await transact(self._contender.sessions, path, {"then": ops}, self._grant)
+        except HoldLost as e:
             self._grant.lose("its node was deleted")
+            e.commits = self._grant.commits
             raise
+        self._grant.commits += bool(ops)
+        return outcome.results
 
-    def _finish(self) -> None:
-        """Raise if the work in a with block may not have been exclusive."""
-        if self._contender.state:
-            self.check()
+    def _conclude(self, error: BaseException | None) -> None:
+        """Raise what must replace the result of the work, or its error, after the release."""
+        grant = self._grant
+        if error is None:
+            grant.session.transport.check_owned()
+        unknown = _find_unknown(error)
+        verdict = after_block(grant.was_lost, grant.unsettled > 0, unknown is not None)
+        if error and not self._explains(error):
+            if grant.was_lost:
+                error.add_note(str(grant.error()))
+        elif verdict == "unknown":
+            raise OutcomeUnknown(f"a write may have been applied, and {grant.error()}") from error
+        elif verdict == "lost" and not (isinstance(error, HoldLost) and error.commits >= grant.commits):
+            raise grant.error() from error
+        elif unknown and isinstance(error, ExceptionGroup):
+            raise OutcomeUnknown(str(unknown)) from error
 
     def _explains(self, error: BaseException) -> bool:
         """Report whether error follows from losing this hold."""
+        if isinstance(error, ExceptionGroup):  # from a TaskGroup whose tasks noticed the loss first
+            return all(self._explains(e) for e in error.exceptions)
         return isinstance(error, HoldLost | SessionExpired | Unavailable) and self._grant.was_lost
+
+
+def _find_unknown(error: BaseException | None) -> Error | None:
+    if isinstance(error, BaseExceptionGroup):
+        return next(filter(None, map(_find_unknown, error.exceptions)), None)
+    return error if isinstance(error, OutcomeUnknown) else None
 
 
 class Item(Hold, _Payload):
@@ -99,10 +102,11 @@ class Item(Hold, _Payload):
         self.data = data_of(state)
         self.attempt: int = state["attempt"]
         """Counts deliveries, from 1. An earlier one may have been partly processed."""
+        self._acknowledged = False
 
     @property
     def acknowledged(self) -> bool:
-        return self._contender.state is None
+        return self._acknowledged
 
     async def ack(self, *ops: Op) -> tuple[Result, ...]:
         """Remove the item and apply ops atomically, so that they take effect exactly once."""
@@ -111,35 +115,8 @@ class Item(Hold, _Payload):
             results = await self._write(self._contender.path + "/ack", ops)
         finally:
             self._grant.ending = False
+        self._acknowledged = True
         self._contender.state = None
+        self._grant.was_lost = False  # the cluster has confirmed the hold up to its end
         self._grant.end()
         return results
-
-
-H = TypeVar("H", bound=Hold)
-
-
-@asynccontextmanager
-async def holding(contender: Contender, kind: Callable[[Contender, Grant], H]) -> AsyncIterator[H]:
-    """Run the with block while contender holds, and cancel it with HoldLost on a loss."""
-    try:
-        grant = await contender.acquire()
-        hold, scope = kind(contender, grant), asyncio.timeout(None)
-        try:
-            async with scope:
-                grant.on_lost = lambda: scope.reschedule(0)
-                try:
-                    yield hold
-                finally:
-                    grant.on_lost = None
-        except TimeoutError:
-            if not scope.expired():
-                raise
-            raise grant.error() from None
-        except ExceptionGroup as group:  # from a TaskGroup whose tasks noticed the loss first
-            if group.split(lambda e: hold._explains(e))[1]:
-                raise
-            raise grant.error() from group
-        hold._finish()
-    finally:
-        await contender.release()

@@ -2,75 +2,140 @@
 
 import asyncio
 import json
+from collections.abc import Callable, Sequence
+from contextlib import AsyncContextDecorator, aclosing
 
 from ._contender import RELEASE_WAIT
-from ._errors import Closed, Error, SessionExpired
+from ._errors import Closed, Error, NoAuth, SessionExpired
 from ._session import Session, Sessions
-from ._transport import Request, log
+from ._state import log
+from ._transport import Request, resource
 from ._values import Json
+from ._watches import changes
+from ._writes import write
+
+RETRY_PAUSE = 1.0
 
 
 class Registration:
     """A registered service instance."""
 
-    def __init__(self, sessions: Sessions, path: str, record: Json, replace: bool) -> None:
-        self._sessions, self._path, self._record, self._replace = sessions, path, record, replace
+    def __init__(self, sessions: Sessions, service: str, id: str, record: Json, replace: bool) -> None:
+        self._sessions, self._record, self._replace = sessions, record, replace
+        instance = resource("services", id, nested=False).rpartition("/")[2]
+        self._path = f"{resource('services', service, nested=False)}/{instance}"
+        self._node = f"/services/{service}/{id}"
         self._health: Json = None
         self._session: Session | None = None
-        self._keeper: asyncio.Task[None] | None = None
+        self._keepers: Sequence[asyncio.Task[None]] = ()
         self._writing = asyncio.Lock()
 
     async def report(self, passing: bool, note: str = "") -> None:
         """Set the instance's health, now and after it is registered again."""
-        self._health = {"health": "passing" if passing else "critical", "note": note}
+        self._sessions.transport.check_owned()
         async with self._writing:
+            before, self._health = (
+                self._health,
+                {"health": "passing" if passing else "critical", "note": note},
+            )
+            if self._session is None:
+                return
+            body = json.dumps(self._health).encode()
+            request = Request("PUT", self._path + "/health", body=body, headers=dict(self._session.header))
             try:
-                if self._session:
-                    await self._write(self._session, "PUT", "/health", self._health)
-            except SessionExpired:
-                pass  # the keeper reports it in the next session
+                await write(self._sessions.transport, request)
+            except SessionExpired:  # the next registration includes it
+                self._session.end("the session has expired")
+            except Error as e:
+                if e.code == "BadArguments":  # it would also fail every later registration
+                    self._health = before
+                if e.code != "NotRegistered":
+                    raise
 
-    async def _write(self, session: Session, method: str, suffix: str, body: Json, **query: bool) -> None:
-        request = Request(method, self._path + suffix, query, json.dumps(body).encode() if body else None)
-        request.persistent = self._keeper is not None and suffix == ""
-        done = self._sessions.transport.number(request)
+    async def _start(self) -> None:
         try:
-            await session.call(request)
-        finally:
-            done()
+            session = await self._register(self._replace)
+        except BaseException:
+            await self._stop()
+            raise
+        self._keepers = [self._sessions.transport.spawn(k) for k in (self._outlive(session), self._watch())]
 
-    async def _register(self) -> Session:
-        session = await self._sessions.get(persistent=self._keeper is not None)
+    async def _register(self, replace: bool) -> Session:
+        transport, again = self._sessions.transport, bool(self._keepers)
+        session = await self._sessions.get(persistent=again)
         async with self._writing:
             self._session = session
             record = self._record | ({"report": self._health} if self._health else {})
-            await self._write(session, "PUT", "", record, replace=self._replace)
+            request = Request("PUT", self._path, {"replace": replace}, json.dumps(record).encode())
+            request.persistent = again
+            done = transport.number(request)
+            try:
+                await session.call(request)
+            finally:
+                done()
         return session
 
-    async def _start(self) -> None:
-        self._keeper = self._sessions.transport.spawn(self._keep(await self._register()))
-
-    async def _keep(self, session: Session) -> None:
+    async def _outlive(self, session: Session) -> None:
+        """Register in a new session whenever one ends."""
         while True:
             await session.ended.wait()
             try:
-                session = await self._register()
+                session = await self._register(self._replace)
             except Closed:
                 return
             except Error as e:
-                log.warning("cannot register %s again: %s", self._path, e)
-                await asyncio.sleep(1)
+                log.warning("cannot register %s again: %s", self._node, e)
+                await asyncio.sleep(RETRY_PAUSE)
+
+    async def _watch(self) -> None:
+        """Register whenever the node is missing. An instance that has replaced this one is left alone."""
+        while True:
+            try:
+                async with aclosing(changes(self._sessions.transport, self._node)) as events:
+                    async for event in events:
+                        if event.type in ("Snapshot", "Deleted") and not event.nodes:
+                            await self._register(replace=False)
+            except Closed:
+                return
+            except Error as e:
+                if e.code not in ("Registered", "SessionExpired"):
+                    log.warning("cannot keep %s registered: %s", self._node, e)
+                await asyncio.sleep(30 * RETRY_PAUSE if isinstance(e, NoAuth) else RETRY_PAUSE)
 
     async def _stop(self) -> None:
-        if self._keeper:
-            self._keeper.cancel()
-        transport, session, self._session = self._sessions.transport, self._session, None
+        transport = self._sessions.transport
+        if transport.inherited:
+            return
+        for keeper in self._keepers:
+            keeper.cancel()
+        session, self._session = self._session, None
         if session and not session.ended.is_set() and not transport.closed:
             await asyncio.wait([transport.spawn(self._deregister(session))], timeout=RELEASE_WAIT)
 
     async def _deregister(self, session: Session) -> None:
+        request = Request("DELETE", self._path, persistent=True)
+        done = session.transport.number(request)
         try:
-            await self._write(session, "DELETE", "", None)
+            await session.call(request)
         except Error as e:
             if e.code not in ("NotRegistered", "SessionExpired"):
-                log.warning("cannot deregister %s: %s", self._path, e)
+                log.warning("cannot deregister %s: %s", self._node, e)
+        finally:
+            done()
+
+
+class Registering(AsyncContextDecorator):
+    """Keeps an instance registered during an async with block. Dropping it does not end the block."""
+
+    def __init__(self, create: Callable[[], Registration]) -> None:
+        self._create = create
+        self._open: list[Registration] = []
+
+    async def __aenter__(self) -> Registration:
+        registration = self._create()
+        await registration._start()
+        self._open.append(registration)
+        return registration
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._open.pop()._stop()

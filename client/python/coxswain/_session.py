@@ -7,9 +7,13 @@ import socket
 import sys
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
+from urllib.parse import unquote
 
 from ._errors import Closed, Error, HoldLost, SessionExpired, Unavailable
-from ._transport import Instant, Request, Transport, log
+from ._exchange import Lane
+from ._runtime import now
+from ._state import log
+from ._transport import Request, Transport
 from ._values import Json
 
 VALID_SHARE = 7 / 8  # of the TTL; the rest allows for clock drift
@@ -24,41 +28,61 @@ class Grant:
 
     def __init__(self, session: "Session", token: str) -> None:
         self.session, self.token = session, token
+        path, _, fence = token.rpartition("@")
+        self.node, self.fence = unquote(path), int(fence, 16)
         self.reason: str | None = None  # why it has ended
         self.was_lost = False  # rather than released
         self.lost = asyncio.Event()
-        self.on_lost: Callable[[], None] | None = None
         self.ending = False  # its holder is deleting the node, which is no loss
+        self.commits = 0  # that were applied
+        self.unsettled = 0  # writes that are in flight, or whose outcome is unknown
+        self._on_lost: list[Callable[[], None]] = []
         self._loop = asyncio.get_running_loop()
 
     def valid(self) -> bool:
         """Read the clock rather than trust a timer, which a blocked loop delays. Thread-safe."""
+        if self.session.transport.inherited:
+            return False
         if self.reason is None and self.session.remaining() <= 0:
             self.lose("the session was not renewed in time")
         return self.reason is None
 
+    def on_lost(self, callback: Callable[[], None]) -> Callable[[], None]:
+        """Call callback in the loop after a loss, unless the returned function is called first."""
+        self._on_lost.append(callback)
+        return lambda: self._on_lost.remove(callback)
+
     def lose(self, reason: str) -> None:
         if self.reason is None:
             self.reason, self.was_lost = reason, True
-            self._loop.call_soon_threadsafe(self._notify)
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._notify)
+
+    def refute(self, reason: str) -> None:
+        """Record that the release found the hold gone."""
+        if not self.was_lost:
+            self.reason, self.was_lost = reason, True
 
     def error(self) -> HoldLost:
-        return HoldLost(f"{self.token} is no longer held: {self.reason}")
+        applied = f"; its {self.commits} earlier commit(s) remain applied" if self.commits else ""
+        error = HoldLost(f"{self.token} is no longer held: {self.reason}{applied}")
+        error.commits = self.commits
+        return error
 
     def end(self) -> None:
         self.reason = self.reason or "it was released"
-        self.on_lost = None
         self.lost.set()
         self.session.grants.discard(self)
 
     def _notify(self) -> None:
-        if self.on_lost:
-            self.on_lost()
+        if self.was_lost:
+            for callback in self._on_lost:
+                callback()
         self.end()
 
 
 class Session:
-    def __init__(self, transport: Transport, secret: str, ttl: float, renewed: Instant) -> None:
+    def __init__(self, transport: Transport, secret: str, ttl: float, renewed: float) -> None:
         self.transport, self.ttl = transport, ttl
         self.header = {"Coxswain-Session": secret}
         self.grants: set[Grant] = set()
@@ -75,7 +99,7 @@ class Session:
         task.add_done_callback(self._tasks.discard)
 
     def remaining(self) -> float:
-        return self.ttl * VALID_SHARE - self._renewed.elapsed()
+        return self._renewed + self.ttl * VALID_SHARE - now()
 
     async def grant(self, token: str) -> Grant:
         """Track a hold that the server has granted. The response may be older than the TTL."""
@@ -90,6 +114,8 @@ class Session:
 
     def end(self, reason: str) -> None:
         """Stop renewing, so that the server deletes whatever the session still owns."""
+        if not self.ended.is_set():
+            self.transport.states.enter("lost")
         self.ended.set()
         for grant in self.grants:
             grant.lose(reason)
@@ -105,9 +131,9 @@ class Session:
             self.end("the session has expired")
             raise
 
-    async def _renew(self, grants: Sequence[Grant] = ()) -> None:
+    async def _renew(self, grants: Sequence[Grant] = (), lane: Lane = Lane.SHORT) -> None:
         """Renew the session, and then wait for the loss of one of grants, if any are given."""
-        request = Request("PUT", "/v1/session", headers=self.header, persistent=True)
+        request = Request("PUT", "/v1/session", headers=self.header, persistent=True, lane=lane)
         if grants:
             request.body, request.wait = json.dumps({"holds": [g.token for g in grants]}).encode(), POLL
         else:
@@ -119,7 +145,7 @@ class Session:
             raise
         if self.remaining() <= 0:
             self._lapse()
-        self._renewed = min(self._renewed, response.sent, key=Instant.elapsed)
+        self._renewed = max(self._renewed, response.sent)
         lost = set(response.body.get("lost", ()))
         for grant in grants:
             if grant.token in lost and not grant.ending:
@@ -131,17 +157,22 @@ class Session:
 
     async def _keep_renewing(self) -> None:
         while True:
-            await asyncio.sleep(self.ttl / 3 - self._renewed.elapsed())
+            await asyncio.sleep(self._renewed + self.ttl / 3 - now())
             try:
-                await self._renew()
+                await self._renew(lane=Lane.URGENT)
             except Error as e:
                 log.warning("cannot renew the session: %s", e)
                 await asyncio.sleep(self.ttl / 10)
 
     async def _expire(self) -> None:
+        lapsed = False
         while True:
-            if (remaining := self.remaining()) <= 0:
+            remaining = self.remaining()
+            if remaining <= 0:
                 self._lapse()
+                if not lapsed:
+                    self.transport.states.enter("lost")
+            lapsed = remaining <= 0
             await asyncio.sleep(min(remaining, 1) if remaining > 0 else 0.1)  # timers ignore suspension
 
     def _watch_soon(self, grants: Sequence[Grant]) -> None:
@@ -174,6 +205,8 @@ class Sessions:
         self._closing = False
 
     async def get(self, persistent: bool) -> Session:
+        if self._current and not self._current.ended.is_set():
+            return self._current
         settings = self.transport.settings
         try:
             async with asyncio.timeout(None if persistent else settings.timeout):
@@ -188,21 +221,29 @@ class Sessions:
                 query = {"ttl": f"{round(settings.ttl * 1000)}ms", "renew": "requests"}
                 query["name"] = name.encode(errors="replace")[:NAME_BYTES_MAX].decode(errors="ignore")
                 opened = await self.transport.call(
-                    Request("POST", "/v1/sessions", query, persistent=persistent)
+                    Request("POST", "/v1/sessions", query, persistent=persistent, lane=Lane.URGENT)
                 )
                 self._current = Session(
                     self.transport, opened.body["session"], opened.body["ttl_ms"] / 1000, opened.sent
                 )
+                if self._closing:
+                    await self.end_current()
+                    raise Closed("the client is closed")
             return self._current
         finally:
             self._opening.release()
 
     async def close(self) -> None:
-        """End the session, which frees its locks at once if a server is reachable."""
         self._closing = True
-        if (session := self._current) is None or session.ended.is_set():
+        self.transport.states.enter("closed")
+        await self.end_current()
+
+    async def end_current(self) -> None:
+        """End the session, which frees its locks at once if a server is reachable."""
+        session = self._current
+        if session is None or session.ended.is_set():
             return
         session.end("the client was closed")
         with suppress(Error, TimeoutError):
             async with asyncio.timeout(min(session.ttl, 5)):
-                await session.call(Request("DELETE", "/v1/session"))
+                await session.call(Request("DELETE", "/v1/session", lane=Lane.URGENT))

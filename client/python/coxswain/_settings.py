@@ -71,6 +71,7 @@ class Settings:
         if not self.urls:
             raise ValueError("the list of servers is empty")
         self.tls: ssl.SSLContext | None = None
+        self.http2_tls: ssl.SSLContext | None = None
         self.authorization: str | None = None
         self._tls_files = ca, cert, key
         self._tls_contents: list[str | None] | None = None
@@ -118,12 +119,14 @@ class Settings:
             return
         _, cert, key = self._tls_files
         try:
-            tls = ssl.create_default_context(cadata=contents[0])
+            tls, http2_tls = (ssl.create_default_context(cadata=contents[0]) for _ in range(2))
             if cert:
                 tls.load_cert_chain(cert, key, password="")  # never prompt
+                http2_tls.load_cert_chain(cert, key, password="")
         except ssl.SSLError as e:
             raise ValueError(f"cannot load {', '.join(str(f) for f in self._tls_files if f)}: {e}") from e
-        self.tls, self._tls_contents = tls, contents
+        http2_tls.set_alpn_protocols(["h2"])
+        self.tls, self.http2_tls, self._tls_contents = tls, http2_tls, contents
 
     def _reload_login(self) -> None:
         token = _read_secret(self._token_file) if self._token_file else self._token

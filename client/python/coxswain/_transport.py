@@ -1,51 +1,41 @@
 """Requests with retries and failover, and event streams.
 
-All requests go to one server at a time, because moving a session costs a write. A failure moves the
-client to the next server and aborts every outstanding request and stream, which then retry there.
+All requests go to one server at a time, because moving a session costs a write. When that server
+fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
 """
 
 import asyncio
+import contextvars
 import json
-import logging
 import math
 import os
 import random
-import re
 import secrets
 import time
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from collections.abc import AsyncGenerator, Callable, Coroutine, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
-from urllib.parse import quote, urlencode
-
-import aiohttp
-from yarl import URL
+from urllib.parse import quote
 
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
+from ._exchange import Exchange, Failure, Lane
+from ._link import CONNECTIONS, Link
+from ._outcomes import after_failure, after_response
+from ._resolver import Resolver
+from ._runtime import Pacer, now
 from ._settings import Settings
+from ._state import States, log
 from ._values import Json
 
-log = logging.getLogger("coxswain")
 T = TypeVar("T")
 
 ATTEMPT_TIMEOUT = 3.0  # doubles with each timeout, for large values on slow links
-CONNECT_TIMEOUT = 2.0
 PROBE_INTERVAL = 2.0  # detects a silent server while only streams and waits are open
+RESPONSIVE = 1.0  # a server that has responded this recently is slow rather than silent
 STREAM_SILENCE = 20.0  # a server sends at least a comment every 15 s
-CONCURRENT_REQUESTS = 64  # excluding persistent ones, which would keep their slots during an outage
+CONCURRENT_REQUESTS = CONNECTIONS[Lane.SHORT]
+CONCURRENT_STARTS = 8  # of watches, which would otherwise queue ahead of other calls
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
-CERTIFICATE_ALERT = re.compile(r"ALERT_(\w*CERTIFICATE|UNKNOWN_CA)")  # the server rejected the client's
-
-
-class Instant:
-    """A point in time. The monotonic clock may stop during suspension, so it also reads the wall clock."""
-
-    def __init__(self) -> None:
-        self._monotonic, self._wall = time.monotonic(), time.time()
-
-    def elapsed(self) -> float:
-        return max(time.monotonic() - self._monotonic, time.time() - self._wall)
 
 
 @dataclass
@@ -59,26 +49,42 @@ class Request:
     """Seconds that the server may block. Only the first attempt does, so that a replay is prompt."""
     persistent: bool = False
     """Retry without a time limit, once any server has been reached."""
+    lane: Lane = Lane.SHORT
     attempt_timeout: float | None = None
     """A fixed timeout, for renewals."""
     timeout_min: float = 0
     """Extends the client's timeout."""
+    uncertain: bool = False
+    """Set by the transport: an attempt may have been applied, and no response has settled that."""
     created: float = field(default_factory=time.monotonic)
+
+    @property
+    def reports_outcome(self) -> bool:
+        """Whether it is a write whose caller gets the error. Persistent ones settle themselves."""
+        return "sequence" in self.query and not self.persistent
 
 
 @dataclass
 class Response:
-    status: int
     headers: Mapping[str, str]
     body: Json
-    sent: Instant
+    sent: float
+    """When the successful attempt began, on the clock of now."""
 
 
 def resource(kind: str, name: str, *, nested: bool = True) -> str:
     """Return the URL path for a name. Slashes are escaped unless it is nested."""
-    if not name or any(part in ("", ".", "..") for part in name.split("/")):
+    if any(part in ("", ".", "..") for part in name.split("/")):
         raise BadRequest(f"invalid name {name!r}: it is empty, or has an empty, . or .. component")
     return f"/v1/{kind}/{quote(name, safe='/' if nested else '')}"
+
+
+def recipe_resource(kind: str, name: str, *, nested: bool = True) -> str:
+    """Like resource, but a name that starts with a slash is a path."""
+    name = name.removeprefix(f"/{kind}/")  # which older servers understand too
+    if name.startswith("/"):
+        return resource(kind, name[1:], nested=False).replace(f"/{kind}/", f"/{kind}/%2F", 1)
+    return resource(kind, name, nested=nested)
 
 
 def node_resource(kind: str, path: str) -> str:
@@ -88,42 +94,48 @@ def node_resource(kind: str, path: str) -> str:
 
 
 class Transport:
-    def __init__(self, settings: Settings) -> None:
-        self.settings = settings
+    def __init__(self, settings: Settings, states: States) -> None:
+        self.settings, self.states = settings, states
         self.closed = False
         self.last_failure = "no response"
-        self._warned = -math.inf
+        self.pacer = Pacer()
         self._pid = os.getpid()
-        self._http: aiohttp.ClientSession | None = None
-        self._turn = random.randrange(len(settings.urls))  # grows with each failover
-        self._aborts: set[Callable[[], None]] = set()
+        self._resolver = Resolver()
+        self._turn = random.SystemRandom().randrange(1 << 16)  # grows with each failover
+        self._link: Link | None = None
         self._slots = asyncio.Semaphore(CONCURRENT_REQUESTS)
-        self._answered: float | None = None  # when a server last responded
+        self._starts = asyncio.Semaphore(CONCURRENT_STARTS)
+        self._reached = False  # a server has responded
+        self._probed = 0.0  # when a server last responded, or a probe began
+        self._warned = -math.inf
         self._keys: list[tuple[str, int]] = []  # idle idempotency keys and their last sequence numbers
         self._tasks: set[asyncio.Task[Any]] = set()
         self._prober: asyncio.Task[None] | None = None
 
-    def check_usable(self) -> None:
-        if self.closed:
-            raise Closed("the client is closed")
-        if os.getpid() != self._pid:
-            raise Closed("a client cannot be used after a fork; create it in the child process")
+    @property
+    def inherited(self) -> bool:
+        """Whether this process is a fork of the one that owns the connections and the session."""
+        return os.getpid() != self._pid
+
+    def check_owned(self) -> None:
+        if self.inherited:
+            raise Closed("holds, watches and registrations stay with the parent process after a fork")
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run work until it finishes or the client is closed."""
-        task = asyncio.create_task(work)
+        task = asyncio.create_task(work, context=contextvars.Context())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
     async def close(self) -> None:
         self.closed = True
-        self._abort_all()
+        self.states.enter("closed")
+        ending = self._link.close() if self._link else []
         for task in self._tasks:
             task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
-        if self._http:
-            await self._http.close()
+        await asyncio.gather(*ending, *self._tasks, return_exceptions=True)
+        await asyncio.sleep(0)  # lets the sockets close
 
     def number(self, request: Request) -> Callable[[], None]:
         """Give request an idempotency key, and return a function to call after its last attempt."""
@@ -136,144 +148,190 @@ class Transport:
         async with self._slots:  # also bounds the keys that the cluster stores
             done = self.number(request)
             try:
-                return await self.call(request)
+                return (await self._open(request, stream=False))[0]
             finally:
                 done()
 
     async def call(self, request: Request) -> Response:
         """Send a request that is safe to repeat until it succeeds or fails for good."""
-        async with self._slots if request.method == "GET" and not request.persistent else nullcontext():
-            response, sent, body = await self._open(request, stream=False)
-        return Response(response.status, response.headers, json.loads(body) if body else None, sent)
+        if request.method != "GET":
+            return (await self._open(request, stream=False))[0]
+        async with self._starts if request.persistent else self._slots:
+            return (await self._open(request, stream=False))[0]
 
     async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json], None]:
         """Yield the ID and data, either of which may be None, of each event until the stream breaks."""
-        response, _, _ = await self._open(request, stream=True)
-        turn, buffer = self._turn, bytearray()
+        async with self._starts:
+            _, link, exchange = await self._open(request, stream=True)
+        exchange.limit, exchange.give_up = STREAM_SILENCE, math.inf
+        buffer = bytearray()
         try:
-            with self._abortable(response.close):
-                while True:
-                    async with asyncio.timeout(STREAM_SILENCE):
-                        chunk = await response.content.readany()
-                    if not chunk:
-                        break
-                    buffer += chunk
-                    if b"\n" not in chunk:
-                        continue
-                    *blocks, buffer = buffer.split(b"\n\n")
-                    for block in blocks:
-                        fields = {bytes(k): v for k, _, v in (s.partition(b": ") for s in block.split(b"\n"))}
-                        id, data = fields.get(b"id"), fields.get(b"data")
-                        yield id.decode() if id else None, json.loads(data) if data else None
-        except (aiohttp.ClientError, OSError):
-            pass
+            while chunk := await exchange.read():
+                buffer += chunk
+                if b"\n" not in chunk:
+                    continue
+                *blocks, buffer = buffer.split(b"\n\n")
+                for block in blocks:
+                    fields = {bytes(k): v for k, _, v in (s.partition(b": ") for s in block.split(b"\n"))}
+                    id, data = fields.get(b"id"), fields.get(b"data")
+                    yield id.decode() if id else None, json.loads(data) if data else None
         finally:
-            response.close()
-        self._fail_over(turn, "an event stream ended", silent=False)
-        await asyncio.sleep(random.uniform(0.05, 0.2))
+            if not self.inherited:
+                link.finish(exchange)
+        if exchange.failure and exchange.failure.cause == "silent":
+            link.reconnect()
+        await asyncio.sleep(random.uniform(0.05, 0.2))  # the next request shows whether the server failed
 
-    async def _open(self, request: Request, stream: bool) -> tuple[aiohttp.ClientResponse, Instant, bytes]:
+    async def _open(self, request: Request, stream: bool) -> tuple[Response, Link, Exchange]:
+        """Repeat request until it succeeds. The caller must finish the exchange of a stream."""
         allowed = max(self.settings.timeout, request.timeout_min)
         give_up = request.created + allowed
         if time.monotonic() >= give_up and not request.persistent:
             raise Unavailable(f"gave up after {allowed:g} s behind other requests of this client")
-        timeout, pause = request.attempt_timeout or ATTEMPT_TIMEOUT, 0.01
-        failures, uncertain = 0, False  # uncertain: an earlier attempt may have been applied
+        failures = timeouts = 0
         while True:
-            if self.closed and uncertain and _is_keyed(request):
-                raise OutcomeUnknown("the write may have been applied: the client was closed")
-            self.check_usable()
-            endless = request.persistent and self._answered is not None
-            turn, credentials, sent = self._turn, self.settings.credentials(), Instant()
-            wait, request.wait = request.wait, 0
-            limit = wait + min(timeout, math.inf if endless else max(give_up - time.monotonic(), 0.1))
+            if self.closed:
+                raise _final(request, Closed("the client is closed"))
+            endless = request.persistent and self._reached
+            link, credentials, sent = self._current_link(), self.settings.credentials(), now()
+            exchange = self._exchange(request, stream, timeouts)
+            if not endless:
+                exchange.give_up = max(give_up, time.monotonic()) + request.wait
+            request.wait = 0
             try:
-                response, body = await self._attempt(request, wait, limit, stream)
-            except (aiohttp.ClientError, OSError) as e:
-                silent = isinstance(e, TimeoutError)
-                reason = f"{self._url(turn)}: {'no response' if silent else e}"
-                renewed = not silent and self._reload(credentials)
-                if isinstance(e, aiohttp.ClientConnectorCertificateError) or CERTIFICATE_ALERT.search(reason):
-                    tried_all = failures + 1 >= len(self.settings.urls)
-                    if self._answered is None and tried_all and not renewed and not uncertain:
-                        raise AuthFailed(reason) from e
-                elif not isinstance(e, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError):
-                    uncertain = True
-                if silent and turn == self._turn and not request.attempt_timeout:
-                    timeout = min(2 * timeout, 30)
-                self._fail_over(turn, reason, silent)
+                body = await self._attempt(link, exchange, request)
+            except Failure as failure:
+                self._after_failure(link, exchange, request, failure, credentials, failures, timeouts)
+                timeouts += failure.cause == "silent"
             else:
-                if response.status < 300:
-                    self._answered = time.monotonic()
-                    return response, sent, body
-                problem = _problem_of(response.status, body)
-                error = from_problem(response.status, problem)
-                reason = f"{self._url(turn)}: {error}"
-                uncertain |= problem.get("outcome") == "unknown"
-                if response.status in (502, 503, 504):
-                    self._fail_over(turn, reason, silent=False)
-                elif response.status == 429 or error.code == "SessionMoved":
-                    pass
-                elif response.status != 401 or not self._reload(credentials):
-                    if uncertain and _is_keyed(request) and not _is_conclusive(response.status, error.code):
-                        raise OutcomeUnknown(f"the write may have been applied: {error}") from error
-                    raise _with_zxid(error, response)
-            self.last_failure = reason
-            if endless and time.monotonic() >= max(give_up, self._warned + WARNING_INTERVAL):
-                log.warning("still retrying: %s", reason)
-                self._warned = time.monotonic()
-            if not endless and time.monotonic() + pause >= give_up:
-                if uncertain and _is_keyed(request):
-                    raise OutcomeUnknown(f"the write may have been applied; last error: {reason}")
-                raise Unavailable(f"gave up after {allowed:g} s; last error: {reason}")
-            await asyncio.sleep(random.uniform(pause / 2, pause))
-            failures, pause = failures + 1, min(2 * pause, 0.5)
+                if exchange.status < 300:
+                    self._after_success(link, request)
+                    return Response(exchange.headers, body, sent), link, exchange
+                self._after_rejection(link, exchange, request, body, credentials)
+            if not self.closed:
+                await self._pause(request, failures, math.inf if endless else give_up, allowed)
+            failures += 1
 
-    async def _attempt(
-        self, request: Request, wait: float, limit: float, stream: bool
-    ) -> tuple[aiohttp.ClientResponse, bytes]:
-        if self._http is None:
-            self._http = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(limit=0),
-                timeout=aiohttp.ClientTimeout(connect=CONNECT_TIMEOUT),
-                cookie_jar=aiohttp.DummyCookieJar(),
-                headers={"Accept": "application/json"},
-                skip_auto_headers=("Accept-Encoding", "Content-Type", "User-Agent"),
-            )
-        query = request.query | {
-            "namespace": self.settings.namespace,
-            "wait": f"{math.ceil(wait * 1000)}ms" if wait else None,
-        }
-        fields = {k: "true" if v is True else v for k, v in query.items() if v is not None and v is not False}
-        url = URL(f"{self._url(self._turn)}{request.path}?{urlencode(fields)}", encoded=True)
-        headers = request.headers
+    def _exchange(self, request: Request, stream: bool, timeouts: int) -> Exchange:
+        query = [_parameter(k, v) for k, v in request.query.items() if v is not None and v is not False]
+        if self.settings.namespace:
+            query.append(_parameter("namespace", self.settings.namespace))
+        if request.wait:
+            query.append(f"wait={math.ceil(request.wait * 1000)}ms")
+        fields = {"Accept": "application/json", **request.headers}
         if self.settings.authorization:
-            headers = headers | {"Authorization": self.settings.authorization}
-        if (wait or stream) and (self._prober is None or self._prober.done()):
+            fields["Authorization"] = self.settings.authorization
+        lane = Lane.LONG if stream or request.wait else request.lane
+        limit = request.wait + (request.attempt_timeout or min(ATTEMPT_TIMEOUT * 2 ** min(timeouts, 4), 30))
+        target = f"{request.path}?{'&'.join(query)}"
+        exchange = Exchange(lane, request.method, target, fields, request.body, limit, stream)
+        if lane is Lane.LONG:
+            exchange.pacer = self.pacer
+        return exchange
+
+    async def _attempt(self, link: Link, exchange: Exchange, request: Request) -> Json:
+        """Return the parsed body of a success, or the problem document of an error."""
+        link.start(exchange)
+        try:
+            await exchange.response()
+        except Failure:
+            link.finish(exchange)
+            raise
+        except asyncio.CancelledError:
+            link.finish(exchange)
+            request.uncertain |= exchange.sent
+            raise
+        if exchange.stream:
+            return None
+        link.finish(exchange)
+        body = exchange.take()
+        if exchange.status >= 300:
+            return _problem_of(exchange.status, body)
+        try:
+            return None if exchange.status == 204 else json.loads(body.decode())
+        except ValueError:
+            raise Failure("broken", f"the response is not from coxswain's HTTP port: {body[:80]!r}") from None
+
+    def _after_success(self, link: Link, request: Request) -> None:
+        request.uncertain = False
+        self._reached = True
+        self._probed = time.monotonic()
+        if request.path != "/v1/whoami" and not request.query.get("level"):  # these need no quorum
+            link.quiet = 0
+            self.states.enter("connected")
+
+    def _after_failure(
+        self,
+        link: Link,
+        exchange: Exchange,
+        request: Request,
+        failure: Failure,
+        credentials: object,
+        failures: int,
+        timeouts: int,
+    ) -> None:
+        cause = failure.cause
+        if cause == "silent" and link.quiet < RESPONSIVE and timeouts == 0:
+            cause = "slow"
+        action, request.uncertain = after_failure(cause, exchange.sent, request.uncertain)
+        if cause != "aborted" or self.last_failure == "no response":
+            self.last_failure = f"{link.url}: {failure}"
+        renewed = cause in ("untrusted", "unreachable", "broken") and self._reload(credentials)
+        tried_all = failures + 1 >= len(self.settings.urls)
+        if cause == "untrusted" and tried_all and not self._reached and not renewed:
+            raise _final(request, AuthFailed(self.last_failure))
+        if action == "switch":
+            self._fail_over(link, silent=cause == "silent")
+        elif cause == "slow":
+            link.reconnect()
+
+    def _after_rejection(
+        self, link: Link, exchange: Exchange, request: Request, problem: Json, credentials: object
+    ) -> None:
+        error = from_problem(exchange.status, problem)
+        error.zxid = int(exchange.headers.get("coxswain-zxid", "0"), 16)
+        verdict = after_response(exchange.status, error.code, problem.get("outcome"), request.uncertain)
+        request.uncertain = verdict.uncertain
+        if verdict.action == "fail" or (verdict.action == "reload" and not self._reload(credentials)):
+            if error.code == "NoNode":
+                self._after_success(link, request)
+            raise _final(request, error)
+        self.last_failure = f"{link.url}: {error}"
+        if verdict.action == "switch":
+            self._fail_over(link, silent=False)
+
+    async def _pause(self, request: Request, failures: int, give_up: float, allowed: float) -> None:
+        pause = min(0.01 * 2 ** min(failures, 6), 0.5)
+        if time.monotonic() + pause >= give_up:
+            raise _final(
+                request, Unavailable(f"gave up after {allowed:g} s; last error: {self.last_failure}")
+            )
+        if time.monotonic() >= max(request.created + allowed, self._warned + WARNING_INTERVAL):
+            log.warning("still retrying: %s", self.last_failure)
+            self._warned = time.monotonic()
+        await asyncio.sleep(random.uniform(pause / 2, pause))
+        if request.persistent and request.lane is not Lane.URGENT:
+            await self.pacer.turn()
+
+    def _current_link(self) -> Link:
+        if self._link is None:
+            self._resolver.prepare(self.settings.urls)
+            self._link = Link(self.settings, self._resolver, self._turn, self._probe_if_due)
+        return self._link
+
+    def _probe_if_due(self) -> None:
+        if time.monotonic() >= self._probed + PROBE_INTERVAL and self._reached and self._prober is None:
+            self._probed = time.monotonic()
             self._prober = self.spawn(self._probe())
-        async with asyncio.timeout(limit) as scope:
-            with self._abortable(lambda: None if scope.expired() else scope.reschedule(0)):
-                tls = self.settings.tls or True
-                response = await self._http.request(
-                    request.method, url, data=request.body, headers=headers, allow_redirects=False, ssl=tls
-                )
-                return response, b"" if stream and response.status < 300 else await response.read()
 
     async def _probe(self) -> None:
-        while True:
-            await asyncio.sleep(PROBE_INTERVAL)
-            if not self._aborts:
-                return
-            if time.monotonic() - (self._answered or 0) >= PROBE_INTERVAL:
-                try:
-                    await self._open(
-                        Request("GET", "/v1/whoami", attempt_timeout=PROBE_INTERVAL), stream=False
-                    )
-                except Error as e:  # the waiting requests report their own errors
-                    log.debug("probe failed: %s", e)
-
-    def _url(self, turn: int) -> str:
-        return self.settings.urls[turn % len(self.settings.urls)]
+        request = Request("GET", "/v1/whoami", lane=Lane.URGENT, attempt_timeout=PROBE_INTERVAL)
+        try:
+            await self._open(request, stream=False)
+        except Error as e:  # the waiting requests report their own errors
+            log.debug("probe failed: %s", e)
+        finally:
+            self._prober = None
 
     def _reload(self, used: object) -> bool:
         """Reread the credentials' files, and report whether they differ from those that were used."""
@@ -283,51 +341,41 @@ class Transport:
             log.warning("cannot reload the credentials: %s", e)
         return self.settings.credentials() != used
 
-    def _fail_over(self, turn: int, reason: str, silent: bool) -> None:
-        if turn == self._turn and (silent or len(self.settings.urls) > 1):
-            log.info("switching servers: %s", reason)
-            self._turn += 1
-            self._abort_all()
-
-    def _abort_all(self) -> None:
-        for abort in list(self._aborts):
-            abort()
-
-    @contextmanager
-    def _abortable(self, abort: Callable[[], None]) -> Iterator[None]:
-        self._aborts.add(abort)
-        try:
-            yield
-        except RuntimeError as e:  # aiohttp's error if close() overtakes the abort
-            if not self.closed:
-                raise
-            raise aiohttp.ClientConnectionError("the client was closed") from e
-        finally:
-            self._aborts.discard(abort)
+    def _fail_over(self, link: Link, silent: bool) -> None:
+        if link is not self._link:
+            return
+        self.states.enter("suspended")
+        if not silent and len(self.settings.urls) == 1:  # behind a load balancer, other requests may be fine
+            link.reconnect()
+            return
+        log.info("switching servers: %s", self.last_failure)
+        self._turn += 1
+        self._link = None
+        link.close()
 
 
-def _is_keyed(request: Request) -> bool:
-    """Report whether request is a write whose caller gets the error. Persistent ones settle themselves."""
-    return "sequence" in request.query and not request.persistent
+def _final(request: Request, error: Error) -> Error:
+    """Return the error that ends request, given the one that says that nothing changed."""
+    if not (request.uncertain and request.reports_outcome):
+        return error
+    unknown = OutcomeUnknown(f"the write may have been applied: {error}")
+    unknown.__cause__ = error
+    return unknown
 
 
-def _is_conclusive(status: int, code: str) -> bool:
-    """Report whether an error is the recorded outcome of a write, or one that every attempt gets."""
-    return code in ("BadArguments", "QuotaExceeded") or (bool(code) and status in (404, 409, 412, 413))
-
-
-def _with_zxid(error: Error, response: aiohttp.ClientResponse) -> Error:
-    error.zxid = int(response.headers.get("Coxswain-Zxid", "0"), 16)
-    return error
+def _parameter(name: str, value: object) -> str:
+    if isinstance(value, int):
+        return f"{name}={'true' if value is True else value}"
+    return f"{name}={quote(str(value), safe='')}"
 
 
 def _problem_of(status: int, body: bytes) -> Mapping[str, Any]:
-    """Parse a problem document. Another port sends something else, as does a proxy, whose 5xx is unknown."""
+    """Parse a problem document. Another port sends something else, as does a proxy."""
     try:
         problem = json.loads(body)
     except ValueError:
         problem = None
-    if isinstance(problem, dict) and "code" in problem:
+    if isinstance(problem, dict) and isinstance(problem.get("code"), str):
         return problem
-    detail = f"HTTP {status}, not from coxswain's HTTP port: {body[:200].decode(errors='replace').strip()!r}"
-    return {"code": "", "detail": detail, "outcome": "unknown" if status >= 500 else None}
+    text = body[:200].decode(errors="replace").strip()
+    return {"code": "", "detail": f"HTTP {status}, not from coxswain's HTTP port: {text!r}"}

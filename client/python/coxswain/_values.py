@@ -3,7 +3,7 @@
 import base64
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 Json = Any
@@ -39,9 +39,12 @@ class Stat:
     """The session of an ephemeral node."""
 
 
+_PLAIN_STAT_FIELDS = list(Stat.__dataclass_fields__)[3:]
+
+
 def stat_of(body: Json) -> Stat:
-    zxids = {name: int(body[name], 16) for name in ("czxid", "mzxid", "pzxid")}
-    return Stat(**{name: body.get(name) for name in Stat.__dataclass_fields__} | zxids)
+    zxids = int(body["czxid"], 16), int(body["mzxid"], 16), int(body["pzxid"], 16)
+    return Stat(*zxids, *map(body.get, _PLAIN_STAT_FIELDS))
 
 
 class _Payload:
@@ -110,11 +113,13 @@ class Event:
     zxid: int
     nodes: tuple[Node, ...] = ()
     """All existing nodes for a Snapshot; the new node for Created and DataChanged."""
+    position: int = field(default=0, compare=False)
+    """Save this, not zxid, to resume with since. It repeats a transaction that was partly handled."""
 
 
-def event_of(body: Json) -> Event:
+def event_of(body: Json, position: int) -> Event:
     nodes = (node_of(body),) if "stat" in body else ()
-    return Event(body["type"], body["path"], int(body["zxid"], 16), nodes)
+    return Event(body["type"], body["path"], int(body["zxid"], 16), nodes, position)
 
 
 @dataclass(frozen=True)

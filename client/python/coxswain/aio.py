@@ -1,18 +1,21 @@
 """The asyncio client. coxswain.Client runs it in a background thread."""
 
 import json
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
+import os
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from contextlib import aclosing
 from typing import Any, Literal, Self, TypeVar, Unpack
 
-from . import op
+from . import _watches, op
 from ._contender import Contender
 from ._errors import Error, NoNode
-from ._holds import Hold, Item, holding, transact
-from ._registration import Registration
+from ._holds import Hold, Item
+from ._locks import Lock
+from ._registration import Registering, Registration
 from ._session import Sessions
 from ._settings import Options, Settings
-from ._transport import Request, Transport, log, node_resource, resource
+from ._state import State, States, log
+from ._transport import Request, Transport, node_resource, recipe_resource, resource
 from ._values import (
     Config,
     Data,
@@ -24,18 +27,22 @@ from ._values import (
     Outcome,
     Result,
     Stat,
-    event_of,
     instances_of,
     leader_of,
     node_of,
     stat_of,
     to_bytes,
 )
+from ._watches import Watch
+from ._writes import transact, write
 
-__all__ = ["Client", "Hold", "Item", "Registration"]
+__all__ = ["Client", "Hold", "Item", "Lock", "Registration", "Watch"]
 
 T = TypeVar("T")
 Library = Literal["kazoo", "curator", "curator-rw", "curator-latch"]
+
+# What a forked child has inherited. Finalizing it would disturb the parent, which shares its sockets.
+_inherited: list[object] = []
 
 
 class Client:
@@ -43,11 +50,41 @@ class Client:
 
     servers lists the servers' HTTP addresses. It defaults to COXSWAIN_HTTP_SERVERS, then to
     COXSWAIN_SERVERS, then to this machine. Port 7181, or none, stands for the HTTP port 7184.
+
+    In a forked child it opens its own connections and session. The name of a lock, semaphore,
+    election, queue or configuration is a path if it starts with a slash.
     """
 
     def __init__(self, servers: str | Sequence[str] | None = None, **options: Unpack[Options]) -> None:
-        self._transport = Transport(Settings(servers, options))
-        self._sessions = Sessions(self._transport)
+        self._states = States()
+        self._own = Sessions(Transport(Settings(servers, options), self._states))
+        self._by_process = {os.getpid(): self._own}
+
+    @property
+    def _sessions(self) -> Sessions:
+        transport = self._own.transport
+        if transport.inherited:
+            _inherited.append(self._own)
+            fresh = Sessions(Transport(transport.settings, self._states))
+            fresh.transport.closed = transport.closed
+            self._own = self._by_process.setdefault(os.getpid(), fresh)  # threads may race
+            self._states.current = "closed" if transport.closed else "connecting"
+        return self._own
+
+    @property
+    def _transport(self) -> Transport:
+        return self._sessions.transport
+
+    @property
+    def state(self) -> State:
+        """One of connecting, connected, suspended (holds remain valid), lost (they do not) and closed."""
+        if self._own.transport.inherited and not self._own.transport.closed:
+            return "connecting"
+        return self._states.current
+
+    def add_listener(self, listener: Callable[[State], object]) -> Callable[[], None]:
+        """Call listener with each new state, until the returned function is called. It must not block."""
+        return self._states.listen(listener)
 
     async def __aenter__(self) -> Self:
         return self
@@ -76,19 +113,18 @@ class Client:
 
     async def children(self, path: str) -> list[str]:
         """List the names of a node's children in order. Unlike tree, a long list is not a snapshot."""
-        pages = await self._pages(node_resource("children", path), names=True)
+        pages = await _watches.pages(self._transport, node_resource("children", path), names=True)
         return [name for page in pages for name in page.get("names", ())]
 
     async def tree(self, path: str) -> list[Node]:
         """Read a consistent snapshot of a subtree's readable nodes."""
-        return list((await self._tree(path)).nodes)
+        return list((await _watches.tree(self._transport, path)).nodes)
 
     async def put(self, path: str, data: Data, *, version: int | None = None, parents: bool = False) -> Stat:
         """Create a node or replace its data. With a version, the node must exist and have it."""
         query = {"version": version, "parents": parents}
-        written = await self._transport.write(
-            Request("PUT", node_resource("nodes", path), query, to_bytes(data))
-        )
+        request = Request("PUT", node_resource("nodes", path), query, to_bytes(data))
+        written = await write(self._transport, request)
         return stat_of(written.body["stat"])
 
     async def create(
@@ -120,36 +156,13 @@ class Client:
             self._sessions, "/v1/transactions", {"if": when, "then": then, "else": otherwise}
         )
 
-    async def watch(
-        self, path: str, *, recursive: bool = False, since: int | None = None
-    ) -> AsyncGenerator[Event, None]:
+    def watch(self, path: str, *, recursive: bool = False, since: int | None = None) -> Watch[Event]:
         """Yield a Snapshot of a node or subtree, which need not exist, and then every change once.
 
-        With since, it starts with the changes after that zxid instead. It resumes on any server. If the
-        cluster no longer has the changes, another Snapshot follows.
+        With since, which is the position of an event, it starts with the changes after that instead.
+        It resumes on any server. If the cluster no longer has the changes, another Snapshot follows.
         """
-        url = node_resource("watch", path)
-        position = None if since is None else hex(since)
-        while True:
-            if position is None:
-                snapshot = await self._snapshot(path, recursive)
-                yield snapshot
-                position = hex(snapshot.zxid)
-            while position:
-                query = {"recursive": recursive, "data": True, "since": position}
-                changes: list[Json] = []  # of one transaction; only its end has an ID to resume from
-                async with aclosing(
-                    self._transport.events(Request("GET", url, query, persistent=True))
-                ) as events:
-                    async for id, body in events:
-                        if body and body["type"] == "Gap":
-                            position = None
-                            break
-                        changes += [body] if body else []
-                        if id:
-                            for change in changes:
-                                yield event_of(change)
-                            position, changes = id, []
+        return self._watch(lambda transport: _watches.changes(transport, path, recursive, since))
 
     # Locks and elections
 
@@ -161,26 +174,32 @@ class Client:
         shared: bool = False,
         label: Data = b"",
         compatible: Library | None = None,
-    ) -> AbstractAsyncContextManager[Hold]:
-        """Hold a lock during an async with block, as a reader if shared is set.
+        reentrant: bool = False,
+    ) -> Lock[Hold]:
+        """Return a lock to hold during an async with block, as a reader if shared is set.
 
-        Locks are granted in request order and are not reentrant. WaitTimeout is raised after timeout
-        seconds. If the hold is lost, the block is cancelled and HoldLost is raised. compatible names
-        a ZooKeeper library whose clients use the same lock.
+        Locks are granted in request order. WaitTimeout is raised after timeout seconds; 0 tries without
+        waiting. If the hold is lost, the block is cancelled and HoldLost is raised. compatible names
+        a ZooKeeper library whose clients use the same lock. A task that acquires the lock twice waits
+        for itself, unless reentrant is set and it uses the same object.
         """
-        return holding(self._lock(name, timeout, shared, label, compatible), Hold)
+        query = {"shared": shared, "compatible": compatible}
+        contender = self._contenders(recipe_resource("locks", name), query, to_bytes(label))
+        return Lock(contender, Hold, timeout, reentrant)
 
     def semaphore(
         self, name: str, permits: int | None = None, *, take: int = 1, timeout: float | None = None
-    ) -> AbstractAsyncContextManager[Hold]:
+    ) -> Lock[Hold]:
         """Like lock, for take of a semaphore's permits. The first user stores their number."""
-        return holding(self._semaphore(name, permits, take, timeout), Hold)
+        query = {"permits": permits, "take": take}
+        return Lock(self._contenders(recipe_resource("semaphores", name), query), Hold, timeout)
 
     def campaign(
         self, name: str, value: Data = b"", *, timeout: float | None = None, compatible: Library | None = None
-    ) -> AbstractAsyncContextManager[Hold]:
+    ) -> Lock[Hold]:
         """Like lock, for one term of an election. Observers see value."""
-        return holding(self._campaign(name, value, timeout, compatible), Hold)
+        url = recipe_resource("elections", name)
+        return Lock(self._contenders(url, {"compatible": compatible}, to_bytes(value)), Hold, timeout)
 
     async def lead(self, name: str, work: Callable[[Hold], Awaitable[T]], value: Data = b"") -> T:
         """Run work as the leader and return its result. After a loss, cancel it and campaign again."""
@@ -195,13 +214,12 @@ class Client:
                 log.warning("campaigning again: %s", e)
 
     async def leader(self, name: str) -> Leader | None:
-        return leader_of(await self._read(resource("elections", name)))
+        return leader_of(await self._read(recipe_resource("elections", name)))
 
-    async def watch_leader(self, name: str) -> AsyncGenerator[Leader | None, None]:
+    def watch_leader(self, name: str) -> Watch[Leader | None]:
         """Yield the current leader, and each new one. None means that nobody leads."""
-        async with aclosing(self._follow(resource("elections", name), leader_of)) as leaders:
-            async for leader in leaders:
-                yield leader
+        url = recipe_resource("elections", name)
+        return self._watch(lambda transport: _watches.follow(transport, url, leader_of))
 
     # Queues
 
@@ -211,11 +229,12 @@ class Client:
 
     async def queue_length(self, queue: str) -> int:
         """Count a queue's items, including claimed ones."""
-        return int((await self._read(resource("queues", queue, nested=False)))["length"])
+        return int((await self._read(recipe_resource("queues", queue, nested=False)))["length"])
 
-    def take(self, queue: str, *, timeout: float | None = None) -> AbstractAsyncContextManager[Item]:
+    def take(self, queue: str, *, timeout: float | None = None) -> Lock[Item]:
         """Like lock, for a queue's next item. It returns to the queue unless the block calls ack."""
-        return holding(self._take(queue, timeout), Item)
+        url = recipe_resource("queues", queue, nested=False)
+        return Lock(self._contenders(url, {}, takes_item=True), Item, timeout)
 
     async def consume(self, queue: str, handle: Callable[[Item], Awaitable[object]]) -> None:
         """Handle items one at a time, forever, acknowledging each unless handle has.
@@ -237,8 +256,7 @@ class Client:
 
     # Services and configuration
 
-    @asynccontextmanager
-    async def register(
+    def register(
         self,
         service: str,
         address: str,
@@ -246,17 +264,16 @@ class Client:
         id: str | None = None,
         tags: Sequence[str] = (),
         metadata: Mapping[str, str] | None = None,
-    ) -> AsyncIterator[Registration]:
+    ) -> Registering:
         """Keep an instance at HOST:PORT registered during an async with block, across sessions.
 
-        Without an id the address is the ID, and replaces an earlier process's instance.
+        Without an id the address is the ID, and replaces an earlier process's instance. If the instance
+        is deleted, or replaced by one that then leaves, it is registered again.
         """
-        registration = self._registration(service, address, id, tags, metadata)
-        try:
-            await registration._start()
-            yield registration
-        finally:
-            await registration._stop()
+        if isinstance(tags, str):
+            raise TypeError("tags must be a sequence of strings, not a string")
+        record = {"address": address, "tags": list(tags), "metadata": dict(metadata or {})}
+        return Registering(lambda: Registration(self._sessions, service, id or address, record, id is None))
 
     async def instances(
         self, service: str, *, passing: bool = True, tag: str | None = None
@@ -266,19 +283,18 @@ class Client:
             await self._read(resource("services", service, nested=False), passing=passing, tag=tag)
         )
 
-    async def watch_instances(
+    def watch_instances(
         self, service: str, *, passing: bool = True, tag: str | None = None
-    ) -> AsyncGenerator[list[Instance], None]:
+    ) -> Watch[list[Instance]]:
         """Yield what instances returns, now and after it changes. Rapid changes may be merged."""
         url = resource("services", service, nested=False)
-        async with aclosing(self._follow(url, instances_of, passing=passing, tag=tag)) as lists:
-            async for instances in lists:
-                yield instances
+        query = {"passing": passing, "tag": tag}
+        return self._watch(lambda transport: _watches.follow(transport, url, instances_of, **query))
 
     async def get_config(self, name: str) -> Config:
-        read = await self._transport.call(Request("GET", resource("config", name)))
+        read = await self._transport.call(Request("GET", recipe_resource("config", name)))
         return Config(
-            read.body, int(read.headers["Coxswain-Version"]), int(read.headers["ETag"].strip('"'), 16)
+            read.body, int(read.headers["coxswain-version"]), int(read.headers["etag"].strip('"'), 16)
         )
 
     async def set_config(
@@ -287,11 +303,11 @@ class Client:
         """Store a JSON value as a new version. With if_zxid, raise Conflict unless that one is current."""
         body = json.dumps(value, allow_nan=False).encode()
         headers = {} if if_zxid is None else {"If-Match": f'"{if_zxid:#x}"'}
-        request = Request("PUT", resource("config", name), {"comment": comment or None}, body, headers)
-        written = (await self._transport.write(request)).body
+        request = Request("PUT", recipe_resource("config", name), {"comment": comment or None}, body, headers)
+        written = (await write(self._transport, request)).body
         return Config(value, written["version"], int(written["zxid"], 16))
 
-    async def watch_config(self, name: str) -> AsyncGenerator[Config, None]:
+    def watch_config(self, name: str) -> Watch[Config]:
         """Yield the current value and each new one. While it is absent or invalid, log that and wait."""
 
         def parse(body: Json) -> Config | None:
@@ -300,88 +316,27 @@ class Client:
                 return None
             return Config(body["value"], body["version"], int(body["zxid"], 16))
 
-        async with aclosing(self._follow(resource("config", name), parse)) as versions:
-            async for version in versions:
-                if version:
-                    yield version
+        async def valid(transport: Transport) -> AsyncGenerator[Config, None]:
+            async with aclosing(
+                _watches.follow(transport, recipe_resource("config", name), parse)
+            ) as versions:
+                async for version in versions:
+                    if version:
+                        yield version
 
-    # Shared with the blocking client, which has its own with blocks.
+        return self._watch(valid)
 
-    def _lock(
-        self, name: str, timeout: float | None, shared: bool, label: Data, compatible: Library | None
-    ) -> Contender:
-        query = {"shared": shared, "compatible": compatible}
-        return Contender(self._sessions, resource("locks", name), timeout, query, to_bytes(label))
+    def _watch(self, source: Callable[[Transport], AsyncGenerator[T, None]]) -> Watch[T]:
+        transport = self._transport
+        return Watch(transport, source(transport))
 
-    def _semaphore(self, name: str, permits: int | None, take: int, timeout: float | None) -> Contender:
-        return Contender(
-            self._sessions, resource("semaphores", name), timeout, {"permits": permits, "take": take}
-        )
-
-    def _campaign(
-        self, name: str, value: Data, timeout: float | None, compatible: Library | None
-    ) -> Contender:
-        query = {"compatible": compatible}
-        return Contender(self._sessions, resource("elections", name), timeout, query, to_bytes(value))
-
-    def _take(self, queue: str, timeout: float | None) -> Contender:
-        return Contender(self._sessions, resource("queues", queue, nested=False), timeout, takes_item=True)
-
-    def _registration(
-        self,
-        service: str,
-        address: str,
-        id: str | None,
-        tags: Sequence[str],
-        metadata: Mapping[str, str] | None,
-    ) -> Registration:
-        if isinstance(tags, str):
-            raise TypeError("tags must be a sequence of strings, not a string")
-        instance = resource("services", id or address, nested=False).rpartition("/")[2]
-        record = {"address": address, "tags": list(tags), "metadata": dict(metadata or {})}
-        path = f"{resource('services', service, nested=False)}/{instance}"
-        return Registration(self._sessions, path, record, replace=id is None)
+    def _contenders(
+        self, url: str, query: dict[str, Any], body: bytes | None = None, takes_item: bool = False
+    ) -> Callable[[], Contender]:
+        return lambda: Contender(self._sessions, url, query, body, takes_item)
 
     async def _apply(self, one: op.Op) -> Result:
         return (await self.transaction(one)).results[0]
 
-    async def _read(self, url: str, persistent: bool = False, **query: Any) -> Json:
-        return (await self._transport.call(Request("GET", url, query, persistent=persistent))).body
-
-    async def _pages(self, url: str, persistent: bool = False, **query: Any) -> list[Json]:
-        pages = [await self._read(url, persistent, **query)]
-        while "next" in pages[-1]:
-            pages.append(await self._read(url, persistent, after=pages[-1]["next"], **query))
-        return pages
-
-    async def _tree(self, path: str, persistent: bool = False) -> Event:
-        pages = await self._pages(node_resource("tree", path), persistent, data=True)
-        nodes = tuple(node_of(node) for page in pages for node in page["nodes"])
-        return Event("Snapshot", path, int(pages[0]["zxid"], 16), nodes)
-
-    async def _snapshot(self, path: str, recursive: bool) -> Event:
-        while True:
-            try:
-                read = await self._transport.call(
-                    Request("GET", node_resource("nodes", path), persistent=True)
-                )
-            except NoNode as e:
-                return Event("Snapshot", path, e.zxid)
-            if not recursive:
-                return Event("Snapshot", path, int(read.headers["Coxswain-Zxid"], 16), (node_of(read.body),))
-            try:
-                return await self._tree(path, persistent=True)
-            except Error as e:
-                if e.code not in ("NoNode", "Compacted"):
-                    raise
-
-    async def _follow(self, url: str, parse: Callable[[Json], T], **query: Any) -> AsyncGenerator[T, None]:
-        """Yield each different state of a stream whose events are complete, as is the first after a retry."""
-        last: list[T] = []
-        while True:
-            request = Request("GET", url, query | {"follow": True}, persistent=True)
-            async with aclosing(self._transport.events(request)) as events:
-                async for _, body in events:
-                    if body and (state := [parse(body)]) != last:
-                        last = state
-                        yield state[0]
+    async def _read(self, url: str, **query: Any) -> Json:
+        return (await self._transport.call(Request("GET", url, query))).body

@@ -1,16 +1,33 @@
 """A three-server cluster of the coxswain on PATH."""
 
+import asyncio
+import functools
 import signal
 import socket
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any, ParamSpec
 
 import pytest
 
 import coxswain
+
+pytest_plugins = ["coxswain.pytest_plugin"]
+SHARED = Path(__file__).parents[3] / "internal/test/clients/testdata"  # with the TypeScript client
+
+P = ParamSpec("P")
+
+
+def in_loop(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
+    @functools.wraps(test)
+    def run(*args: P.args, **kwargs: P.kwargs) -> None:
+        asyncio.run(asyncio.wait_for(test(*args, **kwargs), 60))
+
+    return run
 
 
 @dataclass

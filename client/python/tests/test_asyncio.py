@@ -1,24 +1,12 @@
 import asyncio
 import functools
-from collections.abc import Callable, Coroutine
 from contextlib import ExitStack
-from typing import Any, ParamSpec
 
 import pytest
-from conftest import Cluster
+from conftest import Cluster, in_loop
 
 import coxswain
 from coxswain import aio
-
-P = ParamSpec("P")
-
-
-def in_loop(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
-    @functools.wraps(test)
-    def run(*args: P.args, **kwargs: P.kwargs) -> None:
-        asyncio.run(asyncio.wait_for(test(*args, **kwargs), 60))
-
-    return run
 
 
 @in_loop

@@ -1,4 +1,3 @@
-import os
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -110,17 +109,6 @@ def test_instance_is_registered_again_after_its_session_is_lost(cluster: Cluster
             if stat and stat.owner != before.owner and [i.note for i in instances] == ["no database"]:
                 break
     assert client.instances("web", passing=False) == []
-
-
-@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
-def test_forked_client_fails(client: Client) -> None:
-    if (pid := os.fork()) == 0:
-        try:
-            client.incr("/forked")
-        except coxswain.Closed:
-            os._exit(0)
-        os._exit(1)
-    assert os.waitpid(pid, 0)[1] == 0
 
 
 def test_wrong_address_fails_a_wait() -> None:

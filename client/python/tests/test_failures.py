@@ -90,7 +90,7 @@ def test_waiter_at_a_limit_does_not_spin() -> None:
 
 
 def test_commit_outlasts_the_timeout_while_the_hold_is_valid() -> None:
-    commits: list[Reply] = [(200, {"held": True, "results": []}), *[UNKNOWN] * 7]
+    commits: list[Reply] = [(200, {"held": True, "results": []})] * 2 + [UNKNOWN] * 7  # with the release
 
     def respond(request: str, _: bytes) -> Reply:
         if "/transactions" in request:

@@ -1,0 +1,240 @@
+"""The connections to one address.
+
+Reads, writes and renewals use HTTP/1.1, which is fastest. So do the first few waits and event
+streams; the rest share an HTTP/2 connection. If the address lacks HTTP/2, they each take a connection
+for as long as the process has descriptors to spare.
+"""
+
+import asyncio
+import math
+import ssl
+import sys
+import time
+from collections import deque
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+from urllib.parse import urlsplit
+
+from ._exchange import Exchange, Failure, Lane, failure_of
+from ._http1 import Http1
+from ._http2 import Http2
+from ._resolver import Resolver
+from ._settings import Settings
+
+P = TypeVar("P", bound=asyncio.Protocol)
+
+CONNECTIONS = {Lane.URGENT: 2, Lane.SHORT: 16, Lane.LONG: 8}
+CONNECT_TIMEOUT = 2.0
+HTTP2_RETRY = 30.0  # after an address has rejected HTTP/2
+HTTP2_SILENCE = 2.0  # after which a request's timeout is blamed on its connection
+
+# Silence is counted in ticks, and a late tick counts for at most TICK_MAX. The time for which this
+# process did not run therefore does not count against the server.
+TICK = 0.1
+TICK_MAX = 0.3
+
+ABORTED = Failure("aborted", "another request to this server failed")
+
+
+def _spare_descriptors() -> float:
+    """Return how many descriptors waits and streams may take without starving the other lanes."""
+    if sys.platform == "win32":
+        return math.inf
+    import resource
+
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    return math.inf if limit < 0 else limit - max(limit // 8, 40)
+
+
+class Link:
+    def __init__(self, settings: Settings, resolver: Resolver, turn: int, probe: Callable[[], None]) -> None:
+        """turn selects the URL and its first address. probe is called on every tick with requests open."""
+        self.url = settings.urls[turn % len(settings.urls)]
+        self.quiet = math.inf  # seconds since the last response that needed a quorum
+        parts = urlsplit(self.url)
+        self._scheme, self._host = parts.scheme, parts.hostname or ""
+        self._authority = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
+        self._port = parts.port or (443 if parts.scheme == "https" else 80)
+        self._settings, self._resolver, self._probe = settings, resolver, probe
+        self._rotation = turn // len(settings.urls)
+        self._loop = asyncio.get_running_loop()
+        self._closed = False
+        self._exchanges: set[Exchange] = set()
+        self._busy = dict.fromkeys(Lane, 0)
+        self._idle: dict[Lane, list[Http1]] = {lane: [] for lane in Lane}
+        self._queued: dict[Lane, deque[Exchange]] = {lane: deque() for lane in Lane}
+        self._connecting: dict[Exchange | None, asyncio.Task[None]] = {}  # None is for HTTP/2
+        self._shared: list[Http2] = []
+        self._http2_rejected = -math.inf
+        self._timer: asyncio.TimerHandle | None = None
+        self._ticked = 0.0
+
+    def start(self, exchange: Exchange) -> None:
+        """Send exchange once a connection is available. The caller must call finish."""
+        self._exchanges.add(exchange)
+        if self._timer is None:
+            self._ticked = time.monotonic()
+            self._timer = self._loop.call_later(TICK, self._tick)
+        self._dispatch(exchange)
+
+    def finish(self, exchange: Exchange) -> None:
+        self._exchanges.discard(exchange)
+        exchange.fail(ABORTED)
+        connection, lane = exchange.connection, exchange.lane
+        if connection:
+            connection.detach(exchange)
+        elif exchange in self._connecting:
+            self._connecting[exchange].cancel()
+        if isinstance(connection, Http1):
+            if connection.usable and not self._closed and len(self._idle[lane]) < CONNECTIONS[lane]:
+                self._idle[lane].append(connection)
+            else:
+                connection.close()
+        if exchange.dedicated:
+            self._busy[lane] -= 1
+            while self._queued[lane] and self._busy[lane] < CONNECTIONS[lane]:
+                self._dispatch(self._queued[lane].popleft())
+
+    def reconnect(self) -> None:
+        """Replace the connections that are not in use. A load balancer may then choose another server."""
+        for idle in self._idle.values():
+            while idle:
+                idle.pop().close()
+        for shared in self._shared[:]:
+            if shared.silence >= HTTP2_SILENCE:
+                shared.close(ABORTED)
+
+    def close(self) -> list["asyncio.Task[None]"]:
+        """Abort every exchange, and return the tasks that are still ending."""
+        self._closed = True
+        if self._timer:
+            self._timer.cancel()
+        for exchange in self._exchanges:
+            exchange.fail(ABORTED)
+            if isinstance(exchange.connection, Http1):
+                exchange.connection.close()
+        for shared in self._shared[:]:
+            shared.close(ABORTED)
+        self.reconnect()
+        for task in self._connecting.values():
+            task.cancel()
+        return list(self._connecting.values())
+
+    def _dispatch(self, exchange: Exchange) -> None:
+        lane = exchange.lane
+        if exchange.ended:
+            return
+        if self._busy[lane] < CONNECTIONS[lane]:
+            self._dedicate(exchange)
+        elif lane is not Lane.LONG:
+            self._queued[lane].append(exchange)
+        elif time.monotonic() >= self._http2_rejected + HTTP2_RETRY:
+            self._multiplex(exchange)
+        elif self._busy[lane] < _spare_descriptors():
+            self._dedicate(exchange)
+        else:
+            message = "too many watches and waits without HTTP/2; upgrade the server or raise ulimit -n"
+            exchange.fail(Failure("local", message))
+
+    def _dedicate(self, exchange: Exchange) -> None:
+        self._busy[exchange.lane] += 1
+        exchange.dedicated = True
+        idle = self._idle[exchange.lane]
+        while idle:
+            connection = idle.pop()
+            if connection.usable:
+                connection.send(exchange)
+                return
+            connection.close()
+        self._spawn(exchange, self._connect_http1(exchange))
+
+    def _multiplex(self, exchange: Exchange) -> None:
+        for shared in self._shared:
+            if shared.usable:
+                shared.send(exchange)
+                return
+        self._queued[Lane.LONG].append(exchange)
+        if None not in self._connecting:
+            self._spawn(None, self._connect_http2())
+
+    def _spawn(self, key: Exchange | None, work: Coroutine[Any, Any, None]) -> None:
+        def done(_: object) -> None:
+            del self._connecting[key]
+            if key is None:
+                queued, self._queued[Lane.LONG] = self._queued[Lane.LONG], deque()
+                for exchange in queued:
+                    self._dispatch(exchange)
+
+        self._connecting[key] = self._loop.create_task(work)
+        self._connecting[key].add_done_callback(done)
+
+    async def _connect_http1(self, exchange: Exchange) -> None:
+        try:
+            connection = await self._connect(lambda: Http1(self._authority), self._settings.tls)
+        except (OSError, RuntimeError) as e:  # RuntimeError: no thread for a lookup
+            exchange.fail(failure_of(e, "unreachable"))
+            return
+        if exchange.ended or not connection.usable:
+            exchange.fail(Failure("broken", "the connection was closed"))
+            connection.close()
+        else:
+            exchange.silence = 0
+            connection.send(exchange)
+
+    async def _connect_http2(self) -> None:
+        changed = asyncio.Event()
+        try:
+            shared = await self._connect(
+                lambda: Http2(self._scheme, self._authority, changed.set), self._settings.http2_tls
+            )
+        except (ssl.SSLError, ConnectionResetError):  # a proxy's response to an unknown protocol
+            self._http2_rejected = time.monotonic()
+            return
+        except (OSError, RuntimeError) as e:
+            for exchange in self._queued[Lane.LONG]:
+                exchange.fail(failure_of(e, "unreachable"))
+            return
+        self._shared = [other for other in self._shared if not other.closed] + [shared]
+        await changed.wait()
+        if not shared.usable and shared.silence < HTTP2_SILENCE:
+            self._http2_rejected = time.monotonic()
+            shared.close(ABORTED)
+
+    async def _connect(self, protocol: Callable[[], P], tls: ssl.SSLContext | None) -> P:
+        """Try the host's addresses in turn. After a failure, later connections start at the next."""
+        addresses = await self._resolver.resolve(self._host)
+        options: dict[str, Any] = (
+            {"ssl": tls, "server_hostname": self._host} if self._scheme == "https" else {}
+        )
+        first, last = self._rotation, self._rotation + len(addresses) - 1
+        while True:
+            try:
+                address = addresses[first % len(addresses)]
+                return (await self._loop.create_connection(protocol, address, self._port, **options))[1]
+            except OSError:
+                if first == last:
+                    raise
+            first += 1
+            self._rotation = first
+
+    def _tick(self) -> None:
+        now = time.monotonic()
+        passed = min(now - self._ticked, TICK_MAX)
+        self._ticked = now
+        self.quiet += passed
+        for shared in self._shared:
+            shared.silence += passed
+        for exchange in self._exchanges:
+            if exchange.buffered:  # its reader is behind
+                continue
+            queued = not (exchange.dedicated or exchange.lane is Lane.LONG)
+            if not queued:
+                exchange.silence += passed
+            limit = exchange.limit if exchange.sent else CONNECT_TIMEOUT
+            if exchange.silence >= limit or now >= exchange.give_up:
+                exchange.fail(Failure("aborted" if queued else "silent", "no response"))
+        if self._exchanges:
+            self._timer = self._loop.call_later(TICK, self._tick)
+            self._probe()
+        else:
+            self._timer = None

@@ -1,0 +1,149 @@
+"""An event loop in a native thread, which renews the session whatever the callers do."""
+
+import asyncio
+import os
+import sys
+import threading
+from collections.abc import Coroutine
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from ._errors import Closed
+from ._runtime import start_thread, unpatched, uses_gevent
+
+T = TypeVar("T")
+
+
+class _ThreadSignal:
+    """Wakes one waiting thread, at a fraction of the cost of threading.Event."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        self._lock.release()
+
+    def wait(self) -> None:
+        self._lock.acquire()
+
+
+class _GreenletSignal:
+    """Wakes one greenlet from a native thread. Other greenlets run while it waits."""
+
+    def __init__(self) -> None:
+        self._loop = sys.modules["gevent"].get_hub().loop
+        self._event = sys.modules["gevent.event"].Event()
+
+    def set(self) -> None:
+        self._loop.run_callback_threadsafe(self._event.set)
+
+    def wait(self) -> None:
+        keep_alive = self._loop.async_()  # otherwise gevent raises LoopExit when nothing else can run
+        keep_alive.start(lambda: None)
+        try:
+            self._event.wait()
+        finally:
+            keep_alive.close()
+
+
+def _new_signal() -> _ThreadSignal | _GreenletSignal:
+    return _GreenletSignal() if uses_gevent() else _ThreadSignal()
+
+
+class _Call:
+    task: "asyncio.Task[None] | None" = None
+    result: Any = None
+    error: BaseException | None = None
+
+    def __init__(self, work: Coroutine[Any, Any, Any]) -> None:
+        self.work, self.done = work, _new_signal()
+
+
+class Runner:
+    def __init__(self) -> None:
+        patcher = sys.modules.get("eventlet.patcher")
+        if patcher and patcher.is_monkey_patched("thread"):
+            raise RuntimeError("coxswain.Client does not support eventlet; use threads, gevent or asyncio")
+        self._loop = asyncio.SelectorEventLoop(unpatched("selectors", "DefaultSelector")())
+        self._pid = os.getpid()
+        self._calls: set[_Call] = set()
+        self._stopped = False
+
+    def start(self) -> None:
+        start_thread("coxswain", self._serve)
+
+    def discard(self) -> None:
+        """Free a runner that was not started."""
+        self._loop.close()
+
+    def run(self, work: Coroutine[Any, Any, T]) -> T:
+        """Run work in the loop and wait for it. It takes no lock, so a signal handler may call it."""
+        call = _Call(work)
+        self._calls.add(call)
+        try:
+            self._submit(call)
+        except BaseException:
+            self._calls.discard(call)
+            work.close()
+            raise
+        try:
+            call.done.wait()
+        except BaseException:  # such as KeyboardInterrupt or gevent.Timeout
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._cancel, call)
+            raise
+        if call.error:
+            raise call.error
+        result: T = call.result
+        return result
+
+    def stop(self) -> None:
+        """Let the calls of a closed client report their own outcomes, and then end the thread."""
+
+        async def drain() -> None:
+            if self._stopped:
+                return
+            self._stopped = True
+            while others := asyncio.all_tasks() - {asyncio.current_task()}:
+                await asyncio.wait(others)
+            await self._loop.shutdown_asyncgens()
+            self._loop.stop()
+
+        self.run(drain())
+
+    def _submit(self, call: _Call) -> None:
+        if os.getpid() != self._pid:
+            raise Closed("holds, watches and registrations stay with the parent process after a fork")
+        if self._stopped or sys.is_finalizing():  # the thread can no longer run
+            raise Closed("the client is closed")
+        if asyncio._get_running_loop() is self._loop:
+            raise RuntimeError("a state listener must not call the client; hand the work to another thread")
+        try:
+            self._loop.call_soon_threadsafe(self._begin, call)
+        except RuntimeError:
+            raise Closed("the client is closed") from None
+
+    def _begin(self, call: _Call) -> None:
+        if not self._stopped:
+            call.task = self._loop.create_task(self._complete(call))
+
+    def _cancel(self, call: _Call) -> None:
+        if call.task:
+            self._loop.call_soon(call.task.cancel)  # after its first step, so that it can clean up
+
+    async def _complete(self, call: _Call) -> None:
+        try:
+            call.result = await call.work
+        except (Exception, asyncio.CancelledError) as e:
+            call.error = e
+        self._calls.discard(call)
+        call.done.set()
+
+    def _serve(self) -> None:
+        self._loop.run_forever()
+        self._loop.close()
+        for call in list(self._calls):  # submitted during stop
+            call.work.close()
+            call.error = Closed("the client is closed")
+            call.done.set()

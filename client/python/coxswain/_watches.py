@@ -1,0 +1,162 @@
+"""Watches: event streams that resume on any server, and the iterator that delivers them."""
+
+import asyncio
+from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing, suppress
+from types import TracebackType
+from typing import Any, TypeVar
+
+from ._errors import Closed, Error, NoNode, WaitTimeout
+from ._transport import Request, Transport, node_resource
+from ._values import Event, Json, event_of, node_of
+
+T = TypeVar("T")
+
+
+class Watch(AsyncGenerator[T, None]):
+    """An endless iterator. Cancelling a wait for its next value loses nothing, and an error repeats."""
+
+    def __init__(self, transport: Transport, source: AsyncGenerator[T, None]) -> None:
+        self._transport, self._source = transport, source
+        self._next: asyncio.Task[T] | None = None  # outlives a cancelled wait
+        self._waiting = False
+        self._closed = False
+
+    async def __anext__(self) -> T:
+        return await self.next_within(None)
+
+    async def next_within(self, seconds: float | None) -> T:
+        """Return the next value, or raise WaitTimeout after seconds."""
+        value = await self._peek(seconds)
+        self._advance()
+        return value
+
+    async def aclose(self) -> None:
+        self._closed = True
+        if self._transport.inherited:
+            return
+        if self._next:
+            self._next.cancel()
+            await asyncio.wait([self._next])
+        await self._source.aclose()
+
+    async def asend(self, value: None, /) -> T:
+        return await self.next_within(None)
+
+    async def athrow(self, error: Any, value: object = None, traceback: TracebackType | None = None, /) -> T:
+        await self.aclose()
+        raise error
+
+    def __del__(self) -> None:
+        if self._next and not self._transport.inherited:
+            with suppress(RuntimeError):  # the loop is closed
+                self._next.get_loop().call_soon_threadsafe(self._next.cancel)
+
+    async def _peek(self, seconds: float | None) -> T:
+        self._transport.check_owned()
+        if self._waiting:
+            raise RuntimeError("another task or thread is already waiting for this watch")
+        if self._closed:
+            raise StopAsyncIteration
+        if self._next is None:
+            self._next = self._transport.spawn(_pull(self._source))
+            self._next.add_done_callback(_silence)
+        self._waiting = True
+        try:
+            await asyncio.wait([self._next], timeout=seconds)
+        finally:
+            self._waiting = False
+        if not self._next.done():
+            raise WaitTimeout(f"nothing changed within {seconds} s")
+        if self._next.cancelled():
+            raise StopAsyncIteration if self._closed else Closed("the client is closed")
+        return self._next.result()
+
+    def _advance(self) -> None:
+        self._next = None
+
+
+async def _pull(source: AsyncGenerator[T, None]) -> T:
+    return await anext(source)
+
+
+def _silence(task: "asyncio.Task[Any]") -> None:
+    """Keep asyncio from logging the error of a watch that nobody reads any more."""
+    if not task.cancelled():
+        task.exception()
+
+
+async def pages(transport: Transport, url: str, persistent: bool = False, **query: Any) -> list[Json]:
+    found: list[Json] = []
+    while not found or "next" in found[-1]:
+        after = {"after": found[-1]["next"]} if found else {}
+        found.append((await transport.call(Request("GET", url, query | after, persistent=persistent))).body)
+    return found
+
+
+async def tree(transport: Transport, path: str, persistent: bool = False) -> Event:
+    found = await pages(transport, node_resource("tree", path), persistent, data=True)
+    nodes = tuple(node_of(node) for page in found for node in page["nodes"])
+    return _snapshot_event(path, int(found[0]["zxid"], 16), *nodes)
+
+
+def _snapshot_event(path: str, zxid: int, *nodes: Any) -> Event:
+    return Event("Snapshot", path, zxid, nodes, position=zxid)
+
+
+async def _snapshot(transport: Transport, path: str, recursive: bool) -> Event:
+    while True:
+        try:
+            read = await transport.call(Request("GET", node_resource("nodes", path), persistent=True))
+        except NoNode as e:
+            return _snapshot_event(path, e.zxid)
+        if not recursive:
+            return _snapshot_event(path, int(read.headers["coxswain-zxid"], 16), node_of(read.body))
+        try:
+            return await tree(transport, path, persistent=True)
+        except Error as e:
+            if e.code not in ("NoNode", "Compacted"):
+                raise
+
+
+async def changes(
+    transport: Transport, path: str, recursive: bool = False, since: int | None = None
+) -> AsyncGenerator[Event, None]:
+    """Yield the events of Client.watch."""
+    url, position = node_resource("watch", path), since
+    while True:
+        if position is None:
+            snapshot = await _snapshot(transport, path, recursive)
+            yield snapshot
+            position = snapshot.zxid
+        query = {"recursive": recursive, "data": True, "since": hex(position)}
+        pending: list[Json] = []  # of one transaction; only its end has an ID to resume from
+        async with aclosing(transport.events(Request("GET", url, query, persistent=True))) as events:
+            async for id, body in events:
+                if body and body["type"] == "Gap":
+                    position = None
+                    break
+                if body:
+                    pending.append(body)
+                if id:
+                    end = int(id, 16)
+                    for change in pending:
+                        yield event_of(change, end if change is pending[-1] else position)
+                    position, pending = end, []
+
+
+async def follow(
+    transport: Transport, url: str, parse: Callable[[Json], T], **query: Any
+) -> AsyncGenerator[T, None]:
+    """Yield each different state of a stream whose events are complete, as is the first after a retry."""
+    last: list[T] = []
+    while True:
+        request = Request("GET", url, query | {"follow": True}, persistent=True)
+        async with aclosing(transport.events(request)) as events:
+            async for _, body in events:
+                if not body:
+                    continue
+                state = parse(body)
+                if [state] != last:
+                    last = [state]
+                    yield state

@@ -1,0 +1,26 @@
+"""Fixtures that pytest loads when this package is installed."""
+
+import os
+from collections.abc import Iterator
+
+import pytest
+
+from . import Client, testing
+
+
+@pytest.fixture
+def coxswain_server(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    """The HTTP address of an empty server. During the test, a Client without arguments connects to it."""
+    with testing.server() as address:
+        for name in list(os.environ):
+            if name.startswith(("COXSWAIN_", "COX_")) and name != "COXSWAIN_BINARY":
+                monkeypatch.delenv(name)
+        monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", address)
+        yield address
+
+
+@pytest.fixture
+def coxswain_client(coxswain_server: str) -> Iterator[Client]:
+    """A client of coxswain_server."""
+    with Client(coxswain_server) as client:
+        yield client

@@ -1,0 +1,59 @@
+"""A real server for tests. With pytest, use the fixtures coxswain_server and coxswain_client."""
+
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+START_TIMEOUT = 60.0
+START_ATTEMPTS = 3  # another process may take a free port first
+
+
+@contextmanager
+def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
+    """Run an empty server on loopback, and yield its HTTP address once it is ready.
+
+    program defaults to COXSWAIN_BINARY, and then to the coxswain on PATH.
+    """
+    name = program or os.environ.get("COXSWAIN_BINARY") or "coxswain"
+    found = shutil.which(name)
+    if found is None:
+        raise FileNotFoundError(f"cannot find the server {name}; run make install, or set COXSWAIN_BINARY")
+    # The server reads every flag from such a variable, and a test must not join a real cluster.
+    environment = {k: v for k, v in os.environ.items() if not k.startswith(("COXSWAIN_", "COX_"))}
+    for _ in range(START_ATTEMPTS):
+        http, raft = _free_addresses()
+        with tempfile.TemporaryDirectory(prefix="coxswain-") as directory:
+            data, log = ["--data-dir", str(Path(directory, "data"))], Path(directory, "log")
+            flags = f"--http-addr {http} --raft-addr {raft} --client-addr 127.0.0.1:0 --admin-addr off"
+            command = [found, "serve", *data, *flags.split()]
+            with log.open("wb") as output:
+                process = subprocess.Popen(command, env=environment, stdout=output, stderr=output)
+            try:
+                if _await_ready(process, [found, "health", *data], environment):
+                    yield http
+                    return
+            finally:
+                process.kill()
+                process.wait()
+            reason = log.read_text(errors="replace")[-2000:]
+    raise RuntimeError(f"the server did not start:\n{reason}")
+
+
+def _free_addresses() -> list[str]:
+    with socket.create_server(("127.0.0.1", 0)) as a, socket.create_server(("127.0.0.1", 0)) as b:
+        return [f"127.0.0.1:{s.getsockname()[1]}" for s in (a, b)]
+
+
+def _await_ready(process: "subprocess.Popen[bytes]", health: list[str], environment: dict[str, str]) -> bool:
+    deadline = time.monotonic() + START_TIMEOUT
+    while process.poll() is None and time.monotonic() < deadline:
+        if subprocess.run(health, env=environment, capture_output=True).returncode == 0:
+            return True
+        time.sleep(0.02)
+    return False

@@ -1,0 +1,44 @@
+"""A TCP relay that lets a test act between any two messages of a client."""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+
+Gate = Callable[[bytes], Awaitable[bool]]
+"""Gets each message in either direction, and returns whether to deliver it or to break the connection."""
+
+
+@asynccontextmanager
+async def relay(target: str, gate: Gate) -> AsyncIterator[str]:
+    host, port = target.split(":")
+    tasks: set[asyncio.Task[None]] = set()
+    writers: list[asyncio.StreamWriter] = []
+
+    async def copy(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
+        with suppress(ConnectionError):
+            while (data := await source.read(1 << 20)) and await gate(data) and not sink.is_closing():
+                sink.write(data)
+        sink.close()
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        from_server, to_server = await asyncio.open_connection(host, port)
+        writers.append(to_server)
+        await asyncio.gather(copy(reader, to_server), copy(from_server, writer))
+
+    def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writers.append(writer)
+        tasks.add(asyncio.create_task(serve(reader, writer)))
+
+    server = await asyncio.start_server(accept, "127.0.0.1", 0)
+    try:
+        yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    finally:
+        for _ in range(3):  # asyncio leaks a socket that it is still accepting when the server closes
+            await asyncio.sleep(0)
+        server.close()
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        for writer in writers:
+            writer.transport.abort()
+        await asyncio.sleep(0)

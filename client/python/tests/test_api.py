@@ -1,0 +1,200 @@
+"""Locks, watches and registrations, used in the ways that other libraries have taught."""
+
+import asyncio
+import gc
+import inspect
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+from queue import SimpleQueue
+
+import pytest
+from conftest import SHARED, Cluster, in_loop
+from relay import relay
+
+import coxswain
+from coxswain import Client, aio, op
+
+
+def test_released_names_and_parameters_exist() -> None:
+    for name, released in json.loads((SHARED / "released.json").read_text())["python"].items():
+        *parents, last = name.split(".")
+        owner: object = coxswain
+        for parent in parents:
+            owner = getattr(owner, parent)
+        assert hasattr(owner, last) or last in getattr(owner, "__dataclass_fields__", ()), name
+        if released is not None:
+            assert list(inspect.signature(getattr(owner, last)).parameters)[: len(released)] == released, name
+
+
+def test_lock_is_reusable_and_shareable(client: Client) -> None:
+    lock = client.lock("/app/reused")
+
+    @lock
+    def add(_: int) -> None:
+        client.put("/app/sum", str(client.get("/app/sum").json() + 1))
+
+    client.put("/app/sum", "0", parents=True)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(add, range(12)))
+        hold = lock.acquire()
+        assert hold and hold.node.startswith("/app/reused/") and lock.locked()
+        assert lock.acquire(blocking=False) is None
+        with pytest.raises(coxswain.WaitTimeout):
+            lock.acquire(timeout=0.01)
+        pool.submit(lock.release).result()
+    assert client.get("/app/sum").json() == 12 and not lock.locked()
+    with pytest.raises(RuntimeError, match="not acquired"):
+        lock.release()
+
+
+def test_reentrant_lock(client: Client) -> None:
+    lock = client.lock("reentrant", reentrant=True)
+    with lock as outer, ThreadPoolExecutor(1) as pool:
+        with lock as inner:
+            assert inner.fence == outer.fence
+        assert outer.valid and pool.submit(lock.acquire, False).result() is None
+    assert not outer.valid
+
+
+def test_dropped_context_manager_keeps_holding(client: Client) -> None:
+    hold = client.lock("dropped").__enter__()
+    client.register("dropped", "a:80").__enter__()
+    gc.collect()
+    hold.commit()
+    assert client.instances("dropped")
+
+
+@pytest.mark.parametrize("compatible", [None, "kazoo"])
+def test_release_reports_a_loss(client: Client, compatible: aio.Library | None) -> None:
+    lock = client.lock(f"broken-{compatible}", compatible=compatible)
+    hold = lock.acquire()
+    assert hold
+    hold.commit(op.incr("/broken"))
+    client.delete(hold.node)
+    with pytest.raises(coxswain.HoldLost) as lost:
+        lock.release()
+    assert lost.value.commits == 1
+
+
+def test_release_reports_an_ended_session(cluster: Cluster, client: Client) -> None:
+    with pytest.raises(coxswain.HoldLost), client.semaphore("ended", 1) as hold:
+        cluster.kill_session(client.get(hold.node).stat.owner)
+
+
+@pytest.mark.parametrize("how", ["commit", "put", "nested", "group"])
+@in_loop
+async def test_loss_during_a_write_is_an_unknown_outcome(cluster: Cluster, how: str) -> None:
+    async def gate(data: bytes) -> bool:
+        if b'"path":"/unknown"' in data:  # the response
+            await observer.delete(hold.node)
+            await asyncio.Event().wait()
+        return True
+
+    async def work() -> None:
+        if how == "put":
+            await client.put("/unknown", "")
+        elif how == "nested":
+            async with client.lock("unknown-inner") as inner:
+                await inner.commit(op.incr("/unknown"))
+        elif how == "group":
+            async with asyncio.TaskGroup() as group:
+                group.create_task(hold.commit(op.incr("/unknown")))
+                group.create_task(hold.sleep())
+        else:
+            await hold.commit(op.incr("/unknown"))
+
+    server = cluster.addresses[0]
+    async with relay(server, gate) as address, aio.Client(address) as client, aio.Client(server) as observer:
+        with pytest.raises(coxswain.OutcomeUnknown):
+            async with client.lock("unknown") as hold:
+                await work()
+        await observer.delete("/unknown")
+
+
+@in_loop
+async def test_watch_survives_cancelled_waits(cluster: Cluster) -> None:
+    async with aio.Client(cluster.addresses) as client:
+        events, leaders = client.watch("/patient"), client.watch_leader("patient")
+        for watch in events, leaders:
+            await anext(watch)
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(anext(watch), 0.01)
+            with pytest.raises(coxswain.WaitTimeout):
+                await watch.next_within(0)
+        await client.put("/patient", "")
+        async with client.campaign("patient"):
+            event, leader = await anext(events), await anext(leaders)
+            assert event.type == "Created" and leader
+    for _ in range(2):
+        with pytest.raises(coxswain.Closed):
+            await anext(events)
+
+
+def test_position_never_skips_part_of_a_transaction(client: Client) -> None:
+    events = client.watch("/resumed", recursive=True)
+    next(events)
+    paths = ["/resumed", "/resumed/a", "/resumed/b"]
+    client.transaction(*map(op.create, paths))
+    client.create("/resumed/later")
+    for event, want in zip(events, ["/resumed", "/resumed", "/resumed/later"], strict=False):
+        assert next(client.watch("/resumed", recursive=True, since=event.position)).path == want
+
+
+def test_registration_returns_after_a_deletion_or_a_rival(cluster: Cluster, client: Client) -> None:
+    def await_instance() -> None:
+        while not client.instances("kept"):
+            next(lists)
+
+    lists = client.watch_instances("kept")
+    with client.register("kept", "a:80") as first:
+        client.delete("/services/kept/a:80")
+        await_instance()
+        with Client(cluster.addresses) as rival, rival.register("kept", "a:80"):
+            first.report(True, "mine")
+        await_instance()
+        assert client.instances("kept")[0].note == "mine"
+
+
+def test_states(cluster: Cluster) -> None:
+    states: SimpleQueue[str] = SimpleQueue()
+    with Client(cluster.addresses) as client:
+        client.add_listener(states.put)
+        with pytest.raises(coxswain.HoldLost), client.lock("states") as hold:
+            cluster.kill_session(client.get(hold.node).stat.owner)
+        client.get("/")
+    seen = [states.get() for _ in range(states.qsize())]
+    assert seen[:1] + seen[-3:] == ["connected", "lost", "connected", "closed"] and client.state == "closed"
+
+
+@in_loop
+async def test_outage_suspends(cluster: Cluster) -> None:
+    async def gate(_: bytes) -> bool:
+        return states != ["connected"] or not down
+
+    states: list[str] = []
+    down = False
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:
+        client.add_listener(states.append)
+        await client.get("/")
+        down = True
+        await client.get("/")
+        assert states == ["connected", "suspended", "connected"]
+
+
+def test_wall_clock_does_not_affect_holds(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    with client.lock("clock") as hold:
+        later = time.time() + 3600
+        monkeypatch.setattr(time, "time", lambda: later)
+        hold.check()
+
+
+def test_long_path(client: Client) -> None:
+    client.put("/" + "é" * 2000, "long")
+    assert client.get("/" + "é" * 2000).text == "long"
+
+
+def test_fixture_serves_clients_without_arguments(coxswain_client: Client) -> None:
+    assert coxswain_client.incr("/a") == 1
+    with Client() as other:
+        assert other.incr("/a") == 2

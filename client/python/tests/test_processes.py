@@ -1,0 +1,134 @@
+"""Programs that exit, fork or use gevent."""
+
+import os
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+from conftest import Cluster
+
+from coxswain import Client
+
+PRELUDE = "import asyncio, contextlib, os, sys, threading, coxswain\nclient = coxswain.Client(ttl=600)\n"
+
+
+def run(cluster: Cluster, program: str, prelude: str = PRELUDE) -> str:
+    variables = {"COXSWAIN_HTTP_SERVERS": cluster.addresses[0], "PYTHONPATH": str(Path(__file__).parents[1])}
+    command = [sys.executable, "-c", prelude + textwrap.dedent(program)]
+    done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, timeout=60)
+    assert (done.returncode, done.stderr) == (0, "")
+    return done.stdout
+
+
+def test_exit_frees_what_is_still_held(cluster: Cluster, client: Client) -> None:
+    program = """
+        def suspended():
+            with client.campaign("exit"):
+                yield
+        stack, generator, events = contextlib.ExitStack(), suspended(), client.watch("/exit")
+        stack.enter_context(client.lock("exit"))
+        stack.enter_context(client.register("exit", "a:80"))
+        next(generator), next(events)
+        with contextlib.suppress(TimeoutError):
+            events.next_within(0.01)
+    """
+    run(cluster, program)
+    with client.lock("exit", timeout=0), client.campaign("exit", timeout=0):
+        assert client.instances("exit") == []
+
+
+def test_exit_keeps_a_lock_that_another_thread_uses(cluster: Cluster, client: Client) -> None:
+    program = """
+        held = threading.Event()
+        def work():
+            with client.lock("daemon") as hold:
+                held.set()
+                hold.sleep()
+        threading.Thread(target=work, daemon=True).start()
+        held.wait()
+    """
+    run(cluster, program)
+    assert client.lock("daemon").acquire(blocking=False) is None
+
+
+@pytest.mark.parametrize("ending", ["sys.exit()", "client.close(); sys.exit()"])
+def test_forked_child_has_its_own_session(cluster: Cluster, ending: str) -> None:
+    program = f"""
+        import warnings
+        warnings.filterwarnings("ignore", ".*fork")
+        lock, events = client.lock("fork-shared"), client.watch("/fork")
+        next(events)
+        with client.lock("fork") as hold, client.register("fork", "a:80") as instance:
+            if os.fork() == 0:
+                assert not hold.valid and client.state == "connecting"
+                report = lambda: instance.report(True)
+                for call in hold.check, hold.commit, hold.sleep, events.__next__, report:
+                    try:
+                        call()
+                        print("no error from", call)
+                    except coxswain.Closed:
+                        pass
+                assert client.lock("fork").acquire(blocking=False) is None
+                with lock as own:
+                    own.commit(coxswain.op.incr("/fork"))
+                {ending}
+            assert os.wait()[1] == 0
+            hold.commit()
+            assert next(events).nodes and client.instances("fork")
+    """
+    assert run(cluster, program) == ""
+
+
+def test_asyncio_client_works_after_a_fork(cluster: Cluster) -> None:
+    program = """
+        async def work():
+            async with client:
+                async with client.lock("fork-asyncio") as hold:
+                    await hold.commit()
+        client = coxswain.aio.Client()
+        pid = os.fork()
+        asyncio.run(work())
+        assert pid == 0 or os.wait()[1] == 0
+    """
+    run(cluster, program, "import asyncio, os, coxswain\n")
+
+
+def test_signal_handler_can_close(cluster: Cluster) -> None:
+    program = """
+        import signal
+        signal.signal(signal.SIGALRM, lambda *_: client.close())
+        with contextlib.suppress(coxswain.Closed, coxswain.OutcomeUnknown, coxswain.HoldLost):
+            with client.lock("signal"):
+                signal.setitimer(signal.ITIMER_REAL, 0.02)
+                while True:
+                    client.incr("/signal")
+    """
+    run(cluster, program)
+
+
+@pytest.mark.parametrize("order", ["{patch}\n{create}", "{create}\n{patch}"])
+def test_gevent(cluster: Cluster, order: str) -> None:
+    prelude = order.format(
+        patch="import gevent.monkey, warnings; warnings.simplefilter('ignore'); gevent.monkey.patch_all()",
+        create="import asyncio, coxswain; client = coxswain.Client()",
+    )
+    program = """
+        import os
+        other = coxswain.Client(os.environ["COXSWAIN_HTTP_SERVERS"].replace("127.0.0.1", "localhost"))
+        lock = client.lock("gevent")
+        other.put("/gevent", "0")
+        def add():
+            with lock:
+                other.put("/gevent", str(client.get("/gevent").json() + 1))
+        gevent.joinall([gevent.spawn(add) for _ in range(20)], raise_error=True)
+        with lock:
+            with gevent.Timeout(0.05, False), other.lock("gevent"):
+                print("two holders")
+            assert len(client.children("/locks/gevent")) == 1
+        assert asyncio._get_running_loop() is None
+        print(client.get("/gevent").text)
+        other.close()
+    """
+    assert run(cluster, program, prelude) == "20\n"
