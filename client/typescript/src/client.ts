@@ -1,15 +1,18 @@
-import { isDeepStrictEqual } from "node:util";
+/// <reference lib="esnext.disposable" preserve="true" />
+
+import { AsyncLocalStorage } from "node:async_hooks";
 import { Contender, type Target } from "./contender.js";
-import { NoNodeError } from "./errors.js";
-import { Hold, Item, holding, transact } from "./hold.js";
+import { NoNodeError, WaitTimeoutError } from "./errors.js";
+import { Hold, Item, acquire, transact } from "./hold.js";
 import * as op from "./op.js";
-import { hasCode } from "./problem.js";
 import { type InstanceOptions, Registration } from "./registration.js";
 import { Sessions } from "./session.js";
 import { type Options, Settings } from "./settings.js";
-import { type Query, type Request, Transport, nodeResource, resource } from "./transport.js";
-import { checkOptions, eventOf, hex, instancesOf, leaderOf, nodeOf, statOf, toBytes } from "./values.js";
+import type { State } from "./state.js";
+import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
+import { checkOptions, hex, instancesOf, leaderOf, nodeOf, statOf, toBytes } from "./values.js";
 import type { Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
+import { type Read, Watch, changes, follow, pages, tree } from "./watch.js";
 
 export interface CallOptions {
   /** Rejects the call with its reason. A write may then still be applied, at most once. */
@@ -37,6 +40,11 @@ export interface CampaignOptions extends WaitOptions {
   compatible?: Library;
 }
 
+export interface SemaphoreOptions extends WaitOptions {
+  permits?: number;
+  take?: number;
+}
+
 export interface ServiceFilter extends CallOptions {
   /** False includes unhealthy instances. */
   passing?: boolean;
@@ -44,25 +52,36 @@ export interface ServiceFilter extends CallOptions {
 }
 
 type Work<H, T> = (hold: H) => T | Promise<T>;
-type Read = Omit<Request, "method" | "path">;
 
 /**
  * A connection to a cluster. It retries, fails over and renews its session by itself, and applies
  * each write exactly once. An open session keeps the process running until {@link close}.
+ *
+ * The name of a lock, semaphore, election, queue or configuration is a path if it starts with a slash.
  */
 export class Client {
   readonly #transport: Transport;
   readonly #sessions: Sessions;
+  readonly #reentered = new AsyncLocalStorage<ReadonlyMap<string, Hold>>();
 
   constructor(options: Options = {}) {
     this.#transport = new Transport(new Settings(options));
     this.#sessions = new Sessions(this.#transport);
   }
 
+  get state(): State {
+    return this.#transport.states.current;
+  }
+
+  /** Calls listener with each new state, until the returned function is called. */
+  addListener(listener: (state: State) => void): () => void {
+    return this.#transport.states.listen(listener);
+  }
+
   /** Ends the session, which releases everything that it holds. Waiting calls reject with a ClosedError. */
   async close(): Promise<void> {
     await this.#sessions.close();
-    await this.#transport.close();
+    this.#transport.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -85,12 +104,12 @@ export class Client {
 
   /** Lists the names of a node's children in order. Unlike {@link tree}, a long list is not a snapshot. */
   async children(path: string, { signal }: CallOptions = {}): Promise<string[]> {
-    return (await this.#pages(nodeResource("children", path), { query: { names: true }, signal })).flatMap((page) => page.names ?? []);
+    return (await pages(this.#transport, nodeResource("children", path), { query: { names: true }, signal })).flatMap((page) => page.names ?? []);
   }
 
   /** Reads a consistent snapshot of a subtree's readable nodes. */
   async tree(path: string, { signal }: CallOptions = {}): Promise<Node[]> {
-    return (await this.#tree(path, { signal })).nodes;
+    return (await tree(this.#transport, path, { signal })).nodes;
   }
 
   /** Creates a node or replaces its data. With a version, the node must exist and have it. */
@@ -109,9 +128,14 @@ export class Client {
     await this.#apply(op.delete(path, options), { signal });
   }
 
-  /** Adds to a counter, creating it if necessary, and returns the sum. */
+  /**
+   * Adds to a counter, creating it if necessary, and returns the sum. If a number cannot represent that,
+   * the write is applied and the call rejects with a RangeError; use `op.incr` and `bigSum`.
+   */
   async incr(path: string, by = 1, options: CallOptions = {}): Promise<number> {
-    return (await this.#apply(op.incr(path, by), checkOptions(options, "signal"))).sum!;
+    const { sum, bigSum } = await this.#apply(op.incr(path, by), checkOptions(options, "signal"));
+    if (sum === undefined) throw new RangeError(`${path} was incremented to ${bigSum}, which is not a safe integer; use op.incr and bigSum`);
+    return sum;
   }
 
   /** Atomically applies ops if all checks in `when` hold, and `otherwise` if they do not. */
@@ -122,51 +146,65 @@ export class Client {
 
   /**
    * Yields a Snapshot of a node or subtree, which need not exist, and then every change once. With
-   * `since`, it starts with the changes after that zxid instead. It resumes on any server. If the
-   * cluster no longer has the changes, another Snapshot follows.
+   * `since`, which is the position of an event, it starts with the changes after that instead. It
+   * resumes on any server. If the cluster no longer has the changes, another Snapshot follows.
    */
-  async *watch(path: string, options: CallOptions & { recursive?: boolean; since?: bigint } = {}): AsyncGenerator<WatchEvent, never> {
-    const { recursive, signal } = checkOptions(options, "recursive since signal");
-    const request = { method: "GET", path: nodeResource("watch", path), persistent: true, signal };
-    snapshots: for (let start = options.since; ; start = undefined) {
-      if (start === undefined) {
-        const snapshot = await this.#snapshot(path, recursive, { persistent: true, signal });
-        yield snapshot;
-        start = snapshot.zxid;
-      }
-      for (let since = hex(start); ; ) {
-        const changes: WatchEvent[] = []; // of one transaction; only its end has an ID to resume from
-        for await (const { id, body } of this.#transport.events({ ...request, query: { recursive, data: true, since } })) {
-          if (body?.type === "Gap") continue snapshots;
-          if (body) changes.push(eventOf(body));
-          if (id) {
-            yield* changes.splice(0);
-            since = id;
-          }
-        }
-      }
-    }
+  watch(path: string, options: CallOptions & { recursive?: boolean; since?: bigint } = {}): Watch<WatchEvent> {
+    return new Watch((signal) => changes(this.#transport, path, { ...checkOptions(options, "recursive since signal"), signal }), options.signal);
   }
 
   /**
-   * Runs work while holding a lock, and returns its result. Locks are granted in request order and
-   * are not reentrant. If the hold is lost, its signal aborts and the call rejects with a HoldLostError.
+   * Runs work while holding a lock, and returns its result. Locks are granted in request order. If the
+   * hold is lost, its signal aborts and the call rejects with a HoldLostError. Work that acquires the
+   * lock again waits for itself, unless both calls set `reentrant`.
    */
-  async lock<T>(name: string, work: Work<Hold, T>, options: LockOptions = {}): Promise<T> {
+  async lock<T>(name: string, work: Work<Hold, T>, options: LockOptions & { reentrant?: boolean } = {}): Promise<T> {
+    const { reentrant, ...rest } = checkOptions(options, "shared compatible label reentrant timeoutMs signal");
+    if (!reentrant) return (await this.acquire(name, rest)).run(work);
+    const key = `${Boolean(rest.shared)} ${recipeResource("locks", name)}`;
+    const held = this.#reentered.getStore();
+    const outer = held?.get(key);
+    if (outer && !outer.released) return outer.reenter(work);
+    const hold = await this.acquire(name, rest);
+    return this.#reentered.run(new Map(held).set(key, hold), () => hold.run(work));
+  }
+
+  /** Waits for a lock, which the caller must release. */
+  async acquire(name: string, options: LockOptions = {}): Promise<Hold> {
     const { shared, compatible, label = "" } = checkOptions(options, "shared compatible label timeoutMs signal");
-    return holding(this.#contender({ path: resource("locks", name), query: { shared, compatible }, body: toBytes(label) }), Hold, work, options);
+    return acquire(this.#contender({ path: recipeResource("locks", name), query: { shared, compatible }, body: toBytes(label) }), Hold, options);
+  }
+
+  /** Like {@link acquire}, but returns undefined instead of waiting. */
+  async tryAcquire(name: string, options: Omit<LockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
+    try {
+      return await this.acquire(name, { ...checkOptions(options, "shared compatible label signal"), timeoutMs: 0 });
+    } catch (error) {
+      if (error instanceof WaitTimeoutError) return undefined;
+      throw error;
+    }
   }
 
   /** Like {@link lock}, for `take` of a semaphore's permits. The first user stores their number. */
-  async semaphore<T>(name: string, work: Work<Hold, T>, options: WaitOptions & { permits?: number; take?: number } = {}): Promise<T> {
+  async semaphore<T>(name: string, work: Work<Hold, T>, options: SemaphoreOptions = {}): Promise<T> {
+    return (await this.acquirePermits(name, options)).run(work);
+  }
+
+  /** Like {@link acquire}, for a semaphore. */
+  async acquirePermits(name: string, options: SemaphoreOptions = {}): Promise<Hold> {
     const { permits, take } = checkOptions(options, "permits take timeoutMs signal");
-    return holding(this.#contender({ path: resource("semaphores", name), query: { permits, take } }), Hold, work, options);
+    return acquire(this.#contender({ path: recipeResource("semaphores", name), query: { permits, take } }), Hold, options);
   }
 
   /** Like {@link lock}, for one term of an election. */
   async campaign<T>(name: string, work: Work<Hold, T>, options: CampaignOptions = {}): Promise<T> {
+    return (await this.acquireLeadership(name, options)).run(work);
+  }
+
+  /** Like {@link acquire}, for one term of an election. */
+  async acquireLeadership(name: string, options: CampaignOptions = {}): Promise<Hold> {
     const { compatible, value = "" } = checkOptions(options, "compatible value timeoutMs signal");
-    return holding(this.#contender({ path: resource("elections", name), query: { compatible }, body: toBytes(value) }), Hold, work, options);
+    return acquire(this.#contender({ path: recipeResource("elections", name), query: { compatible }, body: toBytes(value) }), Hold, options);
   }
 
   /** Runs work as the leader and returns its result. After a loss it waits for work to end and campaigns again. */
@@ -182,12 +220,12 @@ export class Client {
   }
 
   async leader(name: string, { signal }: CallOptions = {}): Promise<Leader | undefined> {
-    return leaderOf(await this.#read(resource("elections", name), { signal }));
+    return leaderOf(await this.#read(recipeResource("elections", name), { signal }));
   }
 
   /** Yields the current leader, and each new one. Undefined means that nobody leads. */
-  async *watchLeader(name: string, { signal }: CallOptions = {}): AsyncGenerator<Leader | undefined, never> {
-    return yield* this.#follow(resource("elections", name), leaderOf, {}, signal);
+  watchLeader(name: string, options: CallOptions = {}): Watch<Leader | undefined> {
+    return new Watch((signal) => follow(this.#transport, recipeResource("elections", name), leaderOf, {}, signal), options.signal);
   }
 
   /** Adds an item and returns its path. */
@@ -197,13 +235,13 @@ export class Client {
 
   /** Counts a queue's items, including claimed ones. */
   async queueLength(queue: string, { signal }: CallOptions = {}): Promise<number> {
-    return (await this.#read(resource("queues", queue, false), { signal })).length;
+    return (await this.#read(recipeResource("queues", queue, false), { signal })).length;
   }
 
   /** Like {@link lock}, for a queue's next item. It returns to the queue unless work acknowledges it. */
   async take<T>(queue: string, work: Work<Item, T>, options: WaitOptions = {}): Promise<T> {
     checkOptions(options, "timeoutMs signal");
-    return holding(this.#contender({ path: resource("queues", queue, false), takesItem: true }), Item, work, options);
+    return (await acquire(this.#contender({ path: recipeResource("queues", queue, false), takesItem: true }), Item, options)).run(work);
   }
 
   /**
@@ -232,14 +270,15 @@ export class Client {
   }
 
   /** Yields what {@link instances} returns, now and after it changes. Rapid changes may be merged. */
-  async *watchInstances(service: string, { passing = true, tag, signal }: ServiceFilter = {}): AsyncGenerator<Instance[], never> {
-    return yield* this.#follow(resource("services", service, false), instancesOf, { passing, tag }, signal);
+  watchInstances(service: string, options: ServiceFilter = {}): Watch<Instance[]> {
+    const { passing = true, tag } = options;
+    return new Watch((signal) => follow(this.#transport, resource("services", service, false), instancesOf, { passing, tag }, signal), options.signal);
   }
 
   /** Reads a configuration. T is not checked. */
   async getConfig<T = unknown>(name: string, { signal }: CallOptions = {}): Promise<Config<T>> {
-    const { body, headers } = await this.#transport.call({ method: "GET", path: resource("config", name), signal });
-    return { value: body, version: Number(headers.get("Coxswain-Version")), zxid: BigInt(headers.get("ETag")!.slice(1, -1)) };
+    const { body, headers } = await this.#transport.call({ method: "GET", path: recipeResource("config", name), signal });
+    return { value: body, version: Number(headers["coxswain-version"]), zxid: BigInt(headers.etag!.slice(1, -1)) };
   }
 
   /** Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current. */
@@ -250,14 +289,18 @@ export class Client {
       return field;
     });
     const headers = ifZxid === undefined ? undefined : { "If-Match": `"${hex(ifZxid)}"` };
-    const request = { method: "PUT", path: resource("config", name), query: { comment }, body, headers, signal };
+    const request = { method: "PUT", path: recipeResource("config", name), query: { comment }, body, headers, signal };
     const { version, zxid } = (await this.#transport.write(request)).body;
     return { value, version, zxid: BigInt(zxid) };
   }
 
   /** Yields the current value and each new one. While it is absent or invalid, it warns and waits. */
-  async *watchConfig<T = unknown>(name: string, { signal }: CallOptions = {}): AsyncGenerator<Config<T>, void> {
-    for await (const { error, value, version, zxid } of this.#follow(resource("config", name), (body) => body, {}, signal)) {
+  watchConfig<T = unknown>(name: string, options: CallOptions = {}): Watch<Config<T>> {
+    return new Watch((signal) => this.#validConfigs<T>(name, signal), options.signal);
+  }
+
+  async *#validConfigs<T>(name: string, signal: AbortSignal): AsyncGenerator<Config<T>, void> {
+    for await (const { error, value, version, zxid } of follow(this.#transport, recipeResource("config", name), (body) => body, {}, signal)) {
       if (error) this.#transport.settings.warn(`configuration ${name}: ${error}`);
       else yield { value, version, zxid: BigInt(zxid) };
     }
@@ -280,44 +323,5 @@ export class Client {
 
   async #read(path: string, read: Read): Promise<Json> {
     return (await this.#transport.call({ method: "GET", path, ...read })).body;
-  }
-
-  async #pages(path: string, read: Read): Promise<Json[]> {
-    const pages: Json[] = [];
-    do pages.push(await this.#read(path, { ...read, query: { ...read.query, after: pages.at(-1)?.next } }));
-    while (pages.at(-1).next);
-    return pages;
-  }
-
-  async #tree(path: string, read: Read): Promise<WatchEvent> {
-    const pages = await this.#pages(nodeResource("tree", path), { ...read, query: { data: true } });
-    return { type: "Snapshot", path, zxid: BigInt(pages[0].zxid), nodes: pages.flatMap((page) => page.nodes.map(nodeOf)) };
-  }
-
-  async #snapshot(path: string, recursive: boolean | undefined, read: Read): Promise<WatchEvent> {
-    for (;;) {
-      try {
-        const { body, headers } = await this.#transport.call({ method: "GET", path: nodeResource("nodes", path), ...read });
-        if (!recursive) return { type: "Snapshot", path, zxid: BigInt(headers.get("Coxswain-Zxid")!), nodes: [nodeOf(body)] };
-      } catch (error) {
-        if (error instanceof NoNodeError) return { type: "Snapshot", path, zxid: error.zxid, nodes: [] };
-        throw error;
-      }
-      try {
-        return await this.#tree(path, read);
-      } catch (error) {
-        if (!hasCode(error, "NoNode", "Compacted")) throw error;
-      }
-    }
-  }
-
-  /** Yields each different state of a stream whose events are complete, as is the first after a retry. */
-  async *#follow<T>(path: string, parse: (body: Json) => T, query: Query, signal?: AbortSignal): AsyncGenerator<T, never> {
-    for (let last: [T] | undefined; ; ) {
-      for await (const { body } of this.#transport.events({ method: "GET", path, query: { ...query, follow: true }, persistent: true, signal })) {
-        if (!body || isDeepStrictEqual(last, [parse(body)])) continue;
-        yield (last = [parse(body)])[0];
-      }
-    }
   }
 }

@@ -1,6 +1,7 @@
 // Waiting for a lock, leadership, permits or a queue item, and giving it up.
 
 import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
+import * as op from "./op.js";
 import { hasCode } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait } from "./session.js";
 import { Scope, atMost, sleep } from "./signals.js";
@@ -38,6 +39,7 @@ export class Contender {
     const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
     try {
       for (;;) {
+        await this.sessions.transport.pacer.turn();
         const began = performance.now();
         this.#grant = await this.#step(Math.min(Math.max(deadline - began, 0), poll), scope.signal);
         if (this.#grant) return this.#grant;
@@ -84,7 +86,9 @@ export class Contender {
     this.#unsettled = undefined;
   }
 
+  /** Removes this contender's node. If it was granted and is gone, the grant counts as lost. */
   async release(): Promise<void> {
+    this.#grant?.valid(); // notices a lapse
     this.#grant?.end();
     if (this.#session && !this.#session.ended.aborted && (this.state ?? this.#unsettled)) await atMost(releaseWait, this.#remove(this.#session));
   }
@@ -93,6 +97,7 @@ export class Contender {
     const { path, takesItem } = this.target;
     try {
       if (this.#unsettled) await this.#resolve(session, this.#unsettled.request);
+      if (this.#grant) await this.#giveBack(session, this.#grant);
       if (this.state && takesItem) {
         await session.call({ method: "POST", path: path + "/release", headers: { "Coxswain-Hold": this.state.hold }, persistent: true });
       } else if (this.state) {
@@ -102,6 +107,30 @@ export class Contender {
       if (session.ended.aborted || hasCode(error, "NotHeld", "HoldLost")) return;
       session.transport.settings.warn(`abandoning the session, because ${path} cannot be released: ${error}`);
       session.end("the session was abandoned after a failed release");
+    }
+  }
+
+  /**
+   * Ends a hold with a write whose result is recorded. The route for tickets is not enough: after a
+   * lost response, its NotHeld may mean that the first attempt succeeded or that the hold was gone. It
+   * is still needed for the extra node of a compatible lock, and if the cluster cannot store the result.
+   */
+  async #giveBack(session: Session, grant: Grant): Promise<void> {
+    const operation = this.target.query?.compatible ? op.check : op.delete;
+    const body = JSON.stringify({ then: [operation(grant.node, { czxid: grant.fence }).body] });
+    const request: Request = { method: "POST", path: "/v1/transactions", body, persistent: true };
+    const done = session.transport.number(request);
+    try {
+      await session.call(request);
+      if (operation === op.delete) this.state = undefined;
+    } catch (error) {
+      if (hasCode(error, "SessionExpired")) grant.refute("the session has expired");
+      if (hasCode(error, "NoNode", "Mismatch")) {
+        grant.refute("its node was deleted");
+        this.state = undefined;
+      }
+    } finally {
+      done();
     }
   }
 

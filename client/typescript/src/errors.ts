@@ -30,7 +30,10 @@ export class NoSpaceError extends CoxswainError {}
 /** The session has ended with its ephemeral nodes. The next call opens a new one. */
 export class SessionExpiredError extends CoxswainError {}
 /** A lock, leadership, permit or queue item is no longer certain to be held. */
-export class HoldLostError extends CoxswainError {}
+export class HoldLostError extends CoxswainError {
+  /** The hold's earlier commits, which remain applied. Do not repeat work that has committed. */
+  commits = 0;
+}
 /** Others kept the lock, or the queue stayed empty, until the timeout. */
 export class WaitTimeoutError extends CoxswainError {}
 /** No server completed the request within the client's timeout. */

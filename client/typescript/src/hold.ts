@@ -1,9 +1,10 @@
 import type { Contender } from "./contender.js";
-import { HoldLostError, SessionExpiredError } from "./errors.js";
+import { HoldLostError, OutcomeUnknownError } from "./errors.js";
 import type { Op } from "./op.js";
-import { type Grant, type Sessions, validShare } from "./session.js";
+import { afterBlock } from "./outcomes.js";
+import { type Grant, type Sessions, isExpiry, validShare } from "./session.js";
 import { Scope, sleep } from "./signals.js";
-import { type Outcome, type Payload, type Result, fenceOf, outcomeOf, payloadOf } from "./values.js";
+import { type Outcome, type Payload, type Result, outcomeOf, parseOutcome, payloadOf } from "./values.js";
 
 /** @internal */
 export async function transact(
@@ -19,9 +20,9 @@ export async function transact(
   const headers = { ...session?.header, ...(grant && { "Coxswain-Hold": grant.token }) };
   const timeoutMinMs = grant && grant.session.ttlMs * validShare + 1000; // an outage must not fail the write while the hold lasts
   try {
-    return outcomeOf((await sessions.transport.write({ method: "POST", path, body, headers, signal, timeoutMinMs })).body);
+    return outcomeOf((await sessions.transport.write({ method: "POST", path, body, headers, signal, timeoutMinMs, parse: parseOutcome })).body);
   } catch (error) {
-    if (error instanceof Error && (error.cause ?? error) instanceof SessionExpiredError) session?.end("the session has expired");
+    if (isExpiry(error)) session?.end("the session has expired");
     throw error;
   }
 }
@@ -41,11 +42,17 @@ export class Hold {
   readonly signal: AbortSignal;
   readonly #contender: Contender;
   readonly #grant: Grant;
+  readonly #scope: Scope;
+  #released?: Promise<void>;
 
   /** @internal */
-  constructor(contender: Contender, grant: Grant, signal: AbortSignal) {
-    [this.#contender, this.#grant, this.signal, this.fence] = [contender, grant, signal, fenceOf(grant.token)];
-    this.node = decodeURIComponent(grant.token.slice(0, grant.token.lastIndexOf("@")));
+  constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
+    this.#contender = contender;
+    this.#grant = grant;
+    this.#scope = new Scope(grant.signal, signal);
+    this.signal = this.#scope.signal;
+    this.fence = grant.fence;
+    this.node = grant.node;
   }
 
   /** Whether the hold is certain. It reads the clock, and never becomes true again. */
@@ -69,21 +76,100 @@ export class Hold {
     return this.write("/v1/transactions", ops);
   }
 
+  /** Gives up the hold, and rejects with a HoldLostError if it had been lost. It is safe to repeat. */
+  async release(): Promise<void> {
+    await this.#end();
+    const error = this.#verdict();
+    if (error) throw error;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  /**
+   * Runs work and releases. If the hold was lost first, that replaces whatever work threw in response
+   * to the signal, unless it is an unknown outcome.
+   *
+   * @internal
+   */
+  async run<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
+    let result: T;
+    try {
+      result = await work(this);
+    } catch (thrown) {
+      const wasValid = this.valid;
+      await this.#end();
+      throw (!wasValid && this.#verdict(thrown)) || thrown;
+    }
+    await this.release();
+    return result;
+  }
+
+  /**
+   * Runs work under a hold that an enclosing call releases.
+   *
+   * @internal
+   */
+  async reenter<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
+    this.check();
+    const result = await work(this);
+    if (!this.valid) throw this.#verdict() ?? this.#grant.signal.reason;
+    return result;
+  }
+
+  /** @internal */
+  get released(): boolean {
+    return this.#released !== undefined;
+  }
+
   /** @internal */
   lostWith(error: unknown): boolean {
-    return this.#grant.wasLost && error === this.#grant.signal.reason;
+    return this.#grant.loss !== undefined && (error === this.#grant.loss || isUnknown(error));
   }
 
   /** @internal */
   protected async write(path: string, ops: Op[]): Promise<Result[]> {
+    const grant = this.#grant;
     this.check();
+    grant.unsettled++;
     try {
-      return (await transact(this.#contender.sessions, path, { then: ops }, undefined, this.#grant)).results;
+      const { results } = await transact(this.#contender.sessions, path, { then: ops }, undefined, grant);
+      grant.unsettled--;
+      if (ops.length > 0) grant.commits++;
+      return results;
     } catch (error) {
-      if (error instanceof HoldLostError) this.#grant.lose("its node was deleted");
+      if (!(error instanceof OutcomeUnknownError)) grant.unsettled--;
+      if (error instanceof HoldLostError) {
+        error.commits = grant.commits;
+        grant.lose("its node was deleted");
+      }
       throw error;
     }
   }
+
+  #end(): Promise<void> {
+    this.#released ??= this.#contender.release().finally(() => this.#scope.detach());
+    return this.#released;
+  }
+
+  /** Returns the error that must replace the result of the work, or what it threw. */
+  #verdict(thrown?: unknown): Error | undefined {
+    const { loss, unsettled, commits } = this.#grant;
+    const verdict = afterBlock(loss !== undefined, unsettled > 0, isUnknown(thrown));
+    if (!loss || verdict === "keep") return undefined;
+    if (thrown !== undefined && thrown !== loss) loss.cause = thrown;
+    loss.commits = commits;
+    return verdict === "lost" ? loss : new OutcomeUnknownError(`a write may have been applied, and ${loss.message}`, { cause: loss });
+  }
+}
+
+/** Reports whether error is an OutcomeUnknownError or wraps one. */
+function isUnknown(error: unknown, seen = new Set<unknown>()): boolean {
+  if (!(error instanceof Error) || seen.has(error)) return false;
+  seen.add(error);
+  const wrapped: unknown[] = error instanceof AggregateError ? [error.cause, ...error.errors] : [error.cause];
+  return error instanceof OutcomeUnknownError || wrapped.some((inner) => isUnknown(inner, seen));
 }
 
 /** A claimed queue item. Unless it is acknowledged, it returns to the queue. */
@@ -95,9 +181,10 @@ export class Item extends Hold implements Payload {
   readonly attempt: number;
   readonly #contender: Contender;
   readonly #grant: Grant;
+  #acknowledged = false;
 
   /** @internal */
-  constructor(contender: Contender, grant: Grant, signal: AbortSignal) {
+  constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
     super(contender, grant, signal);
     [this.#contender, this.#grant] = [contender, grant];
     ({ path: this.path, attempt: this.attempt } = contender.state);
@@ -105,47 +192,31 @@ export class Item extends Hold implements Payload {
   }
 
   get acknowledged(): boolean {
-    return this.#contender.state === undefined;
+    return this.#acknowledged;
   }
 
   /** Removes the item and applies ops atomically, so that they take effect exactly once. */
   async ack(...ops: Op[]): Promise<Result[]> {
     this.#grant.ending = true;
     const results = await this.write(this.#contender.target.path + "/ack", ops).finally(() => (this.#grant.ending = false));
+    this.#acknowledged = true;
     this.#contender.state = undefined;
+    this.#grant.loss = undefined; // the cluster has confirmed the hold up to its end
     this.#grant.end();
     return results;
   }
 }
 
-/**
- * Runs work while contender holds. It rejects with a HoldLostError if the work may not have been
- * exclusive, whatever the work threw in response to the hold's signal.
- *
- * @internal
- */
-export async function holding<H extends Hold, T>(
+/** @internal */
+export async function acquire<H extends Hold>(
   contender: Contender,
-  Kind: new (contender: Contender, grant: Grant, signal: AbortSignal) => H,
-  work: (hold: H) => T | Promise<T>,
+  Kind: new (contender: Contender, grant: Grant, signal?: AbortSignal) => H,
   { timeoutMs, signal }: { timeoutMs?: number; signal?: AbortSignal },
-): Promise<T> {
-  let scope: Scope | undefined;
+): Promise<H> {
   try {
-    const grant = await contender.acquire(timeoutMs, signal);
-    scope = new Scope(grant.signal, signal);
-    const hold = new Kind(contender, grant, scope.signal);
-    let result: T;
-    try {
-      result = await work(hold);
-    } catch (cause) {
-      if (hold.valid || !contender.state || cause === grant.signal.reason) throw cause;
-      throw Object.assign(grant.signal.reason as Error, { cause });
-    }
-    if (contender.state) hold.check();
-    return result;
-  } finally {
+    return new Kind(contender, await contender.acquire(timeoutMs, signal), signal);
+  } catch (error) {
     await contender.release();
-    scope?.detach();
+    throw error;
   }
 }

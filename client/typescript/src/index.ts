@@ -1,5 +1,5 @@
 export { Client } from "./client.js";
-export type { CallOptions, CampaignOptions, Library, LockOptions, ServiceFilter, WaitOptions } from "./client.js";
+export type { CallOptions, CampaignOptions, Library, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./client.js";
 export * from "./errors.js";
 export { Hold, Item } from "./hold.js";
 export * as op from "./op.js";
@@ -7,4 +7,6 @@ export type { Op } from "./op.js";
 export { Registration } from "./registration.js";
 export type { InstanceOptions } from "./registration.js";
 export type { Options } from "./settings.js";
+export type { State } from "./state.js";
 export type { Config, Data, Instance, Leader, Node, Outcome, Payload, Result, Stat, WatchEvent } from "./values.js";
+export type { Watch } from "./watch.js";

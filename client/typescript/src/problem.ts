@@ -25,7 +25,7 @@ const kinds: Record<string, typeof errors.CoxswainError> = {
   507: errors.NoSpaceError,
 };
 
-/** Parses an error response. Another port sends something else, as does a proxy, whose 5xx is unknown. */
+/** Parses an error response. Another port sends something else, as does a proxy. */
 export function parseProblem(status: number, text: string): Problem {
   try {
     const problem = JSON.parse(text) as Partial<Problem>;
@@ -34,19 +34,17 @@ export function parseProblem(status: number, text: string): Problem {
     // reported below
   }
   const detail = `HTTP ${status}, not from coxswain's HTTP port: ${JSON.stringify(text.slice(0, 200).trim())}`;
-  return { code: "", detail, outcome: status >= 500 ? "unknown" : undefined };
+  return { code: "", detail };
 }
 
 export function errorOf(status: number, { code, detail, path, operation }: Problem): errors.CoxswainError {
   if (status === 501 || detail.startsWith('unknown parameter "sequence"')) {
     detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)";
   }
+  if (code === "BadArguments" && /\/(locks|elections|semaphores|queues|config)\/\//.test(detail)) {
+    detail += "; a name that starts with / needs upgraded servers";
+  }
   return Object.assign(new (kinds[code] ?? kinds[status] ?? errors.CoxswainError)(detail), { code, path, operation });
-}
-
-/** Reports whether an error is the recorded outcome of a write, or one that every attempt gets. */
-export function isConclusive(status: number, { code }: Problem): boolean {
-  return ["BadArguments", "QuotaExceeded"].includes(code) || (code !== "" && [404, 409, 412, 413].includes(status));
 }
 
 /** Reports whether error is the server's response with one of codes. */

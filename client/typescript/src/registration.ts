@@ -1,8 +1,11 @@
-import { SessionExpiredError } from "./errors.js";
+import { NoAuthError } from "./errors.js";
 import { hasCode } from "./problem.js";
-import { type Session, type Sessions, releaseWait } from "./session.js";
+import { type Session, type Sessions, isExpiry, releaseWait } from "./session.js";
 import { Scope, atMost, sleep, until } from "./signals.js";
 import { type Request, resource } from "./transport.js";
+import { changes } from "./watch.js";
+
+const retryPause = 1000;
 
 export interface InstanceOptions {
   /** By default the address is the ID, and replaces an earlier process's instance. */
@@ -13,7 +16,10 @@ export interface InstanceOptions {
   signal?: AbortSignal;
 }
 
-/** A service instance that stays registered, across sessions, until it or its client is closed. */
+/**
+ * A service instance that stays registered, across sessions, until it or its client is closed. If it is
+ * deleted, or replaced by one that then leaves, it is registered again.
+ */
 export class Registration {
   readonly #sessions: Sessions;
   readonly #record: Request;
@@ -32,7 +38,9 @@ export class Registration {
     const path = resource("services", service, false) + resource("", id ?? address, false).slice("/v1/".length);
     const registration = new Registration(sessions, { method: "PUT", path, query: { replace: id === undefined } }, { address, tags, metadata });
     try {
-      registration.#keep(await until(registration.#register(false), signal)).catch(() => {}); // it throws when closed
+      const session = await until(registration.#register(false), signal);
+      const keepers = [registration.#outlive(session), registration.#watch(`/services/${service}/${id ?? address}`)];
+      for (const keeper of keepers) keeper.catch(() => {}); // they throw when closed
     } catch (error) {
       await registration.close();
       throw error;
@@ -42,12 +50,14 @@ export class Registration {
 
   /** Sets the instance's health, now and after it is registered again. */
   async report(passing: boolean, note = ""): Promise<void> {
+    const before = this.#health;
     this.#health = { health: passing ? "passing" : "critical", note };
     try {
       const request = { method: "PUT", path: this.#record.path + "/health", body: JSON.stringify(this.#health) };
       if (this.#session) await this.#write(this.#session, request);
     } catch (error) {
-      if (!(error instanceof SessionExpiredError)) throw error; // otherwise the next session reports it
+      if (hasCode(error, "BadArguments")) this.#health = before; // it would also fail every later registration
+      if (!isExpiry(error) && !hasCode(error, "NotRegistered")) throw error; // otherwise the next registration includes it
     }
   }
 
@@ -79,15 +89,32 @@ export class Registration {
     return written;
   }
 
-  async #register(persistent: boolean): Promise<Session> {
+  async #register(persistent: boolean, query = this.#record.query): Promise<Session> {
     const session = await this.#sessions.get(persistent, this.#closing.signal);
     this.#closing.signal.throwIfAborted();
     this.#session = session;
-    await this.#write(session, { ...this.#record, body: JSON.stringify({ ...this.#instance, report: this.#health }), persistent });
+    await this.#write(session, { ...this.#record, query, body: JSON.stringify({ ...this.#instance, report: this.#health }), persistent });
     return session;
   }
 
-  async #keep(session: Session): Promise<never> {
+  /** Registers whenever the node is missing. An instance that has replaced this one is left alone. */
+  async #watch(node: string): Promise<never> {
+    const { transport } = this.#sessions;
+    for (const { signal } = this.#closing; ; ) {
+      try {
+        for await (const { type, nodes } of changes(transport, node, { signal })) {
+          if (["Snapshot", "Deleted"].includes(type) && nodes.length === 0) await this.#register(true, {});
+        }
+      } catch (error) {
+        await sleep(retryPause, signal);
+        if (!hasCode(error, "Registered") && !isExpiry(error)) transport.settings.warn(`cannot keep ${node} registered: ${error}`);
+        if (error instanceof NoAuthError) await sleep(30 * retryPause, signal);
+      }
+    }
+  }
+
+  /** Registers in a new session whenever one ends. */
+  async #outlive(session: Session): Promise<never> {
     for (const { signal } = this.#closing; ; ) {
       const either = new Scope(session.ended, signal);
       await sleep(Infinity, either.signal).catch(() => either.detach());
@@ -95,7 +122,7 @@ export class Registration {
       try {
         session = await this.#register(true);
       } catch (error) {
-        await sleep(1000, signal);
+        await sleep(retryPause, signal);
         session.transport.settings.warn(`cannot register ${this.#record.path} again: ${error}`);
       }
     }

@@ -3,9 +3,10 @@
 import { hostname } from "node:os";
 import { basename } from "node:path";
 import { ClosedError, HoldLostError, SessionExpiredError } from "./errors.js";
+import type { Lane } from "./exchange.js";
 import { type Instant, Scope, atMost, sleep, until } from "./signals.js";
 import type { Request, Transport } from "./transport.js";
-import type { Json } from "./values.js";
+import { type Json, fenceOf } from "./values.js";
 
 /** The share of the TTL for which holds are valid. The rest allows for clock drift. */
 export const validShare = 7 / 8;
@@ -21,15 +22,24 @@ export const releaseWait = 5000;
 export class Grant {
   readonly #ended = new Scope();
   readonly signal: AbortSignal = this.#ended.signal;
-  /** It was lost rather than released. */
-  wasLost = false;
+  readonly node: string;
+  readonly fence: bigint;
+  /** Set if it was lost rather than released. */
+  loss?: HoldLostError;
+  /** Those that were applied. */
+  commits = 0;
+  /** Writes that are in flight, or whose outcome is unknown. */
+  unsettled = 0;
   /** Its holder is deleting the node, which is no loss. */
   ending = false;
 
   constructor(
     readonly session: Session,
     readonly token: string,
-  ) {}
+  ) {
+    this.node = decodeURIComponent(token.slice(0, token.lastIndexOf("@")));
+    this.fence = fenceOf(token);
+  }
 
   /** Reads the clock rather than trust a timer, which a blocked event loop delays. */
   valid(): boolean {
@@ -38,12 +48,25 @@ export class Grant {
   }
 
   lose(reason: string): void {
-    this.wasLost ||= !this.signal.aborted;
-    this.end(reason);
+    if (this.signal.aborted) return;
+    this.refute(reason);
+    this.end();
   }
 
-  end(reason = "it was released"): void {
-    if (this.session.grants.delete(this)) this.#ended.abort(new HoldLostError(`${this.token} is no longer held: ${reason}`));
+  /** Records a loss, also one that only the release has found. */
+  refute(reason: string): void {
+    this.loss ??= this.#error(reason);
+  }
+
+  end(): void {
+    this.session.grants.delete(this);
+    if (!this.signal.aborted) this.#ended.abort(this.loss ?? this.#error("it was released"));
+  }
+
+  #error(reason: string): HoldLostError {
+    const error = new HoldLostError(`${this.token} is no longer held: ${reason}`);
+    error.commits = this.commits;
+    return error;
   }
 }
 
@@ -83,6 +106,7 @@ export class Session {
 
   /** Stops renewing, so that the server deletes whatever the session still owns. */
   end(reason: string): void {
+    if (!this.ended.aborted) this.transport.states.enter("lost");
     this.#ending.abort(new SessionExpiredError(reason));
     clearTimeout(this.#watchTimer);
     for (const grant of this.grants) grant.lose(reason);
@@ -94,7 +118,7 @@ export class Session {
     try {
       return await this.transport.call({ ...request, headers: { ...request.headers, ...this.header }, signal: scope.signal });
     } catch (error) {
-      if (error instanceof SessionExpiredError) this.end("the session has expired");
+      if (isExpiry(error)) this.end("the session has expired");
       throw error;
     } finally {
       scope.detach();
@@ -102,10 +126,10 @@ export class Session {
   }
 
   /** Renews the session, and then waits for the loss of one of grants, if any are given. */
-  async #renew(grants: Grant[] = []): Promise<void> {
+  async #renew(grants: Grant[] = [], lane: Lane = "short"): Promise<void> {
     const attemptMs = Math.min(Math.max(this.ttlMs / 5, 500), 5000); // three attempts fit
     const purpose = grants.length > 0 ? { body: JSON.stringify({ holds: grants.map((grant) => grant.token) }), waitMs: poll } : { attemptMs };
-    const reply = await this.call({ method: "PUT", path: "/v1/session", persistent: true, ...purpose });
+    const reply = await this.call({ method: "PUT", path: "/v1/session", persistent: true, lane, ...purpose });
     this.#checkLapse();
     if (reply.sent.elapsed() < this.#renewed.elapsed()) this.#renewed = reply.sent;
     const lost = new Set<string>(reply.body.lost);
@@ -120,7 +144,7 @@ export class Session {
     for (;;) {
       await sleep(this.ttlMs / 3 - this.#renewed.elapsed(), this.ended);
       try {
-        await this.#renew();
+        await this.#renew([], "urgent");
       } catch (error) {
         this.ended.throwIfAborted();
         this.transport.settings.warn(`cannot renew the session: ${error}`);
@@ -130,9 +154,11 @@ export class Session {
   }
 
   async #expire(): Promise<never> {
-    for (;;) {
+    for (let lapsed = false; ; ) {
       this.#checkLapse();
       const remaining = this.remaining();
+      if (remaining <= 0 && !lapsed) this.transport.states.enter("lost");
+      lapsed = remaining <= 0;
       await sleep(remaining > 0 ? Math.min(remaining, 1000) : 100, this.ended); // timers ignore suspension
     }
   }
@@ -179,7 +205,7 @@ export class Sessions {
     const { ttlMs, name = `${basename(process.argv[1] ?? "node")} on ${hostname()}` } = this.transport.settings;
     const { read } = new TextEncoder().encodeInto(name, new Uint8Array(nameBytesMax));
     const query = { ttl: `${Math.round(ttlMs)}ms`, renew: "requests", name: name.slice(0, read) };
-    const { body, sent } = await this.transport.call({ method: "POST", path: "/v1/sessions", query });
+    const { body, sent } = await this.transport.call({ method: "POST", path: "/v1/sessions", query, lane: "urgent" });
     this.#current = new Session(this.transport, body.session, body.ttl_ms, sent);
     if (this.#closing) this.#current.end("the client was closed");
     return this.#current;
@@ -188,12 +214,18 @@ export class Sessions {
   /** Ends the session, which frees its locks at once if a server is reachable. */
   async close(): Promise<void> {
     this.#closing = true;
+    this.transport.states.enter("closed");
     const session = this.#current;
     if (!session || session.ended.aborted) return;
     session.end("the client was closed");
-    const deleted = this.transport.call({ method: "DELETE", path: "/v1/session", headers: session.header });
+    const deleted = this.transport.call({ method: "DELETE", path: "/v1/session", headers: session.header, lane: "urgent" });
     await atMost(Math.min(session.ttlMs, releaseWait), deleted.then(ignore, ignore)); // otherwise it expires
   }
+}
+
+/** Reports whether error is the end of a session, or an unknown outcome that it has caused. */
+export function isExpiry(error: unknown): boolean {
+  return error instanceof Error && (error.cause ?? error) instanceof SessionExpiredError;
 }
 
 function ignore(): void {}

@@ -104,7 +104,7 @@ export class Settings {
     const token = tokenFile ? readSecret(tokenFile) : this.#login.token;
     const password = passwordFile ? readSecret(passwordFile) : this.#login.password;
     if (!token) return password && "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
-    // The error of fetch would quote the token.
+    // The error of an invalid header could quote the token.
     if (!/^[!-~]+$/.test(token.trim())) throw new RangeError("the token contains a space, control or non-ASCII character");
     return "Bearer " + token.trim();
   }

@@ -1,6 +1,9 @@
 import { setMaxListeners } from "node:events";
+import { uptime } from "node:os";
 
 const timerMax = 2 ** 31 - 1; // setTimeout treats a longer delay as 1 ms
+const batch = 16; // callbacks that a Pacer runs in one iteration of the event loop
+const clockNoise = 10;
 
 /** An AbortController that also aborts with its parents until it is detached. AbortSignal.any leaks in Node 20. */
 export class Scope extends AbortController {
@@ -51,18 +54,94 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
 }
 
 /** Waits for work, but no longer than ms. */
-export async function atMost(ms: number, work: Promise<void>): Promise<void> {
+export async function atMost(ms: number, work: Promise<unknown>): Promise<void> {
   let timer;
   await Promise.race([work, new Promise((resolve) => (timer = setTimeout(resolve, ms)))]);
   clearTimeout(timer);
 }
 
-/** A point in time. The monotonic clock may stop during suspension, so it also reads the wall clock. */
+/** Calls action when signal aborts, unless the returned function is called first. */
+export function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
+  if (signal?.aborted) action();
+  signal?.addEventListener("abort", action);
+  return () => signal?.removeEventListener("abort", action);
+}
+
+/** Limits how many calls run at a time. The others wait in order. */
+export class Slots {
+  readonly #queued = new Set<() => void>();
+  #free: number;
+
+  constructor(size: number) {
+    this.#free = size;
+  }
+
+  async run<T>(signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) {
+      this.#free--;
+    } else {
+      const turn = new Promise<void>((resolve) => this.#queued.add(resolve));
+      await until(turn, signal).catch((reason: unknown) => {
+        void turn.then(() => this.#passOn());
+        throw reason;
+      });
+    }
+    try {
+      return await work();
+    } finally {
+      this.#passOn();
+    }
+  }
+
+  #passOn(): void {
+    const [next] = this.#queued;
+    if (next) {
+      this.#queued.delete(next);
+      next();
+    } else {
+      this.#free++;
+    }
+  }
+}
+
+/** Spreads a burst over iterations of the event loop, so that renewals run in between. */
+export class Pacer {
+  readonly #queue: (() => void)[] = [];
+  #budget = batch;
+
+  run(callback: () => void): void {
+    if (this.#budget === batch) setImmediate(() => this.#refill());
+    if (this.#budget > 0) {
+      this.#budget--;
+      callback();
+    } else {
+      this.#queue.push(callback);
+    }
+  }
+
+  turn(): Promise<void> {
+    return new Promise((resolve) => this.run(resolve));
+  }
+
+  #refill(): void {
+    this.#budget = batch;
+    for (const callback of this.#queue.splice(0, batch)) this.run(callback);
+  }
+}
+
+/**
+ * A point in time. The monotonic clock may stop during suspension, the wall clock can be set, and the
+ * uptime is coarse. Time has passed if the first says so, or both of the others.
+ */
 export class Instant {
   readonly #monotonic = performance.now();
   readonly #wall = Date.now();
+  readonly #uptime = uptime();
 
   elapsed(): number {
-    return Math.max(performance.now() - this.#monotonic, Date.now() - this.#wall);
+    const monotonic = performance.now() - this.#monotonic;
+    const wall = Date.now() - this.#wall;
+    if (wall <= monotonic + clockNoise) return monotonic;
+    return Math.max(monotonic, Math.min(wall, (uptime() - this.#uptime) * 1000));
   }
 }

@@ -1,22 +1,28 @@
 // Requests with retries and failover, and event streams.
 //
-// All requests go to one server at a time, because moving a session costs a write. A failure moves
-// the client to the next server and aborts every outstanding request and stream, which retry there.
+// All requests go to one server at a time, because moving a session costs a write. When that server
+// fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
 
 import { randomInt, randomUUID } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
+import { StringDecoder } from "node:string_decoder";
 import { isDeepStrictEqual } from "node:util";
-import { Agent, type Response, fetch } from "undici";
-import { AuthFailedError, BadRequestError, ClosedError, OutcomeUnknownError, UnavailableError } from "./errors.js";
-import { errorOf, isConclusive, parseProblem } from "./problem.js";
+import { AuthFailedError, BadRequestError, ClosedError, CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
+import { Exchange, type Failure, type Lane } from "./exchange.js";
+import { Link, aborted, connections } from "./link.js";
+import { afterFailure, afterResponse } from "./outcomes.js";
+import { errorOf, parseProblem } from "./problem.js";
+import { Resolver } from "./resolver.js";
 import type { Credentials, Settings } from "./settings.js";
-import { Instant, Scope, sleep, until } from "./signals.js";
+import { Instant, Pacer, Scope, Slots, onAbort, sleep } from "./signals.js";
+import { States } from "./state.js";
 import type { Json } from "./values.js";
 
 const attemptTimeout = 3000; // doubles with each timeout, for large values on slow links
-const connectTimeout = 2000;
 const probeInterval = 2000; // detects a silent server while only streams and waits are open
+const responsive = 1000; // a server that has responded this recently is slow rather than silent
 const streamSilence = 20_000; // a server sends at least a comment every 15 s
-const concurrentRequests = 64; // excluding persistent ones, which would keep their slots during an outage
+const concurrentStarts = 8; // of watches, which would otherwise queue ahead of other calls
 const warningInterval = 30_000; // while persistent requests keep failing
 
 export type Query = Record<string, string | number | boolean | undefined>;
@@ -31,17 +37,39 @@ export interface Request {
   waitMs?: number;
   /** Retry without a time limit, once any server has been reached. */
   persistent?: boolean;
+  /** By default short. Waits and streams are always long. */
+  lane?: Lane;
   /** A fixed timeout for each attempt, for renewals. */
   attemptMs?: number;
   /** Extends the client's timeout. */
   timeoutMinMs?: number;
+  /** Replaces `JSON.parse` for the response. */
+  parse?: (text: string) => Json;
   signal?: AbortSignal;
 }
 
 export interface Reply {
-  headers: { get(name: string): string | null };
+  headers: IncomingHttpHeaders;
   body: Json;
   sent: Instant;
+}
+
+/** A request's history. */
+interface Call {
+  readonly request: Request;
+  readonly stream: boolean;
+  readonly giveUp: number;
+  failures: number;
+  timeouts: number;
+  /** An attempt may have been applied, and no response has settled that. */
+  uncertain: boolean;
+}
+
+interface Attempt {
+  readonly link: Link;
+  readonly exchange: Exchange;
+  readonly credentials: Credentials;
+  readonly sent: Instant;
 }
 
 /** Returns the URL path for a name. Slashes are escaped unless it is nested. */
@@ -53,45 +81,51 @@ export function resource(kind: string, name: string, nested = true): string {
   return `/v1/${kind}/${parts.map(encodeURIComponent).join(nested ? "/" : "%2F")}`;
 }
 
+/** Like resource, but a name that starts with a slash is a path. */
+export function recipeResource(kind: string, name: string, nested = true): string {
+  const root = `/${kind}/`;
+  if (name.startsWith(root)) return resource(kind, name.slice(root.length), nested); // which older servers understand too
+  if (name.startsWith("/")) return resource(kind, name.slice(1), false).replace(root, root + "%2F");
+  return resource(kind, name, nested);
+}
+
 export function nodeResource(kind: string, path: string): string {
   if (!path.startsWith("/")) throw new BadRequestError(`invalid path ${JSON.stringify(path)}: it must start with /`);
   return path === "/" ? `/v1/${kind}/` : resource(kind, path.slice(1));
 }
 
-class Silence extends Error {
-  override message = "no response";
-}
-
 export class Transport {
+  readonly states: States;
+  readonly pacer = new Pacer();
+  lastFailure = "no response";
   readonly #closing = new Scope();
-  #agent: Agent;
-  readonly #outstanding = new Set<Scope>();
+  readonly #resolver = new Resolver();
   readonly #keys: [key: string, sequence: number][] = []; // idle idempotency keys
-  readonly #queued = new Set<() => void>(); // calls that wait for a slot
-  #slots = concurrentRequests;
-  #turn: number; // grows with each failover
-  #answered?: Instant; // when a server last responded
+  readonly #slots = new Slots(connections.short);
+  readonly #starts = new Slots(concurrentStarts);
+  #turn = randomInt(1 << 16); // grows with each failover
+  #link?: Link;
+  #reached = false; // a server has responded
+  #probed = 0; // when a server last responded, or a probe began
   #probing = false;
   #warned = -Infinity;
-  lastFailure = "no response";
 
   constructor(readonly settings: Settings) {
-    this.#agent = this.#newAgent();
-    this.#turn = randomInt(settings.urls.length);
+    this.states = new States(settings.warn);
   }
 
   get closed(): AbortSignal {
     return this.#closing.signal;
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.#closing.abort(new ClosedError("the client is closed"));
-    await this.#agent.destroy();
+    this.#link?.close();
   }
 
   /** Reports whether error says that a cluster which has been reached before is unavailable. */
   outage(error: unknown): boolean {
-    return error instanceof UnavailableError && this.#answered !== undefined;
+    return error instanceof UnavailableError && this.#reached;
   }
 
   /** Gives request an idempotency key, and returns a function to call after its last attempt. */
@@ -104,30 +138,35 @@ export class Transport {
 
   /** Like call, but applies the request exactly once. The slots also bound the keys that the cluster stores. */
   write(request: Request): Promise<Reply> {
-    return this.#inSlot(request, (giveUp) => {
+    const call = this.#newCall(request, false);
+    return this.#slots.run(request.signal, () => {
       const done = this.number(request);
-      return this.#call(request, giveUp).finally(done);
+      return this.#open(call).finally(done);
     });
   }
 
   /** Sends a request that is safe to repeat until it succeeds or fails for good. */
   call(request: Request): Promise<Reply> {
-    return request.method === "GET" && !request.persistent ? this.#inSlot(request, (giveUp) => this.#call(request, giveUp)) : this.#call(request);
+    const call = this.#newCall(request, false);
+    if (request.method !== "GET") return this.#open(call);
+    return (request.persistent ? this.#starts : this.#slots).run(request.signal, () => this.#open(call));
   }
 
   /** Yields the ID and data, either of which may be absent, of each event until the stream breaks. */
   async *events(request: Request): AsyncGenerator<{ id?: string; body?: Json }> {
-    const { response, scope } = await this.#open(request, true);
-    const turn = this.#turn;
-    const decoder = new TextDecoder();
+    const { link, exchange } = await this.#starts.run(request.signal, () => this.#open(this.#newCall(request, true)));
+    exchange.limit = streamSilence;
+    exchange.giveUp = Infinity;
+    const forget = onAbort(request.signal, () => link.finish(exchange));
+    const decoder = new StringDecoder();
     let buffer = "";
     try {
-      for (const reader = response.body!.getReader(); ; ) {
-        const stop = scope.abortAfter(streamSilence, () => new Silence());
-        const chunk = await until(reader.read(), scope.signal).catch(() => undefined);
-        stop();
-        if (!chunk || chunk.done) break;
-        const blocks = (buffer + decoder.decode(chunk.value as Uint8Array, { stream: true })).split("\n\n");
+      for (;;) {
+        const chunk = await exchange.read();
+        if (chunk.length === 0) break;
+        buffer += decoder.write(chunk);
+        if (!chunk.includes("\n")) continue;
+        const blocks = buffer.split("\n\n");
         buffer = blocks.pop()!;
         for (const block of blocks) {
           const field = (prefix: string) => block.split("\n").find((line) => line.startsWith(prefix))?.slice(prefix.length);
@@ -136,181 +175,187 @@ export class Transport {
         }
       }
     } finally {
-      this.#finish(scope);
-      scope.abort();
+      forget();
+      link.finish(exchange);
     }
-    request.signal?.throwIfAborted();
-    this.#failOver(turn, false);
-    await this.#pause(200, request);
+    if (exchange.failure?.cause === "silent") link.reconnect();
+    await this.#sleep(200, request); // the next request shows whether the server failed
   }
 
-  async #inSlot(request: Request, send: (giveUp: number) => Promise<Reply>): Promise<Reply> {
-    const giveUp = performance.now() + this.#allowed(request);
-    const passOn = () => {
-      const [next] = this.#queued;
-      if (next && this.#queued.delete(next)) next();
-      else this.#slots++;
-    };
-    if (this.#slots > 0) this.#slots--;
-    else {
-      const turn = new Promise<void>((resolve) => this.#queued.add(resolve));
-      await until(turn, request.signal).catch((reason: unknown) => {
-        void turn.then(passOn);
-        throw reason;
-      });
+  #newCall(request: Request, stream: boolean): Call {
+    return { request, stream, giveUp: performance.now() + this.#allowed(request), failures: 0, timeouts: 0, uncertain: false };
+  }
+
+  /** Repeats a request until it succeeds. The caller must finish the exchange of a stream. */
+  async #open(call: Call): Promise<Reply & Attempt> {
+    const { request } = call;
+    if (performance.now() >= call.giveUp && !request.persistent) {
+      throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
     }
-    try {
-      if (performance.now() >= giveUp && !request.persistent) {
-        throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
+    for (; ; call.failures++) {
+      for (const signal of [request.signal, this.closed]) {
+        if (signal?.aborted) throw final(call, signal.reason);
       }
-      return await send(giveUp);
-    } finally {
-      passOn();
-    }
-  }
-
-  async #call(request: Request, giveUp?: number): Promise<Reply> {
-    const { response, text, sent } = await this.#open(request, false, giveUp);
-    return { headers: response.headers, body: text ? JSON.parse(text) : undefined, sent };
-  }
-
-  async #open(request: Request, stream: boolean, giveUp = performance.now() + this.settings.timeoutMs) {
-    // Persistent writes belong to a contender or a registration, which settles them itself.
-    const keyed = request.query?.sequence !== undefined && !request.persistent;
-    let timeout = request.attemptMs ?? attemptTimeout;
-    let uncertain = false; // an earlier attempt may have been applied
-    for (let failures = 0; ; failures++) {
-      request.signal?.throwIfAborted();
-      if (this.closed.aborted && uncertain && keyed) throw new OutcomeUnknownError("the write may have been applied: the client was closed");
-      this.closed.throwIfAborted();
-      const endless = request.persistent && this.#answered;
-      const [turn, used, sent] = [this.#turn, this.settings.credentials, new Instant()];
-      const waitMs = failures === 0 ? (request.waitMs ?? 0) : 0;
-      const limit = waitMs + (endless ? timeout : Math.min(timeout, Math.max(giveUp - performance.now(), 100)));
-      const result = await this.#attempt(request, waitMs, limit, stream);
-      let reason = `${this.#url(turn)}: `;
-      if (result instanceof Error) {
-        request.signal?.throwIfAborted();
-        const cause = (result.cause ?? result) as NodeJS.ErrnoException;
-        const untrusted = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNKNOWN_CA/.test(cause.code ?? "");
-        reason += cause.message || cause.code;
-        const renewed = result.cause !== undefined && this.#reload(used);
-        const triedAll = failures + 1 >= this.settings.urls.length;
-        if (untrusted && !this.#answered && triedAll && !renewed && !uncertain) throw new AuthFailedError(reason, { cause });
-        uncertain ||= !untrusted && !["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT"].includes(cause.code ?? "");
-        if (result instanceof Silence && !request.attemptMs) timeout = Math.min(2 * timeout, 30_000);
-        this.#failOver(turn, result instanceof Silence);
-      } else if (result.response.ok) {
-        this.#answered = new Instant();
-        return { ...result, sent };
+      const attempt = await this.#attempt(call);
+      const { exchange } = attempt;
+      if (exchange.failure && !exchange.streaming) {
+        this.#afterFailure(call, attempt, exchange.failure);
+      } else if (exchange.status >= 300) {
+        this.#afterRejection(call, attempt);
       } else {
-        const { status, headers } = result.response;
-        const problem = parseProblem(status, result.text);
-        const error = Object.assign(errorOf(status, problem), { zxid: BigInt(headers.get("Coxswain-Zxid") ?? 0) });
-        reason += error.message;
-        uncertain ||= problem.outcome === "unknown";
-        if ([502, 503, 504].includes(status)) this.#failOver(turn, false);
-        else if (status !== 429 && problem.code !== "SessionMoved" && !(status === 401 && this.#reload(used))) {
-          if (!(uncertain && keyed) || isConclusive(status, problem)) throw error;
-          throw new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });
+        const parsed = parseBody(exchange, request);
+        if ("body" in parsed) {
+          this.#afterSuccess(attempt.link, request);
+          return { ...attempt, headers: exchange.headers, body: parsed.body };
         }
+        this.#afterFailure(call, attempt, parsed);
       }
-      if (this.closed.aborted) continue;
-      this.lastFailure = reason;
-      if (endless && performance.now() >= Math.max(giveUp, this.#warned + warningInterval)) {
-        this.settings.warn(`still retrying: ${reason}`);
-        this.#warned = performance.now();
-      }
-      const pause = Math.min(10 * 2 ** failures, 500);
-      if (!endless && performance.now() + pause >= giveUp) {
-        if (uncertain && keyed) throw new OutcomeUnknownError(`the write may have been applied; last error: ${reason}`);
-        throw new UnavailableError(`gave up after ${this.#allowed(request)} ms; last error: ${reason}`);
-      }
-      await this.#pause(pause, request).catch(() => {}); // the next round reports why
+      if (!this.closed.aborted && !request.signal?.aborted) await this.#pause(call);
     }
   }
 
-  /** Returns the error if there is no response. A stream's scope stays outstanding. */
-  async #attempt(request: Request, waitMs: number, limit: number, stream: boolean) {
-    const [{ namespace }, { authorization }] = [this.settings, this.settings.credentials];
-    const fields = Object.entries({ ...request.query, namespace, wait: waitMs > 0 && `${Math.ceil(waitMs)}ms` });
-    const query = new URLSearchParams(fields.filter(([, v]) => v !== undefined && v !== false).map(([k, v]): [string, string] => [k, String(v)]));
-    const headers = { Accept: "application/json", ...request.headers, ...(authorization && { Authorization: authorization }) };
-    const scope = new Scope(this.closed, request.signal);
-    const stop = scope.abortAfter(limit, () => new Silence());
-    this.#outstanding.add(scope);
-    if (waitMs > 0 || stream) void this.#probe();
-    let streaming = false;
+  async #attempt(call: Call): Promise<Attempt> {
+    const { request, stream } = call;
+    const { namespace, credentials } = this.settings;
+    const waitMs = call.failures === 0 ? (request.waitMs ?? 0) : 0;
+    const parameters = Object.entries({ ...request.query, namespace, wait: waitMs > 0 && `${Math.ceil(waitMs)}ms` });
+    const query = new URLSearchParams(parameters.filter(([, v]) => v !== undefined && v !== false).map(([k, v]): [string, string] => [k, String(v)]));
+    const fields = { Accept: "application/json", ...request.headers, ...(credentials.authorization && { Authorization: credentials.authorization }) };
+    const lane = stream || waitMs > 0 ? "long" : (request.lane ?? "short");
+    const limit = waitMs + (request.attemptMs ?? Math.min(attemptTimeout * 2 ** call.timeouts, 30_000));
+    const message = { lane, method: request.method, target: `${request.path}?${query}`, fields, body: request.body, stream };
+    const exchange = new Exchange(message, limit, lane === "long" ? this.pacer : undefined);
+    if (!this.#endless(request)) exchange.giveUp = Math.max(call.giveUp, performance.now()) + waitMs;
+    const attempt = { link: this.#currentLink(), exchange, credentials, sent: new Instant() };
+    const forget = onAbort(request.signal, () => exchange.fail(aborted));
     try {
-      const options = { method: request.method, body: request.body, headers, signal: scope.signal, dispatcher: this.#agent };
-      const response: Response = await fetch(`${this.#url(this.#turn)}${request.path}?${query}`, { ...options, redirect: "manual" });
-      streaming = stream && response.ok;
-      return { response, scope, text: streaming ? "" : await response.text() };
-    } catch (error) {
-      return error instanceof Error ? error : new Error(String(error));
+      attempt.link.start(exchange);
+      await exchange.response();
     } finally {
-      stop();
-      if (!streaming) this.#finish(scope);
+      forget();
+      if (!exchange.streaming) attempt.link.finish(exchange);
     }
+    return attempt;
   }
 
-  #finish(scope: Scope): void {
-    scope.detach();
-    this.#outstanding.delete(scope);
+  #afterSuccess(link: Link, request: Request): void {
+    this.#reached = true;
+    this.#probed = performance.now();
+    if (request.path === "/v1/whoami" || request.query?.level) return; // these need no quorum
+    link.quiet = 0;
+    this.states.enter("connected");
+  }
+
+  #afterFailure(call: Call, { link, exchange, credentials }: Attempt, failure: Failure): void {
+    const slow = failure.cause === "silent" && link.quiet < responsive && call.timeouts === 0;
+    const cause = slow ? "slow" : failure.cause;
+    const { action, uncertain } = afterFailure(cause, exchange.sent, call.uncertain);
+    call.uncertain = uncertain;
+    if (failure.cause === "silent") call.timeouts++;
+    if (cause !== "aborted") this.lastFailure = `${link.url}: ${failure.message}`;
+    const renewed = ["untrusted", "unreachable", "broken"].includes(cause) && this.#reload(credentials);
+    const triedAll = call.failures + 1 >= this.settings.urls.length;
+    if (cause === "untrusted" && triedAll && !this.#reached && !renewed) throw final(call, new AuthFailedError(this.lastFailure));
+    if (action === "switch") this.#failOver(link, cause === "silent");
+    else if (slow) link.reconnect();
+  }
+
+  #afterRejection(call: Call, { link, exchange, credentials }: Attempt): void {
+    const problem = parseProblem(exchange.status, exchange.take().toString());
+    const error = errorOf(exchange.status, problem);
+    error.zxid = BigInt(String(exchange.headers["coxswain-zxid"] ?? 0));
+    const { action, uncertain } = afterResponse(exchange.status, problem.code, problem.outcome, call.uncertain);
+    call.uncertain = uncertain;
+    if (action === "fail" || (action === "reload" && !this.#reload(credentials))) {
+      if (problem.code === "NoNode") this.#afterSuccess(link, call.request);
+      throw final(call, error);
+    }
+    this.lastFailure = `${link.url}: ${error.message}`;
+    if (action === "switch") this.#failOver(link, false);
+  }
+
+  async #pause(call: Call): Promise<void> {
+    const { request, giveUp } = call;
+    const pause = Math.min(10 * 2 ** call.failures, 500);
+    if (!this.#endless(request) && performance.now() + pause >= giveUp) {
+      throw final(call, new UnavailableError(`gave up after ${this.#allowed(request)} ms; last error: ${this.lastFailure}`));
+    }
+    if (performance.now() >= Math.max(giveUp, this.#warned + warningInterval)) {
+      this.settings.warn(`still retrying: ${this.lastFailure}`);
+      this.#warned = performance.now();
+    }
+    await this.#sleep(pause, request).catch(() => {}); // the next round reports why
+    if (request.persistent && request.lane !== "urgent") await this.pacer.turn();
+  }
+
+  /** Sleeps for half to all of ms, which is too short to need ending on close. */
+  #sleep(ms: number, request: Request): Promise<void> {
+    return sleep((ms * (1 + Math.random())) / 2, request.signal);
+  }
+
+  #endless(request: Request): boolean {
+    return Boolean(request.persistent) && this.#reached;
   }
 
   #allowed(request: Request): number {
     return Math.max(this.settings.timeoutMs, request.timeoutMinMs ?? 0);
   }
 
-  #newAgent(): Agent {
-    return new Agent({ connect: { ...this.settings.credentials.tls, timeout: connectTimeout }, bodyTimeout: 0, headersTimeout: 0 });
-  }
-
-  async #pause(ms: number, request: Request): Promise<void> {
-    const scope = new Scope(request.signal, this.closed);
-    await sleep((ms * (1 + Math.random())) / 2, scope.signal).finally(() => scope.detach());
-  }
-
-  async #probe(): Promise<void> {
-    if (this.#probing) return;
-    this.#probing = true;
-    try {
-      do {
-        await sleep(probeInterval, this.closed);
-        if (this.#outstanding.size > 0 && (this.#answered?.elapsed() ?? Infinity) >= probeInterval) {
-          // The waiting requests report their own errors.
-          await this.#call({ method: "GET", path: "/v1/whoami", attemptMs: probeInterval }).catch(() => {});
-        }
-      } while (this.#outstanding.size > 0);
-    } catch {
-      // closed
+  #currentLink(): Link {
+    if (!this.#link) {
+      this.#resolver.prepare(this.settings.urls);
+      this.#link = new Link(this.settings, this.#resolver, this.#turn, () => void this.#probeIfDue());
     }
-    this.#probing = false;
+    return this.#link;
   }
 
-  #url(turn: number): string {
-    return this.settings.urls[turn % this.settings.urls.length]!;
+  async #probeIfDue(): Promise<void> {
+    if (this.#probing || !this.#reached || performance.now() < this.#probed + probeInterval) return;
+    this.#probing = true;
+    this.#probed = performance.now();
+    const request: Request = { method: "GET", path: "/v1/whoami", lane: "urgent", attemptMs: probeInterval };
+    await this.#open(this.#newCall(request, false)).catch(() => {}); // the waiting requests report their own errors
+    this.#probing = false;
   }
 
   /** Rereads the credentials' files, and reports whether they differ from those that were used. */
   #reload(used: Credentials): boolean {
-    const { tls } = this.settings.credentials;
     try {
       this.settings.reload();
     } catch (error) {
       this.settings.warn(`cannot reload the credentials: ${error}`);
     }
-    if (this.settings.credentials.tls !== tls && !this.closed.aborted) {
-      this.#agent.close().catch(() => {}); // its requests may finish
-      this.#agent = this.#newAgent();
-    }
     return !isDeepStrictEqual(this.settings.credentials, used);
   }
 
-  #failOver(turn: number, silent: boolean): void {
-    if (turn !== this.#turn || (!silent && this.settings.urls.length === 1)) return;
+  #failOver(link: Link, silent: boolean): void {
+    if (link !== this.#link) return;
+    this.states.enter("suspended");
+    // Behind a load balancer, other requests may be fine.
+    if (!silent && this.settings.urls.length === 1) return link.reconnect();
     this.#turn++;
-    for (const scope of this.#outstanding) scope.abort(new Error("another request to this server failed"));
+    this.#link = undefined;
+    link.close();
+  }
+}
+
+/**
+ * Returns the error that ends a call. Every CoxswainError but one says that nothing changed, including
+ * the reason of a hold's signal. Persistent writes belong to a contender or a registration, which
+ * settles them itself.
+ */
+function final({ request, uncertain }: Call, error: unknown): unknown {
+  const reportsOutcome = request.query?.sequence !== undefined && !request.persistent;
+  if (!(uncertain && reportsOutcome && error instanceof CoxswainError)) return error;
+  return new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });
+}
+
+function parseBody(exchange: Exchange, { parse = JSON.parse }: Request): { body: Json } | Failure {
+  if (exchange.streaming || exchange.status === 204) return { body: undefined };
+  const text = exchange.take().toString();
+  try {
+    return { body: parse(text) };
+  } catch {
+    return { cause: "broken", message: `the response is not from coxswain's HTTP port: ${JSON.stringify(text.slice(0, 80))}` };
   }
 }

@@ -35,8 +35,10 @@ export interface Result extends Payload {
   readonly path: string;
   /** Absent for an operation that leaves no node, or a `get` that found none. */
   readonly stat?: Stat;
-  /** Set by `incr`; exact up to `Number.MAX_SAFE_INTEGER`. */
+  /** Set by `incr`, unless a number cannot represent it exactly. */
   readonly sum?: number;
+  /** Always set by `incr`. */
+  readonly bigSum?: bigint;
 }
 
 export interface Outcome {
@@ -50,6 +52,8 @@ export interface WatchEvent {
   readonly type: "Snapshot" | "Created" | "DataChanged" | "Deleted" | "ChildrenChanged";
   readonly path: string;
   readonly zxid: bigint;
+  /** Save this, not zxid, to resume with `since`. It repeats a transaction that was partly handled. */
+  readonly position: bigint;
   /** All existing nodes for a Snapshot; the new node for Created and DataChanged. */
   readonly nodes: Node[];
 }
@@ -112,13 +116,23 @@ export function nodeOf(body: Json): Node {
   return { path: body.path, ...payloadOf(body), stat: statOf(body.stat) };
 }
 
-export function outcomeOf(body: Json): Outcome {
-  const results = body.results.map((r: Json) => ({ path: r.path, ...payloadOf(r), stat: r.stat && statOf(r.stat), sum: r.sum }));
-  return { held: body.held, results };
+/** Parses the response to a transaction, with each sum as a string, because JSON numbers lose precision. */
+export function parseOutcome(text: string): Json {
+  return JSON.parse(text.replace(/(?<=[{,])"sum":(-?\d+)/g, '"sum":"$1"'));
 }
 
-export function eventOf(body: Json): WatchEvent {
-  return { type: body.type, path: body.path, zxid: BigInt(body.zxid), nodes: body.stat ? [nodeOf(body)] : [] };
+function resultOf(body: Json): Result {
+  const sum = Number.isSafeInteger(Number(body.sum)) ? Number(body.sum) : undefined;
+  const bigSum = body.sum === undefined ? undefined : BigInt(body.sum);
+  return { path: body.path, ...payloadOf(body), stat: body.stat && statOf(body.stat), sum, bigSum };
+}
+
+export function outcomeOf(body: Json): Outcome {
+  return { held: body.held, results: body.results.map(resultOf) };
+}
+
+export function eventOf(body: Json, position: bigint): WatchEvent {
+  return { type: body.type, path: body.path, zxid: BigInt(body.zxid), position, nodes: body.stat ? [nodeOf(body)] : [] };
 }
 
 /** Returns the fence in a hold's text, because JSON numbers lose precision. */

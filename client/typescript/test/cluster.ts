@@ -1,11 +1,17 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { Client } from "coxswain";
+
+/** Reads a file of test data that the Python client also uses. */
+export function shared(name: string) {
+  return JSON.parse(readFileSync(`../../internal/test/clients/testdata/${name}`, "utf8"));
+}
 
 export async function freeAddresses(n: number): Promise<string[]> {
   const listeners = Array.from({ length: n }, () => createServer().listen(0, "127.0.0.1"));
@@ -15,12 +21,13 @@ export async function freeAddresses(n: number): Promise<string[]> {
   return addresses;
 }
 
-/** Starts three servers of the coxswain on PATH, until the tests end. It returns them by HTTP address. */
-export async function startCluster(): Promise<Map<string, ChildProcess>> {
+/** Starts servers of the coxswain on PATH, until the tests end. It returns them by HTTP address. */
+export async function startCluster(size = 3): Promise<Map<string, ChildProcess>> {
   const [free, dir] = [await freeAddresses(9), await mkdtemp(join(tmpdir(), "coxswain-"))];
-  const members = [0, 1, 2].map((i) => `${i + 1}=${free[i]}`).join();
+  const indexes = [0, 1, 2].slice(0, size);
+  const members = indexes.map((i) => `${i + 1}=${free[i]}`).join();
   const servers = new Map<string, ChildProcess>();
-  for (const i of [0, 1, 2]) {
+  for (const i of indexes) {
     const flags = `--id ${i + 1} --members ${members} --raft-addr ${free[i]} --client-addr ${free[3 + i]} --http-addr ${free[6 + i]}`;
     const args = ["serve", "--data-dir", join(dir, String(i)), "--admin-addr", "off", "--log-level", "error", ...flags.split(" ")];
     servers.set(free[6 + i]!, spawn("coxswain", args, { stdio: "ignore" }));

@@ -66,7 +66,7 @@ test("a waiter gives up if an outage keeps it from opening a session", async (t)
 });
 
 test("commit outlasts the timeout while the hold is valid", async (t) => {
-  const commits: Reply[] = [[200, { held: true, results: [] }], ...Array<Reply>(7).fill(unknown)];
+  const commits: Reply[] = [...Array<Reply>(2).fill([200, { held: true, results: [] }]), ...Array<Reply>(7).fill(unknown)]; // with the release
   const respond = (request: string) => (request.includes("/transactions") ? commits.pop()! : request.includes("/sessions") ? session : held);
   await (await scripted(t, respond, { timeoutMs: 300 })).lock("a", (hold) => hold.commit(op.incr("/a")));
 });

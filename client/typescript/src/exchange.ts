@@ -1,0 +1,124 @@
+// One HTTP request and its response, independent of the protocol version.
+
+import type { IncomingHttpHeaders } from "node:http";
+import type { Readable } from "node:stream";
+import type { Cause } from "./outcomes.js";
+import type { Pacer } from "./signals.js";
+
+const bufferBytes = 64 << 10; // of a stream that its reader has not taken yet
+
+/**
+ * Renewals and probes are urgent, reads and writes short, and waits and event streams long. Each lane
+ * has its own connections, so that requests in one never wait for those in another.
+ */
+export type Lane = "urgent" | "short" | "long";
+
+/** Why an attempt got no response. */
+export interface Failure {
+  readonly cause: Cause;
+  readonly message: string;
+}
+
+export function failureOf({ code = "", message }: NodeJS.ErrnoException, otherwise: Cause): Failure {
+  let cause = otherwise;
+  if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNKNOWN_CA/.test(code)) cause = "untrusted";
+  else if (["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"].includes(code)) cause = "local";
+  return { cause, message: message || code };
+}
+
+export interface Message {
+  lane: Lane;
+  method: string;
+  target: string;
+  fields: Record<string, string>;
+  body?: string | Uint8Array;
+  /** Deliver a successful response as it arrives. */
+  stream: boolean;
+}
+
+export class Exchange {
+  /** It counts against the connections of its lane. */
+  dedicated = false;
+  /** The server may have received the request. */
+  sent = false;
+  status = 0;
+  headers: IncomingHttpHeaders = {};
+  failure?: Failure;
+  ended = false;
+  streaming = false;
+  buffered = 0;
+  /** Milliseconds without progress, as counted by the link. */
+  silence = 0;
+  /** On the clock of `performance.now`. */
+  giveUp = Infinity;
+  /** Cancels the request if it is incomplete. */
+  detach?: () => void;
+  readonly #chunks: Buffer[] = [];
+  #source?: Readable;
+  #waiter?: () => void;
+
+  constructor(
+    readonly message: Message,
+    /** The longest silence. */
+    public limit: number,
+    readonly pacer?: Pacer,
+  ) {}
+
+  begin(status: number, headers: IncomingHttpHeaders, body: Readable): void {
+    this.status = status;
+    this.headers = headers;
+    this.silence = 0;
+    this.streaming = this.message.stream && status < 300;
+    this.#source = body;
+    body.on("data", (chunk: Buffer) => this.#feed(chunk));
+    body.on("end", () => this.#end());
+    if (this.streaming) this.#wake();
+  }
+
+  fail(failure: Failure): void {
+    if (!this.ended) this.failure = failure;
+    this.#end();
+  }
+
+  /** Waits for the complete response, the start of a stream, or a failure. */
+  async response(): Promise<void> {
+    while (!this.ended && !this.streaming) await this.#changed();
+  }
+
+  /** Returns more of a stream, or nothing once it has ended. */
+  async read(): Promise<Buffer> {
+    while (this.buffered === 0 && !this.ended) await this.#changed();
+    this.buffered = 0;
+    this.#source?.resume();
+    return this.take();
+  }
+
+  take(): Buffer {
+    return Buffer.concat(this.#chunks.splice(0));
+  }
+
+  #feed(chunk: Buffer): void {
+    this.#chunks.push(chunk);
+    this.silence = 0;
+    if (!this.streaming) return;
+    this.buffered += chunk.length;
+    if (this.buffered > bufferBytes) this.#source?.pause();
+    this.#wake();
+  }
+
+  #end(): void {
+    this.ended = true;
+    this.#wake();
+  }
+
+  #changed(): Promise<void> {
+    return new Promise((resolve) => (this.#waiter = resolve));
+  }
+
+  #wake(): void {
+    const waiter = this.#waiter;
+    this.#waiter = undefined;
+    if (waiter && this.pacer) this.pacer.run(waiter);
+    else waiter?.();
+  }
+}

@@ -1,0 +1,44 @@
+// The decisions about what an error means. Both clients test them against one table of cases.
+
+/** Why an attempt got no response. */
+export type Cause =
+  | "unreachable" // no connection
+  | "untrusted" // one side rejected the other's certificate
+  | "broken" // a new connection ended, or the response was malformed
+  | "silent" // no response, neither to this request nor to others
+  | "slow" // no response, although the server responds to other requests
+  | "stale" // a reused connection ended
+  | "local" // this process lacks a resource, such as file descriptors
+  | "aborted"; // by a failover, the call's timeout or signal, or close
+
+export interface Verdict {
+  /** Retry on this server, retry on the next one, retry if the credentials have changed, or fail. */
+  action: "retry" | "switch" | "reload" | "fail";
+  /** Whether this attempt or an earlier one may have been applied. */
+  uncertain: boolean;
+}
+
+/** Judges an attempt that got no response. */
+export function afterFailure(cause: Cause, sent: boolean, uncertain: boolean): Verdict {
+  const action = ["unreachable", "untrusted", "broken", "silent"].includes(cause) ? "switch" : "retry";
+  return { action, uncertain: uncertain || (sent && cause !== "untrusted") };
+}
+
+/** Judges an error response. Its code is empty if it came from a proxy. */
+export function afterResponse(status: number, code: string, outcome: string | undefined, uncertain: boolean): Verdict {
+  const unknown = outcome === "unknown" || ["AlreadyApplied", "Forgotten"].includes(code) || (code === "" && status >= 500);
+  if ([502, 503, 504].includes(status)) return { action: "switch", uncertain: uncertain || unknown };
+  if (status === 429 || code === "SessionMoved") return { action: "retry", uncertain: uncertain || unknown };
+  // These are recorded under the idempotency key, or every attempt gets them.
+  const conclusive = ["BadArguments", "QuotaExceeded"].includes(code) || (code !== "" && [404, 409, 412, 413].includes(status));
+  return { action: status === 401 ? "reload" : "fail", uncertain: unknown || (uncertain && !conclusive) };
+}
+
+/**
+ * Decides how work under a hold ends: with its own result or error, a HoldLostError, or an
+ * OutcomeUnknownError. unsettled means that the outcome of one of its writes is unknown.
+ */
+export function afterBlock(lost: boolean, unsettled: boolean, raisedUnknown: boolean): "keep" | "lost" | "unknown" {
+  if (raisedUnknown || !lost) return "keep";
+  return unsettled ? "unknown" : "lost";
+}

@@ -1,0 +1,170 @@
+// Watches: event streams that resume on any server, and the iterator that delivers them.
+
+import { isDeepStrictEqual } from "node:util";
+import { ClosedError, NoNodeError, WaitTimeoutError } from "./errors.js";
+import { hasCode } from "./problem.js";
+import { Scope, until } from "./signals.js";
+import { type Query, type Request, type Transport, nodeResource } from "./transport.js";
+import { type Json, type Node, type WatchEvent, eventOf, hex, nodeOf } from "./values.js";
+
+export type Read = Omit<Request, "method" | "path">;
+
+/** An endless iterator. It never ends silently: an error repeats, and reading after a `break` is one. */
+export class Watch<T> implements AsyncGenerator<T, never> {
+  readonly #source: AsyncGenerator<T, void>;
+  readonly #closing = new Scope();
+  #unread?: Promise<T>; // requested by a wait that timed out
+  #failure?: { error: unknown };
+
+  /** @internal */
+  constructor(source: (signal: AbortSignal) => AsyncGenerator<T, void>, signal?: AbortSignal) {
+    const closing = this.#closing.signal;
+    this.#source = (async function* () {
+      const scope = new Scope(signal, closing);
+      try {
+        yield* source(scope.signal);
+      } finally {
+        scope.detach();
+      }
+    })();
+  }
+
+  async next(): Promise<IteratorResult<T, never>> {
+    this.#closing.signal.throwIfAborted();
+    try {
+      return { done: false, value: await this.#take() };
+    } catch (error) {
+      if (this.#closing.signal.aborted) return { done: true, value: undefined as never };
+      throw error;
+    }
+  }
+
+  /**
+   * Returns the next value, or rejects with a WaitTimeoutError after ms and loses nothing. In contrast,
+   * a `next()` that has lost a `Promise.race` still consumes a value.
+   */
+  async nextWithin(ms: number): Promise<T> {
+    this.#closing.signal.throwIfAborted();
+    const value = this.#take();
+    const timeout = new Scope();
+    const stop = timeout.abortAfter(ms, () => new WaitTimeoutError(`nothing changed within ${ms} ms`));
+    try {
+      return await until(value, timeout.signal);
+    } catch (error) {
+      if (timeout.signal.aborted) this.#unread = value;
+      throw error;
+    } finally {
+      stop();
+    }
+  }
+
+  return(value?: unknown): Promise<IteratorResult<T, never>>;
+  async return(): Promise<IteratorResult<T, never>> {
+    this.#closing.abort(new ClosedError("the watch is closed; leaving a for await loop closes it"));
+    await this.#source.return();
+    return { done: true, value: undefined as never };
+  }
+
+  async throw(error: unknown): Promise<IteratorResult<T, never>> {
+    await this.return();
+    throw error;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
+  #take(): Promise<T> {
+    const value = this.#unread ?? this.#pull();
+    this.#unread = undefined;
+    return value;
+  }
+
+  async #pull(): Promise<T> {
+    try {
+      const { done, value } = await this.#source.next();
+      if (!done) return value;
+    } catch (error) {
+      this.#failure = { error };
+    }
+    throw this.#failure ? this.#failure.error : this.#closing.signal.reason;
+  }
+}
+
+export async function pages(transport: Transport, path: string, read: Read): Promise<Json[]> {
+  const found: Json[] = [];
+  do {
+    const query = { ...read.query, after: found.at(-1)?.next };
+    found.push((await transport.call({ method: "GET", path, ...read, query })).body);
+  } while (found.at(-1).next);
+  return found;
+}
+
+export async function tree(transport: Transport, path: string, read: Read): Promise<WatchEvent> {
+  const found = await pages(transport, nodeResource("tree", path), { ...read, query: { data: true } });
+  return snapshotOf(path, BigInt(found[0].zxid), found.flatMap((page) => page.nodes.map(nodeOf)));
+}
+
+function snapshotOf(path: string, zxid: bigint, nodes: Node[]): WatchEvent {
+  return { type: "Snapshot", path, zxid, position: zxid, nodes };
+}
+
+async function snapshot(transport: Transport, path: string, recursive: boolean | undefined, read: Read): Promise<WatchEvent> {
+  for (;;) {
+    try {
+      const { body, headers } = await transport.call({ method: "GET", path: nodeResource("nodes", path), ...read });
+      if (!recursive) return snapshotOf(path, BigInt(String(headers["coxswain-zxid"])), [nodeOf(body)]);
+    } catch (error) {
+      if (error instanceof NoNodeError) return snapshotOf(path, error.zxid, []);
+      throw error;
+    }
+    try {
+      return await tree(transport, path, read);
+    } catch (error) {
+      if (!hasCode(error, "NoNode", "Compacted")) throw error;
+    }
+  }
+}
+
+/** Yields the events of Client.watch. */
+export async function* changes(
+  transport: Transport,
+  path: string,
+  { recursive, since, signal }: { recursive?: boolean; since?: bigint; signal: AbortSignal },
+): AsyncGenerator<WatchEvent, never> {
+  const request = { method: "GET", path: nodeResource("watch", path), persistent: true, signal };
+  for (let position = since; ; ) {
+    if (position === undefined) {
+      const first = await snapshot(transport, path, recursive, { persistent: true, signal });
+      yield first;
+      position = first.zxid;
+    }
+    const pending: Json[] = []; // of one transaction; only its end has an ID to resume from
+    for await (const { id, body } of transport.events({ ...request, query: { recursive, data: true, since: hex(position) } })) {
+      if (body?.type === "Gap") {
+        position = undefined;
+        break;
+      }
+      if (body) pending.push(body);
+      if (!id) continue;
+      for (const change of pending) yield eventOf(change, change === pending.at(-1) ? BigInt(id) : position!);
+      pending.length = 0;
+      position = BigInt(id);
+    }
+  }
+}
+
+/** Yields each different state of a stream whose events are complete, as is the first after a retry. */
+export async function* follow<T>(transport: Transport, path: string, parse: (body: Json) => T, query: Query, signal: AbortSignal): AsyncGenerator<T, never> {
+  for (let last: [T] | undefined; ; ) {
+    for await (const { body } of transport.events({ method: "GET", path, query: { ...query, follow: true }, persistent: true, signal })) {
+      if (!body || isDeepStrictEqual(last, [parse(body)])) continue;
+      last = [parse(body)];
+      yield last[0];
+    }
+  }
+}

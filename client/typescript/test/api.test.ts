@@ -1,0 +1,212 @@
+// Locks, watches and registrations, used in the ways that other libraries have taught.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import dns from "node:dns/promises";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { Client, ClosedError, type Hold, type Options, OutcomeUnknownError, WaitTimeoutError, op } from "coxswain";
+import { startCluster } from "./cluster.js";
+import { relay } from "./relay.js";
+
+const [server] = [...(await startCluster(1)).keys()] as [string];
+const connect = (options: Options = {}) => new Client({ servers: server, warn() {}, ...options });
+
+async function killSession(client: Client, hold: Hold): Promise<void> {
+  const { owner } = (await client.get(hold.node)).stat;
+  assert.equal((await fetch(`http://${server}/v1/sessions/${owner}`, { method: "DELETE" })).status, 204);
+}
+
+test("acquire, try and release, at any path", async () => {
+  await using client = connect();
+  {
+    await using hold = await client.acquire("/app/lock");
+    assert.match(hold.node, /^\/app\/lock\//);
+    assert.equal(await client.tryAcquire("/app/lock"), undefined);
+  }
+  const again = await client.tryAcquire("/app/lock");
+  assert.ok(again?.valid);
+  await again.release();
+  await again.release();
+  assert.ok(!again.valid);
+});
+
+test("a reentrant lock admits only its own work", async () => {
+  await using client = connect();
+  const options = { reentrant: true, timeoutMs: 0 };
+  const nested = (outer: Hold) => client.lock("reentrant", (inner) => inner === outer, options);
+  assert.ok(await client.lock("reentrant", nested, options));
+  await using other = await client.acquire("reentrant");
+  await assert.rejects(nested(other), WaitTimeoutError);
+});
+
+test("release reports a loss", async () => {
+  await using client = connect();
+  for (const compatible of [undefined, "kazoo"] as const) {
+    const hold = await client.acquire(`broken-${compatible}`, { compatible });
+    await hold.commit(op.incr("/broken"));
+    await client.delete(hold.node);
+    await assert.rejects(hold.release(), { name: "HoldLostError", commits: 1 });
+  }
+  await assert.rejects(client.semaphore("ended", (hold) => killSession(client, hold), { permits: 1 }), { name: "HoldLostError" });
+});
+
+test("a loss during a write is an unknown outcome", async () => {
+  const works: Record<string, (client: Client, hold: Hold) => Promise<unknown>> = {
+    signal: (client, { signal }) => client.incr("/unknown", 1, { signal }),
+    abandoned: (_, hold) => Promise.all([hold.commit(op.incr("/unknown")), hold.sleep()]),
+    nested: (client, { signal }) => client.lock("unknown-inner", (inner) => client.incr("/unknown", 1, { signal: inner.signal }), { signal }),
+  };
+  await using observer = connect();
+  for (const [name, work] of Object.entries(works)) {
+    let node = "";
+    using link = await relay(server, async (data) => {
+      if (!data.includes('"sum"')) return true;
+      await observer.delete(node);
+      return new Promise(() => {});
+    });
+    await using client = connect({ servers: link.address });
+    const held = client.lock("unknown", (hold) => {
+      node = hold.node;
+      return work(client, hold);
+    });
+    await assert.rejects(held, OutcomeUnknownError, name);
+  }
+});
+
+test("a watch never ends silently", async () => {
+  const client = connect();
+  const [events, left] = [client.watch("/patient"), client.watch("/patient")];
+  await events.next();
+  await assert.rejects(events.nextWithin(10), WaitTimeoutError);
+  await client.put("/patient", "");
+  assert.equal((await events.next()).value.type, "Created");
+  for await (const event of left) if (event.type === "Snapshot") break;
+  await assert.rejects(left.next(), ClosedError);
+  await client.close();
+  await assert.rejects(events.next(), ClosedError);
+  await assert.rejects(events.next(), ClosedError);
+});
+
+test("a position never skips part of a transaction", async () => {
+  await using client = connect();
+  const events = client.watch("/resumed", { recursive: true });
+  await events.next();
+  await client.transaction(["/resumed", "/resumed/a", "/resumed/b"].map((path) => op.create(path)));
+  await client.create("/resumed/later");
+  for (const want of ["/resumed", "/resumed", "/resumed/later"]) {
+    const since = (await events.next()).value.position;
+    assert.equal((await client.watch("/resumed", { recursive: true, since }).next()).value.path, want);
+  }
+});
+
+test("a registration returns after a deletion or a rival", async () => {
+  await using client = connect();
+  await using rival = connect();
+  const lists = client.watchInstances("kept");
+  const instance = async () => {
+    for (; ; await lists.next()) for (const found of await client.instances("kept")) return found;
+  };
+  await using first = await client.register("kept", "a:80");
+  await client.delete("/services/kept/a:80");
+  await instance();
+  const second = await rival.register("kept", "a:80");
+  await first.report(true, "mine");
+  await second.close();
+  assert.equal((await instance()).note, "mine");
+});
+
+test("states", async () => {
+  const states: string[] = [];
+  let down = false;
+  using link = await relay(server, () => !down || states.length > 1);
+  const client = connect({ servers: link.address });
+  client.addListener((state) => states.push(state));
+  await client.get("/");
+  down = true;
+  await assert.rejects(client.lock("states", (hold) => killSession(client, hold)), { name: "HoldLostError" });
+  await client.get("/");
+  await client.close();
+  assert.deepEqual(states, ["connected", "suspended", "connected", "lost", "connected", "closed"]);
+});
+
+test("the wall clock does not affect holds", async (t) => {
+  await using client = connect();
+  await using hold = await client.acquire("clock");
+  const later = Date.now() + 3_600_000;
+  t.mock.method(Date, "now", () => later);
+  hold.check();
+});
+
+test("a long path", async () => {
+  await using client = connect();
+  await client.put("/" + "é".repeat(2000), "long");
+  assert.equal((await client.get("/" + "é".repeat(2000))).text, "long");
+});
+
+test("a sum is exact or absent", async () => {
+  await using client = connect();
+  assert.equal(await client.incr("/large", Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
+  await assert.rejects(client.incr("/large"), { name: "RangeError", message: /was incremented to 9007199254740992/ });
+  const { results } = await client.transaction([op.incr("/large"), op.create("/sum", '{"sum":1}'), op.get("/sum")]);
+  assert.deepEqual([results[0]?.sum, results[0]?.bigSum, results[2]?.text], [undefined, 9007199254740993n, '{"sum":1}']);
+});
+
+/** Serves size waiters and watches, and a label and an event that exceed HTTP/2's windows. */
+async function crowd(client: Client, name: string, size: number): Promise<void> {
+  const large = "x".repeat(300_000);
+  const watches = Array.from({ length: size }, () => client.watch(`/${name}`));
+  await Promise.all(watches.map((watch) => watch.next()));
+  const events = Promise.all(watches.map((watch) => watch.next()));
+  const hold = await client.acquire(name);
+  const line = client.watch(`/locks/${name}`, { recursive: true });
+  await line.next();
+  const waiters = Promise.all(watches.map((_, i) => client.lock(name, () => {}, { label: i === size - 1 ? large : "" })));
+  for (let i = 0; i < size; i++) await line.next();
+  await client.put(`/${name}`, large);
+  assert.ok((await events).every(({ value }) => value.nodes[0]?.text === large));
+  await hold.release();
+  await waiters;
+}
+
+test("waits and watches share a connection", async () => {
+  using link = await relay(server, () => true);
+  await using client = connect({ servers: link.address });
+  await crowd(client, "shared", 60);
+  assert.ok(link.connections <= 30, `${link.connections} connections`);
+});
+
+test("an address without HTTP/2 gets more connections", async () => {
+  using link = await relay(server, (data) => !data.includes("PRI * HTTP/2.0"));
+  await using client = connect({ servers: link.address });
+  await crowd(client, "unshared", 12);
+});
+
+test("a blocked event loop is no failure of the server", async () => {
+  const states: string[] = [];
+  using link = await relay(server, () => {
+    if (states.length > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1600); // twice exceeds the attempt's timeout
+    return true;
+  });
+  await using client = connect({ servers: link.address });
+  client.addListener((state) => states.push(state));
+  await client.get("/");
+  await client.get("/");
+  assert.deepEqual(states, ["connected"]);
+});
+
+test("a known address outlives the name server", async (t) => {
+  await using client = connect({ servers: server.replace("127.0.0.1", "localhost") });
+  await client.get("/");
+  const lookup = t.mock.method(dns, "lookup", () => new Promise(() => {}));
+  await client.lock("names", () => {}, { timeoutMs: 10_000 }); // on new connections
+  assert.ok(lookup.mock.callCount() > 0);
+});
+
+test("a program exits after close, or without a session", async () => {
+  const options = { env: { ...process.env, COXSWAIN_HTTP_SERVERS: server }, timeout: 60_000 };
+  const hold = "await c.acquire('exit'); for (let i = 0; i < 12; i++) await c.watchLeader('exit').next(); await c.close()";
+  for (const program of ["await c.get('/')", hold]) {
+    await promisify(execFile)("node", ["-e", `const c = new (require("./").Client)(); (async () => { ${program} })()`], options);
+  }
+});
