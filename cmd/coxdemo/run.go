@@ -9,12 +9,14 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 )
 
 const (
 	clientAddr = "127.0.0.1:7181" // the defaults of coxswain serve and cox
+	httpAddr   = "127.0.0.1:7184" // the default of the Python and TypeScript clients
 	consoleURL = "http://127.0.0.1:7183/console/"
 	dataDir    = "coxswain-data"
 	startMax   = 20 * time.Second
@@ -48,7 +50,7 @@ func run(bin string) int {
 	if err != nil {
 		return failed(err)
 	}
-	server.Env = append(os.Environ(), serverEnv...)
+	server.Env = slices.Concat(httpEnv(), os.Environ(), serverEnv)
 	server.Stdout, server.Stderr = log, log
 	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C at the terminal does not reach it
 	if err := server.Start(); err != nil {
@@ -77,6 +79,17 @@ func run(bin string) int {
 		return failed(fmt.Errorf("the server exited with %w: see %s", err, logName))
 	}
 	return status
+}
+
+// httpEnv returns the environment that opens the HTTP port, unless another program has taken it.
+func httpEnv() []string {
+	l, err := net.Listen("tcp", httpAddr)
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "cannot open the HTTP port (%v); set COXSWAIN_HTTP_ADDR to another\n", err)
+		return nil
+	}
+	_ = l.Close() // nothing has connected
+	return []string{"COXSWAIN_HTTP_ADDR=" + httpAddr}
 }
 
 // superUser writes one-time credentials to dir and returns the environment that makes the shell an
