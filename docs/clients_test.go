@@ -93,6 +93,8 @@ until test $(wc -l < terms) = 2; do command sleep 0.1; done
 example worker &
 cox -n pay queue put jobs a
 await A get /results/a
+cox -n pay queue put jobs a
+await 2 get /finished
 `},
 			}
 			if strings.HasPrefix(file, "python") {

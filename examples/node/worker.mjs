@@ -6,6 +6,7 @@ const client = new Client();
 const work = () =>
   client.consume("jobs", async (job) => {
     // job.signal aborts if the job is reassigned.
-    await job.ack(op.create(`/results/${job.text}`, job.text.toUpperCase(), { parents: true }));
+    const store = op.create(`/results/${job.text}`, job.text.toUpperCase(), { parents: true, ifAbsent: true });
+    await job.ack(store, op.incr("/finished"));
   });
 await Promise.all(Array.from({ length: 8 }, work));

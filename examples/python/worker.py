@@ -5,7 +5,8 @@ from coxswain import aio, op
 
 
 async def handle(job: aio.Item) -> None:  # cancelled if the job is reassigned
-    await job.ack(op.create(f"/results/{job.text}", job.text.upper(), parents=True))
+    store = op.create(f"/results/{job.text}", job.text.upper(), parents=True, if_absent=True)
+    await job.ack(store, op.incr("/finished"))
 
 
 async def main() -> None:

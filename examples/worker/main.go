@@ -52,7 +52,10 @@ func workOnce(ctx context.Context, jobs *recipes.Queue) error {
 	result := "done: " + string(job.Data())
 	log.Printf("%s (attempt %d)", result, job.Attempt())
 
-	// The job leaves the queue and its result is stored in one transaction, so each job has one result.
-	_, err = job.Ack(ctx, client.CreateOp("/results/"+string(job.Data()), []byte(result), client.Parents()))
+	// One transaction removes the job, stores its result and counts it, so each job counts once. A
+	// name that is enqueued again keeps its first result.
+	store := client.CreateOp("/results/"+string(job.Data()), []byte(result), client.Parents(), client.IfAbsent())
+	counter := client.CreateOp("/finished", []byte("0"), client.IfAbsent())
+	_, err = job.Ack(ctx, store, counter, client.IncrOp("/finished", 1))
 	return err
 }

@@ -7,20 +7,20 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// TestWorker: two workers do two jobs, and each job has one result.
+// TestWorker: three workers do three jobs, and each name has one result.
 func TestWorker(t *testing.T) {
 	c := servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t)
 	jobs := recipes.NewQueue(c, "/queues/jobs")
-	for _, job := range []string{"a", "b"} {
+	for _, job := range []string{"a", "b", "a"} {
 		if _, err := jobs.Put(t.Context(), []byte(job)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	ended := make(chan error)
-	for range 2 {
+	for range 3 {
 		go func() { ended <- workOnce(t.Context(), jobs) }()
 	}
-	for range 2 {
+	for range 3 {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}

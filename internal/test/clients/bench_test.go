@@ -26,8 +26,8 @@ import (
 func BenchmarkPythonAgainstKazoo(b *testing.B) {
 	dir := b.TempDir()
 	check(b, binaries.Build(dir, "cmd/coxswain"))
-	_, env := startCluster(b.Context(), b, dir)
-	_, http, _ := strings.Cut(env[1], "=")
+	cluster, _ := startCluster(b.Context(), b, dir)
+	http := strings.Join(cluster.http, ",")
 	systems := [][3]string{{clients.Python(b), "coxswain", http}, {"/usr/bin/python3", "kazoo", startEnsemble(b)}}
 	measure := func(b *testing.B, system [3]string, operation, threads string) float64 {
 		cmd := exec.Command(system[0], "testdata/throughput.py", system[1], system[2], operation, threads)
@@ -41,7 +41,7 @@ func BenchmarkPythonAgainstKazoo(b *testing.B) {
 	for range 4 { // lets the JVMs compile their hot paths
 		measure(b, systems[1], "write", "16")
 	}
-	for _, row := range []string{"write-1", "write-16", "lock-1", "lock-4"} {
+	for _, row := range []string{"write-1", "write-16", "lock-1", "lock-16"} {
 		operation, threads, _ := strings.Cut(row, "-")
 		b.Run(row, func(b *testing.B) {
 			var rates [2][]float64

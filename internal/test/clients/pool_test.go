@@ -35,8 +35,15 @@ func check(t testing.TB, err error) {
 	}
 }
 
+// servers is a cluster with HTTP ports.
+type servers struct {
+	*process.Cluster
+	places []process.Place
+	http   []string
+}
+
 // startCluster starts three servers, and returns them with the variables that point clients to them.
-func startCluster(ctx context.Context, t testing.TB, dir string) (*process.Cluster, []string) {
+func startCluster(ctx context.Context, t testing.TB, dir string) (servers, []string) {
 	places, err := process.Loopback(3)
 	check(t, err)
 	http, err := ports.Free(len(places))
@@ -47,7 +54,7 @@ func startCluster(ctx context.Context, t testing.TB, dir string) (*process.Clust
 	cluster, err := process.StartAt(ctx, filepath.Join(dir, "coxswain"), dir, places)
 	check(t, err)
 	t.Cleanup(func() { cluster.Close() })
-	return cluster, []string{"COXSWAIN_SERVERS=" + strings.Join(cluster.Addrs(), ","), "COXSWAIN_HTTP_SERVERS=" + strings.Join(http, ",")}
+	return servers{cluster, places, http}, []string{"COXSWAIN_SERVERS=" + strings.Join(cluster.Addrs(), ","), "COXSWAIN_HTTP_SERVERS=" + strings.Join(http, ",")}
 }
 
 // A worker is a running example. It must exit only when it is killed.
@@ -73,8 +80,8 @@ func startWorker(t *testing.T, dir string, env, command []string) worker {
 	return w
 }
 
-// TestInteropPool runs the three worker examples on one queue. Each acknowledges a job by creating its
-// result, and exits if that exists, so equal counts and no exit mean exactly one result per job.
+// TestInteropPool runs the three worker examples on one queue. Each acknowledges a job by storing its
+// result and counting it, so equal counts mean that each job took effect exactly once.
 func TestInteropPool(t *testing.T) {
 	dir, python := clients.NodeProject(t), clients.Python(t)
 	check(t, binaries.Build(dir, "cmd/coxswain", "examples/worker"))
@@ -151,6 +158,10 @@ func TestInteropPool(t *testing.T) {
 	check(t, err)
 	if left, err := queue.Len(ctx); err != nil || left != 0 || results.NumChildren != int64(added) {
 		t.Errorf("%d jobs gave %d results, and %d are left: %v", added, results.NumChildren, left, err)
+	}
+	finished, err := c.Get(ctx, "/finished")
+	if err != nil || string(finished.Data) != fmt.Sprint(added) {
+		t.Errorf("%d jobs were counted as %s: %v", added, finished.Data, err)
 	}
 	t.Logf("%d jobs, %d results; %d worker kills, %d freezes, %d leader kills", added, results.NumChildren, kills, freezes, leaderKills)
 }
