@@ -76,6 +76,20 @@ locks: ## pause a lock holder past its timeout LOCKS=200 times and check the fen
 pool: ## run JOBS=10000 jobs on Python, Node and Go workers through kills and freezes
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run TestInteropPool -count=1 -v -timeout 60m -args -pool.jobs $(JOBS)
 
+.PHONY: test-tooz test-clients-long test-clients-load
+TOOZ = 'tooz[etcd3gw,ipc,memcached,redis]==9.2.0' testtools==2.9.2 fixtures==4.3.2
+bin/_tooz/installed:
+	python3 -m venv $(@D) && $(@D)/bin/pip install --quiet $(TOOZ) && touch $@
+
+test-tooz: binaries bin/_tooz/installed ## run tooz's lock tests on the Python client
+	PYTHONPATH=client/python COXSWAIN_BINARY=bin/coxswain bin/_tooz/bin/python internal/test/clients/testdata/tooz_locks.py
+
+test-clients-long: test-tooz ## run test-tooz, and test-clients with every call interrupted at every step
+	EVERY_CALL=1 $(MAKE) --no-print-directory test-clients
+
+test-clients-load: ## run 2,000 watches and 500 waiters on a tenth of a core, and freeze servers behind balancers (needs nginx and haproxy)
+	PATH="$$PATH:/usr/sbin" $(GO) test -vet=off -tags interop ./internal/test/clients -run 'TestCrowd|TestBalancer' -count=1 -v -timeout 30m
+
 elections: ## check ELECTIONS=200 leader changes of the election recipe under faults
 	$(GO) test ./recipes -run 'TestElections$$' -v -timeout 30m -args -elections $(ELECTIONS)
 
