@@ -173,6 +173,7 @@ func helpTexts(t *testing.T) string {
 	for _, variable := range regexp.MustCompile(`(?:variable\("|env\.COXSWAIN_)([A-Z_]+)`).FindAllStringSubmatch(settings, -1) {
 		all.WriteString("COXSWAIN_" + variable[1] + "\n")
 	}
+	all.WriteString(readFile(t, "client/python/coxswain/pytest_plugin.py")) // its fixtures and variable
 	for line := range strings.Lines(readFile(t, "Makefile") + readFile(t, "suites.mk")) {
 		if target, _, ok := strings.Cut(line, ":"); ok {
 			all.WriteString("make " + target + "\n")
