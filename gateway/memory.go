@@ -46,8 +46,11 @@ func (r *request) keep(bytes int) error {
 
 // priority classifies the memory that r keeps.
 func (r *request) priority() budget.Priority {
-	if r.route.id == "renewSession" || r.Header.Get("Last-Event-ID") != "" {
+	switch {
+	case r.route.id == "renewSession":
 		return budget.Resume
+	case r.Header.Get("Last-Event-ID") != "":
+		return budget.Restore
 	}
 	return budget.Ordinary
 }

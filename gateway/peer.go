@@ -57,7 +57,7 @@ func (c *clients) connect(who caller) (net.Conn, error) {
 		return s.ConnectAdministrator()
 	}
 	conn, err := c.server.Connect(who.from, who.certificate)
-	if end, ok := conn.(peer); ok && who.deletes {
+	if end, ok := conn.(peer); ok && who.repairs {
 		end.Repair()
 	}
 	return conn, err

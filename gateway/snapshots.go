@@ -79,7 +79,7 @@ func (s *snapshots) latest(filter instanceFilter) (_ *encoding, changed <-chan s
 	e := s.encoded[filter]
 	if e == nil {
 		data := encodeJSON(s.state.value(filter))
-		if err := s.holder.Charge(feedBytes+s.bytes+cap(data), budget.Resume); err != nil {
+		if err := s.holder.Charge(feedBytes+s.bytes+cap(data), budget.Restore); err != nil {
 			return nil, nil, nil, err
 		}
 		e = &encoding{data, sha256.Sum256(data)}

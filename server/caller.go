@@ -40,8 +40,9 @@ type caller struct {
 	fixedBytes    int             // the charge without watches
 	watchPriority budget.Priority // Always, except while the caller itself changes its watches
 
-	mu sync.Mutex
-	id session.ID // zero without a session
+	mu          sync.Mutex
+	id          session.ID // zero without a session
+	watchExempt bool       // the namespace's watch limit does not apply to the change in progress
 }
 
 // init prepares c. evict is called when c must give up its output: see [budget.Pool.NewHolder].

@@ -15,7 +15,7 @@ import (
 
 const (
 	// etcdLoginBytes covers a connection's transport and its free calls.
-	etcdLoginBytes = 64 << 10
+	etcdLoginBytes = 56 << 10
 	// etcdWatchBytes is the memory of a watch besides its placeholder.
 	etcdWatchBytes = 512
 
@@ -31,7 +31,7 @@ var etcdCalls = [...]struct {
 	priority budget.Priority
 }{
 	etcd.ShortCall: {12 << 10, budget.Burst},
-	etcd.LongCall:  {32 << 10, budget.Ordinary},
+	etcd.LongCall:  {24 << 10, budget.Ordinary},
 	etcd.Renewals:  {32 << 10, budget.Resume},
 }
 

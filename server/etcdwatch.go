@@ -54,7 +54,7 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (w *kv.Watch, now znode
 	}
 	priority := budget.Ordinary
 	if start != 0 && int64(c.now()-c.owner.accepted) < etcdResumeTime.Milliseconds() {
-		priority = budget.Resume
+		priority = budget.Restore
 	}
 	c.returns.Store(true)
 	var full error

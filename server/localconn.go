@@ -32,7 +32,7 @@ func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
 	return l.server.budget.NewHolder(l.Namespace(), interrupt)
 }
 
-// Repair tells that the client has come to delete or release something. It must precede the Hello.
+// Repair tells that the client has come to delete, release or renew. It must precede the Hello.
 func (l *localConn) Repair() { l.conn.repairs.Store(true) }
 
 // Delegate opens a connection with every permission that is charged to that namespace.

@@ -105,6 +105,20 @@ func TestSessionReconnectsToFullServer(t *testing.T) {
 	}
 }
 
+// The watches of sessions that fail over must not keep another one from attaching.
+func TestRestoredWatchesLeaveMemoryForSessions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p := open(t, s)
+		p.hangUp(s)
+		s.budget.Forget(p.welcome.SessionID) // as if it came from another server
+		fillMemory(s, budget.Restore)
+		if _, w := p.resume(s); w.Code != wire.CodeOK {
+			t.Errorf("got %v %q", w.Code, w.Detail)
+		}
+	})
+}
+
 func TestFiredWatchesCanBeSetAgainOnFullServer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withSmallMemory)
@@ -187,7 +201,7 @@ func TestClientsCannotStopWrites(t *testing.T) {
 			time.Sleep(2 * periodicEvery)
 		}
 		p.done(create("/a"))
-		if got := s.budget.Held(budget.Resident) >> 20; got != 57 {
+		if got := s.budget.Held(budget.Resident) >> 20; got != 59 {
 			t.Errorf("clients have %d MiB", got)
 		}
 	})

@@ -91,7 +91,7 @@ func (m *monitor) report() *health.Report {
 	}
 	r.ClientBytes = m.budget.Held(budget.Resident)
 	if m.limits.Load().MemoryLimit > 0 {
-		r.SpareBytes = new(m.budget.Usage().ResumeRoom)
+		r.SpareBytes = new(m.budget.Usage().RestoreRoom)
 	}
 	for _, p := range m.problems.Current() {
 		if p.Code == health.QuotaReached || p.Code == health.ShareLow {

@@ -70,7 +70,7 @@ func (w connWatches) with(f func(*watch.Table[*caller])) {
 func (w connWatches) change(priority budget.Priority, f func(*watch.Table[*caller]) error) error {
 	w.c.inWatches = true
 	err := w.c.changeWatches(priority, f)
-	w.c.inWatches = false
+	w.c.inWatches, w.c.watchExempt = false, false
 	return err
 }
 
@@ -82,29 +82,35 @@ func (w connWatches) restore(f func(*watch.Table[*caller]) error) error {
 	if c.hello.SessionID == 0 || int64(c.now()-c.helloAt) >= info.TimeoutMS {
 		return w.change(budget.Ordinary, f)
 	}
-	err := w.change(budget.Resume, f)
+	c.watchExempt = true
+	err := w.change(budget.Restore, f)
 	if _, full := err.(*budget.Full); full {
 		c.unrestored = err
 	}
 	return err
 }
 
+// Add gives priority to a watch on an ephemeral node of the session, because a holder that cannot
+// watch its node has to give up its lock. The gateway watches on behalf of other sessions.
 func (w connWatches) Add(kind wire.WatchKind, path string) error {
-	priority := budget.Ordinary
-	if w.guardsOwnNode(path) {
-		priority = budget.Resume
+	c, priority := w.c, budget.Ordinary
+	if owner := w.ownerOf(path); owner != 0 && (owner == c.id || c.local) {
+		priority, c.watchExempt = budget.Resume, owner == c.id
 	}
-	return w.change(priority, func(t *watch.Table[*caller]) error { return t.Add(&w.c.caller, kind, path) })
+	return w.change(priority, func(t *watch.Table[*caller]) error { return t.Add(&c.caller, kind, path) })
 }
 
-// guardsOwnNode reports whether a session under a limit owns the ephemeral node at path. A
-// holder that cannot watch its node has to give up its lock. The node quota bounds these watches.
-func (w connWatches) guardsOwnNode(path string) bool {
+// ownerOf returns the session that owns an ephemeral node, or zero. It skips the lookup if no limit
+// applies.
+func (w connWatches) ownerOf(path string) session.ID {
 	if w.c.principal.Membership().Namespace.Watches == 0 && w.c.limits.Load().MemoryLimit == 0 {
-		return false
+		return 0
 	}
 	n := w.c.replica.locked().Tree().Get(path)
-	return n != nil && n.Lease() == 0 && session.ID(n.Stat().Owner) == w.c.id
+	if n == nil || n.Lease() != 0 {
+		return 0
+	}
+	return session.ID(n.Stat().Owner)
 }
 
 func (w connWatches) Has(kind wire.WatchKind, path string) (found bool) {
@@ -167,8 +173,7 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 	return done
 }
 
-// changeWatches calls f with the watch table locked, and reports a rejection. At priority Resume, the
-// namespace's watch limit does not apply either.
+// changeWatches calls f with the watch table locked, and reports a rejection.
 func (c *caller) changeWatches(priority budget.Priority, f func(*watch.Table[*caller]) error) (err error) {
 	c.watches.with(func(t *watch.Table[*caller]) {
 		c.watchPriority = priority
@@ -200,5 +205,5 @@ func (c *caller) chargeWatches(bytes int) error {
 
 // watchGroup implements [watch.Table].GroupOf.
 func (c *caller) watchGroup() *watch.Group {
-	return c.principal.Membership().WatchGroup(c.watchPriority == budget.Resume)
+	return c.principal.Membership().WatchGroup(c.watchExempt)
 }

@@ -16,7 +16,9 @@ const (
 	Ordinary
 	// Connect is a new connection, which may have come to delete something.
 	Connect
-	// Resume keeps a session, lock, watch or stream that the cluster has already accepted.
+	// Restore is a watch or stream that the cluster has already accepted.
+	Restore
+	// Resume keeps a session, lease or lock alive. Restored watches cannot take its part.
 	Resume
 	// Repair is a connection that is known to release, delete or renew.
 	Repair
@@ -25,7 +27,7 @@ const (
 )
 
 // reserveParts is how far each priority may fill the reserve, in 64ths of the memory limit.
-var reserveParts = [Always]int64{Burst: 0, Ordinary: 0, Connect: 2, Resume: 6, Repair: 7}
+var reserveParts = [Always]int64{Burst: 0, Ordinary: 0, Connect: 2, Restore: 6, Resume: 7, Repair: 8}
 
 // Parts of the memory limit, as divisors. The package documentation has the rules that use them.
 const (
@@ -161,7 +163,7 @@ func (h *Holder) charge(n int64, priority Priority) error {
 	}
 	drawn := min(max(more, 0), c.bytes)
 	if drawn == more {
-		priority = max(priority, Resume)
+		priority = max(priority, Restore)
 	}
 	if err := p.commit(a, more, -drawn, priority); err != nil {
 		return err
@@ -240,10 +242,10 @@ type Usage struct {
 	Committed int64 // in use or withheld for claims
 	Overdraft int64 // the part of it that is in the reserve, up to the reserve's size
 
-	// Namespace is the account that has committed most. Room and ResumeRoom are how much more it may
-	// take at priorities Ordinary and Resume.
-	Namespace        string
-	Room, ResumeRoom int64
+	// Namespace is the account that has committed most. Room and RestoreRoom are how much more it may
+	// take at priorities Ordinary and Restore.
+	Namespace         string
+	Room, RestoreRoom int64
 }
 
 // Usage returns the current usage.
@@ -259,6 +261,6 @@ func (p *Pool) Usage() Usage {
 	room := max(p.room(largest), 0)
 	return Usage{
 		Committed: p.committed, Overdraft: min(p.overdraft.Load(), p.limit/64*reserveParts[Repair]),
-		Namespace: largest.namespace, Room: room, ResumeRoom: room + p.reserveRoom(largest, Resume),
+		Namespace: largest.namespace, Room: room, RestoreRoom: room + p.reserveRoom(largest, Restore),
 	}
 }

@@ -21,7 +21,7 @@ func TestPrioritiesAreRejectedInOrder(t *testing.T) {
 	var p Pool
 	p.Configure(640*mib, 420*mib, false)
 	h := p.NewHolder("", nil)
-	for priority, want := range []int{Burst: 400, Ordinary: 400, Connect: 420, Resume: 460, Repair: 470} {
+	for priority, want := range []int{Burst: 400, Ordinary: 400, Connect: 420, Restore: 460, Resume: 470, Repair: 480} {
 		if got := fill(h, Priority(priority)); got != want {
 			t.Errorf("priority %d reached %d MiB, want %d", priority, got, want)
 		}
@@ -35,13 +35,13 @@ func TestNamespacesLeaveMemoryForEachOther(t *testing.T) {
 	var p Pool
 	p.Configure(640*mib, 420*mib, true)
 	greedy, other := p.NewHolder("a", nil), p.NewHolder("b", nil)
-	if ordinary, resumed := fill(greedy, Ordinary), fill(greedy, Resume); ordinary != 300 || resumed != 345 {
-		t.Errorf("the first namespace got %d and %d MiB", ordinary, resumed)
+	if ordinary, restored := fill(greedy, Ordinary), fill(greedy, Restore); ordinary != 300 || restored != 345 {
+		t.Errorf("the first namespace got %d and %d MiB", ordinary, restored)
 	}
-	if ordinary, resumed := fill(other, Ordinary), fill(other, Resume); ordinary != 75 || resumed != 86 {
-		t.Errorf("the second namespace got %d and %d MiB", ordinary, resumed)
+	if ordinary, restored := fill(other, Ordinary), fill(other, Restore); ordinary != 75 || restored != 86 {
+		t.Errorf("the second namespace got %d and %d MiB", ordinary, restored)
 	}
-	if full, ok := errors.AsType[*Full](greedy.Charge(346*mib, Resume)); !ok || full.Namespace != "a" {
+	if full, ok := errors.AsType[*Full](greedy.Charge(346*mib, Restore)); !ok || full.Namespace != "a" {
 		t.Errorf("got %v", full)
 	}
 }
@@ -68,7 +68,6 @@ func TestClaimsExpire(t *testing.T) {
 	})
 }
 
-
 // modelClient is a session in [TestAdmissionModel].
 type modelClient struct {
 	namespace string
@@ -81,7 +80,7 @@ func TestAdmissionModel(t *testing.T) {
 	const (
 		limit    = 256 * mib
 		capacity = limit/3*2 + limit/16 // without data
-		reserve  = limit / 64 * 7
+		reserve  = limit / 8
 	)
 	for seed := range uint64(40) {
 		rng, shared := rand.New(rand.NewPCG(seed, 0)), seed%2 == 1

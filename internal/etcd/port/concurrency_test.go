@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +12,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -116,4 +119,48 @@ func (c *cluster) fillShare(streams int) {
 	for _, release := range releases[:streams] {
 		release()
 	}
+}
+
+func TestWatcherReconnectsToFullServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withMemory(64<<20))
+		filler, watcher := c.etcd(0), c.etcd(0)
+		lease := must(filler.Grant(c.ctx, 600)).ID
+		watchAll := func(e *clientv3.Client) {
+			for i := range 20 {
+				if _, created := watchFrom(c.ctx, e, strings.Repeat("k", 1000+i), 1); created.Canceled {
+					t.Fatal(created.CancelReason)
+				}
+			}
+		}
+		watchAll(watcher)
+		socket := c.accepted.Load().(backend.Conn)
+		socket.Close()
+		watcher.Close()
+
+		other := must(c.Server(0).ConnectAdministrator())
+		defer other.Close()
+		for step := 64 << 20; step >= budget.Quantum; {
+			if other.(inprocess.Peer).NewHolder(nil).Charge(step, budget.Repair) != nil {
+				step /= 2
+			}
+		}
+		watchAll(c.etcd(0))
+		must(0, renew(c.ctx, filler, lease))
+	})
+}
+
+func TestFullServerAdmitsConnectionsThatDelete(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withMemory(64<<20))
+		var err error
+		for err == nil {
+			_, err = c.etcd(0).Put(c.ctx, "a", "")
+			if err == nil {
+				c.fillShare(0)
+			}
+		}
+		c.wantError(err, "share of --memory-limit")
+		must(c.etcd(0).Delete(c.ctx, "a"))
+	})
 }

@@ -1,0 +1,66 @@
+package gateway_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/server/servertest"
+)
+
+func withSmallMemory(c *server.Config) {
+	c.MemoryLimit, c.ReadHeap = overload.MemoryLimitMin, func() overload.Heap { return overload.Heap{} }
+}
+
+// fillMemory takes all the memory that the server admits at a priority.
+func (s *site) fillMemory(t *testing.T, priority budget.Priority) {
+	conn, err := s.server.ConnectAdministrator()
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
+	time.Sleep(time.Second) // virtual; closed connections return their memory
+	for step := overload.MemoryLimitMin; step >= budget.Quantum; {
+		if conn.(inprocess.Peer).NewHolder(nil).Charge(step, priority) != nil {
+			step /= 2
+		}
+	}
+}
+
+func TestFullServerKeepsHoldsAndStreams(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		session := s.open(t, "?ttl=10m")
+		var holds []string
+		for i := range 30 {
+			holds = append(holds, s.ask(t, fmt.Sprint("POST /v1/locks/", i), "", session).field(t, "hold"))
+		}
+		renewal, _ := json.Marshal(map[string]any{"holds": holds})
+		service := s.follow(t, "/v1/services/web?follow=true")
+		service.next()
+
+		s.fillMemory(t, budget.Connect)
+		s.run(t, []step{
+			{"GET /v1/watch/a", "", "", 429, "--memory-limit"},
+			{"PUT /v1/session?wait=1s", string(renewal), session, 200, `"lost":[]`},
+			{"PUT /v1/services/web/a", `{"address":"192.0.2.1:80","metadata":{"pad":"` + strings.Repeat("x", 20_000) + `"}}`, session, 201, ""},
+		})
+		service.want(t, "192.0.2.1")
+		s.follow(t, "/v1/watch/a", "Last-Event-ID: 0x1")
+	})
+}
+
+func TestFullServerAdmitsNewClientsThatDelete(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s.fillMemory(t, budget.Resume)
+		s.run(t, []step{{"PUT /v1/nodes/a", "x", "", 429, "--memory-limit"}, {"DELETE /v1/nodes/a", "", "", 404, ""}})
+	})
+}
