@@ -201,7 +201,7 @@ func TestClientsCannotStopWrites(t *testing.T) {
 			time.Sleep(2 * periodicEvery)
 		}
 		p.done(create("/a"))
-		if got := s.budget.Held(budget.Resident) >> 20; got != 59 {
+		if got := s.budget.Held(budget.Resident) >> 20; got != 53 {
 			t.Errorf("clients have %d MiB", got)
 		}
 	})

@@ -26,8 +26,9 @@ const (
 	Always
 )
 
-// reserveParts is how far each priority may fill the reserve, in 64ths of the memory limit.
-var reserveParts = [Always]int64{Burst: 0, Ordinary: 0, Connect: 2, Restore: 6, Resume: 7, Repair: 8}
+// reserveParts is how far each priority may fill the reserve, in 128ths of the memory limit. With
+// the pool, that makes 79% of the limit; the collector starts to struggle at 80% of a small one.
+var reserveParts = [Always]int64{Burst: 0, Ordinary: 0, Connect: 3, Restore: 6, Resume: 7, Repair: 8}
 
 // Parts of the memory limit, as divisors. The package documentation has the rules that use them.
 const (
@@ -102,7 +103,7 @@ func (p *Pool) room(a *account) int64 {
 
 // reserveRoom returns how much more a may take from the reserve.
 func (p *Pool) reserveRoom(a *account, priority Priority) int64 {
-	return max(p.share(p.limit/64*reserveParts[priority], p.overdraft.Load(), a.overdraft), 0)
+	return max(p.share(p.limit/128*reserveParts[priority], p.overdraft.Load(), a.overdraft), 0)
 }
 
 // admit decides whether a may commit n more bytes, and takes what the pool lacks from the reserve.
@@ -260,7 +261,7 @@ func (p *Pool) Usage() Usage {
 	}
 	room := max(p.room(largest), 0)
 	return Usage{
-		Committed: p.committed, Overdraft: min(p.overdraft.Load(), p.limit/64*reserveParts[Repair]),
+		Committed: p.committed, Overdraft: min(p.overdraft.Load(), p.limit/128*reserveParts[Repair]),
 		Namespace: largest.namespace, Room: room, RestoreRoom: room + p.reserveRoom(largest, Restore),
 	}
 }

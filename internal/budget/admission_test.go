@@ -21,7 +21,7 @@ func TestPrioritiesAreRejectedInOrder(t *testing.T) {
 	var p Pool
 	p.Configure(640*mib, 420*mib, false)
 	h := p.NewHolder("", nil)
-	for priority, want := range []int{Burst: 400, Ordinary: 400, Connect: 420, Restore: 460, Resume: 470, Repair: 480} {
+	for priority, want := range []int{Burst: 400, Ordinary: 400, Connect: 415, Restore: 430, Resume: 435, Repair: 440} {
 		if got := fill(h, Priority(priority)); got != want {
 			t.Errorf("priority %d reached %d MiB, want %d", priority, got, want)
 		}
@@ -35,13 +35,13 @@ func TestNamespacesLeaveMemoryForEachOther(t *testing.T) {
 	var p Pool
 	p.Configure(640*mib, 420*mib, true)
 	greedy, other := p.NewHolder("a", nil), p.NewHolder("b", nil)
-	if ordinary, restored := fill(greedy, Ordinary), fill(greedy, Restore); ordinary != 300 || restored != 345 {
+	if ordinary, restored := fill(greedy, Ordinary), fill(greedy, Restore); ordinary != 300 || restored != 322 {
 		t.Errorf("the first namespace got %d and %d MiB", ordinary, restored)
 	}
-	if ordinary, restored := fill(other, Ordinary), fill(other, Restore); ordinary != 75 || restored != 86 {
+	if ordinary, restored := fill(other, Ordinary), fill(other, Restore); ordinary != 75 || restored != 81 {
 		t.Errorf("the second namespace got %d and %d MiB", ordinary, restored)
 	}
-	if full, ok := errors.AsType[*Full](greedy.Charge(346*mib, Restore)); !ok || full.Namespace != "a" {
+	if full, ok := errors.AsType[*Full](greedy.Charge(323*mib, Restore)); !ok || full.Namespace != "a" {
 		t.Errorf("got %v", full)
 	}
 }
@@ -80,7 +80,7 @@ func TestAdmissionModel(t *testing.T) {
 	const (
 		limit    = 256 * mib
 		capacity = limit/3*2 + limit/16 // without data
-		reserve  = limit / 8
+		reserve  = limit / 16
 	)
 	for seed := range uint64(40) {
 		rng, shared := rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
