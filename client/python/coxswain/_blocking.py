@@ -15,6 +15,7 @@ from ._errors import Closed, Error, WaitTimeout
 from ._locks import Entry
 from ._registration import Registering
 from ._runner import Runner
+from ._runtime import uses_gevent
 from ._settings import Options
 from ._state import State, log
 from ._values import Data, _Payload
@@ -366,10 +367,10 @@ class Client:
 def _end_sessions() -> None:
     """Free the locks of a program that exits without closing its clients.
 
-    If other threads are still running, they may be using the locks, which then expire instead.
+    If other threads or greenlets may still be using the locks, they expire instead.
     """
     others = (t for t in threading.enumerate() if t is not threading.current_thread())
-    if any(not thread.name.startswith("coxswain") for thread in others):
+    if uses_gevent() or any(not thread.name.startswith("coxswain") for thread in others):
         return
     for client in list(_open_clients):
         if os.getpid() in client._runners:
