@@ -43,6 +43,18 @@ def _blocking(
     return call
 
 
+def _simple(
+    method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]],
+) -> Callable[Concatenate[Any, P], T]:
+    """Like _blocking, for a method that may run in the calling thread. See the module _direct."""
+
+    @functools.wraps(method)
+    def call(self: _Wrapper[Any], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return self._runner.run_here(method(self._inner, *args, **kwargs))
+
+    return call
+
+
 class Watch(_Wrapper[aio.Watch[T]], Generator[T, None, None]):
     """An endless iterator. Interrupting a wait for its next value loses nothing, and an error repeats."""
 
@@ -112,7 +124,7 @@ class Hold(_Wrapper[aio.Hold]):
         self._inner.check()
 
     sleep = _blocking(aio.Hold.sleep)
-    commit = _blocking(aio.Hold.commit)
+    commit = _simple(aio.Hold.commit)
 
 
 class Item(Hold, _Payload):
@@ -253,21 +265,21 @@ class Client:
             self._runner.run(self._inner.close())
             self._runner.stop()
 
-    get = _blocking(aio.Client.get)
-    exists = _blocking(aio.Client.exists)
-    children = _blocking(aio.Client.children)
-    tree = _blocking(aio.Client.tree)
-    put = _blocking(aio.Client.put)
-    create = _blocking(aio.Client.create)
-    delete = _blocking(aio.Client.delete)
-    incr = _blocking(aio.Client.incr)
-    transaction = _blocking(aio.Client.transaction)
-    leader = _blocking(aio.Client.leader)
-    enqueue = _blocking(aio.Client.enqueue)
-    queue_length = _blocking(aio.Client.queue_length)
-    instances = _blocking(aio.Client.instances)
-    get_config = _blocking(aio.Client.get_config)
-    set_config = _blocking(aio.Client.set_config)
+    get = _simple(aio.Client.get)
+    exists = _simple(aio.Client.exists)
+    children = _simple(aio.Client.children)
+    tree = _simple(aio.Client.tree)
+    put = _simple(aio.Client.put)
+    create = _simple(aio.Client.create)
+    delete = _simple(aio.Client.delete)
+    incr = _simple(aio.Client.incr)
+    transaction = _simple(aio.Client.transaction)
+    leader = _simple(aio.Client.leader)
+    enqueue = _simple(aio.Client.enqueue)
+    queue_length = _simple(aio.Client.queue_length)
+    instances = _simple(aio.Client.instances)
+    get_config = _simple(aio.Client.get_config)
+    set_config = _simple(aio.Client.set_config)
     watch = _iterating(aio.Client.watch)
     watch_leader = _iterating(aio.Client.watch_leader)
     watch_instances = _iterating(aio.Client.watch_instances)

@@ -34,6 +34,9 @@ class Failure(Exception):
         self.cause = cause
 
 
+ABORTED = Failure("aborted", "another request to this server failed")
+
+
 def failure_of(error: BaseException | None, otherwise: Cause) -> Failure:
     message = "the connection was closed" if error is None else str(error) or type(error).__name__
     if isinstance(error, ssl.SSLCertVerificationError) or CERTIFICATE_ALERT.search(message):
@@ -84,6 +87,10 @@ class Exchange:
     def ended(self) -> bool:
         return self.complete or self.failure is not None
 
+    @property
+    def streaming(self) -> bool:
+        return self.stream and self.status > 0
+
     def begin(self, status: int) -> None:
         self.status = status
         self.silence = 0
@@ -109,10 +116,8 @@ class Exchange:
             self._wake()
 
     async def response(self) -> None:
-        """Wait for the complete response, or for the start of a stream."""
-        while not self.complete and not (self.stream and self.status):
-            if self.failure:
-                raise Failure(self.failure.cause, str(self.failure))  # exchanges share failures
+        """Wait for the complete response, the start of a stream, or a failure."""
+        while not self.ended and not self.streaming:
             await self._changed()
 
     async def read(self) -> bytes:
@@ -122,12 +127,12 @@ class Exchange:
         size, self.buffered = self.buffered, 0
         if self.connection and not self.ended:
             self.connection.resume(self, size)
-        return self.take()
-
-    def take(self) -> bytes:
-        data = b"".join(self._chunks)
+        data = self.content()
         self._chunks.clear()
         return data
+
+    def content(self) -> bytes:
+        return b"".join(self._chunks)
 
     def _changed(self) -> "asyncio.Future[None]":
         self._waiter = asyncio.get_running_loop().create_future()

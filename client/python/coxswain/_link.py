@@ -7,6 +7,7 @@ for as long as the process has descriptors to spare.
 
 import asyncio
 import math
+import socket
 import ssl
 import sys
 import time
@@ -15,7 +16,8 @@ from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
-from ._exchange import Exchange, Failure, Lane, failure_of
+from ._direct import Direct
+from ._exchange import ABORTED, Exchange, Failure, Lane, failure_of
 from ._http1 import Http1
 from ._http2 import Http2
 from ._resolver import Resolver
@@ -33,8 +35,6 @@ HTTP2_SILENCE = 2.0  # after which a request's timeout is blamed on its connecti
 TICK = 0.1
 TICK_MAX = 0.3
 
-ABORTED = Failure("aborted", "another request to this server failed")
-
 
 def _spare_descriptors() -> float:
     """Return how many descriptors waits and streams may take without starving the other lanes."""
@@ -43,7 +43,7 @@ def _spare_descriptors() -> float:
     import resource
 
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    return math.inf if limit < 0 else limit - max(limit // 8, 40)
+    return math.inf if limit < 0 else limit - max(limit // 8, 56)
 
 
 class Link:
@@ -51,6 +51,9 @@ class Link:
         """turn selects the URL and its first address. probe is called on every tick with requests open."""
         self.url = settings.urls[turn % len(settings.urls)]
         self.quiet = math.inf  # seconds since the last response that needed a quorum
+        self.answered = -math.inf  # when that was
+        self.direct: Direct | None = None  # once an address has accepted a connection
+        self._address = ""
         parts = urlsplit(self.url)
         self._scheme, self._host = parts.scheme, parts.hostname or ""
         self._authority = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
@@ -97,6 +100,8 @@ class Link:
 
     def reconnect(self) -> None:
         """Replace the connections that are not in use. A load balancer may then choose another server."""
+        if self.direct:
+            self.direct.close_idle()
         for idle in self._idle.values():
             while idle:
                 idle.pop().close()
@@ -107,6 +112,8 @@ class Link:
     def close(self) -> list["asyncio.Task[None]"]:
         """Abort every exchange, and return the tasks that are still ending."""
         self._closed = True
+        if self.direct:
+            self.direct.close()
         if self._timer:
             self._timer.cancel()
         for exchange in self._exchanges:
@@ -208,14 +215,25 @@ class Link:
         )
         first, last = self._rotation, self._rotation + len(addresses) - 1
         while True:
+            address = addresses[first % len(addresses)]
             try:
-                address = addresses[first % len(addresses)]
-                return (await self._loop.create_connection(protocol, address, self._port, **options))[1]
+                _, connection = await self._loop.create_connection(protocol, address, self._port, **options)
+                break
             except OSError:
                 if first == last:
                     raise
             first += 1
             self._rotation = first
+        self._address = address
+        self.direct = self.direct or Direct(self._authority, self._connect_blocking)
+        return connection
+
+    def _connect_blocking(self) -> socket.socket:
+        timeout = min(CONNECT_TIMEOUT, self._settings.timeout)
+        sock = socket.create_connection((self._address, self._port), timeout)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        tls = self._settings.tls if self._scheme == "https" else None
+        return tls.wrap_socket(sock, server_hostname=self._host) if tls else sock
 
     def _tick(self) -> None:
         now = time.monotonic()

@@ -1,10 +1,12 @@
 """An event loop in a native thread, which renews the session whatever the callers do."""
 
 import asyncio
+import inspect
 import os
 import sys
 import threading
-from collections.abc import Coroutine
+import types
+from collections.abc import Coroutine, Generator
 from contextlib import suppress
 from typing import Any, TypeVar
 
@@ -60,6 +62,16 @@ class _Call:
         self.work, self.done = work, _new_signal()
 
 
+async def _resume(work: Coroutine[Any, Any, T]) -> T:
+    """Await a coroutine that has already started, which await itself refuses to do."""
+
+    @types.coroutine
+    def rest() -> Generator[Any, Any, T]:
+        return (yield from work.__await__())
+
+    return await rest()
+
+
 class Runner:
     def __init__(self) -> None:
         patcher = sys.modules.get("eventlet.patcher")
@@ -97,6 +109,22 @@ class Runner:
             raise call.error
         result: T = call.result
         return result
+
+    def run_here(self, work: Coroutine[Any, Any, T]) -> T:
+        """Like run, but run work in this thread until it calls enter_loop."""
+        if asyncio._get_running_loop() or uses_gevent() or sys.is_finalizing():
+            return self.run(work)
+        try:
+            work.send(None)
+        except StopIteration as done:
+            result: T = done.value
+            return result
+        try:
+            return self.run(_resume(work))
+        except Closed as e:
+            if inspect.getcoroutinestate(work) == inspect.CORO_SUSPENDED:
+                work.throw(e)  # it knows whether it has sent a write
+            raise
 
     def stop(self) -> None:
         """Let the calls of a closed client report their own outcomes, and then end the thread."""

@@ -9,6 +9,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from urllib.parse import unquote
 
+from ._direct import enter_loop
 from ._errors import Closed, Error, HoldLost, SessionExpired, Unavailable
 from ._exchange import Lane
 from ._runtime import now
@@ -207,6 +208,7 @@ class Sessions:
     async def get(self, persistent: bool) -> Session:
         if self._current and not self._current.ended.is_set():
             return self._current
+        await enter_loop()
         settings = self.transport.settings
         try:
             async with asyncio.timeout(None if persistent else settings.timeout):

@@ -13,10 +13,12 @@ import random
 import secrets
 import time
 from collections.abc import AsyncGenerator, Callable, Coroutine, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
+from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
 from ._exchange import Exchange, Failure, Lane
 from ._link import CONNECTIONS, Link
@@ -70,6 +72,13 @@ class Response:
     body: Json
     sent: float
     """When the successful attempt began, on the clock of now."""
+
+
+class _Attempt(NamedTuple):
+    link: Link
+    exchange: Exchange
+    credentials: object
+    sent: float
 
 
 def resource(kind: str, name: str, *, nested: bool = True) -> str:
@@ -139,12 +148,24 @@ class Transport:
 
     def number(self, request: Request) -> Callable[[], None]:
         """Give request an idempotency key, and return a function to call after its last attempt."""
-        key, sequence = self._keys.pop() if self._keys else (secrets.token_hex(16), 0)
+        try:
+            key, sequence = self._keys.pop()  # several threads may do this
+        except IndexError:
+            key, sequence = secrets.token_hex(16), 0
         request.headers["Idempotency-Key"], request.query["sequence"] = key, sequence + 1
         return lambda: self._keys.append((key, sequence + 1))
 
     async def write(self, request: Request) -> Response:
         """Like call, but apply the request exactly once."""
+        if in_caller():
+            done = self.number(request)
+            try:
+                response = await self._call_directly(request)
+            finally:
+                done()
+            if response:
+                return response
+            await enter_loop()
         async with self._slots:  # also bounds the keys that the cluster stores
             done = self.number(request)
             try:
@@ -154,6 +175,11 @@ class Transport:
 
     async def call(self, request: Request) -> Response:
         """Send a request that is safe to repeat until it succeeds or fails for good."""
+        if in_caller():
+            response = await self._call_directly(request)
+            if response:
+                return response
+            await enter_loop()
         if request.method != "GET":
             return (await self._open(request, stream=False))[0]
         async with self._starts if request.persistent else self._slots:
@@ -162,7 +188,7 @@ class Transport:
     async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json], None]:
         """Yield the ID and data, either of which may be None, of each event until the stream breaks."""
         async with self._starts:
-            _, link, exchange = await self._open(request, stream=True)
+            _, (link, exchange, _, _) = await self._open(request, stream=True)
         exchange.limit, exchange.give_up = STREAM_SILENCE, math.inf
         buffer = bytearray()
         try:
@@ -182,37 +208,60 @@ class Transport:
             link.reconnect()
         await asyncio.sleep(random.uniform(0.05, 0.2))  # the next request shows whether the server failed
 
-    async def _open(self, request: Request, stream: bool) -> tuple[Response, Link, Exchange]:
+    async def _call_directly(self, request: Request) -> Response | None:
+        """Make the first attempt in the calling thread, or return None without having sent anything."""
+        link = self._link
+        if link is None or link.direct is None or self.states.current != "connected":
+            return None
+        first = self._new_attempt(link, request, stream=False, timeouts=0)
+        exchange = first.exchange
+        if not link.direct.send(exchange):
+            return None
+        if exchange.complete and exchange.status < 300:
+            with suppress(Failure):
+                body = _body_of(exchange)
+                self._note_response(link, request)
+                return Response(exchange.headers, body, first.sent)
+        try:
+            await enter_loop()
+        except Closed as e:
+            request.uncertain = True
+            raise _final(request, e) from e
+        link.quiet = max(link.quiet, min(exchange.silence, time.monotonic() - link.answered))
+        return (await self._open(request, stream=False, first=first))[0]
+
+    async def _open(
+        self, request: Request, stream: bool, first: _Attempt | None = None
+    ) -> tuple[Response, _Attempt]:
         """Repeat request until it succeeds. The caller must finish the exchange of a stream."""
-        allowed = max(self.settings.timeout, request.timeout_min)
-        give_up = request.created + allowed
-        if time.monotonic() >= give_up and not request.persistent:
-            raise Unavailable(f"gave up after {allowed:g} s behind other requests of this client")
+        if first is None and time.monotonic() >= self._give_up(request) and not request.persistent:
+            raise Unavailable(
+                f"gave up after {self._allowed(request):g} s behind other requests of this client"
+            )
         failures = timeouts = 0
         while True:
-            if self.closed:
-                raise _final(request, Closed("the client is closed"))
-            endless = request.persistent and self._reached
-            link, credentials, sent = self._current_link(), self.settings.credentials(), now()
-            exchange = self._exchange(request, stream, timeouts)
-            if not endless:
-                exchange.give_up = max(give_up, time.monotonic()) + request.wait
-            request.wait = 0
+            attempt, first = first or await self._attempt(request, stream, timeouts), None
             try:
-                body = await self._attempt(link, exchange, request)
+                body = _body_of(attempt.exchange)
             except Failure as failure:
-                self._after_failure(link, exchange, request, failure, credentials, failures, timeouts)
+                self._after_failure(attempt, request, failure, failures, timeouts)
                 timeouts += failure.cause == "silent"
             else:
-                if exchange.status < 300:
-                    self._after_success(link, request)
-                    return Response(exchange.headers, body, sent), link, exchange
-                self._after_rejection(link, exchange, request, body, credentials)
+                if attempt.exchange.status < 300:
+                    self._after_success(attempt.link, request)
+                    return Response(attempt.exchange.headers, body, attempt.sent), attempt
+                self._after_rejection(attempt, request, body)
             if not self.closed:
-                await self._pause(request, failures, math.inf if endless else give_up, allowed)
+                await self._pause(request, failures)
             failures += 1
 
-    def _exchange(self, request: Request, stream: bool, timeouts: int) -> Exchange:
+    def _allowed(self, request: Request) -> float:
+        return max(self.settings.timeout, request.timeout_min)
+
+    def _give_up(self, request: Request) -> float:
+        return math.inf if request.persistent and self._reached else request.created + self._allowed(request)
+
+    def _new_attempt(self, link: Link, request: Request, stream: bool, timeouts: int) -> _Attempt:
         query = [_parameter(k, v) for k, v in request.query.items() if v is not None and v is not False]
         if self.settings.namespace:
             query.append(_parameter("namespace", self.settings.namespace))
@@ -227,49 +276,45 @@ class Transport:
         exchange = Exchange(lane, request.method, target, fields, request.body, limit, stream)
         if lane is Lane.LONG:
             exchange.pacer = self.pacer
-        return exchange
+        exchange.give_up = max(self._give_up(request), time.monotonic()) + request.wait
+        request.wait = 0
+        return _Attempt(link, exchange, self.settings.credentials(), now())
 
-    async def _attempt(self, link: Link, exchange: Exchange, request: Request) -> Json:
-        """Return the parsed body of a success, or the problem document of an error."""
+    async def _attempt(self, request: Request, stream: bool, timeouts: int) -> _Attempt:
+        """Send request once, and wait for its response or failure."""
+        if self.closed:
+            raise _final(request, Closed("the client is closed"))
+        attempt = self._new_attempt(self._current_link(), request, stream, timeouts)
+        link, exchange = attempt.link, attempt.exchange
         link.start(exchange)
         try:
             await exchange.response()
-        except Failure:
-            link.finish(exchange)
-            raise
         except asyncio.CancelledError:
             link.finish(exchange)
             request.uncertain |= exchange.sent
             raise
-        if exchange.stream:
-            return None
-        link.finish(exchange)
-        body = exchange.take()
-        if exchange.status >= 300:
-            return _problem_of(exchange.status, body)
-        try:
-            return None if exchange.status == 204 else json.loads(body.decode())
-        except ValueError:
-            raise Failure("broken", f"the response is not from coxswain's HTTP port: {body[:80]!r}") from None
+        if not exchange.streaming:
+            link.finish(exchange)
+        return attempt
 
-    def _after_success(self, link: Link, request: Request) -> None:
+    def _note_response(self, link: Link, request: Request) -> bool:
+        """Record that the server has responded, and report whether that needed a quorum."""
         request.uncertain = False
         self._reached = True
         self._probed = time.monotonic()
-        if request.path != "/v1/whoami" and not request.query.get("level"):  # these need no quorum
-            link.quiet = 0
+        if request.path == "/v1/whoami" or request.query.get("level"):
+            return False
+        link.quiet, link.answered = 0, self._probed
+        return True
+
+    def _after_success(self, link: Link, request: Request) -> None:
+        if self._note_response(link, request):
             self.states.enter("connected")
 
     def _after_failure(
-        self,
-        link: Link,
-        exchange: Exchange,
-        request: Request,
-        failure: Failure,
-        credentials: object,
-        failures: int,
-        timeouts: int,
+        self, attempt: _Attempt, request: Request, failure: Failure, failures: int, timeouts: int
     ) -> None:
+        link, exchange, credentials, _ = attempt
         cause = failure.cause
         if cause == "silent" and link.quiet < RESPONSIVE and timeouts == 0:
             cause = "slow"
@@ -285,9 +330,8 @@ class Transport:
         elif cause == "slow":
             link.reconnect()
 
-    def _after_rejection(
-        self, link: Link, exchange: Exchange, request: Request, problem: Json, credentials: object
-    ) -> None:
+    def _after_rejection(self, attempt: _Attempt, request: Request, problem: Json) -> None:
+        link, exchange, credentials, _ = attempt
         error = from_problem(exchange.status, problem)
         error.zxid = int(exchange.headers.get("coxswain-zxid", "0"), 16)
         verdict = after_response(exchange.status, error.code, problem.get("outcome"), request.uncertain)
@@ -300,7 +344,8 @@ class Transport:
         if verdict.action == "switch":
             self._fail_over(link, silent=False)
 
-    async def _pause(self, request: Request, failures: int, give_up: float, allowed: float) -> None:
+    async def _pause(self, request: Request, failures: int) -> None:
+        give_up, allowed = self._give_up(request), self._allowed(request)
         pause = min(0.01 * 2 ** min(failures, 6), 0.5)
         if time.monotonic() + pause >= give_up:
             raise _final(
@@ -367,6 +412,21 @@ def _parameter(name: str, value: object) -> str:
     if isinstance(value, int):
         return f"{name}={'true' if value is True else value}"
     return f"{name}={quote(str(value), safe='')}"
+
+
+def _body_of(exchange: Exchange) -> Json:
+    """Return the parsed body of a success or the problem document of an error, or raise Failure."""
+    if exchange.streaming:
+        return None
+    if exchange.failure:
+        raise Failure(exchange.failure.cause, str(exchange.failure))  # exchanges share failures
+    body = exchange.content()
+    if exchange.status >= 300:
+        return _problem_of(exchange.status, body)
+    try:
+        return None if exchange.status == 204 else json.loads(body.decode())
+    except ValueError:
+        raise Failure("broken", f"the response is not from coxswain's HTTP port: {body[:80]!r}") from None
 
 
 def _problem_of(status: int, body: bytes) -> Mapping[str, Any]:

@@ -7,6 +7,7 @@ import resource
 import socket
 import struct
 import time
+from contextlib import suppress
 from typing import Any
 from unittest.mock import Mock
 
@@ -14,7 +15,7 @@ import pytest
 from conftest import Cluster, in_loop
 from relay import relay
 
-from coxswain import aio
+from coxswain import Client, OutcomeUnknown, Unavailable, aio, testing
 from coxswain._exchange import Exchange, Lane
 from coxswain._http1 import Http1
 from coxswain._http2 import Http2, status_of
@@ -108,6 +109,17 @@ async def test_known_address_outlives_the_name_server(
             pass
 
 
+def test_write_to_a_stopped_server_is_known_to_have_failed() -> None:
+    with testing.server() as address:
+        client = Client(address, timeout=1)
+        for _ in range(2):  # the second leaves an idle connection of this thread
+            with suppress(Unavailable):
+                client.incr("/a")
+    with client, pytest.raises(Unavailable) as error:
+        client.incr("/a")
+    assert not isinstance(error.value, OutcomeUnknown)
+
+
 def connect(connection: Http1 | Http2) -> Exchange:
     transport: Any = Mock(asyncio.Transport, **{"get_write_buffer_size.return_value": 0})
     connection.connection_made(transport)
@@ -142,7 +154,7 @@ def test_parsers_accept_any_split_and_survive_any_damage(response: bytes) -> Non
     chance = random.Random(1)
     for at in range(len(response)):
         whole = parse(response)
-        assert (whole.complete, whole.status, whole.take()) == (True, 200, b"hello")
+        assert (whole.complete, whole.status, whole.content()) == (True, 200, b"hello")
         assert parse(response[:at]).failure
         assert parse(response[:at] + chance.randbytes(1) + response[at + 1 :]).ended
 

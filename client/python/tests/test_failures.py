@@ -1,6 +1,7 @@
 """Failures that a scripted server reproduces more reliably than a cluster."""
 
 import json
+import os
 import subprocess
 import threading
 import time
@@ -168,6 +169,10 @@ def test_tls_files_are_read_again(tmp_path: Path) -> None:
                 ca.write_text((tmp_path / "new/ca.pem").read_text(), "utf-16")
                 for file in cert, key:
                     (tmp_path / "new" / file.name).replace(file)
-                assert client.incr("/a") == 1
+                assert [client.incr("/a"), client.incr("/a")] == [1, 2]
+                before = len(os.listdir("/dev/fd"))
+                watches = [client.watch_leader("a") for _ in range(20)]
+                assert not any(map(next, watches))
+                assert len(os.listdir("/dev/fd")) - before < 15  # HTTP/2 works over TLS
         finally:
             server.kill()

@@ -116,6 +116,7 @@ class Trial:
             timeout = TIMEOUT if self.fault == "outage" else 30
             self.client = (Client if self.blocking else aio.Client)(address, timeout=timeout, ttl=600)
             if self.blocking:
+                await self.warm_up()
                 self.task = asyncio.create_task(asyncio.to_thread(run_blocking, self.call, self.client, root))
             else:
                 self.task = asyncio.create_task(run_async(self.call, self.client, root))
@@ -125,6 +126,13 @@ class Trial:
             self.down_until = 0
             await (self.closing or self.close())
         return happened
+
+    async def warm_up(self) -> None:
+        """Connect, after which the blocking client sends from the calling thread."""
+        step, self.step = self.step, -1
+        with suppress(coxswain.Unavailable):
+            await asyncio.to_thread(self.client.get, "/")
+        self.step, self.messages = step, 0
 
     async def gate(self, _: bytes) -> bool:
         self.messages += 1
@@ -207,7 +215,7 @@ def server() -> Iterator[str]:
 @pytest.mark.parametrize(
     ("fault", "blocking"),
     [(fault, False) for fault in ("cancel", "drop", "outage", "break", "break-and-drop", "close")]
-    + [(fault, True) for fault in ("break", "close", "fork")],
+    + [(fault, True) for fault in ("drop", "outage", "break", "close", "fork")],
 )
 @in_loop
 async def test_interruption(server: str, fault: str, blocking: bool) -> None:
