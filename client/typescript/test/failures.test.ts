@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -137,4 +137,7 @@ test("TLS files are read again", async (t) => {
   renameSync(join(cwd, "new/client-alice.pem"), cert);
   renameSync(join(cwd, "new/client-alice.key"), key);
   assert.equal(await client.incr("/a"), 1);
+  const before = readdirSync("/dev/fd").length;
+  for (let i = 0; i < 20; i++) await client.watchLeader("a").next();
+  assert.ok(readdirSync("/dev/fd").length - before < 15, "HTTP/2 works over TLS");
 });

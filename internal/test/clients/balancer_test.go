@@ -59,7 +59,6 @@ func TestBalancerSurvivesAFrozenServer(t *testing.T) {
 	for _, program := range []string{"nginx", "haproxy"} {
 		for _, language := range languages {
 			t.Run(program+"/"+language, func(t *testing.T) {
-				t.Parallel()
 				c := newCrowd(t, 20, 10)
 				c.start(language, []string{startBalancer(c, program)})
 				c.await("watching")

@@ -24,6 +24,7 @@ async function wait() {
 }
 
 await client.campaign("crowd", (term) => {
+  client.addListener((state) => console.error(state));
   console.log("leading");
   return Promise.all([term.sleep(), ...Array.from({ length: watches }, (_, i) => watch(i)), ...Array.from({ length: waiters }, wait)]);
 });

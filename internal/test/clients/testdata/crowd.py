@@ -31,6 +31,7 @@ async def wait(client: aio.Client) -> None:
 
 async def main() -> None:
     async with aio.Client() as client, client.campaign("crowd") as term:
+        client.add_listener(lambda state: print(state, file=sys.stderr))
         print("leading", flush=True)
         await asyncio.gather(
             term.sleep(), *(watch(client, i) for i in range(WATCHES)), *(wait(client) for _ in range(WAITERS))
