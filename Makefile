@@ -6,6 +6,8 @@ E2E = $(addprefix ./,server/process internal/test/upgrade internal/test/contract
 SLOW = $(addprefix ./,cmd/cox recipes server/consensus server/servertest client server)
 ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
 IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E),$(ALL))
+# Linking a test that contains the server takes seconds, so make test leaves out what is not shipped.
+TOOLS = $(filter-out ./internal/test/binaries,$(filter ./bench% ./examples/% ./internal/test/%,$(IN_PROCESS)))
 # Binaries and tests share these flags, so that each package is compiled once. Linking without
 # symbols saves seconds for each server that a test builds.
 export CGO_ENABLED = 0
@@ -29,8 +31,9 @@ BUILD = $(GO) build $(TOOLEXEC) -ldflags='-s -w'
 TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
-.PHONY: help run demo test build binaries install clean ci download lint lint-scripts race test-core test-long
-.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile precompile-e2e kubernetes release tag
+.PHONY: help run demo test build binaries install clean ci ci-full download lint cross lint-scripts test-core test-long
+.PHONY: race race-short race-some upgrade-latest compatible-latest test-interfaces
+.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile kubernetes release tag
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -45,7 +48,7 @@ demo: binaries ## tour a three-server cluster and kill its leader under load
 
 test: ## run the short unit and in-process tests, or those of PACKAGES=./znode
 	@echo "one line per package; the first build takes a few minutes" >&2
-	@$(TEST) -short -p 4 $(or $(PACKAGES),$(IN_PROCESS))
+	@$(TEST) -short -p 4 $(or $(PACKAGES),$(filter-out $(TOOLS),$(IN_PROCESS)))
 
 test-e2e: ## run the tests that drive the binaries; some need root or the git history
 	$(TEST) -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
@@ -65,28 +68,31 @@ clean: ## remove bin/ and dist/
 
 ##@ Checks that CI runs
 
-ci: ## run all of them, installing what they need
+ci: ## run the checks that every change must pass, installing what they need
 	.ci/run
+
+ci-full: ## run those and all slower checks
+	.ci/run full
 
 # Directories with a go.mod of their own.
 MODULES = bench/peers bench/peers/etcd console/browser deploy/validate
-RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9
+LATEST_RELEASE = 50da10d9
+RELEASES = 7b3f4b7 92e22f8 921a926 $(LATEST_RELEASE)
 
-# Fetches what CI's offline steps need, and compiles nothing.
-download: bin/_js/installed
+# Fetches what CI's offline steps need, and compiles no Go code.
+download: bin/_js/installed bin/python/bin/pytest client/typescript/node_modules clients
 	for module in . $(MODULES); do $(GO) -C $$module mod download || exit 1; done
-	for tool in $(STATICCHECK) $(APIDIFF); do $(GO) install -n $$tool 2>bin/download.log || { cat bin/download.log; exit 1; }; done
-	for release in $$(git rev-list --ignore-missing --no-walk $(RELEASES)); do \
-		mkdir -p bin/_release && git archive $$release go.mod go.sum | tar -x -C bin/_release && \
-		$(GO) -C bin/_release mod download || exit 1; done
+	$(GO) install -n $(STATICCHECK) 2>bin/download.log || { cat bin/download.log; exit 1; }
 
 TAGS = interop,planted,deterministic,engines
 
-lint: ## gofmt, go vet and staticcheck; build the client for other systems
+lint: ## gofmt, go vet and staticcheck
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "not gofmt-ed"; exit 1; }
 	GOBIN=$(CURDIR)/bin $(GO) install $(STATICCHECK)
 	for module in . $(MODULES); do \
 		(cd $$module && $(GO) vet -tags $(TAGS) ./... && $(CURDIR)/bin/staticcheck -tags $(TAGS) ./...) || exit 1; done
+
+cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
@@ -133,12 +139,12 @@ CORE = $(addprefix ./,znode session wire server/state server/watch client/intern
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
 RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false' \
 	-overlay "$$($(GO) run ./internal/test/overlay/make race)"
-
 # A race-enabled process otherwise sleeps for a second before it exits.
-race race-some test-system: export GORACE = atexit_sleep_ms=0
+RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
+
 race: ## run the full in-process tests and the contract suite's servers under the race detector (needs gcc)
-	@$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
-	$(RACE_GO) test $(RACE) -vet=off -p 3 -short $(CORE)
+	@$(RACE_TEST) -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
+	$(RACE_TEST) -p 3 -short $(CORE)
 	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
 	$(BUILD) -o bin/race/ ./cmd/cox
 	@# The suite kills its servers, so their exit status cannot report a race.
@@ -146,17 +152,27 @@ race: ## run the full in-process tests and the contract suite's servers under th
 	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) -short ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
 	@! grep -rh --include='report.*' '' bin/race
 
+# The packages in which goroutines share the most state.
+CONCURRENT = $(addprefix ./,recipes server/consensus server/servertest client server gateway \
+	server/consensus/transport server/internal/proposer server/internal/tenant internal/budget)
+
+race-short: ## run the short tests of the concurrent packages under the race detector
+	$(RACE_TEST) -p 4 -short $(CONCURRENT)
+
 race-some: ## run the tests of PACKAGES that match RUN under the race detector
-	$(RACE_GO) test $(RACE) -vet=off -p 4 -timeout 40m -run '$(RUN)' $(FLAGS) $(PACKAGES)
+	$(RACE_TEST) -p 4 -timeout 40m -run '$(RUN)' $(FLAGS) $(PACKAGES)
 
 test-long: ## run the full tests of both tiers, or of PACKAGES, without the race detector
 	$(TEST) -timeout 20m $(or $(PACKAGES),./...)
 
-test-core: ## the same for the models of the deterministic core
+test-interfaces: ## run the contract suite, the recorded interfaces of the releases and the shell's full tests
+	$(TEST) -p 3 ./internal/test/contract ./cmd/cox ./internal/test/golden
+
+test-core: ## run the full models of the deterministic core
 	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
 
 test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
-	$(RACE_GO) test $(RACE) -vet=off -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
+	$(RACE_TEST) -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
 
 test-peers: ## run the short tests of bench/peers
 	cd bench/peers && $(TEST) -short ./...
@@ -164,17 +180,11 @@ test-peers: ## run the short tests of bench/peers
 test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and Prometheus (needs helm)
 	cd deploy/validate && $(TEST) ./...
 
-# CI fills the build cache for later targets while earlier ones wait for their clusters.
+# Tests on the wall clock must not compete with a compiler, so the full tier builds for them first.
 COMPILE = -export -deps -f '{{""}}'
-precompile-e2e:
-	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) .
-	$(GO) list $(TOOLEXEC) $(COMPILE) -overlay "$$($(GO) run ./internal/test/overlay/make wallclock)" ./cmd/coxswain
-	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
 precompile:
-	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(IN_PROCESS)
-	cd deploy/validate && $(GO) list $(TOOLEXEC) $(COMPILE) -test ./...
-	cd bench/peers && $(GO) list $(TOOLEXEC) $(COMPILE) -test ./...
-	$(GO) list $(TOOLEXEC) $(COMPILE) -test $(DETERMINISTIC) ./internal/test/simulation
+	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) .
+	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
 
 interop: clients ## test against other projects' programs; .ci/run lists the Debian packages
 	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
@@ -186,20 +196,27 @@ console-test: ## test the console in a browser (needs chromium and npm)
 upgrade: ## upgrade a running cluster from each release, and back (needs the git history)
 	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required
 
+upgrade-latest: ## run only the rolling upgrade from the latest release
+	$(TEST) ./internal/test/upgrade -run 'TestRollingUpgrade/$(LATEST_RELEASE)' -args -upgrade.required
+
 # apidiff reports two changes that break no program: Config.TLS kept its type through an alias, and
 # LevelNewest is defined to grow.
 HARMLESS = -e 'Config.TLS: changed from .*consensus.TLSFiles to .*tlsfiles.Files' -e 'state.LevelNewest: value changed'
 # The first release promised only these packages.
 FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/servertest|server/process
 
-compatible: ## check every importable package against the releases (needs the git history)
+compatible: ## check every importable package against the RELEASES (needs the git history)
 	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
 	$$apidiff -m -w "$$dir/new" $$module && for release in $(RELEASES); do \
 		mkdir "$$dir/$$release" && git archive $$release | tar -x -C "$$dir/$$release" && \
 		(cd "$$dir/$$release" && $$apidiff -m -w api $$module && $$apidiff -m -incompatible api ../new >changes) || exit 1; \
-	done && ! { grep -E '^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]' "$$dir/7b3f4b7/changes"; \
-		cat "$$dir/92e22f8/changes" "$$dir/921a926/changes" "$$dir/50da10d9/changes"; } | grep -v $(HARMLESS)
+		offered=; [ $$release != 7b3f4b7 ] || offered='^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]'; \
+		! grep -E "$$offered" "$$dir/$$release/changes" | grep -v $(HARMLESS) || exit 1; \
+	done
+
+compatible-latest: ## the same against the latest release, which was checked against the earlier ones
+	@$(MAKE) --no-print-directory compatible RELEASES=$(LATEST_RELEASE)
 
 ##@ Releases
 
