@@ -33,7 +33,7 @@ var reserveParts = [Always]int64{Burst: 0, Ordinary: 0, Connect: 3, Restore: 6, 
 // Parts of the memory limit, as divisors. The package documentation has the rules that use them.
 const (
 	withheldShare = 32
-	claimsShare   = 6
+	claimsShare   = 5
 )
 
 // Full is the error for Resident memory that does not fit.

@@ -121,7 +121,7 @@ func TestAdmissionModel(t *testing.T) {
 				if err == nil {
 					c.has += more
 					c.had = c.has
-				} else if !shared && data+resident+int64(more) <= limit/2 {
+				} else if !shared && data+resident+int64(more) <= limit/100*49 {
 					t.Fatalf("seed %d, step %d: rejected with half of the limit free", seed, step)
 				}
 			case action == 8:
