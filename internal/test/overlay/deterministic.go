@@ -4,8 +4,10 @@ import "slices"
 
 // Deterministic returns the replacements for builds with the tag "deterministic". In them a
 // testing/synctest bubble runs the same way for the same seed, provided that GOMAXPROCS is 1 and the
-// collector is off, and its goroutines can be grouped into simulated processes.
-func Deterministic() []Replacement { return slices.Concat(seeded(), isolated(), processes()) }
+// collector is off from the start. Its goroutines can be grouped into simulated processes.
+func Deterministic() []Replacement {
+	return slices.Concat(seeded(), isolated(), addressFree(), processes())
+}
 
 // isolated hides the properties of the machine that vary between runs.
 func isolated() []Replacement {
@@ -42,16 +44,6 @@ func isolated() []Replacement {
 	if size >= 512<<10 {
 		sysNoHugePage(unsafe.Pointer(span.base()), span.npages*pageSize)
 	}
-`,
-		},
-		{ // Heap addresses must not order maps with interface keys, such as a context's children.
-			File: "GOROOT/runtime/alg.go",
-			Old:  "	t := tab.Type\n	if t.Equal == nil {\n",
-			New: `	t := tab.Type
-	if simOn && t.Kind() == abi.Pointer && spanOfHeap(uintptr(a.data)) != nil {
-		return h
-	}
-	if t.Equal == nil {
 `,
 		},
 	}
@@ -138,28 +130,15 @@ func simRestore(state uint64) { simState = state }
 			Old:  "	globalRand.state.Init(*seed)\n",
 			New:  "	*seed = [32]byte{1}\n	globalRand.state.Init(*seed)\n",
 		},
-		{ // So are addresses, which are keys of some maps.
-			File: "GOROOT/runtime/malloc.go",
-			Old:  "randomizeHeapBase = goexperiment.RandomizedHeapBase64 && ",
-			New:  "randomizeHeapBase = false && goexperiment.RandomizedHeapBase64 && ",
-		},
-		{ // A goroutine runs until it blocks, and keeps its processor during a system call. GOGC=off
-			// enables this from the start, because an extra thread would shift heap addresses.
+		{ // Real time preempts no goroutine, and none loses its processor during a system call.
 			File: "GOROOT/runtime/proc.go",
 			Old:  "		if retake(now) != 0 {\n",
 			New:  "		if gcController.gcPercent.Load() >= 0 && retake(now) != 0 {\n",
 		},
-		{ // A thread is created if none has become idle in time. Spare ones take that race out of the heap.
-			File: "GOROOT/runtime/proc.go",
-			Old:  "			newm(sysmon, nil, -1)\n",
-			New: `			newm(sysmon, nil, -1)
-			for spare := int32(0); spare < 8 && gcController.gcPercent.Load() < 0; spare++ {
-				newm(func() { stopm(); schedule() }, nil, -1)
-				for sched.nmidle <= spare {
-					osyield()
-				}
-			}
-`,
+		{ // When the runtime needs another thread depends on the machine.
+			File: "GOROOT/runtime/rand.go",
+			Old:  "	mp.cheaprand = rand()\n",
+			New:  "	mp.cheaprand = uint64(nanotime())\n",
 		},
 		{ // Memory is given back between runs.
 			File: "GOROOT/runtime/proc.go",
