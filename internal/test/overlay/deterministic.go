@@ -4,9 +4,10 @@ import "slices"
 
 // Deterministic returns the replacements for builds with the tag "deterministic". In them a
 // testing/synctest bubble runs the same way for the same seed, provided that GOMAXPROCS is 1 and the
-// collector is off from the start. Its goroutines can be grouped into simulated processes.
+// collector is off from the start. Its goroutines can be grouped into simulated processes and
+// preempted. The product's size limits are small enough to reach, and it reports rare branches.
 func Deterministic() []Replacement {
-	return slices.Concat(seeded(), isolated(), addressFree(), processes())
+	return slices.Concat(seeded(), isolated(), addressFree(), processes(), preemptible(), scaled(), probed())
 }
 
 // isolated hides the properties of the machine that vary between runs.

@@ -92,6 +92,7 @@ type simProcess struct {
 	stopped, killed bool
 	parked          gQueue // runnable, but for stopped
 	panicked        func(any)
+	preempt         func(pc uintptr) // may be nil
 }
 
 //go:linkname simNewProcess

@@ -18,6 +18,7 @@ const (
 	Appended  Event = "append"    // it synced entries
 	Installed Event = "install"   // it synced a snapshot that replaces its log
 	Committed Event = "commit"    // it declared a new entry committed
+	Forwarded Event = "forward"   // it sent a membership change to its leader
 	Proposed  Event = "proposal"  // it synced a membership change
 	Changed   Event = "new roles" // it declared a membership change committed
 )
@@ -57,6 +58,8 @@ type durable struct {
 	applied  uint64         // the change that it has applied last, by index
 	appends  int            // records with entries since then
 	inherits uint64         // the commit index with which it entered its term
+	voted    uint64         // the latest term in which it has sent a vote
+	declared uint64         // the highest commit index that it has applied or sent
 }
 
 func (d *durable) last() uint64     { return uint64(len(d.terms) - 1) }

@@ -10,6 +10,7 @@ import (
 // Applies checks that a replica may apply the entry at index.
 func (c *Checker) Applies(replica, index uint64) {
 	c.commit(replica, index, "applies entry")
+	c.disk(replica).declared = max(c.disk(replica).declared, index)
 	if d, latest := c.disk(replica), c.configs[len(c.configs)-1].index; d.applied < latest && latest < index {
 		d.applied, d.appends = latest, 0
 	}
@@ -40,6 +41,9 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 		}
 		c.settledIn = append(c.settledIn, leaderTerm)
 		if c.committed = append(c.committed, term); change != nil && c.reconfigure(next, change) {
+			if c.Removed(replica) {
+				c.fail("R6: server %d commits its own removal, or a change after it", replica)
+			}
 			c.observe(Changed, replica)
 		}
 		c.observe(Committed, replica)

@@ -12,7 +12,10 @@
 //	R5  A replica never loses a term or a vote that it has synced, nor a committed entry once it has
 //	    reached the term of that commit.
 //	R6  A change of voters is acknowledged only when the new majority has synced that it is
-//	    committed. A removed replica exits only when one of the remaining voters has.
+//	    committed. A removed replica exits only when one of the remaining voters has, and so never
+//	    commits its own removal.
+//	R7  A response to a read query has the term of every vote that its sender has sent. A leader's
+//	    has an index of its own term that covers all that it has applied or declared committed.
 //
 // A [Checker] is not safe for concurrent use.
 package raftcheck

@@ -58,7 +58,11 @@ const (
 type Stream struct {
 	checker *Checker
 	unread  []byte
+	raft    bool
 }
+
+// CarriesRaft reports whether the connection has had Raft messages, rather than only queries.
+func (s *Stream) CarriesRaft() bool { return s.raft }
 
 // NewStream returns a Stream for a connection that was just dialed.
 func (c *Checker) NewStream() *Stream { return &Stream{checker: c} }
@@ -74,6 +78,7 @@ func (s *Stream) Write(p []byte) {
 			break
 		}
 		if p[4] == frameMessages {
+			s.raft = true
 			var batch raftpb.MessageBatch
 			raftpb.MustUnmarshal(&batch, p[frameHeaderBytes:end])
 			for i := range batch.Requests {

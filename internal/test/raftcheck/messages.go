@@ -17,12 +17,19 @@ func (c *Checker) sent(m *raftpb.Message) {
 			c.fail("R1: server %d campaigns in term %d with an unsynced vote", m.From, m.Term)
 		}
 	case raftpb.RequestVoteResp:
+		if !m.Reject {
+			d.voted = max(d.voted, m.Term)
+		}
 		if current && !m.Reject && d.Vote != m.To {
 			c.fail("R1: server %d sends an unsynced vote in term %d", m.From, m.Term)
 		}
 	case raftpb.ReplicateResp:
 		if current && !m.Reject && m.LogIndex > d.last() {
 			c.fail("R1: server %d acknowledges the unsynced entry %d", m.From, m.LogIndex)
+		}
+	case raftpb.Propose:
+		if len(m.Entries) > 0 && m.Entries[0].IsConfigChange() {
+			c.observe(Forwarded, m.From)
 		}
 	case raftpb.Replicate, raftpb.Heartbeat:
 		if other := c.leaders[m.Term]; other != 0 && other != m.From {
@@ -31,5 +38,6 @@ func (c *Checker) sent(m *raftpb.Message) {
 		c.leaders[m.Term] = m.From
 		c.match(m.From, m.LogTerm, m.Entries)
 		c.commit(m.From, m.Commit, "sends commit index")
+		d.declared = max(d.declared, m.Commit)
 	}
 }

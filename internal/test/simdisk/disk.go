@@ -35,10 +35,11 @@ type Disk struct {
 	image *inode
 }
 
-// New creates the directory root and returns an empty disk that is mounted there.
+// New returns a disk that is mounted at root, which it creates if needed. The files that are
+// already there are durable.
 func New(root string, hooks Hooks) *Disk {
-	must(os.Mkdir(root, 0o700))
-	return &Disk{OSFS: disk.NewOSFS(), root: root, hooks: hooks, image: newDirectory()}
+	must(os.MkdirAll(root, 0o700))
+	return &Disk{OSFS: disk.NewOSFS(), root: root, hooks: hooks, image: imageOf(root)}
 }
 
 // LosePower reverts the files to what a power failure leaves: none, all or some of the changes that

@@ -1,10 +1,12 @@
 package simdisk
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 )
 
 // sectorBytes is the unit that a disk writes atomically.
@@ -28,6 +30,23 @@ type change struct {
 }
 
 func newDirectory() *inode { return &inode{names: map[string]*inode{}, saved: map[string]*inode{}} }
+
+// imageOf returns the real file or directory at path, all of it durable.
+func imageOf(path string) *inode {
+	entries, err := os.ReadDir(path)
+	if errors.Is(err, syscall.ENOTDIR) {
+		data, err := os.ReadFile(path)
+		must(err)
+		return &inode{data: data, size: int64(len(data))}
+	}
+	must(err)
+	n := newDirectory()
+	for _, e := range entries {
+		n.names[e.Name()] = imageOf(filepath.Join(path, e.Name()))
+	}
+	n.saved = maps.Clone(n.names)
+	return n
+}
 
 func (n *inode) isDirectory() bool { return n.names != nil }
 

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // inCluster calls f in a bubble with three servers.
 func inCluster(t *testing.T, f func(*testing.T, *servers)) {
 	overSeeds(t, 1, func(t *testing.T, cfg Config) *Result {
 		return simulate(t, cfg, func(t *testing.T, c *cluster) {
-			if s := newServers(c, 1); c.found(3) {
+			if s := newServers(c, state.New()); c.found(3) {
 				f(t, s)
 			}
 		})
@@ -30,7 +31,7 @@ func TestChecksDetectViolations(t *testing.T) {
 			}
 			s.result.Violations = nil
 		}
-		holder, err := s.dial(t.Context(), 0, client.Config{SessionTimeout: sessionTimeout})
+		holder, err := s.dial(t.Context(), "client", client.Config{SessionTimeout: sessionTimeout})
 		if err == nil {
 			_, _, err = holder.Create(t.Context(), "/held", nil, client.Ephemeral())
 		}
@@ -38,8 +39,8 @@ func TestChecksDetectViolations(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := holder.Session().ID
-		expect("expiring another session", "", func() { s.noneBelieves(id+1, 7) })
-		expect("expiring a session in use", "P5: ", func() { s.noneBelieves(id, 8) })
+		expect("expiring another session", "", func() { s.model.noneBelieves(id+1, 7) })
+		expect("expiring a session in use", "P5: ", func() { s.model.noneBelieves(id, 8) })
 		expect("a session that stays", "/held", s.empties)
 		holder.Detach()
 		expect("an abandoned session", "", s.empties)

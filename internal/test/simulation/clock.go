@@ -3,6 +3,8 @@ package simulation
 import (
 	"sync"
 	"time"
+
+	"github.com/coxswain-io/coxswain/session"
 )
 
 // clock implements server.Clock on top of the bubble's time. It can drift, and jump forward as after
@@ -12,7 +14,13 @@ type clock struct {
 	from    time.Time     // when rate was set, on the bubble's clock
 	reading time.Duration // what it showed then
 	rate    float64       // seconds of it in a second
-	leaps   []time.Time   // when it was moved forward
+	past    []skew        // before from
+}
+
+// A skew is an interval in which a clock has gained time, or lost it if by is negative.
+type skew struct {
+	from, to time.Time
+	by       time.Duration
 }
 
 func newClock() *clock { return &clock{from: time.Now(), rate: 1} }
@@ -32,6 +40,7 @@ func (k *clock) now() time.Duration {
 func (k *clock) setRate(rate float64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.past = append(k.past, k.drift())
 	k.reading, k.from, k.rate = k.now(), time.Now(), rate
 }
 
@@ -39,7 +48,30 @@ func (k *clock) setRate(rate float64) {
 func (k *clock) step(by time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.reading, k.leaps = k.reading+by, append(k.leaps, time.Now())
+	k.reading += by
+	// Servers take a longer leap for a suspension, of which one step of the cluster clock counts.
+	k.past = append(k.past, skew{time.Now(), time.Now(), min(by, session.MaxStepMS*time.Millisecond)})
+}
+
+func (k *clock) drift() skew {
+	return skew{k.from, time.Now(), time.Duration(float64(time.Since(k.from)) * (k.rate - 1))}
+}
+
+// skewSince returns how much the clock has gained since t, and how much it has lost.
+func (k *clock) skewSince(t time.Time) (gained, lost time.Duration) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, s := range append(k.past, k.drift()) {
+		if s.to.Before(t) {
+			continue
+		}
+		if s.from.Before(t) {
+			s.by = time.Duration(float64(s.by) * float64(s.to.Sub(t)) / float64(s.to.Sub(s.from)))
+		}
+		gained += max(s.by, 0)
+		lost += max(-s.by, 0)
+	}
+	return gained, lost
 }
 
 // Ticker implements server.Clock. A tick that is not taken is skipped.

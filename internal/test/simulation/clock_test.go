@@ -32,5 +32,12 @@ func TestClock(t *testing.T) {
 		shows("too fast for 1.8 s", 3250*time.Millisecond)
 		k.step(time.Hour)
 		shows("after a leap", time.Hour+3250*time.Millisecond)
+		k.setRate(0.5)
+		time.Sleep(time.Second)
+		// The last 0.8 s of running fast, one step for the leap, and the slow second.
+		gained, lost := k.skewSince(begun.Add(2 * time.Second))
+		if (gained-1200*time.Millisecond).Abs() > time.Microsecond || lost != 500*time.Millisecond {
+			t.Errorf("it has gained %v and lost %v, want 1.2s and 500ms", gained, lost)
+		}
 	})
 }

@@ -3,9 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -13,84 +11,80 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
-	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 )
 
 // cluster is the machines and networks of a run, whatever service they run.
 type cluster struct {
+	*world
+	name     string
+	restored bool // from a backup, whose log positions raftcheck cannot follow
+
 	launch  func(*instance) (service, error)
 	decided func(cmd []byte) // called when a command is applied for the first time
-
-	rng     *rand.Rand
-	trace   *trace
-	verbose io.Writer // may be nil
-	result  *Result
 
 	// Chosen per run, so that runs cover all modes of the log: lockstep and pipelined writes,
 	// blocking and background syncs.
 	syncTime, peerDelay time.Duration
 	snapshotEntries     uint64
+	logFileBytes        int64
 
-	peers, clients *network
-	clientHosts    []string
-	nodes          []*node // by ID, from 1
-	founders       map[uint64]string
-	leader         *node // of the highest term; it may have stepped down
-	term           uint64
-	idle           int // if positive, the log's own workload pauses
+	peers     *network
+	nodes     []*node // by ID, from 1
+	founders  map[uint64]string
+	leader    *node // of the highest term; it may have stepped down
+	term      uint64
+	voters    []uint64 // as last checked
+	disturbed bool     // a nemesis is at work
+	idle      int      // if positive, the log's own workload pauses
 
 	raft     *raftcheck.Checker
 	ledger   ledger
 	awaiting map[raftcheck.Event][]chan *node
+	aimed    chan *node // see aimAt
 }
 
 // Events in addition to raftcheck's.
 const (
 	syncing raftcheck.Event = "sync"
 	elected raftcheck.Event = "election"
+	applied raftcheck.Event = "apply" // a command is applied for the first time
+	saving  raftcheck.Event = "snapshot"
+	loading raftcheck.Event = "snapshot load"
 )
 
-// newCluster returns a cluster without nodes. It must be called first in the bubble.
-func newCluster(cfg Config, result *Result) *cluster {
-	simSeed(cfg.Seed)
-	rng := rand.New(rand.NewPCG(cfg.Seed, 0))
-	time.Sleep(time.Duration(rng.IntN(1e6)))
-	reseedDragonboat()
+// newCluster adds a cluster without nodes. name begins the names of its hosts.
+func (w *world) newCluster(name string) *cluster {
 	c := &cluster{
-		rng: rng, trace: newTrace(cfg.Trace), verbose: cfg.Verbose, result: result, decided: func([]byte) {},
-		syncTime:        oneOf(rng, 200*time.Microsecond, 5*time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
-		peerDelay:       oneOf(rng, 100*time.Microsecond, time.Millisecond, time.Millisecond, 10*time.Millisecond),
-		snapshotEntries: oneOf[uint64](rng, 20, 100, 1000),
+		world: w, name: name, decided: func([]byte) {},
+		syncTime:        oneOf(w.rng, 200*time.Microsecond, 5*time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
+		peerDelay:       oneOf(w.rng, 100*time.Microsecond, time.Millisecond, time.Millisecond, 10*time.Millisecond),
+		snapshotEntries: oneOf[uint64](w.rng, 20, 20, 100, 1000),
+		logFileBytes:    oneOf[int64](w.rng, 8<<10, 64<<10, 64<<20),
 		founders:        map[uint64]string{},
 		ledger:          ledger{positions: map[uint64]int{}},
 		awaiting:        map[raftcheck.Event][]chan *node{},
 	}
-	c.peers = newNetwork(memnet.Config{Rand: rng, Window: peerWindowBytes, Arrived: func(conn int, _ bool, data []byte) {
+	c.peers = newNetwork(memnet.Config{Rand: w.rng, Window: peerWindowBytes, Arrived: func(conn int, _ bool, data []byte) {
 		c.trace.note("peer", uint64(conn), uint64(len(data)))
 	}}, c.peerDelay)
-	c.clients = newNetwork(memnet.Config{Rand: rng, Window: windowBytes, Arrived: c.trace.bytes}, wireDelay)
 	c.raft = raftcheck.New(func(err error) { c.fail("%v", err) }, c.signal)
+	w.clusters = append(w.clusters, c)
 	return c
 }
 
-func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
-
-// about draws a duration with the given mean.
-func (c *cluster) about(mean time.Duration) time.Duration {
-	return time.Duration(1 + min(c.rng.ExpFloat64(), 6)*float64(mean))
-}
-
-// wait reports whether d has passed before ctx was done.
-func wait(ctx context.Context, d time.Duration) bool { return sleep.For(ctx, d) == nil }
-
 // found starts the initial members and waits until they serve.
 func (c *cluster) found(voters int) bool {
+	c.enlist(voters)
+	return c.settle()
+}
+
+// enlist adds the initial members.
+func (c *cluster) enlist(voters int) {
 	for range voters {
 		n := c.newNode(false)
 		c.founders[n.id] = n.raftAddr()
 	}
-	return c.settle()
 }
 
 // settle starts all nodes, and waits until every member is ready and has caught up.
@@ -167,6 +161,10 @@ func (c *cluster) signal(e raftcheck.Event, id uint64) {
 		waiter <- c.nodes[id-1]
 	}
 	delete(c.awaiting, e)
+	c.aimReads(e)
+	if e == raftcheck.Changed {
+		c.checkVoters()
+	}
 }
 
 // await returns the node on which an event occurs next, or nil if ctx is done first.
@@ -181,44 +179,21 @@ func (c *cluster) await(ctx context.Context, e raftcheck.Event) *node {
 	}
 }
 
-// note counts and traces a fault or a milestone.
-func (c *cluster) note(what string, numbers ...uint64) {
-	c.result.Counts[what]++
-	c.trace.note(what, numbers...)
-	if c.verbose != nil {
-		fmt.Fprintf(c.verbose, "%v === %s %v\n", time.Since(c.trace.start), what, numbers)
-	}
-}
-
 func (c *cluster) logger(n *node) zerolog.Logger {
 	if c.verbose == nil {
 		return zerolog.Nop()
 	}
 	return zerolog.New(c.verbose).Hook(zerolog.HookFunc(func(e *zerolog.Event, _ zerolog.Level, _ string) {
-		e.Stringer("at", time.Since(c.trace.start)).Uint64("opened_by", n.id)
+		e.Stringer("at", time.Since(c.trace.start)).Str("opened_by", n.host())
 	}))
 }
 
-// fail records a violation. Later ones are mostly consequences, so only a few are kept.
-func (c *cluster) fail(format string, args ...any) {
-	if len(c.result.Violations) < violationsMax {
-		c.note("violation")
-		c.result.Violations = append(c.result.Violations, fmt.Sprintf("at %v: ", time.Since(c.trace.start))+fmt.Sprintf(format, args...))
-	}
-}
-
-func (c *cluster) failed() bool { return len(c.result.Violations) > 0 }
-
-// close stops everything. Processes shut down cleanly if they can, so that leaks are detected.
-func (c *cluster) close() {
-	c.result.Simulated = time.Since(c.trace.start)
+// stop shuts the processes down cleanly if it can, so that leaks are detected.
+func (c *cluster) stop() {
 	for _, n := range c.nodes {
 		if !c.failed() {
 			n.shutDown(false)
 		}
 		n.retire()
 	}
-	c.peers.Close()
-	c.clients.Close()
-	time.Sleep(lingerMax)
 }

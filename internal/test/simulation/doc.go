@@ -4,36 +4,71 @@
 //	clients ──▶ network ──▶ server ┐                ┌─▶ simdisk: delays, errors, power loss
 //	   │                           ├─ consensus.Log ┤         │ synced records
 //	   ▼                   replica ┘       │        └─▶ network ──▶ raftcheck
-//	history ◀─── truth ◀─── ledger ◀───────┘ commands    messages
+//	models ◀──── truth ◀─── ledger ◀───────┘ commands    messages
 //
-// [RunServers] runs servers with Go and ZooKeeper clients and recipes. [RunLog] replaces them with a
+// [RunServers] runs servers with Go, ZooKeeper and etcd clients. [RunLog] replaces them with a
 // minimal replica, which leaves more time for Raft. In both, a nemesis overlaps faults while an
-// operator adds, promotes and removes members.
+// operator adds, promotes and removes members. [RunStandby] runs two clusters with a mirror between
+// them, and a third that is restored from a backup.
 //
 // # Checks
 //
-// Violations start with the name of a rule. Package raftcheck defines R1 to R6, and package history
-// the properties that start with P. After the faults, every member must serve, removed servers must
-// exit, and a member must be able to join and leave. No goroutine may be left. A run of the log may
-// end with a trial of one of these rules:
+// Violations start with the name of a rule. Package raftcheck defines R1 to R7, and package history
+// the properties that start with P. The truth runs the service's own state machine, so it only
+// tells the following models what was decided, and when:
+//
+//	V1  Voters change as the operator has asked, and a removal leaves a running majority.
+//	V2  A member refuses to start on lost or outdated data.
+//	S1  Late commands have no effect, and attaching needs a lease and the password.
+//	S2  The cluster clock is no faster than the servers' clocks, and a server's lease lasts its time.
+//	S3  A session lasts for its timeout after its last request, and after it was detached.
+//	S4  A server responds only while its lease covers the request, less the margin for drift.
+//	S5  A TTL node or an etcd lease lasts for its TTL.
+//	K1  A write with an idempotency key is applied once while the key is retained.
+//	K2  Its repetitions get the first result.
+//	Q1  A subtree stays within its quota, whose usage is exact.
+//	E1  Each change of etcd's keys is an expiry, or the effect of a request that has no other.
+//	E2  Each response to an etcd request is the model's at the revision in its header.
+//	E3  An etcd watch reports exactly the model's events, or ends.
+//	E4  The oldest contender holds an etcd lock or leads an election.
+//	B1  A backup is a state of its cluster from no earlier than its request.
+//	B2  A restored cluster has the backup's durable nodes, a new identity and higher zxids.
+//	M1  A standby equals its source as of its checkpoint.
+//	M2  Its reported lag is an upper bound.
+//	M3  Only a complete standby is promoted, and no mirror or client changes it meanwhile.
+//	M4  Its zxids and sequence numbers then exceed the source's.
+//	M5  It catches up after the faults.
+//	M6  It follows neither its own standby nor a restored source.
+//
+// After the faults, every member must serve, removed servers must exit, and a member must be able
+// to join and leave. No goroutine may be left. A run of the log may end with a trial of V2 or of
+// one of these rules:
 //
 //	L1  A leadership transfer under load pauses writes for less than five round trips.
 //	L2  A leader with a slow disk hands over.
 //	L3  A slow member outside the quorum delays no write, and its backlog is bounded.
-//	L4  A follower catches up if its link is faster than the writes.
+//	L4  A follower or a new member catches up if its link is faster than the writes.
 //	L5  A server with a steady lag becomes ready.
+//
+// # Situations
+//
+// A check proves nothing about a branch that is never taken. Runs therefore count the rare
+// situations that safety depends on, some through probes that package overlay adds to the product,
+// and a campaign fails if one of them never occurs. Faults and reads are aimed at those moments.
 //
 // # Determinism
 //
 // Runs need the build tag "deterministic" and the overlay of that name (see package overlay). The
 // seed then determines everything, provided that each run has a fresh process. [Result].Trace shows
-// that.
+// that, and the second run of a seed moves its heap to show that addresses do not matter.
 //
-// A goroutine runs until it blocks, so this package needs no locks. The goroutines of a server form
-// a simulated process, which can be paused and killed, and which a panic ends.
+// The goroutines of a server form a simulated process, which can be paused and killed, and which a
+// panic ends. Under faults, the seed preempts them before locks, atomics and channel operations in
+// the server and Dragonboat. All other code runs until it blocks, so this package needs no locks.
 //
 // # Limits
 //
 // Computation takes no time. There is no TLS, no full disk and no mix of releases; package chaos and
-// the upgrade tests cover those. All clients share one correct clock.
+// the upgrade tests cover those. All clients share one correct clock. The overlay scales down size
+// limits, so a run says nothing about the shipped values.
 package simulation

@@ -13,7 +13,7 @@ import (
 // TestFatesAreSettled: the truth knows what became of writes and sessions, and leaves alone what is known.
 func TestFatesAreSettled(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *servers) {
-		cl, err := c.dial(t.Context(), 0, client.Config{SessionTimeout: sessionTimeout})
+		cl, err := c.dial(t.Context(), "client", client.Config{SessionTimeout: sessionTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}

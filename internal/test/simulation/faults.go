@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 )
 
 // machineFaults affect the servers' processes, disks and links.
@@ -15,6 +14,10 @@ var machineFaults = []fault{
 	{"blackout", 1, func(m *nemesis, _ *node) { m.outage(m.present()...) }},
 	{"timed crash", 5, (*nemesis).timedCrash},
 	{"coup", 2, (*nemesis).coup},
+	{"timed stutter", 2, (*nemesis).timedStutter},
+	{"deposed leader", 3, (*nemesis).depose},
+	{"orphaned commit", 2, (*nemesis).orphanCommit},
+	{"stranded follower", 5, (*nemesis).strand},
 	{"kill", 2, func(m *nemesis, n *node) { n.kill(); m.restart(n) }},
 	{"restart", 2, func(m *nemesis, n *node) { n.shutDown(m.rng.IntN(2) == 0); m.restart(n) }},
 	{"pause", 2, (*nemesis).pause},
@@ -23,6 +26,7 @@ var machineFaults = []fault{
 	{"hung disk", 1, func(m *nemesis, n *node) { n.hungUntil = time.Now().Add(m.about(faultLasts)) }},
 	{"slow apply", 2, func(m *nemesis, n *node) { m.set(&n.applyTime, m.about(lagMean)) }},
 	{"isolation", 2, func(m *nemesis, n *node) { m.cutOff(bothWays(hosts(n), hosts(m.present()...))) }},
+	{"muted", 2, (*nemesis).muteOne},
 	{"partial partition", 3, (*nemesis).partialPartition},
 	{"peer reset", 1, func(m *nemesis, _ *node) { m.peers.Cut(func(memnet.Path) bool { return m.rng.IntN(3) == 0 }) }},
 	{"slow links", 1, func(m *nemesis, _ *node) { m.slowDown(m.peers, m.peerDelay, m.about(30*time.Millisecond)) }},
@@ -32,8 +36,9 @@ var machineFaults = []fault{
 	{"transfer storm", 1, (*nemesis).transferStorm},
 }
 
-// clientFaults affect clients and their sessions.
-var clientFaults = []fault{
+// serverFaults affect whole servers: their clients, clocks and commands.
+var serverFaults = []fault{
+	{"duplicates", 4, (*nemesis).duplicate},
 	{"exile", 2, (*nemesis).exile},
 	{"no clients", 2, func(m *nemesis, n *node) { m.stallClients(bothWays(hosts(n), m.clientHosts), 0) }},
 	{"silent client", 2, func(m *nemesis, _ *node) {
@@ -70,41 +75,6 @@ func (m *nemesis) outage(nodes ...*node) {
 	m.restart(nodes...)
 }
 
-// timedCrash crashes a node, or all, at or just after a critical moment.
-func (m *nemesis) timedCrash(*node) {
-	event := oneOf(m.rng, syncing, syncing, elected, raftcheck.Voted, raftcheck.Appended, raftcheck.Installed,
-		raftcheck.Committed, raftcheck.Proposed, raftcheck.Changed)
-	n := m.await(m.ctx, event)
-	if n == nil {
-		return
-	}
-	time.Sleep(oneOf(m.rng, 0, m.about(m.syncTime/2), m.about(m.syncTime+m.peerDelay)))
-	m.note("crash at "+string(event), n.id)
-	switch m.rng.IntN(4) {
-	case 0:
-		m.outage(m.present()...)
-	case 1:
-		n.kill()
-		n.start()
-		m.hold(faultLasts / 4) // the new process relies on what the old one left in the page cache
-		fallthrough
-	default:
-		m.outage(n)
-	}
-}
-
-// coup kills the leader when a follower has synced a membership change, before that can commit.
-func (m *nemesis) coup(*node) {
-	for n := m.leader; n == m.leader; {
-		if n = m.await(m.ctx, raftcheck.Proposed); n == nil {
-			return
-		}
-	}
-	leader := m.leader
-	leader.kill()
-	m.restart(leader)
-}
-
 func (m *nemesis) pause(n *node) {
 	if in := n.running; in != nil {
 		in.pause()
@@ -124,6 +94,12 @@ func (m *nemesis) failSync(n *node) {
 
 func (m *nemesis) cutOff(paths []memnet.Path) {
 	defer m.partition(paths...)()
+	m.hold(faultLasts)
+}
+
+// muteOne leaves a node behind, and able to ask the leader how far.
+func (m *nemesis) muteOne(n *node) {
+	defer m.mute(n)()
 	m.hold(faultLasts)
 }
 

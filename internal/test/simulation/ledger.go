@@ -66,7 +66,10 @@ func (w *witness) Apply(entries []consensus.Entry) {
 	}
 	n, c := w.node, w.node.cluster
 	last := entries[len(entries)-1].Index
-	c.raft.Applies(n.id, last)
+	if !c.restored {
+		c.raft.Applies(n.id, last)
+		n.running.checkAnswer()
+	}
 	time.Sleep(n.applyTime + time.Duration(len(entries))*n.commandTime)
 	if position, known := c.ledger.positions[last]; known && n.lag > 0 {
 		time.Sleep(time.Until(c.ledger.appliedAt[position].Add(n.lag)))
@@ -79,6 +82,7 @@ func (w *witness) Apply(entries []consensus.Entry) {
 		}
 		if w.next = position + 1; added {
 			c.decided(e.Cmd)
+			c.signal(applied, n.id)
 		}
 	}
 	n.applied = last
@@ -87,7 +91,36 @@ func (w *witness) Apply(entries []consensus.Entry) {
 
 // Recover implements consensus.Machine.
 func (w *witness) Recover(r io.Reader) error {
-	w.node.cluster.note("snapshot loaded", w.node.id)
+	n, c := w.node, w.node.cluster
+	c.note("snapshot loaded", n.id)
+	if n.running.ready {
+		c.count("snapshot loaded while serving")
+	}
+	c.signal(loading, n.id)
+	time.Sleep(c.about(snapshotTime))
 	w.next = -1
 	return w.Machine.Recover(r)
+}
+
+// Snapshot implements consensus.Machine.
+func (w *witness) Snapshot() (consensus.Snapshot, error) {
+	s, err := w.Machine.Snapshot()
+	return slowSnapshot{s, w.node}, err
+}
+
+// slowSnapshot lets the state change before it is written.
+type slowSnapshot struct {
+	consensus.Snapshot
+	node *node
+}
+
+func (s slowSnapshot) WriteTo(w io.Writer, stop <-chan struct{}) error {
+	n, c := s.node, s.node.cluster
+	c.signal(saving, n.id)
+	before := n.applied
+	time.Sleep(c.about(snapshotTime))
+	if n.applied > before {
+		c.count("snapshot written behind the state")
+	}
+	return s.Snapshot.WriteTo(w, stop)
 }

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -25,16 +24,16 @@ func chooseLevels(rng *rand.Rand) (first, last state.Level) {
 	return old, old
 }
 
-// raise raises the feature level of a healthy cluster and waits until every server has applied it.
-func (s *servers) raise(to state.Level) error {
+// prepare raises the feature level of a healthy cluster and waits until every server has applied it.
+func (s *servers) prepare(to state.Level) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
 	defer cancel()
 	for _, n := range s.members() {
 		if err := n.do(func(in *instance) error { return serverOf(in).RaiseLevel(ctx, uint64(to)) }); err != nil {
-			return fmt.Errorf("raising server %d to level %d: %w", n.id, to, err)
+			s.fail("raising server %d to level %d: %v", n.id, to, err)
 		}
 	}
-	return nil
+	return !s.failed()
 }
 
 // raiseUnderFaults tries to raise the feature level after each pause, until it succeeds or ctx is

@@ -12,6 +12,10 @@ const (
 	nodesMax = 6
 	// readTime is the mean time to read a log record.
 	readTime = 100 * time.Microsecond
+	// snapshotTime is the mean time to write or load a snapshot.
+	snapshotTime = 20 * time.Millisecond
+	// electionTime is about how long followers wait for a leader.
+	electionTime = 300 * time.Millisecond
 	// bootTime is the mean time for which a machine is unreachable after a power failure.
 	bootTime = 200 * time.Millisecond
 	// userTimeout is how long a connection between servers survives a partition.
@@ -45,6 +49,25 @@ const (
 	changeWithin = 3 * time.Second
 	// drainWithin bounds draining before a clean shutdown.
 	drainWithin = 2 * time.Second
+	// duplicates is how many commands one fault proposes again.
+	duplicates = 12
+	// strandEntriesMax is the longest snapshot interval that a stranded follower can miss.
+	strandEntriesMax = 100
+	// One in aimedReadEvery commands is followed at once by a read on some server.
+	aimedReadEvery = 8
+)
+
+// Preemption.
+const (
+	// A site pauses with a probability of stutterOdds if its node stutters, or if it is one in
+	// slowSites.
+	stutterOdds  = 1.0 / 16
+	stutterLasts = 100 * time.Millisecond
+	slowSites    = 100
+	// A site with fewer than rareVisits so far has better odds.
+	rareVisits, rareStutterOdds = 200, 1.0 / 3
+	// One in longPauses of the other pauses lasts about as long as an election.
+	longPauses = 50
 )
 
 // Runs of the log alone.
@@ -58,7 +81,7 @@ const (
 	burstCommands = 60
 	pipelineEvery = 500 * time.Microsecond
 	// One in trialRuns runs ends with a trial.
-	trialRuns            = 3
+	trialRuns            = 2
 	trialSnapshotEntries = 40
 	trialDelay           = time.Millisecond
 )
@@ -66,7 +89,7 @@ const (
 // Runs of whole servers.
 const (
 	// serverFaultsLast ends the faults if they keep the workload from finishing.
-	serverFaultsLast = 25 * time.Second
+	serverFaultsLast = 18 * time.Second
 	sessionTimeout   = 4 * time.Second
 	// thinkMean is a client's pause between operations, and restMean the length of its rare long
 	// pauses, which can span an exile.
@@ -79,6 +102,16 @@ const (
 	// so that much happens during its read barriers.
 	denseRuns  = 2
 	denseTimes = 8
+	// callWithin bounds a call of the clients that are not in the history. Their sessions last about
+	// sessionLasts, and their watches about watchLasts.
+	callWithin   = 2 * time.Second
+	sessionLasts = 1500 * time.Millisecond
+	watchLasts   = 1500 * time.Millisecond
+	// shortTTLMax is the longest TTL of a node that is meant to expire.
+	shortTTLMax = 3 * time.Second
+	backupEvery = 2 * time.Second
+	// mirrorLasts is about how long a standby follows its source under faults.
+	mirrorLasts = 5 * time.Second
 	// zooKeeperClients is the most that a run has.
 	zooKeeperClients = 2
 	// sessionOverWithin bounds the expiry of a silent session while a majority works: the lease of
@@ -99,6 +132,8 @@ const (
 	runMax        = 5 * time.Minute
 	pollEvery     = 50 * time.Millisecond
 	violationsMax = 3
+	// replaySnapshots is how many snapshots the replay at the end of a run goes through.
+	replaySnapshots = 25
 	// lingerMax is how long a goroutine may outlive its server or client before it counts as a leak.
 	lingerMax = 3 * time.Second
 	// traceBytes is how much of a message or command the text of a trace shows.

@@ -32,22 +32,34 @@ func RunLog(t *testing.T, cfg Config) *Result {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), logFaultsLast)
 		defer cancel()
+		reads := newGroup()
+		reads.run(func(ctx context.Context) { c.readWhenAimed(ctx, r.read) })
 		c.disturb(ctx, slices.Concat(machineFaults, logFaults), c.rng.IntN(4) > 0)
+		reads.stop()
 		c.idle++
 		if !c.heals() || !r.writable() {
 			return
 		}
-		spare := c.join(c.rng.IntN(2) == 0)
-		if spare != nil && c.rng.IntN(trialRuns) == 0 {
-			r.try(oneOf(c.rng, trials...), spare)
+		spare := c.join(c.oneIn(3))
+		if spare != nil && cfg.Seed%trialRuns == 0 { // in turn, so that a short campaign has all
+			r.try(trials[cfg.Seed/trialRuns%uint64(len(trials))], spare)
 		}
 		if spare != nil && !spare.retired {
+			ctx, cancel := context.WithTimeout(context.Background(), changeWithin)
+			defer cancel()
+			c.raceRemoval(ctx, spare)
 			c.leave(spare)
 		}
 	})
 }
 
 func replicaOf(in *instance) *replica { return in.service.(*replica) }
+
+func (r *logRun) read(ctx context.Context, n *node) {
+	if n.do(func(in *instance) error { return replicaOf(in).read(ctx) }) == nil {
+		r.count("aimed reads")
+	}
+}
 
 // writable checks that every member can write.
 func (r *logRun) writable() bool {

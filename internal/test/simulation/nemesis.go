@@ -26,6 +26,8 @@ type nemesis struct {
 // disturb inflicts faults and, if changes is set, changes the membership. It returns when ctx is
 // done or the run has failed, and all faults are repaired.
 func (c *cluster) disturb(ctx context.Context, faults []fault, changes bool) {
+	c.disturbed = true
+	defer func() { c.disturbed = false }()
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -40,7 +42,9 @@ func (c *cluster) disturb(ctx context.Context, faults []fault, changes bool) {
 			m.faults = append(m.faults, slices.Repeat([]fault{f}, f.weight)...)
 		}
 	}
-	for wait(ctx, max(c.about(faultEvery), time.Until(m.quietUntil))) && !c.failed() {
+	// Sparse faults leave clients more to do between them.
+	every := oneOf(c.rng, faultEvery, 2*faultEvery)
+	for wait(ctx, max(c.about(every), time.Until(m.quietUntil))) && !c.failed() {
 		running.Go(func() { m.inflict(oneOf(c.rng, m.faults...)) })
 	}
 }

@@ -3,6 +3,8 @@ package simulation
 import (
 	"context"
 	"net"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/memnet"
@@ -77,6 +79,19 @@ func (c *cluster) partition(paths ...memnet.Path) (heal func()) {
 	}
 }
 
+// mute holds back Raft's messages between nodes and the others until heal is called. Read queries
+// and forwarded commands have their own connections, and still pass.
+func (c *cluster) mute(nodes ...*node) (heal func()) {
+	for _, n := range nodes {
+		n.muted++
+	}
+	return func() {
+		for _, n := range nodes {
+			n.muted--
+		}
+	}
+}
+
 func (c *cluster) resetConnections(n *node) {
 	c.peers.reset(n.host())
 	c.clients.reset(n.host())
@@ -105,13 +120,17 @@ func (in *instance) listenOn(on *memnet.Network) func(network, addr string) (net
 }
 
 // dialPeer returns a dialer whose connections show all messages to the Raft checker.
-func (c *cluster) dialPeer(from *node) func(ctx context.Context, network, addr string) (net.Conn, error) {
+func (c *cluster) dialPeer(from *instance) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := c.peers.Host(from.host()).Dial(ctx, network, addr)
-		if err != nil {
-			return nil, err
+		to := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.raftAddr() == addr })]
+		if to.unreachable > 0 {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.EHOSTUNREACH}
 		}
-		return checkedConn{conn.(halfCloser), c.raft.NewStream()}, nil
+		conn, err := c.peers.Host(from.node.host()).Dial(ctx, network, addr)
+		if err != nil || c.restored {
+			return conn, err
+		}
+		return checkedConn{conn.(halfCloser), c.raft.NewStream(), from, to}, nil
 	}
 }
 
@@ -123,9 +142,17 @@ type halfCloser interface {
 type checkedConn struct {
 	halfCloser
 	stream *raftcheck.Stream
+	from   *instance
+	to     *node
 }
 
 func (c checkedConn) Write(p []byte) (int, error) {
 	c.stream.Write(p)
+	if c.stream.CarriesRaft() {
+		c.from.checkAnswer()
+		for c.from.node.muted != c.to.muted {
+			time.Sleep(pollEvery)
+		}
+	}
 	return c.halfCloser.Write(p)
 }

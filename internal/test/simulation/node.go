@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/test/simdisk"
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
@@ -29,6 +28,13 @@ type node struct {
 	clock   *clock
 	running *instance // nil while it is down
 	applied uint64    // log index
+	stopped time.Time // when it last went down
+
+	// What the operator has asked for, with whatever outcome.
+	mayVote bool
+	leaving time.Time // when its removal was first requested
+
+	tampered bool // its data was deleted or rolled back, so it must refuse to start
 
 	// Faults.
 	syncTime    time.Duration // added to each sync
@@ -37,6 +43,9 @@ type node struct {
 	applyTime   time.Duration // added to each call of Apply
 	commandTime time.Duration // added to it for each command
 	lag         time.Duration // behind the first replica that applies an entry
+	muted       int           // Raft messages pass only between nodes on which this is equal
+	unreachable int           // if positive, its peers cannot connect to it
+	stutters    int           // if positive, its goroutines are preempted often
 }
 
 // A service is the program that runs on the nodes: a server, or the log alone.
@@ -62,24 +71,31 @@ type instance struct {
 	ready      bool
 	syncFailed bool // it may crash
 	listeners  []net.Listener
-	etcd       backend.Conn // the latest open connection to the etcd port, if any
 }
 
 func (c *cluster) newNode(joins bool) *node {
-	n := &node{cluster: c, id: uint64(len(c.nodes) + 1), slot: c.freeSlot(), joins: joins, member: !joins, clock: newClock()}
-	n.disk = simdisk.New(n.dataDir(), simdisk.Hooks{Sync: n.sync, Open: n.open, Durable: func(path string, data []byte) {
-		if isLogFile(path) {
-			c.raft.Synced(n.id, path, data)
-		}
-	}})
+	n := &node{cluster: c, id: uint64(len(c.nodes) + 1), slot: c.freeSlot(), joins: joins, member: !joins, mayVote: !joins, clock: newClock()}
+	n.mount()
 	c.nodes = append(c.nodes, n)
 	return n
 }
 
+// mount gives the node a disk on which the files in its data directory are durable.
+func (n *node) mount() {
+	n.disk = simdisk.New(n.dataDir(), simdisk.Hooks{Sync: n.sync, Open: n.open, Durable: func(path string, data []byte) {
+		if isLogFile(path) && int64(len(data)) >= n.cluster.logFileBytes {
+			n.cluster.count("log file full")
+		}
+		if isLogFile(path) && !n.cluster.restored && !n.tampered {
+			n.cluster.raft.Synced(n.id, path, data)
+		}
+	}})
+}
+
 // dataDir is in the working directory. Snapshots record their path, so it must not vary.
-func (n *node) dataDir() string  { return fmt.Sprintf("/proc/self/cwd/server-%d", n.id) }
+func (n *node) dataDir() string  { return "/proc/self/cwd/" + n.host() }
 func (n *node) raftAddr() string { return fmt.Sprintf("127.0.0.1:%d", 7280+n.id) }
-func (n *node) host() string     { return fmt.Sprintf("server-%d", n.id) }
+func (n *node) host() string     { return fmt.Sprintf("%sserver-%d", n.cluster.name, n.id) }
 
 func isLogFile(path string) bool { return strings.HasSuffix(path, ".log") }
 
@@ -113,6 +129,7 @@ func (n *node) start() {
 	in := &instance{node: n}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
 	in.process = newProcess(func(v any) { in.crash(fmt.Errorf("panic: %v\n%s", v, debug.Stack())) })
+	simOnPreempt(in.handle, n.preempt)
 	n.running = in
 	in.spawn(func() {
 		s, err := n.cluster.launch(in)
@@ -127,7 +144,7 @@ func (n *node) start() {
 // openLog opens the real log on the node's disk and network.
 func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *consensus.Log, err error) {
 	n, c := in.node, in.node.cluster
-	cfg.Listen, cfg.Dial = in.listenOn(c.peers.Network), c.dialPeer(n)
+	cfg.Listen, cfg.Dial = in.listenOn(c.peers.Network), c.dialPeer(in)
 	cfg.SnapshotEntries, cfg.Log = c.snapshotEntries, c.logger(n)
 	cfg.LeaderChanged = func(leader, term uint64) {
 		if leader == n.id && term >= c.term {
@@ -137,6 +154,9 @@ func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *conse
 		}
 	}
 	in.log, err = consensus.Open(cfg.WithFileSystem(n.disk), &witness{Machine: m, node: n})
+	if err == nil {
+		setLogFileBytes(in.log, c.logFileBytes)
+	}
 	return in.log, err
 }
 
@@ -147,6 +167,9 @@ func (in *instance) crash(err error) {
 	simEnter(nil)
 	var refusal *consensus.Refusal
 	switch {
+	case errors.As(err, &refusal) && n.tampered:
+		c.note("refuses to start", n.id)
+		n.kill()
 	case errors.As(err, &refusal) && refusal.Reason == consensus.ReasonRemoved:
 		c.note("exits as removed", n.id)
 		c.raft.Exits(n.id)
@@ -186,7 +209,7 @@ func (n *node) halt() (wasRunning bool) {
 		return false
 	}
 	n.cluster.trace.note("halt", n.id)
-	n.running = nil
+	n.running, n.stopped = nil, time.Now()
 	in.kill()
 	for _, l := range in.listeners {
 		l.Close()
@@ -227,7 +250,7 @@ func (n *node) shutDown(drain bool) {
 	if err != nil {
 		n.cluster.fail("server %d does not close cleanly: %v", n.id, err)
 	}
-	n.running = nil
+	n.running, n.stopped = nil, time.Now()
 	in.exit()
 }
 

@@ -2,9 +2,12 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // operate changes the membership at random until ctx is done. Changes may fail or stay undecided.
@@ -23,9 +26,17 @@ func (c *cluster) operate(ctx context.Context) {
 			c.add(attempt, by, n, c.rng.IntN(2) == 0)
 		case choice == 3:
 			n := c.anyNode()
+			n.mayVote = true
 			_ = by.do(func(in *instance) error { return in.service.PromoteObserver(attempt, n.id) })
+		case choice == 4:
+			c.raceRemoval(attempt, c.anyNode())
 		default:
-			c.remove(attempt, by, c.victim())
+			n := c.victim()
+			brief, cancel := context.WithTimeout(attempt, c.about(oneOf(c.rng, 4*c.commitTime(), changeWithin)))
+			if !c.remove(brief, by, n) && c.raft.Removed(n.id) {
+				c.remove(attempt, by, n)
+			}
+			cancel()
 		}
 		cancel()
 	}
@@ -33,6 +44,7 @@ func (c *cluster) operate(ctx context.Context) {
 
 // add reports whether n is a member afterwards.
 func (c *cluster) add(ctx context.Context, by, n *node, observer bool) bool {
+	n.mayVote = n.mayVote || !observer
 	err := by.do(func(in *instance) error {
 		if observer {
 			return in.service.AddObserver(ctx, n.id, n.raftAddr())
@@ -48,7 +60,13 @@ func (c *cluster) add(ctx context.Context, by, n *node, observer bool) bool {
 
 // remove reports whether n was removed. It then deletes n's data at once, as the manual allows.
 func (c *cluster) remove(ctx context.Context, by, n *node) bool {
-	if by.do(func(in *instance) error { return in.service.RemoveMember(ctx, n.id) }) != nil {
+	if n.leaving.IsZero() {
+		n.leaving = time.Now()
+	}
+	err := by.do(func(in *instance) error { return in.service.RemoveMember(ctx, n.id) })
+	if refusal, ok := errors.AsType[*consensus.Refusal](err); ok && refusal.Reason == consensus.ReasonRemoved {
+		c.count("removal repeated")
+	} else if err != nil {
 		return false
 	}
 	c.note("removed", n.id)
@@ -56,6 +74,32 @@ func (c *cluster) remove(ctx context.Context, by, n *node) bool {
 	c.note(fmt.Sprintf("%d voters", len(c.raft.Voters())))
 	n.retire()
 	return true
+}
+
+// checkVoters checks a membership that has just been committed against the operator's requests.
+func (c *cluster) checkVoters() {
+	before, voters := c.voters, c.raft.Voters()
+	c.voters = voters
+	if len(voters) == 0 {
+		c.fail("V1: the last voter was removed")
+	}
+	for _, id := range voters {
+		if n := c.nodes[id-1]; !n.mayVote || n.joins && c.raft.Last(id) == 0 {
+			c.fail("V1: server %d becomes a voter, although it is an observer or has no log", id)
+		}
+	}
+	for _, id := range before {
+		if slices.Contains(voters, id) {
+			continue
+		}
+		requested := c.nodes[id-1].leaving
+		down := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool {
+			return c.nodes[id-1].running != nil || !c.nodes[id-1].stopped.Before(requested)
+		})
+		if requested.IsZero() || 2*len(down) >= len(voters) {
+			c.fail("V1: server %d is removed unasked, or although %v of the voters %v have been down since", id, down, voters)
+		}
+	}
 }
 
 // join adds a new node to a healthy cluster, and waits until it serves and, unless it is an
@@ -90,7 +134,7 @@ func (c *cluster) awaitVoter(n *node) bool {
 // leave removes a member from a healthy cluster.
 func (c *cluster) leave(n *node) {
 	c.eventually(fmt.Sprintf("server %d cannot be removed", n.id), func(ctx context.Context) bool {
-		return c.remove(ctx, oneOf(c.rng, c.members()...), n)
+		return n.retired && c.raft.Removed(n.id) || c.remove(ctx, oneOf(c.rng, c.members()...), n)
 	})
 }
 

@@ -29,6 +29,12 @@ func simEnter(process unsafe.Pointer)
 //go:linkname simStop runtime.simStop
 func simStop(process unsafe.Pointer, kill bool)
 
+// simOnPreempt makes the goroutines of a process call preempt before each synchronizing operation,
+// with the address of that operation.
+//
+//go:linkname simOnPreempt runtime.simOnPreempt
+func simOnPreempt(process unsafe.Pointer, preempt func(pc uintptr))
+
 //go:linkname simResume runtime.simResume
 func simResume(process unsafe.Pointer)
 

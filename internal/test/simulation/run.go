@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"runtime"
 	"testing"
@@ -26,30 +27,32 @@ type Result struct {
 	Counts     map[string]int // faults, milestones and checked operations
 	Simulated  time.Duration
 	Recovery   time.Duration // from the end of the faults until every member served
+	CPU        time.Duration `json:"-"` // set by the parent process
 	Trace      string        // hash of all events; equal for equal seeds
 }
 
 // hung aborts a run that does not end, with a dump of the goroutines if it is verbose.
-func (c *cluster) hung() {
-	if c.verbose != nil {
+func (w *world) hung() {
+	if w.verbose != nil {
 		stacks := make([]byte, 64<<20)
-		c.verbose.Write(stacks[:runtime.Stack(stacks, true)])
+		w.verbose.Write(stacks[:runtime.Stack(stacks, true)])
 	}
-	fmt.Printf("P12: the run has not ended after %v; earlier violations: %q\n", runMax, c.result.Violations)
+	fmt.Printf("P12: the run has not ended after %v; earlier violations: %q\n", runMax, w.result.Violations)
 	os.Exit(1)
 }
 
 // simulate calls run in a bubble with an empty cluster.
 func simulate(t *testing.T, cfg Config, run func(*testing.T, *cluster)) *Result {
 	cryptotest.SetGlobalRandom(t, cfg.Seed)
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // clients warn of servers that are down
 	result := &Result{Counts: map[string]int{}}
 	defer quiesce()()
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(cfg, result)
-		defer time.AfterFunc(runMax, c.hung).Stop()
-		defer c.close()
-		run(t, c)
-		result.Trace, result.Counts["events"] = c.trace.end()
+		w := newWorld(cfg, result)
+		defer time.AfterFunc(runMax, w.hung).Stop()
+		run(t, w.newCluster(""))
+		result.Trace, result.Counts["events"] = w.trace.end()
+		w.close()
 	})
 	return result
 }

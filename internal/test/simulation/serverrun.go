@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/test/history"
@@ -24,7 +24,7 @@ import (
 type serverRun struct {
 	*servers
 	cfg     Config
-	workers int
+	workers []string                 // their hosts, and one for the workload itself
 	history *history.History         // nil if the workers took turns at locks
 	uses    map[string][]history.Use // if they did
 }
@@ -36,14 +36,15 @@ type serverRun struct {
 func RunServers(t *testing.T, cfg Config) *Result {
 	r := &serverRun{cfg: cfg}
 	result := simulate(t, cfg, func(_ *testing.T, c *cluster) {
-		r.workers = 4 + c.rng.IntN(5)
-		r.servers = newServers(c, r.workers+1+zooKeeperClients)
+		r.servers = newServers(c, state.New())
+		for range 5 + c.rng.IntN(5) {
+			r.workers = append(r.workers, c.newClientHost())
+		}
 		if !c.found(oneOf(c.rng, 1, 2, 3, 3, 3, 3, 3, 4, 5)) {
 			return
 		}
 		first, last := chooseLevels(c.rng)
-		if err := r.raise(first); err != nil {
-			c.fail("%v", err)
+		if !r.prepare(first) {
 			return
 		}
 		r.work(last)
@@ -53,7 +54,7 @@ func RunServers(t *testing.T, cfg Config) *Result {
 		seen, _ := json.Marshal([]any{r.history, r.uses}) // both consist of plain values
 		c.trace.add("history", seen)
 	})
-	result.Counts["sessions"], result.Counts["expired sessions"] = len(r.truth.fates.ends), r.truth.expired
+	result.Counts["sessions"] = len(r.truth.fates.ends)
 	for _, violation := range r.judge(result.Counts) {
 		result.Violations = append(result.Violations, violation.Error())
 	}
@@ -62,45 +63,88 @@ func RunServers(t *testing.T, cfg Config) *Result {
 
 // work runs the clients under faults, during which the feature level rises to level.
 func (r *serverRun) work(level state.Level) {
-	ctx, stop := context.WithCancel(context.Background())
-	var faults, foreign sync.WaitGroup
+	others, faults := r.startOthers(), newGroup()
+	stop := func() {
+		others.cancel()
+		faults.stop()
+	}
+	dial := func(ctx context.Context, i int, cfg client.Config) (*client.Client, error) {
+		return r.dial(ctx, r.workers[i], cfg)
+	}
 	cfg := workload.Config{
-		Seed: r.cfg.Seed, Clients: r.workers, Operations: r.cfg.Operations, Dial: r.dial, Watchful: r.cfg.Watchful,
+		Seed: r.cfg.Seed, Clients: len(r.workers) - 1, Operations: r.cfg.Operations, Dial: dial, Watchful: r.cfg.Watchful,
 		Now: func() int64 { return int64(time.Since(r.trace.start)) }, Timeout: sessionTimeout, Think: thinkMean, Rest: restMean,
 		Calm: func() {
 			stop()
-			faults.Wait()
 			r.recovers()
 		},
 	}
 	if r.rng.IntN(denseRuns) == 0 {
 		cfg.Think, cfg.Rest = cfg.Think/denseTimes, 0
 		undo := r.delayTo(r.anyNode(), lateDelay)
-		context.AfterFunc(ctx, undo)
+		context.AfterFunc(faults.ctx, undo)
 	}
-	faulty, cancel := context.WithTimeout(ctx, serverFaultsLast)
+	faults.run(func(ctx context.Context) {
+		defer others.cancel()
+		ctx, cancel := context.WithTimeout(ctx, serverFaultsLast)
+		defer cancel()
+		r.disturb(ctx, slices.Concat(machineFaults, serverFaults), r.rng.IntN(2) == 0)
+	})
+	faults.run(func(ctx context.Context) {
+		r.raiseUnderFaults(ctx, level, time.Duration(1+r.rng.Int64N(int64(raisePauseMax))))
+	})
+	working, cancel := context.WithTimeout(context.Background(), serverFaultsLast+faultLasts)
 	defer cancel()
-	faults.Go(func() { r.disturb(faulty, slices.Concat(machineFaults, clientFaults), r.rng.IntN(2) == 0) })
-	faults.Go(func() { r.raiseUnderFaults(ctx, level, time.Duration(1+r.rng.Int64N(int64(raisePauseMax)))) })
-	for i := range r.rng.IntN(zooKeeperClients + 1) {
-		foreign.Go(func() { r.useZooKeeper(ctx, r.workers+1+i) })
-	}
-	if r.rng.IntN(2) == 0 {
-		foreign.Go(func() { r.useEtcd(ctx) })
-	}
 	var err error
 	if r.rng.IntN(lockRuns) == 0 {
 		cfg.Operations /= lockShare
-		r.uses, err = workload.Locks(context.Background(), cfg)
+		r.uses, err = workload.Locks(working, cfg)
 	} else {
-		r.history, err = workload.Run(context.Background(), cfg)
+		r.history, err = workload.Run(working, cfg)
 	}
 	stop() // a workload that fails early does not call Calm
-	faults.Wait()
-	foreign.Wait()
+	others.stop()
 	if err != nil {
 		r.fail("the workload: %v", err)
 	}
+}
+
+// startOthers starts the clients that are not in the history, each with its own checks.
+func (r *serverRun) startOthers() *group {
+	others := newGroup()
+	for range r.rng.IntN(zooKeeperClients + 1) {
+		others.run(r.useZooKeeper)
+	}
+	var etcd *etcdClient
+	if !r.oneIn(3) {
+		etcd = r.newEtcdClient()
+	}
+	others.run(func(ctx context.Context) {
+		var running sync.WaitGroup
+		running.Go(func() { r.readPinned(ctx, etcd) })
+		if etcd != nil {
+			defer etcd.close()
+			etcd.run(ctx)
+		}
+		running.Wait()
+	})
+	others.run(func(ctx context.Context) { r.keepBackups(ctx) })
+	others.run(r.attachWrongly)
+	others.run(r.proposeLate)
+	if r.truth.st.Level() < state.LevelNewest {
+		return others
+	}
+	var keyed *keyedWriter
+	ready := r.setUp(func(ctx context.Context, c *client.Client) (err error) {
+		keyed, err = r.newKeyedWriter(ctx, c)
+		return errors.Join(err, r.limitSubtree(ctx, c))
+	})
+	if ready {
+		others.run(func(ctx context.Context) { r.inSessions(ctx, thinkMean, keyed.write) })
+		others.run(func(ctx context.Context) { r.inSessions(ctx, thinkMean, keyed.write) })
+		others.run(func(ctx context.Context) { r.inSessions(ctx, 3*thinkMean, r.pressLimits) })
+	}
+	return others
 }
 
 // foreignPrefix begins the paths that are not in the history.
@@ -111,16 +155,10 @@ func (r *serverRun) recovers() {
 	if !r.heals() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
-	defer cancel()
-	c, err := r.dial(ctx, r.workers, client.Config{SessionTimeout: sessionTimeout})
-	if err == nil {
-		_, _, err = c.Create(ctx, foreignPrefix+"healthy", nil)
-		err = errors.Join(err, c.Close(ctx))
-	}
-	if err != nil {
-		r.fail("P12: a write fails after all faults have ended: %v", err)
-	}
+	r.setUp(func(ctx context.Context, c *client.Client) error {
+		_, _, err := c.Create(ctx, foreignPrefix+"healthy", nil)
+		return err
+	})
 	for _, n := range r.members() {
 		var proposed, applied uint64
 		_ = n.do(func(in *instance) error { proposed, _ = serverOf(in).Proposals(); return nil })
@@ -128,39 +166,6 @@ func (r *serverRun) recovers() {
 			_ = n.do(func(in *instance) error { _, applied = serverOf(in).Proposals(); return nil })
 			return applied >= proposed
 		})
-	}
-}
-
-// empties checks that sessions and their nodes disappear soon after all clients have gone.
-func (s *servers) empties() {
-	for deadline := time.Now().Add(emptyWithin); !s.failed(); time.Sleep(pollEvery) {
-		switch sessions, ephemerals := s.truth.left(); {
-		case sessions == 0 && len(ephemerals) > 0:
-			s.fail("P4: no session is left, but these are: %q", ephemerals)
-		case sessions == 0:
-			return
-		case time.Now().After(deadline):
-			s.fail("P4: %v after all clients have gone %d sessions live, with %q", emptyWithin, sessions, ephemerals)
-		}
-	}
-}
-
-// converges checks that all servers reach the state of the truth, and that replaying the log gives
-// the same state with and without a snapshot.
-func (s *servers) converges() {
-	agreed := s.eventually("P9: the servers' states differ", func(context.Context) bool {
-		return !slices.ContainsFunc(s.members(), func(n *node) bool {
-			var digest string
-			_ = n.do(func(in *instance) error { digest = serverOf(in).Status().Digest; return nil })
-			return digest != strconv.FormatUint(s.truth.st.Digest(), 16)
-		})
-	})
-	if !agreed {
-		return
-	}
-	whole, restored, err := replay(s.ledger.commands, s.rng.IntN(len(s.ledger.commands)+1))
-	if seen := s.truth.st.Digest(); err != nil || whole != seen || restored != seen {
-		s.fail("P9: the digest is %x, but %x after a replay and %x after a replay from a snapshot (%v)", seen, whole, restored, err)
 	}
 }
 
@@ -184,7 +189,7 @@ func (r *serverRun) judge(counts map[string]int) (violations []error) {
 	}
 	counts["operations"], counts["watches"], counts["watch events"] = len(r.history.Operations), len(r.history.Streams), report.Events
 	ours := slices.DeleteFunc(r.truth.changes, func(c history.Change) bool {
-		return strings.HasPrefix(c.Path, foreignPrefix) || strings.HasPrefix(c.Path, keyspace.Root(""))
+		return strings.HasPrefix(c.Path, foreignPrefix) || strings.HasPrefix(c.Path, keyspace.Root("")) || access.Reserved(c.Path)
 	})
 	for _, v := range append(report.Violations, history.CheckTruth(r.history, ours)...) {
 		violations = append(violations, v)

@@ -2,39 +2,49 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/port"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/session"
-	"github.com/coxswain-io/coxswain/znode"
+	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // servers is a cluster of whole servers.
 type servers struct {
 	*cluster
-	truth    *truth
-	sessions []*client.Client // clients that may hold a session
+	truth   *truth
+	model   *sessionModel
+	dialed  []*client.Client // clients that may hold a session
+	foreign int64            // the last revision of the cluster that this one has taken over from, or 0
 }
 
-// newServers makes c run servers for a number of clients.
-func newServers(c *cluster, clients int) *servers {
-	s := &servers{cluster: c, truth: newTruth()}
-	s.truth.expires, s.truth.broken = s.noneBelieves, func(err error) { c.fail("%v", err) }
-	c.launch, c.decided = s.launch, s.truth.apply
-	for i := range clients {
-		c.clientHosts = append(c.clientHosts, clientHost(i))
+// The administrator of every simulated cluster.
+const superUser, superPassword, superUserFile = "operator", "simulated", "/proc/self/cwd/super-user"
+
+// newServers makes c run servers whose state begins as st.
+func newServers(c *cluster, st *state.State) *servers {
+	s := &servers{cluster: c, truth: newTruth(st, func(err error) { c.fail("%v", err) })}
+	s.model = newSessionModel(s)
+	if err := os.WriteFile(superUserFile, []byte(superUser+":"+superPassword), 0o600); err != nil {
+		panic(err)
 	}
+	c.launch, c.decided = s.launch, s.truth.apply
 	return s
 }
 
-func clientHost(i int) string { return fmt.Sprintf("client-%d", i) }
-
-func clientAddr(slot int) string    { return fmt.Sprintf("slot-%d:7181", slot) }
-func zooKeeperAddr(slot int) string { return fmt.Sprintf("slot-%d:2181", slot) }
-func etcdAddr(slot int) string      { return fmt.Sprintf("slot-%d:2379", slot) }
+func (c *cluster) clientAddr(slot int) string    { return fmt.Sprintf("%sslot-%d:7181", c.name, slot) }
+func (c *cluster) zooKeeperAddr(slot int) string { return fmt.Sprintf("%sslot-%d:2181", c.name, slot) }
+func (c *cluster) etcdAddr(slot int) string      { return fmt.Sprintf("%sslot-%d:2379", c.name, slot) }
 
 // allSlots returns the addresses that clients are configured with. Some have no server.
 func allSlots(addr func(slot int) string) (addrs []string) {
@@ -44,46 +54,136 @@ func allSlots(addr func(slot int) string) (addrs []string) {
 	return addrs
 }
 
-func (s *servers) launch(in *instance) (service, error) {
-	n := in.node
+func (s *servers) config(n *node) server.Config {
 	cfg := server.Config{
-		DataDir: n.dataDir(), ID: n.id, RaftAddr: n.raftAddr(), Join: n.joins,
-		ClientAddr: clientAddr(n.slot), ZooKeeperAddr: zooKeeperAddr(n.slot), EtcdAddr: etcdAddr(n.slot), Listen: in.listenOn(s.clients.Network),
-		Clock: n.clock, Fatal: in.crash,
-		OpenLog: func(cfg consensus.Config, m consensus.Machine) (server.Log, error) { return in.openLog(cfg, m) },
+		DataDir: n.dataDir(), ID: n.id, RaftAddr: n.raftAddr(), Join: n.joins, Clock: n.clock, SuperUserFile: superUserFile,
+		ClientAddr: s.clientAddr(n.slot), ZooKeeperAddr: s.zooKeeperAddr(n.slot), EtcdAddr: s.etcdAddr(n.slot),
 	}
 	if !n.joins {
 		cfg.Members = s.founders
 	}
+	return cfg
+}
+
+func (s *servers) launch(in *instance) (service, error) {
+	cfg := s.config(in.node)
+	cfg.Listen, cfg.Fatal = in.listenOn(s.clients.Network), in.crash
+	cfg.ReadHeap = func() overload.Heap { return overload.Heap{} } // the real one is that of all servers
+	cfg.OpenLog = func(cfg consensus.Config, m consensus.Machine) (server.Log, error) { return in.openLog(cfg, m) }
 	started, err := server.Start(cfg)
 	if err != nil {
 		return nil, err
 	}
-	started.Etcd().Serve(in.serveEtcd)
-	return started, nil
+	return &program{started, port.Serve(started.Etcd(), zerolog.Nop())}, nil
 }
 
-func serverOf(in *instance) *server.Server { return in.service.(*server.Server) }
+// program is a server with its etcd port, as the serve command runs them.
+type program struct {
+	*server.Server
+	etcd *port.Port
+}
 
-// dial opens a session for client i.
-func (s *servers) dial(ctx context.Context, i int, cfg client.Config) (*client.Client, error) {
-	cfg.Servers, cfg.Name, cfg.DialContext = allSlots(clientAddr), clientHost(i), s.clients.Host(clientHost(i)).Dial
+// Drain implements service.
+func (p *program) Drain(ctx context.Context) error {
+	p.etcd.Close(ctx)
+	return p.Server.Drain(ctx)
+}
+
+// Close implements service.
+func (p *program) Close() error {
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	p.etcd.Close(now)
+	return p.Server.Close()
+}
+
+func serverOf(in *instance) *server.Server { return in.service.(*program).Server }
+
+// dial opens a session from a host, by default at any server.
+func (s *servers) dial(ctx context.Context, host string, cfg client.Config) (*client.Client, error) {
+	if cfg.Servers == nil {
+		cfg.Servers = allSlots(s.clientAddr)
+	}
+	cfg.Name, cfg.DialContext = host, s.clients.Host(host).Dial
 	c, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	s.sessions = append(slices.DeleteFunc(s.sessions, func(old *client.Client) bool {
-		state, _ := old.State()
-		return state.Final()
-	}), c)
+	s.dialed = append(s.dialed, c)
 	return c, nil
 }
 
-// noneBelieves checks that no client still relies on a session that the service expires.
-func (s *servers) noneBelieves(id session.ID, zxid znode.Zxid) {
-	for _, c := range s.sessions {
-		if info := c.Session(); info.ID == id && info.Valid() {
-			s.fail("P5: transaction %d expires session %v, on which its client relies for another %v", zxid, id, info.ValidFor())
+// closeClient closes a session if it can, and otherwise leaves it to expire.
+func closeClient(c *client.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), callWithin)
+	defer cancel()
+	_ = c.Close(ctx)
+}
+
+// setUp calls f with an administrator's session of a healthy cluster, and fails the run unless f succeeds.
+func (s *servers) setUp(f func(context.Context, *client.Client) error) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	cfg := client.Config{SessionTimeout: sessionTimeout}
+	if s.truth.st.Level() >= state.LevelAccess {
+		cfg.User, cfg.Password, cfg.InsecureLogin = superUser, client.NewSecret(superPassword), true
+	}
+	c, err := s.dial(ctx, "operator", cfg)
+	if err == nil {
+		err = errors.Join(f(ctx, c), c.Close(ctx))
+	}
+	if err != nil {
+		s.fail("P12: a write fails without faults: %v", err)
+	}
+	return err == nil
+}
+
+// inSessions calls step until ctx is done. Now and then it abandons its session, as a process that
+// crashes does, and opens another.
+func (s *servers) inSessions(ctx context.Context, think time.Duration, step func(context.Context, *client.Client)) {
+	for host := s.newClientHost(); wait(ctx, s.about(think)); {
+		c, err := s.dial(ctx, host, client.Config{SessionTimeout: oneOf(s.rng, time.Second, 2*time.Second, sessionTimeout)})
+		if err != nil {
+			continue
 		}
+		for until := time.Now().Add(s.about(sessionLasts)); time.Now().Before(until) && c.Err() == nil && wait(ctx, s.about(think)); {
+			call, cancel := context.WithTimeout(ctx, s.about(oneOf(s.rng, s.commitTime(), callWithin, callWithin)))
+			step(call, c)
+			cancel()
+		}
+		s.model.sample(c)
+		c.Detach()
+	}
+}
+
+// empties checks that sessions and their nodes disappear soon after all clients have gone.
+func (s *servers) empties() {
+	for deadline := time.Now().Add(emptyWithin); !s.failed(); time.Sleep(pollEvery) {
+		switch expiring, ephemerals := s.truth.left(); {
+		case expiring == 0 && len(ephemerals) > 0:
+			s.fail("P4: no session is left, but these are: %q", ephemerals)
+		case expiring == 0:
+			return
+		case time.Now().After(deadline):
+			s.fail("P4: %v after all clients have gone %d sessions and TTL nodes live, with %q", emptyWithin, expiring, ephemerals)
+		}
+	}
+}
+
+// converges checks that all servers reach the state of the truth, and that snapshots preserve it.
+func (s *servers) converges() {
+	agreed := s.eventually("P9: the servers' states differ", func(context.Context) bool {
+		return !slices.ContainsFunc(s.members(), func(n *node) bool {
+			var digest string
+			_ = n.do(func(in *instance) error { digest = serverOf(in).Status().Digest; return nil })
+			return digest != strconv.FormatUint(s.truth.st.Digest(), 16)
+		})
+	})
+	if !agreed || s.restored {
+		return
+	}
+	entries := s.ledger.commands
+	if err := replay(entries, s.truth.digests, 1+len(entries)/replaySnapshots); err != nil {
+		s.fail("P9: %v", err)
 	}
 }

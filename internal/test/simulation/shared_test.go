@@ -46,16 +46,13 @@ func TestSharedSession(t *testing.T) {
 }
 
 func share(_ *testing.T, c *cluster) {
-	s := &sharing{c: newServers(c, sharers+1)}
-	if !c.found(3) {
+	s := &sharing{c: newServers(c, state.New())}
+	if !c.found(3) || !s.c.prepare(state.LevelNewest) { // sharing needs access control
 		return
 	}
-	judge, err := s.c.dial(context.Background(), sharers, client.Config{SessionTimeout: sessionTimeout, Renew: true})
+	judge, err := s.c.dial(context.Background(), "judge", client.Config{SessionTimeout: sessionTimeout, Renew: true})
 	if err == nil {
 		defer judge.Close(context.Background())
-		err = s.c.raise(state.LevelNewest) // sharing needs access control
-	}
-	if err == nil {
 		_, _, err = judge.Create(context.Background(), sharedRoot, nil)
 	}
 	if err != nil {
@@ -65,15 +62,16 @@ func share(_ *testing.T, c *cluster) {
 	ctx, stop := context.WithTimeout(context.Background(), sharedFor)
 	defer stop()
 	var working sync.WaitGroup
-	for i := range sharers {
+	for range sharers {
+		host := c.newClientHost()
 		working.Go(func() {
 			for ctx.Err() == nil {
-				s.work(ctx, i)
+				s.work(ctx, host)
 			}
 		})
 	}
 	time.Sleep(sharedFor / 5) // without faults, the session is certain to move
-	c.disturb(ctx, slices.Concat(machineFaults, clientFaults), false)
+	c.disturb(ctx, slices.Concat(machineFaults, serverFaults), false)
 	working.Wait()
 	if c.heals() {
 		s.compare(judge)
@@ -81,10 +79,10 @@ func share(_ *testing.T, c *cluster) {
 }
 
 // work takes the session and writes until another process has it, or until the process has had enough.
-func (s *sharing) work(ctx context.Context, i int) {
+func (s *sharing) work(ctx context.Context, host string) {
 	time.Sleep(s.c.about(thinkMean / 2))
 	h := s.session
-	cl, err := s.c.dial(ctx, i, client.Config{SessionTimeout: sessionTimeout, Handover: h})
+	cl, err := s.c.dial(ctx, host, client.Config{SessionTimeout: sessionTimeout, Handover: h})
 	switch {
 	case errors.Is(err, client.ErrSessionExpired):
 		if s.session == h {

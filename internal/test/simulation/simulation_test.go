@@ -33,17 +33,23 @@ var (
 	traceFile  = flag.String("simulation.trace", "", "write every event to this `file`, given by its absolute path")
 	verbose    = flag.Bool("simulation.verbose", false, "print the faults and the log's messages")
 	failFast   = flag.Bool("simulation.failfast", false, "stop at the first seed that fails")
+	shift      = flag.Int("simulation.shift", 0, "internal: move the heap by this many objects of each size")
 	child      = flag.Bool("simulation.child", false, "internal: make one run in this process")
 )
 
 // TestLog runs the log alone and checks Raft's invariants and liveness.
 func TestLog(t *testing.T) {
-	overSeeds(t, *runs, RunLog, "writes", "reads")
+	overSeeds(t, *runs, RunLog, logSituations...)
 }
 
 // TestHistories runs whole servers and checks what their clients observe.
 func TestHistories(t *testing.T) {
-	overSeeds(t, *runs, RunServers, "sessions")
+	overSeeds(t, *runs, RunServers, serverSituations...)
+}
+
+// TestStandby runs two clusters with a mirror between them, and restores a backup.
+func TestStandby(t *testing.T) {
+	overSeeds(t, (*runs+1)/2, RunStandby, standbySituations...)
 }
 
 // resultPrefix begins the line on which a child process reports.
@@ -52,8 +58,8 @@ const resultPrefix = "result "
 // failuresMax ends a test early, since a bug usually fails many seeds.
 const failuresMax = 5
 
-// overSeeds makes n runs in order, each in its own process and one per processor at a time. The
-// test fails if no run counts one of the required things.
+// overSeeds makes n runs in order, each in its own process and one per processor at a time. A
+// campaign fails if one of the required situations occurs in no run.
 func overSeeds(t *testing.T, n int, run func(*testing.T, Config) *Result, required ...string) {
 	if *child {
 		runHere(t, run)
@@ -78,14 +84,14 @@ func overSeeds(t *testing.T, n int, run func(*testing.T, Config) *Result, requir
 	running.Wait()
 	fmt.Printf("%s: %d failed, %v\n", t.Name(), failures.Load(), total)
 	for _, what := range required {
-		if total.counts[what] == 0 && n > 1 && !t.Failed() {
-			t.Errorf("no run had any %s", what)
+		if total.counts[what] == 0 && *runs >= campaignRuns && failures.Load() == 0 {
+			t.Errorf("no run had the situation %q", what)
 		}
 	}
 }
 
 func checkSeed(t *testing.T, seed uint64, twice bool, total *tally) error {
-	result, err := runApart(t, seed)
+	result, err := runApart(t, seed, 0)
 	if err != nil {
 		return err
 	}
@@ -93,20 +99,21 @@ func checkSeed(t *testing.T, seed uint64, twice bool, total *tally) error {
 		return errors.New(strings.Join(result.Violations, "\n"))
 	}
 	if twice {
-		again, err := runApart(t, seed)
+		again, err := runApart(t, seed, 1+int(seed%7))
 		if err != nil {
 			return err
 		}
 		if again.Trace != result.Trace {
 			return fmt.Errorf("the seed gave trace %s and then %s", result.Trace, again.Trace)
 		}
+		result.CPU += again.CPU
 		result.Counts["runs with the same trace twice"]++
 	}
 	return total.add(result)
 }
 
 // runApart makes a run in a new process.
-func runApart(t *testing.T, seed uint64) (*Result, error) {
+func runApart(t *testing.T, seed uint64, shift int) (*Result, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -117,21 +124,27 @@ func runApart(t *testing.T, seed uint64) (*Result, error) {
 	}
 	defer os.RemoveAll(dir)
 	cmd := exec.CommandContext(t.Context(), program, "-test.run=^"+t.Name()+"$", "-test.timeout=5m", "-simulation.child",
+		fmt.Sprint("-simulation.shift=", shift),
 		fmt.Sprint("-simulation.seed=", seed), fmt.Sprint("-simulation.operations=", *operations),
 		fmt.Sprint("-simulation.watchful=", *watchful), fmt.Sprint("-simulation.verbose=", *verbose), "-simulation.trace="+*traceFile)
-	// The environment and the program's name would shift heap addresses.
-	cmd.Args[0], cmd.Env, cmd.Dir = "simulation", []string{"GOMAXPROCS=1", "GOGC=off"}, dir
+	cmd.Env, cmd.Dir = []string{"GOMAXPROCS=1", "GOGC=off"}, dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, out)
 	}
 	logged, line, _ := bytes.Cut(out, []byte("\n"+resultPrefix))
 	os.Stdout.Write(logged)
-	result := new(Result)
+	result := &Result{CPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 	return result, json.NewDecoder(bytes.NewReader(line)).Decode(result)
 }
 
+// ballast moves the addresses of a second run, on which its trace must not depend.
+var ballast [][]*byte
+
 func runHere(t *testing.T, run func(*testing.T, Config) *Result) {
+	for i := range *shift * 256 {
+		ballast = append(ballast, make([]*byte, 1+i%256))
+	}
 	cfg := Config{Seed: *seed, Operations: *operations, Watchful: *watchful}
 	if *verbose {
 		cfg.Verbose = os.Stdout
@@ -153,10 +166,10 @@ func runHere(t *testing.T, run func(*testing.T, Config) *Result) {
 
 // tally adds up results.
 type tally struct {
-	mu                  sync.Mutex
-	simulated, recovery time.Duration
-	counts              map[string]int
-	traces              map[string]bool
+	mu                       sync.Mutex
+	simulated, recovery, cpu time.Duration
+	counts                   map[string]int
+	traces                   map[string]bool
 }
 
 func (s *tally) add(r *Result) error {
@@ -167,6 +180,7 @@ func (s *tally) add(r *Result) error {
 	}
 	s.traces[r.Trace] = true
 	s.simulated, s.recovery = s.simulated+r.Simulated, max(s.recovery, r.Recovery)
+	s.cpu += r.CPU
 	for what, n := range r.Counts {
 		s.counts[what] += n
 	}
@@ -178,6 +192,6 @@ func (s *tally) String() string {
 	for _, what := range slices.Sorted(maps.Keys(s.counts)) {
 		counts = append(counts, fmt.Sprintf("%s %d", what, s.counts[what]))
 	}
-	return fmt.Sprintf("%d clean runs, %v simulated, slowest recovery %v; %s",
-		len(s.traces), s.simulated.Round(time.Second), s.recovery.Round(time.Millisecond), strings.Join(counts, ", "))
+	return fmt.Sprintf("%d clean runs, %v simulated in %v of CPU time, slowest recovery %v; %s",
+		len(s.traces), s.simulated.Round(time.Second), s.cpu.Round(time.Second), s.recovery.Round(time.Millisecond), strings.Join(counts, ", "))
 }

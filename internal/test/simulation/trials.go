@@ -3,6 +3,8 @@ package simulation
 import (
 	"context"
 	"crypto/rand"
+	"errors"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -25,6 +27,9 @@ var trials = []trial{
 	{"steady lag", (*logRun).steadyLag},
 	{"replaced tail", (*logRun).replacedTail},
 	{"shrink and grow", (*logRun).shrinkAndGrow},
+	{"join under reads", (*logRun).joinUnderReads},
+	{"lost data", (*logRun).lostData},
+	{"old data", (*logRun).oldData},
 }
 
 // try runs a trial with at least three voters. It restarts all members, because earlier faults have
@@ -203,25 +208,75 @@ func (r *logRun) replacedTail(*node) {
 	}
 }
 
+// readAlways keeps a ReadIndex pending on the leader until stop is called.
+func (r *logRun) readAlways() (stop func()) {
+	readers := newGroup()
+	for range 4 {
+		readers.run(func(ctx context.Context) { r.pollMembership(ctx, r.leader, trialDelay/10) })
+	}
+	return readers.stop
+}
+
 // shrinkAndGrow leaves the leader alone while it always has a ReadIndex pending, and adds a member.
 func (r *logRun) shrinkAndGrow(*node) {
-	ctx, stop := context.WithCancel(context.Background())
-	var readers sync.WaitGroup
-	for range 4 {
-		readers.Go(func() { r.pollMembership(ctx, r.leader, time.Millisecond) })
-	}
-	// These reads keep heartbeats from non-voters, which then learn of a commit only with the next
-	// entry. Servers write one regularly, to renew their leases.
-	stopWrites := r.load(r.leader, time.Second, 0)
+	stop := r.readAlways()
 	for _, n := range r.members() {
 		if n != r.leader {
 			r.leave(n)
 		}
 	}
-	stopWrites()
 	stop()
-	readers.Wait()
 	r.join(r.rng.IntN(2) == 0)
+}
+
+// joinUnderReads adds a member while the leader always has a ReadIndex pending, for which
+// Dragonboat sends no heartbeats to non-voters.
+func (r *logRun) joinUnderReads(*node) {
+	defer r.load(r.leader, 100*time.Millisecond, 0)()
+	n := r.newNode(true)
+	n.start()
+	time.Sleep(pollEvery)
+	defer r.readAlways()()
+	if r.eventually("a server cannot be added", func(ctx context.Context) bool { return r.add(ctx, r.leader, n, r.oneIn(2)) }) {
+		const within = 10 * time.Second // each step of its catch-up may wait for a probe, two per second
+		r.readyWithin(n, within, "L4: the new server %d is not ready after %v, although its links work")
+	}
+}
+
+// lostData starts a member on an empty disk.
+func (r *logRun) lostData(spare *node) { r.tamper(spare, func() error { return nil }) }
+
+// oldData starts a member on a copy of its data from before its latest boot.
+func (r *logRun) oldData(spare *node) {
+	saved := spare.dataDir() + "-copy"
+	spare.kill()
+	if err := os.CopyFS(saved, os.DirFS(spare.dataDir())); err != nil {
+		panic(err)
+	}
+	if r.settle() && r.writable() {
+		r.tamper(spare, func() error { return os.Rename(saved, spare.dataDir()) })
+	}
+}
+
+// tamper replaces a member's data. It has then forgotten its promises, and must refuse to start.
+func (r *logRun) tamper(n *node, replace func() error) {
+	n.kill()
+	if !r.transferTo(r.follower(n)) { // the heartbeat of a leader that knows its log would crash it
+		return
+	}
+	if err := errors.Join(os.RemoveAll(n.dataDir()), replace()); err != nil {
+		panic(err)
+	}
+	n.tampered = true
+	n.mount()
+	n.start()
+	for deadline := time.Now().Add(5 * time.Second); n.running != nil && !r.failed(); time.Sleep(pollEvery) {
+		if n.running.ready || time.Now().After(deadline) {
+			r.fail("V2: server %d runs on lost or outdated data", n.id)
+		}
+	}
+	n.retire()
+	r.leave(n)
 }
 
 // readyWithin starts a node and waits until it is ready.

@@ -2,109 +2,106 @@ package simulation
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
-	"sync"
+	"iter"
+	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/test/history"
-	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/session"
-	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 // truth is a replica that applies each command just before the first server does. It therefore
-// knows at every moment what the service has decided.
+// knows at every moment what the service has decided. It runs the service's own state machine, so
+// independent models observe each of its steps.
 type truth struct {
-	// expires is called for each session that ends without being closed.
-	expires func(id session.ID, zxid znode.Zxid)
-	broken  func(error)
-	deleted func(path string) // may be nil
+	broken    func(error)
+	observers []func(*step)
 
 	st      *state.State
+	digests []uint64 // after each entry
 	changes []history.Change
 	fates   fates
-	expired int // calls of expires
 }
 
-func newTruth() *truth { return &truth{st: state.New(), fates: newFates()} }
+// A step is what one command has done. It is valid while the observers run.
+type step struct {
+	effects   []state.Effect
+	changes   []znode.Change
+	requested bool // by a client, unlike an expiry
+}
+
+func newTruth(st *state.State, broken func(error)) *truth {
+	return &truth{st: st, broken: broken, fates: newFates()}
+}
+
+// observe calls f after each command, until stop is called.
+func (t *truth) observe(f func(*step)) (stop func()) {
+	i := len(t.observers)
+	t.observers = append(t.observers, f)
+	return func() { t.observers[i] = func(*step) {} }
+}
 
 func (t *truth) apply(cmd []byte) {
-	_, commands := t.st.Begin(bytes.Clone(cmd))
+	before := t.st.Digest()
+	header, commands := t.st.Begin(bytes.Clone(cmd))
 	for range commands {
-		effects := t.st.Step()
-		asked := false // somebody has killed the session, or it has closed itself
-		for i := range effects {
-			asked = asked || effects[i].Kind == state.Replied
-		}
-		t.fates.note(t.st.Sessions(), effects)
-		for i := range effects {
-			switch e := &effects[i]; e.Kind {
+		s := &step{effects: t.st.Step()}
+		t.fates.note(t.st.Sessions(), s.effects)
+		for i := range s.effects {
+			switch e := &s.effects[i]; e.Kind {
 			case state.Changed:
+				s.changes = append(s.changes, e.Changes...)
 				for _, c := range e.Changes {
 					t.changes = append(t.changes, history.Change{Zxid: e.Zxid, Type: client.EventType(c.Type), Path: c.Path})
-					if c.New == nil && t.deleted != nil {
-						t.deleted(c.Path)
-					}
 				}
-			case state.Ended:
-				if e.Code == wire.CodeSessionExpired && !asked {
-					t.expired++
-					t.expires(e.Session, e.Zxid)
-				}
+			case state.Replied, state.RepliedEtcd:
+				s.requested = true
 			case state.Diverged:
 				t.broken(fmt.Errorf("P9: %s", e.Detail))
 			}
 		}
-	}
-}
-
-// left returns what still is in the tables: sessions and etcd leases, and nodes that belong to one.
-func (t *truth) left() (sessions int, ephemerals []string) {
-	tree := t.st.Tree()
-	below := []string{"/"}
-	for len(below) > 0 {
-		path := below[0]
-		below = below[1:]
-		if n := tree.Get(path); n != nil && n.Kind() == znode.Ephemeral {
-			ephemerals = append(ephemerals, path)
+		for _, observe := range t.observers {
+			observe(s)
 		}
-		tree.Children(path, "", func(name string, _ *znode.Node) bool {
-			below = append(below, nodepath.Join(path, name))
-			return true
-		})
 	}
-	leases, _ := tree.Descendants(etcdSpace.Leases())
-	return t.st.Sessions().Len() + int(leases), ephemerals
+	t.digests = append(t.digests, t.st.Digest())
+	if header.Server == formerServer && t.st.Digest() != before {
+		t.broken(errors.New("S1: a command of a session's former server has taken effect"))
+	}
 }
 
-// replay applies all entries to an empty state, and those behind the first cut of them to a state that was written and read as
-// a snapshot there. It returns the digests of both.
-func replay(entries []consensus.Entry, cut int) (whole, restored uint64, err error) {
-	apply := func(st *state.State, part []consensus.Entry) {
-		for _, e := range part {
-			_, commands := st.Begin(bytes.Clone(e.Cmd))
-			for range commands {
-				st.Step()
+// walk yields the nodes at and below root, parents first.
+func walk(tree *znode.Tree, root string) iter.Seq[*znode.Node] {
+	return func(yield func(*znode.Node) bool) {
+		for paths := []string{root}; len(paths) > 0; paths = paths[1:] {
+			n := tree.Get(paths[0])
+			if n == nil || !yield(n) {
+				return
 			}
+			tree.Children(n.Path(), "", func(name string, _ *znode.Node) bool {
+				paths = append(paths, nodepath.Join(n.Path(), name))
+				return true
+			})
 		}
 	}
-	st := state.New()
-	apply(st, entries[:cut])
-	var written bytes.Buffer
-	point := st.Snapshot()
-	err = point.WriteTo(&written, new(sync.Mutex), nil)
-	point.Close()
-	if err != nil {
-		return 0, 0, err
+}
+
+// left returns what must disappear without clients: the number of sessions and of TTL nodes that
+// are about to expire, and the nodes that belong to a session or an etcd lease.
+func (t *truth) left() (expiring int, ephemerals []string) {
+	for n := range walk(t.st.Tree(), "/") {
+		switch r := n.Record(); {
+		case r.Kind == znode.Ephemeral:
+			ephemerals = append(ephemerals, r.Path)
+		case r.Kind == znode.TTL && r.NumChildren == 0 && time.Duration(r.TTLMS)*time.Millisecond <= shortTTLMax:
+			expiring++
+		}
 	}
-	apply(st, entries[cut:])
-	second, err := state.Restore(&written)
-	if err != nil {
-		return 0, 0, err
-	}
-	apply(second, entries[cut:])
-	return st.Digest(), second.Digest(), nil
+	slices.Sort(ephemerals)
+	return t.st.Sessions().Len() + expiring, ephemerals
 }

@@ -23,16 +23,17 @@ type zooKeeperClient struct {
 	sent  int // writes to path, each of which stores its own number
 }
 
-// useZooKeeper runs a client on host i until ctx is done.
-func (s *servers) useZooKeeper(ctx context.Context, i int) {
-	z := &zooKeeperClient{servers: s, path: foreignPrefix + clientHost(i)}
+// useZooKeeper runs a client until ctx is done.
+func (s *servers) useZooKeeper(ctx context.Context) {
+	host := s.newClientHost()
+	z := &zooKeeperClient{servers: s, path: foreignPrefix + host}
 	dial := func(network, addr string, timeout time.Duration) (net.Conn, error) {
 		z.dials++
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
-		return s.clients.Host(clientHost(i)).Dial(ctx, network, addr)
+		return s.clients.Host(host).Dial(ctx, network, addr)
 	}
-	conn, _, err := zk.Connect(allSlots(zooKeeperAddr), sessionTimeout, zk.WithDialer(dial),
+	conn, _, err := zk.Connect(allSlots(s.zooKeeperAddr), sessionTimeout, zk.WithDialer(dial),
 		zk.WithHostProvider(new(roundRobin)), zk.WithLogger(log.New(io.Discard, "", 0)))
 	if err != nil {
 		s.fail("ZooKeeper client: %v", err)
@@ -46,7 +47,7 @@ func (s *servers) useZooKeeper(ctx context.Context, i int) {
 			step = z.create
 		}
 		if step() == nil {
-			s.result.Counts["ZooKeeper operations"]++
+			s.count("ZooKeeper operations")
 		}
 	}
 }

@@ -1,0 +1,78 @@
+package overlay
+
+import (
+	"fmt"
+	"path"
+)
+
+// probes are the rare situations that safety depends on and that only the product's own variables
+// reveal. Each is a condition on entry to a function, so that it survives changes to the body.
+var probes = []struct{ situation, file, function, condition string }{
+	{
+		"follower window full", "server/consensus/transport/window.go",
+		"(w *window) admit(m *raftpb.Message, now time.Time) (pause bool)", "w.bytes >= windowBytes",
+	},
+	{
+		"leader's own removal acknowledged", "server/consensus/transport/leadership.go",
+		"(t *Transport) withholdOwnRemoval(ack *raftpb.Message, removal uint64)", "removal != 0 && ack.LogIndex >= removal",
+	},
+	{
+		"read falls back to ReadIndex", "server/consensus/barrier.go",
+		"(b *barrier) raftReadIndex() error", "b.ready.Load()",
+	},
+	{
+		"read rounds overlap", "server/consensus/barrier.go",
+		"(b *barrier) finish(r round)", "len(b.overlapping) > 0",
+	},
+	{
+		"late attach", "session/attach.go",
+		"(t *Table) Attach(id ID, secret Secret, a Attempt, s Server, b Boot) Code", "e := t.sessions[id]; e != nil && a < e.attempt",
+	},
+	{
+		"late expiry", "session/attach.go",
+		"(t *Table) Expire(id ID, a Attempt) bool", "e := t.sessions[id]; e != nil && a < e.attempt",
+	},
+	{
+		"late clock step", "session/clock.go",
+		"(t *Table) Advance(from, to Clock) Advanced", "from < t.clock",
+	},
+	{
+		"request without a lease", "session/host.go",
+		"(h *Host) Hear(id ID, a Attempt, now Mono) bool", "!h.Covered(now)",
+	},
+	{
+		"session window full", "session/sequence.go",
+		"(t *Table) Admit(id ID, seq, ack Seq) (Verdict, []byte, Code)", "e := t.sessions[id]; e != nil && e.replies.full()",
+	},
+	{
+		"mirror batch overtaken", "server/state/mirror.go",
+		"(s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error", "c.Batch.From != m.Checkpoint",
+	},
+}
+
+// answerExport lets a simulation see at any moment how a log would respond to a read query.
+const answerExport = `package consensus
+
+import "github.com/coxswain-io/coxswain/server/consensus/readindex"
+
+func (l *Log) SimAnswerRead() readindex.Answer { return l.answerRead() }
+`
+
+// probed makes the product report each of probes to package probe.
+func probed() (all []Replacement) {
+	const forward = "package %s\n\nimport %q\n\nfunc simReached(situation string) { probe.Reached(situation) }\n"
+	all = append(all, Replacement{File: "server/consensus/simanswer.go", New: answerExport})
+	forwards := map[string]bool{}
+	for _, p := range probes {
+		head, dir := "func "+p.function+" {", path.Dir(p.file)
+		all = append(all, Replacement{File: p.file, Old: head, New: fmt.Sprintf("%s if %s { simReached(%q) };", head, p.condition, p.situation)})
+		if !forwards[dir] {
+			forwards[dir] = true
+			all = append(all, Replacement{
+				File: dir + "/simprobe.go",
+				New:  fmt.Sprintf(forward, path.Base(dir), "github.com/coxswain-io/coxswain/internal/test/overlay/probe"),
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,33 @@
+package overlay
+
+import (
+	"fmt"
+	"time"
+)
+
+// KeyRetention is how long a deterministic build keeps idempotency keys.
+const KeyRetention = 6 * time.Second
+
+// scaled shrinks the product's constants, so that a run of a few hundred small writes fills
+// windows, evicts history, and needs several steps for work that is done in parts.
+func scaled() []Replacement {
+	return []Replacement{
+		scale("server/consensus/transport/limits.go", "windowBytes", 48<<10),
+		scale("server/internal/native/changes.go", "batchBytes", 600),
+		scale("server/state/limits.go", "keyRetentionMS", KeyRetention.Milliseconds()),
+		scale("server/state/limits.go", "snapshotChunkBytes", 2<<10),
+		scale("server/watch/limits.go", "RingBytes", 24<<10),
+		scale("session/limits.go", "ExpirePerAdvance", 2),
+		scale("session/limits.go", "Window", 8),
+		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
+		scale("znode/replicate.go", "releaseNodesMax", 4),
+		scale("znode/replicate.go", "replicateDeletesMax", 8),
+		{File: "internal/etcd/kv/watch.go", Old: "const pollChangesMax, pollBytesMax = ", New: "const pollChangesMax, pollBytesMax = 4, 1 << 10 // "},
+	}
+}
+
+// scale sets a constant of a const block, whatever its value was.
+func scale(file, name string, value int64) Replacement {
+	declaration := "\t" + name + " = "
+	return Replacement{File: file, Old: declaration, New: fmt.Sprintf("%s%d // ", declaration, value)}
+}

@@ -1,0 +1,66 @@
+package simulation
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// This file has the faults that put late commands into the log. Real delays produce the same, but
+// rarely at a moment when it matters.
+
+// duplicate proposes earlier commands again, as any server may at any time.
+func (m *nemesis) duplicate(n *node) {
+	ctx, cancel := context.WithTimeout(m.ctx, faultLasts)
+	defer cancel()
+	for range duplicates {
+		m.proposeAgain(ctx, n, oneOf(m.rng, 5, 50, 500))
+	}
+}
+
+// proposeAgain makes n propose one of the latest commands.
+func (c *cluster) proposeAgain(ctx context.Context, n *node, latest int) {
+	all := c.ledger.commands
+	cmd := all[len(all)-1-c.rng.IntN(min(len(all), latest))].Cmd
+	if n.do(func(in *instance) error { return in.log.Submit(ctx, cmd) }) == nil {
+		c.count("commands duplicated")
+	}
+}
+
+// formerServer proposes only commands that must have no effect, which the truth checks.
+const formerServer session.Server = 1000
+
+// proposeLate sends what a session's former server may still have on its way, until ctx is done.
+func (s *servers) proposeLate(ctx context.Context) {
+	for wait(ctx, s.about(callWithin/2)) {
+		var b state.Batch
+		for _, id := range slices.Sorted(maps.Keys(s.model.sessions)) {
+			info, _ := s.truth.st.Sessions().Get(id)
+			if info.Attempt < 2 {
+				continue
+			}
+			write := func(seq session.Seq) []byte {
+				const lengthBytes = 4
+				create := znode.Op{Kind: znode.OpCreate, Path: foreignPrefix + "late"}
+				return wire.AppendRequest(nil, &wire.Request{Kind: wire.Create, Seq: seq, Ops: []znode.Op{create}})[lengthBytes:]
+			}
+			b.Expire(id, info.Attempt-1)
+			b.Write(id, wire.CodeOK, write(info.Last+1000)) // its predecessors were lost
+			if s.truth.st.Level() >= state.LevelZooKeeper {
+				b.WriteBy(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
+				b.WriteBrief(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
+			}
+		}
+		entry := b.Entry(nil, state.Header{Server: formerServer, Boot: 1, Number: 1})
+		call, cancel := context.WithTimeout(ctx, callWithin)
+		if b.Len() > 0 && s.anyNode().do(func(in *instance) error { return in.log.Submit(call, entry) }) == nil {
+			s.count("late commands")
+		}
+		cancel()
+	}
+}

@@ -1,0 +1,96 @@
+package simulation
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// etcdWatch is a watch and the first revision that it has not reported.
+type etcdWatch struct {
+	*pb.WatchCreateRequest
+	next    int64
+	created bool
+}
+
+// watch follows a few spans on one stream for a while. Progress requests expose events that a watch
+// would otherwise never mention.
+func (e *etcdClient) watch(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, e.about(watchLasts))
+	defer cancel()
+	sent := e.revision()
+	stream, err := pb.NewWatchClient(e.conn(e.anyNode())).Watch(ctx)
+	if err != nil {
+		return
+	}
+	watches := map[int64]*etcdWatch{}
+	for id := range 1 + e.rng.Int64N(3) {
+		r := e.drawWatch(id + 1)
+		watches[r.WatchId] = &etcdWatch{WatchCreateRequest: r, next: r.StartRevision}
+		_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}}) // Recv fails too
+	}
+	go func() {
+		progress := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+		for wait(ctx, e.about(300*time.Millisecond)) && stream.Send(progress) == nil {
+		}
+	}()
+	for len(watches) > 0 {
+		response, err := stream.Recv()
+		if err != nil {
+			return
+		}
+		switch w, revision := watches[response.WatchId], response.Header.GetRevision(); {
+		case response.Canceled:
+			if response.CompactRevision > 0 {
+				e.count("etcd watch compacted")
+			}
+			delete(watches, response.WatchId)
+		case response.Created:
+			w.created = true
+			if w.StartRevision == 0 {
+				e.checkCurrent(sent, revision)
+				w.next = revision + 1
+			}
+		case w != nil:
+			e.checkEvents(w, response.Events, revision)
+		default:
+			for _, w := range watches {
+				if w.created {
+					e.checkEvents(w, response.Events, revision)
+				}
+			}
+		}
+	}
+}
+
+func (e *etcdChecker) drawWatch(id int64) *pb.WatchCreateRequest {
+	r := &pb.WatchCreateRequest{WatchId: id, PrevKv: e.oneIn(2), StartRevision: oneOf(e.rng, 0, e.revision()+1, e.drawPast(), e.drawPast())}
+	r.Key, r.RangeEnd = e.drawSpan()
+	if e.oneIn(6) {
+		r.Filters = append(r.Filters, oneOf(e.rng, pb.WatchCreateRequest_NOPUT, pb.WatchCreateRequest_NODELETE))
+	}
+	return r
+}
+
+// checkEvents checks that got is all that has happened to a watch through a revision.
+func (e *etcdChecker) checkEvents(w *etcdWatch, got []*mvccpb.Event, through int64) {
+	e.result.Counts["etcd events"] += len(got)
+	inOrder := slices.IsSortedFunc(got, func(a, b *mvccpb.Event) int { return cmp.Compare(a.Kv.ModRevision, b.Kv.ModRevision) })
+	slices.SortFunc(got, func(a, b *mvccpb.Event) int {
+		return cmp.Or(cmp.Compare(a.Kv.ModRevision, b.Kv.ModRevision), bytes.Compare(a.Kv.Key, b.Kv.Key))
+	})
+	want := e.events(w.WatchCreateRequest, w.next, through)
+	switch {
+	case w.next <= e.foreign:
+		e.fail("E3: the watch {%v} continues from a revision of another cluster", w.WatchCreateRequest)
+	case !inOrder || !slices.EqualFunc(got, want, func(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }):
+		e.fail("E3: from revision %d through %d the watch {%v} got %v (in order: %t), want %v", w.next, through, w.WatchCreateRequest, got, inOrder, want)
+	}
+	w.next = max(w.next, through+1)
+}

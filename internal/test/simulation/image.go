@@ -1,0 +1,67 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// An image is what a copy of a subtree must preserve, by path within the subtree.
+type image map[string]nodeImage
+
+type nodeImage struct {
+	Data, ACL                              string
+	Kind                                   znode.Kind
+	Version, Aversion, Ctime, Mtime, TTLMS int64
+	Counter                                int64      // the next sequence number
+	Czxid                                  znode.Zxid // a copy has its own
+}
+
+func imageOf(tree *znode.Tree, root string) image {
+	all := image{}
+	for n := range walk(tree, root) {
+		if r := n.Record(); !access.Reserved(r.Path) {
+			all[nodepath.Rebase(r.Path, root, "/")] = nodeImage{
+				string(r.Data), r.ACL.String(), r.Kind, r.Version, r.Aversion, r.CtimeMS, r.MtimeMS, r.TTLMS, r.Created, r.Czxid,
+			}
+		}
+	}
+	return all
+}
+
+// durable removes what belongs to sessions and etcd leases, and returns m.
+func (m image) durable() image {
+	maps.DeleteFunc(m, func(path string, n nodeImage) bool {
+		return n.Kind == znode.Ephemeral || strings.HasPrefix(path, etcdSpace.Leases()+"/")
+	})
+	return m
+}
+
+// before returns the nodes that precede next, or all if that is empty.
+func (m image) before(next string) image {
+	part := maps.Clone(m)
+	maps.DeleteFunc(part, func(path string, _ nodeImage) bool { return next != "" && nodepath.Compare(path, next) >= 0 })
+	return part
+}
+
+// difference describes the first node in which m is not a copy of original, or returns "". A copy's
+// counter may be ahead.
+func (m image) difference(original image) string {
+	both := maps.Clone(m)
+	maps.Copy(both, original)
+	for _, path := range slices.Sorted(maps.Keys(both)) {
+		got, copied := m[path]
+		want, exists := original[path]
+		got.Counter = min(got.Counter, want.Counter)
+		got.Czxid = want.Czxid
+		if got != want || copied != exists {
+			return fmt.Sprintf("%s is %+v (exists: %t), want %+v (exists: %t)", path, m[path], copied, want, exists)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,28 @@
+//go:build deterministic
+
+package simulation
+
+// campaignRuns is the least -simulation.runs at which a test fails unless its runs have met each of
+// its situations. A count of zero means that a check or a guard is no longer exercised. Each of
+// these occurs in several of any 40 seeds; aim a fault at one that does not.
+const campaignRuns = 40
+
+var logSituations = []string{
+	"writes", "reads", "aimed reads", "preemptions", "sync failed", "log file full", "follower window full",
+	"read on a deposed leader", "read on a new leader", "read falls back to ReadIndex", "read rounds overlap",
+	"snapshot loaded", "snapshot written behind the state",
+	"exits as removed", "leader's own removal acknowledged", "refuses to start",
+}
+
+var serverSituations = []string{
+	"operations", "watch events", "lock uses", "ZooKeeper operations", "aimed reads", "backups", "snapshot loaded while serving",
+	"commands duplicated", "late commands", "reply replayed", "late attach", "late expiry", "late clock step", "session window full", "request without a lease",
+	"attached session expired", "detached session expired", "detached session reattached", "TTL expired", "wrong password rejected",
+	"keyed write replayed", "expired key reused", "quota exceeded",
+	"etcd operations", "etcd events", "etcd watch compacted", "etcd lease expired", "etcd locks won",
+}
+
+var standbySituations = []string{
+	"complete standby states", "standby resynchronized", "mirror batch overtaken", "etcd write to a standby",
+	"promotion behind the source", "promotion in steps", "incomplete standby not promoted", "restored",
+}

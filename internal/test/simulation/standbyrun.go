@@ -1,0 +1,192 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// RunStandby mirrors one cluster to another under faults, promotes the standby, and fails back.
+// On the way it restores a backup. See [RunServers] for the requirements.
+func RunStandby(t *testing.T, cfg Config) *Result {
+	return simulate(t, cfg, func(_ *testing.T, c *cluster) {
+		a := site{newServers(c, state.New()), "/app"}
+		b := site{newServers(c.newCluster("standby-"), state.New()), "/copies/app"}
+		if c.oneIn(2) {
+			a.root, b.root = "/", "/" // which includes etcd's keys
+		}
+		for _, s := range []site{a, b} {
+			if !s.found(oneOf(c.rng, 1, 1, 3)) || !s.prepare(state.LevelNewest) {
+				return
+			}
+		}
+		planned := c.oneIn(2)
+		(&failover{planned: planned}).run(a, b)
+		(&failover{planned: !planned, back: true}).run(b, a)
+		for _, s := range []site{a, b} {
+			s.empties()
+			s.converges()
+		}
+	})
+}
+
+// A failover makes one site a standby of the other, and promotes it.
+type failover struct {
+	*mirrorChecker
+	planned bool   // the faults end and the standby catches up before its promotion
+	back    bool   // the standby is the former source, and its data must be replaced
+	backup  []byte // of the source
+}
+
+func (f *failover) run(source, standby site) {
+	if source.failed() || !source.plant() {
+		return
+	}
+	var stop func()
+	f.mirrorChecker, stop = checkMirror(source, standby)
+	defer stop()
+	mirrors := newGroup()
+	defer mirrors.stop()
+	mirrors.run(f.keepMirroring)
+	work := f.startWork()
+	time.Sleep(mirrorLasts/2 + f.about(mirrorLasts/2))
+	if f.planned {
+		work.stop()
+		f.checkAtRest()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), mirrorLasts)
+	defer cancel()
+	for aimed := !f.planned && f.oneIn(2); aimed && f.record.Checkpoint.Complete() && f.standby.await(ctx, applied) != nil; {
+	}
+	if f.promote(ctx, f.oneIn(4)) {
+		time.Sleep(faultLasts) // for batches that are still on their way
+	}
+	work.stop()
+	if f.source.heals() && f.standby.heals() {
+		f.standby.eventually("the standby cannot be promoted", func(ctx context.Context) bool { return f.promote(ctx, false) })
+		f.standby.settle()
+	}
+}
+
+// startWork starts the faults, and the writes to both sites.
+func (f *failover) startWork() *group {
+	work := newGroup()
+	for _, s := range []site{f.source, f.standby} {
+		work.run(func(ctx context.Context) { s.disturb(ctx, slices.Concat(machineFaults, serverFaults), false) })
+	}
+	for range 2 {
+		work.run(func(ctx context.Context) { f.source.inSessions(ctx, thinkMean/5, f.source.change) })
+	}
+	work.run(f.writeToStandby)
+	work.run(func(ctx context.Context) { f.backup = f.source.keepBackups(ctx) })
+	if f.source.root == "/" {
+		etcd := f.source.newEtcdClient()
+		work.run(func(ctx context.Context) {
+			etcd.run(ctx)
+			etcd.close()
+		})
+	}
+	return work
+}
+
+// writeToStandby makes writes that must have no effect until the promotion has ended.
+func (f *failover) writeToStandby(ctx context.Context) {
+	for f.record.Path == "" && wait(ctx, pollEvery) { // a mirror does not start on data
+	}
+	etcd := f.standby.newEtcdClient()
+	etcd.stop() // its model would not know the mirror's changes
+	defer etcd.close()
+	f.standby.inSessions(ctx, thinkMean/2, func(ctx context.Context, c *client.Client) {
+		if f.standby.root != "/" || f.oneIn(2) {
+			f.standby.change(ctx, c)
+		} else if f.record.Phase == wire.MirrorStandby {
+			f.count("etcd write to a standby")
+			_, _ = etcd.send(ctx, etcd.conn(f.standby.anyNode()), etcd.draw()) // the checker sees any effect
+		}
+	})
+}
+
+func (f *failover) newMirror(from, to site) *mirror.Mirror {
+	host := f.newClientHost()
+	side := func(s site) mirror.Side {
+		return mirror.Side{Path: s.root, Dial: func(ctx context.Context) (*client.Client, error) {
+			return s.dial(ctx, host, client.Config{SessionTimeout: sessionTimeout})
+		}}
+	}
+	return &mirror.Mirror{Source: side(from), Target: side(to), Timeout: callWithin, Notify: func(mirror.Event) {}}
+}
+
+// keepMirroring runs a mirror and a spare under supervisors, which kill them now and then.
+func (f *failover) keepMirroring(ctx context.Context) {
+	for first := f.newMirror(f.source, f.standby); f.back && f.record.Path == "" && wait(ctx, pollEvery); {
+		_ = first.Reset(ctx) // the record shows whether it has succeeded
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	for range 1 + f.rng.IntN(2) {
+		m := f.newMirror(f.source, f.standby)
+		running.Go(func() {
+			for wait(ctx, f.about(oneOf(f.rng, pollEvery, pollEvery, 2*faultLasts))) {
+				life, kill := context.WithTimeout(ctx, f.about(mirrorLasts/2))
+				_ = new(*m).Run(life) // faults make it fail, and so does a promotion
+				kill()
+			}
+		})
+	}
+}
+
+// checkAtRest checks that the standby catches up, and that it follows no other source.
+func (f *failover) checkAtRest() {
+	if !f.source.heals() || !f.standby.heals() {
+		return
+	}
+	if !f.standby.eventually("M5: the standby has not caught up", func(context.Context) bool { return f.caughtUp() }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	if f.newMirror(f.standby, f.source).Reset(ctx) == nil {
+		f.fail("M6: the source has become a standby of its own standby")
+	}
+	if f.backup == nil {
+		f.backup = f.source.backUp(ctx, f.source.anyNode())
+	}
+	restored := f.source.restore(f.backup)
+	if restored == nil {
+		return
+	}
+	defer restored.stop()
+	if err := f.newMirror(site{restored, f.source.root}, f.standby).Run(ctx); !errors.Is(err, mirror.ErrOtherSource) {
+		f.fail("M6: a mirror from a restored source ends with %v", err)
+	}
+	etcd := restored.newEtcdClient()
+	brief, cancel := context.WithTimeout(context.Background(), faultLasts)
+	defer cancel()
+	etcd.run(brief)
+	etcd.close()
+	restored.converges()
+}
+
+// promote tries to promote the standby until ctx is done, and reports whether it is promoted.
+func (f *failover) promote(ctx context.Context, force bool) bool {
+	f.forced = f.forced || force
+	for host := f.newClientHost(); f.record.Phase != wire.MirrorPromoted && ctx.Err() == nil; time.Sleep(pollEvery) {
+		c, err := f.standby.dial(ctx, host, client.Config{SessionTimeout: sessionTimeout})
+		if err != nil {
+			continue
+		}
+		if _, err := mirror.Promote(ctx, c, f.standby.root, mirror.SequenceGapDefault, force, callWithin); errors.Is(err, client.ErrNotReached) {
+			f.count("incomplete standby not promoted")
+		}
+		closeClient(c)
+	}
+	return f.record.Phase == wire.MirrorPromoted
+}
