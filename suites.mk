@@ -35,7 +35,7 @@ REQUESTS ?= 100000
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
 
 .PHONY: simulate chaos chaos-mixed soak kills watches schedules reconnects children imports locks
-.PHONY: etcd bench-etcd pool bench-clients elections dns disks storms power corrupt determinism planted fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
+.PHONY: etcd bench-etcd pool bench-clients elections dns disks storms power corrupt determinism planted planted-patch fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
 
 ##@ Fault suites
 
@@ -121,6 +121,9 @@ determinism: ## compare replicas over OPERATIONS=10000000 commands
 
 planted: ## plant known bugs and require a suite to catch each within five minutes
 	$(GO) test -tags planted ./internal/test/planted -run TestEveryBugIsCaught -v -timeout 2h
+
+planted-patch: ## require CI's simulation seeds to catch the bug in the diff PATCH=file
+	$(GO) test -tags planted ./internal/test/planted -run TestPatchIsCaught -count=1 -v -timeout 2h -args -planted.patch $(abspath $(PATCH))
 
 fuzz: ## run every fuzz target for SECONDS=60
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \

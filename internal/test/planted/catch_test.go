@@ -18,8 +18,8 @@ import (
 
 var only = flag.String("planted.only", "", "regular expression: only the bugs of these names")
 
-// within is how long a suite may take to find a bug, from when its tests are built.
-const within = 5 * time.Minute
+// suiteWithin is how long a suite may take to find a bug, from when its tests are built.
+const suiteWithin = 5 * time.Minute
 
 // TestEveryBugIsCaught plants one bug after the other and runs the suite that must find it.
 func TestEveryBugIsCaught(t *testing.T) {
@@ -37,7 +37,7 @@ func TestEveryBugIsCaught(t *testing.T) {
 			continue
 		}
 		tried++
-		if t.Run(bug.Name, func(t *testing.T) { catch(t, tree, bug) }) {
+		if t.Run(bug.Name, func(t *testing.T) { catch(t, tree, suiteWithin, bug) }) {
 			caught++
 		}
 	}
@@ -47,7 +47,7 @@ func TestEveryBugIsCaught(t *testing.T) {
 	t.Logf("%d of %d planted bugs caught", caught, tried)
 }
 
-func catch(t *testing.T, tree overlay.Tree, bug Bug) {
+func catch(t *testing.T, tree overlay.Tree, within time.Duration, bug Bug) {
 	sets, args := [][]overlay.Replacement{bug.Edits}, []string{"test", "-count=1", "-vet=off", "-failfast", "-timeout", "20m"}
 	if bug.Suite.Deterministic {
 		sets, args = append(sets, overlay.Deterministic()), append(args, "-tags", "deterministic")

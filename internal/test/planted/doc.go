@@ -14,7 +14,8 @@
 //     not count.
 //   - Without the bug the same suite passes, which the ordinary tests show.
 //
-// A run takes minutes per bug, so it needs the build tag "planted": make planted.
+// A run takes minutes per bug, so it needs the build tag "planted": make planted. To try a bug that
+// is not in the set against the seeds that CI simulates, run make planted-patch PATCH=bug.diff.
 //
 // # What it does not do
 //

@@ -51,6 +51,18 @@ var raftBugs = []Bug{
 		Suite:  simulatedLog(`R6: `),
 	},
 	{
+		Name:   "own-removal-unguarded",
+		Breaks: "a removed server exits only if the others can continue: a descheduled leader sends its own removal before it notes it",
+		Edits:  inLog("transport/messagelink.go", "batch.Requests = l.t.withoutUnguardedRemoval(batch.Requests)", ""),
+		Suite:  simulatedLog(`R6: `),
+	},
+	{
+		Name:   "non-voter-starved",
+		Breaks: "a member with a working link catches up: a non-voter gets no heartbeats while a ReadIndex is pending",
+		Edits:  inLog("transport/probe.go", "t.supplyHeartbeat(id, p)", ""),
+		Suite:  simulatedLog(`L4: the new server|P12: `),
+	},
+	{
 		Name:   "read-pending-for-ever",
 		Breaks: "a server can join a sole voter: a ReadIndex from before the last removal stays pending",
 		Edits:  inLog("succession.go", "voters == 1 && s.voters > 1", "voters == 0 && s.voters > 1"),

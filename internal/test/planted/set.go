@@ -18,7 +18,7 @@ func simulated(words string) Suite {
 }
 
 // Bugs is the set.
-var Bugs = slices.Concat(coreBugs, raftBugs, pipelineBugs, protocolBugs, identityBugs, accountBugs, contextBugs)
+var Bugs = slices.Concat(coreBugs, raftBugs, modelBugs, pipelineBugs, protocolBugs, identityBugs, accountBugs, contextBugs)
 
 var coreBugs = []Bug{
 	{
@@ -117,8 +117,8 @@ var coreBugs = []Bug{
 		Name:   "event-dropped",
 		Breaks: "a watch tells every change: now and then one is not told",
 		Edits: []overlay.Replacement{edit("server/apply.go",
-			"r.firing = append(r.firing, fired{c, n})",
-			"if n.Event.Zxid%32 != 0 { r.firing = append(r.firing, fired{c, n}) }")},
+			"r.firing = append(r.firing, fired{c.endpoint.(*conn), n})",
+			"if n.Event.Zxid%32 != 0 { r.firing = append(r.firing, fired{c.endpoint.(*conn), n}) }")},
 		Suite: simulated(`\bP6`),
 	},
 	{
@@ -165,7 +165,7 @@ var coreBugs = []Bug{
 		Edits: []overlay.Replacement{edit("session/silence.go",
 			"if due := heardAt + Mono(s.timeoutMS); due > now {", "if due := heardAt + Mono(s.timeoutMS/2); due > now {"),
 			edit("session/host.go", "due: heardAt + Mono(timeoutMS)}", "due: heardAt + Mono(timeoutMS/2)}")},
-		Suite: simulated(`\bP5\b`),
+		Suite: simulated(`\b(P5|S[34])\b`),
 	},
 	{
 		Name:   "clock-runs-twice",
@@ -182,14 +182,14 @@ var coreBugs = []Bug{
 		Edits: []overlay.Replacement{edit("session/host.go",
 			"func (h *Host) Covered(now Mono) bool { return h.covered && now < h.coverUntil }",
 			"func (h *Host) Covered(now Mono) bool { return h.covered }")},
-		Suite: simulated(`\bP5\b`),
+		Suite: simulated(`\b(P5|S[34])\b`),
 	},
 	{
 		Name:   "belief-from-the-answer",
 		Breaks: "a client believes in its session no longer than the service: it counts from the answer and not from the question",
 		Edits: []overlay.Replacement{edit("session/belief.go",
 			"b.sent = request\n", "b.sent = request\n\tnow += Mono(b.timeoutMS / 2)\n")},
-		Suite: simulated(`\bP5\b`),
+		Suite: simulated(`\b(P5|S[34])\b`),
 	},
 	{
 		Name:   "ephemeral-left",
@@ -202,13 +202,13 @@ var coreBugs = []Bug{
 		Name:   "etcd-write-twice",
 		Breaks: "an etcd write is applied at most once: a resent entry applies it again",
 		Edits:  []overlay.Replacement{edit("server/state/etcd.go", "case !s.etcd.writes.advance(", "case false && !s.etcd.writes.advance(")},
-		Suite:  simulated(`P3: .*etcd key`),
+		Suite:  simulated(`E1: `),
 	},
 	{
 		Name:   "etcd-renewal-lost",
 		Breaks: "an etcd lease lasts for its TTL: a renewal is acknowledged but changes nothing",
 		Edits:  []overlay.Replacement{edit("internal/etcd/kv/lease.go", "if op.Kind == Renew {", "if op.Kind == Renew && false {")},
-		Suite:  simulated(`P5: /etcd/leases`),
+		Suite:  simulated(`E2: .*KeepAlive`),
 	},
 	{
 		Name:   "abandoned-for-ever",

@@ -1,0 +1,32 @@
+package planted
+
+import "github.com/coxswain-io/coxswain/internal/test/overlay"
+
+// simulatedStandby is the simulation of two clusters.
+func simulatedStandby(words string) Suite {
+	suite := simulated(words)
+	suite.Run = "^TestStandby$"
+	return suite
+}
+
+// modelBugs leave all replicas equal, so only the simulation's independent models can find them.
+var modelBugs = []Bug{
+	{
+		Name:   "promotion-repeats-fences",
+		Breaks: "a promoted standby's fences exceed its source's: it continues after the last one that the mirror saw",
+		Edits:  []overlay.Replacement{edit("server/state/mirror.go", "clockZxid(m.Fence, txn.TimeMS)", "m.Fence+1")},
+		Suite:  simulatedStandby(`M4: `),
+	},
+	{
+		Name:   "missing-key-compares-equal",
+		Breaks: "an etcd transaction runs the branch that its conditions select: a comparison always holds for a missing key",
+		Edits:  []overlay.Replacement{edit("internal/etcd/kv/eval.go", "return c.Field != FieldValue && accepts(cmp.Compare(0, c.Number))", "return true")},
+		Suite:  simulated(`E[12]: `),
+	},
+	{
+		Name:   "etcd-lease-unpadded",
+		Breaks: "an etcd lease lasts for its TTL: it is dated by the cluster clock, which lags by up to a step",
+		Edits:  []overlay.Replacement{edit("server/state/etcd.go", "txn.Zxid = view.Revision + 1", "txn.Zxid, txn.ClockMS = view.Revision+1, view.ClockMS")},
+		Suite:  simulated(`S5: /etcd/leases`),
+	},
+}
