@@ -61,11 +61,10 @@ class Watch(_Wrapper[aio.Watch[T]], Generator[T, None, None]):
     def next_within(self, seconds: float | None) -> T:
         """Return the next value, or raise WaitTimeout after seconds."""
         try:
-            value = self._runner.run(self._inner._peek(seconds))
+            with self._inner._taking():
+                return self._runner.run(self._inner._peek(seconds))
         except StopAsyncIteration:
             raise StopIteration from None
-        self._inner._advance()
-        return value
 
     def close(self) -> None:
         with suppress(Closed):

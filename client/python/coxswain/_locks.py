@@ -116,6 +116,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
             try:
                 await entry.scope.__aexit__(type(error) if error else None, error, None)
             except TimeoutError:  # the loss has cancelled the block
+                entry.hold._grant.refute("it was lost while its item was being acknowledged")
                 error = None
         await self._exit(entry, last, error)
 

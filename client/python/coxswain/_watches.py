@@ -1,8 +1,8 @@
 """Watches: event streams that resume on any server, and the iterator that delivers them."""
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable
-from contextlib import aclosing, suppress
+from collections.abc import AsyncGenerator, Callable, Iterator
+from contextlib import aclosing, contextmanager, suppress
 from types import TracebackType
 from typing import Any, TypeVar
 
@@ -27,9 +27,8 @@ class Watch(AsyncGenerator[T, None]):
 
     async def next_within(self, seconds: float | None) -> T:
         """Return the next value, or raise WaitTimeout after seconds."""
-        value = await self._peek(seconds)
-        self._advance()
-        return value
+        with self._taking():
+            return await self._peek(seconds)
 
     async def aclose(self) -> None:
         self._closed = True
@@ -52,28 +51,32 @@ class Watch(AsyncGenerator[T, None]):
             with suppress(RuntimeError):  # the loop is closed
                 self._next.get_loop().call_soon_threadsafe(self._next.cancel)
 
-    async def _peek(self, seconds: float | None) -> T:
+    @contextmanager
+    def _taking(self) -> Iterator[None]:
+        """Move on to the next value only if the block has delivered this one."""
         self._transport.check_owned()
         if self._waiting:
             raise RuntimeError("another task or thread is already waiting for this watch")
+        self._waiting = True
+        try:
+            yield
+            self._next = None
+        finally:
+            self._waiting = False
+
+    async def _peek(self, seconds: float | None) -> T:
         if self._closed:
             raise StopAsyncIteration
         if self._next is None:
             self._next = self._transport.spawn(_pull(self._source))
             self._next.add_done_callback(_silence)
-        self._waiting = True
-        try:
-            await asyncio.wait([self._next], timeout=seconds)
-        finally:
-            self._waiting = False
-        if not self._next.done():
+        task = self._next
+        await asyncio.wait([task], timeout=seconds)
+        if not task.done():
             raise WaitTimeout(f"nothing changed within {seconds} s")
-        if self._next.cancelled():
+        if task.cancelled():
             raise StopAsyncIteration if self._closed else Closed("the client is closed")
-        return self._next.result()
-
-    def _advance(self) -> None:
-        self._next = None
+        return task.result()
 
 
 async def _pull(source: AsyncGenerator[T, None]) -> T:

@@ -127,6 +127,13 @@ def test_gevent(cluster: Cluster, order: str) -> None:
             with gevent.Timeout(0.05, False), other.lock("gevent"):
                 print("two holders")
             assert len(client.children("/locks/gevent")) == 1
+        events = client.watch("/gevent")
+        next(events)
+        for _ in range(20):  # an interrupted wait loses nothing
+            with gevent.Timeout(0.001, False):
+                print(next(events))
+        other.put("/gevent", other.get("/gevent").data)
+        assert next(events).type == "DataChanged"
         assert asyncio._get_running_loop() is None
         print(client.get("/gevent").text)
         other.close()

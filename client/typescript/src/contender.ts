@@ -124,7 +124,8 @@ export class Contender {
       await session.call(request);
       if (operation === op.delete) this.state = undefined;
     } catch (error) {
-      if (hasCode(error, "SessionExpired")) grant.refute("the session has expired");
+      // Another request may be the first to learn of an expiry, which then aborts this one.
+      if (error instanceof SessionExpiredError && session.transport.states.current !== "closed") grant.refute("the session has expired");
       if (hasCode(error, "NoNode", "Mismatch")) {
         grant.refute("its node was deleted");
         this.state = undefined;

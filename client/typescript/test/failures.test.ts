@@ -71,6 +71,15 @@ test("commit outlasts the timeout while the hold is valid", async (t) => {
   await (await scripted(t, respond, { timeoutMs: 300 })).lock("a", (hold) => hold.commit(op.incr("/a")));
 });
 
+test("an expiry that interrupts a release is a loss", async (t) => {
+  const client = await scripted(t, (request) => {
+    if (request.includes("/transactions")) return unknown;
+    if (request.startsWith("PUT")) return [410, { code: "SessionExpired", detail: "" }];
+    return request.includes("/sessions") ? [201, { session: "s", ttl_ms: 3000 }] : held;
+  });
+  await assert.rejects(client.lock("a", () => {}), { name: "HoldLostError" });
+});
+
 test("a loss is noticed on a slow link while other holds come and go", async (t) => {
   const client = await scripted(t, (request, body) => {
     // The delay is longer than the interval between new polls.
