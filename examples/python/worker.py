@@ -12,5 +12,4 @@ async def handle(job: aio.Item) -> None:  # cancelled if the job is reassigned
 async def main() -> None:
     async with aio.Client() as client:
         await asyncio.gather(*(client.consume("jobs", handle) for _ in range(8)))
-
 asyncio.run(main())
