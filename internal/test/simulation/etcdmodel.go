@@ -3,6 +3,7 @@ package simulation
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -30,6 +31,10 @@ func (s *etcdState) next(revision int64) *etcdState {
 
 func (s *etcdState) equal(other *etcdState) bool {
 	return s.compacted == other.compacted && maps.Equal(s.leases, other.leases) && maps.EqualFunc(s.keys, other.keys, sameKey)
+}
+
+func (s *etcdState) String() string {
+	return fmt.Sprintf("keys %v, leases %v, compacted at %d", s.span(nil, []byte{0}), s.leases, s.compacted)
 }
 
 func sameKey(a, b *mvccpb.KeyValue) bool { return a == b || proto.Equal(a, b) }
