@@ -87,7 +87,7 @@ test-tooz: binaries bin/_tooz/installed ## run tooz's lock tests on the Python c
 test-clients-long: test-tooz ## run test-tooz, and test-clients with every call interrupted at every step
 	EVERY_CALL=1 $(MAKE) --no-print-directory test-clients
 
-test-clients-load: ## run 2,000 watches and 500 waiters on a tenth of a core, and freeze servers behind balancers (needs nginx and haproxy)
+test-clients-load: ## run 2,000 watches and 500 waiters on a tenth of a core, silence name servers, and freeze servers behind balancers (needs root, nginx and haproxy)
 	PATH="$$PATH:/usr/sbin" $(GO) test -vet=off -tags interop ./internal/test/clients -run 'TestCrowd|TestBalancer' -count=1 -v -timeout 30m
 
 elections: ## check ELECTIONS=200 leader changes of the election recipe under faults

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -60,15 +61,16 @@ func newCrowd(t *testing.T, watches, waiters int) *crowd {
 	return cr
 }
 
-// start runs the program with 256 file descriptors until the test ends.
-func (c *crowd) start(language string, servers []string) {
+// start runs the program with 256 file descriptors until the test ends. A wrapper must exec it.
+func (c *crowd) start(language string, servers []string, wrapper ...string) {
 	program := []string{clients.Python(c.t), "testdata/crowd.py"}
 	if language == "node" {
 		script, err := os.ReadFile("testdata/crowd.mjs")
 		program = []string{"node", filepath.Join(clients.NodeProject(c.t), "crowd.mjs")}
 		check(c.t, errors.Join(err, os.WriteFile(program[1], script, 0o600)))
 	}
-	cmd := exec.Command("prlimit", "--nofile=256", program[0], program[1], strconv.Itoa(c.watches), strconv.Itoa(c.waiters))
+	sizes := []string{strconv.Itoa(c.watches), strconv.Itoa(c.waiters)}
+	cmd := exec.Command("prlimit", slices.Concat([]string{"--nofile=256"}, wrapper, program, sizes)...)
 	cmd.Env = append(os.Environ(), "COXSWAIN_HTTP_SERVERS="+strings.Join(servers, ","))
 	cmd.Stderr = c.t.Output()
 	stdout, err := cmd.StdoutPipe()
