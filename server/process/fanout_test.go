@@ -77,14 +77,14 @@ type fanOut struct {
 	c              *client.Client
 }
 
-func startFanOut(t *testing.T) *fanOut {
+func startFanOut(t *testing.T, flags ...string) *fanOut {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	addrs, err := ports.Free(2)
 	require(t, err)
 	f := &fanOut{t: t, ctx: ctx, web: addrs[0], zookeeper: addrs[1]}
-	f.cluster, err = process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), loopback(t, 1),
-		"--memory-limit", strconv.Itoa(fanOutLimit), "--http-addr", f.web, "--zookeeper-addr", f.zookeeper)
+	flags = append(flags, "--memory-limit", strconv.Itoa(fanOutLimit), "--http-addr", f.web, "--zookeeper-addr", f.zookeeper)
+	f.cluster, err = process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), loopback(t, 1), flags...)
 	require(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {

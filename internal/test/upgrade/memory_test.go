@@ -1,0 +1,271 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/wire/jute"
+)
+
+var memorySeeds = flag.Uint64("upgrade.memory-seeds", 0, "how many workloads TestMemoryServesWhatTheReleaseServed runs")
+
+// TestMemoryServesWhatTheReleaseServed compares this source with the last release that did not account
+// for the memory of clients. A workload counts if that release served all of it within its limit.
+func TestMemoryServesWhatTheReleaseServed(t *testing.T) {
+	if *memorySeeds == 0 {
+		t.Skip("each workload takes a minute; run make memory-upgrade")
+	}
+	release, current := released(t, level8Release), today(t)
+	compared := 0
+	for seed := range *memorySeeds {
+		load := newMemoryLoad(seed)
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			oldPeak, oldErr := load.run(t, release)
+			newPeak, newErr := load.run(t, current)
+			t.Logf("%+v\nrelease: %d MiB, error %v\ntoday:   %d MiB, error %v", load, oldPeak>>20, oldErr, newPeak>>20, newErr)
+			if oldErr != nil || oldPeak>>20 >= int64(load.LimitMiB) {
+				return
+			}
+			compared++
+			if newErr != nil || newPeak>>20 >= int64(load.LimitMiB) {
+				t.Error("the release served this workload within its limit, and this source does not")
+			}
+		})
+	}
+	t.Logf("%d of %d workloads were compared", compared, *memorySeeds)
+	if compared == 0 {
+		t.Error("the release served no workload")
+	}
+}
+
+// memoryLoad is a workload for three servers.
+type memoryLoad struct {
+	LimitMiB, DataMiB int
+	Watchers, Idle    int // sessions
+	Shared, Distinct  int // watches of each watcher
+}
+
+const (
+	sharedNodes    = 2000
+	sampledWatches = 20
+)
+
+// newMemoryLoad returns a load that takes 35% to 70% of the limit on the two servers that survive it.
+func newMemoryLoad(seed uint64) memoryLoad {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	l := memoryLoad{LimitMiB: 96 + 32*rng.IntN(3), Shared: sharedNodes}
+	bytes := float64(l.LimitMiB<<20) * (0.35 + 0.35*rng.Float64())
+	data, shared, distinct, idle := rng.Float64(), 0.1+rng.Float64(), rng.Float64(), rng.Float64()/2
+	unit := bytes / (data + shared + distinct + idle)
+	l.DataMiB = int(data*unit) >> 20
+	l.Watchers = 3 + int(2*shared*unit/(sharedNodes*120))
+	l.Distinct = int(2 * distinct * unit / 400 / float64(l.Watchers))
+	l.Idle = int(2 * idle * unit / (32 << 10))
+	return l
+}
+
+// run returns the highest peak resident memory, and the first thing that the servers did not do.
+func (l memoryLoad) run(t *testing.T, programs string) (peak int64, err error) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	cluster, addrs := startWithPort(ctx, t, programs, 3, "COXSWAIN_ZOOKEEPER_ADDR", "--memory-limit", strconv.Itoa(l.LimitMiB<<20))
+	defer cluster.Close()
+	err = l.apply(ctx, cluster, addrs)
+	for i := range 2 {
+		bytes, readErr := resident.PeakBytes(cluster.PID(i))
+		peak, err = max(peak, bytes), errors.Join(err, readErr)
+	}
+	return peak, err
+}
+
+// startWithPort starts servers that each have a further port, which an environment variable sets.
+func startWithPort(ctx context.Context, t *testing.T, programs string, n int, variable string, flags ...string) (*process.Cluster, []string) {
+	places, placesErr := process.Loopback(n)
+	addrs, err := ports.Free(n)
+	if err := errors.Join(placesErr, err); err != nil {
+		t.Fatal(err)
+	}
+	for i := range places {
+		places[i].Through = []string{"env", variable + "=" + addrs[i]}
+	}
+	cluster, err := process.StartAt(ctx, filepath.Join(programs, "coxswain"), t.TempDir(), places, flags...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cluster, addrs
+}
+
+func (l memoryLoad) apply(ctx context.Context, cluster *process.Cluster, addrs []string) error {
+	writer, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs()[:2], SessionTimeout: time.Minute})
+	if err != nil {
+		return err
+	}
+	defer writer.Detach()
+	shared := numberedPaths("/shared", l.Shared)
+	if err := createAll(ctx, writer, shared, nil); err != nil {
+		return err
+	}
+	sessions := make([]*watchingSession, l.Watchers+l.Idle)
+	for i := range sessions {
+		s := &watchingSession{Client: juteclient.Client{Timeout: 10 * time.Minute}}
+		if i < l.Watchers {
+			s.data, s.absent = shared, numberedPaths(fmt.Sprint("/own-", i), l.Distinct)
+		}
+		if err := s.open(addrs[i%3]); err != nil {
+			return fmt.Errorf("opening session %d: %w", i, err)
+		}
+		defer s.Cut()
+		sessions[i] = s
+	}
+	for _, path := range numberedPaths("/data", 4*l.DataMiB) {
+		if err := createAll(ctx, writer, []string{path}, make([]byte, 256<<10)); err != nil {
+			return fmt.Errorf("adding data: %w", err)
+		}
+	}
+	for i, s := range sessions {
+		if err := s.resume(addrs[i%3]); err != nil {
+			return fmt.Errorf("session %d, reconnecting to its server: %w", i, err)
+		}
+	}
+	if err := cluster.Kill(2); err != nil {
+		return err
+	}
+	if _, err := writer.Set(ctx, "/", nil); err != nil { // waits for a leader
+		return err
+	}
+	for i, s := range sessions {
+		if err := s.survive(ctx, addrs[i%2], addrs[(i+1)%2]); err != nil {
+			return fmt.Errorf("session %d, after the kill: %w", i, err)
+		}
+	}
+	return checkEvents(ctx, writer, sessions, shared)
+}
+
+// checkEvents changes some of the watched nodes, and checks that every watcher hears of them.
+func checkEvents(ctx context.Context, writer *client.Client, sessions []*watchingSession, shared []string) error {
+	for i := range sampledWatches {
+		if _, err := writer.Set(ctx, shared[i*len(shared)/sampledWatches], []byte("changed")); err != nil {
+			return fmt.Errorf("the final writes: %w", err)
+		}
+	}
+	for i, s := range sessions {
+		want := min(len(s.data), sampledWatches)
+		if n := len(s.absent); n > 0 {
+			want++
+			if err := createAll(ctx, writer, s.absent[n-1:], nil); err != nil {
+				return fmt.Errorf("the final writes: %w", err)
+			}
+		}
+		if err := s.call(jute.Request{Op: jute.OpSync, Path: "/"}); err != nil || len(s.Notified) != want {
+			return fmt.Errorf("session %d got %d of %d events: %v", i, len(s.Notified), want, err)
+		}
+	}
+	return nil
+}
+
+func numberedPaths(parent string, n int) (paths []string) {
+	for i := range n {
+		paths = append(paths, fmt.Sprintf("%s/instance-%06d", parent, i))
+	}
+	return paths
+}
+
+func createAll(ctx context.Context, c *client.Client, paths []string, data []byte) error {
+	for batch := range slices.Chunk(paths, 500) {
+		var ops []client.Op
+		for _, path := range batch {
+			ops = append(ops, client.CreateOp(path, data, client.Parents()))
+		}
+		if _, err := c.Multi(ctx, ops...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// watchingSession is a ZooKeeper session that restores its watches as the Java client does.
+type watchingSession struct {
+	juteclient.Client
+	data, absent []string // the paths that it watches
+}
+
+// call pipelines requests, and fails if one is rejected.
+func (s *watchingSession) call(requests ...jute.Request) error {
+	for batch := range slices.Chunk(requests, 500) {
+		for i := range batch {
+			if err := s.Send(&batch[i]); err != nil {
+				return err
+			}
+		}
+		for i := range batch {
+			reply, err := s.Receive(&batch[i])
+			if err != nil {
+				return err
+			}
+			if reply.Code != jute.CodeOK && reply.Code != jute.CodeNoNode {
+				return reply.Code
+			}
+		}
+	}
+	return nil
+}
+
+func (s *watchingSession) open(addr string) error {
+	if _, err := s.Connect(addr); err != nil {
+		return err
+	}
+	requests := []jute.Request{{Op: jute.OpSync, Path: "/"}}
+	for _, path := range slices.Concat(s.data, s.absent) {
+		requests = append(requests, jute.Request{Op: jute.OpExists, Path: path, Watch: true})
+	}
+	return s.call(requests...)
+}
+
+func (s *watchingSession) resume(addr string) error {
+	s.Cut()
+	response, err := s.Connect(addr)
+	if err != nil {
+		return err
+	}
+	if response.SessionID == 0 {
+		return jute.CodeSessionExpired
+	}
+	var requests []jute.Request
+	for batch := range slices.Chunk(s.data, 4000) {
+		requests = append(requests, jute.Request{Op: jute.OpSetWatches, Since: s.LastZxid, DataPaths: batch})
+	}
+	for batch := range slices.Chunk(s.absent, 4000) {
+		requests = append(requests, jute.Request{Op: jute.OpSetWatches, Since: s.LastZxid, ExistPaths: batch})
+	}
+	return s.call(requests...)
+}
+
+// survive reconnects to each of addrs in turn, unless the connection still works.
+func (s *watchingSession) survive(ctx context.Context, addrs ...string) error {
+	err := s.call(jute.Request{Op: jute.OpPing})
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	attempts := 0
+	_ = poll.Wait(ctx, func() bool { // err has the cause
+		if err != nil {
+			err = s.resume(addrs[attempts%len(addrs)])
+			attempts++
+		}
+		return err == nil
+	})
+	return err
+}
