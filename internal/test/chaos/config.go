@@ -23,6 +23,12 @@ type Config struct {
 	// also runs a contract.Workload and changes the membership.
 	Cox string
 
+	// MemoryLimit, in bytes, requires Cox. If it is set, the servers are full during the faults, and
+	// sessions that last for the whole run must keep their locks and watches. JavaResident is the path
+	// of Resident.java, which runs half of them.
+	MemoryLimit  int
+	JavaResident string
+
 	// Network puts the servers into namespaces of their own, where that is possible; otherwise they are on loopback, and faults
 	// of the network are left out.
 	Network bool

@@ -23,6 +23,8 @@
 //     that made none.
 //   - All packets between servers, and between servers and clients, pass through the Network. It drops packets silently, as a real
 //     partition does.
+//   - With Config.MemoryLimit, the servers are full during the faults. Java and Go sessions that last for the whole run must keep
+//     their locks and get every event, and no server may exceed its limit.
 //
 // # Concurrency
 //

@@ -42,3 +42,23 @@ func TestMixedProtocols(t *testing.T) {
 	}
 	conduct(t, cfg, names)
 }
+
+// TestMixedProtocolsAtMemoryLimit runs the same clients on full servers, together with Java and Go
+// sessions that must keep their locks and watches. Its faults are shorter than their session timeout.
+func TestMixedProtocolsAtMemoryLimit(t *testing.T) {
+	if *duration == 0 {
+		t.Skip("needs -chaos.for and Java; run make chaos-memory")
+	}
+	cox := filepath.Join(directory, "cox")
+	if err := errors.Join(binaries.Build(directory, "cmd/cox"), contract.AddLibraries()); err != nil {
+		t.Fatal(err)
+	}
+	names := *faults
+	if names == "all" {
+		names = "kill,killall,pause,transfer,rolling"
+	}
+	conduct(t, chaos.Config{
+		Cox: cox, Seed: *seed, Servers: *servers, For: *duration, Operations: 200, Clients: 4, Calm: time.Minute,
+		MemoryLimit: 192 << 20, JavaResident: "testdata/interop/Resident.java",
+	}, names)
+}

@@ -45,7 +45,11 @@ func (r *run) round(ctx context.Context, n int) (found []string, err error) {
 	if r.deployment != nil {
 		load.Go(func() { mixed = r.mixedRound(limited, n, seed, healed) })
 	}
-	err = r.hurt(ctx, plan)
+	if r.MemoryLimit > 0 {
+		err = r.hurtAtMemoryLimit(ctx, plan)
+	} else {
+		err = r.hurt(ctx, plan)
+	}
 	found = append(found, r.site.found...)
 	found = append(found, r.site.ended()...)
 	err = errors.Join(err, r.site.heal())
@@ -67,6 +71,7 @@ func (r *run) round(ctx context.Context, n int) (found []string, err error) {
 	case failed != nil:
 		found = append(found, "the load: "+failed.Error())
 	}
+	found = append(found, r.checkResidents(ctx)...)
 	found = append(found, r.agree(ctx)...)
 	report := r.judge(recorded)
 	for _, v := range report.Violations {

@@ -29,6 +29,7 @@ type run struct {
 	undo    []func() error // done backwards
 
 	deployment *contract.Deployment // nil without Config.Cox
+	residents  []*residents         // nil without Config.MemoryLimit
 	spare      process.Place        // of the server that joins and leaves in each round
 }
 
@@ -124,6 +125,9 @@ func (r *run) open(ctx context.Context) error {
 			s.disks = append(s.disks, dir)
 		}
 	}
+	if r.MemoryLimit > 0 {
+		extra = append(extra, "--memory-limit", strconv.Itoa(r.MemoryLimit))
+	}
 	if r.Clocked {
 		for i := range places {
 			file := filepath.Join(r.Dir, "clock-"+strconv.Itoa(i+1))
@@ -162,7 +166,16 @@ func (r *run) open(ctx context.Context) error {
 		_ = r.client.Close(closing)
 		return nil
 	})
-	_, _, err = r.client.Create(ready, probe, nil)
+	if r.MemoryLimit > 0 {
+		for _, user := range []string{contract.Confined, contract.Member} {
+			g, err := r.startResidents(ctx, user)
+			if err != nil {
+				return fmt.Errorf("starting the sessions of %s: %w", user, err)
+			}
+			r.residents = append(r.residents, g)
+		}
+	}
+	_, _, err = r.client.Create(ctx, probe, nil)
 	return err
 }
 
