@@ -34,7 +34,7 @@ REQUESTS ?= 100000
 # In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
 
-.PHONY: simulate chaos chaos-mixed soak kills watches schedules reconnects children imports locks
+.PHONY: simulate chaos chaos-mixed chaos-memory memory-upgrade soak kills watches schedules reconnects children imports locks
 .PHONY: etcd bench-etcd pool bench-clients elections dns disks storms power corrupt determinism planted planted-patch fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
 
 ##@ Fault suites
@@ -48,6 +48,12 @@ chaos: ## run servers in namespaces under random faults, FOR=10m; SEED=n repeats
 
 chaos-mixed: ## the same on a secured cluster, with every protocol and membership changes
 	$(GO) test ./internal/test/chaos -run 'TestMixedProtocols$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
+
+chaos-memory: ## the same on servers at their memory limit, with Java sessions (needs Java and libzookeeper-java)
+	$(GO) test ./internal/test/chaos -run 'AtMemoryLimit$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
+
+memory-upgrade: ## compare 10 workloads at the memory limit with an earlier release (needs the git history)
+	$(GO) test ./internal/test/upgrade -run TestMemoryServes -count=1 -v -timeout 0 -args -upgrade.required -upgrade.memory-seeds 10
 
 soak: ## run chaos for HOURS=1
 	@$(MAKE) --no-print-directory chaos FOR=$(HOURS)h
