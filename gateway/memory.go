@@ -49,7 +49,7 @@ func (r *request) priority() budget.Priority {
 	switch {
 	case r.route.id == "renewSession":
 		return budget.Resume
-	case r.Header.Get("Last-Event-ID") != "":
+	case r.Header.Get("Last-Event-ID") != "", r.query.Has("since"):
 		return budget.Restore
 	}
 	return budget.Ordinary

@@ -54,6 +54,7 @@ func TestFullServerKeepsHoldsAndStreams(t *testing.T) {
 		})
 		service.want(t, "192.0.2.1")
 		s.follow(t, "/v1/watch/a", "Last-Event-ID: 0x1")
+		s.follow(t, "/v1/watch/a?since=0x1")
 	})
 }
 
