@@ -115,7 +115,7 @@ func (b *body) blank() bool {
 
 // limitBodyTime bounds the time for receiving a body, also one that net/http only discards.
 func limitBodyTime(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength != 0 {
+	if r.ContentLength != 0 || isMultiplexed(r) { // an HTTP/2 body can stay open with length 0
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyMax)) // unsupported without a connection
 	}
 }
