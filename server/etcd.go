@@ -186,7 +186,7 @@ func (c *etcdConn) Authenticate(user, password string) (string, error) {
 	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), nil
 }
 
-func (c *etcdConn) Client(token string, repairs bool) (etcd.Client, error) {
+func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, error) {
 	if err := c.backend.checkEtcd(); err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func (c *etcdConn) Client(token string, repairs bool) (etcd.Client, error) {
 		return nil, err
 	}
 	client := c.newClient()
-	if err := client.start(attempt, repairs); err != nil {
+	if err := client.start(attempt, priority); err != nil {
 		client.close()
 		return nil, err
 	}

@@ -32,16 +32,12 @@ type etcdClient struct {
 
 // start logs the client in. The state that serves a request authorizes it, so the login needs no
 // quorum.
-func (c *etcdClient) start(attempt login.Attempt, repairs bool) error {
+func (c *etcdClient) start(attempt login.Attempt, priority budget.Priority) error {
 	who, err := c.logIn(0, attempt, forOptionalStaleLogin)
 	if err != nil {
 		return etcdError(state.RefusalOf(err))
 	}
 	c.principal.SetIdentity(who)
-	priority := budget.Connect
-	if repairs {
-		priority = budget.Repair
-	}
 	c.identifyTo(c.holder)
 	if err := c.admit(who.User, priority); err != nil {
 		return etcdError(wire.CodeBusy, err.Error())

@@ -33,6 +33,7 @@ var etcdCalls = [...]struct {
 	etcd.ShortCall: {12 << 10, budget.Burst},
 	etcd.LongCall:  {24 << 10, budget.Ordinary},
 	etcd.Renewals:  {32 << 10, budget.Resume},
+	etcd.Release:   {12 << 10, budget.Repair},
 }
 
 // etcdClaimant identifies a client across connections, since the protocol has no sessions.
@@ -47,16 +48,14 @@ func (c *etcdClient) identifyTo(h *budget.Holder) {
 
 func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) {
 	h := c.newHolder()
-	if kind != etcd.ShortCall {
+	if kind == etcd.LongCall || kind == etcd.Renewals {
 		c.identifyTo(h)
 	}
 	if err := c.chargeOrClose(h, etcdCalls[kind].bytes, etcdCalls[kind].priority); err != nil {
 		return nil, err
 	}
 	return c.owner.bind(func() {
-		if c.owner.closing.Err() != nil {
-			h.Vacate()
-		}
+		h.Vacate() // a stream may have failed, also on a connection that stays open
 		h.Close()
 	}), nil
 }

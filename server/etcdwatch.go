@@ -88,10 +88,13 @@ func (c *etcdClient) removePlaceholder(t *watch.Table[*caller], placeholder stri
 	t.Remove(&c.caller, wire.WatchData, placeholder)
 }
 
-func (s *etcdStream) Remove(w *kv.Watch) {
+func (s *etcdStream) Remove(w *kv.Watch) { s.remove(w, budget.Ordinary) }
+
+// remove leaves the client a claim to the watch's memory if priority is [budget.Always].
+func (s *etcdStream) remove(w *kv.Watch, priority budget.Priority) {
 	c := s.client
 	c.replica.read(func(*store) {
-		_ = c.changeWatches(budget.Ordinary, func(t *watch.Table[*caller]) error {
+		_ = c.changeWatches(priority, func(t *watch.Table[*caller]) error {
 			c.removePlaceholder(t, s.placeholders[w])
 			c.watches.etcd.Remove(w)
 			return nil
@@ -130,8 +133,10 @@ func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
 	return now
 }
 
+// Close keeps the memory for the client, which resumes a stream that has failed, and watches the next
+// key in a lock's queue.
 func (s *etcdStream) Close() {
 	for w := range s.placeholders {
-		s.Remove(w)
+		s.remove(w, budget.Always)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -50,9 +51,8 @@ type Conn interface {
 	// Authenticate checks a password and returns a token that any server accepts.
 	Authenticate(user, password string) (token string, err error)
 	// Client returns the client that a token identifies. Without a token, that is the user of the
-	// certificate, or the anonymous user. repairs tells that the call deletes, revokes or renews,
-	// for which a full server still admits a login.
-	Client(token string, repairs bool) (Client, error)
+	// certificate, or the anonymous user. priority is that of the call, for a login that is new.
+	Client(token string, priority budget.Priority) (Client, error)
 }
 
 // CallKind classifies calls by how they are charged.
@@ -65,6 +65,8 @@ const (
 	LongCall
 	// Renewals is a stream of lease renewals. It is admitted when other streams no longer are.
 	Renewals
+	// Release is a short call that deletes keys or gives up a lease, a lock or a leadership.
+	Release
 )
 
 // Client is one login on a connection. It is safe for concurrent use.

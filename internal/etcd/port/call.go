@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/protoadapt"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/znode"
@@ -51,21 +52,21 @@ func metadataOf(ctx context.Context, key string) string {
 }
 
 // clientOf returns the client that made a call.
-func clientOf(ctx context.Context) (backend.Client, error) { return logIn(ctx, false) }
+func clientOf(ctx context.Context) (backend.Client, error) { return logIn(ctx, budget.Connect) }
 
 // logIn is like clientOf, with the argument of [backend.Conn.Client].
-func logIn(ctx context.Context, repairs bool) (backend.Client, error) {
+func logIn(ctx context.Context, priority budget.Priority) (backend.Client, error) {
 	token := metadataOf(ctx, rpctypes.TokenFieldNameGRPC)
 	if token == "" {
 		token = strings.TrimPrefix(metadataOf(ctx, rpctypes.TokenFieldNameSwagger), "Bearer ")
 	}
-	return connOf(ctx).Client(token, repairs)
+	return connOf(ctx).Client(token, priority)
 }
 
 // do runs op for the client that made a call. A unary call keeps the memory for the result until its
 // response has been sent.
 func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
-	client, err := logIn(ctx, op.Kind == kv.Delete || op.Kind == kv.Revoke)
+	client, err := logIn(ctx, loginPriority(op))
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +77,19 @@ func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
 		r.Release()
 	}
 	return result, err
+}
+
+// loginPriority lets a full server admit a client that deletes or revokes, and puts nothing.
+func loginPriority(op *kv.Op) budget.Priority {
+	var frees, adds bool
+	op.Each(func(op *kv.Op) {
+		frees = frees || op.Kind == kv.Delete || op.Kind == kv.Revoke
+		adds = adds || op.Kind == kv.Put
+	})
+	if frees && !adds {
+		return budget.Repair
+	}
+	return budget.Connect
 }
 
 func (p *Port) header(revision znode.Zxid) *pb.ResponseHeader {

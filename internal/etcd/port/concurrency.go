@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
@@ -19,8 +20,12 @@ const callsMax = 100_000
 var allowances = [...]struct {
 	free    int32
 	unknown int32 // without a valid login; a client that replaces its token makes many at once
+	login   budget.Priority
 }{
-	backend.ShortCall: {16, 1024}, backend.LongCall: {2, 16}, backend.Renewals: {1, 16},
+	backend.ShortCall: {16, 1024, budget.Connect},
+	backend.LongCall:  {2, 16, budget.Connect},
+	backend.Renewals:  {1, 16, budget.Repair},
+	backend.Release:   {16, 1024, budget.Repair},
 }
 
 // calls counts the gRPC calls of a connection by kind.
@@ -33,7 +38,7 @@ func enter(ctx context.Context, kind backend.CallKind) (leave func(), err error)
 		err = rpctypes.ErrGRPCRequestTooManyRequests
 	} else if n > allowances[kind].free {
 		var client backend.Client
-		if client, err = logIn(ctx, kind == backend.Renewals); err == nil && !client.LockedOut() {
+		if client, err = logIn(ctx, allowances[kind].login); err == nil && !client.LockedOut() {
 			release, err = client.ChargeCall(kind)
 		} else if n <= allowances[kind].unknown {
 			err = nil // the method reports it, if it needs a login
@@ -68,8 +73,11 @@ func (p *Port) budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 // unaryHandler counts a call until its response has been written.
 func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
 	kind, intercept := backend.ShortCall, p.interceptUnary
-	if m.MethodName == "Lock" || m.MethodName == "Campaign" {
+	switch m.MethodName {
+	case "Lock", "Campaign":
 		kind = backend.LongCall
+	case "DeleteRange", "LeaseRevoke", "Unlock", "Resign":
+		kind = backend.Release
 	}
 	return func(service any, stream grpc.ServerStream) error {
 		ctx := stream.Context()

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
@@ -111,7 +112,7 @@ func TestLockWaitersAreChargedButAllowUnlocking(t *testing.T) {
 
 // fillShare leaves the latest connection's namespace memory for only that many streams.
 func (c *cluster) fillShare(streams int) {
-	client := must(c.accepted.Load().(backend.Conn).Client("", false))
+	client := must(c.accepted.Load().(backend.Conn).Client("", budget.Connect))
 	var releases []func()
 	for release, err := client.ChargeCall(backend.LongCall); err == nil; release, err = client.ChargeCall(backend.LongCall) {
 		releases = append(releases, release)
@@ -119,6 +120,52 @@ func (c *cluster) fillShare(streams int) {
 	for _, release := range releases[:streams] {
 		release()
 	}
+}
+
+// fillMemory takes all the memory that the first server admits at a priority.
+func (c *cluster) fillMemory(priority budget.Priority) {
+	other := must(c.Server(0).ConnectAdministrator())
+	c.t.Cleanup(func() { other.Close() })
+	for step := 64 << 20; step >= budget.Quantum; {
+		if other.(inprocess.Peer).NewHolder(nil).Charge(step, priority) != nil {
+			step /= 2
+		}
+	}
+}
+
+func TestWatchesResumeOnFullServerAfterQuorumLoss(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3, withMemory(64<<20))
+		e := c.etcd(0)
+		watchAll := func() {
+			for i := range 10 {
+				if _, created := watchFrom(c.ctx, e, strings.Repeat("k", 1000+i), 1); created.Canceled {
+					t.Fatal(created.CancelReason)
+				}
+			}
+		}
+		watchAll()
+		c.Partition([]int{0}, []int{1, 2})
+		time.Sleep(10 * time.Second) // virtual; the server ends its streams
+		c.fillMemory(budget.Repair)
+		c.Heal()
+		time.Sleep(3 * time.Second)
+		watchAll()
+	})
+}
+
+func TestFullServerAdmitsBurstOfDeletes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3, withMemory(64<<20))
+		e := c.etcd(0)
+		must(e.Put(c.ctx, "a", ""))
+		c.fillMemory(budget.Ordinary)
+		var deletes errgroup.Group
+		for range 100 {
+			deletes.Go(func() error { return errorOf(e.Delete(c.ctx, "a")) })
+		}
+		must(0, deletes.Wait())
+	})
 }
 
 func TestWatcherReconnectsToFullServer(t *testing.T) {
@@ -138,13 +185,7 @@ func TestWatcherReconnectsToFullServer(t *testing.T) {
 		socket.Close()
 		watcher.Close()
 
-		other := must(c.Server(0).ConnectAdministrator())
-		defer other.Close()
-		for step := 64 << 20; step >= budget.Quantum; {
-			if other.(inprocess.Peer).NewHolder(nil).Charge(step, budget.Repair) != nil {
-				step /= 2
-			}
-		}
+		c.fillMemory(budget.Repair)
 		watchAll(c.etcd(0))
 		must(0, renew(c.ctx, filler, lease))
 	})

@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -143,7 +144,7 @@ func TestWaitingCandidateHoldsNoMemory(t *testing.T) {
 		c := start(t, 1)
 		e := c.etcd(0)
 		must(e.Put(c.ctx, "e/first", ""))
-		client := &admitting{Client: must(c.accepted.Load().(backend.Conn).Client("", false))}
+		client := &admitting{Client: must(c.accepted.Load().(backend.Conn).Client("", budget.Connect))}
 		ctx, cancel := context.WithCancel(context.WithValue(c.ctx, connKey{}, &conn{Conn: fixedConn{client: client}}))
 		body := fmt.Sprintf(`{"name":"ZQ==","value":%q}`, strings.Repeat("A", 2*backend.LargeBytes))
 		var running sync.WaitGroup

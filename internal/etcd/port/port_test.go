@@ -26,6 +26,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -341,7 +342,7 @@ func TestCanceledRetryKeepsGrantedLock(t *testing.T) {
 		must(e.Put(c.ctx, "a/7", "", clientv3.WithLease(7))) // by the first call
 		// The retry's server is too slow to see the release before the client hangs up.
 		ctx, cancel := context.WithCancel(c.ctx)
-		slow := deafClient{must(c.accepted.Load().(backend.Conn).Client("", false)), func() {
+		slow := deafClient{must(c.accepted.Load().(backend.Conn).Client("", budget.Connect)), func() {
 			must(e.Delete(c.ctx, "a/holder"))
 			cancel()
 		}}
@@ -369,7 +370,7 @@ type fixedConn struct {
 	client backend.Client
 }
 
-func (c fixedConn) Client(string, bool) (backend.Client, error) { return c.client, nil }
+func (c fixedConn) Client(string, budget.Priority) (backend.Client, error) { return c.client, nil }
 
 func TestAnonymousConnectionsGiveWay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/wire"
@@ -139,7 +140,11 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 	}
 	watcher, now := &watcher{WatchCreateRequest: r, quiet: true}, znode.Zxid(0)
 	if w.watches == nil {
-		if w.client, err = clientOf(w.out.Context()); err == nil {
+		priority := budget.Connect
+		if r.StartRevision != 0 { // it may come from a server that has failed
+			priority = budget.Restore
+		}
+		if w.client, err = logIn(w.out.Context(), priority); err == nil {
 			w.watches = w.client.Watch(w.wake)
 		}
 	}
