@@ -146,6 +146,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			r.touch(c)
 		}
 		r.budget.Forget(e.Session)
+		r.watches.forget(e.Session)
 	case state.Renewed:
 		if e.Server == r.me && e.Boot == r.boot {
 			r.lease.renewed(e.Number)
@@ -233,6 +234,9 @@ type fired struct {
 
 // addFired is never called for etcd watches, whose placeholders match no path.
 func (r *replica) addFired(c *caller, n watch.Notification) {
+	if n.Event.Watch == 0 {
+		c.fired++
+	}
 	r.firing = append(r.firing, fired{c.endpoint.(*conn), n})
 }
 

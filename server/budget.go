@@ -32,12 +32,15 @@ const claimGrace = time.Minute
 // priority classifies c by its Hello. The program name proves nothing, and need not: it only opens
 // a small part of the reserve.
 func (c *conn) priority() budget.Priority {
-	switch id := c.hello.SessionID; {
-	case id != 0 && c.conns.bound(id) != nil: // it frees the connection that it replaces
+	// The session ID of a stale Hello is never verified.
+	resumes := c.hello.SessionID != 0 && c.hello.Version != wire.StaleVersion
+	previous := c.conns.bound(c.hello.SessionID)
+	switch {
+	case resumes && previous != nil && previous != c: // it frees the connection that it replaces
 		return budget.Always
 	case c.repairs.Load(), strings.HasPrefix(c.hello.Name, "cox@"):
 		return budget.Repair
-	case id != 0:
+	case resumes:
 		return budget.Resume
 	}
 	return budget.Connect

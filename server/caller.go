@@ -39,6 +39,7 @@ type caller struct {
 	// Guarded by the watch table's lock, once there are watches.
 	fixedBytes    int             // the charge without watches
 	watchPriority budget.Priority // Always, except while the caller itself changes its watches
+	fired         int             // one-shot watches that have fired and were not replaced yet
 
 	mu          sync.Mutex
 	id          session.ID // zero without a session

@@ -102,7 +102,11 @@ type conn struct {
 	established     bool                   // the handshake succeeded
 	sawAllWrites    bool                   // each applied write got a response, and none applies after a reattach
 	unrestored      error                  // see [connWatches.restore]
-	inWatches       bool                   // see panic.go
+
+	// restoresByReading is set for a ZooKeeper client until it sends setWatches. kazoo never does.
+	restoresByReading bool
+
+	inWatches bool // see panic.go
 }
 
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {

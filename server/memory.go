@@ -24,6 +24,10 @@ const (
 	criticalShare   = 5  // with less than this free, the collector cannot hold the limit
 )
 
+// recoveryShare is the part of the memory for data that overload.Memory wants free before writes
+// resume, as a divisor.
+const recoveryShare = 10
+
 // collectPauseFactor limits forced garbage collection to about 5% of the time.
 const collectPauseFactor = 20
 
@@ -78,10 +82,13 @@ func (r *resources) measureMemory() {
 }
 
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
-// free.
+// free. While writes are rejected, clients do not get what must be freed for them to resume.
 func (r *resources) clientBudget(limit, data uint64) int64 {
 	used, usable := r.memory.Used()
 	used = max(data, used-min(used, r.clientBytes))
+	if r.memory.Low() {
+		usable -= usable / recoveryShare
+	}
 	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8)) // package budget multiplies it
 }
 

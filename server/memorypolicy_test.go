@@ -10,9 +10,11 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -101,6 +103,13 @@ func TestSessionReconnectsToFullServer(t *testing.T) {
 			// Another server may have room for what this one never held.
 			p.ask(existsWatches("b"))
 			p.want("goodbye Busy", "closed")
+
+			// A client that comes back has found none, and must be able to release its locks.
+			p, _ = p.resume(s)
+			p.done(existsWatches("a"))
+			p.ask(existsWatches("b"))
+			p.want("2 TooMany")
+			p.done(get("/", wire.Linearizable, false))
 		})
 	}
 }
@@ -129,6 +138,88 @@ func TestFiredWatchesCanBeSetAgainOnFullServer(t *testing.T) {
 		p.frame() // the event
 		fillMemory(s, budget.Repair)
 		p.done(get(path, wire.Linearizable, true))
+	})
+}
+
+// The first watcher of a path pays most, and after an event another client may be the first.
+func TestSharedWatchesCanBeSetAgainInAnyOrder(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const nodes = 100
+		s := startOne(t, withSmallMemory)
+		first, second, writer := open(t, s), open(t, s), open(t, s)
+		each := func(p *peer, request func(string) wire.Request) {
+			for i := range nodes {
+				p.done(request(fmt.Sprint("/", i)))
+			}
+		}
+		watch := func(path string) wire.Request { return get(path, wire.Linearizable, true) }
+		each(writer, func(path string) wire.Request { return create(path) })
+		each(first, watch)
+		each(second, watch)
+		each(writer, set)
+		for range nodes {
+			first.frame()
+			second.frame()
+		}
+		fillMemory(s, budget.Ordinary)
+		each(second, watch)
+		each(first, watch)
+	})
+}
+
+// kazoo sends no setWatches. Its watchers read again, and stop silently if that fails.
+func TestWatchesAreRestoredByReading(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startZooKeeper(t, withSmallMemory)
+		c := openJute(t, s)
+		watch := func(name string) jute.Request {
+			return jute.Request{Op: jute.OpExists, Path: "/" + strings.Repeat(name, 4000), Watch: true}
+		}
+		fillMemory(s, budget.Ordinary)
+		do(t, c, watch("a"), jute.CodeSystemError)
+
+		reconnect(t, s, c)
+		do(t, c, watch("a"), jute.CodeNoNode)
+		fillMemory(s, budget.Restore)
+		var err error
+		for name := 'b'; err == nil; name++ { // the claim of the first connection covers some
+			var reply *juteclient.Reply
+			reply, err = c.Do(watch(string(name)))
+			if err == nil && reply.Code != jute.CodeNoNode {
+				t.Fatalf("got %v instead of a closed connection", reply.Code)
+			}
+		}
+	})
+}
+
+func TestStaleHelloGetsNoPriorityFromASessionID(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p := open(t, s)
+		fillMemory(s, budget.Connect)
+		w := connect(t, s).hello(wire.Hello{Version: wire.StaleVersion, SessionID: p.welcome.SessionID, TimeoutMS: sessionMS})
+		if w.Code != wire.CodeBusy {
+			t.Errorf("got %v %q", w.Code, w.Detail)
+		}
+	})
+}
+
+func TestClientsCannotKeepWritesStopped(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var server atomic.Pointer[Server]
+		var data atomic.Uint64
+		s := startOne(t, heapOf(&server, &data))
+		server.Store(s)
+		data.Store(65 << 20)
+		poll.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
+		for data.Load() > 50<<20 {
+			data.Store(data.Load() - 1<<20)
+			time.Sleep(2 * periodicEvery)
+			fillMemory(s, budget.Ordinary)
+		}
+		if s.Status().LowMemory {
+			t.Error("clients took the memory that was freed")
+		}
 	})
 }
 

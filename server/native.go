@@ -176,10 +176,11 @@ func (c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code w
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
 		Capacity: c.outSpace(),
 	}, req)
-	if c.unrestored != nil { // the response would end the watches, which another server may accept
+	if c.unrestored != nil && c.watches.redirect(c.id) { // the response would end the watches
 		c.out = c.out[:mark]
 		c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
 	}
+	c.unrestored = nil
 	return code, complete
 }
 

@@ -20,13 +20,32 @@ type watchTable struct {
 	table   *watch.Table[*caller]
 	leaving map[*caller]*watch.Leaving[*caller] // closed connections that still have watches
 	etcd    kv.Index                            // changed only under the state lock, so Apply reads it without mu
+
+	redirected map[session.ID]bool // see [watchTable.redirect]
 }
 
 func newWatchTable(l *limits) *watchTable {
 	table := watch.NewTable[*caller]()
 	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*caller).watchGroup
 	table.Charge = (*caller).chargeWatches
-	return &watchTable{table: table, leaving: map[*caller]*watch.Leaving[*caller]{}}
+	return &watchTable{table: table, leaving: map[*caller]*watch.Leaving[*caller]{}, redirected: map[session.ID]bool{}}
+}
+
+// redirect reports whether a session whose watches do not fit should try another server. If it comes
+// back, no server has accepted them, and it needs a connection to release its locks.
+func (w *watchTable) redirect(id session.ID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	first := !w.redirected[id]
+	w.redirected[id] = true
+	return first
+}
+
+// forget is called when a session has ended.
+func (w *watchTable) forget(id session.ID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.redirected, id)
 }
 
 // with calls f with the table locked. f must take no other lock.
@@ -74,30 +93,50 @@ func (w connWatches) change(priority budget.Priority, f func(*watch.Table[*calle
 	return err
 }
 
-// restore is like change, for watches that a session may have had on its previous connection. If they
-// do not fit, the connection must close.
-func (w connWatches) restore(f func(*watch.Table[*caller]) error) error {
+// resuming reports whether the session was reattached less than its timeout ago.
+func (w connWatches) resuming() bool {
 	c := w.c
+	if c.hello.SessionID == 0 {
+		return false
+	}
 	info, _ := c.replica.locked().Sessions().Get(c.id)
-	if c.hello.SessionID == 0 || int64(c.now()-c.helloAt) >= info.TimeoutMS {
+	return int64(c.now()-c.helloAt) < info.TimeoutMS
+}
+
+// restore is like change, for watches that a session may have had on its previous connection. If they
+// do not fit, it sets conn.unrestored, and the protocol decides whether to close the connection.
+func (w connWatches) restore(f func(*watch.Table[*caller]) error) error {
+	if !w.resuming() {
 		return w.change(budget.Ordinary, f)
 	}
-	c.watchExempt = true
+	w.c.watchExempt = true
 	err := w.change(budget.Restore, f)
 	if _, full := err.(*budget.Full); full {
-		c.unrestored = err
+		w.c.unrestored = err
 	}
 	return err
 }
 
-// Add gives priority to a watch on an ephemeral node of the session, because a holder that cannot
-// watch its node has to give up its lock. The gateway watches on behalf of other sessions.
+// Add gives priority to a watch that replaces one that has fired. It does the same for a watch on an
+// ephemeral node of the session, because a holder that cannot watch its node has to give up its lock.
+// The gateway watches on behalf of other sessions.
 func (w connWatches) Add(kind wire.WatchKind, path string) error {
-	c, priority := w.c, budget.Ordinary
-	if owner := w.ownerOf(path); owner != 0 && (owner == c.id || c.local) {
-		priority, c.watchExempt = budget.Resume, owner == c.id
+	c := w.c
+	add := func(t *watch.Table[*caller]) error {
+		if c.fired > 0 && !t.Has(&c.caller, kind, path) {
+			c.fired--
+			c.watchPriority = max(c.watchPriority, budget.Restore)
+		}
+		return t.Add(&c.caller, kind, path)
 	}
-	return w.change(priority, func(t *watch.Table[*caller]) error { return t.Add(&c.caller, kind, path) })
+	if owner := w.ownerOf(path); owner != 0 && (owner == c.id || c.local) {
+		c.watchExempt = owner == c.id
+		return w.change(budget.Resume, add)
+	}
+	if c.restoresByReading {
+		return w.restore(add)
+	}
+	return w.change(budget.Ordinary, add)
 }
 
 // ownerOf returns the session that owns an ephemeral node, or zero. It skips the lookup if no limit
@@ -135,8 +174,13 @@ func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
 }
 
 func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) error {
+	w.c.restoresByReading = false
+	resuming := w.resuming()
 	return w.restore(func(t *watch.Table[*caller]) error {
 		return t.CatchUp(&w.c.caller, since, list, w.c.replica.locked().stat, func(_ *caller, n watch.Notification) {
+			if resuming {
+				w.c.fired++
+			}
 			if w.c.filterEvent(&n) {
 				deliver(n)
 			}

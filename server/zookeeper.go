@@ -226,6 +226,10 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 	}
 	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), c.outSpace()
 	complete = c.append(c.client.Answer(c.out, v, req, form.zookeeper))
+	if c.unrestored != nil && c.restoresByReading { // kazoo's watchers would log the error and stop
+		c.out = c.out[:mark]
+		c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
+	}
 	c.advanceCursor()
 	v.State = nil // an idle connection must not retain a replaced state
 	code = zookeeper.FailureIn(c.out[mark:])

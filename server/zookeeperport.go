@@ -42,6 +42,7 @@ func (p *zookeeperPort) newSecureConn(c *conn) protocol { return p.wrap(c, false
 func (p *zookeeperPort) wrap(c *conn, plaintext bool) protocol {
 	c.policy = portPolicy{plaintext: plaintext, superUsers: c.config.ZooKeeper.SuperUsers, acceptsDerived: true}
 	c.latency = &latency{parent: &p.latency}
+	c.restoresByReading = true
 	return &zookeeperConn{conn: c, port: p, view: zookeeper.View{Watches: connWatches{c}}}
 }
 
