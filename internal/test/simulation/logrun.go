@@ -50,6 +50,7 @@ func RunLog(t *testing.T, cfg Config) *Result {
 			c.raceRemoval(ctx, spare)
 			c.leave(spare)
 		}
+		c.removeUnsafely()
 	})
 }
 

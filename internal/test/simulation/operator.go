@@ -138,6 +138,31 @@ func (c *cluster) leave(n *node) {
 	})
 }
 
+// removeUnsafely stops as many voters as an odd number can lose, and asks to remove another. The
+// cluster must refuse, which checkVoters checks.
+func (c *cluster) removeUnsafely() {
+	voters := c.raft.Voters()
+	if c.failed() || len(voters)%2 == 0 {
+		return
+	}
+	c.rng.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	for _, id := range voters[:len(voters)/2] {
+		c.nodes[id-1].kill()
+	}
+	time.Sleep(pollEvery)
+	n := c.nodes[voters[len(voters)-1]-1]
+	others := slices.DeleteFunc(c.members(), func(by *node) bool { return by == n || by.running == nil })
+	if len(others) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), changeWithin)
+	defer cancel()
+	n.leaving = time.Time{}
+	if !c.remove(ctx, oneOf(c.rng, others...), n) {
+		c.count("unsafe removal refused")
+	}
+}
+
 // heals checks liveness after the faults: every member serves, and every removed server exits.
 func (c *cluster) heals() bool {
 	c.note("healed")
