@@ -58,7 +58,7 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g.checks.init(g.closing, &g.clients, prober)
 	g.clients.resume = g.checks.resume
 	all := routes()
-	g.description = describe(all)
+	g.description = encodeJSON(describe(all)) // once, because requests without a login are not charged
 	for _, r := range all {
 		answer := func(w http.ResponseWriter, hr *http.Request) { g.answer(w, hr, r) }
 		g.mux.HandleFunc(r.method+" "+r.path, answer)

@@ -2,17 +2,25 @@ package gateway
 
 import (
 	"crypto/tls"
+	"net"
 	"net/http"
 )
 
-// HTTP/2 lets a client keep thousands of event streams and lock waits on one connection. They use no
+// HTTP/2 lets a client keep hundreds of event streams and lock waits on one connection. They use no
 // file descriptors, so their limits do not depend on the connection limit.
 const (
 	// multiplexedMax limits the HTTP/2 requests in progress on a port.
 	multiplexedMax = 10_000
 
-	// multiplexedStreamsMax limits the event streams and lock waits among them.
-	multiplexedStreamsMax = multiplexedMax - multiplexedMax/8
+	// multiplexedStreamsMax limits the event streams and lock waits among them. It is less than one
+	// address may use, which leaves a proxy capacity for renewals and releases.
+	multiplexedStreamsMax = multiplexedMax - multiplexedMax/4
+
+	// connectionRequestsMax limits the requests in progress on one connection.
+	connectionRequestsMax = 500
+
+	// rejectionsMax limits the rejected requests that wait for their client to read the response.
+	rejectionsMax = 500
 
 	// receiveWindowBytes bounds the request bodies that a connection buffers outside the memory budget.
 	receiveWindowBytes = 64 << 10
@@ -28,7 +36,7 @@ func enableHTTP2(s *http.Server) {
 	s.Protocols.SetHTTP2(true)
 	s.Protocols.SetUnencryptedHTTP2(true)
 	s.HTTP2 = &http.HTTP2Config{
-		MaxConcurrentStreams:          multiplexedMax,
+		MaxConcurrentStreams:          connectionRequestsMax,
 		MaxReadFrameSize:              frameBytesMax,
 		MaxReceiveBufferPerConnection: receiveWindowBytes,
 		MaxReceiveBufferPerStream:     receiveWindowBytes,
@@ -56,6 +64,31 @@ func offerHTTP2(base *tls.Config) *tls.Config {
 		}
 		return config, nil
 	}}
+}
+
+// admitMultiplexed counts an HTTP/2 request until release is called, and reports whether it is within
+// its address's limit. If too many rejections are unread, it resets the stream and does not return.
+func (l *Listener) admitMultiplexed(r *http.Request) (limit int, ok bool, release func()) {
+	address, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		address = r.RemoteAddr
+	}
+	limit, ok = l.multiplexed.addStream(address)
+	if ok {
+		return limit, true, func() { l.multiplexed.removeStream(address) }
+	}
+	rejections := l.rejections.Add(1)
+	if rejections > rejectionsMax {
+		l.rejections.Add(-1)
+		panic(http.ErrAbortHandler)
+	}
+	return limit, false, func() { l.rejections.Add(-1) }
+}
+
+// flush waits until the response has been sent, or the write timeout has reset its stream.
+func flush(w http.ResponseWriter) {
+	extendWriteDeadline(w)
+	_ = http.NewResponseController(w).Flush() // the request is over either way
 }
 
 func isMultiplexed(r *http.Request) bool { return r.ProtoMajor > 1 }

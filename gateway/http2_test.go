@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -10,8 +11,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
 
 	"github.com/coxswain-io/coxswain/gateway"
+	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 func TestHTTP2StreamsShareOneConnection(t *testing.T) {
@@ -65,4 +73,94 @@ func TestTLSSelectsHTTP2OnlyWithoutAnAlternative(t *testing.T) {
 		}
 		conn.Close()
 	}
+}
+
+// serveFrames starts a port, and returns a function that connects to it from an address.
+func serveFrames(t *testing.T) (*site, func(from string) *stalledClient) {
+	network := memnet.New(memnet.Config{})
+	host := network.Host("127.0.0.1")
+	socket, err := host.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+	s := serveOn(t, gateway.Serve(socket, 8, nil), host.Dial, cluster.Server(0), nil)
+	return s, func(from string) *stalledClient {
+		conn, err := network.Host(from).Dial(t.Context(), "tcp", s.Addr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		conn.SetDeadline(time.Now().Add(patience))
+		fmt.Fprint(conn, http2.ClientPreface)
+		c := &stalledClient{t: t, framer: http2.NewFramer(conn, conn), id: 1}
+		c.framer.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
+		c.framer.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
+		c.framer.WriteSettingsAck()
+		return c
+	}
+}
+
+// stalledClient is an HTTP/2 client that accepts the headers of a response, but not its body.
+type stalledClient struct {
+	t      *testing.T
+	framer *http2.Framer
+	id     uint32 // of the next stream
+}
+
+// status sends a request with length 0, and returns the status of the response or "reset".
+func (c *stalledClient) status(method, path string, endStream bool) string {
+	c.t.Helper()
+	var block bytes.Buffer
+	encoder := hpack.NewEncoder(&block)
+	for _, field := range [][2]string{{":method", method}, {":path", path}, {":scheme", "http"}, {":authority", "localhost"}, {"content-length", "0"}} {
+		encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1], Sensitive: true})
+	}
+	c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: c.id, BlockFragment: block.Bytes(), EndHeaders: true, EndStream: endStream})
+	c.id += 2
+	for {
+		frame, err := c.framer.ReadFrame()
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		switch frame := frame.(type) {
+		case *http2.MetaHeadersFrame:
+			return frame.PseudoValue("status")
+		case *http2.RSTStreamFrame:
+			return "reset"
+		}
+	}
+}
+
+func TestHTTP2UnreadResponsesCountAgainstTheirAddress(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, connect := serveFrames(t)
+		s.LimitMultiplexed(16)
+		got := map[string]int{}
+		for range 2 {
+			greedy := connect("127.0.0.2")
+			for range 300 {
+				got[greedy.status("GET", "/unknown", true)]++
+			}
+		}
+		if want := "map[404:14 429:500 reset:86]"; fmt.Sprint(got) != want {
+			t.Errorf("got responses %v, want %s", got, want)
+		}
+		if status := connect("127.0.0.3").status("GET", "/", true); status != "200" {
+			t.Errorf("another address got %s, want 200", status)
+		}
+		time.Sleep(patience) // virtual time, beyond the write timeout
+		if status := connect("127.0.0.2").status("GET", "/", true); status != "200" {
+			t.Errorf("after the write timeout: got %s, want 200", status)
+		}
+	})
+}
+
+func TestHTTP2OpenBodyOfLengthZeroTimesOut(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, connect := serveFrames(t)
+		if status := connect("127.0.0.2").status("PUT", "/v1/nodes/a", false); status != "400" {
+			t.Errorf("got %s, want 400", status)
+		}
+	})
 }

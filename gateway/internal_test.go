@@ -16,6 +16,13 @@ var _ fullServer = (*server.Server)(nil)
 // Serve lets the external tests use an in-memory network.
 var Serve = serve
 
+// LimitMultiplexed lowers the HTTP/2 request limit.
+func (l *Listener) LimitMultiplexed(requests int) {
+	l.multiplexed.mu.Lock()
+	defer l.multiplexed.mu.Unlock()
+	l.multiplexed.max = requests
+}
+
 func TestPersistRetriesOnlyTransientErrors(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		results := []error{context.DeadlineExceeded, client.ErrNoAuth, nil}

@@ -43,20 +43,20 @@ type limits struct {
 	multiplexed streamCount // over HTTP/2
 }
 
-// streamCount limits event streams and lock waits.
+// streamCount shares a limit on streams among their owners: namespaces or client addresses.
 type streamCount struct {
 	max int
 
-	mu          sync.Mutex
-	streams     int
-	byNamespace map[string]int
+	mu      sync.Mutex
+	streams int
+	byOwner map[string]int
 }
 
 func newLimits(s Server, streams int) *limits {
 	return &limits{
 		server:      s,
-		dedicated:   streamCount{max: streams, byNamespace: map[string]int{}},
-		multiplexed: streamCount{max: multiplexedStreamsMax, byNamespace: map[string]int{}},
+		dedicated:   streamCount{max: streams, byOwner: map[string]int{}},
+		multiplexed: streamCount{max: multiplexedStreamsMax, byOwner: map[string]int{}},
 	}
 }
 
@@ -101,26 +101,26 @@ func (r *request) admitStream() (release func(), err error) {
 	return func() { count.removeStream(namespace) }, nil
 }
 
-// addStream counts a stream unless it exceeds the returned limit. A namespace may use seven eighths
-// of what the others leave.
-func (l *streamCount) addStream(namespace string) (limit int, ok bool) {
+// addStream counts a stream unless it exceeds the returned limit. A named owner may use seven
+// eighths of what the others leave.
+func (l *streamCount) addStream(owner string) (limit int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	own := l.byNamespace[namespace]
-	if limit = l.max - (l.streams - own); namespace != "" {
+	own := l.byOwner[owner]
+	if limit = l.max - (l.streams - own); owner != "" {
 		limit -= limit / 8
 	}
 	if ok = own < limit; ok {
-		l.streams, l.byNamespace[namespace] = l.streams+1, own+1
+		l.streams, l.byOwner[owner] = l.streams+1, own+1
 	}
 	return limit, ok
 }
 
-func (l *streamCount) removeStream(namespace string) {
+func (l *streamCount) removeStream(owner string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.streams--
-	if l.byNamespace[namespace]--; l.byNamespace[namespace] == 0 {
-		delete(l.byNamespace, namespace)
+	if l.byOwner[owner]--; l.byOwner[owner] == 0 {
+		delete(l.byOwner, owner)
 	}
 }

@@ -36,9 +36,11 @@ type Listener struct {
 	answers [6]atomic.Uint64        // by the first digit of their status
 	addr    net.Addr
 	conns   connections
-	streams atomic.Int64 // HTTP/2 requests in progress
 	ended   chan struct{}
 	err     error // of serving; valid when ended is closed
+
+	multiplexed streamCount  // HTTP/2 requests in progress, by client address
+	rejections  atomic.Int64 // HTTP/2 requests beyond that limit whose response is being sent
 }
 
 // Listen opens an HTTP port, or an HTTPS port if config is not nil. Port 0 picks a free port.
@@ -60,6 +62,7 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 	l := &Listener{addr: socket.Addr(), ended: make(chan struct{})}
 	l.conns.limit, l.conns.open = connections, map[net.Conn]*list.Element{}
 	l.conns.rejected = map[net.Conn]bool{}
+	l.multiplexed.max, l.multiplexed.byOwner = multiplexedMax, map[string]int{}
 	l.http = http.Server{
 		ConnContext: l.conns.admit, ConnState: l.conns.track, DisableGeneralOptionsHandler: true,
 		Handler: l, ReadHeaderTimeout: headerTimeout, IdleTimeout: keepAlive, MaxHeaderBytes: headerBytesMax,
@@ -90,10 +93,12 @@ func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	w := &countingWriter{ResponseWriter: to, listener: l}
 	defer w.count(http.StatusOK) // an event stream, which writes no header of its own
-	var multiplexed int64
+	limit, admitted := 0, true
 	if isMultiplexed(r) {
-		multiplexed = l.streams.Add(1)
-		defer l.streams.Add(-1)
+		var release func()
+		limit, admitted, release = l.admitMultiplexed(r)
+		defer release()
+		defer flush(w) // net/http would otherwise wait for the client after the release
 	}
 	var p *problem
 	switch g := l.gateway.Load(); {
@@ -102,8 +107,8 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	case r.Context().Value(excessKey{}) != nil:
 		p = g.limits.reject(limitConnections, "HTTP connection limit (%d) reached", l.conns.limit)
 		w.Header().Set("Connection", "close") // also over HTTP/2
-	case multiplexed > multiplexedMax:
-		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", multiplexedMax)
+	case !admitted:
+		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", limit)
 	default:
 		g.ServeHTTP(w, r)
 		return

@@ -15,7 +15,7 @@ var openapiRoutes = []route{{
 	returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}},
 }}
 
-func getOpenAPI(r *request) error { return r.reply(http.StatusOK, r.gateway.description) }
+func getOpenAPI(r *request) error { return r.send(http.StatusOK, mediaJSON, r.gateway.description) }
 
 // wildcard is a part of a path that names something.
 var wildcard = regexp.MustCompile(`\{(\w+)(?:\.\.\.)?\}`)
