@@ -122,8 +122,20 @@ class Hold(_Wrapper[aio.Hold]):
         """Raise HoldLost unless the hold is valid, or Closed in a forked child."""
         self._inner.check()
 
+    def release(self) -> None:
+        """Like the lock's release, for exactly this hold, from any thread."""
+        _exit(self._runner, self._inner, self._inner._remove_entry(self._inner), None)
+
     sleep = _blocking(aio.Hold.sleep)
     commit = _simple(aio.Hold.commit)
+
+
+def _exit(runner: Runner, hold: aio.Hold, last: bool, error: BaseException | None) -> None:
+    hold._grant.valid()  # notices a lapse
+    if last:
+        with suppress(Closed):
+            runner.run(hold._contender.release())
+    hold._conclude(error)
 
 
 class Item(Hold, _Payload):
@@ -177,34 +189,32 @@ class Lock(ContextDecorator, Generic[H]):
         If blocking is false, return None instead of waiting.
         """
         try:
-            return self._enter(self._inner._limit(blocking, timeout))
+            return self._enter(self._inner._limit(blocking, timeout), in_block=False)
         except WaitTimeout:
             if blocking:
                 raise
             return None
 
     def release(self) -> None:
-        """Give up the hold, and raise HoldLost if it had been lost."""
-        self.__exit__(None, None, None)
+        """Give up the hold that acquire returned, and raise HoldLost if it had been lost."""
+        entry, last = self._inner._entries.remove(threading.current_thread(), in_block=False)
+        _exit(self._client._runner, entry.hold, last, None)
 
     def locked(self) -> bool:
         """Report whether a valid hold was acquired through this object and not released."""
         return self._inner.locked()
 
     def __enter__(self) -> H:
-        return self._enter(self._inner._timeout)
+        return self._enter(self._inner._timeout, in_block=True)
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        entry, last = self._inner._entries.remove(threading.get_ident())
-        entry.hold._grant.valid()  # notices a lapse
-        if last:
-            with suppress(Closed):
-                self._client._runner.run(entry.hold._contender.release())
-        entry.hold._conclude(error)
+        entry, last = self._inner._entries.remove(threading.current_thread(), in_block=True)
+        _exit(self._client._runner, entry.hold, last, error)
 
-    def _enter(self, timeout: float | None) -> H:
-        runner, entries, owner = self._client._runner, self._inner._entries, threading.get_ident()
-        if entry := entries.reenter(owner):
+    def _enter(self, timeout: float | None, in_block: bool) -> H:
+        runner, entries, owner = self._client._runner, self._inner._entries, threading.current_thread()
+        entry = entries.begin(owner, in_block)
+        if entry:
             return self._wrap(runner, entry.hold)
         contender = self._inner._contender()
         try:
@@ -213,7 +223,7 @@ class Lock(ContextDecorator, Generic[H]):
             with suppress(Closed):
                 runner.run(contender.release())
             raise
-        entries.add(Entry(owner, hold))
+        entries.add(Entry(owner, hold, in_block))
         return self._wrap(runner, hold)
 
 

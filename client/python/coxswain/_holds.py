@@ -1,14 +1,14 @@
 """What an asyncio program gets while it holds a lock or a queue item."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from ._contender import Contender
 from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
 from ._outcomes import after_block
 from ._session import Grant
 from ._values import Json, Result, _Payload, data_of
-from ._writes import transact
+from ._writes import enclosing, transact
 from .op import Op
 
 
@@ -18,6 +18,8 @@ class Hold:
     The cluster grants it to nobody else while it is valid. A paused process can act on an old check,
     so write with commit, and pass the fence to other systems.
     """
+
+    _remove_entry: Callable[["Hold"], bool]  # set by its lock
 
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
@@ -50,6 +52,22 @@ class Hold:
     async def commit(self, *ops: Op) -> tuple[Result, ...]:
         """Apply ops atomically if the cluster confirms the hold. Otherwise raise HoldLost."""
         return await self._write("/v1/transactions", ops)
+
+    async def release(self) -> None:
+        """Like the lock's release, for exactly this hold, from any task."""
+        await self._exit(self._remove_entry(self), None)
+
+    async def _exit(self, last: bool, error: BaseException | None) -> None:
+        self._grant.valid()  # notices a lapse
+        try:
+            if last:
+                await self._contender.release()
+        except asyncio.CancelledError:  # it replaces this block's error
+            if self._grant.unsettled or isinstance(error, OutcomeUnknown):
+                for outer in enclosing.get():
+                    outer.unsettled += 1
+            raise
+        self._conclude(error)
 
     async def _write(self, path: str, ops: Sequence[Op]) -> tuple[Result, ...]:
         self.check()

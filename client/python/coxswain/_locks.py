@@ -2,13 +2,15 @@
 
 import asyncio
 import functools
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Coroutine
 from contextlib import AsyncContextDecorator
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
+from weakref import WeakSet
 
 from ._contender import Contender
-from ._errors import OutcomeUnknown, WaitTimeout
+from ._errors import WaitTimeout
 from ._holds import Hold
 from ._session import Grant
 from ._writes import enclosing
@@ -20,43 +22,61 @@ H = TypeVar("H", bound=Hold, covariant=True)
 class Entry(Generic[H]):
     """One acquisition that has not been released."""
 
-    owner: object
+    owner: object  # a thread or task
     hold: H
+    in_block: bool  # only the end of its with block releases it
     leave: Callable[[], None] | None = None
     scope: asyncio.Timeout | None = None
 
 
 class Entries(Generic[H]):
-    """The acquisitions of one lock object, which threads or tasks may share."""
+    """The acquisitions of one lock object, which threads or tasks may share.
+
+    The methods that remove an entry also report whether it was its hold's last.
+    """
 
     def __init__(self, reentrant: bool) -> None:
         self._reentrant = reentrant
         self._all: list[Entry[H]] = []
+        self._unserved: WeakSet[object] = WeakSet()  # owners whose latest attempt has not succeeded
 
-    def add(self, entry: Entry[H]) -> Entry[H]:
-        self._all.append(entry)
-        return entry
-
-    def own(self, owner: object) -> Entry[H] | None:
-        return next((entry for entry in self._all[::-1] if entry.owner == owner), None)
-
-    def reenter(self, owner: object) -> Entry[H] | None:
-        """Add another entry for the hold that owner has, if the lock is reentrant."""
-        outer = self.own(owner) if self._reentrant else None
-        if outer is None:
+    def begin(self, owner: object, in_block: bool) -> Entry[H] | None:
+        """Note an attempt to acquire, and return its entry if it reenters a hold of this process."""
+        self._unserved.add(owner)
+        outer = next((entry for entry in self._all[::-1] if entry.owner is owner), None)
+        if not self._reentrant or outer is None or outer.hold._grant.session.transport.inherited:
             return None
         outer.hold.check()
-        return self.add(Entry(owner, outer.hold))
+        return self.add(Entry(owner, outer.hold, in_block))
 
-    def remove(self, owner: object) -> tuple[Entry[H], bool]:
-        """Remove the entry of owner, or else the only one. Also report whether it was its hold's last."""
-        entry = self.own(owner)
-        if entry is None and len({other.hold for other in self._all[:]}) == 1:
-            entry = self._all[-1]
-        if entry is None:
-            raise RuntimeError("cannot release a lock that this thread or task has not acquired")
+    def add(self, entry: Entry[H]) -> Entry[H]:
+        self._unserved.discard(entry.owner)
+        self._all.append(entry)
+        entry.hold._remove_entry = self._remove_acquired
+        return entry
+
+    def remove(self, owner: object, in_block: bool) -> tuple[Entry[H], bool]:
+        """Remove the entry of owner, or else the only one, unless owner has failed to acquire."""
+        candidates = [entry for entry in self._all[:] if entry.in_block == in_block]
+        own = [entry for entry in candidates if entry.owner is owner]
+        if own:
+            return own[-1], self._remove(own[-1])
+        if len({entry.hold for entry in candidates}) == 1 and (in_block or owner not in self._unserved):
+            return candidates[-1], self._remove(candidates[-1])
+        raise RuntimeError(
+            "cannot release a lock that this thread or task has not acquired with acquire(); "
+            "to release for another, call the hold's release()"
+        )
+
+    def _remove_acquired(self, hold: Hold) -> bool:
+        for entry in self._all[::-1]:
+            if entry.hold is hold and not entry.in_block:
+                return self._remove(entry)
+        raise RuntimeError("cannot release a hold that was already released, or belongs to a with block")
+
+    def _remove(self, entry: Entry[H]) -> bool:
         self._all.remove(entry)
-        return entry, all(other.hold is not entry.hold for other in self._all[:])
+        return all(other.hold is not entry.hold for other in self._all[:])
 
     def any_valid(self) -> bool:
         return any(entry.hold.valid for entry in self._all[:])
@@ -78,29 +98,24 @@ class Lock(AsyncContextDecorator, Generic[H]):
         self._contender, self._kind, self._timeout = contender, kind, timeout
         self._entries: Entries[H] = Entries(reentrant)
 
-    async def acquire(self, blocking: bool = True, timeout: float | None = None) -> H | None:
+    def acquire(self, blocking: bool = True, timeout: float | None = None) -> Coroutine[Any, Any, H | None]:
         """Wait for the hold, and raise WaitTimeout after timeout seconds, by default the lock's.
 
         If blocking is false, return None instead of waiting. Unlike in an async with block, a loss
         does not cancel the task.
         """
-        try:
-            return (await self._enter(self._limit(blocking, timeout))).hold
-        except WaitTimeout:
-            if blocking:
-                raise
-            return None
+        return self._acquire(_caller(), blocking, timeout)
 
-    async def release(self) -> None:
-        """Give up the hold, and raise HoldLost if it had been lost."""
-        await self._exit(*self._entries.remove(asyncio.current_task()), None)
+    def release(self) -> Coroutine[Any, Any, None]:
+        """Give up the hold that acquire returned, and raise HoldLost if it had been lost."""
+        return self._release(_caller())
 
     def locked(self) -> bool:
         """Report whether a valid hold was acquired through this object and not released."""
         return self._entries.any_valid()
 
     async def __aenter__(self) -> H:
-        entry = await self._enter(self._timeout)
+        entry = await self._enter(_caller(), self._timeout, in_block=True)
         grant = entry.hold._grant
         entry.scope = await asyncio.timeout(None).__aenter__()
         entry.leave = grant.on_lost(functools.partial(entry.scope.reschedule, 0))
@@ -108,7 +123,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
         return entry.hold
 
     async def __aexit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        entry, last = self._entries.remove(asyncio.current_task())
+        entry, last = self._entries.remove(_caller(), in_block=True)
         if entry.scope and entry.leave:
             entry.leave()
             if last:
@@ -118,7 +133,19 @@ class Lock(AsyncContextDecorator, Generic[H]):
             except TimeoutError:  # the loss has cancelled the block
                 entry.hold._grant.refute("it was lost while its item was being acknowledged")
                 error = None
-        await self._exit(entry, last, error)
+        await entry.hold._exit(last, error)
+
+    async def _acquire(self, owner: object, blocking: bool, timeout: float | None) -> H | None:
+        try:
+            return (await self._enter(owner, self._limit(blocking, timeout), in_block=False)).hold
+        except WaitTimeout:
+            if blocking:
+                raise
+            return None
+
+    async def _release(self, owner: object) -> None:
+        entry, last = self._entries.remove(owner, in_block=False)
+        await entry.hold._exit(last, None)
 
     def _limit(self, blocking: bool, timeout: float | None) -> float | None:
         if not blocking and timeout is not None:
@@ -127,9 +154,9 @@ class Lock(AsyncContextDecorator, Generic[H]):
             return 0
         return self._timeout if timeout is None else timeout
 
-    async def _enter(self, timeout: float | None) -> Entry[H]:
-        owner = asyncio.current_task()
-        if entry := self._entries.reenter(owner):
+    async def _enter(self, owner: object, timeout: float | None, in_block: bool) -> Entry[H]:
+        entry = self._entries.begin(owner, in_block)
+        if entry:
             return entry
         contender = self._contender()
         try:
@@ -139,16 +166,10 @@ class Lock(AsyncContextDecorator, Generic[H]):
         except BaseException:
             await contender.release()
             raise
-        return self._entries.add(Entry(owner, self._kind(contender, grant)))
+        return self._entries.add(Entry(owner, self._kind(contender, grant), in_block))
 
-    async def _exit(self, entry: Entry[H], last: bool, error: BaseException | None) -> None:
-        entry.hold._grant.valid()  # notices a lapse
-        try:
-            if last:
-                await entry.hold._contender.release()
-        except asyncio.CancelledError:  # it replaces this block's error
-            if entry.hold._grant.unsettled or isinstance(error, OutcomeUnknown):
-                for outer in enclosing.get():
-                    outer.unsettled += 1
-            raise
-        entry.hold._conclude(error)
+
+def _caller() -> object:
+    """Identify who calls acquire or release. Another task may await the result, as in wait_for."""
+    task = asyncio.current_task() if asyncio._get_running_loop() else None
+    return task or threading.current_thread()

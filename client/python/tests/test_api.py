@@ -48,6 +48,46 @@ def test_lock_is_reusable_and_shareable(client: Client) -> None:
         lock.release()
 
 
+def test_release_leaves_the_holds_of_others_alone(client: Client) -> None:
+    def fail_and_release() -> None:
+        try:
+            lock.acquire(timeout=0)
+        finally:
+            lock.release()
+
+    lock = client.lock("others")
+    with ThreadPoolExecutor(1) as pool:
+        with lock as entered:
+            for release in lock.release, entered.release, fail_and_release:
+                assert isinstance(pool.submit(release).exception(), RuntimeError)
+            entered.commit()
+        hold = lock.acquire()
+        assert hold and isinstance(pool.submit(fail_and_release).exception(), RuntimeError)
+        hold.commit()
+        pool.submit(hold.release).result()
+    assert client.children("/locks/others") == []
+
+
+@in_loop
+async def test_hold_belongs_to_the_task_that_called_acquire(cluster: Cluster) -> None:
+    async def work() -> None:
+        hold = await asyncio.create_task(permits.acquire())  # as wait_for does before Python 3.12
+        await both.wait()
+        await asyncio.shield(permits.release())
+        assert hold and not hold.valid
+
+    async with aio.Client(cluster.addresses) as client:
+        permits, both = client.semaphore("callers", 2), asyncio.Barrier(2)
+        await asyncio.gather(work(), work())
+        hold = await permits.acquire()
+        assert hold
+        with pytest.raises(RuntimeError, match="not acquired"):
+            async with permits:
+                await hold.release()
+                await permits.release()
+        assert not permits.locked()
+
+
 def test_reentrant_lock(client: Client) -> None:
     lock = client.lock("reentrant", reentrant=True)
     with lock as outer, ThreadPoolExecutor(1) as pool:

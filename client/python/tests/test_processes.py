@@ -81,6 +81,22 @@ def test_forked_child_has_its_own_session(cluster: Cluster, ending: str) -> None
     assert run(cluster, program) == ""
 
 
+def test_forked_child_does_not_reenter_the_hold_of_its_parent(cluster: Cluster) -> None:
+    program = """
+        import warnings
+        warnings.filterwarnings("ignore", ".*fork")
+        lock = client.lock("fork-reentrant", reentrant=True)
+        inherited = lock.acquire()
+        if os.fork() == 0:
+            with lock as own, lock:
+                print(own.fence > inherited.fence)
+            sys.exit()
+        lock.release()
+        assert os.wait()[1] == 0
+    """
+    assert run(cluster, program) == "True\n"
+
+
 def test_asyncio_client_works_after_a_fork(cluster: Cluster) -> None:
     program = """
         async def work():
