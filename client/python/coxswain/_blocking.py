@@ -19,6 +19,7 @@ from ._runtime import uses_gevent
 from ._settings import Options
 from ._state import State, log
 from ._values import Data, _Payload
+from ._writes import enter_block, leave_block
 
 A = TypeVar("A", covariant=True)
 H = TypeVar("H", bound="Hold", covariant=True)
@@ -205,10 +206,13 @@ class Lock(ContextDecorator, Generic[H]):
         return self._inner.locked()
 
     def __enter__(self) -> H:
-        return self._enter(self._inner._timeout, in_block=True)
+        hold = self._enter(self._inner._timeout, in_block=True)
+        enter_block(hold._inner._grant)
+        return hold
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         entry, last = self._inner._entries.remove(threading.current_thread(), in_block=True)
+        leave_block(entry.hold._grant)
         _exit(self._client._runner, entry.hold, last, error)
 
     def _enter(self, timeout: float | None, in_block: bool) -> H:
@@ -338,14 +342,16 @@ class Client:
         return Lock(self, self._inner.take(queue, timeout=timeout), Item)
 
     def lead(self, name: str, work: Callable[[Hold], T], value: Data = b"") -> T:
-        """Run work as the leader and return its result. After a loss, campaign again."""
+        """Run work as the leader and return its result. If a loss interrupts it, campaign again."""
         while True:
-            hold = None
+            hold, finished = None, False
             try:
                 with self.campaign(name, value) as hold:
-                    return _completed(work(hold))
+                    result = _completed(work(hold))
+                    finished = hold.valid  # otherwise the loss may be why it returned
+                    return result
             except Error as e:
-                if not (hold and hold._inner._explains(e)):
+                if finished or not (hold and hold._inner._explains(e)):
                     raise
                 log.warning("campaigning again: %s", e)
 

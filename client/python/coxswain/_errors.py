@@ -58,7 +58,7 @@ class HoldLost(Error):
     """A lock, leadership, permit or queue item is no longer certain to be held."""
 
     commits: int = 0
-    """The hold's earlier commits, which remain applied. Do not repeat work that has committed."""
+    """Earlier commits, also through nested holds, which remain applied. Do not repeat their work."""
 
 
 class WaitTimeout(Error, TimeoutError):

@@ -8,7 +8,7 @@ from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailabl
 from ._outcomes import after_block
 from ._session import Grant
 from ._values import Json, Result, _Payload, data_of
-from ._writes import enclosing, transact
+from ._writes import enclosing, involved, transact
 from .op import Op
 
 
@@ -23,6 +23,7 @@ class Hold:
 
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
+        grant.outer = tuple(outer for outer in enclosing.get() if outer.reason is None)
         self.fence: int = grant.fence
         """Exceeds the fence of every earlier holder."""
         self.node = grant.node
@@ -77,7 +78,8 @@ class Hold:
             self._grant.lose("its node was deleted")
             e.commits = self._grant.commits
             raise
-        self._grant.commits += bool(ops)
+        for grant in involved(self._grant):
+            grant.commits += bool(ops)
         return outcome.results
 
     def _conclude(self, error: BaseException | None) -> None:
@@ -90,6 +92,10 @@ class Hold:
         if error and not self._explains(error):
             if grant.was_lost:
                 error.add_note(str(grant.error()))
+            elif isinstance(error, HoldLost):  # of a nested hold; it now ends this work too
+                error.commits = max(error.commits, grant.commits)
+                if grant.unsettled:
+                    raise OutcomeUnknown(f"a write may have been applied, and {error}") from error
         elif verdict == "unknown":
             raise OutcomeUnknown(f"a write may have been applied, and {grant.error()}") from error
         elif verdict == "lost" and not (isinstance(error, HoldLost) and error.commits >= grant.commits):

@@ -13,7 +13,7 @@ from ._contender import Contender
 from ._errors import WaitTimeout
 from ._holds import Hold
 from ._session import Grant
-from ._writes import enclosing
+from ._writes import enter_block, leave_block
 
 H = TypeVar("H", bound=Hold, covariant=True)
 
@@ -119,15 +119,14 @@ class Lock(AsyncContextDecorator, Generic[H]):
         grant = entry.hold._grant
         entry.scope = await asyncio.timeout(None).__aenter__()
         entry.leave = grant.on_lost(functools.partial(entry.scope.reschedule, 0))
-        enclosing.set((*enclosing.get(), grant))
+        enter_block(grant)
         return entry.hold
 
     async def __aexit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         entry, last = self._entries.remove(_caller(), in_block=True)
         if entry.scope and entry.leave:
             entry.leave()
-            if last:
-                enclosing.set(tuple(grant for grant in enclosing.get() if grant is not entry.hold._grant))
+            leave_block(entry.hold._grant)
             try:
                 await entry.scope.__aexit__(type(error) if error else None, error, None)
             except TimeoutError:  # the loss has cancelled the block

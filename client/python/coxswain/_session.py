@@ -35,7 +35,8 @@ class Grant:
         self.was_lost = False  # rather than released
         self.lost = asyncio.Event()
         self.ending = False  # its holder is deleting the node, which is no loss
-        self.commits = 0  # that were applied
+        self.outer: tuple[Grant, ...] = ()  # the holds in whose blocks it was acquired
+        self.commits = 0  # that were applied, also through nested holds
         self.unsettled = 0  # writes that are in flight, or whose outcome is unknown
         self._on_lost: list[Callable[[], None]] = []
         self._loop = asyncio.get_running_loop()

@@ -12,27 +12,43 @@ from ._values import Outcome, outcome_of
 from .op import Op
 
 enclosing: ContextVar[tuple[Grant, ...]] = ContextVar("enclosing", default=())
-"""The holds whose loss cancels the current task."""
+"""The holds whose with blocks contain the current code."""
+
+
+def enter_block(grant: Grant) -> None:
+    enclosing.set((*enclosing.get(), grant))
+
+
+def leave_block(grant: Grant) -> None:
+    grants = list(enclosing.get())
+    if grant in grants:  # another thread or task may have entered the block
+        grants.remove(grant)
+    enclosing.set(tuple(grants))
+
+
+def involved(grant: Grant | None) -> set[Grant]:
+    """Return the holds whose work includes a write that is made here, through grant if there is one."""
+    return {grant, *grant.outer, *enclosing.get()} if grant else set(enclosing.get())
 
 
 async def write(transport: Transport, request: Request, grant: Grant | None = None) -> Response:
     """Apply request exactly once.
 
-    It counts as unsettled while it is in flight. It remains so for grant if its outcome is unknown,
-    and for the enclosing holds if a cancellation hides that from the caller.
+    It counts as unsettled while it is in flight. A commit remains so if its outcome is unknown, and
+    another write if the loss of a hold has cancelled it, which hides that from the caller.
     """
-    around = [outer for outer in enclosing.get() if outer is not grant]
-    settled = [*around, grant] if grant else around
+    settled = involved(grant)
     for hold in settled:
         hold.unsettled += 1
     try:
         return await transport.write(request)
     except asyncio.CancelledError:
         if request.uncertain:
-            settled = [outer for outer in around if not outer.was_lost]
+            settled = set() if grant else {hold for hold in settled if not hold.was_lost}
         raise
     except OutcomeUnknown:
-        settled = around
+        if grant:
+            settled = set()
         raise
     finally:
         for hold in settled:

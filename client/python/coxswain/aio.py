@@ -202,14 +202,16 @@ class Client:
         return Lock(self._contenders(url, {"compatible": compatible}, to_bytes(value)), Hold, timeout)
 
     async def lead(self, name: str, work: Callable[[Hold], Awaitable[T]], value: Data = b"") -> T:
-        """Run work as the leader and return its result. After a loss, cancel it and campaign again."""
+        """Run work as the leader and return its result. A loss meanwhile cancels it and campaigns again."""
         while True:
-            hold = None
+            hold, finished = None, False
             try:
                 async with self.campaign(name, value) as hold:
-                    return await work(hold)
+                    result = await work(hold)
+                    finished = hold.valid  # otherwise the loss may be why it returned
+                    return result
             except Error as e:
-                if not (hold and hold._explains(e)):
+                if finished or not (hold and hold._explains(e)):
                     raise
                 log.warning("campaigning again: %s", e)
 

@@ -117,6 +117,38 @@ def test_release_reports_a_loss(client: Client, compatible: aio.Library | None) 
     assert lost.value.commits == 1
 
 
+@pytest.mark.parametrize("lost", ["outer", "inner"])
+def test_loss_counts_the_commits_of_nested_holds(client: Client, lost: str) -> None:
+    with pytest.raises(coxswain.HoldLost) as error, client.lock("outer") as outer:
+        outer.commit(op.incr("/nested"))
+        with client.lock("inner") as inner:
+            inner.commit(op.incr("/nested"))
+            client.delete(outer.node if lost == "outer" else inner.node)
+    assert error.value.commits == 2
+
+
+@in_loop
+async def test_cancelled_block_counts_the_commits_of_nested_holds(cluster: Cluster) -> None:
+    async with aio.Client(cluster.addresses) as client:
+        with pytest.raises(coxswain.HoldLost) as error:
+            async with client.lock("outer") as outer, client.lock("inner") as inner:
+                await inner.commit(op.incr("/nested"), op.delete(outer.node))
+                await inner.sleep()
+    assert error.value.commits == 1
+
+
+@in_loop
+async def test_lead_does_not_repeat_finished_work(cluster: Cluster, client: Client) -> None:
+    def once(hold: coxswain.Hold | aio.Hold) -> tuple[op.Op, ...]:
+        return op.create(f"/finished-{type(hold).__module__}"), op.delete(hold.node)
+
+    with pytest.raises(coxswain.HoldLost):
+        client.lead("finished", lambda hold: hold.commit(*once(hold)))
+    async with aio.Client(cluster.addresses) as other:
+        with pytest.raises(coxswain.HoldLost):
+            await other.lead("finished", lambda hold: hold.commit(*once(hold)))
+
+
 def test_release_reports_an_ended_session(cluster: Cluster, client: Client) -> None:
     with pytest.raises(coxswain.HoldLost), client.semaphore("ended", 1) as hold:
         cluster.kill_session(client.get(hold.node).stat.owner)

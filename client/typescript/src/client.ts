@@ -207,13 +207,21 @@ export class Client {
     return acquire(this.#contender({ path: recipeResource("elections", name), query: { compatible }, body: toBytes(value) }), Hold, options);
   }
 
-  /** Runs work as the leader and returns its result. After a loss it waits for work to end and campaigns again. */
+  /** Runs work as the leader and returns its result. After a loss meanwhile, it waits for work to end and campaigns again. */
   async lead<T>(name: string, work: Work<Hold, T>, options: CampaignOptions = {}): Promise<T> {
     for (;;) {
       let held: Hold | undefined;
+      let finished = false;
+      const term = async (hold: Hold) => {
+        held = hold;
+        const result = await work(hold);
+        finished = hold.valid; // otherwise the loss may be why it returned
+        return result;
+      };
       try {
-        return await this.campaign(name, (hold) => work((held = hold)), options);
+        return await this.campaign(name, term, options);
       } catch (error) {
+        if (finished) throw error;
         this.#tolerateLoss(error, held, "campaigning again");
       }
     }

@@ -31,7 +31,7 @@ export class NoSpaceError extends CoxswainError {}
 export class SessionExpiredError extends CoxswainError {}
 /** A lock, leadership, permit or queue item is no longer certain to be held. */
 export class HoldLostError extends CoxswainError {
-  /** The hold's earlier commits, which remain applied. Do not repeat work that has committed. */
+  /** Earlier commits, also through nested holds, which remain applied. Do not repeat their work. */
   commits = 0;
 }
 /** Others kept the lock, or the queue stayed empty, until the timeout. */

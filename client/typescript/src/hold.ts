@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { Contender } from "./contender.js";
 import { HoldLostError, OutcomeUnknownError } from "./errors.js";
 import type { Op } from "./op.js";
@@ -5,6 +6,9 @@ import { afterBlock } from "./outcomes.js";
 import { type Grant, type Sessions, isExpiry, validShare } from "./session.js";
 import { Scope, sleep } from "./signals.js";
 import { type Outcome, type Payload, type Result, outcomeOf, parseOutcome, payloadOf } from "./values.js";
+
+/** The holds whose callbacks contain the current code. */
+const enclosing = new AsyncLocalStorage<readonly Grant[]>();
 
 /** @internal */
 export async function transact(
@@ -43,6 +47,7 @@ export class Hold {
   readonly #contender: Contender;
   readonly #grant: Grant;
   readonly #scope: Scope;
+  readonly #outer = (enclosing.getStore() ?? []).filter((grant) => grant.loss || !grant.signal.aborted);
   #released?: Promise<void>;
 
   /** @internal */
@@ -96,11 +101,11 @@ export class Hold {
   async run<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
     let result: T;
     try {
-      result = await work(this);
+      result = await enclosing.run([...this.#outer, this.#grant], work, this);
     } catch (thrown) {
       const wasValid = this.valid;
       await this.#end();
-      throw (!wasValid && this.#verdict(thrown)) || thrown;
+      throw (!wasValid && this.#verdict(thrown)) || this.#passOn(thrown);
     }
     await this.release();
     return result;
@@ -132,14 +137,19 @@ export class Hold {
   protected async write(path: string, ops: Op[]): Promise<Result[]> {
     const grant = this.#grant;
     this.check();
-    grant.unsettled++;
+    const involved = new Set([grant, ...this.#outer, ...(enclosing.getStore() ?? [])]);
+    for (const each of involved) each.unsettled++;
     try {
       const { results } = await transact(this.#contender.sessions, path, { then: ops }, undefined, grant);
-      grant.unsettled--;
-      if (ops.length > 0) grant.commits++;
+      for (const each of involved) {
+        each.unsettled--;
+        if (ops.length > 0) each.commits++;
+      }
       return results;
     } catch (error) {
-      if (!(error instanceof OutcomeUnknownError)) grant.unsettled--;
+      if (!(error instanceof OutcomeUnknownError)) {
+        for (const each of involved) each.unsettled--;
+      }
       if (error instanceof HoldLostError) {
         error.commits = grant.commits;
         grant.lose("its node was deleted");
@@ -151,6 +161,14 @@ export class Hold {
   #end(): Promise<void> {
     this.#released ??= this.#contender.release().finally(() => this.#scope.detach());
     return this.#released;
+  }
+
+  /** Adds this hold's writes to the loss of a nested hold, which ends this work too. */
+  #passOn(thrown: unknown): unknown {
+    if (!(thrown instanceof HoldLostError) || isUnknown(thrown)) return thrown;
+    thrown.commits = Math.max(thrown.commits, this.#grant.commits);
+    if (this.#grant.unsettled === 0) return thrown;
+    return new OutcomeUnknownError(`a write may have been applied, and ${thrown.message}`, { cause: thrown });
   }
 
   /** Returns the error that must replace the result of the work, or what it threw. */

@@ -26,7 +26,7 @@ export class Grant {
   readonly fence: bigint;
   /** Set if it was lost rather than released. */
   loss?: HoldLostError;
-  /** Those that were applied. */
+  /** Those that were applied, also through nested holds. */
   commits = 0;
   /** Writes that are in flight, or whose outcome is unknown. */
   unsettled = 0;

@@ -210,3 +210,20 @@ test("a program exits after close, or without a session", async () => {
     await promisify(execFile)("node", ["-e", `const c = new (require("./").Client)(); (async () => { ${program} })()`], options);
   }
 });
+
+test("a loss counts the commits of nested holds", async () => {
+  await using client = connect();
+  for (const lost of ["outer", "inner"]) {
+    const nested = client.lock("outer", async (outer) => {
+      await outer.commit(op.incr("/nested"));
+      await client.lock("inner", (inner) => inner.commit(op.incr("/nested"), op.delete(lost === "outer" ? outer.node : inner.node)));
+    });
+    await assert.rejects(nested, { name: "HoldLostError", commits: 2 });
+  }
+});
+
+test("lead does not repeat finished work", async () => {
+  await using client = connect();
+  const once = (hold: Hold) => hold.commit(op.create("/finished"), op.delete(hold.node));
+  await assert.rejects(client.lead("finished", once), { name: "HoldLostError", commits: 1 });
+});
