@@ -18,6 +18,7 @@ from ._values import Json
 RELEASE_WAIT = 5.0  # after which a release continues in the background
 STEP_MIN = 0.25  # between requests, when a server at its limit does not let them wait
 LAST_ATTEMPT = 5.0  # beyond a timeout, for the response that says whether the wait succeeded
+GONE = ("NotHeld", "HoldLost", "SessionExpired")  # the codes of a release that finds no node
 
 
 @dataclass
@@ -107,8 +108,8 @@ class Contender:
         if self.state or self._unsettled:
             await asyncio.wait([transport.spawn(self._remove(session))], timeout=RELEASE_WAIT)
 
-    async def _give_back(self, session: Session, grant: Grant) -> None:
-        """End a hold with a write whose result is recorded.
+    async def _give_back(self, session: Session, grant: Grant) -> bool:
+        """End a hold with a write whose result is recorded, and report whether it certainly did nothing.
 
         The route for tickets is not enough: after a lost response, its NotHeld may mean that the
         first attempt succeeded or that the hold was gone. It is still needed for the extra node of a
@@ -116,12 +117,13 @@ class Contender:
         """
         operation = op.check if self.query.get("compatible") else op.delete
         body = json.dumps({"then": [operation(grant.node, czxid=grant.fence).body]}).encode()
-        request = Request("POST", "/v1/transactions", body=body, persistent=True)
+        request = Request("POST", "/v1/transactions", body=body, persistent=True, has_fallback=True)
         done = session.transport.number(request)
         try:
             await session.call(request)
             if operation is op.delete:
                 self.state = None
+            return False
         except SessionExpired:
             grant.refute("the session has expired")
             raise
@@ -129,24 +131,33 @@ class Contender:
             if e.code in ("NoNode", "Mismatch"):
                 grant.refute("its node was deleted")
                 self.state = None
+            return operation is op.check or not request.was_uncertain
         finally:
             done()
+
+    async def _leave(self, session: Session, unchecked: Grant | None) -> None:
+        """Remove the node without an idempotency key. If it was gone before, unchecked is lost."""
+        if self.takes_item:
+            request = Request("POST", self.path + "/release", headers={"Coxswain-Hold": self.state["hold"]})
+        else:
+            request = Request("DELETE", self.path, {"ticket": self.state["ticket"]})
+        request.persistent = True
+        try:
+            await session.call(request)
+        except Error as e:
+            if unchecked and e.code in GONE and not request.was_uncertain:
+                unchecked.refute("its node was deleted")
+            raise
 
     async def _remove(self, session: Session) -> None:
         try:
             if self._unsettled:
                 await self._resolve(session, replace(self._unsettled[0], wait=0))
-            if self.grant:
-                await self._give_back(session, self.grant)
-            if self.state and self.takes_item:
-                headers = {"Coxswain-Hold": self.state["hold"]}
-                await session.call(Request("POST", self.path + "/release", headers=headers, persistent=True))
-            elif self.state:
-                await session.call(
-                    Request("DELETE", self.path, {"ticket": self.state["ticket"]}, persistent=True)
-                )
+            rejected = self.grant and await self._give_back(session, self.grant)
+            if self.state:
+                await self._leave(session, self.grant if rejected else None)
         except Error as e:
-            if e.code not in ("NotHeld", "HoldLost", "SessionExpired"):
+            if e.code not in GONE:
                 log.warning("abandoning the session, because %s cannot be released: %s", self.path, e)
                 session.end("the session was abandoned after a failed release")
 

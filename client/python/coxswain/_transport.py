@@ -56,6 +56,10 @@ class Request:
     """A fixed timeout, for renewals."""
     timeout_min: float = 0
     """Extends the client's timeout."""
+    has_fallback: bool = False
+    """Fail on status 429 instead of retrying."""
+    was_uncertain: bool = False
+    """Set by the transport: an attempt may have been applied, whatever later ones reported."""
     uncertain: bool = False
     """Set by the transport: an attempt may have been applied, and no response has settled that."""
     created: float = field(default_factory=time.monotonic)
@@ -319,6 +323,7 @@ class Transport:
         if cause == "silent" and link.quiet < RESPONSIVE and timeouts == 0:
             cause = "slow"
         action, request.uncertain = after_failure(cause, exchange.sent, request.uncertain)
+        request.was_uncertain |= request.uncertain
         if cause != "aborted" or self.last_failure == "no response":
             self.last_failure = f"{link.url}: {failure}"
         renewed = cause in ("untrusted", "unreachable", "broken") and self._reload(credentials)
@@ -336,6 +341,9 @@ class Transport:
         error.zxid = int(exchange.headers.get("coxswain-zxid", "0"), 16)
         verdict = after_response(exchange.status, error.code, problem.get("outcome"), request.uncertain)
         request.uncertain = verdict.uncertain
+        request.was_uncertain |= request.uncertain
+        if exchange.status == 429 and request.has_fallback:
+            raise _final(request, error)
         if verdict.action == "fail" or (verdict.action == "reload" and not self._reload(credentials)):
             if error.code == "NoNode":
                 self._after_success(link, request)

@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -176,3 +176,31 @@ def test_tls_files_are_read_again(tmp_path: Path) -> None:
                 assert len(os.listdir("/dev/fd")) - before < 15  # HTTP/2 works over TLS
         finally:
             server.kill()
+
+
+THROTTLED: Reply = 429, {"code": "Throttled", "detail": ""}
+NOT_HELD: Reply = 404, {"code": "NotHeld", "detail": ""}
+
+
+@pytest.mark.parametrize(
+    ("replies", "lost"),
+    [
+        ([THROTTLED, (200, {})], False),
+        ([THROTTLED, NOT_HELD], True),
+        ([(507, {"code": "NoSpace", "detail": ""}), NOT_HELD], True),
+        ([UNKNOWN, THROTTLED, NOT_HELD], False),
+        ([THROTTLED, UNKNOWN, NOT_HELD], False),
+    ],
+)
+def test_release_when_idempotency_keys_are_scarce(replies: list[Reply], lost: bool) -> None:
+    def respond(request: str, _: bytes) -> Reply:
+        if request.startswith(("POST /v1/transactions", "DELETE /v1/locks")):
+            releases.append(request)
+            return replies[len(releases) - 1]
+        return SESSION if "/sessions" in request else (200, {"ticket": "t", "hold": "/a@0x1"})
+
+    releases: list[str] = []
+    ending = pytest.raises(coxswain.HoldLost) if lost else nullcontext()
+    with scripted(respond) as address, Client(address) as client, ending, client.lock("a"):
+        pass
+    assert len(releases) == len(replies) and releases[-1].startswith("DELETE")

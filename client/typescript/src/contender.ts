@@ -94,15 +94,11 @@ export class Contender {
   }
 
   async #remove(session: Session): Promise<void> {
-    const { path, takesItem } = this.target;
+    const { path } = this.target;
     try {
       if (this.#unsettled) await this.#resolve(session, this.#unsettled.request);
-      if (this.#grant) await this.#giveBack(session, this.#grant);
-      if (this.state && takesItem) {
-        await session.call({ method: "POST", path: path + "/release", headers: { "Coxswain-Hold": this.state.hold }, persistent: true });
-      } else if (this.state) {
-        await session.call({ method: "DELETE", path, query: { ticket: this.state.ticket }, persistent: true });
-      }
+      const rejected = this.#grant && (await this.#giveBack(session, this.#grant));
+      if (this.state) await this.#leave(session, rejected ? this.#grant : undefined);
     } catch (error) {
       if (session.ended.aborted || hasCode(error, "NotHeld", "HoldLost")) return;
       session.transport.settings.warn(`abandoning the session, because ${path} cannot be released: ${error}`);
@@ -114,15 +110,19 @@ export class Contender {
    * Ends a hold with a write whose result is recorded. The route for tickets is not enough: after a
    * lost response, its NotHeld may mean that the first attempt succeeded or that the hold was gone. It
    * is still needed for the extra node of a compatible lock, and if the cluster cannot store the result.
+   * Reports whether the write certainly did nothing.
    */
-  async #giveBack(session: Session, grant: Grant): Promise<void> {
+  async #giveBack(session: Session, grant: Grant): Promise<boolean> {
     const operation = this.target.query?.compatible ? op.check : op.delete;
     const body = JSON.stringify({ then: [operation(grant.node, { czxid: grant.fence }).body] });
-    const request: Request = { method: "POST", path: "/v1/transactions", body, persistent: true };
+    let uncertain = false;
+    const request: Request = { method: "POST", path: "/v1/transactions", body, persistent: true, hasFallback: true };
+    request.onUncertain = () => (uncertain = true);
     const done = session.transport.number(request);
     try {
       await session.call(request);
       if (operation === op.delete) this.state = undefined;
+      return false;
     } catch (error) {
       // Another request may be the first to learn of an expiry, which then aborts this one.
       if (error instanceof SessionExpiredError && session.transport.states.current !== "closed") grant.refute("the session has expired");
@@ -130,8 +130,24 @@ export class Contender {
         grant.refute("its node was deleted");
         this.state = undefined;
       }
+      return operation === op.check || !uncertain;
     } finally {
       done();
+    }
+  }
+
+  /** Removes the node without an idempotency key. If it was gone before, unchecked is lost. */
+  async #leave(session: Session, unchecked?: Grant): Promise<void> {
+    const { path, takesItem } = this.target;
+    const request: Request = takesItem
+      ? { method: "POST", path: path + "/release", headers: { "Coxswain-Hold": this.state.hold } }
+      : { method: "DELETE", path, query: { ticket: this.state.ticket } };
+    let uncertain = false;
+    try {
+      await session.call({ ...request, persistent: true, onUncertain: () => (uncertain = true) });
+    } catch (error) {
+      if (!uncertain && hasCode(error, "NotHeld", "HoldLost", "SessionExpired")) unchecked?.refute("its node was deleted");
+      throw error;
     }
   }
 

@@ -43,6 +43,10 @@ export interface Request {
   attemptMs?: number;
   /** Extends the client's timeout. */
   timeoutMinMs?: number;
+  /** Fail on status 429 instead of retrying. */
+  hasFallback?: boolean;
+  /** Called after a failed attempt that may have been applied. */
+  onUncertain?: () => void;
   /** Replaces `JSON.parse` for the response. */
   parse?: (text: string) => Json;
   signal?: AbortSignal;
@@ -251,6 +255,7 @@ export class Transport {
     const cause = slow ? "slow" : failure.cause;
     const { action, uncertain } = afterFailure(cause, exchange.sent, call.uncertain);
     call.uncertain = uncertain;
+    if (uncertain) call.request.onUncertain?.();
     if (failure.cause === "silent") call.timeouts++;
     if (cause !== "aborted") this.lastFailure = `${link.url}: ${failure.message}`;
     const renewed = ["untrusted", "unreachable", "broken"].includes(cause) && this.#reload(credentials);
@@ -266,6 +271,8 @@ export class Transport {
     error.zxid = BigInt(String(exchange.headers["coxswain-zxid"] ?? 0));
     const { action, uncertain } = afterResponse(exchange.status, problem.code, problem.outcome, call.uncertain);
     call.uncertain = uncertain;
+    if (uncertain) call.request.onUncertain?.();
+    if (exchange.status === 429 && call.request.hasFallback) throw final(call, error);
     if (action === "fail" || (action === "reload" && !this.#reload(credentials))) {
       if (problem.code === "NoNode") this.#afterSuccess(link, call.request);
       throw final(call, error);

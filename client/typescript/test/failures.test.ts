@@ -80,6 +80,29 @@ test("an expiry that interrupts a release is a loss", async (t) => {
   await assert.rejects(client.lock("a", () => {}), { name: "HoldLostError" });
 });
 
+test("a release when idempotency keys are scarce", async (t) => {
+  const throttled: Reply = [429, { code: "Throttled", detail: "" }];
+  const notHeld: Reply = [404, { code: "NotHeld", detail: "" }];
+  const cases: [replies: Reply[], ending: string][] = [
+    [[throttled, [200, {}]], "normal"],
+    [[throttled, notHeld], "HoldLostError"],
+    [[[507, { code: "NoSpace", detail: "" }], notHeld], "HoldLostError"],
+    [[unknown, throttled, notHeld], "normal"],
+    [[throttled, unknown, notHeld], "normal"],
+  ];
+  for (const [replies, ending] of cases) {
+    let last = "";
+    const client = await scripted(t, (request) => {
+      if (!/^(POST .v1.transactions|DELETE .v1.locks)/.test(request)) return request.includes("/sessions") ? session : held;
+      last = request;
+      return replies.shift()!;
+    });
+    assert.equal(await client.lock("a", () => "normal").catch((error: Error) => error.name), ending);
+    assert.match(last, /^DELETE/);
+    assert.equal(replies.length, 0);
+  }
+});
+
 test("a loss is noticed on a slow link while other holds come and go", async (t) => {
   const client = await scripted(t, (request, body) => {
     // The delay is longer than the interval between new polls.
