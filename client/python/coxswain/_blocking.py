@@ -401,5 +401,6 @@ def _end_sessions() -> None:
         return
     for client in list(_open_clients):
         if os.getpid() in client._runners:
+            client._inner._sessions.exiting = True  # not closed, because later exit handlers may use it
             with suppress(Closed):
                 client._runner.run(client._inner._sessions.end_current())

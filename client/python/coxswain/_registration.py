@@ -62,6 +62,8 @@ class Registration:
 
     async def _register(self, replace: bool) -> Session:
         transport, again = self._sessions.transport, bool(self._keepers)
+        if again and self._sessions.exiting:
+            raise Closed("the program is exiting")
         session = await self._sessions.get(persistent=again)
         async with self._writing:
             self._session = session

@@ -202,6 +202,7 @@ class Sessions:
 
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
+        self.exiting = False  # instances must not be registered again
         self._current: Session | None = None
         self._opening = asyncio.Lock()
         self._closing = False

@@ -39,6 +39,18 @@ def test_exit_frees_what_is_still_held(cluster: Cluster, client: Client) -> None
         assert client.instances("exit") == []
 
 
+def test_exit_does_not_register_an_instance_again(cluster: Cluster) -> None:
+    prelude = "import atexit\natexit.register(lambda: last())\n" + PRELUDE  # runs after the client's handler
+    program = """
+        def last():
+            with client.lock("exit-late") as hold:
+                hold.commit()
+            print(client.instances("exit-late"))
+        client.register("exit-late", "a:80").__enter__()
+    """
+    assert run(cluster, program, prelude) == "[]\n"
+
+
 def test_exit_keeps_a_lock_that_another_thread_uses(cluster: Cluster, client: Client) -> None:
     program = """
         held = threading.Event()
