@@ -21,6 +21,7 @@ FRAME_BYTES_MAX = 16384
 DEFAULT_WINDOW = 65535
 CONNECTION_WINDOW = 1 << 30  # only the streams' windows limit the server
 STREAM_ID_MAX = (1 << 31) - 1
+PING_AFTER = 1.0  # of silence, to tell an idle connection from a dead one
 
 # From RFC 7541, appendices A and B.
 STATIC_STATUSES = {8: 200, 9: 204, 10: 206, 11: 304, 12: 400, 13: 404, 14: 500}
@@ -59,6 +60,11 @@ class Http2(asyncio.Protocol):
     @property
     def usable(self) -> bool:
         return self.established and not self._draining and len(self._streams) < self._streams_max
+
+    def count_silence(self, seconds: float) -> None:
+        if self.established and self.silence < PING_AFTER <= self.silence + seconds:
+            self._write(PING, 0, 0, bytes(8))
+        self.silence += seconds
 
     def send(self, exchange: Exchange) -> None:
         stream = _Stream(self._next_id, exchange, exchange.body or b"", self._stream_window)

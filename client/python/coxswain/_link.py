@@ -241,7 +241,7 @@ class Link:
         self._ticked = now
         self.quiet += passed
         for shared in self._shared:
-            shared.silence += passed
+            shared.count_silence(passed)
         for exchange in self._exchanges:
             if exchange.buffered:  # its reader is behind
                 continue

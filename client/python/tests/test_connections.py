@@ -68,6 +68,27 @@ async def test_address_without_http2_gets_more_connections(cluster: Cluster) -> 
 
 
 @in_loop
+async def test_failed_request_spares_an_idle_http2_connection(cluster: Cluster) -> None:
+    async def gate(data: bytes) -> bool:
+        seen.append(data)
+        if data.startswith(b"GET /v1/nodes/") and not broken.is_set():
+            broken.set()
+            await asyncio.sleep(2.5)  # longer than a dead connection is tolerated
+            return False
+        return True
+
+    seen: list[bytes] = []
+    broken = asyncio.Event()
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:
+        watches = [client.watch_leader("idle") for _ in range(9)]
+        await asyncio.gather(*map(anext, watches))
+        await client.get("/")
+        async with client.campaign("idle"):
+            await asyncio.gather(*map(anext, watches))
+    assert sum(data.startswith(b"PRI * HTTP/2.0") for data in seen) == 1
+
+
+@in_loop
 async def test_lack_of_descriptors_is_no_failure_of_the_server(cluster: Cluster) -> None:
     states: list[str] = []
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)

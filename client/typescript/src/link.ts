@@ -17,6 +17,7 @@ export const connections = { urgent: 2, short: 16, long: 8 };
 const connectTimeout = 2000;
 const http2Retry = 30_000; // after an address has rejected HTTP/2
 const http2Silence = 2000; // after which a request's timeout is blamed on its connection
+const pingAfter = 1000; // of silence, to tell an idle HTTP/2 connection from a dead one
 const headerBytesMax = 128 << 10; // Location repeats a path, escaped
 
 // Silence is counted in ticks, and a late tick counts for at most tickMax. The time for which this
@@ -42,8 +43,17 @@ interface Shared {
   established: boolean;
   streamsMax: number;
   exchanges: Set<Exchange>;
-  /** Milliseconds without a response, as counted by the link. */
+  /** Milliseconds without headers, data or the response to a ping, as counted by the link. */
   silence: number;
+}
+
+function countSilence(shared: Shared, ms: number): void {
+  const due = shared.silence < pingAfter && shared.silence + ms >= pingAfter;
+  shared.silence += ms;
+  if (!due || !shared.established || shared.session.destroyed) return;
+  shared.session.ping((error) => {
+    if (!error) shared.silence = 0;
+  });
 }
 
 class Pool {
@@ -196,6 +206,7 @@ export class Link {
     stream.on("response", (headers) => {
       shared.silence = 0;
       exchange.begin(headers[":status"]!, headers, stream);
+      stream.on("data", () => (shared.silence = 0));
     });
     if (hasBody) stream.end(body);
   }
@@ -244,7 +255,7 @@ export class Link {
     const passed = Math.min(now - this.#ticked, tickMax);
     this.#ticked = now;
     this.quiet += passed;
-    for (const shared of this.#shared) shared.silence += passed;
+    for (const shared of this.#shared) countSilence(shared, passed);
     for (const exchange of this.#exchanges) {
       if (exchange.buffered > 0) continue; // its reader is behind
       const queued = !exchange.dedicated && exchange.message.lane !== "long";

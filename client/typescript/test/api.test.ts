@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import dns from "node:dns/promises";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Client, ClosedError, type Hold, type Options, OutcomeUnknownError, WaitTimeoutError, op } from "coxswain";
 import { startCluster } from "./cluster.js";
@@ -226,4 +227,21 @@ test("lead does not repeat finished work", async () => {
   await using client = connect();
   const once = (hold: Hold) => hold.commit(op.create("/finished"), op.delete(hold.node));
   await assert.rejects(client.lead("finished", once), { name: "HoldLostError", commits: 1 });
+});
+
+test("a failed request spares an idle HTTP/2 connection", async () => {
+  let [prefaces, broken] = [0, false];
+  using link = await relay(server, (data) => {
+    if (data.includes("PRI * HTTP/2.0")) prefaces++;
+    if (broken || !data.includes("GET /v1/nodes/")) return true;
+    broken = true;
+    return setTimeout(2500, false); // longer than a dead connection is tolerated
+  });
+  await using client = connect({ servers: link.address });
+  const watches = Array.from({ length: 9 }, () => client.watchLeader("idle"));
+  const next = () => Promise.all(watches.map((watch) => watch.next()));
+  await next();
+  await client.get("/");
+  await client.campaign("idle", next);
+  assert.equal(prefaces, 1);
 });
