@@ -30,6 +30,13 @@ CONNECT_TIMEOUT = 2.0
 HTTP2_RETRY = 30.0  # after an address has rejected HTTP/2
 HTTP2_SILENCE = 2.0  # after which a request's timeout is blamed on its connection
 
+# When the process runs out of descriptors, waits and streams give up SHED_COUNT connections, at most
+# once per SHED_INTERVAL, and do not take them back for SHED_DURATION.
+SHED_COUNT = 32
+SHED_INTERVAL = 0.5
+SHED_DURATION = 30.0
+CROWDED = Failure("local", "too many watches and waits without HTTP/2; upgrade the server or raise ulimit -n")
+
 # Silence is counted in ticks, and a late tick counts for at most TICK_MAX. The time for which this
 # process did not run therefore does not count against the server.
 TICK = 0.1
@@ -69,6 +76,8 @@ class Link:
         self._connecting: dict[Exchange | None, asyncio.Task[None]] = {}  # None is for HTTP/2
         self._shared: list[Http2] = []
         self._http2_rejected = -math.inf
+        self._shed_at = -math.inf
+        self._shed_to = 0  # connections that waits and streams kept
         self._timer: asyncio.TimerHandle | None = None
         self._ticked = 0.0
 
@@ -137,11 +146,26 @@ class Link:
             self._queued[lane].append(exchange)
         elif time.monotonic() >= self._http2_rejected + HTTP2_RETRY:
             self._multiplex(exchange)
-        elif self._busy[lane] < _spare_descriptors():
+        elif self._busy[lane] < self._long_max():
             self._dedicate(exchange)
         else:
-            message = "too many watches and waits without HTTP/2; upgrade the server or raise ulimit -n"
-            exchange.fail(Failure("local", message))
+            exchange.fail(CROWDED)
+
+    def _long_max(self) -> float:
+        return self._shed_to if time.monotonic() < self._shed_at + SHED_DURATION else _spare_descriptors()
+
+    def _shed(self) -> None:
+        """Free descriptors for the other lanes and the application."""
+        long = [e for e in self._exchanges if e.lane is Lane.LONG and e.dedicated and not e.ended]
+        if len(long) <= CONNECTIONS[Lane.LONG] or time.monotonic() < self._shed_at + SHED_INTERVAL:
+            return
+        connected = [exchange for exchange in long if exchange.sent]
+        self._shed_at = time.monotonic()
+        self._shed_to = max(len(connected) - SHED_COUNT, CONNECTIONS[Lane.LONG])
+        for exchange in set(long) - set(connected[: self._shed_to]):
+            exchange.fail(CROWDED)
+            if exchange.connection:
+                exchange.connection.detach(exchange)
 
     def _dedicate(self, exchange: Exchange) -> None:
         self._busy[exchange.lane] += 1
@@ -179,7 +203,10 @@ class Link:
         try:
             connection = await self._connect(lambda: Http1(self._authority), self._settings.tls)
         except (OSError, RuntimeError) as e:  # RuntimeError: no thread for a lookup
-            exchange.fail(failure_of(e, "unreachable"))
+            failure = failure_of(e, "unreachable")
+            exchange.fail(failure)
+            if failure.cause == "local":
+                self._shed()
             return
         if exchange.ended or not connection.usable:
             exchange.fail(Failure("broken", "the connection was closed"))

@@ -1,5 +1,6 @@
 """Programs that exit, fork or use gevent."""
 
+import asyncio
 import os
 import subprocess
 import sys
@@ -7,7 +8,8 @@ import textwrap
 from pathlib import Path
 
 import pytest
-from conftest import Cluster
+from conftest import Cluster, in_loop
+from relay import relay
 
 from coxswain import Client
 
@@ -121,6 +123,27 @@ def test_asyncio_client_works_after_a_fork(cluster: Cluster) -> None:
         assert pid == 0 or os.wait()[1] == 0
     """
     run(cluster, program, "import asyncio, os, coxswain\n")
+
+
+@in_loop
+async def test_watches_without_http2_give_way_when_descriptors_run_out(cluster: Cluster) -> None:
+    async def gate(data: bytes) -> bool:
+        return not data.startswith(b"PRI * HTTP/2.0")
+
+    async with relay(cluster.addresses[0], gate) as address:
+        program = f"""
+            import resource
+            resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+            with coxswain.Client("{address}", timeout=10) as crowded:
+                watches = [crowded.watch_leader("crowded") for _ in range(20)]
+                for watch in watches:
+                    next(watch)
+                with contextlib.suppress(OSError):
+                    while True:
+                        os.dup(0)
+                crowded.incr("/crowded")
+        """
+        await asyncio.to_thread(run, cluster, program)
 
 
 def test_signal_handler_can_close(cluster: Cluster) -> None:

@@ -20,6 +20,13 @@ const http2Silence = 2000; // after which a request's timeout is blamed on its c
 const pingAfter = 1000; // of silence, to tell an idle HTTP/2 connection from a dead one
 const headerBytesMax = 128 << 10; // Location repeats a path, escaped
 
+// When the process runs out of descriptors, waits and streams give up shedCount connections, at most
+// once per shedInterval, and do not take them back for shedDuration.
+const shedCount = 32;
+const shedInterval = 500;
+const shedDuration = 30_000;
+const crowded: Failure = { cause: "local", message: "too many watches and waits without HTTP/2; upgrade the server or raise ulimit -n" };
+
 // Silence is counted in ticks, and a late tick counts for at most tickMax. The time for which this
 // process did not run therefore does not count against the server.
 const tick = 100;
@@ -79,6 +86,8 @@ export class Link {
   readonly #exchanges = new Set<Exchange>();
   readonly #shared = new Set<Shared>();
   #http2Rejected = -Infinity;
+  #shedAt = -Infinity;
+  #shedTo = 0; // connections that waits and streams kept
   #timer?: NodeJS.Timeout;
   #ticked = 0;
 
@@ -149,8 +158,25 @@ export class Link {
     if (pool.busy < pool.size) this.#dedicate(pool, exchange);
     else if (exchange.message.lane !== "long") pool.queued.add(exchange);
     else if (performance.now() >= this.#http2Rejected + http2Retry) this.#multiplex(exchange);
-    else if (pool.busy < spareDescriptors) this.#dedicate(pool, exchange);
-    else exchange.fail({ cause: "local", message: "too many watches and waits without HTTP/2; upgrade the server or raise ulimit -n" });
+    else if (pool.busy < this.#longMax()) this.#dedicate(pool, exchange);
+    else exchange.fail(crowded);
+  }
+
+  #longMax(): number {
+    return performance.now() < this.#shedAt + shedDuration ? this.#shedTo : spareDescriptors;
+  }
+
+  /** Frees descriptors for the other lanes and the application. */
+  #shed(): void {
+    const long = [...this.#exchanges].filter(({ message, dedicated, ended }) => message.lane === "long" && dedicated && !ended);
+    if (long.length <= connections.long || performance.now() < this.#shedAt + shedInterval) return;
+    const connected = long.filter(({ sent }) => sent);
+    this.#shedAt = performance.now();
+    this.#shedTo = Math.max(connected.length - shedCount, connections.long);
+    for (const exchange of [...connected.slice(this.#shedTo), ...long.filter(({ sent }) => !sent)]) {
+      exchange.fail(crowded);
+      exchange.detach?.();
+    }
   }
 
   #dedicate(pool: Pool, exchange: Exchange): void {
@@ -161,7 +187,9 @@ export class Link {
     const request = (this.#secure ? https : http).request({ ...this.#address, ...this.settings.credentials.tls, ...options });
     const fail = (error: Error) => {
       const cause = request.reusedSocket ? "stale" : "broken";
-      exchange.fail(failureOf(error, exchange.sent ? cause : "unreachable"));
+      const failure = failureOf(error, exchange.sent ? cause : "unreachable");
+      exchange.fail(failure);
+      if (failure.cause === "local") this.#shed();
     };
     const connected = () => {
       exchange.sent = true;

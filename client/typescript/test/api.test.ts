@@ -245,3 +245,20 @@ test("a failed request spares an idle HTTP/2 connection", async () => {
   await client.campaign("idle", next);
   assert.equal(prefaces, 1);
 });
+
+test("watches without HTTP/2 give way when descriptors run out", async () => {
+  using link = await relay(server, (data) => !data.includes("PRI * HTTP/2.0"));
+  const program = `
+    import { openSync } from "node:fs";
+    import { Client } from "coxswain";
+    const client = new Client({ servers: "${link.address}", timeoutMs: 10_000 });
+    for (let i = 0; i < 20; i++) await client.watchLeader("crowded").next();
+    try {
+      for (;;) openSync("/dev/null");
+    } catch {
+      console.log(await client.incr("/crowded"));
+    }
+    await client.close();`;
+  const { stdout } = await promisify(execFile)("sh", ["-c", 'ulimit -n 256 && exec "$0" --input-type=module -e "$1"', process.execPath, program]);
+  assert.equal(stdout, "1\n");
+});
