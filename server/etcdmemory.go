@@ -55,7 +55,9 @@ func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) 
 		return nil, err
 	}
 	return c.owner.bind(func() {
-		h.Vacate() // a stream may have failed, also on a connection that stays open
+		if c.owner.closing.Err() != nil || c.checkCutOff() != nil { // the client did not end the call
+			h.Vacate()
+		}
 		h.Close()
 	}), nil
 }
