@@ -1,13 +1,14 @@
 package process_test
 
 import (
+	"bytes"
+	"context"
+	"encoding/binary"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"testing"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -113,25 +114,58 @@ func (f *fanOut) addPersistentWatches(_ string, n int) {
 	})
 }
 
-// watchEtcd opens connections, each with that many streams, each with that many watches.
+// watchEtcd opens connections, each with that many streams, each with that many watches. It does not
+// use gRPC's library, which would make go mod tidy fail in modules that import this package.
 func (f *fanOut) watchEtcd(addr string, connections, streams, watches int) {
 	f.each(connections, 10, func(i int) error {
-		conn, err := grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			return err
+		var creates []byte
+		for n := range watches {
+			creates = appendWatchCreate(creates, fmt.Sprintf("service-%03d/instance-%06d", i, n))
 		}
-		f.t.Cleanup(func() { conn.Close() })
+		transport := &http.Transport{Protocols: new(http.Protocols)}
+		transport.Protocols.SetUnencryptedHTTP2(true)
+		f.t.Cleanup(transport.CloseIdleConnections)
 		for range streams {
-			stream, err := pb.NewWatchClient(conn).Watch(f.ctx)
-			for n := 0; n < watches && err == nil; n++ {
-				create := &pb.WatchCreateRequest{Key: fmt.Appendf(nil, "service-%03d/instance-%06d", i, n), StartRevision: 1 << 40}
-				_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv has the error
-				_, err = stream.Recv()
-			}
+			silence, end := io.Pipe() // real clients keep their side of the stream open
+			context.AfterFunc(f.t.Context(), func() { end.Close() })
+			body := io.MultiReader(bytes.NewReader(creates), silence)
+			request, err := http.NewRequestWithContext(f.ctx, "POST", "http://"+addr+"/etcdserverpb.Watch/Watch", body)
 			if err != nil {
+				return err
+			}
+			request.Header.Set("Content-Type", "application/grpc")
+			response, err := transport.RoundTrip(request)
+			if err != nil {
+				return err
+			}
+			f.t.Cleanup(func() { response.Body.Close() })
+			if err := skipMessages(response.Body, watches); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// appendWatchCreate appends a gRPC message that watches a short key from a future revision.
+func appendWatchCreate(out []byte, key string) []byte {
+	const bytesField1, numberField3 = 1<<3 | 2, 3 << 3
+	create := append([]byte{bytesField1, byte(len(key))}, key...)
+	create = binary.AppendUvarint(append(create, numberField3), 1<<40)
+	message := append([]byte{bytesField1, byte(len(create))}, create...)
+	out = binary.BigEndian.AppendUint32(append(out, 0), uint32(len(message)))
+	return append(out, message...)
+}
+
+func skipMessages(r io.Reader, n int) error {
+	for range n {
+		var header [5]byte
+		if _, err := io.ReadFull(r, header[:]); err != nil {
+			return err
+		}
+		if _, err := io.CopyN(io.Discard, r, int64(binary.BigEndian.Uint32(header[1:]))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
