@@ -39,6 +39,7 @@ type Reaper struct {
 	lanes   map[znode.Lane]*lane // those with expired nodes
 	marks   marks
 	sweptAt session.Mono
+	ranAt   session.Mono // of the latest tick or round
 }
 
 type lane struct {
@@ -61,6 +62,7 @@ func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool) (needed bo
 		r.lanes = nil
 		return false
 	}
+	r.notePause(now)
 	if steady && st.Level() >= state.LevelPromptReap {
 		r.marks.add(st.Zxid(), now)
 	} else {
@@ -84,6 +86,15 @@ func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool) (needed bo
 	}
 	r.lanes = lanes
 	return needed
+}
+
+// notePause discards the marks if the process was suspended, because clients could not renew their
+// TTLs meanwhile. That can also happen between a tick and its round.
+func (r *Reaper) notePause(now session.Mono) {
+	if now-r.ranAt > session.MaxStepMS {
+		r.marks = nil
+	}
+	r.ranAt = now
 }
 
 // StepDown discards what only a leader needs.
@@ -113,6 +124,7 @@ func (r *Reaper) created(n *znode.Node) {
 func (r *Reaper) Round(st *state.State, now session.Mono, b *state.Batch) (behind bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.notePause(now)
 	var ready []*lane
 	var debt int64
 	for _, l := range r.lanes {

@@ -177,6 +177,27 @@ func TestMarksNeverCutTTLShort(t *testing.T) {
 	}
 }
 
+func TestPauseBeforeRoundDoesNotCountAgainstTTL(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		l := newLeader(t, state.LevelNewest)
+		l.write(-500, leases("/lease", 1)...)
+		for range 20 {
+			if !paused || l.now == 0 {
+				l.Tick(l.st, l.now, true)
+			}
+			l.now += 100
+		}
+		l.marks = marks{{zxid: l.st.Tree().Get("/lease0").Stat().Mzxid, at: 0}} // write bypasses the log
+		want := int64(1)
+		if paused {
+			want = 0
+		}
+		if deleted, _ := l.round(); deleted != want {
+			t.Errorf("paused %t: %d nodes were deleted, want %d", paused, deleted, want)
+		}
+	}
+}
+
 func TestRestoredContainers(t *testing.T) {
 	const grace, unused = 2 * sweepEveryMS, znode.ContainerUnusedMS + 4*sweepEveryMS
 	for _, tt := range []struct {
