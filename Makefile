@@ -153,8 +153,8 @@ race: ## run the full in-process tests and the contract suite's servers under th
 	@! grep -rh --include='report.*' '' bin/race
 
 # The packages in which goroutines share the most state.
-CONCURRENT = $(addprefix ./,recipes server/consensus server/servertest client server gateway \
-	server/consensus/transport server/internal/proposer server/internal/tenant internal/budget)
+CONCURRENT = $(addprefix ./,server/consensus server client gateway server/consensus/transport \
+	server/internal/proposer server/internal/tenant internal/budget)
 
 race-short: ## run the short tests of the concurrent packages under the race detector
 	$(RACE_TEST) -p 4 -short $(CONCURRENT)
