@@ -120,7 +120,8 @@ func (l *streamCount) removeStream(owner string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.streams--
-	if l.byOwner[owner]--; l.byOwner[owner] == 0 {
+	l.byOwner[owner]--
+	if l.byOwner[owner] == 0 {
 		delete(l.byOwner, owner)
 	}
 }
