@@ -56,7 +56,7 @@ func TestChargesFollowTheHeap(t *testing.T) {
 	}
 }
 
-// Whoever leaves first, exactly one watcher pays for each set of watchers.
+// Each set of watchers is charged to exactly one of them, in any order of removal.
 func TestSharedWatchesArePaidOnce(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	table, charged := chargedTable()
