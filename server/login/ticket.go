@@ -4,7 +4,6 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"strings"
@@ -34,10 +33,11 @@ func (d *Door) Ticket(user string, secret wire.Secret, cluster Cluster) string {
 
 // OpenTicket returns the credentials in a ticket, for [Door.Authenticate]. A ticket that is
 // malformed, forged or revoked yields a wrong secret, so guessing tickets is as slow as guessing
-// passwords.
+// passwords. That secret depends only on the ticket, so that a client that repeats it counts once.
 func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened bool) {
 	dot := strings.LastIndexByte(ticket, '.')
-	a = Attempt{User: ticket[:max(dot, 0)], Secret: wire.Secret(rand.Text())}
+	wrong := d.passwords.sumOf("ticket", ticket)
+	a = Attempt{User: ticket[:max(dot, 0)], Secret: wire.Secret(wrong[:])}
 	sealed, _ := base64.RawURLEncoding.DecodeString(ticket[dot+1:]) // a prefix does not open
 	record, _ := cluster.User(a.User)
 	line, _ := d.super.read() // empty after an error

@@ -3,10 +3,12 @@ package login
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 func withPasswordHash(hash string) Cluster {
@@ -39,6 +41,18 @@ func TestTicketOfTokenNeedsItsHash(t *testing.T) {
 	}
 	if a, opened := door.OpenTicket(ticket, withPasswordHash("")); opened || a.Secret == "" {
 		t.Errorf("without the hash, opened is %t; the secret must be wrong rather than absent", opened)
+	}
+}
+
+func TestRepeatedRevokedTicketIsOneFailedLogin(t *testing.T) {
+	door, cluster := NewDoor(Config{}), withPasswordHash("new")
+	defer door.Close()
+	ticket := door.Ticket("user", "the password", withPasswordHash("old"))
+	for i := range 2 * freeFailures {
+		a, _ := door.OpenTicket(ticket, cluster)
+		if _, err := door.Authenticate(a, cluster); !errors.Is(err, wire.CodeAuthFailed) {
+			t.Fatalf("attempt %d: got %v, want AuthFailed", i, err)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package port
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -142,7 +143,7 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "invalid auth token", "Authorization", "root.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA")
 		must(must(c.login("root", "the root password", 0)).Put(ctx, "a", "root's"))
 		poll.Eventually(t, "guessing tokens is slowed down", func() bool {
-			return strings.Contains(c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "", "Authorization", "root.AAAA"), "too many failed logins")
+			return strings.Contains(c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "", "Authorization", "root."+rand.Text()), "too many failed logins")
 		})
 
 		e := must(c.login("pay", must(users.NewToken(ctx, "pay", "t", time.Hour)).Reveal(), 0))
