@@ -157,12 +157,13 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 		}
 		if !c.holder.Fits(budget.Output, 0) {
 			result = nil // it is large itself, so read again after the wait
-			// The read has grown the stack beyond the call's charge.
-			release, err := c.ChargeCall(etcd.ShortCall)
-			if err != nil {
+			// The read has grown the stack beyond the call's charge. A server that still admits a
+			// connection also lets its reads wait.
+			stack := c.newHolder()
+			if err := c.chargeOrClose(stack, etcdCalls[etcd.ShortCall].bytes, budget.Connect); err != nil {
 				return nil, nil, err
 			}
-			defer release()
+			defer stack.Close()
 		}
 		if r, err = c.Reserve(ctx, bytes); err != nil || result != nil {
 			return result, r, err

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -163,6 +164,25 @@ func TestUnreadStreamsAreDisconnectedDespiteOtherTraffic(t *testing.T) {
 		}()
 		time.Sleep(100 * time.Millisecond)
 		must(c.etcd(0).Get(ctx, "e/k"))
+	})
+}
+
+func TestReadWaitsForOutputMemoryOnFullServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, l := startNearShare(t, 1<<20), new(link)
+		kv := pb.NewKVClient(c.dial(l))
+		must(kv.Range(c.ctx, &pb.RangeRequest{Key: []byte("absent")}))
+		c.fillMemory(budget.Ordinary)
+		l.stop(budget.StallMax / 2)
+		errs := make(chan error, 8)
+		for range cap(errs) {
+			go func() { errs <- errorOf(kv.Range(c.ctx, &pb.RangeRequest{Key: []byte("e/k")})) }()
+		}
+		for range cap(errs) {
+			if err := <-errs; err != nil {
+				t.Error(err)
+			}
+		}
 	})
 }
 
