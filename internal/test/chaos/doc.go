@@ -25,6 +25,9 @@
 //     partition does.
 //   - With Config.MemoryLimit, the servers are full during the faults. Java and Go sessions that last for the whole run must keep
 //     their locks and get every event, and no server may exceed its limit.
+//   - With Config.Cox and name server faults, the Python and TypeScript clients address the servers
+//     by name, and see only the run's name servers. Those that took a lock before such a fault must
+//     keep it and complete every request. The other clients use IP addresses.
 //
 // # Concurrency
 //

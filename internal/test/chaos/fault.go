@@ -44,7 +44,7 @@ func (k Kind) needsNetwork() bool {
 	return k.area == network || k.Name == "distant" || k.Name == "narrow" || k.Name == "silent" || k.needsNames()
 }
 
-func (k Kind) needsNames() bool { return k.Name == "dnsfirst" || k.Name == "dnsall" }
+func (k Kind) needsNames() bool { return strings.HasPrefix(k.Name, "dns") }
 
 func (k Kind) needsStrace() bool {
 	return slices.Contains([]string{"eio", "slowdisk", "throttled", "hung"}, k.Name)
@@ -85,6 +85,7 @@ func Kinds() []Kind {
 		{"frozen", "one server accepts connections but never responds; locks must hold", everything, tolerate(newPause)},
 		{"dnsfirst", "the first name server is silent and a server restarts; locks must hold", everything, tolerate(newFirstNameServerDown)},
 		{"dnsall", "all name servers are silent and a server freezes; locks must hold", everything, tolerate(newAllNameServersDown)},
+		{"dnskill", "all name servers are silent and a server is killed; locks must hold", everything, tolerate(newKillWithoutNameServers)},
 	}
 }
 

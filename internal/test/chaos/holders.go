@@ -24,9 +24,11 @@ type holders struct {
 	errs    []error
 }
 
+func newHolders() *holders { return &holders{stopping: make(chan struct{})} }
+
 // startHolders starts one holder on each server.
 func (s *site) startHolders(ctx context.Context) (*holders, error) {
-	h := &holders{stopping: make(chan struct{})}
+	h := newHolders()
 	starting, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
 	for _, addr := range s.cluster.Addrs() {
@@ -38,17 +40,33 @@ func (s *site) startHolders(ctx context.Context) (*holders, error) {
 		if err != nil {
 			return h, errors.Join(err, c.Close(starting))
 		}
-		h.running.Go(func() {
-			err := errors.Join(h.work(ctx, c), hold.Err(), c.Close(ctx))
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			h.errs = append(h.errs, err)
-		})
+		request := func(ctx context.Context, write bool) (err error) {
+			if write {
+				_, err = c.Set(ctx, probe, nil)
+			} else {
+				_, err = c.Get(ctx, probe)
+			}
+			return err
+		}
+		h.start(ctx, request, func() error { return errors.Join(hold.Err(), c.Close(ctx)) })
 	}
 	return h, nil
 }
 
-func (h *holders) work(ctx context.Context, c *client.Client) (err error) {
+// A holderRequest makes one write or one read.
+type holderRequest func(ctx context.Context, write bool) error
+
+// start runs one holder until stop. finish then checks its lock and closes its client.
+func (h *holders) start(ctx context.Context, request holderRequest, finish func() error) {
+	h.running.Go(func() {
+		err := errors.Join(h.work(ctx, request), finish())
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.errs = append(h.errs, err)
+	})
+}
+
+func (h *holders) work(ctx context.Context, request holderRequest) (err error) {
 	for write := true; err == nil; write = !write {
 		select {
 		case <-h.stopping:
@@ -57,11 +75,7 @@ func (h *holders) work(ctx context.Context, c *client.Client) (err error) {
 		}
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, requestWait)
-		if write {
-			_, err = c.Set(limited, probe, nil)
-		} else {
-			_, err = c.Get(limited, probe)
-		}
+		err = request(limited, write)
 		cancel()
 		h.mu.Lock()
 		h.longest = max(h.longest, time.Since(began))

@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/test/contract"
@@ -11,20 +12,36 @@ import (
 
 // secure prepares TLS and logins for the servers at places and for the spare server. The spare runs
 // on the clients' host, and clients use it like any other server.
-func (r *run) secure(places []process.Place, network *Network) error {
+func (r *run) secure(places []process.Place, s *site) error {
 	host := "127.0.0.1"
-	if network != nil {
-		host = network.Addr(network.Clients()).String()
+	if s.network != nil {
+		host = s.network.Addr(s.network.Clients()).String()
 	}
 	addrs, err := contract.FreeAddrs(host, 1)
 	if err != nil {
 		return err
 	}
 	all := append([]process.Place{{Client: addrs[0]}}, places...)
+	if s.names != nil {
+		// The spare is a new process in each round, so it has no earlier lookups to fall back on.
+		hosts := filepath.Join(r.Dir, "hosts")
+		if err := s.names.writeHosts(hosts); err != nil {
+			return err
+		}
+		all[0].Through = withFile(hosts, "/etc/hosts")
+		// The certificates cover the host of every place. These places only add the names.
+		for i := range s.network.hosts {
+			all = append(all, process.Place{Client: serverName(i) + ":0"})
+		}
+	}
 	r.deployment, err = contract.NewDeployment(r.Cox, r.Dir, all)
+	if err != nil {
+		return err
+	}
+	r.deployment.Endpoints = r.deployment.Endpoints[:1+len(places)]
 	r.spare = all[0]
 	copy(places, all[1:])
-	return err
+	return nil
 }
 
 // mixedRound runs the mixed-protocol workload and a cycle of membership changes while the faults of

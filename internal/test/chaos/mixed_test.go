@@ -1,7 +1,6 @@
 package chaos_test
 
 import (
-	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
-	"github.com/coxswain-io/coxswain/internal/test/contract"
 )
 
 // TestMixedProtocols runs the clients of package contract against a secured cluster while
@@ -19,7 +17,7 @@ func TestMixedProtocols(t *testing.T) {
 		t.Skip("-short: a round takes at least ten seconds")
 	}
 	cox := filepath.Join(directory, "cox")
-	if err := errors.Join(binaries.Build(directory, "cmd/cox"), contract.AddLibraries()); err != nil {
+	if err := binaries.Build(directory, "cmd/cox"); err != nil {
 		t.Fatal(err)
 	}
 	cfg := chaos.Config{
@@ -50,7 +48,7 @@ func TestMixedProtocolsAtMemoryLimit(t *testing.T) {
 		t.Skip("needs -chaos.for and Java; run make chaos-memory")
 	}
 	cox := filepath.Join(directory, "cox")
-	if err := errors.Join(binaries.Build(directory, "cmd/cox"), contract.AddLibraries()); err != nil {
+	if err := binaries.Build(directory, "cmd/cox"); err != nil {
 		t.Fatal(err)
 	}
 	names := *faults

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,27 +20,49 @@ import (
 // clusterName resolves to the addresses of all servers.
 const clusterName = "cluster.chaos.test"
 
-// nameServers are the addresses that resolv.conf lists. Each namespace has its own pair.
-var nameServers = []string{"127.0.0.2", "127.0.0.3"}
+// nameServers is how many name servers resolv.conf lists. Each host has its own.
+const nameServers = 2
 
+// serverName is the name of host i. The spare server has that of the clients' host.
 func serverName(i int) string { return fmt.Sprintf("server%d.chaos.test", i+1) }
 
 // names serves the servers' host names inside their network namespaces.
 type names struct {
 	network    *Network
-	resolvConf string       // path of a file that lists nameServers
+	resolvConf string       // path of a file that lists the name servers
 	silent     atomic.Int32 // how many name servers, from the first, drop all queries
 	sockets    []net.PacketConn
 	serving    sync.WaitGroup
+
+	mu     sync.Mutex
+	counts map[string]int // for Summary.SilentNames
+}
+
+func (n *names) count(what string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.counts[what]++
+}
+
+// addr returns the loopback address of name server i. The clients' host is shared with other runs,
+// so the address is derived from the network's subnet.
+func (n *names) addr(i int) netip.Addr {
+	subnet := n.network.Addr(0).As4()
+	return netip.AddrFrom4([4]byte{127, subnet[1], subnet[2], byte(i + 1)})
+}
+
+// withFile returns a command prefix that replaces target with file, in a new mount namespace.
+func withFile(file, target string) []string {
+	return []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" "$1" && shift && exec "$@"`, file, target}
 }
 
 // serveNames starts the name servers, and changes places so that the servers know each other by
 // name and see a private resolv.conf.
 func serveNames(network *Network, dir string, places []process.Place) (*names, error) {
-	n := &names{network: network, resolvConf: filepath.Join(dir, "resolv.conf")}
+	n := &names{network: network, resolvConf: filepath.Join(dir, "resolv.conf"), counts: map[string]int{}}
 	var conf []byte
-	for _, addr := range nameServers {
-		conf = fmt.Appendln(conf, "nameserver", addr)
+	for i := range nameServers {
+		conf = fmt.Appendln(conf, "nameserver", n.addr(i))
 	}
 	if err := os.WriteFile(n.resolvConf, conf, 0o644); err != nil {
 		return nil, err
@@ -50,16 +73,15 @@ func serveNames(network *Network, dir string, places []process.Place) (*names, e
 		}
 		_, port, _ := net.SplitHostPort(places[i].Raft)
 		places[i].Advertise = net.JoinHostPort(serverName(i), port)
-		places[i].Through = append(slices.Clone(places[i].Through),
-			"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, n.resolvConf)
+		places[i].Through = slices.Concat(places[i].Through, withFile(n.resolvConf, "/etc/resolv.conf"))
 	}
 	return n, nil
 }
 
 // listen starts the name servers of one host.
 func (n *names) listen(host int) error {
-	for i, addr := range nameServers {
-		socket, err := n.network.hosts[host].listenUDP(addr + ":53")
+	for i := range nameServers {
+		socket, err := n.network.hosts[host].listenUDP(n.addr(i).String() + ":53")
 		if err != nil {
 			return err
 		}
@@ -70,7 +92,13 @@ func (n *names) listen(host int) error {
 				if err != nil {
 					return
 				}
-				if response, err := n.respond(query[:size]); err == nil && i >= int(n.silent.Load()) {
+				if i < int(n.silent.Load()) {
+					if host == n.network.Clients() {
+						n.count("dropped client queries")
+					}
+					continue
+				}
+				if response, err := n.respond(query[:size]); err == nil {
 					_, _ = socket.WriteTo(response, from) // the resolver retries
 				}
 			}
@@ -86,8 +114,10 @@ func (n *names) respond(query []byte) ([]byte, error) {
 	}
 	q := m.Questions[0]
 	m.Response, m.RecursionAvailable, m.RCode, m.Additionals = true, true, dnsmessage.RCodeNameError, nil
-	for i := range n.network.Servers() {
-		if name := q.Name.String(); name != serverName(i)+"." && name != clusterName+"." {
+	name := q.Name.String()
+	for i := range n.network.hosts {
+		inCluster := name == clusterName+"." && i < n.network.Servers()
+		if name != serverName(i)+"." && !inCluster {
 			continue
 		}
 		if m.RCode = dnsmessage.RCodeSuccess; q.Type == dnsmessage.TypeA {
@@ -100,6 +130,15 @@ func (n *names) respond(query []byte) ([]byte, error) {
 	return m.Pack()
 }
 
+// writeHosts writes a hosts file that lists the servers.
+func (n *names) writeHosts(file string) error {
+	entries := []byte("127.0.0.1 localhost\n")
+	for i := range n.network.Servers() {
+		entries = fmt.Appendln(entries, n.network.Addr(i), serverName(i))
+	}
+	return os.WriteFile(file, entries, 0o644)
+}
+
 func (n *names) close() (err error) {
 	for _, socket := range n.sockets {
 		err = errors.Join(err, socket.Close())
@@ -108,27 +147,43 @@ func (n *names) close() (err error) {
 	return err
 }
 
-// namesDown silences name servers during a fault that makes the servers dial each other.
+// namesDown silences name servers during a fault that makes the servers dial each other. In a mixed
+// run, Python and TypeScript clients must also keep their locks and complete every request.
 type namesDown struct {
 	*site
-	count int
-	inner fault
+	count     int
+	inner     fault
+	libraries *holders
 }
 
 func newFirstNameServerDown(s *site) fault {
-	return &namesDown{s, 1, &returning{site: s, victim: s.pick(), writes: 100}}
+	return &namesDown{site: s, count: 1, inner: &returning{site: s, victim: s.pick(), writes: 100}}
 }
 
 // newAllNameServersDown restarts no server, because a new process has no earlier lookup to use.
-func newAllNameServersDown(s *site) fault { return &namesDown{s, len(nameServers), newPause(s)} }
+func newAllNameServersDown(s *site) fault {
+	return &namesDown{site: s, count: nameServers, inner: newPause(s)}
+}
 
-func (f *namesDown) begin(ctx context.Context) (string, error) {
+// newKillWithoutNameServers restarts its server only as the name servers return.
+func newKillWithoutNameServers(s *site) fault {
+	return &namesDown{site: s, count: nameServers, inner: newKill(s)}
+}
+
+func (f *namesDown) begin(ctx context.Context) (told string, err error) {
+	f.libraries, err = f.startLibraryHolders(ctx)
+	if err != nil {
+		return "", err
+	}
 	f.names.silent.Store(int32(f.count))
-	told, err := f.inner.begin(ctx)
-	return fmt.Sprintf("%d of %d name servers are silent; %s", f.count, len(nameServers), told), err
+	told, err = f.inner.begin(ctx)
+	return fmt.Sprintf("%d of %d name servers are silent; %s", f.count, nameServers, told), err
 }
 
 func (f *namesDown) end(ctx context.Context) error {
 	defer f.names.silent.Store(0)
+	if _, err := f.libraries.stop(); err != nil {
+		f.found = append(f.found, "liveness with silent name servers: "+err.Error())
+	}
 	return f.inner.end(ctx)
 }

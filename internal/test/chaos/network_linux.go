@@ -83,6 +83,29 @@ func (h host) listenUDP(addr string) (socket net.PacketConn, err error) {
 	return socket, err
 }
 
+// withResolvConf calls start in a new mount namespace, in which file replaces /etc/resolv.conf. The
+// processes that start creates inherit the namespace.
+func withResolvConf(file string, start func() error) error {
+	result := make(chan error)
+	go func() {
+		runtime.LockOSThread() // for good, as in newNamespace
+		err := unix.Unshare(unix.CLONE_NEWNS)
+		if err == nil {
+			// Otherwise the next mount could propagate to the machine's namespace.
+			err = unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")
+		}
+		if err == nil {
+			err = unix.Mount(file, "/etc/resolv.conf", "", unix.MS_BIND, "")
+		}
+		if err != nil {
+			result <- fmt.Errorf("private resolv.conf: %w", err)
+			return
+		}
+		result <- start()
+	}()
+	return <-result
+}
+
 // openTun makes a device of which this process is the wire. It is gone when the file is closed, or the process ends.
 func openTun(name string, at netip.Prefix) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)

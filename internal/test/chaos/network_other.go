@@ -13,3 +13,5 @@ func OpenNetwork(int, uint64) (*Network, error) {
 }
 
 func (host) listenUDP(string) (net.PacketConn, error) { return nil, errors.ErrUnsupported }
+
+func withResolvConf(string, func() error) error { return errors.ErrUnsupported }

@@ -44,7 +44,8 @@ func Run(ctx context.Context, cfg Config) (summary Summary, err error) {
 	}
 	r := &run{Config: cfg, summary: newSummary(cfg.Seed)}
 	defer func() {
-		summary, err = r.summary, errors.Join(err, r.close())
+		err = errors.Join(err, r.close())
+		summary = r.summary
 	}()
 	if err := r.open(ctx); err != nil {
 		return summary, err
@@ -113,6 +114,7 @@ func (r *run) open(ctx context.Context) error {
 			return fmt.Errorf("name servers: %w", err)
 		}
 		r.undo = append(r.undo, s.names.close)
+		r.summary.SilentNames = s.names.counts // complete once the run is closed
 	}
 	if r.has("full") || r.has("overfull") {
 		extra = append(extra, "--disk-watermark", strconv.Itoa(diskWatermark))
@@ -139,9 +141,13 @@ func (r *run) open(ctx context.Context) error {
 		}
 	}
 	if r.Cox != "" {
-		if err := r.secure(places, s.network); err != nil {
+		if err := r.secure(places, s); err != nil {
 			return err
 		}
+		if err := r.addLibraries(s.names); err != nil {
+			return err
+		}
+		s.deployment = r.deployment
 	}
 	ready, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
@@ -196,8 +202,6 @@ func (r *run) choose() {
 		case why != "":
 		case k.needsNetwork() && !r.Network:
 			why = "the servers are on loopback"
-		case k.needsNames() && r.Cox != "":
-			why = "the certificates are issued for IP addresses"
 		case k.Name == "clock" && !r.Clocked:
 			why = "this coxswain was not built for it"
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/contract"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -23,7 +24,8 @@ type site struct {
 	found   []string   // what the servers did against the rules while a fault was on
 	rng     *rand.Rand // of the round
 
-	dial func(context.Context, client.Config) (*client.Client, error)
+	dial       func(context.Context, client.Config) (*client.Client, error)
+	deployment *contract.Deployment // nil without Config.Cox
 }
 
 // victim is a server that is chosen before it is known which one leads.

@@ -22,6 +22,10 @@ type Summary struct {
 	LeftOut    []string       // kinds that could not be made, with the reason
 	Violations []string
 
+	// SilentNames counts, while name servers were silent, the requests that Python and TypeScript
+	// lock holders completed and the queries from those languages' clients that were dropped.
+	SilentNames map[string]int
+
 	// SlowestWrite is the longest time from the end of all faults to the next write that succeeded, SlowestDigest that from
 	// the end of a load until all servers had the same digest.
 	SlowestWrite, SlowestDigest time.Duration
@@ -43,6 +47,9 @@ func (s Summary) String() string {
 		s.SlowestWrite.Milliseconds(), s.SlowestDigest.Milliseconds(), s.Processes)
 	if len(s.Mixed) > 0 {
 		text += "; mixed: " + counts(s.Mixed)
+	}
+	if len(s.SilentNames) > 0 {
+		text += "; with silent name servers: " + counts(s.SilentNames)
 	}
 	if len(s.LeftOut) > 0 {
 		text += "; LEFT OUT: " + strings.Join(s.LeftOut, ", ")
