@@ -11,6 +11,7 @@ from types import TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack
 
 from . import aio
+from ._blocks import Site, call_site
 from ._errors import Closed, Error, WaitTimeout
 from ._locks import Entry
 from ._registration import Registering
@@ -168,11 +169,11 @@ class _Registering(ContextDecorator):
 
     def __enter__(self) -> Registration:
         runner = self._client._runner
-        return Registration(runner, runner.run(self._inner.__aenter__()))
+        return Registration(runner, runner.run(self._inner._enter(call_site())))
 
     def __exit__(self, *_: object) -> None:
         with suppress(Closed):
-            self._client._runner.run(self._inner.__aexit__())
+            self._client._runner.run(self._inner._exit(call_site()))
 
 
 class Lock(ContextDecorator, Generic[H]):
@@ -190,7 +191,7 @@ class Lock(ContextDecorator, Generic[H]):
         If blocking is false, return None instead of waiting.
         """
         try:
-            return self._enter(self._inner._limit(blocking, timeout), in_block=False)
+            return self._enter(call_site(), self._inner._limit(blocking, timeout), in_block=False)
         except WaitTimeout:
             if blocking:
                 raise
@@ -198,7 +199,7 @@ class Lock(ContextDecorator, Generic[H]):
 
     def release(self) -> None:
         """Give up the hold that acquire returned, and raise HoldLost if it had been lost."""
-        entry, last = self._inner._entries.remove(threading.current_thread(), in_block=False)
+        entry, last = self._inner._entries.release(threading.current_thread(), call_site())
         _exit(self._client._runner, entry.hold, last, None)
 
     def locked(self) -> bool:
@@ -206,18 +207,18 @@ class Lock(ContextDecorator, Generic[H]):
         return self._inner.locked()
 
     def __enter__(self) -> H:
-        hold = self._enter(self._inner._timeout, in_block=True)
+        hold = self._enter(call_site(), self._inner._timeout, in_block=True)
         enter_block(hold._inner._grant)
         return hold
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        entry, last = self._inner._entries.remove(threading.current_thread(), in_block=True)
+        entry, last = self._inner._entries.end_block(call_site())
         leave_block(entry.hold._grant)
         _exit(self._client._runner, entry.hold, last, error)
 
-    def _enter(self, timeout: float | None, in_block: bool) -> H:
+    def _enter(self, site: Site, timeout: float | None, in_block: bool) -> H:
         runner, entries, owner = self._client._runner, self._inner._entries, threading.current_thread()
-        entry = entries.begin(owner, in_block)
+        entry = entries.begin(owner, site, in_block)
         if entry:
             return self._wrap(runner, entry.hold)
         contender = self._inner._contender()
@@ -227,7 +228,7 @@ class Lock(ContextDecorator, Generic[H]):
             with suppress(Closed):
                 runner.run(contender.release())
             raise
-        entries.add(Entry(owner, hold, in_block))
+        entries.add(Entry(owner, site, hold, in_block))
         return self._wrap(runner, hold)
 
 

@@ -4,7 +4,9 @@ import asyncio
 import json
 from collections.abc import Callable, Sequence
 from contextlib import AsyncContextDecorator, aclosing
+from dataclasses import dataclass
 
+from ._blocks import Site, ambiguous_exit, call_site, started_at
 from ._contender import RELEASE_WAIT
 from ._errors import Closed, Error, NoAuth, SessionExpired
 from ._session import Session, Sessions
@@ -126,18 +128,35 @@ class Registration:
             done()
 
 
+@dataclass(eq=False)
+class _Block:
+    site: Site
+    registration: Registration
+
+
 class Registering(AsyncContextDecorator):
     """Keeps an instance registered during an async with block. Dropping it does not end the block."""
 
     def __init__(self, create: Callable[[], Registration]) -> None:
         self._create = create
-        self._open: list[Registration] = []
+        self._open: list[_Block] = []
 
     async def __aenter__(self) -> Registration:
-        registration = self._create()
-        await registration._start()
-        self._open.append(registration)
-        return registration
+        return await self._enter(call_site())
 
     async def __aexit__(self, *_: object) -> None:
-        await self._open.pop()._stop()
+        await self._exit(call_site())
+
+    async def _enter(self, site: Site) -> Registration:
+        registration = self._create()
+        await registration._start()
+        self._open.append(_Block(site, registration))
+        return registration
+
+    async def _exit(self, site: Site) -> None:
+        found = started_at(site, self._open)
+        if not found and len(self._open) != 1:
+            raise ambiguous_exit()
+        block = (found or self._open)[-1]
+        self._open.remove(block)
+        await block.registration._stop()
