@@ -9,10 +9,11 @@ import asyncio
 import select
 import socket
 import time
+import traceback
 from collections.abc import Callable
 from contextlib import suppress
 
-from ._exchange import ABORTED, Exchange, Failure, failure_of
+from ._exchange import ABORTED, LOCAL_ERRORS, Exchange, Failure, failure_of
 from ._http1 import Http1
 
 CONNECTIONS = 16
@@ -29,6 +30,14 @@ async def enter_loop() -> None:
     """Continue in the event loop. Call it before using anything that belongs to the loop."""
     if in_caller():
         await asyncio.sleep(0)
+
+
+def _from_socket(error: OSError) -> bool:
+    """Report whether error was raised by a socket, and not by a signal handler that interrupted it."""
+    if error.errno in LOCAL_ERRORS:  # also from the modules that a connection imports
+        return True
+    frame, _ = list(traceback.walk_tb(error.__traceback__))[-1]
+    return frame.f_globals.get("__name__") in (__name__, f"{__package__}._link", "socket", "ssl")
 
 
 class _Socket(asyncio.Transport):
@@ -76,6 +85,8 @@ class Direct:
             connection = self._take()
             self._run(connection, exchange)
         except OSError as e:
+            if not _from_socket(e):
+                raise
             exchange.fail(failure_of(e, "stale"))
         finally:
             if connection and exchange.complete and connection.http.usable:
@@ -111,7 +122,9 @@ class Direct:
         while not exchange.ended:
             try:
                 data = connection.sock.recv(1 << 16)
-            except TimeoutError:
+            except TimeoutError as e:
+                if not _from_socket(e):
+                    raise
                 exchange.silence += POLL
                 if self._closed:
                     exchange.fail(ABORTED)

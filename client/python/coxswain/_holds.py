@@ -8,7 +8,7 @@ from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailabl
 from ._outcomes import after_block
 from ._session import Grant
 from ._values import Json, Result, _Payload, data_of
-from ._writes import enclosing, involved, transact
+from ._writes import enclosing, transact
 from .op import Op
 
 
@@ -78,8 +78,6 @@ class Hold:
             self._grant.lose("its node was deleted")
             e.commits = self._grant.commits
             raise
-        for grant in involved(self._grant):
-            grant.commits += bool(ops)
         return outcome.results
 
     def _conclude(self, error: BaseException | None) -> None:

@@ -61,7 +61,7 @@ class Request:
     was_uncertain: bool = False
     """Set by the transport: an attempt may have been applied, whatever later ones reported."""
     uncertain: bool = False
-    """Set by the transport: an attempt may have been applied, and no response has settled that."""
+    """Set by the transport: an attempt may have been applied, and no rejection has ruled that out."""
     created: float = field(default_factory=time.monotonic)
 
     @property
@@ -219,7 +219,9 @@ class Transport:
             return None
         first = self._new_attempt(link, request, stream=False, timeouts=0)
         exchange = first.exchange
+        request.uncertain = True  # in case a signal handler raises before the attempt is judged
         if not link.direct.send(exchange):
+            request.uncertain = False
             return None
         if exchange.complete and exchange.status < 300:
             with suppress(Failure):
@@ -229,8 +231,8 @@ class Transport:
         try:
             await enter_loop()
         except Closed as e:
-            request.uncertain = True
             raise _final(request, e) from e
+        request.uncertain = False
         link.quiet = max(link.quiet, min(exchange.silence, time.monotonic() - link.answered))
         return (await self._open(request, stream=False, first=first))[0]
 
@@ -303,7 +305,6 @@ class Transport:
 
     def _note_response(self, link: Link, request: Request) -> bool:
         """Record that the server has responded, and report whether that needed a quorum."""
-        request.uncertain = False
         self._reached = True
         self._probed = time.monotonic()
         if request.path == "/v1/whoami" or request.query.get("level"):

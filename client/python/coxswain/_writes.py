@@ -31,28 +31,30 @@ def involved(grant: Grant | None) -> set[Grant]:
     return {grant, *grant.outer, *enclosing.get()} if grant else set(enclosing.get())
 
 
-async def write(transport: Transport, request: Request, grant: Grant | None = None) -> Response:
-    """Apply request exactly once.
+async def write(
+    transport: Transport, request: Request, grant: Grant | None = None, commits: int = 0
+) -> Response:
+    """Apply request exactly once, and then add commits to the holds involved.
 
     It counts as unsettled while it is in flight. A commit remains so if its outcome is unknown, and
-    another write if the loss of a hold has cancelled it, which hides that from the caller.
+    another write if the loss of a hold has cancelled it, which hides that from the caller. A signal
+    handler can raise between any two statements, so a commit is counted before it is settled.
     """
-    settled = involved(grant)
-    for hold in settled:
+    holds = involved(grant)
+    for hold in holds:
         hold.unsettled += 1
     try:
-        return await transport.write(request)
-    except asyncio.CancelledError:
-        if request.uncertain:
-            settled = set() if grant else {hold for hold in settled if not hold.was_lost}
+        response = await transport.write(request)
+    except BaseException as e:
+        for hold in holds:
+            hidden = hold.was_lost and isinstance(e, asyncio.CancelledError)
+            if not (request.uncertain and (grant or hidden)):
+                hold.unsettled -= 1
         raise
-    except OutcomeUnknown:
-        if grant:
-            settled = set()
-        raise
-    finally:
-        for hold in settled:
-            hold.unsettled -= 1
+    for hold in holds:
+        hold.commits += commits
+        hold.unsettled -= 1
+    return response
 
 
 async def transact(
@@ -66,8 +68,9 @@ async def transact(
     if any(op.needs_session for ops in branches.values() for op in ops):
         session = grant.session if grant else await sessions.get(persistent=False)
         request.headers |= session.header
+    commits = 1 if grant and branches["then"] else 0
     try:
-        return outcome_of((await write(sessions.transport, request, grant)).body)
+        return outcome_of((await write(sessions.transport, request, grant, commits)).body)
     except (SessionExpired, OutcomeUnknown) as e:
         if session and SessionExpired in (type(e), type(e.__cause__)):
             session.end("the session has expired")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 import subprocess
 import threading
 import time
@@ -204,3 +205,29 @@ def test_release_when_idempotency_keys_are_scarce(replies: list[Reply], lost: bo
     with scripted(respond) as address, Client(address) as client, ending, client.lock("a"):
         pass
     assert len(releases) == len(replies) and releases[-1].startswith("DELETE")
+
+
+@pytest.mark.parametrize("kind", [TimeoutError, ConnectionError, KeyboardInterrupt, coxswain.HoldLost])
+@pytest.mark.parametrize("size", [0, 9000], ids=["direct", "loop"])
+def test_signal_during_a_commit(kind: type[BaseException], size: int) -> None:
+    def interrupt(*_: object) -> None:
+        raise kind("from the handler")
+
+    def respond(request: str, body: bytes) -> Reply:
+        if b"/interrupted" in body:
+            signal.pthread_kill(caller, signal.SIGUSR1)
+            interrupted.wait(10)
+        if "/transactions" in request:
+            return 404, {"code": "NoNode", "detail": ""}  # the release finds the hold gone
+        return SESSION if "/sessions" in request else (200, {"ticket": "t", "hold": "/a@0x1"})
+
+    caller, interrupted = threading.get_ident(), threading.Event()
+    before = signal.signal(signal.SIGUSR1, interrupt)
+    try:
+        with scripted(respond) as address, Client(address) as client:  # noqa: SIM117
+            with pytest.raises(coxswain.OutcomeUnknown), client.lock("a") as hold:
+                with pytest.raises(kind, match="from the handler"):
+                    hold.commit(op.set("/interrupted", "x" * size))
+                interrupted.set()
+    finally:
+        signal.signal(signal.SIGUSR1, before)
