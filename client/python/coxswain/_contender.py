@@ -10,7 +10,7 @@ from typing import Any
 
 from . import op
 from ._errors import Error, SessionExpired, Unavailable, WaitTimeout
-from ._session import POLL, Grant, Session, Sessions
+from ._session import POLL, VALID_SHARE, Grant, Session, Sessions
 from ._state import log
 from ._transport import Request
 from ._values import Json
@@ -36,6 +36,7 @@ class Contender:
     grant: Grant | None = None
     _session: Session | None = None
     _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
+    _removal: asyncio.Task[None] | None = None
 
     async def acquire(self, timeout: float | None) -> Grant:
         if timeout is not None and not timeout >= 0:
@@ -56,7 +57,19 @@ class Contender:
         if grant is None:
             raise WaitTimeout(f"{self.path} did not become available within {timeout:g} s")
         self.grant = grant
+        grant.on_lost(lambda: grant.session.spawn(self._abandon(grant)))
         return grant
+
+    async def _abandon(self, grant: Grant) -> None:
+        """Remove the node of a lost hold, which a surviving session would keep until it is released.
+
+        The holder first gets the rest of the TTL to stop, as it does before the server expires a session.
+        """
+        margin = grant.session.ttl * (1 - VALID_SHARE)
+        await asyncio.sleep(margin)
+        while grant.ending:  # noqa: ASYNC110 - a write in flight may yet confirm the hold
+            await asyncio.sleep(margin)
+        await self.release()
 
     async def _step(self, wait: float) -> Grant | None:
         if self._session is None or self._session.ended.is_set():
@@ -106,7 +119,8 @@ class Contender:
         if session is None or session.ended.is_set() or transport.closed:
             return
         if self.state or self._unsettled:
-            await asyncio.wait([transport.spawn(self._remove(session))], timeout=RELEASE_WAIT)
+            self._removal = self._removal or transport.spawn(self._remove(session))
+            await asyncio.wait([self._removal], timeout=RELEASE_WAIT)
 
     async def _give_back(self, session: Session, grant: Grant) -> bool:
         """End a hold with a write whose result is recorded, and report whether it certainly did nothing.

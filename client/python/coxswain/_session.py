@@ -94,9 +94,13 @@ class Session:
         self._needs_poll = asyncio.Event()
         self._tasks: set[asyncio.Task[None]] = set()
         for loop in self._keep_renewing, self._expire, self._watch:
-            self._spawn(loop())
+            self.spawn(loop())
 
-    def _spawn(self, work: Coroutine[None, None, None]) -> None:
+    def spawn(self, work: Coroutine[None, None, None]) -> None:
+        """Run work until it finishes or the session ends."""
+        if self.ended.is_set():
+            work.close()
+            return
         self._tasks.add(task := self.transport.spawn(work))
         task.add_done_callback(self._tasks.discard)
 
@@ -189,7 +193,7 @@ class Session:
             self._needs_poll.clear()
             grants, self._unwatched = list(self._unwatched & self.grants), set()
             for i in range(0, len(grants), HOLDS_PER_POLL):
-                self._spawn(self._poll(grants[i : i + HOLDS_PER_POLL]))
+                self.spawn(self._poll(grants[i : i + HOLDS_PER_POLL]))
 
     async def _poll(self, grants: Sequence[Grant]) -> None:
         with suppress(Error):  # renewals log the same errors

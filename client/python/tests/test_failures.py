@@ -231,3 +231,24 @@ def test_signal_during_a_commit(kind: type[BaseException], size: int) -> None:
                 interrupted.set()
     finally:
         signal.signal(signal.SIGUSR1, before)
+
+
+def test_lapsed_hold_is_removed_after_the_ttl() -> None:
+    def respond(request: str, _: bytes) -> Reply:
+        if "/transactions" in request:
+            removals.append(time.monotonic())
+            removed.set()
+        if request.startswith("PUT"):
+            return UNKNOWN
+        if "/sessions" in request:
+            return 201, {"session": "s", "ttl_ms": 1000}
+        return 200, {"ticket": "t", "hold": "/a@0x1"}
+
+    removals: list[float] = []
+    began, removed = time.monotonic(), threading.Event()
+    with scripted(respond) as address, Client(address) as client:
+        hold = client.lock("a").acquire()
+        assert hold and removed.wait(10)
+        with pytest.raises(coxswain.HoldLost, match="not renewed"):
+            hold.release()
+    assert len(removals) == 1 and removals[0] - began >= 1

@@ -3,8 +3,8 @@
 import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
 import * as op from "./op.js";
 import { hasCode } from "./problem.js";
-import { type Grant, type Session, type Sessions, poll, releaseWait } from "./session.js";
-import { Scope, atMost, sleep } from "./signals.js";
+import { type Grant, type Session, type Sessions, poll, releaseWait, validShare } from "./session.js";
+import { Scope, atMost, onAbort, sleep } from "./signals.js";
 import type { Query, Request } from "./transport.js";
 import type { Json } from "./values.js";
 
@@ -25,6 +25,7 @@ export class Contender {
   #grant?: Grant;
   #session?: Session;
   #unsettled?: { request: Request; done: () => void }; // sent, with an unknown outcome
+  #removal?: Promise<void>;
 
   constructor(
     readonly sessions: Sessions,
@@ -41,8 +42,14 @@ export class Contender {
       for (;;) {
         await this.sessions.transport.pacer.turn();
         const began = performance.now();
-        this.#grant = await this.#step(Math.min(Math.max(deadline - began, 0), poll), scope.signal);
-        if (this.#grant) return this.#grant;
+        const grant = await this.#step(Math.min(Math.max(deadline - began, 0), poll), scope.signal);
+        if (grant) {
+          this.#grant = grant;
+          onAbort(grant.signal, () => {
+            if (grant.loss) this.#abandon(grant).catch(() => {}); // it throws when the session ends
+          });
+          return grant;
+        }
         if (this.#session && performance.now() >= deadline) break;
         await sleep(Math.min(began + stepMin, deadline) - performance.now(), scope.signal);
       }
@@ -51,6 +58,18 @@ export class Contender {
       scope.detach();
     }
     throw new WaitTimeoutError(`${this.target.path} did not become available within ${timeoutMs} ms`);
+  }
+
+  /**
+   * Removes the node of a lost hold, which a surviving session would keep until it is released. The
+   * holder first gets the rest of the TTL to stop, as it does before the server expires a session.
+   */
+  async #abandon(grant: Grant): Promise<void> {
+    const { ttlMs, ended } = grant.session;
+    do {
+      await sleep(ttlMs * (1 - validShare), ended);
+    } while (grant.ending); // a write in flight may yet confirm the hold
+    await this.release();
   }
 
   async #step(waitMs: number, signal: AbortSignal): Promise<Grant | undefined> {
@@ -90,7 +109,9 @@ export class Contender {
   async release(): Promise<void> {
     this.#grant?.valid(); // notices a lapse
     this.#grant?.end();
-    if (this.#session && !this.#session.ended.aborted && (this.state ?? this.#unsettled)) await atMost(releaseWait, this.#remove(this.#session));
+    if (!this.#session || this.#session.ended.aborted || !(this.state ?? this.#unsettled)) return;
+    this.#removal ??= this.#remove(this.#session);
+    await atMost(releaseWait, this.#removal);
   }
 
   async #remove(session: Session): Promise<void> {

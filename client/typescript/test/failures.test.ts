@@ -173,3 +173,18 @@ test("TLS files are read again", async (t) => {
   for (let i = 0; i < 20; i++) await client.watchLeader("a").next();
   assert.ok(readdirSync("/dev/fd").length - before < 15, "HTTP/2 works over TLS");
 });
+
+test("a lapsed hold is removed after the TTL", { timeout: 20_000 }, async (t) => {
+  const removals = new EventEmitter();
+  const removed = once(removals, "removal");
+  const client = await scripted(t, (request) => {
+    if (request.includes("/transactions")) removals.emit("removal");
+    if (request.startsWith("PUT")) return unknown;
+    return request.includes("/sessions") ? [201, { session: "s", ttl_ms: 1000 }] : held;
+  });
+  const began = performance.now();
+  const hold = await client.acquire("a");
+  await removed;
+  assert.ok(performance.now() - began >= 990); // timers round to milliseconds
+  await assert.rejects(hold.release(), { name: "HoldLostError", message: /not renewed/ });
+});
