@@ -367,7 +367,7 @@ class Client:
             try:
                 with self.take(queue) as item:
                     _completed(handle(item))
-                    if not item.acknowledged:
+                    if not item._inner._ended_by_write:
                         item.ack()
             except Error as e:
                 if not (item and item._inner._explains(e)):

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 
 from ._contender import Contender
+from ._direct import enter_loop
 from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
 from ._outcomes import after_block
 from ._session import Grant
@@ -23,6 +24,7 @@ class Hold:
 
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
+        self._ended_by_write = False
         grant.outer = tuple(outer for outer in enclosing.get() if outer.reason is None)
         self.fence: int = grant.fence
         """Exceeds the fence of every earlier holder."""
@@ -51,7 +53,12 @@ class Hold:
         self.check()
 
     async def commit(self, *ops: Op) -> tuple[Result, ...]:
-        """Apply ops atomically if the cluster confirms the hold. Otherwise raise HoldLost."""
+        """Apply ops atomically if the cluster confirms the hold. Otherwise raise HoldLost.
+
+        Deleting the hold's node this way ends the hold, and is no loss.
+        """
+        if any(_deletes(op, self.node) for op in ops):
+            return await self._write_last("/v1/transactions", ops)
         return await self._write("/v1/transactions", ops)
 
     async def release(self) -> None:
@@ -79,6 +86,20 @@ class Hold:
             e.commits = self._grant.commits
             raise
         return outcome.results
+
+    async def _write_last(self, path: str, ops: Sequence[Op]) -> tuple[Result, ...]:
+        """Like _write, for a write that deletes the hold's node."""
+        await enter_loop()
+        self._grant.ending = True
+        try:
+            results = await self._write(path, ops)
+        finally:
+            self._grant.ending = False
+        self._ended_by_write = True
+        self._contender.grant = None  # so the release does not expect the node
+        self._grant.was_lost = False  # the cluster has confirmed the hold up to its end
+        self._grant.end()
+        return results
 
     def _conclude(self, error: BaseException | None) -> None:
         """Raise what must replace the result of the work, or its error, after the release."""
@@ -108,6 +129,14 @@ class Hold:
         return isinstance(error, HoldLost | SessionExpired | Unavailable) and self._grant.was_lost
 
 
+def _deletes(op: Op, node: str) -> bool:
+    delete = op.body.get("delete")
+    if delete is None:
+        return False
+    below = delete.get("recursive") and node.startswith(delete["path"].rstrip("/") + "/")
+    return bool(below or delete["path"] == node)
+
+
 def _find_unknown(error: BaseException | None) -> Error | None:
     if isinstance(error, BaseExceptionGroup):
         return next(filter(None, map(_find_unknown, error.exceptions)), None)
@@ -132,13 +161,7 @@ class Item(Hold, _Payload):
 
     async def ack(self, *ops: Op) -> tuple[Result, ...]:
         """Remove the item and apply ops atomically, so that they take effect exactly once."""
-        self._grant.ending = True
-        try:
-            results = await self._write(self._contender.path + "/ack", ops)
-        finally:
-            self._grant.ending = False
+        results = await self._write_last(self._contender.path + "/ack", ops)
         self._acknowledged = True
         self._contender.state = None
-        self._grant.was_lost = False  # the cluster has confirmed the hold up to its end
-        self._grant.end()
         return results

@@ -249,7 +249,7 @@ class Client:
             try:
                 async with self.take(queue) as item:
                     await handle(item)
-                    if not item.acknowledged:
+                    if not item._ended_by_write:
                         await item.ack()
             except Error as e:
                 if not (item and item._explains(e)):

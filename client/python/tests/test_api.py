@@ -139,14 +139,24 @@ async def test_cancelled_block_counts_the_commits_of_nested_holds(cluster: Clust
 
 @in_loop
 async def test_lead_does_not_repeat_finished_work(cluster: Cluster, client: Client) -> None:
-    def once(hold: coxswain.Hold | aio.Hold) -> tuple[op.Op, ...]:
-        return op.create(f"/finished-{type(hold).__module__}"), op.delete(hold.node)
+    def once(hold: coxswain.Hold | aio.Hold) -> None:
+        client.transaction(op.create(f"/finished-{type(hold).__module__}"), op.delete(hold.node))
 
     with pytest.raises(coxswain.HoldLost):
-        client.lead("finished", lambda hold: hold.commit(*once(hold)))
+        client.lead("finished", once)
     async with aio.Client(cluster.addresses) as other:
         with pytest.raises(coxswain.HoldLost):
-            await other.lead("finished", lambda hold: hold.commit(*once(hold)))
+            await other.lead("finished", lambda hold: asyncio.to_thread(once, hold))
+
+
+@pytest.mark.parametrize("compatible", [None, "kazoo"])
+@pytest.mark.parametrize("recursive", [False, True])
+def test_commit_may_delete_its_hold(client: Client, compatible: aio.Library | None, recursive: bool) -> None:
+    lock = client.lock(f"/deleted-{compatible}", compatible=compatible, timeout=10)
+    for _ in range(2):  # nothing blocks the next holder
+        with lock as hold:
+            hold.commit(op.delete(f"/deleted-{compatible}" if recursive else hold.node, recursive=recursive))
+            assert not hold.valid
 
 
 def test_release_reports_an_ended_session(cluster: Cluster, client: Client) -> None:

@@ -261,7 +261,7 @@ export class Client {
       let held: Item | undefined;
       const work = async (item: Item) => {
         await handle((held = item));
-        if (!item.acknowledged) await item.ack();
+        if (!item.endedByWrite) await item.ack();
       };
       await this.take(queue, work, { signal }).catch((error: unknown) => this.#tolerateLoss(error, held, "skipping an item"));
     }

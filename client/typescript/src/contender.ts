@@ -22,7 +22,7 @@ export interface Target {
 export class Contender {
   /** The last response: a ticket, a claimed item, or undefined if the session has no node here. */
   state: Json;
-  #grant?: Grant;
+  grant?: Grant;
   #session?: Session;
   #unsettled?: { request: Request; done: () => void }; // sent, with an unknown outcome
   #removal?: Promise<void>;
@@ -44,7 +44,7 @@ export class Contender {
         const began = performance.now();
         const grant = await this.#step(Math.min(Math.max(deadline - began, 0), poll), scope.signal);
         if (grant) {
-          this.#grant = grant;
+          this.grant = grant;
           onAbort(grant.signal, () => {
             if (grant.loss) this.#abandon(grant).catch(() => {}); // it throws when the session ends
           });
@@ -107,8 +107,8 @@ export class Contender {
 
   /** Removes this contender's node. If it was granted and is gone, the grant counts as lost. */
   async release(): Promise<void> {
-    this.#grant?.valid(); // notices a lapse
-    this.#grant?.end();
+    this.grant?.valid(); // notices a lapse
+    this.grant?.end();
     if (!this.#session || this.#session.ended.aborted || !(this.state ?? this.#unsettled)) return;
     this.#removal ??= this.#remove(this.#session);
     await atMost(releaseWait, this.#removal);
@@ -118,8 +118,8 @@ export class Contender {
     const { path } = this.target;
     try {
       if (this.#unsettled) await this.#resolve(session, this.#unsettled.request);
-      const rejected = this.#grant && (await this.#giveBack(session, this.#grant));
-      if (this.state) await this.#leave(session, rejected ? this.#grant : undefined);
+      const rejected = this.grant && (await this.#giveBack(session, this.grant));
+      if (this.state) await this.#leave(session, rejected ? this.grant : undefined);
     } catch (error) {
       if (session.ended.aborted || hasCode(error, "NotHeld", "HoldLost")) return;
       session.transport.settings.warn(`abandoning the session, because ${path} cannot be released: ${error}`);

@@ -49,6 +49,8 @@ export class Hold {
   readonly #scope: Scope;
   readonly #outer = (enclosing.getStore() ?? []).filter((grant) => grant.loss || !grant.signal.aborted);
   #released?: Promise<void>;
+  /** @internal */
+  endedByWrite = false;
 
   /** @internal */
   constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
@@ -76,9 +78,13 @@ export class Hold {
     this.check();
   }
 
-  /** Applies ops atomically if the cluster confirms the hold. Otherwise it rejects with a HoldLostError. */
-  commit(...ops: Op[]): Promise<Result[]> {
-    return this.write("/v1/transactions", ops);
+  /**
+   * Applies ops atomically if the cluster confirms the hold. Otherwise it rejects with a HoldLostError.
+   * Deleting the hold's node this way ends the hold, and is no loss.
+   */
+  async commit(...ops: Op[]): Promise<Result[]> {
+    if (ops.some((op) => deletes(op, this.node))) return this.writeLast("/v1/transactions", ops);
+    return this.#write("/v1/transactions", ops);
   }
 
   /** Gives up the hold, and rejects with a HoldLostError if it had been lost. It is safe to repeat. */
@@ -119,7 +125,7 @@ export class Hold {
   async reenter<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
     this.check();
     const result = await work(this);
-    if (!this.valid) throw this.#verdict() ?? this.#grant.signal.reason;
+    if (!this.valid && !this.endedByWrite) throw this.#verdict() ?? this.#grant.signal.reason;
     return result;
   }
 
@@ -133,8 +139,22 @@ export class Hold {
     return this.#grant.loss !== undefined && (error === this.#grant.loss || isUnknown(error));
   }
 
-  /** @internal */
-  protected async write(path: string, ops: Op[]): Promise<Result[]> {
+  /**
+   * Makes a write that deletes the hold's node.
+   *
+   * @internal
+   */
+  protected async writeLast(path: string, ops: Op[]): Promise<Result[]> {
+    this.#grant.ending = true;
+    const results = await this.#write(path, ops).finally(() => (this.#grant.ending = false));
+    this.endedByWrite = true;
+    this.#contender.grant = undefined; // so the release does not expect the node
+    this.#grant.loss = undefined; // the cluster has confirmed the hold up to its end
+    this.#grant.end();
+    return results;
+  }
+
+  async #write(path: string, ops: Op[]): Promise<Result[]> {
     const grant = this.#grant;
     this.check();
     const involved = new Set([grant, ...this.#outer, ...(enclosing.getStore() ?? [])]);
@@ -182,6 +202,12 @@ export class Hold {
   }
 }
 
+function deletes(op: Op, node: string): boolean {
+  const target = (op.body as { delete?: { path: string; recursive?: boolean } }).delete;
+  if (!target) return false;
+  return target.path === node || (Boolean(target.recursive) && node.startsWith(target.path.replace(/\/?$/, "/")));
+}
+
 /** Reports whether error is an OutcomeUnknownError or wraps one. */
 function isUnknown(error: unknown, seen = new Set<unknown>()): boolean {
   if (!(error instanceof Error) || seen.has(error)) return false;
@@ -198,13 +224,12 @@ export class Item extends Hold implements Payload {
   /** Counts deliveries, from 1. An earlier one may have been partly processed. */
   readonly attempt: number;
   readonly #contender: Contender;
-  readonly #grant: Grant;
   #acknowledged = false;
 
   /** @internal */
   constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
     super(contender, grant, signal);
-    [this.#contender, this.#grant] = [contender, grant];
+    this.#contender = contender;
     ({ path: this.path, attempt: this.attempt } = contender.state);
     ({ data: this.data, text: this.text } = payloadOf(contender.state));
   }
@@ -215,12 +240,9 @@ export class Item extends Hold implements Payload {
 
   /** Removes the item and applies ops atomically, so that they take effect exactly once. */
   async ack(...ops: Op[]): Promise<Result[]> {
-    this.#grant.ending = true;
-    const results = await this.write(this.#contender.target.path + "/ack", ops).finally(() => (this.#grant.ending = false));
+    const results = await this.writeLast(this.#contender.target.path + "/ack", ops);
     this.#acknowledged = true;
     this.#contender.state = undefined;
-    this.#grant.loss = undefined; // the cluster has confirmed the hold up to its end
-    this.#grant.end();
     return results;
   }
 }

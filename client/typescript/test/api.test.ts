@@ -217,7 +217,10 @@ test("a loss counts the commits of nested holds", async () => {
   for (const lost of ["outer", "inner"]) {
     const nested = client.lock("outer", async (outer) => {
       await outer.commit(op.incr("/nested"));
-      await client.lock("inner", (inner) => inner.commit(op.incr("/nested"), op.delete(lost === "outer" ? outer.node : inner.node)));
+      await client.lock("inner", async (inner) => {
+        await inner.commit(op.incr("/nested"));
+        await client.delete(lost === "outer" ? outer.node : inner.node);
+      });
     });
     await assert.rejects(nested, { name: "HoldLostError", commits: 2 });
   }
@@ -225,7 +228,7 @@ test("a loss counts the commits of nested holds", async () => {
 
 test("lead does not repeat finished work", async () => {
   await using client = connect();
-  const once = (hold: Hold) => hold.commit(op.create("/finished"), op.delete(hold.node));
+  const once = (hold: Hold) => hold.commit(op.create("/finished")).then(() => client.delete(hold.node));
   await assert.rejects(client.lead("finished", once), { name: "HoldLostError", commits: 1 });
 });
 
@@ -261,4 +264,17 @@ test("watches without HTTP/2 give way when descriptors run out", async () => {
     await client.close();`;
   const { stdout } = await promisify(execFile)("sh", ["-c", 'ulimit -n 256 && exec "$0" --input-type=module -e "$1"', process.execPath, program]);
   assert.equal(stdout, "1\n");
+});
+
+test("a commit may delete its hold", async () => {
+  await using client = connect();
+  for (const compatible of [undefined, "kazoo"] as const) {
+    for (const recursive of [false, true]) {
+      const work = async (hold: Hold) => {
+        await hold.commit(op.delete(recursive ? "/deleted" : hold.node, { recursive }));
+        return hold.valid;
+      };
+      assert.equal(await client.lock("/deleted", work, { compatible, timeoutMs: 10_000 }), false);
+    }
+  }
 });
