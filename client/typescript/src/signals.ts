@@ -11,13 +11,9 @@ export class Scope extends AbortController {
 
   constructor(...parents: (AbortSignal | undefined)[]) {
     super();
-    setMaxListeners(0, this.signal);
+    setMaxListeners(0, this.signal); // for the application's listeners on a hold's signal
     for (const parent of parents) {
-      if (!parent) continue;
-      const abort = () => this.abort(parent.reason);
-      if (parent.aborted) abort();
-      parent.addEventListener("abort", abort);
-      this.#undo.push(() => parent.removeEventListener("abort", abort));
+      if (parent) this.#undo.push(onAbort(parent, () => this.abort(parent.reason)));
     }
   }
 
@@ -35,10 +31,8 @@ export class Scope extends AbortController {
 /** Settles like promise, or rejects with the reason of signal. */
 export function until<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
-    const abort = () => reject(signal?.reason);
-    if (signal?.aborted) abort();
-    signal?.addEventListener("abort", abort);
-    void promise.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
+    const forget = onAbort(signal, () => reject(signal?.reason));
+    void promise.then(resolve, reject).finally(forget);
   });
 }
 
@@ -46,10 +40,15 @@ export function until<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> 
 export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const abort = () => (clearTimeout(timer), reject(signal?.reason));
-    const wake = () => (signal?.removeEventListener("abort", abort), resolve(ms > timerMax ? sleep(ms - timerMax, signal) : undefined));
+    const wake = () => {
+      forget();
+      resolve(ms > timerMax ? sleep(ms - timerMax, signal) : undefined);
+    };
     const timer = setTimeout(wake, Math.max(0, Math.min(ms, timerMax)));
-    signal?.addEventListener("abort", abort);
+    const forget = onAbort(signal, () => {
+      clearTimeout(timer);
+      reject(signal?.reason);
+    });
   });
 }
 
@@ -60,11 +59,27 @@ export async function atMost(ms: number, work: Promise<unknown>): Promise<void> 
   clearTimeout(timer);
 }
 
+/** Each signal's actions share one listener, because Node warns about more than ten. */
+const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
+
+function runAbortActions(this: AbortSignal): void {
+  for (const action of abortActions.get(this) ?? []) action();
+}
+
 /** Calls action when signal aborts, unless the returned function is called first. */
 export function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
   if (signal?.aborted) action();
-  signal?.addEventListener("abort", action);
-  return () => signal?.removeEventListener("abort", action);
+  if (!signal || signal.aborted) return () => {};
+  const actions = abortActions.get(signal) ?? new Set();
+  if (actions.size === 0) {
+    abortActions.set(signal, actions);
+    signal.addEventListener("abort", runAbortActions);
+  }
+  actions.add(action);
+  return () => {
+    actions.delete(action);
+    if (actions.size === 0) signal.removeEventListener("abort", runAbortActions);
+  };
 }
 
 /** Limits how many calls run at a time. The others wait in order. */

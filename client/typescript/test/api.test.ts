@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import dns from "node:dns/promises";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -277,4 +278,16 @@ test("a commit may delete its hold", async () => {
       assert.equal(await client.lock("/deleted", work, { compatible, timeoutMs: 10_000 }), false);
     }
   }
+});
+
+test("calls that share a signal add one listener to it", async () => {
+  await using client = connect();
+  await using hold = await client.acquire("signal");
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const calls = Array.from({ length: 12 }, () => [client.acquire("signal", { signal }), client.get(hold.node, { signal })]);
+  assert.equal(getEventListeners(signal, "abort").length, 1);
+  stopping.abort();
+  await Promise.all(calls.flat().map((call) => assert.rejects(call, { name: "AbortError" })));
+  assert.equal(getEventListeners(signal, "abort").length, 0);
 });
