@@ -3,17 +3,16 @@
 import asyncio
 import json
 from collections.abc import Callable, Sequence
-from contextlib import AsyncContextDecorator, aclosing
+from contextlib import AsyncContextDecorator
 from dataclasses import dataclass
 
 from ._blocks import Site, ambiguous_exit, call_site, started_at
 from ._contender import RELEASE_WAIT
-from ._errors import Closed, Error, NoAuth, SessionExpired
+from ._errors import Closed, Error, NoAuth, NoNode, SessionExpired
 from ._session import Session, Sessions
 from ._state import log
-from ._transport import Request, resource
-from ._values import Json
-from ._watches import changes
+from ._transport import Request, node_resource, resource
+from ._values import Json, stat_of
 from ._writes import write
 
 RETRY_PAUSE = 1.0
@@ -93,18 +92,26 @@ class Registration:
 
     async def _watch(self) -> None:
         """Register whenever the node is missing. An instance that has replaced this one is left alone."""
-        while True:
+        while self._session:
             try:
-                async with aclosing(changes(self._sessions.transport, self._node)) as events:
-                    async for event in events:
-                        if event.type in ("Snapshot", "Deleted") and not event.nodes:
-                            await self._register(replace=False)
+                czxid = await self._czxid()
+                if czxid is None:
+                    await self._register(replace=False)
+                else:
+                    await self._session.await_deletion(self._node, czxid)
             except Closed:
                 return
             except Error as e:
-                if e.code not in ("Registered", "SessionExpired"):
+                if e.code != "Registered" and not isinstance(e, SessionExpired):
                     log.warning("cannot keep %s registered: %s", self._node, e)
                 await asyncio.sleep(30 * RETRY_PAUSE if isinstance(e, NoAuth) else RETRY_PAUSE)
+
+    async def _czxid(self) -> int | None:
+        request = Request("GET", node_resource("nodes", self._node), persistent=True)
+        try:
+            return stat_of((await self._sessions.transport.call(request)).body["stat"]).czxid
+        except NoNode:
+            return None
 
     async def _stop(self) -> None:
         transport = self._sessions.transport

@@ -7,7 +7,7 @@ import socket
 import sys
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from ._direct import enter_loop
 from ._errors import Closed, Error, HoldLost, SessionExpired, Unavailable
@@ -19,6 +19,7 @@ from ._values import Json
 
 VALID_SHARE = 7 / 8  # of the TTL; the rest allows for clock drift
 WATCH_DELAY = 0.25  # before new holds are watched, so that short ones cost no request
+CHECK_INTERVAL = 1.0  # for the nodes that await_deletion is given
 HOLDS_PER_POLL = 500  # few enough for the server to check within a fraction of a second
 NAME_BYTES_MAX = 128
 POLL = 20.0  # the longest wait of one request
@@ -91,9 +92,10 @@ class Session:
         self.ended = asyncio.Event()
         self._renewed = renewed  # when the last confirmed renewal was sent
         self._unwatched: set[Grant] = set()
+        self._checked: set[Grant] = set()
         self._needs_poll = asyncio.Event()
         self._tasks: set[asyncio.Task[None]] = set()
-        for loop in self._keep_renewing, self._expire, self._watch:
+        for loop in self._keep_renewing, self._expire, self._watch, self._keep_checking:
             self.spawn(loop())
 
     def spawn(self, work: Coroutine[None, None, None]) -> None:
@@ -118,12 +120,27 @@ class Session:
         self._watch_soon([grant])
         return grant
 
+    async def await_deletion(self, path: str, czxid: int) -> None:
+        """Return soon after a node is deleted, or raise SessionExpired.
+
+        All such nodes share a periodic request, so they use no stream and no watch.
+        """
+        node = Grant(self, f"{quote(path)}@{czxid:#x}")
+        self._checked.add(node)
+        try:
+            if not self.ended.is_set():
+                await node.lost.wait()
+        finally:
+            self._checked.discard(node)
+        if self.ended.is_set():
+            raise SessionExpired("the session has ended")
+
     def end(self, reason: str) -> None:
         """Stop renewing, so that the server deletes whatever the session still owns."""
         if not self.ended.is_set():
             self.transport.states.enter("lost")
         self.ended.set()
-        for grant in self.grants:
+        for grant in self.grants | self._checked:
             grant.lose(reason)
         for task in self._tasks:
             task.cancel()
@@ -137,11 +154,11 @@ class Session:
             self.end("the session has expired")
             raise
 
-    async def _renew(self, grants: Sequence[Grant] = (), lane: Lane = Lane.SHORT) -> None:
-        """Renew the session, and then wait for the loss of one of grants, if any are given."""
+    async def _renew(self, grants: Sequence[Grant] = (), lane: Lane = Lane.SHORT, wait: float = 0) -> None:
+        """Renew the session, and then check grants, waiting up to wait seconds for a loss."""
         request = Request("PUT", "/v1/session", headers=self.header, persistent=True, lane=lane)
         if grants:
-            request.body, request.wait = json.dumps({"holds": [g.token for g in grants]}).encode(), POLL
+            request.body, request.wait = json.dumps({"holds": [g.token for g in grants]}).encode(), wait
         else:
             request.attempt_timeout = min(max(self.ttl / 5, 0.5), 5)  # three attempts fit
         try:
@@ -181,6 +198,14 @@ class Session:
             lapsed = remaining <= 0
             await asyncio.sleep(min(remaining, 1) if remaining > 0 else 0.1)  # timers ignore suspension
 
+    async def _keep_checking(self) -> None:
+        while True:
+            await asyncio.sleep(CHECK_INTERVAL)
+            nodes = list(self._checked)
+            for i in range(0, len(nodes), HOLDS_PER_POLL):
+                with suppress(Error):  # renewals log the same errors
+                    await self._renew(nodes[i : i + HOLDS_PER_POLL])
+
     def _watch_soon(self, grants: Sequence[Grant]) -> None:
         self._unwatched.update(grants)
         self._needs_poll.set()
@@ -197,7 +222,7 @@ class Session:
 
     async def _poll(self, grants: Sequence[Grant]) -> None:
         with suppress(Error):  # renewals log the same errors
-            await self._renew(grants)
+            await self._renew(grants, wait=POLL)
         self._watch_soon(grants)
 
 

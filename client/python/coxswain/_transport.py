@@ -13,7 +13,7 @@ import random
 import secrets
 import time
 from collections.abc import AsyncGenerator, Callable, Coroutine, Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
@@ -37,6 +37,7 @@ RESPONSIVE = 1.0  # a server that has responded this recently is slow rather tha
 STREAM_SILENCE = 20.0  # a server sends at least a comment every 15 s
 CONCURRENT_REQUESTS = CONNECTIONS[Lane.SHORT]
 CONCURRENT_STARTS = 8  # of watches, which would otherwise queue ahead of other calls
+START_RETRY_RATE = 200  # per second; many watches that are rejected pause for longer
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
 
 
@@ -68,6 +69,10 @@ class Request:
     def reports_outcome(self) -> bool:
         """Whether it is a write whose caller gets the error. Persistent ones settle themselves."""
         return "sequence" in self.query and not self.persistent
+
+    @property
+    def starts_watch(self) -> bool:
+        return self.method == "GET" and self.persistent
 
 
 @dataclass
@@ -118,6 +123,7 @@ class Transport:
         self._link: Link | None = None
         self._slots = asyncio.Semaphore(CONCURRENT_REQUESTS)
         self._starts = asyncio.Semaphore(CONCURRENT_STARTS)
+        self._paused_starts = 0
         self._reached = False  # a server has responded
         self._probed = 0.0  # when a server last responded, or a probe began
         self._warned = -math.inf
@@ -184,15 +190,14 @@ class Transport:
             if response:
                 return response
             await enter_loop()
-        if request.method != "GET":
+        if request.method != "GET" or request.starts_watch:
             return (await self._open(request, stream=False))[0]
-        async with self._starts if request.persistent else self._slots:
+        async with self._slots:
             return (await self._open(request, stream=False))[0]
 
     async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json], None]:
         """Yield the ID and data, either of which may be None, of each event until the stream breaks."""
-        async with self._starts:
-            _, (link, exchange, _, _) = await self._open(request, stream=True)
+        _, (link, exchange, _, _) = await self._open(request, stream=True)
         exchange.limit, exchange.give_up = STREAM_SILENCE, math.inf
         buffer = bytearray()
         try:
@@ -246,7 +251,8 @@ class Transport:
             )
         failures = timeouts = 0
         while True:
-            attempt, first = first or await self._attempt(request, stream, timeouts), None
+            async with self._starts if request.starts_watch else nullcontext():
+                attempt, first = first or await self._attempt(request, stream, timeouts), None
             try:
                 body = _body_of(attempt.exchange)
             except Failure as failure:
@@ -355,7 +361,8 @@ class Transport:
 
     async def _pause(self, request: Request, failures: int) -> None:
         give_up, allowed = self._give_up(request), self._allowed(request)
-        pause = min(0.01 * 2 ** min(failures, 6), 0.5)
+        spread = self._paused_starts / START_RETRY_RATE if request.starts_watch else 0
+        pause = min(0.01 * 2 ** min(failures, 12), max(0.5, spread))
         if time.monotonic() + pause >= give_up:
             raise _final(
                 request, Unavailable(f"gave up after {allowed:g} s; last error: {self.last_failure}")
@@ -363,7 +370,11 @@ class Transport:
         if time.monotonic() >= max(request.created + allowed, self._warned + WARNING_INTERVAL):
             log.warning("still retrying: %s", self.last_failure)
             self._warned = time.monotonic()
-        await asyncio.sleep(random.uniform(pause / 2, pause))
+        self._paused_starts += request.starts_watch
+        try:
+            await asyncio.sleep(random.uniform(pause / 2, pause))
+        finally:
+            self._paused_starts -= request.starts_watch
         if request.persistent and request.lane is not Lane.URGENT:
             await self.pacer.turn()
 

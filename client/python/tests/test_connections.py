@@ -7,7 +7,7 @@ import resource
 import socket
 import struct
 import time
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
 from typing import Any
 from unittest.mock import Mock
 
@@ -65,6 +65,26 @@ async def test_address_without_http2_gets_more_connections(cluster: Cluster) -> 
 
     async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:
         await crowd(client, "unshared", 12)
+
+
+@in_loop
+async def test_registrations_take_no_stream(cluster: Cluster) -> None:
+    async def gate(data: bytes) -> bool:
+        seen.append(data)
+        return True
+
+    seen: list[bytes] = []
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:  # noqa: SIM117
+        async with AsyncExitStack() as stack, aio.Client(cluster.addresses) as observer:
+            for i in range(12):
+                await stack.enter_async_context(client.register("many", "a:80", id=f"ä %@{i}"))
+            while not any(b'"holds"' in data and b"11@" in data for data in seen):
+                await observer.get("/")
+            await observer.delete("/services/many", recursive=True)
+            async for instances in observer.watch_instances("many"):
+                if len(instances) == 12:
+                    break
+    assert not any(b"/v1/watch" in data or b"wait=" in data for data in seen)
 
 
 @in_loop

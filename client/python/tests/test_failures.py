@@ -144,6 +144,8 @@ def test_instance_is_registered_again_with_its_health() -> None:
     def respond(request: str, body: bytes) -> Reply:
         if "/health" in request:
             return 410, {"code": "SessionExpired", "detail": ""}
+        if request.startswith("GET"):
+            return UNKNOWN
         if request.startswith("PUT /v1/services"):
             records.append(json.loads(body).get("report"))
             if len(records) == 2:
@@ -252,3 +254,15 @@ def test_lapsed_hold_is_removed_after_the_ttl() -> None:
         with pytest.raises(coxswain.HoldLost, match="not renewed"):
             hold.release()
     assert len(removals) == 1 and removals[0] - began >= 1
+
+
+def test_rejected_watches_do_not_block_others() -> None:
+    def respond(request: str, _: bytes) -> Reply:
+        return THROTTLED if "/rejected" in request else (404, {"code": "NoNode", "detail": ""})
+
+    with scripted(respond) as address, Client(address) as client:
+        rejected = [client.watch("/rejected") for _ in range(10)]
+        for watch in rejected:
+            with pytest.raises(coxswain.WaitTimeout):
+                watch.next_within(0)
+        assert client.watch("/served").next_within(10).type == "Snapshot"

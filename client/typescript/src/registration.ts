@@ -2,8 +2,8 @@ import { NoAuthError } from "./errors.js";
 import { hasCode } from "./problem.js";
 import { type Session, type Sessions, isExpiry, releaseWait } from "./session.js";
 import { Scope, atMost, sleep, until } from "./signals.js";
-import { type Request, resource } from "./transport.js";
-import { changes } from "./watch.js";
+import { type Request, nodeResource, resource } from "./transport.js";
+import { statOf } from "./values.js";
 
 const retryPause = 1000;
 
@@ -102,14 +102,24 @@ export class Registration {
     const { transport } = this.#sessions;
     for (const { signal } = this.#closing; ; ) {
       try {
-        for await (const { type, nodes } of changes(transport, node, { signal })) {
-          if (["Snapshot", "Deleted"].includes(type) && nodes.length === 0) await this.#register(true, {});
-        }
+        const czxid = await this.#czxid(node);
+        if (czxid === undefined) await this.#register(true, {});
+        else await this.#session?.awaitDeletion(node, czxid, signal);
       } catch (error) {
         await sleep(retryPause, signal);
         if (!hasCode(error, "Registered") && !isExpiry(error)) transport.settings.warn(`cannot keep ${node} registered: ${error}`);
         if (error instanceof NoAuthError) await sleep(30 * retryPause, signal);
       }
+    }
+  }
+
+  async #czxid(node: string): Promise<bigint | undefined> {
+    const request = { method: "GET", path: nodeResource("nodes", node), persistent: true, signal: this.#closing.signal };
+    try {
+      return statOf((await this.#sessions.transport.call(request)).body.stat).czxid;
+    } catch (error) {
+      if (hasCode(error, "NoNode")) return undefined;
+      throw error;
     }
   }
 

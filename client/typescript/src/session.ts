@@ -6,11 +6,12 @@ import { ClosedError, HoldLostError, SessionExpiredError } from "./errors.js";
 import type { Lane } from "./exchange.js";
 import { type Instant, Scope, atMost, sleep, until } from "./signals.js";
 import type { Request, Transport } from "./transport.js";
-import { type Json, fenceOf } from "./values.js";
+import { type Json, fenceOf, hex } from "./values.js";
 
 /** The share of the TTL for which holds are valid. The rest allows for clock drift. */
 export const validShare = 7 / 8;
 const watchDelay = 250; // before new holds are watched, so that short ones cost no request
+const checkInterval = 1000; // for the nodes that awaitDeletion is given
 const holdsPerPoll = 500; // few enough for the server to check within a fraction of a second
 const nameBytesMax = 128;
 /** The longest wait of one request. */
@@ -77,6 +78,7 @@ export class Session {
   readonly ended: AbortSignal = this.#ending.signal;
   #renewed: Instant; // when the last confirmed renewal was sent
   readonly #unwatched: Grant[] = [];
+  readonly #checked = new Set<Grant>();
   #watchTimer?: NodeJS.Timeout;
 
   constructor(
@@ -87,7 +89,7 @@ export class Session {
   ) {
     this.header = { "Coxswain-Session": secret };
     this.#renewed = renewed;
-    for (const loop of [this.#keepRenewing(), this.#expire()]) loop.catch(() => {}); // they throw when the session ends
+    for (const loop of [this.#keepRenewing(), this.#expire(), this.#keepChecking()]) loop.catch(() => {}); // they throw when the session ends
   }
 
   remaining(): number {
@@ -102,6 +104,24 @@ export class Session {
     this.grants.add(grant);
     this.#watchSoon([grant]);
     return grant;
+  }
+
+  /**
+   * Resolves soon after a node is deleted, or rejects when the session ends. All such nodes share a
+   * periodic request, so they use no stream and no watch.
+   */
+  async awaitDeletion(path: string, czxid: bigint, signal: AbortSignal): Promise<void> {
+    const node = new Grant(this, `${encodeURI(path)}@${hex(czxid)}`);
+    const scope = new Scope(node.signal, this.ended, signal);
+    this.#checked.add(node);
+    try {
+      await sleep(Infinity, scope.signal);
+    } catch (error) {
+      if (error !== node.loss) throw error;
+    } finally {
+      this.#checked.delete(node);
+      scope.detach();
+    }
   }
 
   /** Stops renewing, so that the server deletes whatever the session still owns. */
@@ -125,10 +145,10 @@ export class Session {
     }
   }
 
-  /** Renews the session, and then waits for the loss of one of grants, if any are given. */
-  async #renew(grants: Grant[] = [], lane: Lane = "short"): Promise<void> {
+  /** Renews the session, and then checks grants, waiting up to waitMs for a loss. */
+  async #renew(grants: Grant[] = [], lane: Lane = "short", waitMs = 0): Promise<void> {
     const attemptMs = Math.min(Math.max(this.ttlMs / 5, 500), 5000); // three attempts fit
-    const purpose = grants.length > 0 ? { body: JSON.stringify({ holds: grants.map((grant) => grant.token) }), waitMs: poll } : { attemptMs };
+    const purpose = grants.length > 0 ? { body: JSON.stringify({ holds: grants.map((grant) => grant.token) }), waitMs } : { attemptMs };
     const reply = await this.call({ method: "PUT", path: "/v1/session", persistent: true, lane, ...purpose });
     this.#checkLapse();
     if (reply.sent.elapsed() < this.#renewed.elapsed()) this.#renewed = reply.sent;
@@ -163,6 +183,14 @@ export class Session {
     }
   }
 
+  async #keepChecking(): Promise<never> {
+    for (;;) {
+      await sleep(checkInterval, this.ended);
+      const nodes = [...this.#checked];
+      while (nodes.length > 0) await this.#renew(nodes.splice(0, holdsPerPoll)).catch(ignore); // renewals report the same errors
+    }
+  }
+
   /** Keeps each hold in one open request. Restarting requests for new holds could starve them. */
   #watchSoon(grants: Grant[]): void {
     if (this.ended.aborted) return;
@@ -173,7 +201,7 @@ export class Session {
       while (held.length > 0) {
         const batch = held.splice(0, holdsPerPoll);
         const again = () => this.#watchSoon(batch); // renewals report the same errors
-        this.#renew(batch).then(again, again);
+        this.#renew(batch, "short", poll).then(again, again);
       }
     }, watchDelay);
   }

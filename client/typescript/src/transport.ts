@@ -23,6 +23,7 @@ const probeInterval = 2000; // detects a silent server while only streams and wa
 const responsive = 1000; // a server that has responded this recently is slow rather than silent
 const streamSilence = 20_000; // a server sends at least a comment every 15 s
 const concurrentStarts = 8; // of watches, which would otherwise queue ahead of other calls
+const startRetryRate = 200; // per second; many watches that are rejected pause for longer
 const warningInterval = 30_000; // while persistent requests keep failing
 
 export type Query = Record<string, string | number | boolean | undefined>;
@@ -109,6 +110,7 @@ export class Transport {
   readonly #starts = new Slots(concurrentStarts);
   #turn = randomInt(1 << 16); // grows with each failover
   #link?: Link;
+  #pausedStarts = 0;
   #reached = false; // a server has responded
   #probed = 0; // when a server last responded, or a probe began
   #probing = false;
@@ -152,13 +154,13 @@ export class Transport {
   /** Sends a request that is safe to repeat until it succeeds or fails for good. */
   call(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
-    if (request.method !== "GET") return this.#open(call);
-    return (request.persistent ? this.#starts : this.#slots).run(request.signal, () => this.#open(call));
+    if (request.method !== "GET" || startsWatch(request)) return this.#open(call);
+    return this.#slots.run(request.signal, () => this.#open(call));
   }
 
   /** Yields the ID and data, either of which may be absent, of each event until the stream breaks. */
   async *events(request: Request): AsyncGenerator<{ id?: string; body?: Json }> {
-    const { link, exchange } = await this.#starts.run(request.signal, () => this.#open(this.#newCall(request, true)));
+    const { link, exchange } = await this.#open(this.#newCall(request, true));
     exchange.limit = streamSilence;
     exchange.giveUp = Infinity;
     const forget = onAbort(request.signal, () => link.finish(exchange));
@@ -197,10 +199,7 @@ export class Transport {
       throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
     }
     for (; ; call.failures++) {
-      for (const signal of [request.signal, this.closed]) {
-        if (signal?.aborted) throw final(call, signal.reason);
-      }
-      const attempt = await this.#attempt(call);
+      const attempt = await (startsWatch(request) ? this.#starts.run(request.signal, () => this.#attempt(call)) : this.#attempt(call));
       const { exchange } = attempt;
       if (exchange.failure && !exchange.streaming) {
         this.#afterFailure(call, attempt, exchange.failure);
@@ -220,6 +219,9 @@ export class Transport {
 
   async #attempt(call: Call): Promise<Attempt> {
     const { request, stream } = call;
+    for (const signal of [request.signal, this.closed]) {
+      if (signal?.aborted) throw final(call, signal.reason);
+    }
     const { namespace, credentials } = this.settings;
     const waitMs = call.failures === 0 ? (request.waitMs ?? 0) : 0;
     const parameters = Object.entries({ ...request.query, namespace, wait: waitMs > 0 && `${Math.ceil(waitMs)}ms` });
@@ -283,7 +285,9 @@ export class Transport {
 
   async #pause(call: Call): Promise<void> {
     const { request, giveUp } = call;
-    const pause = Math.min(10 * 2 ** call.failures, 500);
+    const starts = startsWatch(request) ? 1 : 0;
+    const spread = (starts * this.#pausedStarts * 1000) / startRetryRate;
+    const pause = Math.min(10 * 2 ** call.failures, Math.max(500, spread));
     if (!this.#endless(request) && performance.now() + pause >= giveUp) {
       throw final(call, new UnavailableError(`gave up after ${this.#allowed(request)} ms; last error: ${this.lastFailure}`));
     }
@@ -291,13 +295,16 @@ export class Transport {
       this.settings.warn(`still retrying: ${this.lastFailure}`);
       this.#warned = performance.now();
     }
+    this.#pausedStarts += starts;
     await this.#sleep(pause, request).catch(() => {}); // the next round reports why
+    this.#pausedStarts -= starts;
     if (request.persistent && request.lane !== "urgent") await this.pacer.turn();
   }
 
-  /** Sleeps for half to all of ms, which is too short to need ending on close. */
+  /** Sleeps for half to all of ms. */
   #sleep(ms: number, request: Request): Promise<void> {
-    return sleep((ms * (1 + Math.random())) / 2, request.signal);
+    const scope = new Scope(request.signal, this.closed);
+    return sleep((ms * (1 + Math.random())) / 2, scope.signal).finally(() => scope.detach());
   }
 
   #endless(request: Request): boolean {
@@ -355,6 +362,10 @@ function final({ request, uncertain }: Call, error: unknown): unknown {
   const reportsOutcome = request.query?.sequence !== undefined && !request.persistent;
   if (!(uncertain && reportsOutcome && error instanceof CoxswainError)) return error;
   return new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });
+}
+
+function startsWatch(request: Request): boolean {
+  return request.method === "GET" && Boolean(request.persistent);
 }
 
 function parseBody(exchange: Exchange, { parse = JSON.parse }: Request): { body: Json } | Failure {

@@ -291,3 +291,18 @@ test("calls that share a signal add one listener to it", async () => {
   await Promise.all(calls.flat().map((call) => assert.rejects(call, { name: "AbortError" })));
   assert.equal(getEventListeners(signal, "abort").length, 0);
 });
+
+test("registrations take no stream", async () => {
+  let seen = "";
+  using link = await relay(server, (data) => {
+    seen += data;
+    return true;
+  });
+  await using client = connect({ servers: link.address });
+  await using observer = connect();
+  for (let i = 0; i < 12; i++) await client.register("many", "a:80", { id: `ä %@${i}` });
+  while (!/"holds".*11@/.test(seen)) await observer.get("/");
+  await observer.delete("/services/many", { recursive: true });
+  for await (const instances of observer.watchInstances("many")) if (instances.length === 12) break;
+  assert.doesNotMatch(seen, /\/v1\/watch|wait=/);
+});

@@ -119,6 +119,7 @@ test("an instance is registered again with its health", async (t) => {
   const records = new EventEmitter();
   const client = await scripted(t, (request, body) => {
     if (request.includes("/health")) return [410, { code: "SessionExpired", detail: "" }];
+    if (request.startsWith("GET")) return unknown;
     if (request.startsWith("PUT /v1/services")) records.emit("report", JSON.parse(body).report);
     return session;
   });
@@ -187,4 +188,10 @@ test("a lapsed hold is removed after the TTL", { timeout: 20_000 }, async (t) =>
   await removed;
   assert.ok(performance.now() - began >= 990); // timers round to milliseconds
   await assert.rejects(hold.release(), { name: "HoldLostError", message: /not renewed/ });
+});
+
+test("rejected watches do not block others", async (t) => {
+  const client = await scripted(t, (request) => (request.includes("/rejected") ? [429, { code: "TooMany", detail: "" }] : [404, { code: "NoNode", detail: "" }]));
+  for (let i = 0; i < 10; i++) void client.watch("/rejected").next().catch(() => {}); // until the client closes
+  assert.equal((await client.watch("/served").nextWithin(10_000)).type, "Snapshot");
 });
