@@ -30,8 +30,9 @@ def after_failure(cause: Cause, sent: bool, uncertain: bool) -> Verdict:
 
 def after_response(status: int, code: str, outcome: str | None, uncertain: bool) -> Verdict:
     """Judge an error response. Its code is empty if it came from a proxy."""
-    unknown = outcome == "unknown" or code in ("AlreadyApplied", "Forgotten") or (not code and status >= 500)
-    if status in (502, 503, 504):
+    proxy_failed = not code and status >= 500
+    unknown = outcome == "unknown" or code in ("AlreadyApplied", "Forgotten") or proxy_failed
+    if proxy_failed or status in (502, 503, 504):
         return Verdict("switch", uncertain or unknown)
     if status == 429 or code == "SessionMoved":
         return Verdict("retry", uncertain or unknown)

@@ -26,8 +26,9 @@ export function afterFailure(cause: Cause, sent: boolean, uncertain: boolean): V
 
 /** Judges an error response. Its code is empty if it came from a proxy. */
 export function afterResponse(status: number, code: string, outcome: string | undefined, uncertain: boolean): Verdict {
-  const unknown = outcome === "unknown" || ["AlreadyApplied", "Forgotten"].includes(code) || (code === "" && status >= 500);
-  if ([502, 503, 504].includes(status)) return { action: "switch", uncertain: uncertain || unknown };
+  const proxyFailed = code === "" && status >= 500;
+  const unknown = outcome === "unknown" || ["AlreadyApplied", "Forgotten"].includes(code) || proxyFailed;
+  if (proxyFailed || [502, 503, 504].includes(status)) return { action: "switch", uncertain: uncertain || unknown };
   if (status === 429 || code === "SessionMoved") return { action: "retry", uncertain: uncertain || unknown };
   // These are recorded under the idempotency key, or every attempt gets them.
   const conclusive = ["BadArguments", "QuotaExceeded"].includes(code) || (code !== "" && [404, 409, 412, 413].includes(status));
