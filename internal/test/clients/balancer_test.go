@@ -13,8 +13,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 )
 
-// nginxConfig wraps the manual's part of the configuration. Its arguments are a directory and that part.
-const nginxConfig = `daemon off; master_process off; pid %[1]s/pid; events {}
+// nginxConfig wraps the manual's configuration. Its arguments are a directory, the http part and the limits.
+const nginxConfig = `daemon off; master_process off; pid %[1]s/pid;
+%[3]s
 http {
 access_log off; client_body_temp_path %[1]s/a; proxy_temp_path %[1]s/b; fastcgi_temp_path %[1]s/c;
 uwsgi_temp_path %[1]s/d; scgi_temp_path %[1]s/e;
@@ -28,7 +29,7 @@ func startBalancer(c *crowd, program string) string {
 	manual, err := os.ReadFile("../../../docs/http.md")
 	check(t, err)
 	_, config, _ := strings.Cut(string(manual), "```"+program+"\n")
-	config, _, _ = strings.Cut(config, "```")
+	config, rest, _ := strings.Cut(config, "```")
 	front, err := ports.Free(1)
 	check(t, err)
 	config = strings.Replace(config, "10.0.0.9:7184", front[0], 1)
@@ -42,7 +43,9 @@ func startBalancer(c *crowd, program string) string {
 	file := filepath.Join(dir, "config")
 	args := []string{"-f", file}
 	if program == "nginx" {
-		config = fmt.Sprintf(nginxConfig, dir, config)
+		_, limits, _ := strings.Cut(rest, "```nginx\n")
+		limits, _, _ = strings.Cut(limits, "```")
+		config = fmt.Sprintf(nginxConfig, dir, config, limits)
 		args = []string{"-e", filepath.Join(dir, "log"), "-c", file}
 	}
 	check(t, os.WriteFile(file, []byte(config), 0o600))
