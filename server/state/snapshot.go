@@ -400,7 +400,7 @@ func (l *restorer) finish() (*State, error) {
 	if err != nil {
 		return nil, &Damaged{err.Error()}
 	}
-	s := &l.state
+	s := new(l.state) // a copy, or the state would keep the restorer's records and buffers alive
 	s.tree, s.sessions = tree, table
 	if s.level >= LevelAccess {
 		s.load()

@@ -2,9 +2,13 @@ package state
 
 import (
 	"bytes"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
+	"weak"
+
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func snapshotOf(t testing.TB, s *State) []byte {
@@ -16,6 +20,21 @@ func snapshotOf(t testing.TB, s *State) []byte {
 		t.Fatal(err)
 	}
 	return out.Bytes()
+}
+
+// A loader's buffers would keep the values of deleted nodes in memory.
+func TestRestoredStateReleasesItsLoader(t *testing.T) {
+	loader := znode.NewLoader()
+	loaded := weak.Make(loader)
+	s, err := RestoreWith(bytes.NewReader(snapshotOf(t, New())), loader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if loaded.Value() != nil {
+		t.Error("the loader is still reachable")
+	}
+	runtime.KeepAlive(s)
 }
 
 // slowWriter applies an entry between any two chunks: a snapshot must not see any of it.
