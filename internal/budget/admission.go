@@ -3,6 +3,7 @@ package budget
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -10,10 +11,11 @@ import (
 type Priority int
 
 const (
-	// Burst is a short call. It is also rejected before it would get queued responses evicted.
-	Burst Priority = iota
 	// Ordinary is a new watch, stream, cache or lease.
-	Ordinary
+	Ordinary Priority = iota
+	// Burst is a short call, which soon returns its memory. It is also rejected before it would get
+	// queued responses evicted.
+	Burst
 	// Connect is a new connection, which may have come to delete something.
 	Connect
 	// Restore is a watch or stream that the cluster has already accepted.
@@ -28,11 +30,11 @@ const (
 
 // reserveParts is how far each priority may fill the reserve, in 128ths of the memory limit. With
 // the pool, that makes 79% of the limit; the collector starts to struggle at 80% of a small one.
-var reserveParts = [Always]int64{Burst: 0, Ordinary: 0, Connect: 3, Restore: 6, Resume: 7, Repair: 8}
+var reserveParts = [Always]int64{Ordinary: 0, Burst: 2, Connect: 3, Restore: 6, Resume: 7, Repair: 8}
 
 // Parts of the memory limit, as divisors. The package documentation has the rules that use them.
 const (
-	withheldShare = 32
+	WithheldShare = 32
 	claimsShare   = 5
 )
 
@@ -75,13 +77,32 @@ func (p *Pool) Configure(limit, capacity int64, shared bool) {
 			p.forget(client)
 		}
 	}
+	p.claimMax = p.fairClaim()
 	for _, a := range p.accounts {
-		p.recount(a)
+		_ = p.commit(a, 0, 0, Always)
 	}
 	for _, a := range p.accounts {
 		p.overdraw(a, -min(a.overdraft, max(p.room(a), 0)))
 	}
 	p.scheduleReview()
+}
+
+// fairClaim returns the most that one account's claims may withhold. Only the largest accounts lose
+// by it, so one team's crash costs the others little.
+func (p *Pool) fairClaim() int64 {
+	var claimed []int64
+	for _, a := range p.accounts {
+		claimed = append(claimed, a.claimed)
+	}
+	slices.Sort(claimed)
+	left := p.limit / claimsShare
+	for i, n := range claimed {
+		if even := left / int64(len(claimed)-i); n > even {
+			return even
+		}
+		left -= n
+	}
+	return p.limit / claimsShare
 }
 
 // share returns how much more an account that has own may take of a size of which all have total.
@@ -98,7 +119,7 @@ func (p *Pool) room(a *account) int64 {
 	if p.limit == 0 {
 		return math.MaxInt64 / 2
 	}
-	return p.share(p.capacity.Load()-p.limit/withheldShare, p.committed-p.overdraft.Load(), a.committed-a.overdraft)
+	return p.share(p.capacity.Load()-p.limit/WithheldShare, p.committed-p.overdraft.Load(), a.committed-a.overdraft)
 }
 
 // reserveRoom returns how much more a may take from the reserve.
@@ -130,7 +151,7 @@ func (p *Pool) overdraw(a *account, n int64) {
 
 // commit changes a's Resident memory and its claims by the given bytes, if that is admitted.
 func (p *Pool) commit(a *account, resident, claimed int64, priority Priority) error {
-	more := a.held[Resident].Load() + resident + min(a.claimed+claimed, p.limit/claimsShare) - a.committed
+	more := a.held[Resident].Load() + resident + min(a.claimed+claimed, p.claimMax) - a.committed
 	if err := p.admit(a, more, priority); err != nil {
 		return err
 	}
@@ -140,9 +161,6 @@ func (p *Pool) commit(a *account, resident, claimed int64, priority Priority) er
 	p.committed += more
 	return nil
 }
-
-// recount brings a's commitment up to date with the memory limit.
-func (p *Pool) recount(a *account) { _ = p.commit(a, 0, 0, Always) }
 
 // Charge sets h's Resident memory to n bytes, or returns a [*Full]. Shrinking always succeeds.
 func (h *Holder) Charge(n int, priority Priority) (err error) {
@@ -199,8 +217,8 @@ func (h *Holder) Yield(n int) {
 func (h *Holder) Vacate() { h.update(h.vacate) }
 
 func (h *Holder) vacate() {
-	h.yield(0)
 	h.vacated = true
+	h.yield(0)
 }
 
 func (h *Holder) yield(n int64) {
@@ -217,10 +235,11 @@ func (h *Holder) yield(n int64) {
 		return
 	}
 	_ = p.commit(a, -freed, freed, Always)
-	c.bytes += freed
-	if expires := time.Now().Add(h.patience); expires.After(c.expires) {
+	// A trickle of fired watches must not keep a large claim alive.
+	if expires := time.Now().Add(h.patience); expires.After(c.expires) && (h.vacated || freed >= c.bytes) {
 		c.expires = expires
 	}
+	c.bytes += freed
 }
 
 // Forget drops the claim of a client that will not return, if it has one.

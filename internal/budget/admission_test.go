@@ -21,7 +21,7 @@ func TestPrioritiesAreRejectedInOrder(t *testing.T) {
 	var p Pool
 	p.Configure(640*mib, 420*mib, false)
 	h := p.NewHolder("", nil)
-	for priority, want := range []int{Burst: 400, Ordinary: 400, Connect: 415, Restore: 430, Resume: 435, Repair: 440} {
+	for priority, want := range []int{Ordinary: 400, Burst: 410, Connect: 415, Restore: 430, Resume: 435, Repair: 440} {
 		if got := fill(h, Priority(priority)); got != want {
 			t.Errorf("priority %d reached %d MiB, want %d", priority, got, want)
 		}
@@ -68,6 +68,46 @@ func TestClaimsExpire(t *testing.T) {
 	})
 }
 
+func TestClaimsOfAllNamespacesAreBoundedTogether(t *testing.T) {
+	var p Pool
+	p.Configure(640*mib, 420*mib, true)
+	for namespace, n := range map[string]int{"a": 100 * mib, "b": 100 * mib, "c": 8 * mib} {
+		h := p.NewHolder(namespace, nil)
+		h.Identify(namespace, time.Hour)
+		if err := h.Charge(n, Ordinary); err != nil {
+			t.Fatal(err)
+		}
+		h.Vacate()
+	}
+	p.Configure(640*mib, 420*mib, true)
+	for namespace, want := range map[string]int64{"a": 60, "b": 60, "c": 8} {
+		if got := p.accounts[namespace].committed / mib; got != want {
+			t.Errorf("%s withholds %d MiB, want %d", namespace, got, want)
+		}
+	}
+}
+
+func TestSmallYieldsDoNotRenewLargeClaim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p Pool
+		p.Configure(640*mib, 420*mib, false)
+		h := p.NewHolder("", nil)
+		h.Identify(1, time.Minute)
+		fill(h, Ordinary)
+		for range 10 {
+			h.Yield(mib)
+			if err := h.Charge(2*mib, Restore); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * time.Second)
+			p.Configure(640*mib, 420*mib, false)
+		}
+		if u := p.Usage(); u.Committed != 2*mib {
+			t.Errorf("%d MiB are committed", u.Committed/mib)
+		}
+	})
+}
+
 // modelClient is a session in [TestAdmissionModel].
 type modelClient struct {
 	namespace string
@@ -92,7 +132,7 @@ func TestAdmissionModel(t *testing.T) {
 				clients[i].namespace = string(rune('a' + i%3))
 			}
 		}
-		var data int64
+		var data, yieldedAtConfigure int64
 		returned := 0
 		for step := range 1500 {
 			id := rng.IntN(len(clients))
@@ -112,7 +152,7 @@ func TestAdmissionModel(t *testing.T) {
 				if err == nil {
 					c.has = c.had
 					returned++
-				} else if yielded <= limit/claimsShare {
+				} else if max(yielded, yieldedAtConfigure) <= limit/claimsShare {
 					t.Fatalf("seed %d, step %d: a returning client is rejected: %v", seed, step, err)
 				}
 			case action < 7:
@@ -140,6 +180,7 @@ func TestAdmissionModel(t *testing.T) {
 				dataMax := capacity - max(usage.Committed-usage.Overdraft, limit/16)
 				data = min(max(data+rng.Int64N(32*mib)-14*mib, 0), max(dataMax, data))
 				p.Configure(limit, capacity-data, shared)
+				yieldedAtConfigure = yielded
 			}
 			if total := data + p.Held(Resident); total > capacity+reserve {
 				t.Fatalf("seed %d, step %d: data and clients take %d MiB", seed, step, total/mib)

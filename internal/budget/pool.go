@@ -66,6 +66,7 @@ type Pool struct {
 	shared    bool
 	committed int64               // by all accounts
 	claims    map[any]*claim      // by client
+	claimMax  int64               // see fairClaim
 	accounts  map[string]*account // those that have holders or claims
 	holders   uint64              // created so far
 	peak      int64
