@@ -66,18 +66,25 @@ func (r *run) hurtAtMemoryLimit(ctx context.Context, plan []episode) error {
 	case <-ctx.Done():
 	}
 	stop()
-	r.checkPeaks()
 
 	ctx, cancel := context.WithTimeout(ctx, residentWait)
 	defer cancel()
-	var closing errgroup.Group
-	for _, c := range ballast {
-		closing.Go(func() error { return c.Close(ctx) })
-	}
-	if err := errors.Join(closing.Wait(), r.clear(ctx, ballastRoot)); err != nil {
+	// Close does not wait for a session that is still reconnecting after an outage.
+	reconnected := onEach(ballast, func(c *client.Client) error { return c.Sync(ctx) })
+	r.checkPeaks()
+	closed := onEach(ballast, func(c *client.Client) error { return c.Close(ctx) })
+	if err := errors.Join(reconnected, closed, r.clear(ctx, ballastRoot)); err != nil {
 		r.site.found = append(r.site.found, "a full cluster could not be repaired: "+err.Error())
 	}
 	return err
+}
+
+func onEach(clients []*client.Client, f func(*client.Client) error) error {
+	var all errgroup.Group
+	for _, c := range clients {
+		all.Go(func() error { return f(c) })
+	}
+	return all.Wait()
 }
 
 func (r *run) addData(ctx context.Context, values int) error {
