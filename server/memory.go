@@ -62,7 +62,8 @@ func (r *resources) measureMemory() {
 		heap.Live -= min(heap.Live, charged)
 	}
 	heap.Live -= min(heap.Live, uint64(history))
-	changed := r.memory.Look(limit, uint64(data), heap)
+	r.memory.Look(limit, uint64(data), heap)
+	changed := r.judgeMemory(limit, uint64(data))
 	r.budget.Configure(int64(min(limit, math.MaxInt64/8)), r.clientBudget(limit, uint64(data)), shared)
 	if budget := r.historyBudget(limit); budget != historyMax {
 		r.replica.resizeHistory(budget)
@@ -74,11 +75,33 @@ func (r *resources) measureMemory() {
 	if !changed {
 		return
 	}
-	r.problems.Set(time.Now(), r.memory.Low(), health.Problem{
+	r.problems.Set(time.Now(), r.full.Load(), health.Problem{
 		Code: health.MemoryFull, Server: uint64(r.me), What: "memory nearly full: " + r.memoryLeft() + r.shortageEffect(),
-		Do: "delete nodes, or give the server more memory and a higher --memory-limit",
+		Do: fmt.Sprintf("delete nodes, or give the server more memory and a higher --memory-limit; watches and connections take %s",
+			binaryBytes(uint64(r.budget.Usage().Committed))),
 	}, "memory recovered; writes are accepted again")
 	r.proposer.Schedule(proposer.Beat)
+}
+
+// judgeMemory decides whether the memory is full, and reports whether that has changed. Clients can
+// use more than they are charged, and are never taken back, so they could stop writes for good. While
+// they are the cause of a shortage, the data therefore keeps the part that was withheld from them.
+func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
+	used, usable := r.memory.Used()
+	withheld := limit / budget.WithheldShare
+	if used+withheld <= usable {
+		r.roomyData = data
+	}
+	var floor uint64
+	if used < usable-usable/recoveryShare+r.clientBytes {
+		floor = r.roomyData + withheld
+		if r.full.Load() { // hysteresis
+			floor -= withheld / 2
+		}
+	}
+	r.dataFloor.Store(floor)
+	full := r.memory.Low() && data >= floor
+	return r.full.Swap(full) != full
 }
 
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
@@ -86,7 +109,7 @@ func (r *resources) measureMemory() {
 func (r *resources) clientBudget(limit, data uint64) int64 {
 	used, usable := r.memory.Used()
 	used = max(data, used-min(used, r.clientBytes))
-	if r.memory.Low() {
+	if r.full.Load() {
 		usable -= usable / recoveryShare
 	}
 	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8)) // package budget multiplies it
@@ -115,7 +138,7 @@ func (r *resources) collectWhileLow(ctx context.Context) {
 		}
 		began := time.Now()
 		rejected := r.rejected.Swap(false)
-		if rejected || r.memory.Low() {
+		if rejected || r.full.Load() {
 			runtime.GC()
 		}
 		pause = max(time.Second, collectPauseFactor*time.Since(began))

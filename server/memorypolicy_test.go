@@ -268,9 +268,10 @@ func TestDataCannotTakeClaimedMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		absent.Vacate()
-		for !s.Status().LowMemory {
+		data.Store(48 << 20)
+		for p := open(t, s); !s.Status().LowMemory; time.Sleep(2 * periodicEvery) {
+			p.done(createMiB(fmt.Sprint("/", data.Load())))
 			data.Add(1 << 20)
-			time.Sleep(2 * periodicEvery)
 		}
 		if got := data.Load() >> 20; got != 64+6-16 {
 			t.Errorf("the data has grown to %d MiB", got)
@@ -295,6 +296,40 @@ func TestClientsCannotStopWrites(t *testing.T) {
 		if got := s.budget.Held(budget.Resident) >> 20; got != 53 {
 			t.Errorf("clients have %d MiB", got)
 		}
+	})
+}
+
+func createMiB(path string) wire.Request {
+	r := create(path)
+	r.Ops[0].Data = make([]byte, 1<<20)
+	return r
+}
+
+func TestUnchargedClientMemoryCannotStopWrites(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var server atomic.Pointer[Server]
+		var other atomic.Uint64
+		s := startOne(t, heapOf(&server, &other))
+		server.Store(s)
+		p := open(t, s)
+		time.Sleep(2 * periodicEvery)
+		fillMemory(s, budget.Restore)
+		other.Store(10 << 20)
+
+		// The data still gets the 3 MiB that were withheld, and no more.
+		var paths []string
+		for time.Sleep(2 * periodicEvery); !s.Status().LowMemory; time.Sleep(2 * periodicEvery) {
+			path := fmt.Sprint("/", len(paths))
+			p.done(createMiB(path))
+			paths = append(paths, path)
+		}
+		if len(paths) != 3 {
+			t.Fatalf("writes stopped after %d MiB", len(paths))
+		}
+		for _, path := range paths {
+			p.done(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: path}}})
+		}
+		poll.Eventually(t, "writes resume", func() bool { return s.WritesRefused() == "" })
 	})
 }
 

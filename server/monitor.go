@@ -79,7 +79,7 @@ func (m *monitor) checkMemory(now time.Time) {
 	if wasLow || shareWasLow { // hysteresis
 		threshold = limit / 12
 	}
-	low := uint64(usage.Room) < threshold && !m.resources.memory.Low()
+	low := uint64(usage.Room) < threshold && !m.resources.full.Load()
 	used, usable := m.resources.memory.Used()
 	oneTeam := usage.Namespace != "" && used+threshold < usable
 	m.problems.Set(now, low && !oneTeam, health.Problem{

@@ -21,14 +21,17 @@ type resources struct {
 	freshness *freshness
 	proposer  *proposer.Proposer[waiter]
 
-	freeDisk atomic.Uint64
-	lowDisk  atomic.Bool
-	memory   overload.Memory
-	rejected atomic.Bool // the budget has rejected a client since the last forced collection
+	freeDisk  atomic.Uint64
+	lowDisk   atomic.Bool
+	memory    overload.Memory
+	full      atomic.Bool   // memory is low, and the data has reached dataFloor
+	dataFloor atomic.Uint64 // see judgeMemory
+	rejected  atomic.Bool   // the budget has rejected a client since the last forced collection
 
 	// Owned by measureMemory.
 	collections uint64 // garbage collections so far
 	clientBytes uint64 // the clients' part of the memory in use, as of the latest one
+	roomyData   uint64 // the size of the data when clients last had room
 
 	gcPercent int // owned by paceGC
 }
@@ -40,7 +43,7 @@ func (r *resources) shortage() (reason string) {
 	switch {
 	case r.lowDisk.Load():
 		return r.diskLeft()
-	case r.memory.Low():
+	case r.full.Load():
 		return r.memoryLeft()
 	}
 	r.replica.read(func(st *store) {
@@ -53,7 +56,7 @@ func (r *resources) shortage() (reason string) {
 	return reason
 }
 
-func (r *resources) low() bool { return r.lowDisk.Load() || r.memory.Low() }
+func (r *resources) low() bool { return r.lowDisk.Load() || r.full.Load() }
 
 // blocksWrites reports whether this server must stop the cluster from accepting more data. An
 // observer never does, because no quorum depends on it.
@@ -70,7 +73,7 @@ func (r *resources) capacity() int64 {
 		return 0
 	}
 	// One more frame lets ordinary writes cross the threshold, so that the server reports it.
-	return int64(min(r.memory.Capacity()+wire.FrameMax, math.MaxInt64))
+	return int64(min(max(r.memory.Capacity(), r.dataFloor.Load())+wire.FrameMax, math.MaxInt64))
 }
 
 // shortageEffect completes the description of a disk or memory problem.

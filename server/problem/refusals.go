@@ -19,7 +19,7 @@ var refusalAdvice = []struct {
 	code health.Code
 	do   string
 }{
-	{health.HTTPFull, "spread HTTP clients over more servers; for connections and streams, raise the open file limit"},
+	{health.HTTPFull, "spread HTTP clients over more servers; raise --memory-limit if it is named, or else the open file limit"},
 	{health.LimitReached, "raise the limit or reduce the load; the server log has the details"},
 	{health.QuotaReached, "see cox namespace list and cox listquota; the server log names the namespace"},
 }
