@@ -37,18 +37,17 @@ type caller struct {
 	credentialOmitted bool // the replicated identity does not say which token logged in
 
 	// Guarded by the watch table's lock, once there are watches.
-	fixedBytes    int             // the charge without watches
-	watchPriority budget.Priority // Always, except while the caller itself changes its watches
-	fired         int             // one-shot watches that have fired and were not replaced yet
+	fixedBytes int        // the charge without watches
+	watchClass watchClass // of the caller's own change in progress, or else firedWatch
+	fired      int        // one-shot watches that have fired and were not replaced yet
 
-	mu          sync.Mutex
-	id          session.ID // zero without a session
-	watchExempt bool       // the namespace's watch limit does not apply to the change in progress
+	mu sync.Mutex
+	id session.ID // zero without a session
 }
 
 // init prepares c. evict is called when c must give up its output: see [budget.Pool.NewHolder].
 func (c *caller) init(b *backend, e endpoint, fixedBytes int, evict func()) {
-	c.backend, c.endpoint, c.fixedBytes, c.watchPriority = b, e, fixedBytes, budget.Always
+	c.backend, c.endpoint, c.fixedBytes, c.watchClass = b, e, fixedBytes, firedWatch
 	c.holder = b.budget.NewHolder("", evict) // the login may move it to a namespace
 }
 

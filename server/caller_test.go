@@ -36,8 +36,8 @@ func TestCallerAppliesLimitsWithoutAConnection(t *testing.T) {
 		add := func(t *watch.Table[*caller]) error {
 			return t.Add(c, wire.WatchData, string(make([]byte, budget.Quantum)))
 		}
-		wantFull(c.changeWatches(budget.Ordinary, add), 2)
-		if err := c.changeWatches(budget.Resume, add); err != nil {
+		wantFull(c.changeWatches(newWatch, add), 2)
+		if err := c.changeWatches(watchClass{priority: budget.Resume}, add); err != nil {
 			t.Error(err)
 		}
 

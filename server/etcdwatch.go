@@ -52,15 +52,15 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (w *kv.Watch, now znode
 			return nil, 0, err
 		}
 	}
-	priority := budget.Ordinary
+	class := newWatch
 	if start != 0 && int64(c.now()-c.owner.accepted) < etcdResumeTime.Milliseconds() {
-		priority = budget.Restore
+		class.priority = budget.Restore
 	}
 	c.returns.Store(true)
 	var full error
 	err = s.view(func(v *kv.View) (failed *znode.Error) {
 		now = v.Revision
-		full = c.changeWatches(priority, func(t *watch.Table[*caller]) error {
+		full = c.changeWatches(class, func(t *watch.Table[*caller]) error {
 			c.watched++
 			placeholder := fmt.Sprintf("etcd %d %s %s", c.watched, keyspace.Name(span.Key), keyspace.Name(span.End))
 			c.fixedBytes += etcdWatchBytes
@@ -88,13 +88,13 @@ func (c *etcdClient) removePlaceholder(t *watch.Table[*caller], placeholder stri
 	t.Remove(&c.caller, wire.WatchData, placeholder)
 }
 
-func (s *etcdStream) Remove(w *kv.Watch) { s.remove(w, budget.Ordinary) }
+func (s *etcdStream) Remove(w *kv.Watch) { s.remove(w, newWatch) }
 
-// remove leaves the client a claim to the watch's memory if priority is [budget.Always].
-func (s *etcdStream) remove(w *kv.Watch, priority budget.Priority) {
+// remove leaves the client a claim to the watch's memory if class is firedWatch.
+func (s *etcdStream) remove(w *kv.Watch, class watchClass) {
 	c := s.client
 	c.replica.read(func(*store) {
-		_ = c.changeWatches(priority, func(t *watch.Table[*caller]) error {
+		_ = c.changeWatches(class, func(t *watch.Table[*caller]) error {
 			c.removePlaceholder(t, s.placeholders[w])
 			c.watches.etcd.Remove(w)
 			return nil
@@ -137,6 +137,6 @@ func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
 // key in a lock's queue.
 func (s *etcdStream) Close() {
 	for w := range s.placeholders {
-		s.remove(w, budget.Always)
+		s.remove(w, firedWatch)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
@@ -181,14 +180,18 @@ func TestWatchesAreRestoredByReading(t *testing.T) {
 		reconnect(t, s, c)
 		do(t, c, watch("a"), jute.CodeNoNode)
 		fillMemory(s, budget.Restore)
-		var err error
-		for name := 'b'; err == nil; name++ { // the claim of the first connection covers some
-			var reply *juteclient.Reply
-			reply, err = c.Do(watch(string(name)))
-			if err == nil && reply.Code != jute.CodeNoNode {
-				t.Fatalf("got %v instead of a closed connection", reply.Code)
+		code := jute.CodeNoNode
+		for name := 'b'; code == jute.CodeNoNode; name++ { // the claim of the first connection covers some
+			reply, err := c.Do(watch(string(name)))
+			if err != nil {
+				t.Fatal(err)
 			}
+			code = reply.Code
 		}
+		if code != jute.CodeConnectionLoss {
+			t.Fatalf("got %v", code)
+		}
+		wantRedirect(t, c)
 	})
 }
 

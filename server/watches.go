@@ -14,6 +14,18 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
+// watchClass decides which limits apply to a change of watches.
+type watchClass struct {
+	priority budget.Priority
+	exempt   bool // from --max-watches and the namespace's watch limit
+}
+
+var (
+	newWatch      = watchClass{priority: budget.Ordinary}
+	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
+	firedWatch    = watchClass{priority: budget.Always} // its removal leaves a claim to its memory
+)
+
 // watchTable holds the watches of all connections.
 type watchTable struct {
 	mu      sync.Mutex
@@ -86,10 +98,10 @@ func (w connWatches) with(f func(*watch.Table[*caller])) {
 }
 
 // change is like with, for a function that adds or removes watches.
-func (w connWatches) change(priority budget.Priority, f func(*watch.Table[*caller]) error) error {
+func (w connWatches) change(class watchClass, f func(*watch.Table[*caller]) error) error {
 	w.c.inWatches = true
-	err := w.c.changeWatches(priority, f)
-	w.c.inWatches, w.c.watchExempt = false, false
+	err := w.c.changeWatches(class, f)
+	w.c.inWatches = false
 	return err
 }
 
@@ -107,10 +119,9 @@ func (w connWatches) resuming() bool {
 // do not fit, it sets conn.unrestored, and the protocol decides whether to close the connection.
 func (w connWatches) restore(f func(*watch.Table[*caller]) error) error {
 	if !w.resuming() {
-		return w.change(budget.Ordinary, f)
+		return w.change(newWatch, f)
 	}
-	w.c.watchExempt = true
-	err := w.change(budget.Restore, f)
+	err := w.change(restoredWatch, f)
 	if _, full := err.(*budget.Full); full {
 		w.c.unrestored = err
 	}
@@ -125,26 +136,21 @@ func (w connWatches) Add(kind wire.WatchKind, path string) error {
 	add := func(t *watch.Table[*caller]) error {
 		if c.fired > 0 && !t.Has(&c.caller, kind, path) {
 			c.fired--
-			c.watchPriority = max(c.watchPriority, budget.Restore)
+			c.watchClass.priority = max(c.watchClass.priority, budget.Restore)
 		}
 		return t.Add(&c.caller, kind, path)
 	}
 	if owner := w.ownerOf(path); owner != 0 && (owner == c.id || c.local) {
-		c.watchExempt = owner == c.id
-		return w.change(budget.Resume, add)
+		return w.change(watchClass{priority: budget.Resume, exempt: owner == c.id}, add)
 	}
 	if c.restoresByReading {
 		return w.restore(add)
 	}
-	return w.change(budget.Ordinary, add)
+	return w.change(newWatch, add)
 }
 
-// ownerOf returns the session that owns an ephemeral node, or zero. It skips the lookup if no limit
-// applies.
+// ownerOf returns the session that owns an ephemeral node, or zero.
 func (w connWatches) ownerOf(path string) session.ID {
-	if w.c.principal.Membership().Namespace.Watches == 0 && w.c.limits.Load().MemoryLimit == 0 {
-		return 0
-	}
 	n := w.c.replica.locked().Tree().Get(path)
 	if n == nil || n.Lease() != 0 {
 		return 0
@@ -158,7 +164,7 @@ func (w connWatches) Has(kind wire.WatchKind, path string) (found bool) {
 }
 
 func (w connWatches) Remove(kind wire.WatchKind, path string) (found bool) {
-	_ = w.change(budget.Ordinary, func(t *watch.Table[*caller]) error {
+	_ = w.change(newWatch, func(t *watch.Table[*caller]) error {
 		found = t.Remove(&w.c.caller, kind, path)
 		return nil
 	})
@@ -166,7 +172,7 @@ func (w connWatches) Remove(kind wire.WatchKind, path string) (found bool) {
 }
 
 func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
-	_ = w.change(budget.Ordinary, func(t *watch.Table[*caller]) error {
+	_ = w.change(newWatch, func(t *watch.Table[*caller]) error {
 		found = t.RemoveID(&w.c.caller, id)
 		return nil
 	})
@@ -196,7 +202,7 @@ func (w connWatches) Begin(specs []wire.WatchSpec) error {
 	if slices.ContainsFunc(specs, func(s wire.WatchSpec) bool { return !s.FromNow }) {
 		return w.restore(begin)
 	}
-	return w.change(budget.Ordinary, begin)
+	return w.change(newWatch, begin)
 }
 
 func (w connWatches) Replaying() bool { return w.c.replay != nil }
@@ -218,11 +224,15 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 }
 
 // changeWatches calls f with the watch table locked, and reports a rejection.
-func (c *caller) changeWatches(priority budget.Priority, f func(*watch.Table[*caller]) error) (err error) {
+func (c *caller) changeWatches(class watchClass, f func(*watch.Table[*caller]) error) (err error) {
 	c.watches.with(func(t *watch.Table[*caller]) {
-		c.watchPriority = priority
+		limit := t.Max
+		if class.exempt {
+			t.Max = 0
+		}
+		c.watchClass = class
 		err = f(t)
-		c.watchPriority = budget.Always
+		c.watchClass, t.Max = firedWatch, limit
 	})
 	switch err.(type) {
 	case *watch.Full:
@@ -241,13 +251,13 @@ func (c *caller) changeWatches(priority budget.Priority, f func(*watch.Table[*ca
 
 // chargeWatches implements [watch.Table].Charge.
 func (c *caller) chargeWatches(bytes int) error {
-	if c.watchPriority == budget.Always { // a watch may have fired, and the client will set it again
+	if c.watchClass == firedWatch { // the client will set it again
 		c.holder.Yield(c.fixedBytes + bytes)
 	}
-	return c.holder.Charge(c.fixedBytes+bytes, c.watchPriority)
+	return c.holder.Charge(c.fixedBytes+bytes, c.watchClass.priority)
 }
 
 // watchGroup implements [watch.Table].GroupOf.
 func (c *caller) watchGroup() *watch.Group {
-	return c.principal.Membership().WatchGroup(c.watchExempt)
+	return c.principal.Membership().WatchGroup(c.watchClass.exempt)
 }

@@ -25,6 +25,10 @@ type zookeeperConn struct {
 	view   zookeeper.View // guarded by conn.mu
 	cursor *eventCursor   // guarded by conn.mu; nil until there is a persistent watch
 
+	// Guarded by conn.mu; see [zookeeperConn.loseWatches].
+	watchesLost bool
+	restoreFrom znode.Zxid
+
 	// Owned by the reader after the handshake.
 	lastZxid    znode.Zxid      // from the connect request
 	proven      access.Identity // includes authentication requests in flight
@@ -192,7 +196,7 @@ func (b *backend) readOnlyMode() bool {
 }
 
 // append stores the extended output buffer, and closes the connection if next says so.
-func (c *zookeeperConn) append(out []byte, next zookeeper.Next) (complete bool) {
+func (c *zookeeperConn) append(out []byte, next zookeeper.Next) {
 	if len(out) > len(c.out) {
 		c.sent.Add(1)
 	}
@@ -200,20 +204,24 @@ func (c *zookeeperConn) append(out []byte, next zookeeper.Next) (complete bool) 
 	if next == zookeeper.Close && !c.closing {
 		c.closeLocked()
 	}
-	return next != zookeeper.More
 }
 
 func (c *zookeeperConn) appendPong(xid wire.Xid) {
-	c.append(c.client.Pong(c.out, xid, c.replica.zxid()), zookeeper.Go)
+	c.append(c.client.Pong(c.out, xid, c.replyZxid(c.replica.zxid())), zookeeper.Go)
 }
 
 func (c *zookeeperConn) appendRejection(xid wire.Xid, r *rejection, form responseForm) {
-	c.append(c.client.Refused(c.out, xid, form.zookeeper, r.code, c.replica.zxid()))
+	c.append(c.client.Refused(c.out, xid, form.zookeeper, r.code, c.replyZxid(c.replica.zxid())))
 }
 
 func (c *zookeeperConn) appendWriteResult(p *pending, e *state.Effect) {
 	if p.identity != nil && e.Code == wire.CodeOK {
 		c.principal.SetIdentity(p.identity)
+	}
+	if c.watchesLost {
+		backdated := *e
+		backdated.Zxid = c.restoreFrom
+		e = &backdated
 	}
 	c.append(c.client.Wrote(c.out, p.xid, p.form.zookeeper, e))
 }
@@ -224,11 +232,19 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 		c.closeLocked()
 		return wire.CodeOK, true
 	}
+	if c.watchesLost && !form.zookeeper.IsLogin() {
+		return c.appendUnserved(req), true
+	}
 	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), c.outSpace()
-	complete = c.append(c.client.Answer(c.out, v, req, form.zookeeper))
-	if c.unrestored != nil && c.restoresByReading { // kazoo's watchers would log the error and stop
-		c.out = c.out[:mark]
-		c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
+	out, next := c.client.Answer(c.out, v, req, form.zookeeper)
+	switch {
+	case next == zookeeper.Close && isSetWatches(req):
+		c.out = out // the events that the restored watches had missed
+		c.loseWatches(req, req.Since)
+	case c.unrestored != nil && c.restoresByReading: // kazoo's watchers would log the error and stop
+		c.loseWatches(req, c.lastZxid)
+	default:
+		c.append(out, next)
 	}
 	c.advanceCursor()
 	v.State = nil // an idle connection must not retain a replaced state
@@ -236,7 +252,7 @@ func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (
 	if path := req.Path; code == wire.CodeOK && req.Kind == wire.Children && req.Watch && !c.stale && c.replica.reaper.Watch(st.Tree().Get(path)) {
 		c.proposer.Add(func(b *batch) { b.Commands.Watching(path) })
 	}
-	return code, complete
+	return code, next != zookeeper.More
 }
 
 // shareValue implements [zookeeper.View].Share.

@@ -1,0 +1,51 @@
+package server
+
+import (
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// redirectDelay is how long a client whose watches do not fit stays connected. It can release its
+// locks meanwhile, and does not reconnect in a tight loop if every server is full.
+const redirectDelay = time.Second
+
+// loseWatches responds to a request whose watches could not be restored, and closes the connection
+// after redirectDelay: no client acts on an error code here. Until then only writes and pings are
+// served, because a read could reveal a change whose event is still due.
+func (c *zookeeperConn) loseWatches(req *wire.Request, since znode.Zxid) {
+	c.watchesLost, c.restoreFrom, c.unrestored = true, since, nil
+	c.appendUnserved(req)
+	time.AfterFunc(redirectDelay, func() { c.disconnect(wire.CodeBusy, "") })
+}
+
+// appendUnserved fails a read as if the connection had closed already. A setWatches gets no error:
+// most clients would ignore it, and aiozk would never reconnect, as when it gets no response at all.
+func (c *zookeeperConn) appendUnserved(req *wire.Request) wire.Code {
+	header := jute.ReplyHeader{Xid: int32(uint32(req.Xid)), Zxid: c.restoreFrom, Code: jute.CodeConnectionLoss}
+	if isSetWatches(req) {
+		header.Code = jute.CodeOK
+	}
+	out, start := jute.BeginFrame(c.out)
+	out = jute.AppendReplyHeader(out, header)
+	c.append(jute.EndFrame(out, start), zookeeper.Go)
+	return wire.Code(header.Code)
+}
+
+// replyZxid returns the zxid for a response header. A client restores its watches from the latest one
+// that it received, so lost watches hold it back. That also rewinds go-zookeeper, which sends other
+// requests between its batches of setWatches.
+func (c *zookeeperConn) replyZxid(now znode.Zxid) znode.Zxid {
+	if c.watchesLost {
+		return c.restoreFrom
+	}
+	return now
+}
+
+// isSetWatches tells a setWatches from an addWatch, whose only watch starts now.
+func isSetWatches(req *wire.Request) bool {
+	return req.Kind == wire.AddWatches && (len(req.WatchList) == 0 || !req.WatchList[0].FromNow)
+}
