@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
@@ -9,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -16,6 +18,7 @@ import (
 // etcdStream implements [etcd.Stream].
 type etcdStream struct {
 	client *etcdClient
+	opened session.Mono
 	stream kv.Stream
 	space  keyspace.Space // of its watches
 
@@ -25,7 +28,7 @@ type etcdStream struct {
 }
 
 func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
-	return &etcdStream{client: c, placeholders: map[*kv.Watch]string{}, stream: kv.Stream{Wake: func() {
+	return &etcdStream{client: c, opened: c.now(), placeholders: map[*kv.Watch]string{}, stream: kv.Stream{Wake: func() {
 		select {
 		case wake <- struct{}{}:
 		default:
@@ -45,22 +48,54 @@ func (s *etcdStream) view(f func(*kv.View) *znode.Error) error {
 	})
 }
 
-func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (w *kv.Watch, now znode.Zxid, err error) {
+func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error) {
 	c := s.client
 	if start == 0 { // the watch must not report what happened before it was requested
 		if err := c.awaitCurrent(); err != nil {
 			return nil, 0, err
 		}
 	}
-	class := newWatch
-	if start != 0 && int64(c.now()-c.owner.accepted) < etcdResumeTime.Milliseconds() {
-		class.priority = budget.Restore
+	priority := budget.Ordinary
+	if start != 0 && c.within(etcdResumeTime, c.owner.accepted) {
+		priority = budget.Restore
 	}
+	w, now, full, err := s.add(span, start, priority)
+	if full != nil {
+		return nil, now, etcdError(wire.CodeTooMany, full.Error())
+	}
+	return w, now, err
+}
+
+// Resume goes by the age of the stream, because Go clients stay connected to all servers.
+func (s *etcdStream) Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error) {
+	c := s.client
+	if !c.within(etcdResumeTime, s.opened) {
+		return s.Add(span, start)
+	}
+	w, now, full, err := s.add(span, start, budget.Restore)
+	switch full.(type) {
+	case nil:
+		return w, now, err
+	case *budget.Full, *watch.Full:
+		if c.redirect() {
+			return nil, now, etcdError(wire.CodeBusy, full.Error())
+		}
+	}
+	return nil, now, etcdError(wire.CodeTooMany, full.Error())
+}
+
+func (c *etcdClient) within(d time.Duration, since session.Mono) bool {
+	return int64(c.now()-since) < d.Milliseconds()
+}
+
+// add returns the error of a limit as full. No watch is exempt from the watch limits, because a
+// resumed one looks like a new one that follows a read.
+func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priority) (w *kv.Watch, now znode.Zxid, full, err error) {
+	c := s.client
 	c.returns.Store(true)
-	var full error
 	err = s.view(func(v *kv.View) (failed *znode.Error) {
 		now = v.Revision
-		full = c.changeWatches(class, func(t *watch.Table[*caller]) error {
+		full = c.changeWatches(watchClass{priority: priority}, func(t *watch.Table[*caller]) error {
 			c.watched++
 			placeholder := fmt.Sprintf("etcd %d %s %s", c.watched, keyspace.Name(span.Key), keyspace.Name(span.End))
 			c.fixedBytes += etcdWatchBytes
@@ -77,10 +112,7 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (w *kv.Watch, now znode
 		})
 		return failed
 	})
-	if full != nil {
-		return nil, now, etcdError(wire.CodeTooMany, full.Error())
-	}
-	return w, now, err
+	return w, now, full, err
 }
 
 func (c *etcdClient) removePlaceholder(t *watch.Table[*caller], placeholder string) {

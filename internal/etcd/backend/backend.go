@@ -111,6 +111,9 @@ type Reservation interface {
 type Stream interface {
 	// Add starts a watch at a revision, or for 0 after the current one, which it returns.
 	Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)
+	// Resume is like Add, for a watch that may come from a stream that has failed. If the server is
+	// full it fails with [wire.CodeBusy] for a while, so that the client tries another.
+	Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)
 	Remove(*kv.Watch)
 	// Poll returns the next events. A watch whose batch has an error is removed.
 	Poll() ([]kv.Batch, error)

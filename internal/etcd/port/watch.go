@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -57,6 +58,7 @@ type watchStream struct {
 	byWatch        map[*kv.Watch]*watcher
 	nextID         int64
 	progressWanted bool
+	resumed        bool // a watch without a revision was requested, which clients do after resuming
 }
 
 func (s watchService) Watch(out pb.Watch_WatchServer) error {
@@ -148,12 +150,22 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 			w.watches = w.client.Watch(w.wake)
 		}
 	}
+	w.resumed = w.resumed || r.StartRevision == 0
 	if err == nil {
-		watcher.watch, now, err = w.watches.Add(span, znode.Zxid(r.StartRevision))
+		add := w.watches.Resume
+		if w.resumed {
+			add = w.watches.Add
+		}
+		watcher.watch, now, err = add(span, znode.Zxid(r.StartRevision))
 	}
 	if err != nil {
-		if s := statusOf(err); s.Code() != codes.Unavailable {
-			return reject(s.Err().Error())
+		s := statusOf(err)
+		if s.Code() == codes.Unavailable {
+			return err
+		}
+		err = reject(s.Err().Error())
+		if err == nil && s.Code() == codes.ResourceExhausted && w.endsAtLimit() {
+			return status.Error(codes.Unavailable, s.Message()) // other codes would end queued watches too
 		}
 		return err
 	}
@@ -167,6 +179,13 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 	r.Key, r.RangeEnd = nil, nil // only the backend's copy is charged
 	w.byID[r.WatchId], w.byWatch[watcher.watch] = watcher, watcher
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
+}
+
+// endsAtLimit reports whether to end the stream after rejecting a watch at a limit. python-etcd3
+// reports only a stream's error, but then drops the stream's other watches. etcd3 for Node resumes
+// them, and creates no further watch on a stream that has rejected one.
+func (w *watchStream) endsAtLimit() bool {
+	return len(w.byID) == 0 || strings.Contains(metadataOf(w.out.Context(), "user-agent"), "grpc-node")
 }
 
 func (w *watchStream) forget(watcher *watcher) {
