@@ -131,7 +131,21 @@ func (m slowMachine) Apply(entries []Entry) {
 // It runs in real time, because Apply blocks under a mutex.
 func TestACopyIsRefusedByAMemberThatHasNotReadItsLog(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 3, nil)
+	t.Run("initial member", func(t *testing.T) {
+		t.Parallel()
+		refusedBeforeReplay(t, newCluster(t, 3, nil))
+	})
+	t.Run("joined voter", func(t *testing.T) {
+		t.Parallel()
+		nodes, joined := newCluster(t, 2, nil), newJoiner(t, 3, nil)
+		submit(t, nodes[0], "before the addition") // the replay blocks here
+		join(t, nodes[0], joined)
+		refusedBeforeReplay(t, append(nodes, joined))
+	})
+}
+
+// refusedBeforeReplay starts an older copy of server 3 while server 1 replays its log.
+func refusedBeforeReplay(t *testing.T, nodes []*node) {
 	old, other := nodes[2], nodes[0]
 	copied := outdatedCopy(t, old)
 	newest := old.log.Boot()

@@ -86,7 +86,9 @@ func (g *rollbackGuard) compare(a peerquery.Answer) error {
 // same-named cluster that took over a port, or in the cluster that this one was restored from.
 func (g *rollbackGuard) sameCluster(a peerquery.Answer) bool {
 	self, _ := g.book.Entry(g.cfg.ReplicaID)
-	at := raftaddr.Canonical(a.Info.KnownAt)
+	// After a restart, a peer has a server that joined only in its address book, until it has read
+	// the membership.
+	at := raftaddr.Canonical(cmp.Or(a.Info.KnownAt, a.Info.Servers[g.cfg.ReplicaID].Addr))
 	return a.Cluster == g.cfg.Cluster && (at == raftaddr.Canonical(self.Addr) || at == raftaddr.Canonical(self.Name)) &&
 		(g.joins || len(a.Info.Founders) == 0 || a.Info.Beginning == g.beginning)
 }
