@@ -60,6 +60,7 @@ type durable struct {
 	inherits uint64         // the commit index with which it entered its term
 	voted    uint64         // the latest term in which it has sent a vote
 	declared uint64         // the highest commit index that it has applied or sent
+	lost     bool           // its data was deleted or rolled back
 }
 
 func (d *durable) last() uint64     { return uint64(len(d.terms) - 1) }
@@ -87,6 +88,12 @@ func (c *Checker) disk(replica uint64) *durable {
 
 // Last returns the index of the last entry that a replica has synced.
 func (c *Checker) Last(replica uint64) uint64 { return c.disk(replica).last() }
+
+// Commit returns the commit index that a replica has synced.
+func (c *Checker) Commit(replica uint64) uint64 { return c.disk(replica).Commit }
+
+// Lost records that a replica's data was deleted or rolled back. It must send no more messages.
+func (c *Checker) Lost(replica uint64) { c.disk(replica).lost = true }
 
 // Voters returns the voters of the latest committed membership, in order.
 func (c *Checker) Voters() []uint64 {

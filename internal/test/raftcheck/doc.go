@@ -10,7 +10,7 @@
 //	R4  An entry is declared committed or applied only when a majority has synced it, along with an
 //	    entry from the term of the leader that commits it.
 //	R5  A replica never loses a term or a vote that it has synced, nor a committed entry once it has
-//	    reached the term of that commit.
+//	    reached the term of that commit. If its data is deleted or rolled back, it sends nothing.
 //	R6  A change of voters is acknowledged only when the new majority has synced that it is
 //	    committed. A removed replica exits only when one of the remaining voters has, and so never
 //	    commits its own removal.

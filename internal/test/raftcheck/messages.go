@@ -5,6 +5,10 @@ import "github.com/lni/dragonboat/v4/raftpb"
 // sent checks a message that is about to leave its sender.
 func (c *Checker) sent(m *raftpb.Message) {
 	d := c.disk(m.From)
+	if d.lost {
+		c.fail("R5: server %d sends %v, although its data was deleted or rolled back", m.From, m.Type)
+		return
+	}
 	preVote := m.Type == raftpb.RequestPreVote || m.Type == raftpb.RequestPreVoteResp && !m.Reject
 	if m.Term > d.Term && !preVote {
 		c.fail("R1: server %d sends %v in the unsynced term %d", m.From, m.Type, m.Term)

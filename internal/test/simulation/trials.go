@@ -268,6 +268,7 @@ func (r *logRun) tamper(n *node, replace func() error) {
 		panic(err)
 	}
 	n.tampered = true
+	r.raft.Lost(n.id)
 	n.mount()
 	n.start()
 	for deadline := time.Now().Add(5 * time.Second); n.running != nil && !r.failed(); time.Sleep(pollEvery) {
