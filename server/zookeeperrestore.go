@@ -19,7 +19,13 @@ const redirectDelay = time.Second
 func (c *zookeeperConn) loseWatches(req *wire.Request, since znode.Zxid) {
 	c.watchesLost, c.restoreFrom, c.unrestored = true, since, nil
 	c.appendUnserved(req)
-	time.AfterFunc(redirectDelay, func() { c.disconnect(wire.CodeBusy, "") })
+	time.AfterFunc(redirectDelay, func() {
+		// aiozk notices a closed connection one session timeout after its last response. Renewing the
+		// session now leaves it redirectDelay to reconnect.
+		if c.heartbeat() {
+			c.disconnect(wire.CodeBusy, "")
+		}
+	})
 }
 
 // appendUnserved fails a read as if the connection had closed already. A setWatches gets no error:

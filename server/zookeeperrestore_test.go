@@ -81,3 +81,16 @@ func TestClientWhoseWatchesDoNotFitReleasesLocksAndMissesNoEvent(t *testing.T) {
 		}
 	})
 }
+
+// aiozk reconnects one session timeout after its last response.
+func TestSessionTimeoutStartsAtTheRedirect(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startZooKeeper(t, withSmallMemory)
+		c := openJute(t, s)
+		reconnect(t, s, c)
+		fillMemory(s, budget.Restore)
+		do(t, c, jute.Request{Op: jute.OpSetWatches, ExistPaths: existsWatches("a").ExistPaths}, jute.CodeOK)
+		time.Sleep(10*time.Second + redirectDelay*9/10) // c's session timeout is 10 s
+		reconnect(t, s, c)
+	})
+}
