@@ -131,14 +131,24 @@ func (m *nemesis) strand(*node) {
 		return
 	}
 	n := oneOf(m.rng, followers...)
-	n.unreachable++
-	defer func() { n.unreachable-- }()
-	m.peers.Cut(func(p memnet.Path) bool { return p.To == n.host() })
+	defer m.block(n)()
 	ctx, cancel := context.WithTimeout(m.ctx, 2*faultLasts)
 	defer cancel()
 	wait(ctx, m.about(faultLasts/2))
-	for n.applied+3*m.snapshotEntries/2 > m.leader.applied && wait(ctx, pipelineEvery) {
-		m.proposeAgain(ctx, m.leader, 1)
+	m.compactPast(ctx, n)
+}
+
+// block keeps the others from reaching n until unblock is called. It can still reach them.
+func (c *cluster) block(n *node) (unblock func()) {
+	n.unreachable++
+	c.peers.Cut(func(p memnet.Path) bool { return p.To == n.host() })
+	return func() { n.unreachable-- }
+}
+
+// compactPast extends the log until the leader is likely to have discarded entries that n lacks.
+func (c *cluster) compactPast(ctx context.Context, n *node) {
+	for n.applied+3*c.snapshotEntries/2 > c.leader.applied && wait(ctx, pipelineEvery) {
+		c.proposeAgain(ctx, c.leader, 1)
 	}
 	wait(ctx, 2*snapshotTime)
 }

@@ -9,7 +9,8 @@
 // [RunServers] runs servers with Go, ZooKeeper and etcd clients. [RunLog] replaces them with a
 // minimal replica, which leaves more time for Raft. In both, a nemesis overlaps faults while an
 // operator adds, promotes and removes members. [RunStandby] runs two clusters with a mirror between
-// them, and a third that is restored from a backup.
+// them, and a third that is restored from a backup. [RunCatchUp] makes followers load snapshots
+// while their clients stay connected.
 //
 // # Checks
 //
@@ -33,6 +34,8 @@
 //	E4  The oldest contender holds an etcd lock or leads an election.
 //	B1  A backup is a state of its cluster from no earlier than its request.
 //	B2  A restored cluster has the backup's durable nodes, a new identity and higher zxids.
+//	B3  A cluster that is recovered from one member has every write that this member has synced,
+//	    and higher zxids. The other members exit.
 //	M1  A standby equals its source as of its checkpoint.
 //	M2  Its reported lag is an upper bound.
 //	M3  Only a complete standby is promoted, and no mirror or client changes it meanwhile.
@@ -41,8 +44,8 @@
 //	M6  It follows neither its own standby nor a restored source.
 //
 // After the faults, every member must serve, removed servers must exit, and a member must be able
-// to join and leave. No goroutine may be left. A run of the log may end with a trial of V2 or of
-// one of these rules:
+// to join and leave. No goroutine may be left. A run of servers ends with a lost quorum and B3. A
+// run of the log may end with a trial of V2 or of one of these rules:
 //
 //	L1  A leadership transfer under load pauses writes for less than five round trips.
 //	L2  A leader with a slow disk hands over.

@@ -19,13 +19,18 @@ type etcdWatch struct {
 	created bool
 }
 
-// watch follows a few spans on one stream for a while. Progress requests expose events that a watch
-// would otherwise never mention.
+// watch watches at some server for a while.
 func (e *etcdClient) watch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, e.about(watchLasts))
 	defer cancel()
+	e.watchAt(ctx, e.anyNode())
+}
+
+// watchAt follows a few spans on one stream until ctx is done. Progress requests expose events that
+// a watch would otherwise never mention.
+func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 	sent := e.revision()
-	stream, err := pb.NewWatchClient(e.conn(e.anyNode())).Watch(ctx)
+	stream, err := pb.NewWatchClient(e.conn(n)).Watch(ctx)
 	if err != nil {
 		return
 	}

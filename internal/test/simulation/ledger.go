@@ -65,6 +65,10 @@ func (w *witness) Apply(entries []consensus.Entry) {
 		return
 	}
 	n, c := w.node, w.node.cluster
+	if n.tampered { // its log is not the cluster's, and it is about to exit
+		w.Machine.Apply(entries)
+		return
+	}
 	last := entries[len(entries)-1].Index
 	if !c.restored {
 		c.raft.Applies(n.id, last)

@@ -124,6 +124,17 @@ const (
 	checkWithin = time.Minute
 )
 
+// Runs in which followers catch up.
+const (
+	catchUpRounds          = 3
+	catchUpSnapshotEntries = 20
+	// In each round, etcd clients open catchUpStreams watch streams and make catchUpRequests requests
+	// before the follower is cut off, and as many while it is.
+	catchUpStreams, catchUpRequests = 4, 10
+	// abandonedTimeout is the timeout of the sessions that are left to expire.
+	abandonedTimeout = time.Second
+)
+
 // Checks.
 const (
 	// healthyWithin bounds each step of the recovery after the faults. Faults can raise the

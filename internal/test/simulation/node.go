@@ -34,7 +34,7 @@ type node struct {
 	mayVote bool
 	leaving time.Time // when its removal was first requested
 
-	tampered bool // its data was deleted or rolled back, so it must refuse to start
+	tampered bool // its data was deleted, rolled back or superseded, so it must refuse to run
 
 	// Faults.
 	syncTime    time.Duration // added to each sync

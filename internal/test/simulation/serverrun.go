@@ -51,6 +51,7 @@ func RunServers(t *testing.T, cfg Config) *Result {
 		c.note(fmt.Sprintf("levels %d to %d", first, r.truth.st.Level()))
 		r.empties()
 		r.converges()
+		r.loseQuorum()
 		seen, _ := json.Marshal([]any{r.history, r.uses}) // both consist of plain values
 		c.trace.add("history", seen)
 	})

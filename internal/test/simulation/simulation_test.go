@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -45,6 +46,11 @@ func TestLog(t *testing.T) {
 // TestHistories runs whole servers and checks what their clients observe.
 func TestHistories(t *testing.T) {
 	overSeeds(t, *runs, RunServers, serverSituations...)
+}
+
+// TestCatchUp makes followers load snapshots while their clients stay connected.
+func TestCatchUp(t *testing.T) {
+	overSeeds(t, (*runs+4)/5, RunCatchUp, catchUpSituations...)
 }
 
 // TestStandby runs two clusters with a mirror between them, and restores a backup.
@@ -130,12 +136,20 @@ func runApart(t *testing.T, seed uint64, shift int) (*Result, error) {
 	cmd.Env, cmd.Dir = []string{"GOMAXPROCS=1", "GOGC=off"}, dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return nil, fmt.Errorf("%w\n%s", err, out)
+		return nil, fmt.Errorf("%s (%w)\n%s", firstComplaint(out), err, out)
 	}
 	logged, line, _ := bytes.Cut(out, []byte("\n"+resultPrefix))
 	os.Stdout.Write(logged)
 	result := &Result{CPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 	return result, json.NewDecoder(bytes.NewReader(line)).Decode(result)
+}
+
+// complaint matches a line with which a test, the runtime or a hung run reports a failure.
+var complaint = regexp.MustCompile(`(?m)^(\s+\w+\.go:\d+|panic|fatal error|P12): .*`)
+
+// firstComplaint returns the line of a child's output that says why it has failed.
+func firstComplaint(out []byte) string {
+	return cmp.Or(string(bytes.TrimSpace(complaint.Find(out))), "the run has crashed")
 }
 
 // ballast moves the addresses of a second run, on which its trace must not depend.

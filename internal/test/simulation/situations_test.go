@@ -20,6 +20,12 @@ var serverSituations = []string{
 	"attached session expired", "detached session expired", "detached session reattached", "TTL expired", "wrong password rejected",
 	"keyed write replayed", "expired key reused", "quota exceeded",
 	"etcd operations", "etcd events", "etcd watch compacted", "etcd lease expired", "etcd locks won",
+	"recovered from a survivor", "survivor has writes past its commit index", "former member refused",
+}
+
+var catchUpSituations = []string{
+	"session outlasts a snapshot", "watch fired by a snapshot", "watch gap", "etcd watch compacted",
+	"write applied in a snapshot", "session abandoned in a snapshot",
 }
 
 var standbySituations = []string{

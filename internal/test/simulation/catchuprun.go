@@ -1,0 +1,162 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+)
+
+// catchUpRun is a run in which followers load snapshots under their clients. Among random faults,
+// few clients stay connected for that long, and fewer have a watch that the snapshot concerns.
+type catchUpRun struct {
+	*servers
+	etcd   *etcdClient
+	writer *client.Client // at the leader
+}
+
+// RunCatchUp runs servers that fall behind the compacted log. See [RunServers] for the requirements.
+func RunCatchUp(t *testing.T, cfg Config) *Result {
+	return simulate(t, cfg, func(_ *testing.T, c *cluster) {
+		r := &catchUpRun{servers: newServers(c, state.New())}
+		// A follower must catch up before its lease ends.
+		c.snapshotEntries, c.syncTime, c.peerDelay = catchUpSnapshotEntries, min(c.syncTime, 5*time.Millisecond), min(c.peerDelay, time.Millisecond)
+		if !c.found(3) || !r.prepare(state.LevelNewest) {
+			return
+		}
+		r.etcd = r.newEtcdClient()
+		for i := 0; i < catchUpRounds && !r.failed(); i++ {
+			if err := r.round(fmt.Sprint(foreignPrefix, i)); err != nil {
+				r.fail("P12: a call fails while a follower catches up: %v", err)
+			}
+		}
+		r.etcd.close()
+		r.converges()
+	})
+}
+
+// round cuts off a follower that has watches, a pending write and new sessions, until it needs a
+// snapshot. It uses the nodes below root.
+func (r *catchUpRun) round(root string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	n := oneOf(r.rng, slices.DeleteFunc(r.members(), func(n *node) bool { return n == r.leader })...)
+	var err error
+	if r.writer, err = r.dialAt(ctx, r.leader, sessionTimeout); err != nil {
+		return err
+	}
+	defer closeClient(r.writer)
+	resident, err := r.dialAt(ctx, n, 2*sessionTimeout)
+	if err != nil {
+		return err
+	}
+	defer closeClient(resident)
+	all, err := resident.AddWatch(ctx, "/", client.Recursive())
+	if err != nil {
+		return err
+	}
+	go r.followAll(all)
+	watches, err := setWatches(ctx, resident, root)
+	if err != nil {
+		return err
+	}
+	streams := newGroup()
+	defer streams.stop()
+	for range catchUpStreams {
+		streams.run(func(ctx context.Context) { r.etcd.watchAt(ctx, n) })
+	}
+	r.callEtcd(ctx, n)
+
+	attempt := r.model.sessions[resident.Session().ID].attempt
+	written := make(chan error, 1)
+	loaded, err := r.leaveBehind(ctx, n, func() error {
+		go func() { written <- r.writeOnce(ctx, resident, root) }()
+		r.abandonSession(ctx, n)
+		r.callEtcd(ctx, r.leader)
+		return watches.change(ctx, r.writer)
+	})
+	if err != nil {
+		return err
+	}
+	if err := <-written; err != nil {
+		return err
+	}
+	r.readCurrent(ctx, resident) // events precede its response
+	fired := watches.check(r.world)
+	if s := r.model.sessions[resident.Session().ID]; loaded && s != nil && s.attempt == attempt {
+		r.count("session outlasts a snapshot")
+		r.result.Counts["watch fired by a snapshot"] += fired
+	}
+	r.expiresAbandoned(n, resident.Session().ID)
+	return nil
+}
+
+func (r *catchUpRun) dialAt(ctx context.Context, n *node, timeout time.Duration) (*client.Client, error) {
+	return r.dial(ctx, "client", client.Config{Servers: []string{r.clientAddr(n.slot)}, SessionTimeout: timeout})
+}
+
+func (r *catchUpRun) callEtcd(ctx context.Context, n *node) {
+	for range catchUpRequests {
+		r.etcd.call(ctx, n, r.etcd.draw())
+	}
+}
+
+// leaveBehind calls meanwhile while n receives no entries, and waits until n has caught up. It
+// reports whether that took a snapshot.
+func (r *catchUpRun) leaveBehind(ctx context.Context, n *node, meanwhile func() error) (loaded bool, err error) {
+	before := r.result.Counts["snapshot loaded while serving"]
+	unblock := r.block(n)
+	err = meanwhile()
+	r.compactPast(ctx, n)
+	unblock()
+	if r.oneIn(2) {
+		defer n.stutter()()
+	}
+	r.settle()
+	return r.result.Counts["snapshot loaded while serving"] > before, err
+}
+
+// writeOnce makes the first write to a node through a follower that is cut off.
+func (r *catchUpRun) writeOnce(ctx context.Context, c *client.Client, path string) error {
+	n := r.nodes[c.Session().Server-1]
+	defer r.truth.observe(func(s *step) {
+		if len(s.changes) > 0 && s.changes[0].Path == path && n.unreachable > 0 {
+			r.count("write applied in a snapshot")
+		}
+	})()
+	stat, err := c.Set(ctx, path, nil)
+	if decided := r.truth.st.Tree().Get(path).Stat(); err == nil && (stat.Version != 1 || decided.Version != 1) {
+		r.fail("P2: %s has version %d after its only write was acknowledged as version %d", path, decided.Version, stat.Version)
+	}
+	return err
+}
+
+// abandonSession asks n for a session, and leaves before n can learn that it was opened.
+func (r *catchUpRun) abandonSession(ctx context.Context, n *node) {
+	ctx, cancel := context.WithTimeout(ctx, 10*wireDelay+4*r.commitTime())
+	defer cancel()
+	before := len(r.model.sessions)
+	if c, err := r.dialAt(ctx, n, abandonedTimeout); err == nil {
+		c.Detach()
+	} else if len(r.model.sessions) > before {
+		r.count("session abandoned in a snapshot")
+	}
+}
+
+// expiresAbandoned checks that n times the sessions that it knows only from a snapshot. The
+// resident's session keeps n's lease from ending, which would expire them too.
+func (r *catchUpRun) expiresAbandoned(n *node, resident session.ID) {
+	r.eventually(fmt.Sprintf("server %d keeps a session without a client", n.id), func(context.Context) bool {
+		for id, s := range r.model.sessions {
+			if s.server == session.Server(n.id) && id != resident {
+				return false
+			}
+		}
+		return true
+	})
+}
