@@ -59,8 +59,7 @@ func (m *nemesis) timedStutter(*node) {
 	}
 }
 
-// depose cuts off the leader and part of a minority, and freezes them until the others have applied
-// a command. They then get reads before any timer tells them that they have lost the majority.
+// depose deposes the leader along with part of a minority.
 func (m *nemesis) depose(*node) {
 	old, voters := m.leader, len(m.raft.Voters())
 	stale := []*node{old}
@@ -69,7 +68,14 @@ func (m *nemesis) depose(*node) {
 			stale = append(stale, n)
 		}
 	}
-	if m.oneIn(3) {
+	m.deposeAll(stale, m.oneIn(3))
+}
+
+// deposeAll mutes or partitions the leader and other nodes, and freezes them until the rest have
+// applied a command. They then get reads before any timer tells them that they have lost the
+// majority. It reports whether the rest have moved on.
+func (m *nemesis) deposeAll(stale []*node, partition bool) (deposed bool) {
+	if partition {
 		others := slices.DeleteFunc(m.present(), func(n *node) bool { return slices.Contains(stale, n) })
 		defer m.partition(bothWays(hosts(stale...), hosts(others...))...)()
 	} else {
@@ -84,7 +90,8 @@ func (m *nemesis) depose(*node) {
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, 2*faultLasts)
 	defer cancel()
-	if voters > 2 && m.await(ctx, elected) != nil && m.await(ctx, applied) != nil {
+	deposed = len(m.raft.Voters()) > 2 && m.await(ctx, elected) != nil && m.await(ctx, applied) != nil
+	if deposed {
 		m.count("read on a deposed leader")
 	}
 	m.aimAt(stale...)
@@ -96,6 +103,7 @@ func (m *nemesis) depose(*node) {
 		m.hold(electionTime / 8)
 		m.aimAt(stale...)
 	}
+	return deposed
 }
 
 // orphanCommit cuts off a leader that has just applied a command, before the others learn that it

@@ -80,6 +80,8 @@ const (
 	// A burst is longer than the smallest snapshot interval.
 	burstCommands = 60
 	pipelineEvery = 500 * time.Microsecond
+	// One in observerRuns runs deposes a leader together with an observer. These have no trial.
+	observerRuns = 2 * trialRuns
 	// One in trialRuns runs ends with a trial.
 	trialRuns            = 2
 	trialSnapshotEntries = 40

@@ -40,7 +40,11 @@ func RunLog(t *testing.T, cfg Config) *Result {
 		if !c.heals() || !r.writable() {
 			return
 		}
-		spare := c.join(c.oneIn(3))
+		observes := cfg.Seed%observerRuns == 1
+		spare := c.join(observes || c.oneIn(6))
+		if spare != nil && observes {
+			r.deposeWithObserver(spare)
+		}
 		if spare != nil && cfg.Seed%trialRuns == 0 { // in turn, so that a short campaign has all
 			r.try(trials[cfg.Seed/trialRuns%uint64(len(trials))], spare)
 		}
@@ -60,6 +64,34 @@ func (r *logRun) read(ctx context.Context, n *node) {
 	if n.do(func(in *instance) error { return replicaOf(in).read(ctx) }) == nil {
 		r.count("aimed reads")
 	}
+}
+
+// deposeWithObserver leaves the leader with followers that would be a majority if an observer had a
+// vote.
+func (r *logRun) deposeWithObserver(observer *node) {
+	if !r.restartWithThreeVoters() {
+		return
+	}
+	stale, writer := []*node{r.leader, observer}, r.follower(nil)
+	for _, id := range r.raft.Voters() {
+		if n := r.nodes[id-1]; n != r.leader && n != writer && 2*len(stale) < len(r.raft.Voters()) {
+			stale = append(stale, n)
+		}
+	}
+	reads := newGroup()
+	reads.run(func(ctx context.Context) { r.readWhenAimed(ctx, r.read) })
+	stopLoad := r.load(writer, pollEvery, 0)
+	for range 2 { // a server asks only the peers to which an earlier read has made it connect
+		r.aimAt(stale...)
+		time.Sleep(pollEvery)
+	}
+	m := &nemesis{cluster: r.cluster, ctx: context.Background()}
+	if m.deposeAll(stale, false) {
+		r.count("read on a deposed leader's observer")
+	}
+	stopLoad()
+	reads.stop()
+	r.settle()
 }
 
 // writable checks that every member can write.

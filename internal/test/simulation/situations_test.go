@@ -9,7 +9,8 @@ const campaignRuns = 40
 
 var logSituations = []string{
 	"writes", "reads", "aimed reads", "preemptions", "sync failed", "log file full", "follower window full",
-	"read on a deposed leader", "read on a new leader", "read falls back to ReadIndex", "read rounds overlap",
+	"read on a deposed leader", "read on a deposed leader's observer",
+	"read on a new leader", "read falls back to ReadIndex", "read rounds overlap",
 	"snapshot loaded", "snapshot written behind the state",
 	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused",
 }

@@ -32,25 +32,30 @@ var trials = []trial{
 	{"old data", (*logRun).oldData},
 }
 
-// try runs a trial with at least three voters. It restarts all members, because earlier faults have
-// raised their timeouts and backoffs.
+// try runs a trial with at least three voters.
 func (r *logRun) try(t trial, spare *node) {
 	r.note("trial: " + t.name)
 	r.syncTime, r.snapshotEntries = time.Millisecond, trialSnapshotEntries
 	r.peers.SetDelay(trialDelay)
 	r.peers.SetSteady(true)
+	if r.restartWithThreeVoters() && (r.leader != spare || r.transferTo(r.follower(spare))) {
+		t.run(r, spare)
+		r.settle()
+	}
+}
+
+// restartWithThreeVoters adds voters until there are at least three. It restarts all members,
+// because earlier faults have raised their timeouts and backoffs.
+func (r *logRun) restartWithThreeVoters() bool {
 	for len(r.raft.Voters()) < 3 {
 		if r.join(false) == nil {
-			return
+			return false
 		}
 	}
 	for _, n := range r.members() {
 		n.kill()
 	}
-	if r.settle() && (r.leader != spare || r.transferTo(r.follower(spare))) {
-		t.run(r, spare)
-		r.settle()
-	}
+	return r.settle()
 }
 
 // follower returns a voter other than the leader and except.
