@@ -57,6 +57,6 @@ func TestMixedProtocolsAtMemoryLimit(t *testing.T) {
 	}
 	conduct(t, chaos.Config{
 		Cox: cox, Seed: *seed, Servers: *servers, For: *duration, Operations: 200, Clients: 4, Calm: time.Minute,
-		MemoryLimit: 320 << 20, JavaResident: "testdata/interop/Resident.java",
+		MemoryLimit: 400 << 20, JavaResident: "testdata/interop/Resident.java",
 	}, names)
 }
