@@ -141,6 +141,11 @@
 // Large uploads are allowed more time. After every server has failed, it backs off exponentially
 // from 20 ms to one second, with jitter.
 //
+// A server that accepts a connection but does not complete the handshake within 500 ms is probed
+// together with the others, and the client moves if another responds first. A server that only
+// waits for its quorum or disk responds to the probe. The handshake timeout doubles after each
+// attempt that times out.
+//
 // # Limitations
 //
 // Locks and elections are in package recipes. The client does not cache, creates parents only with

@@ -14,6 +14,9 @@
 //     lookup is slow or fails, but not if the name no longer exists.
 //   - The package has no global state, so it works in a testing/synctest bubble.
 //
+// So that a previous result exists, a client looks up all servers when it connects, and a server
+// looks up its peers every 5 s.
+//
 // # Concurrency
 //
 // A Dialer is safe for concurrent use. A slow lookup outlives its race, so that the next race can

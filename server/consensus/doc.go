@@ -161,6 +161,15 @@
 // Raft's internal entries, such as a new leader's no-op, never reach the machine. If the log ends
 // with such an entry, one barrier uses ReadIndex and later barriers reuse its result.
 //
+// # Slow members
+//
+// Heartbeats and votes have their own connection and continue during syncs. The leader keeps about
+// 8 MiB of entries in flight per follower, and does not resend them while they are in transit. A
+// member that applies entries slowly stops accepting more once its backlog is full. A leadership
+// transfer starts only when the successor has responded, has acknowledged the current log and
+// reports no backlog. Above 5 ms RTT, read barriers overlap, so that each read takes one round
+// trip.
+//
 // # Feature levels
 //
 // A feature level may change how commands are applied. Before it is raised, [Log.PrepareLevel]

@@ -8,6 +8,13 @@
 //     closed-loop writers in a cluster with short round trips.
 //   - Otherwise entries are pipelined: they leave without lingering, paced by [consensus.Window].
 //
+// # Choosing the mode
+//
+// Lockstep is used if a round trip and a sync take less than 3 ms together. It is also used if most
+// writes closely follow a reply on their connection, and the round trip is shorter than 5 ms or
+// than the sync. Otherwise up to 48 entries leave per commit time, at least 0.5 ms apart. Between 1
+// and 8 MiB are in flight, depending on how much committed in the last second.
+//
 // # Invariants
 //
 // The log may lose, duplicate and reorder entries. These rules hold regardless:

@@ -4,4 +4,23 @@
 //
 // These decisions affect only liveness. Raft, read barriers and session leases are safe under any
 // of them. The package reads no clock and takes no lock.
+//
+// # Election timeout
+//
+// The timeout is three times the measured cost of a vote: a local sync, a round trip, and a remote
+// sync on the fastest majority. A slow minority therefore does not raise it. It rises at once, up
+// to [ElectionMax], and decays within seconds. Measurements miss some causes, such as CPU
+// starvation, so repeated needless elections double the timeout, up to 16 times its minimum. Every
+// 30 quiet seconds halve it again.
+//
+// # Leadership transfers
+//
+// A leader whose disk has been four times slower than a majority's for 5 s steps aside, if that
+// saves at least 20 ms per commit. The pause between its transfers doubles from a minute to an
+// hour, in case leading is what makes a disk slow. A transfer that fails is retried within seconds.
+//
+// A leader also steps aside for a preferred server that has been ready and caught up for 5 s. That
+// pause doubles from 10 s to 10 minutes, in case the preferred server keeps failing. Each server
+// uses only its own position in its own list of preferred leaders, so lists that differ cause no
+// flapping.
 package timing
