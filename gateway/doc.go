@@ -12,6 +12,10 @@
 // bodies and responses, streams and feeds are charged to the server's memory budget (package budget)
 // in the caller's namespace.
 //
+// A session's token is a handover token without a sequence position (client.Handover.Lasting), so
+// any server can take the session over. The gateway that holds a session also runs its health
+// checks. The server confirms the permissions of each follower of a feed.
+//
 // # Adding a resource
 //
 // Each resource has a file with a table of its routes; [routes] joins the tables. A route declares its parameters and
