@@ -78,6 +78,15 @@
 // do so, use [Start] with [WithManualClock], which controls only the servers' clock; see
 // [Cluster.Advance].
 //
+// A bubble has further restrictions:
+//
+//   - Waiting for a mutex also stops its clock.
+//   - Its clock starts on 1 January 2000, so issue TLS certificates inside the bubble.
+//   - The in-memory network has no host names or wildcard addresses. For a ZooKeeper client, pass
+//     an option that sets ZooKeeperAddr to 127.0.0.1:0, and dial the server's ZooKeeperAddr with
+//     [Cluster.DialContext].
+//   - With -race, Go 1.26 occasionally crashes in a bubble's timers. -cpu 1 avoids that.
+//
 // # Concurrency
 //
 // Methods may be called concurrently, except that a server must not be started or stopped by two
