@@ -60,6 +60,13 @@
 // in request order (C-3), except for pings. The server stops reading from a client whose buffer is
 // full and eventually disconnects it, but never drops an event.
 //
+// # Logins
+//
+// A server passes a read barrier before it accepts or rejects credentials, which costs one round
+// trip per connection or authenticated HTTP request. Stale reads and status requests are checked
+// against the local state if that is under 2 s old, or if the server is partitioned and has
+// replayed its own log.
+//
 // # Memory
 //
 // Large values and the events of many watchers are spliced into output buffers by reference. Each

@@ -13,6 +13,16 @@
 // the tree can often still prove that a range did not change. Otherwise the client gets etcd's
 // compaction error; nothing is ever skipped.
 //
+// An evicted revision still works if no restore, import or promotion has followed it, and the tree
+// shows that nothing in the range has changed. For a range or an absent key, no key at all may have
+// been created or deleted in the evicted part. A watch gets the compaction error if it falls behind
+// the history, or if one revision exceeds it.
+//
+// # Leases
+//
+// Expiry follows the timing of TTL nodes. If the leader's monotonic clock jumps forward, up to a
+// second of the jump counts.
+//
 // # Watches
 //
 // A [Watch] has no event queue. A change only marks it as behind, and its [Stream] reads the events

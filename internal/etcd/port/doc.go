@@ -6,6 +6,38 @@
 // Both transports call the same handlers. The services validate requests as etcd does, and return
 // its exact errors where it has one, because clients compare their text. The package keeps no data.
 //
+// # Memory
+//
+// A connection's charge covers 16 calls, 2 streams or lock waiters, and 1 renewal stream. Each
+// further call takes 12 KiB, each stream or waiter 24 KiB, and each renewal stream 32 KiB. At the
+// memory limit, renewals, deletes and resumed watches are accepted longest. At the connection
+// limit, connections that have not logged in give way.
+//
+// Requests of 16 KiB or more and responses of 4 KiB or more wait for memory. A waiting request
+// takes 64 KiB, and is rejected if that does not fit either. A client that stops sending or reading
+// is disconnected only when memory is short or it misses a ping; one that keeps sending requests
+// then has 5 s more to read. Requests may use gzip, but responses do not.
+//
+// # Watches at a limit
+//
+// A new watch that exceeds a limit is canceled. If its stream has no other watch, or belongs to a
+// Node client, the stream then ends with Unavailable.
+//
+// A watch counts as resumed if its stream is less than 30 s old, and all watches on it have named a
+// start revision. If a resumed watch exceeds the memory or watch limit, the stream ends with
+// Unavailable after a second, so that the client tries another server. The connection is also
+// closed if it is less than 30 s old. After a user and address have been rejected for 30 s, such
+// watches are canceled like new ones.
+//
+// # Other details
+//
+//   - A client that requires a leader gets "no leader" instead of Unavailable if the server knows
+//     none.
+//   - An unknown enum name in JSON is an error.
+//   - Metrics count requests under the kinds get, set, delete, create, transaction, exists and
+//     children. The audit log lists the nodes that a request changed, except for renewals.
+//   - Unlike a native set, a put that shrinks a value is not exempt from write rates.
+//
 // # Reliance on gRPC's internals
 //
 // The memory budget needs more than gRPC documents. A test fails when gRPC's version changes, so that
