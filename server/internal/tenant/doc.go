@@ -3,4 +3,26 @@
 // [Scheduler] keeps deep write pipelines from delaying other writers. [Accounts] holds the
 // server-local limits and measurements of each namespace. [EffectOf] decides which writes are
 // exempt from limits. Nothing here is replicated, and callers supply the time.
+//
+// # Scheduling
+//
+// Each namespace is one tenant, and so is each session outside a namespace. When a tenant, or a
+// session within one, writes 16 times as much as another, all servers limit the writes in flight,
+// until about a second after the lighter one's last write. The first write after a pause can
+// therefore wait behind the existing backlog.
+//
+// Busy tenants share a server's window equally. It grows with commit latency, and carries roughly
+// 80,000 small writes or 160 MB per second at best. Heartbeats overtake held writes. Beyond 4 MiB
+// or 4,096 held writes, the server stops reading from the connection and keeps its session alive.
+//
+// # Limits
+//
+//   - A transaction may exceed the write rate's burst. Smaller writes resume at once, at the rate.
+//     The next one that exceeds the burst is throttled until the first is paid for.
+//   - Setting an absent node and replaying an idempotency key have a separate rate of the same
+//     size.
+//   - A reconnecting session keeps its watches even above the limit, whereas a resumed HTTP stream
+//     is told to retry.
+//   - A ZooKeeper client logs in again after reconnecting, and keeps its session up to twice the
+//     session limit. A new session that exceeds the limit expires.
 package tenant
