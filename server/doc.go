@@ -74,6 +74,9 @@
 // delays its large requests and responses, rejects its watches or evicts it. The server only
 // classifies work by priority; the rules are in that package.
 //
+// If a reconnecting ZooKeeper client's watches do not fit, its reads fail with ConnectionLoss and
+// its writes are served for a second. The connection then closes, so that the client tries again.
+//
 // # History
 //
 // A bounded history records recent changes. Resumed persistent watches replay it as fast as the

@@ -8,4 +8,10 @@
 // Apply allows the deletion as soon as a container is empty, but ZooKeeper libraries rely on more
 // time. Delaying a proposal needs no feature level, so what this package knows is not replicated:
 // every server derives it from the entries that it applies.
+//
+// Snapshots do not record who used a container. A server with a ZooKeeper port therefore treats all
+// containers that it loads as ZooKeeper's, but not as kazoo's. A new leader restarts the delays.
+//
+// The leader inspects 100,000 empty containers per second, so every 100,000 that are kept can delay
+// the deletion of other containers in their namespace by a second. TTL nodes do not wait for them.
 package reaper
