@@ -10,4 +10,23 @@
 //
 // An [Agent] runs in each server and never writes to ZooKeeper's files. An [Operator] runs one
 // command. It keeps no state of its own, so any command can be killed and run again.
+//
+// # Checks
+//
+// JVM options come from the process on the client port: its command line, argument files,
+// JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and _JAVA_OPTIONS. They are unverifiable if zoo.cfg, the JAAS
+// file or an argument file has changed since it started. Settings without an equivalent include
+// enforceQuota, allowSaslFailedClients, a jute.maxbuffer above 1 MiB, TLS 1.1, and a list of only
+// CBC cipher suites. Anonymous access is tested with a real session. A native or HTTP port that is
+// more open than ZooKeeper's is only a warning on loopback.
+//
+// follow repeats the checks, except those of the pause and of usage, and retire compares the
+// settings of its own member. Unverifiable options, lost settings and credential files stop
+// blocking once a member is retired, and never keep a server from restarting.
+//
+// # Switching
+//
+// Once the source is retired, a server holds each connecting client for an eighth of its session
+// timeout, at most 2 seconds, so that the client resumes as soon as the switch completes. A
+// hand-back installs its snapshots only when every member has one on disk.
 package takeover
