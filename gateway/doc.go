@@ -16,6 +16,9 @@
 // any server can take the session over. The gateway that holds a session also runs its health
 // checks. The server confirms the permissions of each follower of a feed.
 //
+// Health checks fail closed: they verify the credentials that were last used with the session, and
+// mark a failing instance critical even if its user may no longer write it.
+//
 // # Adding a resource
 //
 // Each resource has a file with a table of its routes; [routes] joins the tables. A route declares its parameters and
