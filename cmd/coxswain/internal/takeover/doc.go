@@ -11,6 +11,10 @@
 // An [Agent] runs in each server and never writes to ZooKeeper's files. An [Operator] runs one
 // command. It keeps no state of its own, so any command can be killed and run again.
 //
+// Without --data-dir, a take-over stores its data next to ZooKeeper's directory, if that is
+// writable and on the same file system. An existing dataDir/coxswain stays in use. The commands
+// find these and /var/lib/coxswain.
+//
 // # Checks
 //
 // JVM options come from the process on the client port: its command line, argument files,
