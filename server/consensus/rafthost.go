@@ -42,9 +42,12 @@ func (r *raftHost) close() {
 	host.Close()
 }
 
-// use calls f if the host is open.
+// use calls f if the host is open. It does not wait for close, which may be waiting for a call that
+// needs a lock of the caller.
 func (r *raftHost) use(f func(*dragonboat.NodeHost)) {
-	r.gate.RLock()
+	if !r.gate.TryRLock() {
+		return
+	}
 	defer r.gate.RUnlock()
 	if r.host != nil {
 		f(r.host)
