@@ -90,6 +90,8 @@ func (m *mirrorChecker) followStandby(s *step) {
 		if w := st.LastWrite(); s.requested && w.Kind == wire.Mirror && len(s.changes) > 0 {
 			m.fail("M3: a mirror changes %s after the promotion", s.changes[0].Path)
 		}
+	case was.Phase == wire.MirrorPromoting && !s.requested:
+		// Nodes that have been released may expire, which the standby's model checks.
 	default:
 		m.checkPromotion(was, before)
 	}

@@ -40,8 +40,8 @@ type locks struct {
 func (l *locks) all(ctx context.Context) error {
 	r := l.run
 	defer r.drop()
-	if err := r.host.lays(ctx); err != nil {
-		return fmt.Errorf("making %s: %w", r.top, err)
+	if err := r.createTop(ctx); err != nil {
+		return err
 	}
 	working, stop := context.WithCancel(ctx)
 	defer stop()
@@ -58,7 +58,7 @@ func (l *locks) all(ctx context.Context) error {
 	stop()
 	observing.Wait()
 	r.cfg.Calm()
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitsMax*r.cfg.Timeout)
+	ending, cancel := r.afterwards(ctx)
 	defer cancel()
 	return errors.Join(err, seen, r.each(func(w *worker) error {
 		if w.session == nil {

@@ -109,10 +109,29 @@ func newRun(cfg Config) *run {
 	return r
 }
 
+// afterwards returns a context for work that must be done even if ctx has ended.
+func (r *run) afterwards(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), waitsMax*r.cfg.Timeout)
+}
+
+// createTop creates the run's node. Faults may prevent that until ctx has ended.
+func (r *run) createTop(ctx context.Context) error {
+	err := r.host.lays(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		ctx, cancel := r.afterwards(ctx)
+		defer cancel()
+		err = r.host.lays(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("making %s: %w", r.top, err)
+	}
+	return nil
+}
+
 func (r *run) all(ctx context.Context) error {
 	defer r.drop()
-	if err := r.host.lays(ctx); err != nil {
-		return fmt.Errorf("making %s: %w", r.top, err)
+	if err := r.createTop(ctx); err != nil {
+		return err
 	}
 	working, stop := context.WithCancel(ctx)
 	defer stop()
@@ -124,8 +143,7 @@ func (r *run) all(ctx context.Context) error {
 		return err
 	})
 	r.cfg.Calm()
-	// What is left is to be done also after the end of ctx.
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitsMax*r.cfg.Timeout)
+	ending, cancel := r.afterwards(ctx)
 	defer cancel()
 	mark, err := r.host.marks(ending)
 	if err != nil {
