@@ -146,7 +146,6 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			r.touch(c)
 		}
 		r.budget.Forget(e.Session)
-		r.watches.forget(e.Session)
 	case state.Renewed:
 		if e.Server == r.me && e.Boot == r.boot {
 			r.lease.renewed(e.Number)

@@ -42,8 +42,6 @@ type etcdServer struct {
 	server  *Server
 	clients atomic.Uint32 // made so far
 	writes  atomic.Uint64 // proposed in this boot
-
-	redirects etcdRedirects
 }
 
 func (e *etcdServer) Serve(handle func(etcd.Conn)) {

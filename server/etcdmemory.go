@@ -42,9 +42,11 @@ type etcdClaimant struct {
 	addr netip.Addr
 }
 
-func (c *etcdClient) identifyTo(h *budget.Holder) {
-	h.Identify(etcdClaimant{c.principal.Who().User, remoteAddr(c.addr())}, etcdResumeTime)
+func (c *etcdClient) claimant() etcdClaimant {
+	return etcdClaimant{c.principal.Who().User, remoteAddr(c.addr())}
 }
+
+func (c *etcdClient) identifyTo(h *budget.Holder) { h.Identify(c.claimant(), etcdResumeTime) }
 
 func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) {
 	h := c.newHolder()

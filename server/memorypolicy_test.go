@@ -113,6 +113,25 @@ func TestSessionReconnectsToFullServer(t *testing.T) {
 	}
 }
 
+func TestSessionIsRedirectedAgainInALaterFailover(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p := open(t, s)
+		p.hangUp(s)
+		fillMemory(s, budget.Restore)
+		for range 2 {
+			p, _ = p.resume(s)
+			p.ask(existsWatches("a"))
+			p.want("goodbye Busy", "closed")
+			p, _ = p.resume(s)
+			for range redirectPeriod / time.Second {
+				time.Sleep(time.Second) // in the bubble
+				p.done(get("/", wire.Session, false))
+			}
+		}
+	})
+}
+
 // The watches of sessions that fail over must not keep another one from attaching.
 func TestRestoredWatchesLeaveMemoryForSessions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -176,7 +176,7 @@ func (c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code w
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
 		Capacity: c.outSpace(),
 	}, req)
-	if c.unrestored != nil && c.watches.redirect(c.id) { // the response would end the watches
+	if c.unrestored != nil && c.redirectWatches() { // the response would end the watches
 		c.out = c.out[:mark]
 		c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
 	}

@@ -33,31 +33,14 @@ type watchTable struct {
 	leaving map[*caller]*watch.Leaving[*caller] // closed connections that still have watches
 	etcd    kv.Index                            // changed only under the state lock, so Apply reads it without mu
 
-	redirected map[session.ID]bool // see [watchTable.redirect]
+	redirects redirects
 }
 
 func newWatchTable(l *limits) *watchTable {
 	table := watch.NewTable[*caller]()
 	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*caller).watchGroup
 	table.Charge = (*caller).chargeWatches
-	return &watchTable{table: table, leaving: map[*caller]*watch.Leaving[*caller]{}, redirected: map[session.ID]bool{}}
-}
-
-// redirect reports whether a session whose watches do not fit should try another server. If it comes
-// back, no server has accepted them, and it needs a connection to release its locks.
-func (w *watchTable) redirect(id session.ID) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	first := !w.redirected[id]
-	w.redirected[id] = true
-	return first
-}
-
-// forget is called when a session has ended.
-func (w *watchTable) forget(id session.ID) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	delete(w.redirected, id)
+	return &watchTable{table: table, leaving: map[*caller]*watch.Leaving[*caller]{}}
 }
 
 // with calls f with the table locked. f must take no other lock.

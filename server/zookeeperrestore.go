@@ -9,10 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// redirectDelay is how long a client whose watches do not fit stays connected. It can release its
-// locks meanwhile, and does not reconnect in a tight loop if every server is full.
-const redirectDelay = time.Second
-
 // loseWatches responds to a request whose watches could not be restored, and closes the connection
 // after redirectDelay: no client acts on an error code here. Until then only writes and pings are
 // served, because a read could reveal a change whose event is still due.

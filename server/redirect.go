@@ -1,0 +1,72 @@
+package server
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+const (
+	// redirectDelay is how long a client whose watches do not fit stays connected. It can release its
+	// locks meanwhile, and does not reconnect in a tight loop if every server is full.
+	redirectDelay = time.Second
+
+	// redirectPeriod is the longest interval between two rejections of the same failover.
+	redirectPeriod = 30 * time.Second
+)
+
+// redirects remembers the clients whose restored watches have not fit recently. A client that keeps
+// coming back has found no other server, and must be told.
+type redirects struct {
+	mu        sync.Mutex
+	failovers map[any]failover // by session ID or etcdClaimant
+}
+
+// failover has the times of a client's first and latest rejection.
+type failover struct{ first, last time.Time }
+
+// record notes a rejection. It reports whether that repeats an earlier one, and how long ago the first
+// one was.
+func (r *redirects) record(client any) (repeated bool, age time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	ended := func(_ any, f failover) bool { return now.Sub(f.last) >= redirectPeriod }
+	f := r.failovers[client]
+	repeated = !ended(client, f)
+	if !repeated {
+		maps.DeleteFunc(r.failovers, ended)
+		f.first = now
+	}
+	if r.failovers == nil {
+		r.failovers = map[any]failover{}
+	}
+	r.failovers[client] = failover{f.first, now}
+	return repeated, now.Sub(f.first)
+}
+
+// redirectWatches reports whether a session whose watches do not fit should try another server. It
+// does so once, because it needs a connection to release its locks.
+func (c *nativeConn) redirectWatches() bool {
+	repeated, _ := c.watches.redirects.record(c.id)
+	return !repeated
+}
+
+// redirect reports whether c should try another server with a watch that does not fit. Clients do
+// that without telling the application, so it stops after etcdResumeTime.
+func (c *etcdClient) redirect() bool {
+	if _, age := c.watches.redirects.record(c.claimant()); age >= etcdResumeTime {
+		return false
+	}
+	conn := c.owner
+	select {
+	case <-time.After(redirectDelay):
+	case <-conn.closing.Done():
+	}
+	// Behind a load balancer, only a new connection reaches another server. An older connection has
+	// not failed over, and may carry lock waits.
+	if c.within(etcdResumeTime, conn.accepted) {
+		conn.Conn.Close()
+	}
+	return true
+}
