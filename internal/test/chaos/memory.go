@@ -167,6 +167,7 @@ func (r *run) checkResidents(ctx context.Context) (found []string) {
 		if err := g.check(ctx); err != nil {
 			found = append(found, fmt.Sprintf("the sessions of %s: %v", g.user, err))
 		}
+		r.summary.Mixed["watches that fit nowhere"] += int(g.rejected.Swap(0))
 	}
 	return found
 }

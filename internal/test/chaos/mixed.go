@@ -39,6 +39,7 @@ func (r *run) secure(places []process.Place, s *site) error {
 		return err
 	}
 	r.deployment.Endpoints = r.deployment.Endpoints[:1+len(places)]
+	r.deployment.ShortHistory = r.MemoryLimit > 0
 	r.spare = all[0]
 	copy(places, all[1:])
 	return nil

@@ -38,6 +38,7 @@ type residents struct {
 	user, root string
 	operator   *client.Client
 	sums       [residentSessions]atomic.Int64 // of the versions in each Go session's cache
+	rejected   atomic.Int64                   // Go watches that have ended with an error since the last check
 
 	java    io.Writer
 	replies *bufio.Scanner
@@ -93,14 +94,15 @@ func (r *run) startGoResident(ctx context.Context, g *residents, i int) error {
 		return nil
 	})
 	for node := range residentNodes {
-		caching.Go(func() { cache(ctx, c, g.node(node), &g.sums[i]) })
+		caching.Go(func() { g.cache(ctx, c, g.node(node), &g.sums[i]) })
 	}
 	_, err = recipes.NewLock(c, fmt.Sprint(g.root, "/locks/go-", i)).Acquire(ctx)
 	return err
 }
 
-// cache keeps the version of a node in sum, until ctx is done or the watch ends without an event.
-func cache(ctx context.Context, c *client.Client, path string, sum *atomic.Int64) {
+// cache keeps the version of a node in sum until ctx is done. It reads the node again only after an
+// event, or after an error has ended the watch.
+func (g *residents) cache(ctx context.Context, c *client.Client, path string, sum *atomic.Int64) {
 	for version := int64(0); ctx.Err() == nil; {
 		var watch *client.Watch
 		node, err := c.Get(ctx, path, client.WithWatch(&watch))
@@ -113,7 +115,7 @@ func cache(ctx context.Context, c *client.Client, path string, sum *atomic.Int64
 		select {
 		case <-watch.C():
 			if watch.Err() != nil {
-				return
+				g.rejected.Add(1)
 			}
 		case <-ctx.Done():
 		}

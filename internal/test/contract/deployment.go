@@ -50,6 +50,9 @@ type Deployment struct {
 	Endpoints []Endpoint
 	Tokens    map[string]client.Secret // by user; set by Secure
 
+	// ShortHistory tells that the servers may not retain the changes that a reconnecting watch has missed.
+	ShortHistory bool
+
 	namespace string // that clients are rooted in, if any
 	cox, dir  string
 	tls       *tls.Config

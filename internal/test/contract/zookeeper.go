@@ -37,14 +37,15 @@ type zooKeeperClient struct {
 	dials   int
 
 	saslPassword string // if empty, the client uses addauth
+	shortHistory bool   // see Deployment.ShortHistory
 }
 
 func dialZooKeeper(ctx context.Context, d *Deployment, o Options) (Client, error) {
-	return d.chroot((&zooKeeperClient{options: o, tls: d.tls}).dial(ctx))
+	return d.chroot((&zooKeeperClient{options: o, tls: d.tls, shortHistory: d.ShortHistory}).dial(ctx))
 }
 
 func dialSASL(ctx context.Context, d *Deployment, o Options) (Client, error) {
-	return d.chroot((&zooKeeperClient{options: o, tls: d.tls, saslPassword: d.password}).dial(ctx))
+	return d.chroot((&zooKeeperClient{options: o, tls: d.tls, shortHistory: d.ShortHistory, saslPassword: d.password}).dial(ctx))
 }
 
 func (c *zooKeeperClient) dial(ctx context.Context) (Client, error) {
@@ -268,16 +269,20 @@ func (c *zooKeeperClient) Leader(ctx context.Context, path string) (string, erro
 func (c *zooKeeperClient) Watch(ctx context.Context, path string, since client.Zxid, report func(client.Event)) error {
 	watcher := &zooKeeperClient{options: c.options, tls: c.tls, saslPassword: c.saslPassword}
 	defer watcher.disconnect()
+	mayHaveMissed := false // the protocol has no gap event: a client must assume one after reconnecting
 	for {
 		request := jute.Request{Op: jute.OpExists, Path: path} // notifications precede its response
 		if watcher.conn == nil {
 			// Only a new session gets a complete replay from any server.
-			watcher.session = juteclient.Client{}
+			watcher.session, mayHaveMissed = juteclient.Client{}, c.shortHistory
 			request = jute.Request{Op: jute.OpSetWatches2, Since: since, PersistentPaths: []string{path}}
 		}
 		_, err := watcher.do(ctx, request)
 		for _, n := range watcher.session.Notified {
-			since = n.Zxid
+			if mayHaveMissed && n.Zxid-1 > since {
+				report(client.Event{Type: client.EventGap, Path: path, From: since, Zxid: n.Zxid - 1})
+			}
+			since, mayHaveMissed = n.Zxid, false
 			report(client.Event{Type: client.EventType(n.Type), Path: n.Path, Zxid: n.Zxid})
 		}
 		watcher.session.Notified = nil
