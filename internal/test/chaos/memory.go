@@ -148,6 +148,7 @@ func (r *run) disturbResidents(ctx context.Context) (stop func()) {
 	}
 }
 
+// checkPeaks checks that each server would have fit a container that gives it its limit by default.
 func (r *run) checkPeaks() {
 	for i := range r.Servers {
 		peak, err := resident.PeakBytes(r.site.cluster.PID(i))
@@ -155,8 +156,8 @@ func (r *run) checkPeaks() {
 			continue // it has exited, which the round reports
 		}
 		r.summary.Processes.RSSMax = max(r.summary.Processes.RSSMax, peak>>10)
-		if peak > int64(r.MemoryLimit) {
-			r.site.found = append(r.site.found, fmt.Sprintf("server %d has had %d MiB resident, more than its limit", i+1, peak>>20))
+		if container := int64(r.MemoryLimit) / 9 * 10; peak > container {
+			r.site.found = append(r.site.found, fmt.Sprintf("server %d has had %d MiB resident, more than a container of %d MiB", i+1, peak>>20, container>>20))
 		}
 	}
 }
