@@ -266,8 +266,11 @@ func (r *logRun) oldData(spare *node) {
 // tamper replaces a member's data. It has then forgotten its promises, and must refuse to start.
 func (r *logRun) tamper(n *node, replace func() error) {
 	n.kill()
-	if !r.transferTo(r.follower(n)) { // the heartbeat of a leader that knows its log would crash it
+	if r.oneIn(2) && !r.transferTo(r.follower(n)) { // a new leader does not know n's log
 		return
+	}
+	if r.oneIn(2) { // the peers' heartbeats then come before their responses to n's queries
+		time.AfterFunc(2*faultLasts, r.partition(paths(hosts(n), hosts(r.present()...))...))
 	}
 	if err := errors.Join(os.RemoveAll(n.dataDir()), replace()); err != nil {
 		panic(err)

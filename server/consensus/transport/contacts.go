@@ -26,6 +26,7 @@ type contacts struct {
 type contact struct {
 	replica uint64       // immutable
 	heard   atomic.Int64 // arrival of its latest Raft message
+	met     atomic.Bool  // [Config].Meet has accepted its response
 
 	mu           sync.Mutex
 	promise      peerquery.Promise

@@ -186,10 +186,23 @@ func (c *inboundConn) messages(payload []byte) error {
 	if released {
 		t.awaitBacklog(batch.Requests)
 		t.throttle(from, batch.Requests)
+		if t.cfg.Meet != nil && !c.from.met.Load() {
+			withholdCommits(batch.Requests)
+		}
 		batch.Requests = c.divert(batch.Requests)
 		t.messages(batch)
 	}
 	return nil
+}
+
+// withholdCommits clears the commit index of heartbeats. On an older copy of the data it may lie
+// beyond the log, and Dragonboat would panic before its response leads to a refusal.
+func withholdCommits(messages []raftpb.Message) {
+	for i := range messages {
+		if messages[i].Type == raftpb.Heartbeat {
+			messages[i].Commit = 0
+		}
+	}
 }
 
 // awaitBacklog holds back entries while this replica is slow to apply the earlier ones. That fills

@@ -51,6 +51,7 @@ func (t *Transport) meet(c net.Conn, level uint64) (peerquery.Answer, error) {
 		if err := t.cfg.Meet(answer); err != nil {
 			return answer, err
 		}
+		t.contacts.of(answer.Replica).met.Store(true)
 	}
 	if level > 1 {
 		if _, err := c.Write(levelFrame(level)); err != nil {
