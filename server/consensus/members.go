@@ -49,6 +49,11 @@ func (l *Log) addMember(ctx context.Context, id uint64, raftAddr string, observe
 			l.roster.note(m)
 			return nil
 		}
+		if m.has(id, raftAddr) { // an earlier call may have returned before the promotion was confirmed
+			if err := l.confirm(ctx, m); err != nil {
+				return err
+			}
+		}
 		if err := m.checkAdd(ctx, id, raftAddr); err != nil {
 			return err
 		}
