@@ -144,7 +144,7 @@ RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
 
 race: ## run the full in-process tests and the contract suite's servers under the race detector (needs gcc)
 	@$(RACE_TEST) -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
-	$(RACE_TEST) -p 3 -short $(CORE)
+	SLOW=1 $(RACE_TEST) -p 3 -short $(CORE)
 	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
 	$(BUILD) -o bin/race/ ./cmd/cox
 	@# The suite kills its servers, so their exit status cannot report a race.
@@ -168,8 +168,9 @@ test-long: ## run the full tests of both tiers, or of PACKAGES, without the race
 test-interfaces: ## run the contract suite, the recorded interfaces of the releases and the shell's full tests
 	$(TEST) -p 3 ./internal/test/contract ./cmd/cox ./internal/test/golden
 
-test-core: ## run the full models of the deterministic core
+test-core: ## run the full models of the deterministic core, and the other tests that make race shortens
 	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
+	$(TEST) -run TestEveryCallHonoursItsContext ./recipes
 
 test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
 	$(RACE_TEST) -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
