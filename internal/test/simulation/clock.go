@@ -3,8 +3,6 @@ package simulation
 import (
 	"sync"
 	"time"
-
-	"github.com/coxswain-io/coxswain/session"
 )
 
 // clock implements server.Clock on top of the bubble's time. It can drift, and jump forward as after
@@ -50,7 +48,7 @@ func (k *clock) step(by time.Duration) {
 	defer k.mu.Unlock()
 	k.reading += by
 	// Servers take a longer leap for a suspension, of which one step of the cluster clock counts.
-	k.past = append(k.past, skew{time.Now(), time.Now(), min(by, session.MaxStepMS*time.Millisecond)})
+	k.past = append(k.past, skew{time.Now(), time.Now(), min(by, clockStepMax)})
 }
 
 func (k *clock) drift() skew {

@@ -18,17 +18,18 @@ import (
 
 // A node is a machine with one server's data. It outlives the processes that run on it.
 type node struct {
-	cluster *cluster
-	id      uint64
-	slot    int  // selects its client addresses, which a later node reuses after a removal
-	joins   bool // it is not an initial member
-	member  bool // the operator knows that it was added
-	retired bool // it was removed, and its data is gone
-	disk    *simdisk.Disk
-	clock   *clock
-	running *instance // nil while it is down
-	applied uint64    // log index
-	stopped time.Time // when it last went down
+	cluster  *cluster
+	id       uint64
+	slot     int  // selects its client addresses, which a later node reuses after a removal
+	joins    bool // it is not an initial member
+	member   bool // the operator knows that it was added
+	retired  bool // it was removed, and its data is gone
+	disk     *simdisk.Disk
+	clock    *clock
+	running  *instance // nil while it is down
+	applied  uint64    // log index
+	stopped  time.Time // when it last went down
+	ledUntil time.Time // when its latest successor was elected
 
 	// What the operator has asked for, with whatever outcome.
 	mayVote bool
@@ -148,6 +149,9 @@ func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *conse
 	cfg.SnapshotEntries, cfg.Log = c.snapshotEntries, c.logger(n)
 	cfg.LeaderChanged = func(leader, term uint64) {
 		if leader == n.id && term >= c.term {
+			if c.leader != nil {
+				c.leader.ledUntil = time.Now()
+			}
 			c.leader, c.term = n, term
 			c.note("elected", leader, term)
 			c.signal(elected, n.id)

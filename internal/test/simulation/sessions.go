@@ -14,8 +14,9 @@ import (
 // The promises that sessionModel checks. They are repeated here, so that it does not follow a
 // mistake in the service's constants.
 const (
-	serverLease = 3 * time.Second
-	driftMargin = 8 // clients and servers give up this fraction of an interval
+	serverLease  = 3 * time.Second
+	clockStepMax = time.Second // of the cluster clock
+	driftMargin  = 8           // clients and servers give up this fraction of an interval
 	// rounding is the only fixed tolerance: the service counts in milliseconds.
 	rounding = 3 * time.Millisecond
 )
@@ -57,11 +58,13 @@ func newSessionModel(s *servers) *sessionModel {
 	return m
 }
 
-// lasted reports whether the servers' clocks can have measured d since t.
-func (c *cluster) lasted(t time.Time, d time.Duration) bool {
+// lasted reports whether d can have been measured since t, by the leaders and the given servers.
+func (c *cluster) lasted(t time.Time, d time.Duration, servers ...session.Server) bool {
 	for _, n := range c.nodes {
-		gained, _ := n.clock.skewSince(t)
-		d -= gained
+		if n == c.leader || !n.ledUntil.Before(t) || slices.Contains(servers, session.Server(n.id)) {
+			gained, _ := n.clock.skewSince(t)
+			d -= gained
+		}
 	}
 	return time.Since(t) >= d-rounding
 }
@@ -156,7 +159,7 @@ func (m *sessionModel) expire(id session.ID, zxid znode.Zxid) {
 		m.count("detached session expired")
 	}
 	switch {
-	case !m.lasted(s.reliedOn, s.timeout):
+	case !m.lasted(s.reliedOn, s.timeout, s.server):
 		m.fail("S3: session %v expires %v after a request that its client relies on; the timeout is %v", id, time.Since(s.reliedOn), s.timeout)
 	case !m.lasted(s.detached, s.timeout):
 		m.fail("S3: session %v expires %v after it was detached; the timeout is %v", id, time.Since(s.detached), s.timeout)
@@ -200,7 +203,7 @@ func (m *sessionModel) sample(c *client.Client) {
 // tick checks that the cluster clock is no faster than the servers' clocks.
 func (m *sessionModel) tick() {
 	clock := m.truth.st.Sessions().Clock()
-	if step := time.Duration(clock-m.clock) * time.Millisecond; step <= 0 || step > time.Second || !m.lasted(m.ticked, step) {
+	if step := time.Duration(clock-m.clock) * time.Millisecond; step <= 0 || step > clockStepMax || !m.lasted(m.ticked, step) {
 		m.fail("S2: the cluster clock advances by %v after %v", step, time.Since(m.ticked))
 	}
 	m.clock, m.ticked = clock, time.Now()
