@@ -45,6 +45,12 @@ var raftBugs = []Bug{
 		Suite:  simulatedLog(`R6: .* is acknowledged`),
 	},
 	{
+		Name:   "repeated-removal-unconfirmed",
+		Breaks: "an acknowledged change survives the leader's failure: a repeated removal does not wait for a majority",
+		Edits:  inLog("members.go", "if _, removed := m.removed[id]; removed {", "if _, removed := m.removed[id]; removed && proposed {"),
+		Suite:  simulatedLog(`R6: .* is acknowledged`),
+	},
+	{
 		Name:   "own-removal-committed",
 		Breaks: "a removed server exits only if the others can continue: it commits its own removal",
 		Edits:  inLog("transport/leadership.go", "if removal == 0 || ack.Reject", "if true || ack.Reject"),

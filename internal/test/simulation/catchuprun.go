@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -17,7 +18,7 @@ import (
 type catchUpRun struct {
 	*servers
 	etcd   *etcdClient
-	writer *client.Client // at the leader
+	writer *client.Client // an administrator at the leader
 }
 
 // RunCatchUp runs servers that fall behind the compacted log. See [RunServers] for the requirements.
@@ -27,6 +28,9 @@ func RunCatchUp(t *testing.T, cfg Config) *Result {
 		// A follower must catch up before its lease ends.
 		c.snapshotEntries, c.syncTime, c.peerDelay = catchUpSnapshotEntries, min(c.syncTime, 5*time.Millisecond), min(c.peerDelay, time.Millisecond)
 		if !c.found(3) || !r.prepare(state.LevelNewest) {
+			return
+		}
+		if !r.setUp(createNamespace) {
 			return
 		}
 		r.etcd = r.newEtcdClient()
@@ -47,7 +51,7 @@ func (r *catchUpRun) round(root string) error {
 	defer cancel()
 	n := oneOf(r.rng, slices.DeleteFunc(r.members(), func(n *node) bool { return n == r.leader })...)
 	var err error
-	if r.writer, err = r.dialAt(ctx, r.leader, sessionTimeout); err != nil {
+	if r.writer, err = r.logInAt(ctx, r.leader); err != nil {
 		return err
 	}
 	defer closeClient(r.writer)
@@ -73,12 +77,18 @@ func (r *catchUpRun) round(root string) error {
 	r.callEtcd(ctx, n)
 
 	attempt := r.model.sessions[resident.Session().ID].attempt
+	before := r.truth.st.Zxid()
 	written := make(chan error, 1)
 	loaded, err := r.leaveBehind(ctx, n, func() error {
+		if r.oneIn(3) {
+			streams.run(func(ctx context.Context) { r.readBeforeWrite(ctx, resident, root) })
+			time.Sleep(wireDelay)
+		}
 		go func() { written <- r.writeOnce(ctx, resident, root) }()
 		r.abandonSession(ctx, n)
 		r.callEtcd(ctx, r.leader)
-		return watches.change(ctx, r.writer)
+		_, _, err := r.writer.Create(ctx, namespaceRoot+root, nil)
+		return errors.Join(err, watches.change(ctx, r.writer))
 	})
 	if err != nil {
 		return err
@@ -93,11 +103,21 @@ func (r *catchUpRun) round(root string) error {
 		r.result.Counts["watch fired by a snapshot"] += fired
 	}
 	r.expiresAbandoned(n, resident.Session().ID)
-	return nil
+	if err := r.resumeAt(ctx, n, oneOf(r.rng, root, namespaceRoot+root), before); err != nil {
+		return err
+	}
+	return r.tearEvents(ctx, n, root)
 }
 
 func (r *catchUpRun) dialAt(ctx context.Context, n *node, timeout time.Duration) (*client.Client, error) {
 	return r.dial(ctx, "client", client.Config{Servers: []string{r.clientAddr(n.slot)}, SessionTimeout: timeout})
+}
+
+func (r *catchUpRun) logInAt(ctx context.Context, n *node) (*client.Client, error) {
+	return r.dial(ctx, "operator", client.Config{
+		Servers: []string{r.clientAddr(n.slot)}, SessionTimeout: 2 * sessionTimeout,
+		User: superUser, Password: client.NewSecret(superPassword), InsecureLogin: true,
+	})
 }
 
 func (r *catchUpRun) callEtcd(ctx context.Context, n *node) {
@@ -119,6 +139,14 @@ func (r *catchUpRun) leaveBehind(ctx context.Context, n *node, meanwhile func() 
 	}
 	r.settle()
 	return r.result.Counts["snapshot loaded while serving"] > before, err
+}
+
+// readBeforeWrite checks that a read does not see the write that its session sends next.
+func (r *catchUpRun) readBeforeWrite(ctx context.Context, c *client.Client, path string) {
+	r.count("read before a write in a snapshot")
+	if node, err := c.Get(ctx, path); err == nil && node.Stat.Version != 0 {
+		r.fail("P1: a read of %s sees the write that its session sent later", path)
+	}
 }
 
 // writeOnce makes the first write to a node through a follower that is cut off.

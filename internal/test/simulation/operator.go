@@ -31,12 +31,7 @@ func (c *cluster) operate(ctx context.Context) {
 		case choice == 4:
 			c.raceRemoval(attempt, c.anyNode())
 		default:
-			n := c.victim()
-			brief, cancel := context.WithTimeout(attempt, c.about(oneOf(c.rng, 4*c.commitTime(), changeWithin)))
-			if !c.remove(brief, by, n) && c.raft.Removed(n.id) {
-				c.remove(attempt, by, n)
-			}
-			cancel()
+			c.removeImpatiently(attempt, by, c.victim())
 		}
 		cancel()
 	}
@@ -56,6 +51,22 @@ func (c *cluster) add(ctx context.Context, by, n *node, observer bool) bool {
 		n.member = true
 	}
 	return n.member
+}
+
+// removeImpatiently may give up a removal as soon as it is committed, and then repeats it.
+func (c *cluster) removeImpatiently(ctx context.Context, by, n *node) {
+	first, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	if c.oneIn(2) {
+		go func() {
+			for !c.raft.Removed(n.id) && wait(first, c.commitTime()/4) {
+			}
+			giveUp()
+		}()
+	}
+	if !c.remove(first, by, n) && c.raft.Removed(n.id) {
+		c.remove(ctx, by, n)
+	}
 }
 
 // remove reports whether n was removed. It then deletes n's data at once, as the manual allows.

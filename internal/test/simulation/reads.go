@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 	"github.com/coxswain-io/coxswain/server/consensus/readindex"
@@ -109,7 +110,7 @@ func (s *servers) followAll(w *client.PersistentWatch) {
 			next = after(e.Zxid - 1)
 		}
 		changes := s.truth.changes
-		for next < len(changes) && access.Reserved(changes[next].Path) {
+		for next < len(changes) && hiddenFromAnonymous(changes[next].Path) {
 			next++
 		}
 		switch got := (history.Change{Zxid: e.Zxid, Type: e.Type, Path: e.Path}); {
@@ -135,4 +136,8 @@ func (s *servers) readCurrent(ctx context.Context, c *client.Client) {
 	if seen < decided {
 		s.fail("P1: a read that began %v ago shows transaction %d, although %d was decided", time.Since(began), seen, decided)
 	}
+}
+
+func hiddenFromAnonymous(path string) bool {
+	return access.Reserved(path) || nodepath.Within(path, namespaceRoot)
 }

@@ -12,7 +12,7 @@ var logSituations = []string{
 	"read on a deposed leader", "read on a deposed leader's observer",
 	"read on a new leader", "read falls back to ReadIndex", "read rounds overlap",
 	"snapshot loaded", "snapshot written behind the state",
-	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused",
+	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused", "removal repeated",
 }
 
 var serverSituations = []string{
@@ -26,7 +26,8 @@ var serverSituations = []string{
 
 var catchUpSituations = []string{
 	"session outlasts a snapshot", "watch fired by a snapshot", "watch gap", "etcd watch compacted",
-	"write applied in a snapshot", "session abandoned in a snapshot",
+	"write applied in a snapshot", "session abandoned in a snapshot", "read before a write in a snapshot",
+	"watch resumed across a snapshot", "transaction's events torn",
 }
 
 var standbySituations = []string{
