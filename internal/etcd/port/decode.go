@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -41,23 +43,25 @@ func countMessages(data []byte, d protoreflect.MessageDescriptor, depth int) (co
 }
 
 // unmarshalJSON ignores unknown fields, which newer clients send, but rejects unknown enum names.
-// protojson would ignore those too, so that a misspelled comparison would test something else.
+// protojson would ignore those too, so that a misspelled comparison would test something else. It
+// also rejects rounded numbers.
 func unmarshalJSON(text []byte, m proto.Message) error {
 	if bytes.Count(text, []byte("{")) > messagesMax { // keys and values are in base64
 		return rpctypes.ErrGRPCTooManyOps
 	}
-	if protojson.Unmarshal(text, m) == nil {
+	mayBeRounded := bytes.Contains(text, []byte(".")) || bytes.Contains(text, []byte("e+1"))
+	if !mayBeRounded && protojson.Unmarshal(text, m) == nil {
 		return nil
 	}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, m); err != nil {
 		return err
 	}
-	return checkEnums(json.NewDecoder(bytes.NewReader(text)), m.ProtoReflect().Descriptor(), nil)
+	return checkValue(json.NewDecoder(bytes.NewReader(text)), m.ProtoReflect().Descriptor(), nil)
 }
 
-// checkEnums reads the next value of d, which protojson has accepted as a message, an enum or a list
+// checkValue reads the next value of d, which protojson has accepted as a message, an enum or a list
 // of either.
-func checkEnums(d *json.Decoder, message protoreflect.MessageDescriptor, enum protoreflect.EnumDescriptor) error {
+func checkValue(d *json.Decoder, message protoreflect.MessageDescriptor, enum protoreflect.EnumDescriptor) error {
 	token, err := d.Token()
 	if name, ok := token.(string); ok && enum != nil && enum.Values().ByName(protoreflect.Name(name)) == nil {
 		return fmt.Errorf("coxswain: invalid %s %.40q", enum.Name(), name)
@@ -67,7 +71,7 @@ func checkEnums(d *json.Decoder, message protoreflect.MessageDescriptor, enum pr
 	}
 	for err == nil && d.More() {
 		if token == json.Delim('[') {
-			err = checkEnums(d, message, enum)
+			err = checkValue(d, message, enum)
 		} else {
 			err = checkField(d, message.Fields())
 		}
@@ -88,7 +92,23 @@ func checkField(d *json.Decoder, fields protoreflect.FieldDescriptors) error {
 		field = fields.ByTextName(token.(string))
 	}
 	if field == nil || field.Message() == nil && field.Enum() == nil {
-		return d.Decode(new(json.RawMessage))
+		var value json.RawMessage
+		if err := d.Decode(&value); err != nil {
+			return err
+		}
+		if field != nil && field.Kind() == protoreflect.Int64Kind && isRounded(strings.Trim(string(value), `"`)) {
+			return fmt.Errorf("coxswain: %s %.40s may have been rounded; send all its digits, as a string", field.Name(), value)
+		}
+		return nil
 	}
-	return checkEnums(d, field.Message(), field.Enum())
+	return checkValue(d, field.Message(), field.Enum())
+}
+
+// isRounded reports whether a number of more than 14 digits omits some, as Lua writes it. A rounded
+// revision would make a watch skip events.
+func isRounded(number string) bool {
+	mantissa, _, scientific := strings.Cut(strings.ToLower(number), "e")
+	value, _ := strconv.ParseFloat(number, 64) // protojson has accepted it
+	written := len(strings.Replace(mantissa, ".", "", 1))
+	return scientific && value >= 1e14 && written < len(strconv.FormatFloat(value, 'f', 0, 64))
 }
