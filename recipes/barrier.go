@@ -55,6 +55,7 @@ func (b *Barrier) Wait(ctx context.Context) error {
 // awaitAbsence waits until the node created at czxid no longer exists at path. A zero czxid means
 // the first node found there.
 func awaitAbsence(ctx context.Context, c *client.Client, path string, czxid client.Zxid) error {
+	first := origin{czxid: czxid}
 	for {
 		var w *client.Watch
 		stat, there, err := c.Exists(ctx, path, linearizable, client.WithWatch(&w))
@@ -64,10 +65,7 @@ func awaitAbsence(ctx context.Context, c *client.Client, path string, czxid clie
 		if err != nil {
 			return err
 		}
-		if czxid == 0 {
-			czxid = stat.Czxid
-		}
-		if !there || stat.Czxid != czxid {
+		if !there || !first.matches(origin{stat.Czxid, stat.CtimeMS}) {
 			w.Close()
 			return nil
 		}

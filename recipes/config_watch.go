@@ -137,15 +137,15 @@ func (w *ConfigWatch[T]) lastGood(ctx context.Context) (Versioned[T], error) {
 	return Versioned[T]{}, err
 }
 
-// show publishes v if it has a version and is newer than the current value. It also publishes err,
-// the reason the value is out of date.
+// show publishes v if it has a version and is not the current value; after a restore it may be
+// older. It also publishes err, the reason the value is out of date.
 func (w *ConfigWatch[T]) show(v Versioned[T], err error) {
 	now := w.latest.now()
-	newer := v.Version > 0 && v.Zxid > now.value.Zxid
-	if newer {
+	changed := v.Version > 0 && v.Zxid != now.value.Zxid
+	if changed {
 		now.value = v
 	}
-	if newer || err != nil || now.err != nil {
+	if changed || err != nil || now.err != nil {
 		now.err = err
 		w.latest.set(now)
 	}

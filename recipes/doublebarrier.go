@@ -156,12 +156,16 @@ func (b *DoubleBarrier) advance(ctx context.Context, name string, own *client.Wa
 		return b.await(ctx, own, nil)
 	}
 	var in *client.Watch
-	_, occupied, err := b.c.Exists(ctx, b.in(""), local, client.WithWatch(&in))
+	previous, occupied, err := b.c.Exists(ctx, b.in(""), local, client.WithWatch(&in))
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 	if occupied {
+		if previous.NumChildren == 0 {
+			// After a restore or promotion the service takes minutes to delete it, so try sooner.
+			_ = b.c.Delete(ctx, b.in(""), client.IfCzxid(previous.Czxid))
+		}
 		return b.await(ctx, own, in)
 	}
 	ops := []client.Op{client.CreateOp(b.in(""), nil, client.Container())}

@@ -85,6 +85,7 @@ type transactionRecord struct {
 
 	path         string
 	czxid, mzxid client.Zxid
+	ctimeMS      int64
 }
 
 // Begin durably creates a transaction with 1 to 990 participants, named by distinct UTF-8 strings,
@@ -201,7 +202,7 @@ func (t *TwoPhase) Await(ctx context.Context, id string) (Decision, error) {
 func (t *TwoPhase) awaitDecision(
 	ctx context.Context, path string, step func(context.Context, transactionRecord, *client.Watch) error,
 ) (Decision, error) {
-	var first client.Zxid
+	var first origin
 	for {
 		var changed *client.Watch
 		p, err := t.read(ctx, path, client.WithWatch(&changed))
@@ -212,10 +213,7 @@ func (t *TwoPhase) awaitDecision(
 			}
 			return Undecided, err
 		}
-		if first == 0 {
-			first = p.czxid
-		}
-		if p.czxid != first {
+		if !first.matches(origin{p.czxid, p.ctimeMS}) {
 			p.Decision, err = Undecided, &Error{Op: "read", Path: path, Err: client.ErrNoNode, Detail: "another transaction uses its id now"}
 		} else if p.Decision == Undecided {
 			err = step(ctx, p, changed)
@@ -360,7 +358,7 @@ func (t *TwoPhase) read(ctx context.Context, path string, options ...client.Read
 }
 
 func proposalOf(path string, data []byte, stat client.Stat) (transactionRecord, error) {
-	p := transactionRecord{path: path, czxid: stat.Czxid, mzxid: stat.Mzxid}
+	p := transactionRecord{path: path, czxid: stat.Czxid, mzxid: stat.Mzxid, ctimeMS: stat.CtimeMS}
 	err := json.Unmarshal(data, &p)
 	return p, err
 }
