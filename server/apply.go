@@ -81,7 +81,6 @@ func (r *replica) applyEntry(entry []byte) {
 		if nodes := r.st.ReplacedACLs(); len(nodes) > 0 {
 			r.st.history.AppendACLs(r.st.Zxid(), nodes, int64(r.st.appliedAt))
 		}
-		r.st.promoted.observe(r.st.State)
 		r.observeLoad(effects)
 		r.reaper.Observe(r.st.State, effects)
 		for j := range effects {
@@ -173,8 +172,13 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			r.counters.Inc(metric.QuotaWarnings)
 			r.log.Warn().Msg("soft quota exceeded: " + e.Detail)
 		}
-	case state.Imported, state.Refounded:
-		r.st.history.Reset(e.Zxid)
+	case state.Imported, state.Refounded, state.Demoted:
+		r.st.history.Break(e.Detail, e.Zxid)
+	case state.Promoted:
+		r.st.history.Break(e.Detail, e.Zxid)
+		r.watches.etcd.Break(e.Detail)
+		r.watches.with(func(t *watch.Table[*caller]) { t.Break(e.Detail, e.Zxid, r.st.stat, r.addFired) })
+		r.deliverFired()
 	case state.Migrated:
 		r.publishStandby() // at once: a thaw may follow in the same update
 		r.migrated(e)

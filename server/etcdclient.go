@@ -69,7 +69,7 @@ func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
 		c.mu.Lock()
 		v := st.Keyspace(home.root, c.access())
 		c.mu.Unlock()
-		v.History, v.Floor = st.history, max(v.Floor, st.promoted.fenceOf(v.Keys))
+		v.History, v.Floor = st.history, max(v.Floor, st.history.Start(v.Keys))
 		if st.emptied {
 			err = etcdError(wire.CodeBusy, loadingDetail)
 		} else if v.Caller.LacksLogin() {

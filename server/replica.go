@@ -24,7 +24,6 @@ type store struct {
 	appliedAt  session.Mono // when the latest Apply began
 	clockAt    session.Mono // when the cluster clock last advanced
 	reattached uint64       // detached sessions that were attached again
-	promoted   promotions
 }
 
 // stat implements [watch.Lookup].
@@ -72,7 +71,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 	r := &replica{
 		env: e, applyTargets: targets, registered: make(chan struct{}), raised: make(chan struct{}),
 		tookOver: make(chan struct{}),
-		st:       store{State: state.New(), history: watch.NewRing(watch.RingBytes, watch.RingAgeMS), promoted: promotions{}},
+		st:       store{State: state.New(), history: watch.NewRing(watch.RingBytes, watch.RingAgeMS)},
 	}
 	r.reaper.Timing = e.config.containerTiming()
 	r.published.level.Store(uint64(r.st.Level()))

@@ -14,6 +14,9 @@ const (
 	// MirrorDeltasMax bounds the deltas, and so the time to apply them, like a tree operation.
 	MirrorDeltasMax = znode.MaxTreeNodes
 
+	// MirrorKeysMax bounds the idempotency keys, which then take at most 450 KiB.
+	MirrorKeysMax = 16_384
+
 	// MirrorUpstreamMax bounds the length of a chain of mirrors.
 	MirrorUpstreamMax = 16
 )
@@ -37,7 +40,8 @@ func (c Checkpoint) Complete() bool { return c.Next == "" }
 // A MirrorBatch advances a mirrored subtree from one checkpoint to the next. It is the result of a
 // Changes request. Its checkpoints, Listed and deltas have paths in which "/" is the subtree's root.
 //
-//	batch [b16 source, s path, [b16 upstream…], u fence, from, to, s listed, t current, [delta…]]
+//	batch [b16 source, s path, [b16 upstream…], u fence, from, to, s listed, t current, [delta…],
+//	       u level, [[b16 hash, u sequence]…]]
 //	delta [u op, s path, i created, b? data, i version, i aversion, i ctime, i mtime, u kind,
 //	       i ttl, acl, t private, t namespaced]
 type MirrorBatch struct {
@@ -50,6 +54,16 @@ type MirrorBatch struct {
 	Listed   string // unless empty, Deltas include every node from Listed up to To.Next
 	Current  bool   // To.Zxid was the source's latest transaction
 	Deltas   []znode.Delta
+
+	// These are absent below feature level 11.
+	Level uint64      // the lowest feature level of Source and Upstream; 0 stands for any below 11
+	Keys  []MirrorKey // of the writes to the subtree between From and To
+}
+
+// A MirrorKey is an idempotency key that was used in the source of a mirror.
+type MirrorKey struct {
+	Hash     [16]byte // of the user and the key
+	Sequence uint64   // see [Idempotency]
 }
 
 // MirrorAction is what a [MirrorCommand] does. The values are part of the log format.
@@ -63,14 +77,15 @@ const (
 	MirrorReport  MirrorAction = 4 // stores Problem until the next batch
 	MirrorPromote MirrorAction = 5 // starts or continues a promotion: Force, SequenceGap
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
+	MirrorShrink  MirrorAction = 7 // applies what frees space in Batch's listing, and restarts the copy
 )
 
 // String returns the action's name in lower case.
 func (a MirrorAction) String() string {
-	if a < MirrorStart || a > MirrorForget {
+	if a < MirrorStart || a > MirrorShrink {
 		return fmt.Sprintf("action(%d)", uint8(a))
 	}
-	return [...]string{"start", "reset", "apply", "report", "promote", "forget"}[a-MirrorStart]
+	return [...]string{"start", "reset", "apply", "report", "promote", "forget", "shrink"}[a-MirrorStart]
 }
 
 // MirrorCommand is the body of a Mirror request.
@@ -101,7 +116,7 @@ const (
 //
 //	mirror [s path, u phase, b16 source, s source path, [b16 upstream…], u fence, checkpoint,
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
-//	        i resyncs, i sequence gap, i rejected, i rejected at]
+//	        i resyncs, i sequence gap, i rejected, i rejected at, u source level]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -114,6 +129,8 @@ type MirrorState struct {
 	SyncedMS   int64      // the subtree holds all source writes before this time; 0 if unknown
 	Resyncs    int64      // how often a complete checkpoint became incomplete
 	Problem    string     // why the mirror last failed, unless it has recovered
+
+	SourceLevel uint64 // see [MirrorBatch].Level; absent if 0
 
 	Unreleased  string // MirrorPromoting: the first node that is still to be promoted
 	SequenceGap int64
@@ -200,12 +217,20 @@ func decodeDelta(d *Decoder) (v znode.Delta) {
 
 // AppendMirrorBatch appends b, which is also the result of a Changes request.
 func AppendMirrorBatch(dst []byte, b *MirrorBatch) []byte {
-	dst = AppendString(AppendBytes(AppendArray(dst, batchFields), b.Source[:]), b.Path)
+	extended := b.Level != 0 || len(b.Keys) > 0
+	dst = AppendArray(dst, optional(batchFields, 2, extended))
+	dst = AppendString(AppendBytes(dst, b.Source[:]), b.Path)
 	dst = AppendUint(appendClusters(dst, b.Upstream), uint64(b.Fence))
 	dst = appendCheckpoint(appendCheckpoint(dst, b.From), b.To)
 	dst = AppendArray(AppendBool(AppendString(dst, b.Listed), b.Current), len(b.Deltas))
 	for i := range b.Deltas {
 		dst = AppendDelta(dst, &b.Deltas[i])
+	}
+	if extended {
+		dst = AppendArray(AppendUint(dst, b.Level), len(b.Keys))
+		for _, k := range b.Keys {
+			dst = AppendUint(AppendBytes(AppendArray(dst, 2), k.Hash[:]), k.Sequence)
+		}
 	}
 	return dst
 }
@@ -213,13 +238,13 @@ func AppendMirrorBatch(dst []byte, b *MirrorBatch) []byte {
 // DecodeMirrorBatch decodes the result of a Changes request.
 func DecodeMirrorBatch(result []byte) (b MirrorBatch, err error) {
 	d := NewDecoder(result)
-	if err := decodeMirrorBatch(&d, &b); err != nil {
+	if err := decodeMirrorBatch(&d, &b, true); err != nil {
 		d.Fail(err.Error())
 	}
 	return b, d.End()
 }
 
-func decodeMirrorBatch(d *Decoder, b *MirrorBatch) error {
+func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended bool) error {
 	fields := d.Array(batchFields, FieldsMax)
 	b.Source, b.Path, b.Upstream, b.Fence = decodeCluster(d), d.String(), decodeClusters(d), znode.Zxid(d.Uint())
 	b.From, b.To, b.Listed, b.Current = decodeCheckpoint(d), decodeCheckpoint(d), d.String(), d.Bool()
@@ -234,8 +259,25 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch) error {
 		}
 		b.Deltas = append(b.Deltas, v)
 	}
+	if extended && fields >= batchFields+2 {
+		b.Level, b.Keys = d.Uint(), decodeMirrorKeys(d)
+		fields -= 2
+	}
 	d.skipFields(fields - batchFields)
 	return nil
+}
+
+func decodeMirrorKeys(d *Decoder) (keys []MirrorKey) {
+	for range d.Array(0, MirrorKeysMax) {
+		d.Array(2, 2)
+		hash, sequence := d.Bytes(), d.Uint()
+		if len(hash) != len(MirrorKey{}.Hash) {
+			d.Fail("a key hash of the wrong length")
+			return nil
+		}
+		keys = append(keys, MirrorKey{[16]byte(hash), sequence})
+	}
+	return keys
 }
 
 func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
@@ -250,7 +292,7 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 		Action: MirrorAction(d.Choice()), Path: d.String(), RequestedMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
 		Force: d.Bool(), SequenceGap: d.Int(),
 	}
-	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch); refusal != nil {
+	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, !r.NoBreaks); refusal != nil {
 		return refusal
 	}
 	d.skipFields(fields - mirrorCommandFields)
@@ -272,7 +314,8 @@ func decodeChanges(d *Decoder, r *Request) {
 
 // AppendMirrorState appends m, as listed by a Mirrors request and stored in snapshots.
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
-	dst = AppendUint(AppendString(AppendArray(dst, mirrorStateFields), m.Path), uint64(m.Phase))
+	dst = AppendArray(dst, optional(mirrorStateFields, 1, m.SourceLevel != 0))
+	dst = AppendUint(AppendString(dst, m.Path), uint64(m.Phase))
 	dst = appendClusters(AppendString(AppendBytes(dst, m.Source[:]), m.SourcePath), m.Upstream)
 	dst = AppendUint(appendCheckpoint(AppendUint(dst, uint64(m.Fence)), m.Checkpoint), uint64(m.Settled))
 	for _, s := range [...]string{m.Problem, m.Unreleased, m.RejectedPath, m.RejectedUser} {
@@ -280,6 +323,9 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	}
 	for _, n := range [...]int64{m.SyncedMS, m.Resyncs, m.SequenceGap, m.Rejected, m.RejectedMS} {
 		dst = AppendInt(dst, n)
+	}
+	if m.SourceLevel != 0 {
+		dst = AppendUint(dst, m.SourceLevel)
 	}
 	return dst
 }
@@ -292,6 +338,10 @@ func (d *Decoder) MirrorState() MirrorState {
 		Upstream: decodeClusters(d), Fence: znode.Zxid(d.Uint()), Checkpoint: decodeCheckpoint(d), Settled: znode.Zxid(d.Uint()),
 		Problem: d.String(), Unreleased: d.String(), RejectedPath: d.String(), RejectedUser: d.String(),
 		SyncedMS: d.Int(), Resyncs: d.Int(), SequenceGap: d.Int(), Rejected: d.Int(), RejectedMS: d.Int(),
+	}
+	if fields > mirrorStateFields {
+		m.SourceLevel = d.Uint()
+		fields--
 	}
 	d.skipFields(fields - mirrorStateFields)
 	return m

@@ -55,6 +55,9 @@ type Request struct {
 	// NoMirror makes Decode treat Mirror, Changes and Mirrors as unknown. Reset keeps it.
 	NoMirror bool
 
+	// NoBreaks makes Decode skip the Level and Keys of a [MirrorBatch]. Reset keeps it.
+	NoBreaks bool
+
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
 	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
@@ -163,6 +166,7 @@ func (r *Request) Reset() {
 		NoSequences:  r.NoSequences,
 		NoNamespaces: r.NoNamespaces,
 		NoMirror:     r.NoMirror,
+		NoBreaks:     r.NoBreaks,
 		ZooKeeper:    r.ZooKeeper,
 		Ops:          emptied(r.Ops),
 		Reads:        emptied(r.Reads),

@@ -16,9 +16,6 @@ const (
 	// source transaction and the rest of its batch can delete.
 	replicateDeletesMax = 2 * MaxTreeNodes
 
-	// releaseNodesMax bounds the nodes that one [Tree.Release] rewrites, to about 20 ms.
-	releaseNodesMax = 10_000
-
 	// replicatedMS is the touch time of a replicated container or TTL node. Only its source may
 	// expire it.
 	replicatedMS = math.MaxInt64
@@ -44,6 +41,11 @@ type Delta struct {
 	Namespaced bool // the source node is in a namespace, where its ACL has no effect
 }
 
+// shrinks reports whether d has less data than n, or as much and a shorter ACL. n may be nil.
+func (d *Delta) shrinks(n *Node) bool {
+	return n != nil && d.Op == DeltaPut && cmp.Or(len(d.Data)-len(n.Data()), len(d.ACL)-len(n.ACL())) < 0
+}
+
 // A Replication is one update of a subtree that follows another cluster.
 type Replication struct {
 	Root   string
@@ -52,6 +54,9 @@ type Replication struct {
 	// Unless From is empty, Deltas list every node from From up to but excluding To, and other nodes
 	// in that range are deleted. An empty To is the end of the subtree.
 	From, To string
+
+	// Shrink skips the deltas that would not make an existing node smaller.
+	Shrink bool
 
 	// Pinned reports whether a node must outlive its counterpart. Its descendants are still deleted.
 	Pinned func(path string) bool
@@ -84,8 +89,12 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 	p := replicator{Tree: t, txn: txn, pinned: r.Pinned, deletes: replicateDeletesMax}
 	aclBytes := t.aclBytes
 	err := p.prune(r)
-	for i := 0; i < len(r.Deltas) && err == nil && p.Unfinished == ""; i++ {
-		switch d := &r.Deltas[i]; d.Op {
+	deltas := r.Deltas
+	if r.Shrink {
+		deltas = slices.DeleteFunc(slices.Clone(deltas), func(d Delta) bool { return !d.shrinks(t.Get(d.Path)) })
+	}
+	for i := 0; i < len(deltas) && err == nil && p.Unfinished == ""; i++ {
+		switch d := &deltas[i]; d.Op {
 		case DeltaPut:
 			err = p.overwrite(r.Root, d)
 		case DeltaCount:
@@ -94,8 +103,8 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 			}
 		}
 	}
-	for i := 0; i < len(r.Deltas) && err == nil && p.Unfinished == ""; i++ {
-		p.count(&r.Deltas[i])
+	for i := 0; i < len(deltas) && err == nil && p.Unfinished == ""; i++ {
+		p.count(&deltas[i])
 	}
 	if err == nil {
 		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(r.Root, txn.Metadata))
@@ -225,6 +234,10 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	n.at, n.czxid = old.at, old.czxid
 	n.setChildren(old.pzxid(), old.Created(), old.children())
 	set := n.version != old.version || n.mtimeMS != old.mtimeMS || n.Null() != old.Null() || !bytes.Equal(n.Data(), old.Data())
+	if p.txn.Breaks && n.ctimeMS != old.ctimeMS { // the source has recreated the node
+		n.renumber(p.txn.Zxid)
+		set = true
+	}
 	if !set {
 		n.mzxid, n.data = old.mzxid, old.data
 		if n.ctimeMS == old.ctimeMS && *n.rare() == *old.rare() {
@@ -273,36 +286,4 @@ func (p *replicator) count(d *Delta) {
 	if old := p.Get(d.Path); old != nil && d.Created > old.Created() && old.Kind() != Ephemeral {
 		p.do(step{old: old, new: old.withChildren(0, d.Created, old.children())})
 	}
-}
-
-// Release turns replicated nodes of the subtree at root into ordinary ones, starting at the path
-// from. Their lifetimes restart, and their sequence counters skip gap values. A container that has
-// never had a child keeps its counter, because it would otherwise be deleted at once.
-func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
-	p := replicator{Tree: t, txn: txn}
-	var nodes []*Node
-	t.WalkFrom(root, from, func(n *Node) bool {
-		if len(nodes) == releaseNodesMax {
-			p.Unfinished = n.at.path
-			return false
-		}
-		nodes = append(nodes, n)
-		return true
-	})
-	for _, old := range nodes {
-		n, kind := *old, old.Kind()
-		if kind != Ephemeral && (kind != Container || n.Created() > 0) {
-			n.setChildren(n.pzxid(), min(n.Created()+gap, maxCounter), n.children())
-		}
-		if kind.Expires() {
-			x := *n.extra
-			x.touchMS = txn.ClockMS
-			n.extra = &x
-		} else if n.Created() == old.Created() {
-			continue
-		}
-		n.hash = n.contentHash() + n.metaHash()
-		t.do(step{old: old, new: &n})
-	}
-	return p.finish()
 }

@@ -39,6 +39,10 @@ type Txn struct {
 	// may be larger.
 	ResultBytesMax int64
 
+	// Breaks makes [Tree.Replicate] and [Tree.Release] follow rules H-3 and H-4, as they do since
+	// feature level 11.
+	Breaks bool
+
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
 	// path of each node that is created, deleted, set or given an ACL. A func would make Txn
 	// incomparable.

@@ -26,6 +26,9 @@ func Within(path, root string) bool {
 	return root == "/" || strings.HasPrefix(path, root) && (len(path) == len(root) || path[len(root)] == '/')
 }
 
+// Overlap reports whether the subtrees at a and b have a node in common.
+func Overlap(a, b string) bool { return Within(a, b) || Within(b, a) }
+
 // Relative returns the part of path that comes after root, without a slash at its ends; "" for root itself. path is root or below it.
 func Relative(path, root string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(path, strings.TrimSuffix(root, "/")), "/")

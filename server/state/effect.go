@@ -42,13 +42,14 @@ const (
 	Raised
 	// QuotaExceeded: a soft quota was exceeded. Detail.
 	QuotaExceeded
-	// Imported: nodes were created with another service's zxids, so the change history cannot
-	// reconstruct earlier trees. Zxid.
+	// Imported: nodes were created with another service's zxids. It is a break in history. Zxid (the
+	// first position in the new history), Detail (the root of the subtree).
 	Imported
 	// Unsupported: this release does not support the cluster's feature level, and the server must
 	// stop. Detail.
 	Unsupported
-	// Refounded: a restored cluster skipped the zxids that its predecessors may have used. Zxid.
+	// Refounded: a restored cluster skipped the zxids that its predecessors may have used. It is a
+	// break like Imported.
 	Refounded
 	// Migrated: a [Batch.Migrate] was applied. Number (its ID), Detail (its error, or empty).
 	Migrated
@@ -57,6 +58,10 @@ const (
 	// RepliedEtcd: a [Batch.Etcd] completed. Session (its client), Zxid, Code, Detail (the client's
 	// namespace), and Etcd or Failed.
 	RepliedEtcd
+	// Demoted: a subtree became a standby. It is a break like Imported.
+	Demoted
+	// Promoted: a standby became writable. It is a break like Imported, but also concerns live watches.
+	Promoted
 )
 
 // Effect is one consequence of a command. Changes and Results are valid until the next

@@ -36,6 +36,10 @@ type keyRecord struct {
 	request  fingerprint
 	expires  session.Clock
 	reply    []byte
+
+	// These are zero below [LevelBreaks].
+	zxid  znode.Zxid // of the write or, if that changed nothing, of the next one
+	scope string     // see [scopeOf]
 }
 
 // fingerprint is a truncated SHA-256 hash.
@@ -70,7 +74,10 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		keyID:    keyID{s.caller(id).User, fingerprintOf([]byte(req.Idempotency.Key))},
 		sequence: req.Idempotency.Sequence,
 		request:  requestFingerprint(id, req),
-		expires:  s.sessions.Clock() + session.MaxStepMS + keyRetentionMS,
+		expires:  s.keyExpiry(),
+	}
+	if s.level >= LevelBreaks {
+		r.zxid, r.scope = s.zxid+1, scopeOf(req)
 	}
 	switch first := s.keys.records[r.keyID]; {
 	case first != nil && first.precedes(r.sequence):
@@ -82,6 +89,10 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: "use a new key for each request"}), false
 	case s.level < LevelAccounts && (s.keys.bytes >= keyBytesMax || s.ledger.users[r.user][heldKeys] >= userKeyBytesMax):
 		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"}), false
+	}
+	if s.usedInSource(r) {
+		const detail = "this idempotency key was used before a failover; read the nodes to learn the outcome"
+		return s.encodeFailure(wire.CodeForgotten, &znode.Error{Detail: detail}), false
 	}
 	limit, scarce := s.keyLimit(r.user)
 	if limit.bytes > 0 && s.keysExhausted(r.user, limit.account) {
@@ -106,6 +117,10 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	s.keys.add(r)
 	s.charge(r.user, heldKeys, r.size())
 	return reply, false
+}
+
+func (s *State) keyExpiry() session.Clock {
+	return s.sessions.Clock() + session.MaxStepMS + keyRetentionMS
 }
 
 // keyLimit returns the limit on a reply that is stored under one of user's keys. Capacity is scarce
@@ -192,23 +207,31 @@ func (t *keyTable) all() []*keyRecord {
 
 // expireKeys removes the records that have expired on the cluster clock.
 func (s *State) expireKeys() {
-	for len(s.keys.records) > 0 {
-		r, _ := s.keys.queue.Min()
-		if r.expires > s.sessions.Clock() {
+	s.keys.expire(s.sessions.Clock(), s.forgetKey)
+	s.inherited.expire(s.sessions.Clock(), s.inherited.remove)
+}
+
+func (t *keyTable) expire(now session.Clock, remove func(*keyRecord)) {
+	for len(t.records) > 0 {
+		r, _ := t.queue.Min()
+		if r.expires > now {
 			return
 		}
-		s.forgetKey(r)
+		remove(r)
 	}
-	s.keys = keyTable{} // maps do not shrink
+	*t = keyTable{} // maps do not shrink
 }
 
 func (s *State) forgetKey(r *keyRecord) {
-	t := &s.keys
+	s.keys.remove(r)
+	s.charge(r.user, heldKeys, -r.size())
+}
+
+func (t *keyTable) remove(r *keyRecord) {
 	t.queue.Delete(r)
 	delete(t.records, r.keyID)
 	t.bytes -= r.size()
 	t.digest -= r.hash()
-	s.charge(r.user, heldKeys, -r.size())
 }
 
 // precedes reports whether a write with the given sequence number may replace r.
@@ -220,14 +243,25 @@ func (r *keyRecord) hash() uint64 { return xxhash.Sum64(r.appendTo(nil)) }
 func (r *keyRecord) appendTo(b []byte) []byte {
 	b = wire.AppendBytes(wire.AppendString(b, r.user), r.key[:])
 	b = wire.AppendInt(wire.AppendBytes(b, r.request[:]), int64(r.expires))
-	if b = wire.AppendBytes(b, r.reply); r.sequence > 0 {
+	b = wire.AppendBytes(b, r.reply)
+	if r.fields() > keyFields {
 		b = wire.AppendUint(b, r.sequence)
+	}
+	if r.zxid != 0 {
+		b = wire.AppendString(wire.AppendUint(b, uint64(r.zxid)), r.scope)
 	}
 	return b
 }
 
 // fields returns the number of fields in r's snapshot record.
-func (r *keyRecord) fields() int { return keyFields + int(min(r.sequence, 1)) }
+func (r *keyRecord) fields() int {
+	if r.zxid != 0 {
+		return scopedKeyFields
+	}
+	return keyFields + int(min(r.sequence, 1))
+}
+
+const scopedKeyFields = keyFields + 3
 
 func decodeKeyRecord(d *wire.Decoder, fields int) *keyRecord {
 	r := &keyRecord{
@@ -236,6 +270,9 @@ func decodeKeyRecord(d *wire.Decoder, fields int) *keyRecord {
 	}
 	if fields > keyFields {
 		r.sequence = d.Uint()
+	}
+	if fields >= scopedKeyFields {
+		r.zxid, r.scope = znode.Zxid(d.Uint()), d.String()
 	}
 	return r
 }

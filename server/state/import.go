@@ -63,7 +63,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	txn := s.txn(by)
 	txn.Zxid = max(txn.Zxid, p.Zxid)
 	if s.level >= LevelStrict && p.Part == 0 { // the source may have moved on, or been imported before
-		txn.Zxid = max(txn.Zxid, clockZxid(p.Zxid, txn.TimeMS))
+		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(p.Zxid))
 	}
 	var failed *znode.Error
 	if s.changes, failed = s.tree.Import(txn, p.Nodes, s.changes); failed != nil {
@@ -72,7 +72,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	}
 	s.commit(txn, s.changes)
 	*i = imported{id: p.ID, next: p.Part + 1, ended: p.Last}
-	s.effects = append(s.effects, Effect{Kind: Imported, Zxid: txn.Zxid})
+	s.breakHistory(Imported, "/", txn.Zxid)
 	return outcome{}
 }
 

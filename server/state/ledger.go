@@ -103,7 +103,7 @@ func (s *State) Footprint() int64 {
 	if s.level < LevelAccounts {
 		return s.tree.Footprint()
 	}
-	return s.tree.Footprint() + s.tree.ACLFootprint() + s.ledger.total.sum()
+	return s.tree.Footprint() + s.tree.ACLFootprint() + s.ledger.total.sum() + s.inherited.bytes
 }
 
 // SessionsFootprint estimates the memory of the sessions that have an identity, in bytes.

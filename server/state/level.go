@@ -25,6 +25,7 @@ const (
 	LevelMigration                    // a cluster can take over from a running ZooKeeper, and hand back
 	LevelAccounts                     // all replicated memory is charged to a namespace
 	LevelEtcd                         // etcd clients can write: see [Batch.Etcd]
+	LevelBreaks                       // guards and idempotency keys hold across a break in history: see breaks.go
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -38,7 +39,7 @@ const (
 
 	LevelMirror = LevelAccounts // see [wire.MirrorCommand]
 
-	LevelNewest = LevelEtcd // the newest one that this release knows
+	LevelNewest = LevelBreaks // the newest one that this release knows
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -66,6 +67,10 @@ var changes = [LevelNewest + 1]string{
 		"and sessions adopted from ZooKeeper are named after their client's address",
 
 	LevelEtcd: "etcd clients can connect, and etcd exports can be imported for them",
+
+	LevelBreaks: "after a restore or promotion, earlier leases cannot write and zxids have at most 14 digits, " +
+		"standbys keep idempotency keys and queue attempts, and follow large moves within their quota, " +
+		"and a forgotten mirror cannot restart",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.

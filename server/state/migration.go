@@ -85,7 +85,7 @@ func (s *State) copyPart(c *migration.Command) error {
 // the ephemeral nodes that ZooKeeper leaked.
 func (s *State) takeOver() {
 	txn := s.txn(0)
-	txn.Zxid = clockZxid(s.zxid|math.MaxUint32, txn.TimeMS)
+	txn.Zxid = s.zxidAfterBreak(s.zxid | math.MaxUint32)
 	for _, owner := range s.tree.Owners() {
 		if !s.sessions.Used(session.ID(owner)) {
 			s.tree.CloseOwner(txn, owner, nil)
@@ -93,5 +93,5 @@ func (s *State) takeOver() {
 	}
 	s.zxid, s.migration.FirstZxid = txn.Zxid, txn.Zxid
 	s.sessions.GrantGrace(txn.TimeMS - s.migration.StoppedMS)
-	s.effects = append(s.effects, Effect{Kind: Imported, Zxid: s.zxid})
+	s.breakHistory(Imported, "/", s.zxid)
 }

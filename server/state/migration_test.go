@@ -106,7 +106,7 @@ func TestMigrationExtendsDeadlinesByTheOutage(t *testing.T) {
 
 func TestMigrationSkipsAdoptedSessionIDs(t *testing.T) {
 	r := aboutToSwitch(t)
-	taken := session.ID(clockZxid(0, 0) + 1)
+	taken := session.ID(shortZxid(0) + 1)
 	r.migrate(migration.Command{Op: migration.Copy, Zxid: 9, CaughtUpMS: 2, Sessions: []migration.Session{{ID: taken, TimeoutMS: 1}}}, migration.Command{Op: migration.Open})
 	if id := r.open(adoptedTimeoutMS); id != taken+1 {
 		t.Errorf("opened session %v, want %v", id, taken+1)

@@ -17,14 +17,6 @@ const (
 	// mirrorsMax and namespaceMirrorsMax bound the mirror records outside namespaces and in each
 	// namespace. Every clock step hashes all of them.
 	mirrorsMax, namespaceMirrorsMax = 64, 8
-
-	// SequenceGapMax keeps the first sequence numbers after a promotion within ten digits and
-	// ZooKeeper's 32-bit counter.
-	SequenceGapMax = 1_000_000_000
-
-	// openZxidMax bounds the zxid that anyone may advance an open cluster to. Such a cluster may have no
-	// administrator, and must still be able to fail over with a wrong clock.
-	openZxidMax = 8 * zxidEra
 )
 
 // Mirrors returns the records of the mirrored subtrees, which are disjoint, in the order of
@@ -108,11 +100,14 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	if !txn.Caller.Allowed(access.Admin, c.Path, s.tree.Get(nearest).ACL()) {
 		return mirrorError(wire.CodeNoAuth, c.Path, "managing a mirror needs permission to administer its root")
 	}
-	if c.Action == wire.MirrorStart || c.Action == wire.MirrorReset {
-		return s.startMirror(txn, c)
-	}
 	i, found := s.findMirror(c.Path)
-	if !found {
+	follows := c.Action == wire.MirrorApply || c.Action == wire.MirrorReport || c.Action == wire.MirrorShrink && s.level >= LevelBreaks
+	switch {
+	case !found && (follows || c.Action == wire.MirrorStart) && s.wasForgotten(c.Path):
+		return mirrorError(wire.CodeMismatch, c.Path, "the standby was promoted")
+	case c.Action == wire.MirrorStart || c.Action == wire.MirrorReset:
+		return s.startMirror(txn, c)
+	case !found:
 		return mirrorError(wire.CodeNoNode, c.Path, "no mirror has this root")
 	}
 	switch m := &s.mirrors[i]; {
@@ -121,13 +116,15 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case c.Action == wire.MirrorForget && m.Phase != wire.MirrorPromoted:
 		return mirrorError(wire.CodeBadArguments, c.Path, "promote the standby first")
 	case c.Action == wire.MirrorForget:
-		s.mirrors = slices.Delete(s.mirrors, i, i+1)
-	case c.Action != wire.MirrorApply && c.Action != wire.MirrorReport:
+		s.forgetMirror(i)
+	case !follows:
 		return mirrorError(wire.CodeUnimplemented, c.Path, "unknown mirror action %d", c.Action)
 	case m.Phase != wire.MirrorStandby:
 		return mirrorError(wire.CodeMismatch, c.Path, "the standby was promoted")
 	case c.Action == wire.MirrorReport:
 		m.Problem = c.Problem
+	case c.Action == wire.MirrorShrink:
+		return s.shrink(txn, m, &c.Batch)
 	default:
 		return s.applyBatch(txn, m, c)
 	}
@@ -144,7 +141,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	for j := range s.mirrors {
 		switch path := s.mirrors[j].Path; {
 		case path == c.Path && c.Action == wire.MirrorReset:
-		case nodepath.Within(path, c.Path) || nodepath.Within(c.Path, path):
+		case nodepath.Overlap(path, c.Path):
 			return mirrorError(wire.CodeNodeExists, c.Path, "it overlaps the mirror at %s", path)
 		case s.Access().NamespaceAt(path) == namespace:
 			siblings++
@@ -162,9 +159,18 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	if found {
 		m.Fence = s.mirrors[i].Fence // the previous source's fences may still be in use
 	}
+	// Moving past the source's zxids exposes a client that arrives before the promotion. A short zxid
+	// is enough, because a standby issues no fences, and a position ahead of it is rejected.
+	first := s.zxid
+	if s.level >= LevelBreaks {
+		first = max(first, shortZxid(txn.TimeMS))
+	}
+	txn.Zxid = first + 1
 	if err := s.applyBatch(txn, &m, c); err != nil {
 		return err
 	}
+	s.skipTo(max(s.zxid, first))
+	s.breakHistory(Demoted, m.Path, first)
 	if found {
 		s.mirrors[i] = m
 	} else {
@@ -210,19 +216,17 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 	if err = cmp.Or(s.checkLoop(c), s.checkFence(txn.Caller, m.Path, max(b.Fence, b.To.Zxid)), err); err != nil {
 		return err
 	}
-	done, err := s.tree.Replicate(txn, r)
+	unfinished, err := s.replicate(txn, r)
 	if err != nil {
 		return err
 	}
-	if len(done.Changes)+len(done.Before) > 0 {
-		s.commit(txn, done.Changes)
-		s.replacedACLs = done.Before
-	}
+	m.SourceLevel = b.Level
 	m.Upstream, m.Fence, m.Problem = b.Upstream, max(m.Fence, b.Fence, b.To.Zxid), ""
-	if done.Unfinished != "" {
-		rewind(m, done.Unfinished)
+	if unfinished != "" {
+		rewind(m, unfinished)
 		return nil
 	}
+	s.inheritKeys(m.Path, txn.Zxid, b.Keys)
 	if b.From.Complete() && (b.Listed != "" || !b.To.Complete()) {
 		m.Resyncs++
 	}
@@ -233,6 +237,37 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 		m.SyncedMS = max(min(c.RequestedMS, txn.TimeMS), 0)
 	}
 	return nil
+}
+
+// shrink deletes and shortens the nodes that b's listing shows to be outdated. A copy that takes
+// several batches holds old and new nodes at once, and may only fit once the old ones are gone.
+//
+// The whole subtree is compared again afterwards, so b may be of any age. But a late b must not
+// disturb a copy that another mirror has completed since b.From.
+func (s *State) shrink(txn znode.Txn, m *wire.MirrorState, b *wire.MirrorBatch) *znode.Error {
+	if b.Source != m.Source || b.Path != m.SourcePath || m.Checkpoint.Complete() && b.From != m.Checkpoint {
+		return mirrorError(wire.CodeMismatch, m.Path, "the standby has moved on")
+	}
+	r, err := s.replication(m.Path, b)
+	if err != nil {
+		return err
+	}
+	r.Shrink = true
+	if _, err := s.replicate(txn, r); err != nil {
+		return err
+	}
+	rewind(m, m.Path)
+	return nil
+}
+
+// replicate commits r. For the result, see [znode.Replicated].
+func (s *State) replicate(txn znode.Txn, r *znode.Replication) (unfinished string, _ *znode.Error) {
+	done, err := s.tree.Replicate(txn, r)
+	if len(done.Changes)+len(done.Before) > 0 {
+		s.commit(txn, done.Changes)
+		s.replacedACLs = done.Before
+	}
+	return done.Unfinished, err
 }
 
 // replication validates b and moves its paths to the subtree at root.
@@ -282,45 +317,4 @@ func checkExposure(d *znode.Delta, anonymous *access.Caller, namespaced bool) *z
 		return nil
 	}
 	return mirrorError(wire.CodeInvalidACL, d.Path, "the copy would be less protected: %s", why)
-}
-
-// checkFence checks that caller may have the cluster's zxid advanced to z. Zxids beyond the current
-// era affect all tenants, because they are not exact as JSON numbers.
-func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *znode.Error {
-	switch {
-	case z > zxidMax/2:
-		return mirrorError(wire.CodeBadArguments, path, "the source cannot have zxid %v", z)
-	case z/zxidEra > s.zxid/zxidEra && !caller.Administrator() && (z > openZxidMax || s.Access().Required() || s.Access().NamespaceAt(path) != ""):
-		return mirrorError(wire.CodeNoAuth, path, "the source's zxids are ahead of this cluster's clock; check the clocks, or log in as an administrator")
-	}
-	return nil
-}
-
-// promote performs one step of a promotion. The first stops the mirror and advances the zxid as a
-// restore does, because the source may have issued fences that the mirror never saw. The subtree
-// becomes writable with the last.
-func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
-	switch {
-	case m.Phase == wire.MirrorPromoted:
-		return nil
-	case m.Phase == wire.MirrorPromoting:
-	case c.SequenceGap < 0 || c.SequenceGap > SequenceGapMax:
-		return mirrorError(wire.CodeBadArguments, m.Path, "the sequence gap must be between 0 and %d", SequenceGapMax)
-	case !m.Checkpoint.Complete() && !c.Force:
-		return mirrorError(wire.CodeNotReached, m.Path, "the standby is resynchronizing and matches no state of its source")
-	default:
-		txn.Zxid = max(txn.Zxid, clockZxid(m.Fence, txn.TimeMS))
-		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
-			return err
-		}
-		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
-		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
-	}
-	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap)
-	s.commit(txn, nil)
-	s.replacedACLs = done.Before
-	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
-		m.Phase = wire.MirrorPromoted
-	}
-	return nil
 }

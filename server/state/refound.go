@@ -10,32 +10,6 @@ import (
 // ZxidGap is how far the log index of a restored cluster starts above the zxid of its data.
 const ZxidGap = 1 << 40
 
-// A restored, recovered or imported cluster cannot know which zxids its predecessors issued after
-// the data was saved. It therefore continues at the wall clock time in microseconds. That exceeds
-// them all, provided they averaged fewer than a million transactions per second and the clock error
-// is small compared to the time since the previous restore.
-const (
-	zxidsPerMS = 1000
-
-	// zxidEra is the range that the clock maps to, until the year 2255. Zxids in the first era are
-	// exact as JSON numbers.
-	zxidEra = 1 << 53
-
-	// clockFloorMS, 2020-01-01, replaces the reading of a clock that was never set.
-	clockFloorMS = 1_577_836_800_000
-)
-
-// clockZxid returns the zxid at which a cluster continues from last at wall clock time nowMS. Data
-// that is ahead of the clock moves to the next era, where the result again grows with time.
-func clockZxid(last znode.Zxid, nowMS int64) znode.Zxid {
-	nowMS = min(max(nowMS, clockFloorMS), zxidEra/zxidsPerMS)
-	next := last - last%zxidEra + znode.Zxid(nowMS*zxidsPerMS)
-	if next <= last {
-		next += zxidEra
-	}
-	return next
-}
-
 // zxidMax is the highest zxid from which a cluster may go on. No cluster reaches it.
 const zxidMax = 1 << 62
 
@@ -79,8 +53,11 @@ func (s *State) Refound() error {
 // finishRefounding completes [State.Refound] with the time of the first entry. It needs no feature
 // level, because releases without it reject the snapshot that Refound produces.
 func (s *State) finishRefounding() {
-	s.skipTo(clockZxid(s.zxid, s.header.TimeMS))
+	s.skipTo(s.zxidAfterBreak(s.zxid))
+	if s.level >= LevelBreaks {
+		s.tree.RenumberTTLNodes(s.zxid) // a lost write may have given a lease to someone else (H-3)
+	}
 	s.refounding = false
 	s.refoundCluster()
-	s.effects = append(s.effects, Effect{Kind: Refounded, Zxid: s.zxid})
+	s.breakHistory(Refounded, "/", s.zxid)
 }

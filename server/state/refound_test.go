@@ -63,9 +63,14 @@ func TestRefoundRejectsImpossibleZxid(t *testing.T) {
 func TestFencesNeverRepeat(t *testing.T) {
 	slow.Skip(t)
 	const skewMS, downtimeMS = 400, 1000
-	for seed := range uint64(60) {
+	for seed := range uint64(90) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		r := newReplicaAt(t, LevelFirst+Level(rng.IntN(int(LevelNewest))))
+		// An import cannot know that a cluster at a lower level has used the same source.
+		level, importLevel, perMS, limit := LevelFirst+Level(rng.IntN(int(LevelEtcd))), LevelEtcd, int64(zxidsPerMS), znode.Zxid(zxidEra)
+		if seed >= 60 {
+			level, importLevel, perMS, limit = LevelNewest, LevelNewest, shortZxidsPerMS, 1e14
+		}
+		r := newReplicaAt(t, level)
 		nowMS, source := int64(1_800_000_000_000), znode.Zxid(7<<32)
 		if seed%4 == 0 { // data from a source whose zxids are ahead of the clock
 			source = 1<<60 + 1<<52
@@ -100,19 +105,19 @@ func TestFencesNeverRepeat(t *testing.T) {
 			case 2:
 				restore(survivor)
 			case 3:
-				replace(newReplicaAt(t, LevelNewest))
+				replace(newReplicaAt(t, importLevel))
 				r.send(r.open(5000), wire.Request{Kind: wire.Import, Seq: 1, Import: wire.ImportPart{ID: 1, Last: true, Zxid: source}})
 			}
 			survivor = r.save()
 			path := fmt.Sprint("/lock-", step)
 			r.write(r.open(5000), wire.Create, 1, create(path, znode.ModeEphemeral))
 			fence := r.s.Tree().Get(path).Stat().Czxid
-			if fence <= highest || int64(fence) < 0 || source < zxidEra && fence >= zxidEra {
+			if fence <= highest || int64(fence) < 0 || source < zxidEra && fence >= limit {
 				t.Fatalf("seed %d, step %d: fence %d follows %d", seed, step, fence, highest)
 			}
 			busyMS := rng.Int64N(1_000_000)
 			nowMS += busyMS
-			r.s.zxid += znode.Zxid(busyMS * zxidsPerMS * rng.Int64N(2))
+			r.s.zxid += znode.Zxid(busyMS * perMS * rng.Int64N(2))
 			highest = r.s.Zxid()
 		}
 	}

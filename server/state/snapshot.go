@@ -42,6 +42,8 @@ type Snapshot struct {
 	refounding bool
 	migration  migration.State
 	mirrors    []wire.MirrorState
+	forgotten  []fingerprint
+	inherited  []*keyRecord
 	etcd       etcdState
 }
 
@@ -54,6 +56,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.positions = slices.Clone(s.positions)
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
+	n.forgotten, n.inherited = slices.Clone(s.forgotten), s.inherited.all()
 	n.etcd = etcdState{epoch: s.etcd.epoch, writes: slices.Clone(s.etcd.writes)}
 	return n
 }
@@ -94,12 +97,14 @@ const (
 	sectionObservers = 9 // [9, changes, [server, …]], if there was a change
 	sectionIdentity  = 7 // [7, session, identity, owner if different]: follows its session
 
-	sectionKey        = 10 // [10, user, key, request, expiry, reply]: an idempotency key, in expiry order
+	sectionKey        = 10 // [10, user, key, request, expiry, reply, sequence, zxid, scope]: in expiry order
 	sectionRefounding = 11 // [11]: the next entry is the first of a restored cluster
 	sectionPosition   = 14 // [14, server, boot, number]: see [Order]
 	sectionMigration  = 12 // [12, state], if the cluster was created for a take-over
 	sectionMirror     = 15 // [15, mirror]: see [wire.MirrorState]; in path order
 	sectionEtcd       = 16 // [16, epoch, [[server, boot, number], …]]: see etcdState
+	sectionForgotten  = 17 // [17, hash]: the root of a forgotten mirror, oldest first
+	sectionInherited  = 18 // like sectionKey, for a key that a mirror has carried
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It briefly holds shared for
@@ -181,6 +186,12 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	for i := range n.mirrors {
 		out.end(wire.AppendMirrorState(out.begin(2, sectionMirror), &n.mirrors[i]))
+	}
+	for _, root := range n.forgotten {
+		out.end(wire.AppendBytes(out.begin(2, sectionForgotten), root[:]))
+	}
+	for _, r := range n.inherited {
+		out.end(r.appendTo(out.begin(r.fields(), sectionInherited)))
 	}
 	if !n.etcd.empty() {
 		out.end(n.etcd.appendTo(out.begin(etcdFields, sectionEtcd)))
@@ -337,7 +348,15 @@ func (l *restorer) value(d *wire.Decoder) error {
 		if want = keyFields; fields > want && l.state.level >= LevelAccounts {
 			want++
 		}
+		if fields > want && l.state.level >= LevelBreaks {
+			want = scopedKeyFields
+		}
 		l.state.keys.add(decodeKeyRecord(d, want))
+	case section == sectionInherited && l.state.level >= LevelBreaks:
+		want = scopedKeyFields
+		l.state.inherited.add(decodeKeyRecord(d, want))
+	case section == sectionForgotten && l.state.level >= LevelBreaks:
+		want, l.state.forgotten = 2, append(l.state.forgotten, decodeFingerprint(d))
 	case section == sectionPosition && l.state.level >= LevelPipelined:
 		want = positionFields
 		l.state.positions = append(l.state.positions, decodePosition(d))

@@ -26,6 +26,8 @@ type State struct {
 	positions positions
 	migration migration.State
 	mirrors   []wire.MirrorState
+	forgotten []fingerprint // the roots of promoted mirrors that have no record, oldest first
+	inherited keyTable      // the keys that mirrors have carried here
 	etcd      etcdState
 
 	refounding bool // between Refound and the first entry
@@ -80,7 +82,7 @@ func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 // or idempotency keys. Otherwise an idle cluster writes nothing to its log, and keeps session
 // tombstones for longer. A migration stops the clock while the cluster does not serve.
 func (s *State) NeedsClock() bool {
-	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.records) > 0)
+	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.records)+len(s.inherited.records) > 0)
 }
 
 // Digest returns a hash of the whole replicated state. It is always current, and independent of the
@@ -114,6 +116,12 @@ func (s *State) Digest() uint64 {
 	}
 	for i := range s.mirrors {
 		b = wire.AppendMirrorState(b, &s.mirrors[i])
+	}
+	for _, root := range s.forgotten {
+		b = wire.AppendBytes(b, root[:])
+	}
+	if len(s.inherited.records) > 0 {
+		b = wire.AppendUint(b, s.inherited.digest)
 	}
 	if !s.etcd.empty() {
 		b = s.etcd.appendTo(b)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -69,6 +70,11 @@ func (t *Table[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deli
 // that all its watches are complete below z. Watches that are not live yet get their Gap from
 // [Table.Step], which requires resetting the ring to zxid.
 func (t *Table[W]) Resync(since, zxid znode.Zxid, before, now Lookup, deliver func(W, Notification)) {
+	t.resync("/", since, zxid, before, now, deliver)
+}
+
+// resync is like Resync for the watches at, above and below root.
+func (t *Table[W]) resync(root string, since, zxid znode.Zxid, before, now Lookup, deliver func(W, Notification)) {
 	type missed struct {
 		kind  wire.WatchKind
 		event wire.Event
@@ -81,6 +87,9 @@ func (t *Table[W]) Resync(since, zxid znode.Zxid, before, now Lookup, deliver fu
 	}
 	var gaps []delivery[W]
 	for path, s := range t.index.paths {
+		if !nodepath.Overlap(path, root) {
+			continue
+		}
 		if s.data != nil {
 			if _, was := before(path); was {
 				e, fired := missedData(since, path, now)

@@ -18,7 +18,7 @@
 // A persistent watch has an ID, lasts until it is removed, and misses no change. A reconnecting
 // client states the zxid up to which it has all events. [Table.Step] replays the later ones from
 // the [Ring], one per change, and then makes the watch live. If the ring has evicted any of them,
-// the watch gets a Gap event.
+// or there was a break in history since ([Ring.Break]), the watch gets a Gap event.
 //
 // Watches belong to a connection rather than a session, and are not replicated. Neither is the
 // ring, which holds changes that this server applied since it started or installed a snapshot.

@@ -21,6 +21,7 @@ type Replay[W comparable] struct {
 	started bool     // the fields below are set
 	index   index[W] // of watches[:joined]
 	joined  int
+	broken  uint64     // the ring's, when the scan began
 	next    uint64     // position in the ring of the next change to look at
 	done    znode.Zxid // all events up to this zxid were delivered
 
@@ -88,18 +89,21 @@ func (t *Table[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
 // call. Watches removed in the meantime get no further events.
 func (t *Table[W]) Step(r *Replay[W], ring *Ring, now znode.Zxid, room int, deliver func(W, Notification)) (done bool) {
 	if r.left > 0 && (!r.started || r.next < ring.first) {
-		t.change++
-		r.number = t.change
-		r.start(ring, now)
+		t.restart(r, ring, now)
 	}
 	for looked := 0; r.left > 0; looked++ {
 		if room = r.deliver(room, deliver); r.delivered < len(r.deliveries) {
 			return false
 		}
+		// Restarting within a transaction would repeat events for the watches that the break spares.
+		if r.broken != ring.broken && (r.whole || r.change.Path == "") {
+			t.restart(r, ring, now)
+			continue
+		}
 		if r.next == ring.end {
 			break
 		}
-		if looked == StepChangesMax {
+		if looked >= StepChangesMax {
 			return false
 		}
 		t.change++
@@ -116,8 +120,10 @@ func (t *Table[W]) Step(r *Replay[W], ring *Ring, now znode.Zxid, room int, deli
 	return true
 }
 
-// start begins the scan, or restarts it if the ring has evicted the next change.
-func (r *Replay[W]) start(ring *Ring, now znode.Zxid) {
+// restart begins the scan, or begins it again after a break or the eviction of the next change.
+func (t *Table[W]) restart(r *Replay[W], ring *Ring, now znode.Zxid) {
+	t.change++
+	r.number, r.broken = t.change, ring.broken
 	for _, d := range r.deliveries[r.delivered:] {
 		if d.event == wire.EventGap { // or the gap would be lost
 			d.watch.spec.Since = d.from

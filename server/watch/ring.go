@@ -34,6 +34,9 @@ type Ring struct {
 	// evicted holds the newest evicted change of each namespace, by [slotOf], so that a busy team
 	// causes no gaps for quiet ones. Namespaces that share a slot only see more gaps.
 	evicted [namespaceSlots]znode.Zxid
+
+	breaks []historyBreak // oldest first
+	broken uint64         // calls of Break
 }
 
 const namespaceSlots = 1024
@@ -51,9 +54,9 @@ func slotOf(path string) (slot uint64, ok bool) {
 // floorAt returns the zxid after which the ring holds all changes at and below path.
 func (r *Ring) floorAt(path string) znode.Zxid {
 	if slot, ok := slotOf(path); ok {
-		return r.evicted[slot]
+		return max(r.evicted[slot], r.Start(path))
 	}
-	return r.floor
+	return max(r.floor, r.Start(path))
 }
 
 // entry is one change. It is compact because a server holds hundreds of thousands: the change type

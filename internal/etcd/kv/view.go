@@ -182,7 +182,7 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 // unchanged reports whether the tree proves that no key in an interval changed between a revision
 // and the point in time that was and pzxid describe.
 func (v *View) unchanged(in interval, revision znode.Zxid, was past, pzxid func(*znode.Node) znode.Zxid, budget *int) bool {
-	old, exists := revision >= v.Epoch, false
+	old, exists := revision >= max(v.Epoch, v.Floor), false
 	check := func(n *znode.Node) bool {
 		exists, old = true, old && n.Stat().Mzxid <= revision
 		return old

@@ -3,6 +3,7 @@ package kv
 import (
 	"cmp"
 
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -18,7 +19,7 @@ type Watch struct {
 	next    znode.Zxid // it needs no events before this revision
 	behind  bool       // it is in stream.behind; otherwise no event since next is undelivered
 	resumed bool       // next is the client's start revision, and was not checked yet
-	foreign bool       // next is a revision that this cluster has skipped
+	foreign bool       // next is a revision of another history
 }
 
 // Stream is a group of watches with one reader. Wake must not block.
@@ -55,7 +56,7 @@ func (b *Batch) Bytes() (bytes int) {
 // Index finds the watches that a change concerns. Each is filed under the longest prefix that all
 // its paths share. The zero value is empty.
 //
-// Add and Remove need the shared state lock and must not run concurrently. Notify, Rewind and Skip
+// Add and Remove need the shared state lock and must not run concurrently. The other methods
 // need the exclusive lock.
 type Index struct {
 	buckets map[string][]*Watch
@@ -140,12 +141,21 @@ func (x *Index) Rewind(zxid znode.Zxid) {
 // Skip reports that revision next follows last. A client that awaits one in between got it from
 // another cluster, whose changes it would otherwise never find out about.
 func (x *Index) Skip(last, next znode.Zxid) {
+	x.disown(func(w *Watch) bool { return last+1 < w.next && w.next < next })
+}
+
+// Break reports that the nodes at and below root have new revisions, for which there are no events.
+func (x *Index) Break(root string) {
+	x.disown(func(w *Watch) bool { return nodepath.Overlap(w.interval.dir, root) })
+}
+
+// disown ends the matching watches as compacted.
+func (x *Index) disown(matches func(*Watch) bool) {
 	for _, bucket := range x.buckets {
 		for _, w := range bucket {
-			if last+1 < w.next && w.next < next {
-				if w.foreign = true; !w.behind {
-					w.fallBehind(w.next)
-				}
+			w.foreign = w.foreign || matches(w)
+			if w.foreign && !w.behind {
+				w.fallBehind(w.next)
 			}
 		}
 	}
@@ -193,7 +203,7 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 		return b
 	}
 	if w.foreign || w.resumed && w.next < v.compacted() || !w.recover(v, scanned) {
-		return Batch{Watch: w, Revision: max(v.compacted(), v.History.Floor()+1, v.Epoch), Err: &znode.Error{Code: CodeCompacted}}
+		return Batch{Watch: w, Revision: max(v.compacted(), v.History.Floor()+1, v.Floor+1, v.Epoch), Err: &znode.Error{Code: CodeCompacted}}
 	}
 	w.resumed = false
 	bytes, start := 0, *scanned

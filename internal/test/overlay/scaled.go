@@ -20,7 +20,7 @@ func scaled() []Replacement {
 		scale("session/limits.go", "ExpirePerAdvance", 2),
 		scale("session/limits.go", "Window", 8),
 		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
-		scale("znode/replicate.go", "releaseNodesMax", 4),
+		scale("znode/release.go", "releaseNodesMax", 4),
 		scale("znode/replicate.go", "replicateDeletesMax", 8),
 		{File: "internal/etcd/kv/watch.go", Old: "const pollChangesMax, pollBytesMax = ", New: "const pollChangesMax, pollBytesMax = 4, 1 << 10 // "},
 	}

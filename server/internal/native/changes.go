@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -22,6 +23,9 @@ const (
 	// deltaBytes estimates a delta's size without its path, data and ACL. Charging it for skipped
 	// nodes too bounds the time that a batch holds the state lock.
 	deltaBytes = 64
+
+	// keyBytes bounds the size of an encoded [wire.MirrorKey].
+	keyBytes = 28
 )
 
 // mirrors serves one page of the visible mirrors that overlap a path.
@@ -35,7 +39,7 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 	out, list := wire.BeginEphemeralsResult(out)
 	p, start := newPage(req.Limit), len(out)
 	for _, m := range r.view.State.Mirrors() {
-		if nodepath.Compare(m.Path, req.After) <= 0 || !overlap(m.Path, req.Path) || !visible.Path(r.view.Caller, tree, m.Path) {
+		if nodepath.Compare(m.Path, req.After) <= 0 || !nodepath.Overlap(m.Path, req.Path) || !visible.Path(r.view.Caller, tree, m.Path) {
 			continue
 		}
 		if p.full(len(out) - start) {
@@ -63,8 +67,6 @@ func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
 	replace(&m.RejectedPath, m.Path)
 	replace(&m.Problem, "the mirror has failed; details need a role that can read the subtree")
 }
-
-func overlap(a, b string) bool { return nodepath.Within(a, b) || nodepath.Within(b, a) }
 
 // changes serves the batch that follows a mirror's checkpoint.
 func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
@@ -109,6 +111,9 @@ type batcher struct {
 
 func (b *batcher) fill() *znode.Error {
 	b.To = b.From
+	if b.State.Level() >= state.LevelBreaks {
+		b.Level = uint64(b.State.Level())
+	}
 	settled, resyncing := b.addUpstream()
 	switch {
 	case len(b.Upstream) > wire.MirrorUpstreamMax:
@@ -117,6 +122,7 @@ func (b *batcher) fill() *znode.Error {
 		return nil // the subtree matches no state of its own source
 	case b.From.Next == "/" || b.From.Zxid < settled || !b.History.Covers(b.Path, b.From.Zxid):
 		b.To = wire.Checkpoint{Zxid: b.State.Zxid(), Next: "/"}
+		b.addKeys()
 	default:
 		if err := b.addHistory(); err != nil {
 			return err
@@ -135,7 +141,7 @@ func (b *batcher) fill() *znode.Error {
 // resynchronization ended, and whether one is under way.
 func (b *batcher) addUpstream() (settled znode.Zxid, resyncing bool) {
 	for _, m := range b.State.Mirrors() {
-		if m.Phase != wire.MirrorStandby || !overlap(m.Path, b.Path) {
+		if m.Phase != wire.MirrorStandby || !nodepath.Overlap(m.Path, b.Path) {
 			continue
 		}
 		for _, cluster := range append([]wire.Cluster{m.Source}, m.Upstream...) {
@@ -143,9 +149,18 @@ func (b *batcher) addUpstream() (settled znode.Zxid, resyncing bool) {
 				b.Upstream = append(b.Upstream, cluster)
 			}
 		}
+		b.Level = min(b.Level, m.SourceLevel)
 		b.Fence, settled, resyncing = max(b.Fence, m.Fence), max(settled, m.Settled), resyncing || !m.Checkpoint.Complete()
 	}
 	return settled, resyncing
+}
+
+// addKeys adds the idempotency keys up to To.Zxid, if the client may read the subtree's root.
+func (b *batcher) addKeys() {
+	if visible.Path(b.Caller, b.tree, b.Path) {
+		b.Keys = b.State.MirrorKeys(b.Path, b.From.Zxid, b.To.Zxid)
+		b.bytes += len(b.Keys) * keyBytes
+	}
 }
 
 // touch describes how a node has changed since the checkpoint.
@@ -192,6 +207,7 @@ func (b *batcher) scan() map[string]touch {
 // to the first node that is missing.
 func (b *batcher) addHistory() *znode.Error {
 	touched := b.scan()
+	b.addKeys()
 	past, _ := b.History.Past(b.tree, b.Path, b.To.Zxid, b.State.Zxid()) // fill has checked the range
 	deleted := ""
 	for _, path := range slices.SortedFunc(maps.Keys(touched), nodepath.Compare) {

@@ -111,7 +111,7 @@ func (r *Responder) list(tree *znode.Tree, req *wire.Request) {
 		past, ok := r.view.History.Past(tree, req.Path, asOf, r.zxid)
 		if !ok {
 			r.fail(wire.CodeCompacted, &znode.Error{Path: req.Path, Detail: fmt.Sprintf(
-				"the listing started at zxid %v, but this server's history begins at %v; restart the listing", asOf, r.view.History.Floor())})
+				"the listing started at zxid %v, but this server's history begins at %v; restart the listing", asOf, max(r.view.History.Floor(), r.view.History.Start(req.Path)))})
 			return
 		}
 		exists = past.Walk(tree, req.Path, req.After, visit)

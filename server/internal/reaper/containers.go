@@ -33,7 +33,7 @@ const (
 func (r *Reaper) Observe(st *state.State, effects []state.Effect) {
 	for i := range effects {
 		switch e := &effects[i]; e.Kind {
-		case state.Imported:
+		case state.Imported, state.Promoted:
 			r.Restored(st)
 		case state.Watched:
 			r.Watch(st.Tree().Get(e.Detail))

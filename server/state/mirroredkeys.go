@@ -1,0 +1,114 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// A client may retry a write on a promoted standby that already holds its effect. Mirrors therefore
+// carry a hash of each idempotency key, and the standby rejects the retry (H-5). They do not carry
+// replies, whose zxids and paths are the source's. These values are part of feature level 11.
+const (
+	// inheritedKeysMax bounds the keys from other clusters to 12 MiB. The oldest are evicted.
+	inheritedKeysMax = 1 << 16
+
+	// scopeBytesMax bounds a key's scope. A wider scope only makes more mirrors carry the key.
+	scopeBytesMax = 48
+)
+
+// scopeOf returns the root of a subtree that contains all paths of req's operations, or "" if there
+// are none.
+func scopeOf(req *wire.Request) (scope string) {
+	for _, ops := range [...][]znode.Op{req.Ops, req.Else} {
+		for i := range ops {
+			scope = widen(widen(scope, ops[i].Path), ops[i].To)
+		}
+	}
+	return strings.Clone(scope) // so that it does not retain a long path
+}
+
+// widen returns a scope that contains both scope and path.
+func widen(scope, path string) string {
+	if !strings.HasPrefix(path, "/") {
+		return scope
+	}
+	if scope == "" {
+		scope = path
+	}
+	for len(scope) > scopeBytesMax || !nodepath.Within(path, scope) {
+		scope = nodepath.Parent(scope)
+	}
+	return scope
+}
+
+// inheritedID returns the ID of a key in other clusters, which does not reveal its user.
+func (id keyID) inheritedID() keyID {
+	return keyID{key: fingerprintOf(append(id.key[:], id.user...))}
+}
+
+// MirrorKeys returns the newest [wire.MirrorKeysMax] keys of the writes that may have concerned the
+// subtree at root, after transaction from and up to transaction to. Writes that failed count too,
+// because an HTTP request can consist of several, and its retry must stop at the first.
+func (s *State) MirrorKeys(root string, from, to znode.Zxid) (keys []wire.MirrorKey) {
+	for _, table := range [...]*keyTable{&s.keys, &s.inherited} {
+		table.newerThan(from, func(r *keyRecord) bool {
+			if len(keys) == wire.MirrorKeysMax {
+				return false
+			}
+			if r.zxid <= to && r.scope != "" && nodepath.Overlap(r.scope, root) {
+				id := r.keyID
+				if table == &s.keys {
+					id = id.inheritedID()
+				}
+				keys = append(keys, wire.MirrorKey{Hash: id.key, Sequence: r.sequence})
+			}
+			return true
+		})
+	}
+	return keys
+}
+
+// newerThan visits the records after zxid, latest expiry first, until visit returns false.
+func (t *keyTable) newerThan(zxid znode.Zxid, visit func(*keyRecord) bool) {
+	if t.queue == nil {
+		return
+	}
+	var older session.Clock // the expiry of a record up to zxid; all that expire sooner precede it
+	t.queue.Reverse(func(r *keyRecord) bool {
+		if r.zxid > zxid {
+			return visit(r)
+		}
+		older = max(older, r.expires)
+		return r.expires == older
+	})
+}
+
+// inheritKeys records the keys that the mirror at root has carried in transaction zxid.
+func (s *State) inheritKeys(root string, zxid znode.Zxid, keys []wire.MirrorKey) {
+	t, scope := &s.inherited, widen("", root)
+	for _, k := range keys {
+		r := &keyRecord{keyID: keyID{key: k.Hash}, sequence: k.Sequence, expires: s.keyExpiry(), zxid: zxid, scope: scope}
+		if old := t.records[r.keyID]; old != nil {
+			r.sequence, r.scope = max(r.sequence, old.sequence), widen(scope, old.scope)
+			t.remove(old)
+		} else if len(t.records) == inheritedKeysMax {
+			oldest, _ := t.queue.Min()
+			t.remove(oldest)
+		}
+		t.add(r)
+	}
+}
+
+// usedInSource reports whether the write that r describes was made in the source of a mirror. The
+// scopes keep one team's mirror from using up another team's keys.
+func (s *State) usedInSource(r *keyRecord) bool {
+	if len(s.inherited.records) == 0 {
+		return false
+	}
+	first := s.inherited.records[r.inheritedID()]
+	return first != nil && !first.precedes(r.sequence) && (r.scope == "" || nodepath.Overlap(r.scope, first.scope))
+}

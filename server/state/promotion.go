@@ -1,0 +1,80 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// These values are part of feature level 9.
+const (
+	// SequenceGapMax keeps the first sequence numbers after a promotion within ten digits and
+	// ZooKeeper's 32-bit counter.
+	SequenceGapMax = 1_000_000_000
+
+	// openZxidMax bounds the zxid that anyone may advance an open cluster to. Such a cluster may have no
+	// administrator, and must still be able to fail over with a wrong clock.
+	openZxidMax = 8 * zxidEra
+)
+
+// forgottenMax bounds [State].forgotten, which every clock step hashes. It is part of feature
+// level 11.
+const forgottenMax = 4096
+
+// checkFence checks that caller may have the cluster's zxid advanced to z. Zxids beyond the current
+// era affect all tenants, because they are not exact as JSON numbers.
+func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *znode.Error {
+	switch {
+	case z > zxidMax/2:
+		return mirrorError(wire.CodeBadArguments, path, "the source cannot have zxid %v", z)
+	case z/zxidEra > s.zxid/zxidEra && !caller.Administrator() && (z > openZxidMax || s.Access().Required() || s.Access().NamespaceAt(path) != ""):
+		return mirrorError(wire.CodeNoAuth, path, "the source's zxids are ahead of this cluster's clock; check the clocks, or log in as an administrator")
+	}
+	return nil
+}
+
+// promote performs one step of a promotion. The first stops the mirror and advances the zxid as a
+// restore does, because the source may have issued fences that the mirror never saw. The subtree
+// becomes writable with the last.
+func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
+	switch {
+	case m.Phase == wire.MirrorPromoted:
+		return nil
+	case m.Phase == wire.MirrorPromoting:
+	case c.SequenceGap < 0 || c.SequenceGap > SequenceGapMax:
+		return mirrorError(wire.CodeBadArguments, m.Path, "the sequence gap must be between 0 and %d", SequenceGapMax)
+	case !m.Checkpoint.Complete() && !c.Force:
+		return mirrorError(wire.CodeNotReached, m.Path, "the standby is resynchronizing and matches no state of its source")
+	default:
+		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(m.Fence))
+		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
+			return err
+		}
+		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
+		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
+	}
+	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap)
+	s.commit(txn, nil)
+	s.replacedACLs = done.Before
+	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
+		m.Phase = wire.MirrorPromoted
+		s.breakHistory(Promoted, m.Path, s.zxid)
+	}
+	return nil
+}
+
+// forgetMirror removes the record of a promoted mirror. The hash of its root remains, because a
+// supervisor may restart the mirror at any time.
+func (s *State) forgetMirror(i int) {
+	if path := s.mirrors[i].Path; s.level >= LevelBreaks && !s.wasForgotten(path) {
+		s.forgotten = append(s.forgotten, fingerprintOf([]byte(path)))
+		s.forgotten = s.forgotten[max(len(s.forgotten)-forgottenMax, 0):]
+	}
+	s.mirrors = slices.Delete(s.mirrors, i, i+1)
+}
+
+func (s *State) wasForgotten(path string) bool {
+	return slices.Contains(s.forgotten, fingerprintOf([]byte(path)))
+}

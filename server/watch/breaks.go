@@ -1,0 +1,53 @@
+package watch
+
+import (
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// breaksMax bounds the breaks that a ring tells apart. Beyond it, the oldest applies to all paths.
+const breaksMax = 256
+
+// A historyBreak separates a subtree's history from positions that may be another cluster's (H-2).
+type historyBreak struct {
+	root  string
+	first znode.Zxid
+}
+
+// Break makes the ring stop covering the subtree at root before position first, which must not
+// decrease. It requires the exclusive state lock.
+func (r *Ring) Break(root string, first znode.Zxid) {
+	if root == "/" && first >= r.newest {
+		r.Reset(first)
+		r.breaks = nil
+	} else if len(r.breaks) == breaksMax {
+		r.breaks = r.breaks[1:]
+		r.breaks[0].root = "/"
+	}
+	r.breaks = append(r.breaks, historyBreak{root, first})
+	r.broken++
+}
+
+// Start returns the position of the latest break that concerns the subtree at path, or 0.
+func (r *Ring) Start(path string) (first znode.Zxid) {
+	for _, b := range r.breaks {
+		if nodepath.Overlap(b.root, path) {
+			first = b.first
+		}
+	}
+	return first
+}
+
+// Break makes the watchers of the subtree at root read it again, after transaction zxid has changed
+// its nodes' zxids. Persistent watches get a Gap, and one-shot watches on existing nodes fire. Watches
+// that are not live yet get their Gap from [Table.Step], which requires [Ring.Break].
+func (t *Table[W]) Break(root string, zxid znode.Zxid, lookup Lookup, deliver func(W, Notification)) {
+	changed := func(path string) (znode.Stat, bool) {
+		stat, exists := lookup(path)
+		if nodepath.Within(path, root) {
+			stat.Mzxid, stat.Pzxid = zxid, zxid
+		}
+		return stat, exists
+	}
+	t.resync(root, zxid-1, zxid, lookup, changed, deliver)
+}
