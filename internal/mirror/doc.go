@@ -17,5 +17,6 @@
 //     from ephemeral nodes and zxids. If Next is empty, that is the whole subtree.
 //   - A batch applies only at the checkpoint where it starts, and so at most once.
 //   - Nothing else changes the subtree until it is promoted, and no batch applies afterwards.
+//   - A standby that has its source's limits catches up, if necessary by shrinking first.
 //   - Zxids after a promotion exceed the source's, under the same conditions as after a restore.
 package mirror

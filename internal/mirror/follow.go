@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -48,6 +49,9 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	checked := time.Now()
 	for b := range batches {
 		if err := l.apply(ctx, wire.MirrorApply, b); err != nil {
+			if lacksSpace(err) && !b.To.Complete() {
+				return &crowdedError{err, b.From}
+			}
 			return err
 		}
 		l.announceResync(&b.MirrorBatch)
@@ -77,7 +81,7 @@ func (l *link) fetchAll(ctx context.Context, state wire.MirrorState, out chan<- 
 			return err
 		}
 		fetched = b.To
-		idle := len(b.Deltas) == 0 && b.To.Next == b.From.Next && b.Listed == ""
+		idle := len(b.Deltas)+len(b.Keys) == 0 && b.To.Next == b.From.Next && b.Listed == ""
 		if !idle || time.Since(sentAt) >= heartbeatInterval {
 			b.From, sent, sentAt = sent, b.To, time.Now()
 			select {
@@ -106,6 +110,8 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
 		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
+	} else if ok && e.Code == wire.CodeUnimplemented && strings.HasPrefix(e.Detail, "unknown kind") {
+		return b, &SourceError{errors.New("its release cannot be mirrored; upgrade the source's servers")}
 	} else if err != nil {
 		return b, &SourceError{err}
 	}

@@ -46,6 +46,8 @@ type Mirror struct {
 	started  bool  // the target is known to be a standby
 	last     Event // the latest event about the mirror's state
 	rejected int64 // direct writes that have been reported
+
+	nextShrink time.Time // the earliest
 }
 
 // An Event is a change in a mirror's state, or a warning.
@@ -128,6 +130,9 @@ func (l *link) run(ctx context.Context) error {
 	state, err := l.standby(ctx)
 	if errors.Is(err, ErrNoMirror) && !l.started {
 		failed := l.start(ctx, wire.MirrorStart)
+		if errors.Is(failed, client.ErrMismatch) {
+			return ErrPromoted // and forgotten
+		}
 		if state, err = l.standby(ctx); failed != nil && err != nil { // another mirror may have been faster
 			return failed
 		}
@@ -136,6 +141,11 @@ func (l *link) run(ctx context.Context) error {
 		l.started = true
 		if err = l.follow(ctx, state); !errors.Is(err, client.ErrMismatch) {
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()}) // Run reports it too
+			if crowded, ok := errors.AsType[*crowdedError](err); ok {
+				if failed := l.shrink(ctx, state.Source, crowded.at); failed != nil {
+					return fmt.Errorf("%w; %w", err, failed)
+				}
+			}
 			return err
 		}
 		// The standby was promoted, or another mirror has moved the checkpoint.
@@ -154,7 +164,13 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction) error {
 	}
 	switch { // a mistyped path must not empty the target
 	case len(b.Deltas) > 0:
-		return l.apply(ctx, action, b)
+		err := l.apply(ctx, action, b)
+		if action == wire.MirrorReset && lacksSpace(err) && !b.To.Complete() {
+			// Start without nodes, so that Run can shrink the old ones.
+			b.To, b.Listed, b.Deltas = wire.Checkpoint{Zxid: b.To.Zxid, Next: "/"}, "", nil
+			return l.apply(ctx, action, b)
+		}
+		return err
 	case b.To.Complete():
 		return &SourceError{&client.Error{Code: wire.CodeNoNode, Op: "mirror", Path: l.Source.Path}}
 	}
@@ -166,6 +182,12 @@ func (l *link) standby(ctx context.Context) (wire.MirrorState, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	state, err := Find(ctx, l.target, l.Target.Path)
+	if l.started && errors.Is(err, ErrNoMirror) {
+		// Only a command reveals that the standby was promoted and forgotten.
+		if errors.Is(l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}), client.ErrMismatch) {
+			return state, ErrPromoted
+		}
+	}
 	if err != nil {
 		return state, err
 	}
