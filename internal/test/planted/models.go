@@ -14,8 +14,32 @@ var modelBugs = []Bug{
 	{
 		Name:   "promotion-repeats-fences",
 		Breaks: "a promoted standby's fences exceed its source's: it continues after the last one that the mirror saw",
-		Edits:  []overlay.Replacement{edit("server/state/mirror.go", "clockZxid(m.Fence, txn.TimeMS)", "m.Fence+1")},
+		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(m.Fence)", "m.Fence+1")},
 		Suite:  simulatedStandby(`M4: `),
+	},
+	{
+		Name:   "promotion-inflates-attempts",
+		Breaks: "a job's attempt counts its deliveries: a promotion adds the sequence gap",
+		Edits:  []overlay.Replacement{edit("znode/release.go", "!txn.Breaks || !isQueueItem(n.at.path)", "true")},
+		Suite:  simulatedStandby(`M3: the promotion changes the deliveries`),
+	},
+	{
+		Name:   "standby-never-shrinks",
+		Breaks: "a standby holds whatever its source holds: the parts of a move must fit beside the old nodes",
+		Edits:  []overlay.Replacement{edit("internal/mirror/shrink.go", "began.Before(l.nextShrink)", "true")},
+		Suite:  simulatedStandby(`M5: `),
+	},
+	{
+		Name:   "watch-resumes-across-promotion",
+		Breaks: "a watch that cannot resume reports a gap: the history ignores breaks",
+		Edits:  []overlay.Replacement{edit("server/watch/breaks.go", "first = b.first", "first = 0")},
+		Suite:  simulatedStandby(`M8: `),
+	},
+	{
+		Name:   "fail-back-keeps-czxid",
+		Breaks: "a superseded holder cannot write: a node that a mirror overwrites keeps its czxid",
+		Edits:  []overlay.Replacement{edit("znode/release.go", "n.czxid, n.mzxid = z, z", "n.mzxid = z")},
+		Suite:  simulatedStandby(`M7: `),
 	},
 	{
 		Name:   "missing-key-compares-equal",

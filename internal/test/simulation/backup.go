@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // keepBackups takes backups until ctx is done, and returns the last one that succeeded.
@@ -80,7 +81,12 @@ func (s *servers) restore(file []byte) *servers {
 		return nil
 	}
 	s.note("restored")
-	if st.Zxid() <= issued || st.Cluster() == s.truth.st.Cluster() {
+	for n := range walk(st.Tree(), "/") {
+		if n.Kind() == znode.TTL && n.Stat().Czxid <= issued {
+			s.fail("M7: the restored lease %s keeps czxid %d", n.Path(), n.Stat().Czxid)
+		}
+	}
+	if st.Zxid() <= issued || st.Zxid() >= shortZxidLimit || st.Cluster() == s.truth.st.Cluster() {
 		s.fail("B2: cluster %v is restored as %v at transaction %d, although it has issued %d", s.truth.st.Cluster(), st.Cluster(), st.Zxid(), issued)
 	}
 	return r

@@ -40,8 +40,10 @@
 //	M2  Its reported lag is an upper bound.
 //	M3  Only a complete standby is promoted, and no mirror or client changes it meanwhile.
 //	M4  Its zxids and sequence numbers then exceed the source's.
-//	M5  It catches up after the faults.
+//	M5  It catches up after the faults, also when its source has filled a quota that both have.
 //	M6  It follows neither its own standby nor a restored source.
+//	M7  No guard from before a promotion holds, nor one on a restored lease or a recreated node.
+//	M8  A watch that resumes from before a promotion or restore gets a gap.
 //
 // After the faults, every member must serve, removed servers must exit, and a member must be able
 // to join and leave. No goroutine may be left. A run of servers ends with a lost quorum and B3. A

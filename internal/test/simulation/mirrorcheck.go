@@ -10,6 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
+// shortZxidLimit is the first number that Lua clients cannot carry.
+const shortZxidLimit = 1e14
+
 // A site is a cluster and the subtree that it mirrors, or that is mirrored from it.
 type site struct {
 	*servers
@@ -29,6 +32,8 @@ type mirrorChecker struct {
 	record wire.MirrorState
 	zxid   znode.Zxid // the standby's, as of record and copy
 	copy   image
+
+	promoted znode.Zxid // the last step of the promotion
 }
 
 // sourceState is the source from a transaction until the next that changes the subtree.
@@ -118,8 +123,13 @@ func (m *mirrorChecker) checkCopy(was wire.MirrorState) {
 }
 
 // checkIdentities checks that the standby recreates a node if and only if its source has, since
-// guards rely on the czxid. A resynchronization does not preserve that.
+// guards rely on the czxid. A resynchronization can only go by the creation time.
 func (m *mirrorChecker) checkIdentities(was wire.MirrorState, before image) {
+	for path, n := range m.copy {
+		if old, existed := before[path]; existed && old.Ctime != n.Ctime && old.Czxid == n.Czxid {
+			m.fail("M7: %s was recreated in the source, but keeps czxid %d in the standby", path, n.Czxid)
+		}
+	}
 	if was.Path == "" || !was.Checkpoint.Complete() || was.Resyncs != m.record.Resyncs {
 		return
 	}
@@ -140,9 +150,20 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 	if was.Phase == wire.MirrorStandby {
 		m.checkTakeOver(was)
 	}
+	for path, n := range m.copy {
+		if nodepath.Parent(path) == queuePath+"/items" && n.Counter != before[path].Counter {
+			m.fail("M3: the promotion changes the deliveries of %s from %d to %d", path, before[path].Counter, n.Counter)
+		}
+	}
 	if m.record.Phase != wire.MirrorPromoted {
 		m.count("promotion in steps")
 		return
+	}
+	m.promoted = m.zxid
+	for path, n := range m.copy {
+		if n.Czxid < m.record.Fence {
+			m.fail("M7: %s keeps czxid %d, which an earlier holder may use as its guard", path, n.Czxid)
+		}
 	}
 	// Only a parent that has had children is certain to skip the source's sequence numbers.
 	latest := m.past[len(m.past)-1].image
@@ -161,7 +182,7 @@ func (m *mirrorChecker) checkTakeOver(was wire.MirrorState) {
 	if issued > was.Fence {
 		m.count("promotion behind the source")
 	}
-	if m.zxid <= issued {
+	if m.zxid <= issued || m.zxid >= shortZxidLimit {
 		m.fail("M4: the promoted standby continues at transaction %d, but its source has issued %d", m.zxid, issued)
 	}
 	if !was.Checkpoint.Complete() && !m.forced {

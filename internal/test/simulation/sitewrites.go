@@ -8,12 +8,17 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// plant creates the site's root unless it exists.
+// queuePath is a queue within a site, which no random write touches.
+const queuePath = "/queue"
+
+// plant creates the site's root unless it exists, and a job.
 func (s site) plant() bool {
 	return s.setUp(func(ctx context.Context, c *client.Client) error {
-		_, _, err := c.Create(ctx, nodepath.Join(s.root, "a"), nil, client.Parents(), client.IfAbsent())
+		_, err := c.Multi(ctx, client.CreateOp(nodepath.Join(s.root, "a"), nil, client.Parents(), client.IfAbsent()),
+			recipes.NewQueue(c, nodepath.Rebase(queuePath, "/", s.root)).PutOp(nil))
 		return err
 	})
 }

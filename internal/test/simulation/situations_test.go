@@ -33,4 +33,5 @@ var catchUpSituations = []string{
 var standbySituations = []string{
 	"complete standby states", "standby resynchronized", "mirror batch overtaken", "etcd write to a standby",
 	"promotion behind the source", "promotion in steps", "incomplete standby not promoted", "restored",
+	"watch resumed across a break",
 }

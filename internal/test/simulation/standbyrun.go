@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/mirror"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // RunStandby mirrors one cluster to another under faults, promotes the standby, and fails back.
@@ -72,7 +73,9 @@ func (f *failover) run(source, standby site) {
 	work.stop()
 	if f.source.heals() && f.standby.heals() {
 		f.standby.eventually("the standby cannot be promoted", func(ctx context.Context) bool { return f.promote(ctx, false) })
-		f.standby.settle()
+		if f.standby.settle() {
+			f.standby.checkGaps(znode.Zxid(f.standby.foreign), f.promoted-1)
+		}
 	}
 }
 
@@ -148,7 +151,7 @@ func (f *failover) checkAtRest() {
 	if !f.source.heals() || !f.standby.heals() {
 		return
 	}
-	if !f.standby.eventually("M5: the standby has not caught up", func(context.Context) bool { return f.caughtUp() }) {
+	if !f.catchesUp() || !f.movesAtQuota() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
@@ -167,6 +170,7 @@ func (f *failover) checkAtRest() {
 	if err := f.newMirror(site{restored, f.source.root}, f.standby).Run(ctx); !errors.Is(err, mirror.ErrOtherSource) {
 		f.fail("M6: a mirror from a restored source ends with %v", err)
 	}
+	site{restored, f.source.root}.checkGaps(znode.Zxid(restored.foreign))
 	etcd := restored.newEtcdClient()
 	brief, cancel := context.WithTimeout(context.Background(), faultLasts)
 	defer cancel()

@@ -1,0 +1,60 @@
+package simulation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// checkGaps checks that watches which resume from before a break begin with a gap.
+func (s site) checkGaps(positions ...client.Zxid) {
+	s.setUp(func(ctx context.Context, c *client.Client) error {
+		for _, since := range positions {
+			for _, path := range []string{s.root, nodepath.Join(s.root, "absent")} {
+				w, err := c.AddWatch(ctx, path, client.Recursive(), client.Since(since))
+				if err != nil {
+					return err
+				}
+				var first client.Event
+				select {
+				case first = <-w.C():
+				case <-time.After(callWithin):
+				}
+				w.Close()
+				if first.Type != client.EventGap {
+					s.fail("M8: a watch on %s resumes from %d, before a break, without a gap", path, since)
+				}
+				s.count("watch resumed across a break")
+			}
+		}
+		return nil
+	})
+}
+
+func (f *failover) catchesUp() bool {
+	return f.standby.eventually("M5: the standby has not caught up", func(context.Context) bool { return f.caughtUp() })
+}
+
+// movesAtQuota fills a quota that both sites have, and moves more than a batch to an earlier path.
+func (f *failover) movesAtQuota() bool {
+	const nodes, size = 12, 150
+	for _, s := range []site{f.source, f.standby} {
+		s.setUp(func(ctx context.Context, c *client.Client) error {
+			return admin.ChangeQuota(ctx, c, nodepath.Join(s.root, "full"), func(q *access.Quota) { q.Bytes.Hard = nodes * size })
+		})
+	}
+	write := func(ops ...client.Op) bool {
+		return f.source.setUp(func(ctx context.Context, c *client.Client) error {
+			_, err := c.Multi(ctx, ops...)
+			return err
+		}) && f.catchesUp()
+	}
+	full := nodepath.Join(f.source.root, "full")
+	create := client.CreateOp(full+"/z/s", make([]byte, size), client.Sequential(), client.Parents())
+	return write(slices.Repeat([]client.Op{create}, nodes)...) && write(client.MoveTreeOp(full+"/z", full+"/a"))
+}
