@@ -97,6 +97,10 @@ type scenario struct {
 }
 
 func newScenario(t *testing.T, user string) *scenario {
+	return newScenarioIn(t, deployment, operator, user)
+}
+
+func newScenarioIn(t *testing.T, deployment *Deployment, operator *client.Client, user string) *scenario {
 	binaries.Use(t)
 	ctx, cancel := context.WithTimeout(t.Context(), long)
 	t.Cleanup(cancel)
@@ -162,7 +166,7 @@ func eachPairIf(t *testing.T, applies func(a, b Protocol) bool, test func(s *sce
 }
 
 func (s *scenario) options(firstServer int) Options {
-	return Options{Endpoints: deployment.From(firstServer), Token: deployment.Tokens[s.user], TTL: long}
+	return Options{Endpoints: s.deployment.From(firstServer), Token: s.deployment.Tokens[s.user], TTL: long}
 }
 
 func (s *scenario) dial(p Protocol, o Options) Client {
