@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -376,6 +377,43 @@ func TestStatusWarnsBeforeMemoryRejectsWork(t *testing.T) {
 			h.Close()
 			if got := warnings(); len(got) != 0 {
 				t.Errorf("still %+v", got)
+			}
+		})
+	}
+}
+
+// Until its claim expires, a reconnecting session can be counted twice: for the connection that it
+// has replaced, and for the shared paths that another watcher now pays for.
+func TestReconnectsDoNotUseUpTheReserve(t *testing.T) {
+	for name, load := range map[string]struct{ sessions, batches int }{"connections": {140, 0}, "shared watches": {2, 20}} {
+		bubble.Run(t, name, func(t *testing.T) {
+			s := startOne(t, withSmallMemory)
+			watchAll := func(p *peer) {
+				for batch := range load.batches {
+					r := wire.Request{Kind: wire.SetWatches}
+					for i := range 1000 {
+						r.ExistPaths = append(r.ExistPaths, fmt.Sprint("/", batch, "-", i))
+					}
+					p.done(r)
+				}
+			}
+			holder := open(t, s)
+			holder.hangUp(s)
+			s.budget.Forget(holder.welcome.SessionID) // as if it came from another server
+			peers := make([]*peer, load.sessions)
+			for i := range peers {
+				peers[i] = open(t, s)
+				watchAll(peers[i])
+			}
+			fillMemory(s, budget.Ordinary)
+			for _, old := range peers {
+				p, _ := old.resume(s)
+				old.socket.Close()
+				synctest.Wait()
+				watchAll(p)
+			}
+			if _, w := holder.resume(s); w.Code != wire.CodeOK {
+				t.Errorf("a session that fails over got %v %q", w.Code, w.Detail)
 			}
 		})
 	}

@@ -25,6 +25,7 @@ const (
 	// Repair is a connection that is known to release, delete or renew.
 	Repair
 	// Always is never rejected: administrators, the server itself, and memory that is already in use.
+	// It leaves the reserve to the others, because a claim may be counting the same memory.
 	Always
 )
 
@@ -124,7 +125,7 @@ func (p *Pool) room(a *account) int64 {
 
 // reserveRoom returns how much more a may take from the reserve.
 func (p *Pool) reserveRoom(a *account, priority Priority) int64 {
-	return max(p.share(p.limit/128*reserveParts[priority], p.overdraft.Load(), a.overdraft), 0)
+	return max(p.share(p.limit/128*reserveParts[priority], p.overdraft.Load()-p.forced, a.overdraft-a.forced), 0)
 }
 
 // admit decides whether a may commit n more bytes, and takes what the pool lacks from the reserve.
@@ -137,6 +138,8 @@ func (p *Pool) admit(a *account, n int64, priority Priority) error {
 	lacking := max(n-max(p.room(a), 0), 0)
 	switch {
 	case priority == Always:
+		a.forced += lacking
+		p.forced += lacking
 	case lacking > p.reserveRoom(a, priority), priority == Burst && p.nearlyFlooded(a):
 		return &Full{a.namespace, a.committed}
 	}
@@ -144,7 +147,11 @@ func (p *Pool) admit(a *account, n int64, priority Priority) error {
 	return nil
 }
 
+// overdraw changes a's overdraft. A negative n repays the forced part first, or the reserve would grow.
 func (p *Pool) overdraw(a *account, n int64) {
+	repaid := min(max(-n, 0), a.forced)
+	a.forced -= repaid
+	p.forced -= repaid
 	a.overdraft += n
 	p.overdraft.Add(n)
 }

@@ -197,3 +197,19 @@ func TestAdmissionModel(t *testing.T) {
 		}
 	}
 }
+
+func TestAlwaysNeitherShrinksNorGrowsTheReserve(t *testing.T) {
+	var p Pool
+	p.Configure(640*mib, 420*mib, false)
+	h := p.NewHolder("", nil)
+	fill(h, Ordinary)
+	for range 3 {
+		exempt := p.NewHolder("", nil)
+		_ = exempt.Charge(50*mib, Always)
+		during := fill(h, Repair)
+		exempt.Close()
+		if after := fill(h, Repair); during != 440 || after != 440 {
+			t.Fatalf("reached %d MiB and then %d, want 440", during, after)
+		}
+	}
+}

@@ -65,6 +65,7 @@ type Pool struct {
 	limit     int64
 	shared    bool
 	committed int64               // by all accounts
+	forced    int64               // likewise
 	claims    map[any]*claim      // by client
 	claimMax  int64               // see fairClaim
 	accounts  map[string]*account // those that have holders or claims
@@ -81,7 +82,8 @@ type account struct {
 	held      [kinds]atomic.Int64
 	claimed   int64                // the sum of its claims
 	committed int64                // its Resident memory, and what its claims withhold
-	overdraft int64                // the part of that which is in the reserve
+	overdraft int64                // the part of that which the pool lacks
+	forced    int64                // the part of that from priority Always; the rest is in the reserve
 	holders   int                  // and claims
 	busy      map[*Holder]struct{} // those with Input or Output
 	pinned    map[*byte]int        // pins by the first byte of the buffer
