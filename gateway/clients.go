@@ -38,8 +38,8 @@ type caller struct {
 	strict  bool            // the session was opened with renew=requests
 	stale   bool            // it reads without a session, so without a quorum, too
 
-	repairs bool // it deletes or renews, so a full server still admits its connection
-	gateway bool // the gateway itself, with every permission
+	priority budget.Priority // at which a full server admits its connection
+	gateway  bool            // the gateway itself, with every permission
 
 	// If delegator is set, the gateway reads on behalf of the users of a namespace: see [feed].
 	delegator peer
@@ -60,7 +60,7 @@ func (c caller) withoutSession() caller {
 
 // callerOf returns who makes a request.
 func callerOf(r *http.Request) (caller, error) {
-	c := caller{repairs: r.Method == http.MethodDelete || r.URL.Path == "/v1/session"}
+	c := caller{priority: connectionPriority(r)}
 	if c.token = r.Header.Get(sessionHeader); c.token != "" {
 		var err error
 		c.token, c.strict = strings.CutSuffix(c.token, strictSuffix)

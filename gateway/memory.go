@@ -49,10 +49,25 @@ func (r *request) priority() budget.Priority {
 	switch {
 	case r.route.id == "renewSession":
 		return budget.Resume
-	case r.Header.Get("Last-Event-ID") != "", r.query.Has("since"):
+	case resumesStream(r.Request):
 		return budget.Restore
 	}
 	return budget.Ordinary
+}
+
+// connectionPriority classifies the connection that r's caller may need.
+func connectionPriority(r *http.Request) budget.Priority {
+	switch {
+	case r.Method == http.MethodDelete, r.URL.Path == "/v1/session":
+		return budget.Repair
+	case resumesStream(r):
+		return budget.Restore
+	}
+	return budget.Connect
+}
+
+func resumesStream(r *http.Request) bool {
+	return r.Header.Get("Last-Event-Id") != "" || r.URL.RawQuery != "" && r.URL.Query().Has("since")
 }
 
 // expect waits until there is memory to read and encode a response of about the given size. The

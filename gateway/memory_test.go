@@ -65,3 +65,17 @@ func TestFullServerAdmitsNewClientsThatDelete(t *testing.T) {
 		s.run(t, []step{{"PUT /v1/nodes/a", "x", "", 429, "--memory-limit"}, {"DELETE /v1/nodes/a", "", "", 404, ""}})
 	})
 }
+
+// A stream that fails over also needs a connection for its caller, and a watch.
+func TestFullServerResumesStreamsOfNewCallers(t *testing.T) {
+	for name, filled := range map[string]budget.Priority{"watch": budget.Ordinary, "connection": budget.Connect} {
+		bubble.Run(t, name, func(t *testing.T) {
+			s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+			s.fillMemory(t, filled)
+			for i := range 5 { // more than the watches that a connection's own charge covers
+				s.follow(t, fmt.Sprintf("/v1/watch/%02000d", i), "Last-Event-ID: 0x1")
+			}
+			s.expect(t, 429, "GET /v1/watch/new", "")
+		})
+	}
+}

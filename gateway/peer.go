@@ -21,7 +21,7 @@ func (foreignPeer) Namespace() string { return "" }
 func (p foreignPeer) NewHolder(interrupt func()) *budget.Holder {
 	return p.pool.NewHolder("", interrupt)
 }
-func (foreignPeer) Repair()                                          {}
+func (foreignPeer) SetPriority(budget.Priority)                      {}
 func (foreignPeer) ValueBytes(string) int                            { return 0 }
 func (foreignPeer) SubtreeBytes(string) (nodes, bytes int)           { return 0, 0 }
 func (foreignPeer) Granted(string) bool                              { return false }
@@ -57,8 +57,8 @@ func (c *clients) connect(who caller) (net.Conn, error) {
 		return s.ConnectAdministrator()
 	}
 	conn, err := c.server.Connect(who.from, who.certificate)
-	if end, ok := conn.(peer); ok && who.repairs {
-		end.Repair()
+	if end, ok := conn.(peer); ok {
+		end.SetPriority(who.priority)
 	}
 	return conn, err
 }

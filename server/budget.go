@@ -35,15 +35,16 @@ func (c *conn) priority() budget.Priority {
 	// The session ID of a stale Hello is never verified.
 	resumes := c.hello.SessionID != 0 && c.hello.Version != wire.StaleVersion
 	previous := c.conns.bound(c.hello.SessionID)
+	requested := budget.Priority(c.minPriority.Load())
 	switch {
 	case resumes && previous != nil && previous != c: // it frees the connection that it replaces
 		return budget.Always
-	case c.repairs.Load(), strings.HasPrefix(c.hello.Name, "cox@"):
+	case strings.HasPrefix(c.hello.Name, "cox@"):
 		return budget.Repair
 	case resumes:
-		return budget.Resume
+		return max(budget.Resume, requested)
 	}
-	return budget.Connect
+	return max(budget.Connect, requested)
 }
 
 // drawOnClaim gives c the memory that its session held here before. A ZooKeeper client has not logged

@@ -52,8 +52,8 @@ type conn struct {
 	socket   net.Conn
 	protocol protocol
 
-	local   bool        // the client is in this process, and has reserved the memory for what it sends and reads
-	repairs atomic.Bool // see [localConn.Repair]
+	local       bool         // the client is in this process, and has reserved the memory for what it sends and reads
+	minPriority atomic.Int32 // see [localConn.SetPriority]
 
 	welcomed chan struct{} // closed when the handshake has been applied
 	wake     chan struct{} // capacity 1: the writer has work

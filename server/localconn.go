@@ -32,8 +32,8 @@ func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
 	return l.server.budget.NewHolder(l.Namespace(), interrupt)
 }
 
-// Repair tells that the client has come to delete, release or renew. It must precede the Hello.
-func (l *localConn) Repair() { l.conn.repairs.Store(true) }
+// SetPriority sets the lowest priority at which the connection is admitted. It must precede the Hello.
+func (l *localConn) SetPriority(p budget.Priority) { l.conn.minPriority.Store(int32(p)) }
 
 // Delegate opens a connection with every permission that is charged to that namespace.
 func (l *localConn) Delegate() (net.Conn, error) {

@@ -82,6 +82,9 @@ func (w connWatches) with(f func(*watch.Table[*caller])) {
 
 // change is like with, for a function that adds or removes watches.
 func (w connWatches) change(class watchClass, f func(*watch.Table[*caller]) error) error {
+	if w.c.local { // it serves DNS, or a stream or wait that the gateway has already admitted
+		class.priority = max(class.priority, budget.Restore)
+	}
 	w.c.inWatches = true
 	err := w.c.changeWatches(class, f)
 	w.c.inWatches = false

@@ -13,7 +13,7 @@ import (
 type Peer interface {
 	Namespace() string
 	NewHolder(interrupt func()) *budget.Holder
-	Repair()
+	SetPriority(budget.Priority)
 	ValueBytes(path string) int
 	SubtreeBytes(path string) (nodes, bytes int)
 	Granted(path string) bool
