@@ -64,7 +64,7 @@ func (c *conn) handshake() bool {
 		return false
 	}
 	c.drawOnClaim()
-	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0) {
+	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0, c.priority()) {
 		return false
 	}
 	if c.hello.SessionID == 0 && !c.checkSessionMemory() {
@@ -111,7 +111,7 @@ func (c *conn) reportHealth() {
 
 // welcomeStale completes the handshake of a sessionless client, which needs no quorum.
 func (c *conn) welcomeStale() bool {
-	if !c.checkSessionAllowed() || !c.identify(forStaleReads) || !c.checkUserLimits(c.principal.Who().User, false) {
+	if !c.checkSessionAllowed() || !c.identify(forStaleReads) || !c.checkUserLimits(c.principal.Who().User, false, c.priority()) {
 		return false
 	}
 	if c.replica.zxid() == 0 && c.freshness.ageMS() == wire.AgeUnknown {

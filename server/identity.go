@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
@@ -39,8 +40,8 @@ func (c *conn) optionalLogin() loginPurpose {
 
 // checkUserLimits charges c, and a new session if opensSession is set, to user. At a limit it
 // closes the connection and returns false.
-func (c *conn) checkUserLimits(user string, opensSession bool) bool {
-	if err := c.admit(user, c.priority()); err != nil {
+func (c *conn) checkUserLimits(user string, opensSession bool, priority budget.Priority) bool {
+	if err := c.admit(user, priority); err != nil {
 		c.disconnect(wire.CodeBusy, err.Error())
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/sasl"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/login"
@@ -118,7 +119,7 @@ func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logI
 		return c.abortLogin(state.RefusalOf(err))
 	}
 	if user != nil {
-		if user.User != who.User && !c.checkUserLimits(user.User, !c.stale) {
+		if user.User != who.User && !c.checkUserLimits(user.User, !c.stale, c.loginPriority()) {
 			return false
 		}
 		who.User, who.Super, who.Credential = user.User, user.Super, user.Credential
@@ -138,6 +139,17 @@ func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logI
 	}
 	c.request.Seq = a.Seq
 	return c.handleWrite(pending{xid: c.request.Xid, form: responseForm{a.Form}, identity: &who}, nil)
+}
+
+// loginPriority classifies c when a login moves it to a namespace. A new client that is rejected here
+// already has a session, and reconnects with it. It is still new until a request has been served.
+func (c *zookeeperConn) loginPriority() budget.Priority {
+	served := c.lastZxid != 0
+	c.replica.read(func(st *store) { served = served || st.Tree().EphemeralCount(uint64(c.hello.SessionID)) > 0 })
+	if !served {
+		return budget.Connect
+	}
+	return c.priority()
 }
 
 // acknowledgeLocally responds to a login step without a log entry.

@@ -233,7 +233,7 @@ func (h *Holder) yield(n int64) {
 	freed := max(h.used[Resident].Load()-n, 0)
 	h.used[Resident].Add(-freed)
 	c := p.claims[h.client]
-	if c == nil && h.patience > 0 && p.limit > 0 {
+	if c == nil && freed > 0 && h.patience > 0 && p.limit > 0 {
 		c = &claim{account: p.join(a.namespace)}
 		p.claims[h.client] = c
 	}
