@@ -164,8 +164,8 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 			return err
 		}
 		err = reject(s.Err().Error())
-		if err == nil && s.Code() == codes.ResourceExhausted && w.endsAtLimit() {
-			return status.Error(codes.Unavailable, s.Message()) // other codes would end queued watches too
+		if err == nil && s.Code() == codes.ResourceExhausted {
+			return w.reportLimit(s.Message())
 		}
 		return err
 	}
@@ -181,11 +181,21 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
 }
 
-// endsAtLimit reports whether to end the stream after rejecting a watch at a limit. python-etcd3
-// reports only a stream's error, but then drops the stream's other watches. etcd3 for Node resumes
-// them, and creates no further watch on a stream that has rejected one.
-func (w *watchStream) endsAtLimit() bool {
-	return len(w.byID) == 0 || strings.Contains(metadataOf(w.out.Context(), "user-agent"), "grpc-node")
+// reportLimit follows the cancellation of a watch at a limit, for the clients that mishandle it.
+func (w *watchStream) reportLimit(reason string) error {
+	switch agent := metadataOf(w.out.Context(), "user-agent"); {
+	case len(w.byID) == 0, strings.Contains(agent, "grpc-node"):
+		// etcd3 for Node creates no further watch on this stream, but resumes its watches on the next.
+		return status.Error(codes.Unavailable, reason) // other codes would end queued watches too
+	case strings.Contains(agent, "grpc-python"):
+		// python-etcd3 and aetcd ignore cancellations, and drop all watches after a stream's error.
+		// A compaction is the only error that they report for a single watch.
+		header := w.header(0)
+		return w.out.Send(&pb.WatchResponse{
+			Header: header, WatchId: noWatch, Canceled: true, CancelReason: reason, CompactRevision: max(header.Revision, 1),
+		})
+	}
+	return nil
 }
 
 func (w *watchStream) forget(watcher *watcher) {

@@ -47,7 +47,7 @@ func TestRejectedWatchEndsStreamUnlessThatCostsAWatch(t *testing.T) {
 		admitted, ends bool
 	}{
 		"only watch":   {"grpc-python", false, true},
-		"second watch": {"grpc-python", true, false},
+		"second watch": {"", true, false},
 		"Node":         {"grpc-node-js/1.14.0", true, true},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -68,6 +68,22 @@ func TestRejectedWatchEndsStreamUnlessThatCostsAWatch(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRejectedWatchIsReportedToPythonAsCompacted(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withOneWatch)
+		stream := must(c.dialAs("grpc-python-asyncio/1.76.0", nil).Watch(c.ctx))
+		must(createWatch(stream, 0))
+		rejected := must(createWatch(stream, 0))
+		must(c.etcd(0).Put(c.ctx, "a", ""))
+		if r := must(stream.Recv()); r.Created || r.WatchId != rejected.WatchId || r.CompactRevision == 0 {
+			t.Fatalf("got %v", r)
+		}
+		if r := must(stream.Recv()); len(r.Events) != 1 {
+			t.Errorf("the admitted watch got %v", r)
+		}
+	})
 }
 
 func TestResumedWatchIsRedirectedBeforeItIsCanceled(t *testing.T) {
