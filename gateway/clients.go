@@ -110,6 +110,10 @@ type clients struct {
 	closing context.Context       // ends the opening of clients
 	resume  func(*shared, caller) // called when a client has attached a session
 
+	// cleanup bounds the closing of dropped clients, which without a quorum takes a session timeout.
+	cleanup       context.Context
+	cancelCleanup context.CancelFunc
+
 	foreignPool budget.Pool // see [foreignPeer]
 
 	mu     sync.Mutex
@@ -139,6 +143,7 @@ type shared struct {
 func (c *clients) init(s Server, closing context.Context) {
 	rand.Read(c.secret[:]) // never fails: crypto/rand ends the process instead
 	c.server, c.closing, c.open = s, closing, map[key]*shared{}
+	c.cleanup, c.cancelCleanup = context.WithCancel(context.Background())
 }
 
 // keyOf returns the key of a caller.
@@ -300,7 +305,7 @@ func (c *clients) drop(k key, s *shared) {
 		s.idle.Stop()
 	}
 	if !c.closed {
-		c.work.Go(func() { s.close(context.Background()) })
+		c.work.Go(func() { s.close(c.cleanup) })
 	}
 }
 
@@ -312,6 +317,7 @@ func (c *clients) close(ctx context.Context) {
 	c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, shutdownGrace) // pooled sessions own nothing and can expire
 	defer cancel()
+	context.AfterFunc(ctx, c.cancelCleanup)
 	var closing sync.WaitGroup
 	for _, s := range all {
 		closing.Go(func() { s.close(ctx) })
