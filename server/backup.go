@@ -114,11 +114,15 @@ func (s *Server) keepBackups(ctx context.Context) {
 	if s.archive == nil {
 		return
 	}
-	select {
-	case <-s.replica.registered:
-		s.archive.Run(ctx)
-	case <-ctx.Done():
+	// A new cluster has no ID until its level is raised.
+	for _, done := range []<-chan struct{}{s.replica.registered, s.replica.raised} {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
 	}
+	s.archive.Run(ctx)
 }
 
 // barrierResult receives the result of a read barrier. It must be buffered.

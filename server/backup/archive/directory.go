@@ -64,18 +64,6 @@ func (a *Archive) list() ([]entry, error) {
 	return found, nil
 }
 
-// Newest returns the path of the newest scheduled backup in dir.
-func Newest(dir string) (string, error) {
-	found, err := (&Archive{config: Config{Dir: dir}}).list()
-	if err != nil {
-		return "", err
-	}
-	if len(found) == 0 {
-		return "", fmt.Errorf("directory %s contains no scheduled backup", dir)
-	}
-	return filepath.Join(dir, found[0].name), nil
-}
-
 // CheckDirectory returns why backups cannot be kept in dir; nil: they can. It changes nothing.
 func CheckDirectory(dir string) error {
 	if _, err := (&Archive{config: Config{Dir: dir}}).list(); err != nil {
@@ -103,10 +91,11 @@ func (a *Archive) newest(found []entry) *entry {
 	return nil
 }
 
-// ofThisCluster reports whether a backup may be of this cluster. Below feature level 2 clusters have no identity.
+// ofThisCluster reports whether a backup has this cluster's ID. Below feature level 2 the ID is
+// empty. A cluster with an ID cannot tell whether such a backup is its own, and leaves it alone.
 func (a *Archive) ofThisCluster(h backup.Header) bool {
 	cluster, _ := a.config.Position()
-	return h.Cluster == "" || h.Cluster == cluster
+	return h.Cluster == cluster
 }
 
 func (a *Archive) header(name string) (backup.Header, error) {

@@ -1,0 +1,112 @@
+package archive
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// A Series summarizes one cluster's scheduled backups in a directory.
+type Series struct {
+	File          string `json:"file"` // the name of the backup with the highest zxid
+	backup.Header        // of File
+
+	first, last time.Time // by the file names
+	hadNodes    bool
+}
+
+// String returns the file name, node count and cluster ID on one line.
+func (s Series) String() string {
+	return fmt.Sprintf("%s  cluster %s  nodes %d", s.File, cmp.Or(s.Cluster, "-"), s.Nodes)
+}
+
+// List returns a Series for each cluster with scheduled backups in dir, the most recent first. It
+// omits files whose header is damaged.
+func List(dir string) ([]Series, error) {
+	all, _, err := scan(dir)
+	return all, err
+}
+
+// Newest returns the path of the newest scheduled backup in dir. It fails if that requires choosing
+// between clusters, unless the most recent one was restored from the others or they were empty.
+func Newest(dir string) (string, error) {
+	all, damage, err := scan(dir)
+	if err := cmp.Or(err, damage); err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(all[1:], func(s Series) bool { return s.hadNodes && !all[0].succeeds(s) }) {
+		var choices strings.Builder
+		for _, s := range all {
+			fmt.Fprintf(&choices, "\n  %v", s)
+		}
+		return "", fmt.Errorf("directory %s contains backups of different clusters; name the file to restore. The newest of each:%s", dir, &choices)
+	}
+	return filepath.Join(dir, all[0].File), nil
+}
+
+// succeeds reports whether s's cluster has replaced old's. Related clusters that ran side by side,
+// as in a rehearsal, have diverged.
+func (s Series) succeeds(old Series) bool {
+	a, okA := parseCluster(s.Cluster)
+	b, okB := parseCluster(old.Cluster)
+	return okA && okB && a.Related(b) && s.Zxid > old.Zxid && !s.first.Before(old.last)
+}
+
+func parseCluster(text string) (id wire.Cluster, ok bool) {
+	decoded, err := hex.DecodeString(text)
+	copy(id[:], decoded)
+	return id, err == nil && len(decoded) == len(id)
+}
+
+// scan implements [List]. damage is set if the most recent file was omitted.
+func scan(dir string) (all []Series, damage, err error) {
+	a := New(Config{Dir: dir})
+	found, err := a.list()
+	if err != nil {
+		return nil, nil, err
+	}
+	for n, e := range found {
+		h, err := a.header(e.name)
+		if err != nil {
+			err = fmt.Errorf("%s: %w", filepath.Join(dir, e.name), err)
+			if !unrestorable(err) {
+				return nil, nil, err
+			}
+			if n == 0 {
+				damage = err
+			}
+			continue
+		}
+		// Without an ID, a zxid that has gone back is the only sign of another cluster.
+		i := slices.IndexFunc(all, func(s Series) bool { return s.Cluster == h.Cluster && (h.Cluster != "" || h.Zxid <= s.Zxid) })
+		if i < 0 {
+			i = len(all)
+			all = append(all, Series{File: e.name, Header: h, last: e.made})
+		}
+		s := &all[i]
+		s.first = e.made
+		s.hadNodes = s.hadNodes || h.Nodes > 0
+		if h.Zxid > s.Zxid { // a clock was set back
+			s.File, s.Header = e.name, h
+		}
+	}
+	if len(all) == 0 {
+		return nil, nil, cmp.Or(damage, fmt.Errorf("directory %s contains no scheduled backup", dir))
+	}
+	return all, damage, nil
+}
+
+// unrestorable reports whether err means that no user or release could restore a file.
+func unrestorable(err error) bool {
+	_, damaged := errors.AsType[*backup.Damaged](err)
+	return damaged || errors.Is(err, backup.ErrNoBackup) || errors.Is(err, fs.ErrNotExist)
+}
