@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/server/backup/archive"
 )
 
 // verifyCommand and inspectCommand look at backups. They need no server.
@@ -41,8 +42,12 @@ func verifyCommand() *cli.Command {
 func inspectCommand() *cli.Command {
 	return &cli.Command{
 		Name: "inspect", Usage: "show a backup's metadata", ArgsUsage: "FILE", Flags: []cli.Flag{jsonFlag()},
+		Description:  "If FILE is a --backup-dir, lists the newest backup of each cluster in it.",
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
+			if c.NArg() == 1 && isBackupDir(c.Args().First()) {
+				return inspectDir(c)
+			}
 			return withBackup(c, 1, func(in io.Reader) error {
 				count := &countingWriter{w: io.Discard}
 				r, err := backup.NewReader(io.TeeReader(in, count))
@@ -63,6 +68,28 @@ func inspectCommand() *cli.Command {
 			})
 		},
 	}
+}
+
+// isBackupDir reports whether a FILE argument names a directory.
+func isBackupDir(name string) bool {
+	info, err := os.Stat(name)
+	return name != "-" && err == nil && info.IsDir()
+}
+
+func inspectDir(c *cli.Context) error {
+	all, err := archive.List(c.Args().First())
+	if err != nil {
+		return err
+	}
+	if c.Bool("json") {
+		return printJSON(os.Stdout, all)
+	}
+	for _, series := range all {
+		if _, err := fmt.Println(series); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // withBackup opens the backup that the command line names.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +31,8 @@ func restoreCommand(stderr *logQueue) *cli.Command {
 
 Then start each server with the same --id, --members and Raft address. The
 new cluster can differ from the old one in size and hosts. If FILE is a
---backup-dir, its newest backup is restored.
+--backup-dir, its newest backup is restored, unless it holds backups of
+different clusters.
 
 Sessions and ephemeral nodes are not restored; existing clients must open new
 sessions. Never restart a server from the old cluster.`,
@@ -63,19 +65,26 @@ func restore(c *cli.Context, stderr *logQueue) error {
 		config.RaftAddr = addr
 	}
 	name := c.Args().First()
-	if info, err := os.Stat(name); name != "-" && err == nil && info.IsDir() {
+	if isBackupDir(name) {
 		if name, err = archive.Newest(name); err != nil {
 			return err
 		}
 	}
 	undo := func() error { return nil }
-	if c.Bool("replace") {
-		if undo, err = moveDataAside(config.DataDir); err != nil {
+	var header backup.Header
+	err = withBackupFile(name, func(file io.Reader) (err error) {
+		// A restore that is killed while it waits for input must leave the data in place.
+		in := bufio.NewReader(file)
+		if _, err := in.Peek(1); err != nil && err != io.EOF {
 			return err
 		}
-	}
-	var header backup.Header
-	err = withBackupFile(name, func(in io.Reader) (err error) {
+		if c.Bool("replace") {
+			moveBack, err := moveDataAside(config.DataDir)
+			if err != nil {
+				return err
+			}
+			undo = moveBack
+		}
 		header, err = server.Restore(config, in)
 		return err
 	})
