@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -125,7 +126,26 @@ func (a api) call(ctx context.Context, method, group, resource string, body, res
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	request.Header.Set("Content-Type", "application/json")
-	return exchange(request, &tls.Config{RootCAs: roots}, result)
+	err = exchange(request, &tls.Config{RootCAs: roots}, result)
+	if hasStatus(err, http.StatusUnauthorized) && tokenExpired(string(token), time.Now()) {
+		return errTokenExpired
+	}
+	return err
+}
+
+// errTokenExpired is distinct from the refusal that follows an uninstallation. The kubelet does not
+// rotate a terminating pod's token (Kubernetes issue 116481).
+var errTokenExpired = errors.New("the service account token has expired")
+
+// tokenExpired reports whether token is a JWT that expired before now.
+func tokenExpired(token string, now time.Time) bool {
+	parts := strings.Split(token, ".")
+	if len(parts) != 3 {
+		return false
+	}
+	var claims struct{ Exp int64 }
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	return err == nil && json.Unmarshal(payload, &claims) == nil && claims.Exp > 0 && claims.Exp <= now.Unix()
 }
 
 // statusError is an HTTP response other than a success.

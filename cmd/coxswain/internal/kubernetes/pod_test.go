@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -196,4 +197,30 @@ func TestSurplusServerOutlastsABriefRefusal(t *testing.T) {
 	if (&Pod{s, 3}).awaitDeparture(t.Context(), nil, second); len(second) > 0 {
 		t.Error("the server stopped before it was removed")
 	}
+}
+
+func tokenUntil(expiry time.Time) string {
+	return "header." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, expiry.Unix())) + ".signature"
+}
+
+func TestExpiredTokenIsNotAnUninstallation(t *testing.T) {
+	for left, waits := range map[time.Duration]bool{-time.Minute: true, time.Hour: false} {
+		s := mockSet(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
+		writeFiles(t, s.api.account, map[string]string{"token": tokenUntil(time.Now().Add(left))})
+		second := make(chan os.Signal, 1) // consumed only by a server that waits
+		second <- syscall.SIGTERM
+		(&Pod{s, 4}).awaitDeparture(t.Context(), nil, second)
+		if waited := len(second) == 0; waited != waits {
+			t.Errorf("with a token that is valid for %v, waited is %v", left, waited)
+		}
+	}
+}
+
+func FuzzTokenExpired(f *testing.F) {
+	f.Add(tokenUntil(time.Unix(1, 0)))
+	f.Fuzz(func(t *testing.T, token string) {
+		if tokenExpired(token, time.Unix(0, 0)) {
+			t.Errorf("%q expired before 1970", token)
+		}
+	})
 }
