@@ -41,6 +41,10 @@ const (
 	MemoryLow      Code = "memory-low"       // the server will soon reject new watches, connections or writes
 	ShareLow       Code = "share-low"        // a namespace has nearly used its share of the server's memory
 	FailoverAtRisk Code = "failover-at-risk" // the other servers lack the memory for this one's clients
+
+	MirrorStalled       Code = "mirror-stalled"       // a standby lags, or its mirror has failed or stopped
+	MirrorIncomplete    Code = "mirror-incomplete"    // a standby matches no state of its source
+	PromotionUnfinished Code = "promotion-unfinished" // a standby accepts neither batches nor writes
 )
 
 // Codes are all kinds of problems, the gravest first. It omits the notices [QuotaReached] and
@@ -49,6 +53,7 @@ const (
 var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
+	PromotionUnfinished, MirrorStalled, MirrorIncomplete,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are

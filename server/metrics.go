@@ -25,6 +25,7 @@ func (s *Server) WriteMetrics(w io.Writer) {
 	writeLimits(&all, st, s.limits.Load())
 	s.meter.requests.Write(&all)
 	s.tenants.writeMetrics(&all)
+	s.monitor.writeMirrorMetrics(&all)
 	if s.archive != nil {
 		s.archive.WriteMetrics(&all)
 	}

@@ -75,6 +75,8 @@ var constant = map[string]string{
 	"coxswain_fsync_seconds":                     "a sync takes no virtual time: TestSlowDisksElectLeader",
 	"coxswain_peer_rtt_seconds":                  "nor does a round trip: TestDistantServersReadAndElectLeader",
 	"coxswain_writes_held_total":                 "needs contention: TestSchedulingSpansServers",
+	"coxswain_mirrors":                           "TestMirrorFailuresAreReported",
+	"coxswain_mirror_lag_seconds":                "the same",
 	"coxswain_build_info":                        "the release",
 	"coxswain_ready":                             "the servers serve all the time",
 	"coxswain_requests_in_flight":                "0 whenever nobody waits: TestRequestsInFlight",

@@ -24,6 +24,8 @@ type monitor struct {
 
 	stalls   stallDetector
 	overview overviewCache
+
+	notFollowing map[string]time.Time // since when, by standby root; used only by run
 }
 
 func (m *monitor) run(ctx context.Context) {
@@ -38,6 +40,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkLockMixes(now)
 		m.checkStalls(now)
 		m.checkMigration(now)
+		m.checkMirrors(now)
 		if now.Sub(polled) >= behindMax {
 			polled = now
 			m.checkMembers(ctx, now, &members)

@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -41,10 +42,10 @@ func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
 	all, now := &mirrorsRecord{[]mirrorRecord{}}, time.Now()
 	for _, m := range mirrors {
 		r := mirrorRecord{
-			Path: m.Path, State: mirror.StateOf(&m, now), SourceCluster: m.Source.String(), SourcePath: m.SourcePath,
+			Path: m.Path, State: standby.StateOf(&m, now), SourceCluster: m.Source.String(), SourcePath: m.SourcePath,
 			SourceZxid: m.Checkpoint.Zxid.String(), Resyncs: m.Resyncs, Problem: m.Problem, DirectWrites: m.Rejected, of: m,
 		}
-		if lag, known := mirror.Lag(&m, now); known {
+		if lag, known := standby.Lag(&m, now); known {
 			r.LagMS = new(lag.Milliseconds())
 		}
 		if m.Phase != wire.MirrorStandby {

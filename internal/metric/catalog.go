@@ -81,6 +81,12 @@ var (
 	DNSCurrent            = declare("gauge", "coxswain_dns_current", "1 while DNS data is current, 0 while it may be stale; only with --dns-addr")
 )
 
+// Standbys.
+var (
+	Mirrors          = declare("gauge", "coxswain_mirrors", "Mirrored subtrees in this cluster, by state")
+	MirrorLagSeconds = declare("gauge", "coxswain_mirror_lag_seconds", "Highest lag of a standby in this cluster; 0 until a first copy is complete")
+)
+
 // Memory, disk, log and backups.
 var (
 	MemoryUsedBytes                   = declare("gauge", "coxswain_memory_used_bytes", "Memory counted against the limit; 0 if there is no limit")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -119,7 +120,7 @@ func stateOf(t testing.TB, c *client.Client) (wire.MirrorState, State) {
 	t.Helper()
 	m, err := Find(t.Context(), c, root)
 	must(t, err)
-	return m, StateOf(&m, time.Now())
+	return m, standby.StateOf(&m, time.Now())
 }
 
 func TestPromotionWithFrozenMirrorAndSilentSource(t *testing.T) {
@@ -229,7 +230,7 @@ func TestLagIncludesDelayOfBatchInTarget(t *testing.T) {
 			return l.start(ctx, wire.MirrorStart)
 		}))
 		state, _ := stateOf(t, p.to)
-		if lag, known := Lag(&state, time.Now()); !known || lag < delay {
+		if lag, known := standby.Lag(&state, time.Now()); !known || lag < delay {
 			t.Errorf("lag %v (known: %t) after a delay of %v", lag, known, delay)
 		}
 	})

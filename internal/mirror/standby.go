@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -14,44 +15,19 @@ const (
 	// SequenceGapDefault is how many sequence numbers a promotion skips under each node, to pass those
 	// that the source issued after the checkpoint. It covers 200 s at 5,000 creates per second.
 	SequenceGapDefault = 1_000_000
-
-	// stalledAfter is the lag beyond which a standby no longer counts as following. It exceeds a
-	// leader election on either side.
-	stalledAfter = 15 * time.Second
 )
 
 // State summarizes a mirror's record.
-type State string
+type State = standby.State
 
-// The states. The target equals a past state of its source while it is Following or Stalled.
+// The states; see package standby.
 const (
-	Following       State = "following"
-	Stalled         State = "stalled"
-	Resynchronizing State = "resynchronizing"
-	Promoting       State = "promoting"
-	Promoted        State = "promoted"
+	Following       = standby.Following
+	Stalled         = standby.Stalled
+	Resynchronizing = standby.Resynchronizing
+	Promoting       = standby.Promoting
+	Promoted        = standby.Promoted
 )
-
-// StateOf returns the state of m at the time now.
-func StateOf(m *wire.MirrorState, now time.Time) State {
-	switch lag, known := Lag(m, now); {
-	case m.Phase == wire.MirrorPromoted:
-		return Promoted
-	case m.Phase == wire.MirrorPromoting:
-		return Promoting
-	case !m.Checkpoint.Complete():
-		return Resynchronizing
-	case m.Problem != "" || !known || lag > stalledAfter:
-		return Stalled
-	}
-	return Following
-}
-
-// Lag returns the age of the oldest source write that a standby may lack. It is unknown before the
-// first copy is complete, and after a promotion.
-func Lag(m *wire.MirrorState, now time.Time) (lag time.Duration, known bool) {
-	return max(now.Sub(time.UnixMilli(m.SyncedMS)), 0), m.SyncedMS != 0 && m.Phase == wire.MirrorStandby
-}
 
 // DirectWrites describes the writes to a standby that were rejected.
 func DirectWrites(m *wire.MirrorState) string {

@@ -1,0 +1,48 @@
+// Package standby derives a standby's state and lag from its mirror record, for cox and the servers.
+package standby
+
+import (
+	"time"
+
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// StalledAfter is the lag beyond which a standby no longer counts as following. It exceeds a leader
+// election on either side.
+const StalledAfter = 15 * time.Second
+
+// State summarizes a mirror's record.
+type State string
+
+// The states. The target equals a past state of its source while it is Following or Stalled.
+const (
+	Following       State = "following"
+	Stalled         State = "stalled"
+	Resynchronizing State = "resynchronizing"
+	Promoting       State = "promoting"
+	Promoted        State = "promoted"
+)
+
+// States lists all states.
+var States = []State{Following, Stalled, Resynchronizing, Promoting, Promoted}
+
+// StateOf returns the state of m at the time now.
+func StateOf(m *wire.MirrorState, now time.Time) State {
+	switch lag, known := Lag(m, now); {
+	case m.Phase == wire.MirrorPromoted:
+		return Promoted
+	case m.Phase == wire.MirrorPromoting:
+		return Promoting
+	case !m.Checkpoint.Complete():
+		return Resynchronizing
+	case m.Problem != "" || !known || lag > StalledAfter:
+		return Stalled
+	}
+	return Following
+}
+
+// Lag returns the age of the oldest source write that a standby may lack. It is unknown before the
+// first copy is complete, and after a promotion.
+func Lag(m *wire.MirrorState, now time.Time) (lag time.Duration, known bool) {
+	return max(now.Sub(time.UnixMilli(m.SyncedMS)), 0), m.SyncedMS != 0 && m.Phase == wire.MirrorStandby
+}

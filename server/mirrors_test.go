@@ -1,0 +1,101 @@
+package server_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// The test acts as the mirror, so that it can stop at any step.
+func TestMirrorFailuresAreReported(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const root = "/secret"
+		c := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cl := c.Client(t)
+		send := func(command wire.MirrorCommand) {
+			t.Helper()
+			command.Path, command.RequestedMS = root, time.Now().UnixMilli()
+			if err := cl.Mirror(t.Context(), command); err != nil {
+				t.Fatal(err)
+			}
+		}
+		at := wire.Checkpoint{Next: "/"}
+		advance := func(action wire.MirrorAction, next string, paths ...string) {
+			t.Helper()
+			b := wire.MirrorBatch{Source: wire.Cluster{1}, Path: root, From: at, To: wire.Checkpoint{Zxid: at.Zxid + 1, Next: next}, Current: true}
+			for _, path := range paths {
+				b.Deltas = append(b.Deltas, znode.Delta{Op: znode.DeltaPut, Record: znode.Record{Path: path, Kind: znode.Persistent, Created: 1 << 20}})
+			}
+			send(wire.MirrorCommand{Action: action, Batch: b})
+			at = b.To
+		}
+		expect := func(state string, code health.Code) {
+			t.Helper()
+			var cluster health.Cluster
+			var shown string
+			poll.Within(t, 30*time.Second, fmt.Sprintf("the state %s and only the problem %q", state, code), func() bool {
+				cluster = c.Server(0).Cluster(t.Context())
+				var codes health.Code
+				for _, p := range cluster.Problems {
+					codes += p.Code
+				}
+				if codes != code {
+					return false
+				}
+				shown = fmt.Sprint(cluster.Problems, scrape(t, c))
+				return strings.Contains(shown, `coxswain_mirrors{state="`+state+`"} 1`) && (code == "" || strings.Contains(shown, `{code="`+string(code)+`"} 1`))
+			})
+			if strings.Contains(shown, root) {
+				t.Errorf("the state %s reveals the path", state)
+			}
+			for _, s := range cluster.Servers {
+				if !s.Report.Ready { // rollouts and scaling depend on it
+					t.Errorf("server %d is not ready in the state %s", s.ID, state)
+				}
+			}
+		}
+
+		advance(wire.MirrorStart, "/a", "/")
+		expect("resynchronizing", health.MirrorIncomplete)
+		advance(wire.MirrorApply, "", "/a")
+		expect("following", "")
+		send(wire.MirrorCommand{Action: wire.MirrorReport, Problem: "cannot read " + root})
+		expect("stalled", health.MirrorStalled)
+		advance(wire.MirrorApply, "")
+		expect("following", "")
+
+		expect("stalled", health.MirrorStalled) // the mirror has died
+		if lag := scrape(t, c)["coxswain_mirror_lag_seconds"]; !regexp.MustCompile(` 1[5-9]\b`).MatchString(lag) {
+			t.Errorf("want a lag just above 15 s: %s", lag)
+		}
+		leader := c.Leader()
+		c.Stop(leader)
+		c.Run(leader)
+		c.WaitReady(leader)
+		expect("stalled", health.MirrorStalled)
+
+		paths := make([]string, wire.MirrorDeltasMax) // more than one step promotes
+		for i := range paths {
+			paths[i] = fmt.Sprintf("/n%06d", i)
+		}
+		advance(wire.MirrorApply, "", paths...)
+		promote := wire.MirrorCommand{Action: wire.MirrorPromote, SequenceGap: 1}
+		send(promote)
+		expect("promoting", health.PromotionUnfinished)
+		poll.Eventually(t, "the end of the promotion", func() bool {
+			send(promote)
+			all, err := cl.Mirrors(t.Context(), root)
+			return err == nil && all[0].Phase == wire.MirrorPromoted
+		})
+		expect("promoted", "")
+	})
+}
