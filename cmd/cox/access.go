@@ -8,15 +8,20 @@ import (
 
 func accessVerb() *verb {
 	return &verb{
-		Syntax:  parse.Syntax{Name: "access", Args: "required|open", ArgsMin: 1, ArgsMax: 1},
-		actions: []string{"required", "open"}, group: "Access",
-		summary: "require logins, or allow anonymous access",
+		Syntax:            parse.Syntax{Name: "access", Args: "required|open|copy", ArgsMin: 1, ArgsMax: 1, Options: accessCopyOptions()},
+		timeoutPerRequest: true, actions: []string{"required", "open", "copy"}, group: "Access",
+		summary: "require logins, allow anonymous access, or copy users and quotas",
 		details: `A new cluster is open: anyone can use nodes that have no ACL. Once logins are required, new
 anonymous clients are rejected and connected ones lose all permissions. Users then have only the
 permissions that roles and ACLs grant. The change takes effect immediately. Run whoami to see the
 current mode.
 
-  access required`,
+copy gives a standby the users, roles, quotas and namespaces of its source, and requires logins if
+the source does. It needs an administrator in both clusters, and can be repeated while a mirror
+runs. It never opens the cluster or changes the user who runs it.
+
+  access required
+  cox -s standby:7181 --user root access copy --from a:7181 --from-user root`,
 		run: runAccess,
 	}
 }
@@ -34,6 +39,14 @@ func (r *accessRecord) PrintText(o *render.Output) {
 }
 
 func runAccess(c *call) error {
+	if c.Args[0] == "copy" {
+		return c.copyAccess()
+	}
+	for _, o := range accessCopyOptions() {
+		if c.Has(o.Long) {
+			return c.Misuse("--%s applies only to access copy", o.Long)
+		}
+	}
 	required := c.Args[0] == "required"
 	if !required && c.Args[0] != "open" {
 		return c.Misuse("access mode must be required or open, not %q", c.Args[0])
@@ -42,7 +55,9 @@ func runAccess(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.Require(c.ctx, cl, required); err != nil {
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	if err := admin.Require(ctx, cl, required); err != nil {
 		return err
 	}
 	return c.print(&accessRecord{required})

@@ -106,6 +106,7 @@
 //	namespace             create, set, delete {"namespace", "path", "deleted"}; list {"namespaces": [{"name", "path",
 //	                      "write_rate", "dns", "nodes", "bytes", "sessions", "watches"}, …]}, the last four {"used", "limit"}
 //	access                {"login_required"}
+//	access copy           {"created","set","deleted","unchanged","kept":[PATH]}
 //	sync                  {"synced": true}
 //	session, also create, and connect
 //	                      {"id", "timeout_ms", "server", "server_id", "state", "valid_for_ms", "name", "zxid"}

@@ -78,7 +78,7 @@ var walk = []walkStep{
 	{"user password decoy --new-password-file $EXPORT", "", refused}, {"user delete decoy", "", refused},
 	{"namespace create other", "", refused}, {"namespace set decoy --dns off", "", refused},
 	{"namespace delete decoy", "", refused}, {"namespace list decoy", "", refused},
-	{"access open", "", refused}, {"access required", "", refused},
+	{"access open", "", refused}, {"access required", "", refused}, {"access copy", "", refused},
 	{"kill-session $OUTSIDE", "", refused}, {"kill-session $INSIDE", "Killed", 0},
 }
 

@@ -1,0 +1,220 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+func accessCopyOptions() []parse.Option {
+	options := []parse.Option{parse.Setting("", "from", "ADDRESSES", "copy: the source cluster's comma-separated HOST:PORT list")}
+	for _, o := range mirrorVerb().Options {
+		if strings.HasPrefix(o.Long, "from-") && o.Long != "from-path" && o.Long != "from-namespace" {
+			options = append(options, o)
+		}
+	}
+	return append(options,
+		parse.Flag("", "delete", "copy: delete the users, roles, quotas and namespaces that the source lacks"),
+		parse.Flag("", "force", "copy: proceed although this cluster was promoted or follows another source"))
+}
+
+// accessState is a consistent snapshot of a cluster's access control and quota records.
+type accessState struct {
+	nodes    map[string]client.Entry // by path
+	required bool
+	own      string // the path of the caller's user record, if the login depends on one
+}
+
+// under returns the sorted paths of the records under root.
+func (s *accessState) under(root string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.nodes)), func(path string) bool { return nodepath.Parent(path) != root })
+}
+
+func (c *call) readAccess(cl *client.Client) (*accessState, error) {
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	who, err := cl.WhoAmI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !who.Administrator { // a listing omits unreadable nodes, which would look deleted
+		return nil, errors.New("access copy needs an administrator's login")
+	}
+	s := &accessState{nodes: map[string]client.Entry{}, own: nodepath.Join(access.UserRoot, who.User)}
+	for e, err := range cl.List(ctx, access.ReservedRoot, client.WithData(), client.WithStats()) {
+		if errors.Is(err, client.ErrNoNode) && len(s.nodes) == 0 {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.nodes[e.Path] = e
+	}
+	s.required = strings.TrimSpace(string(s.nodes[access.Root].Data)) == access.Required
+	return s, nil
+}
+
+// readSourceAccess returns the records and the cluster ID of source.
+func (c *call) readSourceAccess(source *shell) (*accessState, string, error) {
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	cl, err := source.dial(ctx, source.config())
+	if err != nil {
+		return nil, "", err
+	}
+	defer cl.Close(ctx) // the session holds nothing, and expires if this fails
+	cluster, err := client.Health(ctx, source.config())
+	if err != nil {
+		return nil, "", err
+	}
+	s, err := c.readAccess(cl)
+	return s, cluster.ID, err
+}
+
+// checkFollows fails if cl's cluster has mirrors, but is not a standby of source. A scheduled copy
+// must not overwrite a promoted cluster, or copy the empty replacement of a lost source.
+func (c *call) checkFollows(cl *client.Client, source string) error {
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	mirrors, err := cl.Mirrors(ctx, "/")
+	follows := func(m wire.MirrorState) bool { return m.Phase == wire.MirrorStandby && m.Source.String() == source }
+	if err != nil || len(mirrors) == 0 || slices.ContainsFunc(mirrors, follows) {
+		return err
+	}
+	return errors.New("this cluster was promoted or follows another source; add --force to overwrite its users, roles, quotas and namespaces")
+}
+
+func (c *call) copyAccess() error {
+	cl, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	if c.Values["from"] == "" {
+		return c.Misuse("access copy needs --from HOST:PORT, the source cluster")
+	}
+	source, err := c.mirrorSource()
+	if err != nil {
+		return err
+	}
+	if source.root != "" || c.shell.root != "" {
+		return c.Misuse("access copy applies to whole clusters; remove the path from the server addresses")
+	}
+	from, id, err := c.readSourceAccess(source)
+	if err != nil {
+		c.shell.hint = "check the --from options"
+		return fmt.Errorf("source: %v", err) // not wrapped: the usual hints would concern the wrong cluster
+	}
+	to, err := c.readAccess(cl)
+	if err == nil && !c.Has("force") {
+		err = c.checkFollows(cl, id)
+	}
+	if err != nil {
+		return err
+	}
+	p := accessCopy{call: c, from: from, to: to, Kept: []string{}}
+	p.plan()
+	for i, batch := range p.batches {
+		if _, err := c.commitBatch(batch); err != nil {
+			if i > 0 {
+				c.out.Note("some changes were applied before the failure; rerun the copy to resume")
+			}
+			return err
+		}
+	}
+	return c.print(&p)
+}
+
+// accessCopy is the plan and the result of access copy.
+type accessCopy struct {
+	Created   int      `json:"created"`
+	Set       int      `json:"set"`
+	Deleted   int      `json:"deleted"`
+	Unchanged int      `json:"unchanged"`
+	Kept      []string `json:"kept"` // the records that still differ from the source
+
+	call     *call
+	from, to *accessState
+	batches  [][]client.Op // one transaction each
+	ops      int           // left in the last batch
+	bytes    int           // likewise
+}
+
+// plan orders the changes so that restrictions come first, and users follow the limits that apply
+// to them. Namespace roots are left to the mirror, whose target must be empty.
+func (p *accessCopy) plan() {
+	if p.from.required && !p.to.required {
+		p.put(access.Root)
+	}
+	p.prune(access.UserRoot)
+	for _, root := range []string{access.NamespaceRoot, access.QuotaRoot, access.RoleRoot, access.UserRoot} {
+		for _, path := range p.from.under(root) {
+			p.put(path)
+		}
+	}
+	p.ops = 0 // a namespace must have lost its members in an earlier transaction
+	for _, root := range []string{access.NamespaceRoot, access.RoleRoot, access.QuotaRoot} {
+		p.prune(root)
+	}
+}
+
+func (p *accessCopy) put(path string) {
+	data := p.from.nodes[path].Data
+	switch old, exists := p.to.nodes[path]; {
+	case !exists:
+		p.Created++
+		p.add(client.CreateOp(path, data, client.Parents()), len(path)+len(data))
+	case slices.Equal(old.Data, data):
+		p.Unchanged++
+	case path == p.to.own:
+		p.Kept = append(p.Kept, path)
+	default:
+		p.Set++
+		p.add(client.SetOp(path, data, client.IfMzxid(old.Stat.Mzxid)), len(path)+len(data))
+	}
+}
+
+// prune handles the records under root that the source lacks.
+func (p *accessCopy) prune(root string) {
+	for _, path := range p.to.under(root) {
+		switch _, shared := p.from.nodes[path]; {
+		case shared:
+		case path == p.to.own || !p.call.Has("delete"):
+			p.Kept = append(p.Kept, path)
+		default:
+			p.Deleted++
+			p.add(client.DeleteOp(path, client.IfMzxid(p.to.nodes[path].Stat.Mzxid)), len(path))
+		}
+	}
+}
+
+func (p *accessCopy) add(op client.Op, bytes int) {
+	bytes += importOpBytes
+	if p.ops == 0 || bytes > p.bytes {
+		p.batches = append(p.batches, nil)
+		p.ops, p.bytes = importOpsMax, importBytesMax
+	}
+	last := len(p.batches) - 1
+	p.batches[last] = append(p.batches[last], op)
+	p.ops--
+	p.bytes -= bytes
+}
+
+func (p *accessCopy) PrintText(o *render.Output) {
+	o.Printf("Copied users, roles, quotas and namespaces (%d created, %d set, %d deleted, %d unchanged)\n", p.Created, p.Set, p.Deleted, p.Unchanged)
+	for _, path := range p.Kept {
+		why := "the source lacks it; --delete removes it"
+		if path == p.to.own {
+			why = "it is your own user"
+		}
+		o.Printf("Kept %s: %s\n", path, why)
+	}
+}
