@@ -10,6 +10,7 @@ const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "
 	"migration-paused", "migration-split", "migration-lost-writes"];
 
 const problemsShown = 20, locksShown = 5;
+const unavailable = "Server unavailable";
 
 // The overview's sources load independently, so that cluster problems show without a quorum.
 const sources = {
@@ -24,6 +25,15 @@ export function overview(main, _, signal) {
 	const data = {}, errors = {};
 	let before;
 	const show = () => {
+		// The data from before an outage would show healthy servers.
+		if (errors.cluster?.status === 0 || errors.cluster?.status >= 500) {
+			patch(main, h("h1", {class: "bad"}, unavailable), h("div", null, problemList([{
+				key: "unavailable", severity: "critical", what: errors.cluster.message,
+				detail: "The whole cluster may be down. Open another server's console, or run cox status."}])));
+			if (before !== unavailable) announce(unavailable);
+			before = unavailable;
+			return;
+		}
 		const found = findings(data), names = Object.keys(sources);
 		const loading = names.some((name) => !(name in errors)), unchecked = names.filter((name) => errors[name] || data[name]?.partial);
 		const error = errors.cluster ?? errors.namespaces;
