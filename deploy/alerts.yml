@@ -20,6 +20,26 @@ groups:
           summary: "{{ $labels.instance }}: {{ $labels.code }}"
           description: Clients are served, but something needs attention. cox status shows the reason and what to do.
 
+      # If the job scrapes several clusters, repeat this rule with a selector for each.
+      - alert: CoxswainOutage
+        expr: absent(up{job="coxswain"} == 1)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No coxswain server responds
+          description: All servers are down, unscheduled or unreachable from Prometheus. Check their machines or pods, and their logs.
+
+      # CoxswainProblem warns of a stalled mirror much earlier.
+      - alert: CoxswainStandbyOutdated
+        expr: coxswain_mirror_lag_seconds > 900 and coxswain_is_leader == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: a standby lags by {{ $value | humanizeDuration }}"
+          description: A failover would lose the writes within the lag. cox mirror status shows the subtree and the reason.
+
       - alert: CoxswainDown
         expr: up{job="coxswain"} == 0
         for: 1m
