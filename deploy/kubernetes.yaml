@@ -157,7 +157,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          args: [rollout, --stateful-set, coxswain, --checksum, "b910abd38b938588"]
+          args: [rollout, --stateful-set, coxswain, --checksum, "2f40875b25673490"]
           env:
             - {name: COX_CA, value: /tls/ca.pem}
             - {name: COX_CERT, value: /tls/client-operator.pem}
@@ -189,7 +189,7 @@ kind: StatefulSet
 metadata:
   name: coxswain
   labels: {app.kubernetes.io/name: coxswain}
-  annotations: {coxswain.io/checksum: "b910abd38b938588"}
+  annotations: {coxswain.io/checksum: "2f40875b25673490"}
 spec:
   serviceName: coxswain
   replicas: 3
@@ -207,7 +207,7 @@ spec:
       serviceAccountName: coxswain
       # A server stops within 10 seconds. After a scale-down it first waits until it has been removed,
       # which can take as long as another pod is down.
-      terminationGracePeriodSeconds: 86400
+      terminationGracePeriodSeconds: 14400
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -283,7 +283,15 @@ spec:
             - {name: data, mountPath: /data}
             - {name: settings, mountPath: /settings, readOnly: true}
             - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: kube-api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
+        # The kubelet renews a token when a fifth of its lifetime is left, but not in a terminating pod.
+        - name: kube-api-access
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 72000}
+              - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+              - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
         - name: settings
           configMap: {name: coxswain}
         - name: tls

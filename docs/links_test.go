@@ -141,10 +141,10 @@ func TestNamesExist(t *testing.T) {
 func helpTexts(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
-	all.WriteString("coxswain_export\n")                                                   // the first field in a file of cox export
-	all.WriteString("--rm --detach --wait --from-file --server-side --retry --max-time\n") // of docker, kubectl and curl
-	all.WriteString("--for --now\n")                                                       // of kubectl wait and systemctl
-	all.WriteString("--replicas --reuse-values --show-only --channel\n")                   // of kubectl, helm and micromamba
+	all.WriteString("coxswain_export\n")                                                    // the first field in a file of cox export
+	all.WriteString("--rm --detach --wait --from-file --server-side --retry --max-time\n")  // of docker, kubectl and curl
+	all.WriteString("--for --now\n")                                                        // of kubectl wait and systemctl
+	all.WriteString("--replicas --reuse-values --show-only --ignore-not-found --channel\n") // of kubectl, helm and micromamba
 	help := func(program string, args ...string) string {
 		out, err := exec.Command(programs+"/"+program, args...).CombinedOutput()
 		if err != nil {

@@ -1,9 +1,18 @@
-# docs/kubernetes.md explains these values. Objects are named after the release.
+# docs/kubernetes.md explains these values.
+
+# Replaces the release name, RELEASE below, in all objects' names. Never change it after the
+# installation: the servers would start on new, empty volumes.
+fullnameOverride: ""
 
 # 1, 3, 5 or 7. The servers change the membership to match.
 replicas: 3
 # Stop all servers but keep their data and the membership, for a restore.
 stopped: false
+# Let servers without data form a new cluster. Set it to false after the installation, so that they
+# wait for a restore if all volumes are lost.
+bootstrap: true
+# How long a surplus server may wait for its removal. Keep it well below the nodes' grace period.
+terminationGracePeriodSeconds: 14400
 
 image:
   repository: coxswain
@@ -61,7 +70,18 @@ backup:
   size: 20Gi
   className: ""
 
-# Only for helm template; see "Restore" in docs/kubernetes.md.
+# Each entry runs cox mirror in the Deployment RELEASE-mirror-KEY, with this cluster as the standby.
+mirrors: {}
+#  app:
+#    enabled: true
+#    path: /app
+#    from: source.example.org:7181
+#    secretName: source # with ca.crt, tls.crt and tls.key for the source; mounted at /source
+#    extraArgs: [--from-path, /other]
+#    extraEnv: [{name: COX_NAMESPACE, value: pay}]
+#    resources: {}
+
+# Only for helm template --show-only; see "Restore" in docs/kubernetes.md.
 restore:
   # latest, a file name on the backup volume, or - for standard input.
   file: ""

@@ -24,6 +24,7 @@ import (
 const (
 	everything = "backup.enabled=true,networkPolicy.enabled=true,superUser.secretName=root,tls.certManager.enabled=true," +
 		"monitoring.podMonitor=true,monitoring.rules=true,monitoring.dashboard=true,antiAffinity=preferred,image.pullSecrets={registry}," +
+		"mirrors.app.path=/app,mirrors.app.from=source:7181,mirrors.app.secretName=source," +
 		"nodeSelector.disk=ssd,tolerations[0].operator=Exists,priorityClassName=high,storage.className=fast,extraEnv[0].name=OTEL_SDK_DISABLED"
 	restoring = "stopped=true,restore.file="
 )
@@ -59,7 +60,7 @@ func decode(t *testing.T, manifest string) objects {
 	for _, document := range regexp.MustCompile(`(?m)^---$`).Split(manifest, -1) {
 		var header struct {
 			Kind     string
-			Metadata struct{ Name string }
+			Metadata struct{ Name, GenerateName string }
 		}
 		if err := yaml.Unmarshal([]byte(document), &header); err != nil {
 			t.Fatal(err)
@@ -79,7 +80,11 @@ func decode(t *testing.T, manifest string) objects {
 		if err := yaml.UnmarshalStrict([]byte(document), object); err != nil {
 			t.Fatalf("%s %s: %v", header.Kind, header.Metadata.Name, err)
 		}
-		all[header.Kind+"/"+header.Metadata.Name] = object
+		key := header.Kind + "/" + header.Metadata.Name + header.Metadata.GenerateName
+		if all[key] != nil {
+			t.Errorf("%s is rendered twice", key)
+		}
+		all[key] = object
 	}
 	return all
 }
@@ -245,6 +250,8 @@ func TestChartOpensEtcdPortOnRequest(t *testing.T) {
 func TestChartRejectsUnsafeValues(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--set replicas=2":                           "replicas",
+		"--set mirrors.app.path=/app":                "from",
+		"--set terminationGracePeriodSeconds=5":      "terminationGracePeriodSeconds",
 		"--set replicaCount=5":                       "replicaCount",
 		"--set settings.data-dir=/tmp":               "data-dir",
 		"--set storage.dataDir=/tmp/data":            "dataDir",
@@ -253,6 +260,70 @@ func TestChartRejectsUnsafeValues(t *testing.T) {
 	} {
 		if _, stderr, err := helm(t, append([]string{"template", "coxswain"}, strings.Fields(flags)...)...); err == nil || !strings.Contains(stderr, want) {
 			t.Errorf("%s: %v\n%s", flags, err, stderr)
+		}
+	}
+}
+
+// helm upgrade --reuse-values omits the values that the installed chart lacked.
+func TestChartDefaultsNewValues(t *testing.T) {
+	if !reflect.DeepEqual(render(t, ""), render(t, "fullnameOverride=null,bootstrap=null,terminationGracePeriodSeconds=null,mirrors=null")) {
+		t.Error("the templates' defaults differ from values.yaml")
+	}
+}
+
+func TestBootstrapOffRestartsNoServer(t *testing.T) {
+	all := render(t, "bootstrap=false")
+	if settings := fmt.Sprint(all["ConfigMap/coxswain"].(*corev1.ConfigMap).Data); strings.Contains(settings, "members") {
+		t.Errorf("a server can still bootstrap: %s", settings)
+	}
+	if !reflect.DeepEqual(all.servers(), render(t, "").servers()) {
+		t.Error("the StatefulSet depends on bootstrap")
+	}
+}
+
+func TestTokenOutlastsGracePeriod(t *testing.T) {
+	for values, want := range map[string]int64{"": 4 * 3600, "terminationGracePeriodSeconds=60": 60} {
+		pod := render(t, values).servers().Spec.Template.Spec
+		grace, lifetime := *pod.TerminationGracePeriodSeconds, *pod.Volumes[0].Projected.Sources[0].ServiceAccountToken.ExpirationSeconds
+		if grace != want || lifetime/5 < grace || lifetime < 600 { // Kubernetes' minimum
+			t.Errorf("%q: the grace period is %d s, and the token lasts %d s", values, grace, lifetime)
+		}
+	}
+}
+
+func TestRestorePodsCannotBeApplied(t *testing.T) {
+	for _, values := range []string{restoring + "latest", "stopped=true,restore.survivor=2"} {
+		pod, ok := render(t, values)["Pod/coxswain-restore-2-"].(*corev1.Pod)
+		if !ok || pod.Name != "" || pod.Annotations["argocd.argoproj.io/hook"] != "Skip" {
+			t.Errorf("%s: a GitOps tool would run %v", values, pod)
+		}
+	}
+}
+
+func TestFullnameOverrideReplacesReleaseName(t *testing.T) {
+	values := everything + "," + restoring + "latest"
+	manifest, stderr, err := helm(t, "template", "shop", "--set", values+",fullnameOverride=coxswain")
+	if err != nil || !reflect.DeepEqual(decode(t, manifest), render(t, values)) {
+		t.Errorf("an object depends on the release name: %v\n%s", err, stderr)
+	}
+}
+
+func TestSubchartNeitherCollidesNorRenames(t *testing.T) {
+	parent := filepath.Join(t.TempDir(), "shop")
+	if out, err := exec.Command("helm", "create", parent).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if _, stderr, err := helm(t, "package", "--destination", parent+"/charts"); err != nil {
+		t.Fatal(err, stderr)
+	}
+	for _, c := range []struct{ release, override, want string }{
+		{"shop", "shop-coxswain", "shop-coxswain"}, {"prod", "", "prod"}, {"shop", "", ""}, {"shop-eu", "", ""},
+	} {
+		out, err := exec.Command("helm", "template", c.release, parent, "--set", "coxswain.fullnameOverride="+c.override).CombinedOutput()
+		switch {
+		case c.want == "" && err != nil && strings.Contains(string(out), "set coxswain.fullnameOverride to "+c.release+"-coxswain"):
+		case err != nil || decode(t, string(out))["StatefulSet/"+c.want] == nil:
+			t.Errorf("%+v: %v\n%s", c, err, out)
 		}
 	}
 }

@@ -1,7 +1,8 @@
 {{/* The servers' pod template. It must not depend on replicas, or scaling would restart them. */}}
 {{- define "coxswain.serverPod" -}}
-{{- $name := .Release.Name }}
+{{- $name := include "coxswain.setName" . }}
 {{- $certManager := .Values.tls.certManager.enabled }}
+{{- $grace := .Values.terminationGracePeriodSeconds | default 14400 | int }}
 {{- $own := ternary "" "-$(POD)" $certManager -}}
 metadata:
   labels: {{ include "coxswain.selector" . }}
@@ -12,7 +13,7 @@ spec:
   serviceAccountName: {{ $name }}
   # A server stops within 10 seconds. After a scale-down it first waits until it has been removed,
   # which can take as long as another pod is down.
-  terminationGracePeriodSeconds: 86400
+  terminationGracePeriodSeconds: {{ $grace }}
   {{- include "coxswain.pod" . | nindent 2 }}
   affinity:
     podAntiAffinity:
@@ -102,6 +103,7 @@ spec:
         - {name: data, mountPath: /data}
         - {name: settings, mountPath: /settings, readOnly: true}
         - {name: tls, mountPath: /tls, readOnly: true}
+        - {name: kube-api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
         {{- if .Values.superUser.secretName }}
         - {name: super-user, mountPath: /super-user, readOnly: true}
         {{- end }}
@@ -112,6 +114,13 @@ spec:
         - {{ toJson . }}
         {{- end }}
   volumes:
+    # The kubelet renews a token when a fifth of its lifetime is left, but not in a terminating pod.
+    - name: kube-api-access
+      projected:
+        sources:
+          - serviceAccountToken: {path: token, expirationSeconds: {{ mul 5 $grace | max 3600 }}}
+          - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+          - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
     - name: settings
       configMap: {name: {{ $name }}}
     - name: tls

@@ -1,9 +1,37 @@
 {{/*
-The servers' selector cannot change, so the release name is its only label. Other pods of the
+helm upgrade --reuse-values ignores values.yaml, so a value that an earlier chart lacked needs a
+default in the templates too.
+*/}}
+
+{{/*
+The StatefulSet's name, and the prefix of all others. Changing it abandons the volumes. A parent
+chart called coxswain would override a template with the usual name, coxswain.fullname.
+*/}}
+{{- define "coxswain.setName" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
+{{/*
+By convention, a parent chart takes the release's name for its own objects if that contains the
+chart's name. Picking another name here would replace an existing cluster with an empty one under
+helm template, which cannot look it up.
+*/}}
+{{- define "coxswain.checkName" -}}
+{{- $path := splitList "/" .Template.BasePath }}
+{{- $release := .Release.Name }}
+{{- if and (gt (len $path) 2) (not .Values.fullnameOverride) (contains (first $path) $release) (not (contains "coxswain" $release)) }}
+{{- if not (lookup "apps/v1" "Deployment" .Release.Namespace (print $release "-rollout")) }}
+{{- fail (printf "the name %s may collide with the parent chart's objects; set %s.fullnameOverride to %[1]s-coxswain for a new cluster, or to %[1]s for an existing one" $release .Chart.Name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+The servers' selector cannot change, so coxswain.setName is its only label. Other pods of the
 release must not match it.
 */}}
 {{- define "coxswain.selector" -}}
-{app.kubernetes.io/name: {{ .Release.Name }}}
+{app.kubernetes.io/name: {{ include "coxswain.setName" . }}}
 {{- end }}
 
 {{/* The numbers of all pods that can exist, so that scaling changes no permission or certificate. */}}
@@ -19,16 +47,16 @@ release must not match it.
 {{/* The initial members. */}}
 {{- define "coxswain.members" -}}
 {{- range $i := until (int .Values.replicas) -}}
-{{ if $i }},{{ end }}{{ add1 $i }}={{ $.Release.Name }}-{{ add1 $i }}.{{ $.Release.Name }}:7182
+{{ if $i }},{{ end }}{{ add1 $i }}={{ include "coxswain.setName" $ }}-{{ add1 $i }}.{{ include "coxswain.setName" $ }}:7182
 {{- end -}}
 {{- end }}
 
 {{- define "coxswain.tlsSecret" -}}
-{{ .Values.tls.secretName | default (print .Release.Name "-tls") }}
+{{ .Values.tls.secretName | default (print (include "coxswain.setName" .) "-tls") }}
 {{- end }}
 
 {{- define "coxswain.backupClaim" -}}
-{{ .Values.backup.existingClaim | default (print .Release.Name "-backups") }}
+{{ .Values.backup.existingClaim | default (print (include "coxswain.setName" .) "-backups") }}
 {{- end }}
 
 {{/* Pod fields shared by all pods. With coxswain.container they meet the restricted standard. */}}
@@ -78,7 +106,7 @@ securityContext:
 {{- define "coxswain.operatorFiles" -}}
 - secret:
     {{- if .Values.tls.certManager.enabled }}
-    name: {{ .Release.Name }}-operator
+    name: {{ include "coxswain.setName" . }}-operator
     items:
       - {key: ca.crt, path: ca.pem}
       - {key: tls.crt, path: client-operator.pem}

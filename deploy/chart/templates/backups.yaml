@@ -4,7 +4,7 @@ kind: PersistentVolumeClaim
 metadata:
   name: {{ include "coxswain.backupClaim" . }}
   labels: {{ include "coxswain.selector" . }}
-  annotations: {helm.sh/resource-policy: keep}
+  annotations: {helm.sh/resource-policy: keep, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 spec:
   accessModes: [ReadWriteMany]
   resources: {requests: {storage: {{ .Values.backup.size }}}}

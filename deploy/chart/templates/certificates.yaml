@@ -1,6 +1,6 @@
 {{- with .Values.tls.certManager }}
 {{- if .enabled }}
-{{- $name := $.Release.Name }}
+{{- $name := include "coxswain.setName" $ }}
 {{- $pods := list }}
 {{- range splitList " " (include "coxswain.ordinals" $) }}
 {{- $pods = append $pods (printf "%s-%s.%s" $name . $name) }}

@@ -1,4 +1,4 @@
-{{- $name := .Release.Name }}
+{{- $name := include "coxswain.setName" . }}
 {{- $labels := merge (dict "app.kubernetes.io/name" $name) .Values.monitoring.labels }}
 {{- if .Values.monitoring.podMonitor }}
 ---
@@ -36,7 +36,15 @@ metadata:
   name: {{ $name }}
   labels: {{ toJson $labels }}
 spec:
-  {{- required "files/alerts.yml is missing" (.Files.Get "files/alerts.yml") | fromYaml | toYaml | nindent 2 }}
+  {{- $alerts := required "files/alerts.yml is missing" (.Files.Get "files/alerts.yml") | fromYaml }}
+  {{- /* All releases share the job, so another release's servers would hide an outage. */}}
+  {{- range (first $alerts.groups).rules }}
+  {{- if and (eq .alert "CoxswainOutage") $.Values.monitoring.podMonitor }}
+  {{- $_ := set . "expr" (replace "}" (printf ",namespace=%q,instance=~\"%s-[0-9]\"}" $.Release.Namespace $name) .expr) }}
+  {{- $_ := merge .labels (dict "namespace" $.Release.Namespace "statefulset" $name) }}
+  {{- end }}
+  {{- end }}
+  {{- toYaml $alerts | nindent 2 }}
 {{- end }}
 {{- if .Values.monitoring.dashboard }}
 ---

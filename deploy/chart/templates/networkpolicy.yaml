@@ -2,7 +2,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "coxswain.setName" . }}
   labels: {{ include "coxswain.selector" . }}
 spec:
   podSelector:
@@ -13,10 +13,15 @@ spec:
         - podSelector: {matchLabels: {{ include "coxswain.selector" . }}}
     - ports: [{port: 7183}]
       from:
-        - podSelector: {matchLabels: {app.kubernetes.io/name: {{ .Release.Name }}-rollout}}
+        - podSelector: {matchLabels: {app.kubernetes.io/name: {{ include "coxswain.setName" . }}-rollout}}
         {{- range .Values.networkPolicy.admin }}
         - {{ toJson . }}
         {{- end }}
+    {{- if .Values.mirrors }}
+    - ports: [{port: 7181}]
+      from:
+        - podSelector: {matchLabels: {app.kubernetes.io/name: {{ include "coxswain.setName" . }}-mirror}}
+    {{- end }}
     {{- /* A rule with an empty list of peers would admit everyone. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{ toJson . }}

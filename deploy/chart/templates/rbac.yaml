@@ -1,5 +1,5 @@
-{{- $pods := regexReplaceAll "[0-9]" (include "coxswain.ordinals" .) (print .Release.Name "-$0") | replace " " ", " }}
-{{- range $account := list .Release.Name (print .Release.Name "-rollout") }}
+{{- $pods := regexReplaceAll "[0-9]" (include "coxswain.ordinals" .) (print (include "coxswain.setName" .) "-$0") | replace " " ", " }}
+{{- range $account := list (include "coxswain.setName" .) (print (include "coxswain.setName" .) "-rollout") }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -13,11 +13,11 @@ metadata:
   name: {{ $account }}
   labels: {{ include "coxswain.selector" $ }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $.Release.Name }}], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ include "coxswain.setName" $ }}], verbs: [get]}
   - apiGroups: [""]
     resources: [pods]
     resourceNames: [{{ $pods }}]
-  {{- if eq $account $.Release.Name }}
+  {{- if eq $account (include "coxswain.setName" $) }}
     verbs: [get]
   {{- else }}
     verbs: [get, delete]

@@ -15,8 +15,18 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ $.Release.Name }}-restore-{{ $n }}
-  labels: {app.kubernetes.io/name: {{ $.Release.Name }}-restore}
+  {{- /*
+  A template cannot tell whether --show-only is set, so these pods must be inert in a full manifest.
+  Argo CD skips them, and only kubectl create accepts a generated name. The pod that reads standard
+  input needs a fixed name, and restores nothing until an operator attaches.
+  */}}
+  {{- if eq $file "-" }}
+  name: {{ include "coxswain.setName" $ }}-restore-{{ $n }}
+  {{- else }}
+  generateName: {{ include "coxswain.setName" $ }}-restore-{{ $n }}-
+  {{- end }}
+  annotations: {argocd.argoproj.io/hook: Skip}
+  labels: {app.kubernetes.io/name: {{ include "coxswain.setName" $ }}-restore}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
@@ -44,7 +54,7 @@ spec:
         - {name: backups, mountPath: /backups, readOnly: true}
         {{- end }}
   volumes:
-    - {name: data, persistentVolumeClaim: {claimName: data-{{ $.Release.Name }}-{{ $n }}}}
+    - {name: data, persistentVolumeClaim: {claimName: data-{{ include "coxswain.setName" $ }}-{{ $n }}}}
     {{- if $mounted }}
     - {name: backups, persistentVolumeClaim: {claimName: {{ include "coxswain.backupClaim" $ }}}}
     {{- end }}

@@ -1,4 +1,4 @@
-{{- $name := print .Release.Name "-rollout" -}}
+{{- $name := print (include "coxswain.setName" .) "-rollout" -}}
 # Replaces outdated servers one at a time. It is ready while all are up to date and healthy, which
 # is what helm --wait and kubectl rollout status wait for.
 apiVersion: apps/v1
@@ -20,7 +20,7 @@ spec:
       containers:
         - name: rollout
           {{- include "coxswain.container" . | nindent 10 }}
-          args: [rollout, --stateful-set, {{ .Release.Name }}, --checksum, {{ include "coxswain.checksum" . }}]
+          args: [rollout, --stateful-set, {{ include "coxswain.setName" . }}, --checksum, {{ include "coxswain.checksum" . }}]
           env:
             {{- include "coxswain.operatorEnv" . | nindent 12 }}
           readinessProbe:

@@ -1,4 +1,6 @@
-{{- $name := .Release.Name -}}
+{{- include "coxswain.checkName" . }}
+{{- $bootstrap := ne (toJson .Values.bootstrap) "false" }}
+{{- $name := include "coxswain.setName" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -7,7 +9,7 @@ metadata:
 # These settings only bootstrap a new cluster. A pod that joins later picks an unused ID.
 data:
   {{- range splitList " " (include "coxswain.ordinals" .) }}
-  {{- if le (int .) (int $.Values.replicas) }}
+  {{- if and $bootstrap (le (int .) (int $.Values.replicas)) }}
   {{ $name }}-{{ . }}.yaml: "{id: {{ . }}, members: '{{ include "coxswain.members" $ }}'}"
   {{- else }}
   {{ $name }}-{{ . }}.yaml: "{id: {{ . }}, join: true}"

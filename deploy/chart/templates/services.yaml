@@ -1,7 +1,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "coxswain.setName" . }}
   labels: {{ include "coxswain.selector" . }}
 spec:
   # Each pod needs a DNS name before it is ready, because the servers wait for each other.
@@ -21,7 +21,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-client
+  name: {{ include "coxswain.setName" . }}-client
   labels: {{ include "coxswain.selector" . }}
   {{- with .Values.service.annotations }}
   annotations: {{ toJson . }}
