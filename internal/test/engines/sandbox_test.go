@@ -41,7 +41,11 @@ func sandboxed(t *testing.T, programs ...string) bool {
 	buildImages.Do(func() {
 		run(t, "rm", "-rf", artifacts)
 		run(t, "mkdir", "-p", artifacts)
-		run(t, "go", "mod", "download")
+		sh(t, fmt.Sprintf(`git -C %[1]q archive --prefix released/ 921a926 | tar -x -C %[2]q
+			git -C %[1]q archive --prefix previous/ 50da10d9 deploy/{chart,alerts.yml,grafana.json} | tar -x -C %[2]q`, root, artifacts))
+		for _, source := range []string{root, artifacts + "/released"} { // the images are built offline
+			run(t, "go", "-C", source, "mod", "download")
+		}
 		if err := binaries.Build(artifacts, "cmd/coxswain", "cmd/cox"); err != nil {
 			t.Fatal(err)
 		}

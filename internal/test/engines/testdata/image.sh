@@ -4,7 +4,7 @@
 #
 # The image "host" is empty and expects the host's /usr to be mounted. It stands in for the Go image,
 # with the host's toolchain and caches, and runs the tests' Python clients. "released" has the
-# server of the previous release, whose deploy/ is left in DIR/released.
+# server of the previous release, whose source must be in DIR/released.
 set -euo pipefail
 out=$1
 mount -t tmpfs tmpfs /run
@@ -33,8 +33,7 @@ build --tag coxswain --file deploy/Dockerfile --ignorefile deploy/Dockerfile.doc
 save coxswain coxswain
 
 mkdir -p "$out/released/image"
-git archive 921a926 | tar -x -C "$out/released"
-CGO_ENABLED=0 go build -C "$out/released" -o image/ ./cmd/coxswain
+CGO_ENABLED=0 GOPROXY=off go build -C "$out/released" -o image/ ./cmd/coxswain
 printf 'FROM coxswain\nCOPY coxswain /bin/\n' >"$out/released/image/Dockerfile"
 build --tag released "$out/released/image"
 save released released

@@ -120,7 +120,7 @@ spec:
 END
 }
 {
-	for n in {1..8}; do volume "data-$n" ReadWriteOnce; done
+	for n in {1..9}; do volume "data-$n" ReadWriteOnce; done
 	volume shared ReadWriteMany
 } | kubectl create -f -
 retry kubectl wait --for condition=Ready node/localhost
