@@ -36,10 +36,13 @@ func TestEveryBugIsCaught(t *testing.T) {
 		if !chosen.MatchString(bug.Name) {
 			continue
 		}
-		tried++
-		if t.Run(bug.Name, func(t *testing.T) { catch(t, tree, suiteWithin, bug) }) {
-			caught++
-		}
+		t.Run(bug.Name, func(t *testing.T) {
+			tried++
+			catch(t, tree, suiteWithin, bug)
+			if !t.Failed() {
+				caught++
+			}
+		})
 	}
 	if tried == 0 {
 		t.Fatalf("no bug has a name like -planted.only %s", *only)
