@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
@@ -208,8 +207,7 @@ func (d *disaster) backUp() string {
 }
 
 func (d *disaster) copyUsers() {
-	d.ok(d.deployment.write("users", []byte(d.cox(d.live, "export", access.Root))))
-	d.cox(d.spare, "import", "--replace", d.deployment.file("users"))
+	d.cox(d.spare, append([]string{"access", "copy", "--from", d.live.Addrs()[0]}, d.login("--from-")...)...)
 }
 
 // importNodes imports a backup's nodes into the spare, as if they were ZooKeeper's.
