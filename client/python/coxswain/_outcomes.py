@@ -32,7 +32,8 @@ def after_response(status: int, code: str, outcome: str | None, uncertain: bool)
     """Judge an error response. Its code is empty if it came from a proxy."""
     proxy_failed = not code and status >= 500
     unknown = outcome == "unknown" or code in ("AlreadyApplied", "Forgotten") or proxy_failed
-    if proxy_failed or status in (502, 503, 504):
+    # NotReached comes from an up-to-date server, so the others would report it too.
+    if proxy_failed or (status in (502, 503, 504) and code != "NotReached"):
         return Verdict("switch", uncertain or unknown)
     if status == 429 or code == "SessionMoved":
         return Verdict("retry", uncertain or unknown)

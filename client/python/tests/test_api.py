@@ -280,3 +280,9 @@ def test_fixture_serves_clients_without_arguments(coxswain_client: Client) -> No
     assert coxswain_client.incr("/a") == 1
     with Client() as other:
         assert other.incr("/a") == 2
+
+
+def test_watch_rejects_a_future_position(client: Client) -> None:
+    with pytest.raises(coxswain.Error) as caught:
+        client.watch("/future", since=1 << 60).next_within(10)
+    assert caught.value.code == "NotReached"

@@ -28,7 +28,9 @@ export function afterFailure(cause: Cause, sent: boolean, uncertain: boolean): V
 export function afterResponse(status: number, code: string, outcome: string | undefined, uncertain: boolean): Verdict {
   const proxyFailed = code === "" && status >= 500;
   const unknown = outcome === "unknown" || ["AlreadyApplied", "Forgotten"].includes(code) || proxyFailed;
-  if (proxyFailed || [502, 503, 504].includes(status)) return { action: "switch", uncertain: uncertain || unknown };
+  // NotReached comes from an up-to-date server, so the others would report it too.
+  const serverFailed = [502, 503, 504].includes(status) && code !== "NotReached";
+  if (proxyFailed || serverFailed) return { action: "switch", uncertain: uncertain || unknown };
   if (status === 429 || code === "SessionMoved") return { action: "retry", uncertain: uncertain || unknown };
   // These are recorded under the idempotency key, or every attempt gets them.
   const conclusive = ["BadArguments", "QuotaExceeded"].includes(code) || (code !== "" && [404, 409, 412, 413].includes(status));

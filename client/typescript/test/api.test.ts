@@ -306,3 +306,8 @@ test("registrations take no stream", async () => {
   for await (const instances of observer.watchInstances("many")) if (instances.length === 12) break;
   assert.doesNotMatch(seen, /\/v1\/watch|wait=/);
 });
+
+test("a watch rejects a future position", async () => {
+  await using client = connect();
+  await assert.rejects(client.watch("/future", { since: 1n << 60n }).nextWithin(10_000), { code: "NotReached" });
+});
