@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, contextmanager, suppress
+from copy import deepcopy
 from types import TracebackType
 from typing import Any, TypeVar
 
@@ -161,5 +162,5 @@ async def follow(
                     continue
                 state = parse(body)
                 if [state] != last:
-                    last = [state]
+                    last = [deepcopy(state)]  # the caller may modify state
                     yield state

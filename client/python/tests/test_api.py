@@ -286,3 +286,10 @@ def test_watch_rejects_a_future_position(client: Client) -> None:
     with pytest.raises(coxswain.Error) as caught:
         client.watch("/future", since=1 << 60).next_within(10)
     assert caught.value.code == "NotReached"
+
+
+def test_watch_is_unaffected_by_changes_to_its_values(client: Client) -> None:
+    watch = client.watch_instances("modified")
+    with client.register("modified", "a:80"):
+        next(watch).pop()
+    assert watch.next_within(10) == []

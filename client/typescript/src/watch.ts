@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { ClosedError, NoNodeError, WaitTimeoutError } from "./errors.js";
 import { hasCode } from "./problem.js";
-import { Scope, until } from "./signals.js";
+import { Scope, Slots, until } from "./signals.js";
 import { type Query, type Request, type Transport, nodeResource } from "./transport.js";
 import { type Json, type Node, type WatchEvent, eventOf, hex, nodeOf } from "./values.js";
 
@@ -13,7 +13,8 @@ export type Read = Omit<Request, "method" | "path">;
 export class Watch<T> implements AsyncGenerator<T, never> {
   readonly #source: AsyncGenerator<T, void>;
   readonly #closing = new Scope();
-  #unread?: Promise<T>; // requested by a wait that timed out
+  readonly #turn = new Slots(1); // concurrent waits get the values in order
+  #unread?: Promise<T>; // outlives a wait that times out
   #failure?: { error: unknown };
 
   /** @internal */
@@ -45,14 +46,10 @@ export class Watch<T> implements AsyncGenerator<T, never> {
    */
   async nextWithin(ms: number): Promise<T> {
     this.#closing.signal.throwIfAborted();
-    const value = this.#take();
     const timeout = new Scope();
     const stop = timeout.abortAfter(ms, () => new WaitTimeoutError(`nothing changed within ${ms} ms`));
     try {
-      return await until(value, timeout.signal);
-    } catch (error) {
-      if (timeout.signal.aborted) this.#unread = value;
-      throw error;
+      return await this.#take(timeout.signal);
     } finally {
       stop();
     }
@@ -78,10 +75,13 @@ export class Watch<T> implements AsyncGenerator<T, never> {
     await this.return();
   }
 
-  #take(): Promise<T> {
-    const value = this.#unread ?? this.#pull();
-    this.#unread = undefined;
-    return value;
+  #take(timeout?: AbortSignal): Promise<T> {
+    return this.#turn.run(timeout, async () => {
+      this.#unread ??= this.#pull();
+      const value = await until(this.#unread, timeout);
+      this.#unread = undefined;
+      return value;
+    });
   }
 
   async #pull(): Promise<T> {
@@ -164,7 +164,7 @@ export async function* follow<T>(transport: Transport, path: string, parse: (bod
     for await (const { body } of transport.events({ method: "GET", path, query: { ...query, follow: true }, persistent: true, signal })) {
       if (!body || isDeepStrictEqual(last, [parse(body)])) continue;
       last = [parse(body)];
-      yield last[0];
+      yield parse(JSON.parse(JSON.stringify(body))); // a copy, which the caller may modify
     }
   }
 }

@@ -311,3 +311,21 @@ test("a watch rejects a future position", async () => {
   await using client = connect();
   await assert.rejects(client.watch("/future", { since: 1n << 60n }).nextWithin(10_000), { code: "NotReached" });
 });
+
+test("a watch is unaffected by changes to its values", async () => {
+  await using client = connect();
+  const instance = await client.register("modified", "a:80");
+  const watch = client.watchInstances("modified");
+  (await watch.next()).value.pop();
+  await instance.close();
+  assert.deepEqual(await watch.nextWithin(10_000), []);
+});
+
+test("concurrent waits that time out lose no event", async () => {
+  await using client = connect();
+  const watch = client.watch("/overlap");
+  await watch.next();
+  await Promise.all([1, 2].map((ms) => assert.rejects(watch.nextWithin(ms), WaitTimeoutError)));
+  for (const text of ["1", "2"]) await client.put("/overlap", text);
+  for (const text of ["1", "2"]) assert.equal((await watch.nextWithin(10_000)).nodes[0]?.text, text);
+});
