@@ -234,6 +234,7 @@ class Sessions:
         self.exiting = False  # instances must not be registered again
         self._current: Session | None = None
         self._opening = asyncio.Lock()
+        self._ending = asyncio.Lock()
         self._closing = False
 
     async def get(self, persistent: bool) -> Session:
@@ -269,7 +270,8 @@ class Sessions:
     async def close(self) -> None:
         self._closing = True
         self.transport.states.enter("closed")
-        await self.end_current()
+        async with self._ending:  # a second caller would close the transport under the first one's request
+            await self.end_current()
 
     async def end_current(self) -> None:
         """End the session, which frees its locks at once if a server is reachable."""

@@ -293,3 +293,20 @@ def test_watch_is_unaffected_by_changes_to_its_values(client: Client) -> None:
     with client.register("modified", "a:80"):
         next(watch).pop()
     assert watch.next_within(10) == []
+
+
+@in_loop
+async def test_concurrent_closes_free_the_locks(cluster: Cluster, client: Client) -> None:
+    dropped: list[bytes] = []
+
+    async def gate(data: bytes) -> bool:
+        if data.startswith(b"DELETE") and not dropped:
+            dropped.append(data)
+            return False
+        return True
+
+    async with relay(cluster.addresses[0], gate) as address:
+        holder = aio.Client(address, ttl=600)
+        await holder.lock("closed-twice").acquire()
+        await asyncio.gather(holder.close(), holder.close())
+    assert client.lock("closed-twice").acquire(blocking=False)

@@ -63,6 +63,7 @@ export class Client {
   readonly #transport: Transport;
   readonly #sessions: Sessions;
   readonly #reentered = new AsyncLocalStorage<ReadonlyMap<string, Hold>>();
+  #closing?: Promise<void>;
 
   constructor(options: Options = {}) {
     this.#transport = new Transport(new Settings(options));
@@ -80,7 +81,8 @@ export class Client {
 
   /** Ends the session, which releases everything that it holds. Waiting calls reject with a ClosedError. */
   async close(): Promise<void> {
-    await this.#sessions.close();
+    this.#closing ??= this.#sessions.close(); // a second call must not abort the first one's request
+    await this.#closing;
     this.#transport.close();
   }
 

@@ -329,3 +329,11 @@ test("concurrent waits that time out lose no event", async () => {
   for (const text of ["1", "2"]) await client.put("/overlap", text);
   for (const text of ["1", "2"]) assert.equal((await watch.nextWithin(10_000)).nodes[0]?.text, text);
 });
+
+test("concurrent closes free the locks", async () => {
+  await using client = connect();
+  const holder = connect({ ttlMs: 600_000 });
+  await holder.acquire("closed-twice");
+  await Promise.all([holder.close(), holder.close()]);
+  assert.ok(await client.tryAcquire("closed-twice"));
+});
