@@ -238,6 +238,7 @@ class Sessions:
         self._closing = False
 
     async def get(self, persistent: bool) -> Session:
+        self.transport.check_loop()
         if self._current and not self._current.ended.is_set():
             return self._current
         await enter_loop()
@@ -270,6 +271,8 @@ class Sessions:
     async def close(self) -> None:
         self._closing = True
         self.transport.states.enter("closed")
+        if self.transport.outlived_loop:  # the session is no longer renewed, and expires
+            return
         async with self._ending:  # a second caller would close the transport under the first one's request
             await self.end_current()
 

@@ -118,6 +118,7 @@ class Transport:
         self.last_failure = "no response"
         self.pacer = Pacer()
         self._pid = os.getpid()
+        self._loop: asyncio.AbstractEventLoop | None = None
         self._resolver = Resolver()
         self._turn = random.SystemRandom().randrange(1 << 16)  # grows with each failover
         self._link: Link | None = None
@@ -140,6 +141,21 @@ class Transport:
         if self.inherited:
             raise Closed("holds, watches and registrations stay with the parent process after a fork")
 
+    @property
+    def outlived_loop(self) -> bool:
+        return self._loop is not None and self._loop.is_closed()
+
+    def check_loop(self) -> None:
+        """Reject a second event loop, in which a request would be sent but never finish."""
+        loop = asyncio._get_running_loop()
+        if loop is None or self.closed:
+            return
+        self._loop = self._loop or loop
+        if loop is not self._loop:
+            raise RuntimeError(
+                "this client belongs to another event loop; create one in each loop, or use coxswain.Client"
+            )
+
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run work until it finishes or the client is closed."""
         task = asyncio.create_task(work, context=contextvars.Context())
@@ -150,6 +166,8 @@ class Transport:
     async def close(self) -> None:
         self.closed = True
         self.states.enter("closed")
+        if self.outlived_loop:
+            return
         ending = self._link.close() if self._link else []
         for task in self._tasks:
             task.cancel()
@@ -296,6 +314,7 @@ class Transport:
         """Send request once, and wait for its response or failure."""
         if self.closed:
             raise _final(request, Closed("the client is closed"))
+        self.check_loop()
         attempt = self._new_attempt(self._current_link(), request, stream, timeouts)
         link, exchange = attempt.link, attempt.exchange
         link.start(exchange)

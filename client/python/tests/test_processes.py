@@ -190,3 +190,18 @@ def test_gevent(cluster: Cluster, order: str) -> None:
         other.close()
     """
     assert run(cluster, program, prelude) == "20\n"
+
+
+def test_asyncio_client_rejects_a_second_event_loop(cluster: Cluster) -> None:
+    program = """
+        shared = coxswain.aio.Client(ttl=600)
+        asyncio.run(shared.create("/loops", "0", ephemeral=True))
+        for call in shared.incr("/loops"), shared.lock("loops").acquire(), anext(shared.watch("/loops")):
+            try:
+                asyncio.run(asyncio.wait_for(call, 5))
+            except RuntimeError as e:
+                print("another event loop" in str(e))
+        asyncio.run(shared.close())
+        print(client.get("/loops").text)
+    """
+    assert run(cluster, program).split() == ["True", "True", "True", "0"]
