@@ -3,6 +3,7 @@
 import asyncio
 import atexit
 import functools
+import inspect
 import os
 import threading
 from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
@@ -23,6 +24,7 @@ from ._values import Data, _Payload
 from ._writes import enter_block, leave_block
 
 A = TypeVar("A", covariant=True)
+F = TypeVar("F", bound=Callable[..., Any])
 H = TypeVar("H", bound="Hold", covariant=True)
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -163,7 +165,18 @@ class Registration(_Wrapper[aio.Registration]):
     report = _blocking(aio.Registration.report)
 
 
-class _Registering(ContextDecorator):
+class _Decorator(ContextDecorator):
+    def __call__(self, func: F) -> F:
+        deferring = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
+        if any(test(func) for test in deferring):
+            raise TypeError(
+                "cannot decorate an async or generator function, which would run after the block has "
+                "ended; use a with block inside it, or coxswain.aio.Client"
+            )
+        return super().__call__(func)
+
+
+class _Registering(_Decorator):
     def __init__(self, client: "Client", inner: Registering) -> None:
         self._client, self._inner = client, inner
 
@@ -176,7 +189,7 @@ class _Registering(ContextDecorator):
             self._client._runner.run(self._inner._exit(call_site()))
 
 
-class Lock(ContextDecorator, Generic[H]):
+class Lock(_Decorator, Generic[H]):
     """A lock, semaphore, election or queue, for a with block or for acquire and release.
 
     It can be reused and shared by threads. Each acquisition waits for its own turn.

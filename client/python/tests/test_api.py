@@ -5,6 +5,7 @@ import gc
 import inspect
 import json
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
 
@@ -310,3 +311,15 @@ async def test_concurrent_closes_free_the_locks(cluster: Cluster, client: Client
         await holder.lock("closed-twice").acquire()
         await asyncio.gather(holder.close(), holder.close())
     assert client.lock("closed-twice").acquire(blocking=False)
+
+
+def test_decorator_rejects_work_that_would_run_after_the_release(client: Client) -> None:
+    def generator() -> Iterator[None]:
+        yield
+
+    lock = client.lock("decorator")
+    assert lock(lock.locked)()
+    for decorator in lock, client.register("decorator", "a:80"):
+        for function in asyncio.sleep, generator:
+            with pytest.raises(TypeError, match="cannot decorate"):
+                decorator(function)
