@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ._blocks import Site, ambiguous_exit, call_site, started_at
 from ._contender import RELEASE_WAIT
-from ._errors import Closed, Error, NoAuth, NoNode, SessionExpired
+from ._errors import BadRequest, Closed, Error, NoAuth, NoNode, SessionExpired
 from ._session import Session, Sessions
 from ._state import log
 from ._transport import Request, node_resource, resource
@@ -48,7 +48,7 @@ class Registration:
             except SessionExpired:  # the next registration includes it
                 self._session.end("the session has expired")
             except Error as e:
-                if e.code == "BadArguments":  # it would also fail every later registration
+                if isinstance(e, BadRequest):  # it would also fail every later registration
                     self._health = before
                 if e.code != "NotRegistered":
                     raise

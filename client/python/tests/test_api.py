@@ -323,3 +323,12 @@ def test_decorator_rejects_work_that_would_run_after_the_release(client: Client)
         for function in asyncio.sleep, generator:
             with pytest.raises(TypeError, match="cannot decorate"):
                 decorator(function)
+
+
+def test_registration_survives_an_oversized_report(client: Client) -> None:
+    with client.register("oversized", "a:80") as instance:
+        with pytest.raises(coxswain.BadRequest):
+            instance.report(False, "x" * (5 << 20))
+        events = client.watch("/services/oversized/a:80")
+        client.delete(next(events).path)
+        assert [events.next_within(10).type for _ in range(2)] == ["Deleted", "Created"]

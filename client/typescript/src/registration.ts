@@ -1,4 +1,4 @@
-import { NoAuthError } from "./errors.js";
+import { BadRequestError, NoAuthError } from "./errors.js";
 import { hasCode } from "./problem.js";
 import { type Session, type Sessions, isExpiry, releaseWait } from "./session.js";
 import { Scope, atMost, sleep, until } from "./signals.js";
@@ -56,7 +56,7 @@ export class Registration {
       const request = { method: "PUT", path: this.#record.path + "/health", body: JSON.stringify(this.#health) };
       if (this.#session) await this.#write(this.#session, request);
     } catch (error) {
-      if (hasCode(error, "BadArguments")) this.#health = before; // it would also fail every later registration
+      if (error instanceof BadRequestError) this.#health = before; // it would also fail every later registration
       if (!isExpiry(error) && !hasCode(error, "NotRegistered")) throw error; // otherwise the next registration includes it
     }
   }

@@ -337,3 +337,12 @@ test("concurrent closes free the locks", async () => {
   await Promise.all([holder.close(), holder.close()]);
   assert.ok(await client.tryAcquire("closed-twice"));
 });
+
+test("a registration survives an oversized report", async () => {
+  await using client = connect();
+  await using instance = await client.register("oversized", "a:80");
+  await assert.rejects(instance.report(false, "x".repeat(5 << 20)), { code: "TooLarge" });
+  const events = client.watch("/services/oversized/a:80");
+  await client.delete((await events.next()).value.path);
+  for (const type of ["Deleted", "Created"]) assert.equal((await events.nextWithin(10_000)).type, type);
+});
