@@ -166,7 +166,7 @@ class Contender:
     async def _remove(self, session: Session) -> None:
         try:
             if self._unsettled:
-                await self._resolve(session, replace(self._unsettled[0], wait=0))
+                await self._resolve(session, replace(self._unsettled[0], wait=0, replays_wait=True))
             rejected = self.grant and await self._give_back(session, self.grant)
             if self.state:
                 await self._leave(session, self.grant if rejected else None)

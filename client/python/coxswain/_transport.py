@@ -37,6 +37,7 @@ RESPONSIVE = 1.0  # a server that has responded this recently is slow rather tha
 STREAM_SILENCE = 20.0  # a server sends at least a comment every 15 s
 CONCURRENT_REQUESTS = CONNECTIONS[Lane.SHORT]
 CONCURRENT_STARTS = 8  # of watches, which would otherwise queue ahead of other calls
+CONCURRENT_REPLAYS = 4  # of waiters, for the same reason
 START_RETRY_RATE = 200  # per second; many watches that are rejected pause for longer
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
 
@@ -50,6 +51,8 @@ class Request:
     headers: dict[str, str] = field(default_factory=dict)
     wait: float = 0
     """Seconds that the server may block. Only the first attempt does, so that a replay is prompt."""
+    replays_wait: bool = False
+    """It repeats the request of a waiter that has given up."""
     persistent: bool = False
     """Retry without a time limit, once any server has been reached."""
     lane: Lane = Lane.SHORT
@@ -124,6 +127,7 @@ class Transport:
         self._link: Link | None = None
         self._slots = asyncio.Semaphore(CONCURRENT_REQUESTS)
         self._starts = asyncio.Semaphore(CONCURRENT_STARTS)
+        self._replays = asyncio.Semaphore(CONCURRENT_REPLAYS)
         self._paused_starts = 0
         self._reached = False  # a server has responded
         self._probed = 0.0  # when a server last responded, or a probe began
@@ -268,8 +272,12 @@ class Transport:
                 f"gave up after {self._allowed(request):g} s behind other requests of this client"
             )
         failures = timeouts = 0
+        is_waiter = request.method == "POST" and request.wait > 0
+        slots = self._starts if request.starts_watch else None
         while True:
-            async with self._starts if request.starts_watch else nullcontext():
+            if request.replays_wait or (is_waiter and failures):  # a replay uses the short lane
+                slots = self._replays
+            async with slots or nullcontext():
                 attempt, first = first or await self._attempt(request, stream, timeouts), None
             try:
                 body = _body_of(attempt.exchange)

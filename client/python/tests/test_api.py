@@ -332,3 +332,29 @@ def test_registration_survives_an_oversized_report(client: Client) -> None:
         events = client.watch("/services/oversized/a:80")
         client.delete(next(events).path)
         assert [events.next_within(10).type for _ in range(2)] == ["Deleted", "Created"]
+
+
+@in_loop
+async def test_replays_of_waiters_leave_connections_for_other_calls(cluster: Cluster) -> None:
+    dropped, finished = asyncio.Semaphore(0), asyncio.Event()
+
+    async def gate(data: bytes) -> bool:
+        if data.startswith(b"POST /v1/locks/"):
+            if b"wait=" in data:
+                dropped.release()
+            else:
+                await finished.wait()
+            return False
+        return not data.startswith(b"PRI * HTTP/2.0")
+
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address, timeout=2.5) as client:
+        waiters = asyncio.gather(*(client.lock("herd").acquire() for _ in range(40)), return_exceptions=True)
+        for _ in range(40):
+            await dropped.acquire()
+        for i in range(100):
+            if i == 50:
+                waiters.cancel()  # a withdrawal begins with a replay too
+            await client.get("/", stale=True)
+        finished.set()
+    with pytest.raises(asyncio.CancelledError):
+        await waiters

@@ -117,7 +117,7 @@ export class Contender {
   async #remove(session: Session): Promise<void> {
     const { path } = this.target;
     try {
-      if (this.#unsettled) await this.#resolve(session, this.#unsettled.request);
+      if (this.#unsettled) await this.#resolve(session, { ...this.#unsettled.request, replaysWait: true });
       const rejected = this.grant && (await this.#giveBack(session, this.grant));
       if (this.state) await this.#leave(session, rejected ? this.grant : undefined);
     } catch (error) {

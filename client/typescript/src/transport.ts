@@ -23,6 +23,7 @@ const probeInterval = 2000; // detects a silent server while only streams and wa
 const responsive = 1000; // a server that has responded this recently is slow rather than silent
 const streamSilence = 20_000; // a server sends at least a comment every 15 s
 const concurrentStarts = 8; // of watches, which would otherwise queue ahead of other calls
+const concurrentReplays = 4; // of waiters, for the same reason
 const startRetryRate = 200; // per second; many watches that are rejected pause for longer
 const warningInterval = 30_000; // while persistent requests keep failing
 
@@ -36,6 +37,8 @@ export interface Request {
   headers?: Record<string, string>;
   /** How long the server may block. Only the first attempt does, so that a replay is prompt. */
   waitMs?: number;
+  /** It repeats the request of a waiter that has given up. */
+  replaysWait?: boolean;
   /** Retry without a time limit, once any server has been reached. */
   persistent?: boolean;
   /** By default short. Waits and streams are always long. */
@@ -108,6 +111,7 @@ export class Transport {
   readonly #keys: [key: string, sequence: number][] = []; // idle idempotency keys
   readonly #slots = new Slots(connections.short);
   readonly #starts = new Slots(concurrentStarts);
+  readonly #replays = new Slots(concurrentReplays);
   #turn = randomInt(1 << 16); // grows with each failover
   #link?: Link;
   #pausedStarts = 0;
@@ -199,7 +203,8 @@ export class Transport {
       throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
     }
     for (; ; call.failures++) {
-      const attempt = await (startsWatch(request) ? this.#starts.run(request.signal, () => this.#attempt(call)) : this.#attempt(call));
+      const slots = this.#attemptSlots(call);
+      const attempt = await (slots ? slots.run(request.signal, () => this.#attempt(call)) : this.#attempt(call));
       const { exchange } = attempt;
       if (exchange.failure && !exchange.streaming) {
         this.#afterFailure(call, attempt, exchange.failure);
@@ -215,6 +220,12 @@ export class Transport {
       }
       if (!this.closed.aborted && !request.signal?.aborted) await this.#pause(call);
     }
+  }
+
+  #attemptSlots({ request, failures }: Call): Slots | undefined {
+    if (startsWatch(request)) return this.#starts;
+    const isWaiter = request.method === "POST" && Boolean(request.waitMs);
+    return request.replaysWait || (isWaiter && failures > 0) ? this.#replays : undefined; // a replay uses the short lane
   }
 
   async #attempt(call: Call): Promise<Attempt> {

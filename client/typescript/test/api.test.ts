@@ -346,3 +346,23 @@ test("a registration survives an oversized report", async () => {
   await client.delete((await events.next()).value.path);
   for (const type of ["Deleted", "Created"]) assert.equal((await events.nextWithin(10_000)).type, type);
 });
+
+test("replays of waiters leave connections for other calls", async () => {
+  let [dropped, allDropped] = [0, () => {}];
+  const replaying = new Promise<void>((resolve) => (allDropped = resolve));
+  using proxy = await relay(server, (data) => {
+    if (!data.includes("POST /v1/locks/")) return !data.includes("PRI * HTTP/2.0");
+    if (!data.includes("wait=")) return new Promise(() => {});
+    dropped++;
+    if (dropped === 40) allDropped();
+    return false;
+  });
+  await using client = connect({ servers: proxy.address, timeoutMs: 2500 });
+  const waiting = new AbortController();
+  void Promise.allSettled(Array.from({ length: 40 }, () => client.acquire("herd", { signal: waiting.signal })));
+  await replaying;
+  for (let i = 0; i < 100; i++) {
+    if (i === 50) waiting.abort(); // a withdrawal begins with a replay too
+    await client.get("/", { stale: true });
+  }
+});
