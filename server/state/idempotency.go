@@ -35,7 +35,7 @@ type keyRecord struct {
 	sequence uint64 // see [wire.Idempotency]
 	request  fingerprint
 	expires  session.Clock
-	reply    []byte
+	reply    []byte // empty after [State.discardReplies]
 
 	// These are zero below [LevelBreaks].
 	zxid  znode.Zxid // of the write or, if that changed nothing, of the next one
@@ -83,6 +83,8 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	case first != nil && first.precedes(r.sequence):
 	case first != nil && first.sequence != r.sequence:
 		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: fmt.Sprintf("the key was last used with sequence %d", first.sequence)}), false
+	case first != nil && len(first.reply) == 0:
+		return s.usedBeforeFailover(), false
 	case first != nil && first.request == r.request:
 		return first.reply, true
 	case first != nil:
@@ -91,8 +93,7 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"}), false
 	}
 	if s.usedInSource(r) {
-		const detail = "this idempotency key was used before a failover; read the nodes to learn the outcome"
-		return s.encodeFailure(wire.CodeForgotten, &znode.Error{Detail: detail}), false
+		return s.usedBeforeFailover(), false
 	}
 	limit, scarce := s.keyLimit(r.user)
 	if limit.bytes > 0 && s.keysExhausted(r.user, limit.account) {

@@ -170,6 +170,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		return err
 	}
 	s.skipTo(max(s.zxid, first))
+	s.discardReplies(m.Path)
 	s.breakHistory(Demoted, m.Path, first)
 	if found {
 		s.mirrors[i] = m

@@ -112,3 +112,24 @@ func (s *State) usedInSource(r *keyRecord) bool {
 	first := s.inherited.records[r.inheritedID()]
 	return first != nil && !first.precedes(r.sequence) && (r.scope == "" || nodepath.Overlap(r.scope, first.scope))
 }
+
+// discardReplies drops the stored replies of this cluster's writes to the subtree at root, which a
+// mirror is replacing. The keys remain, because the source may hold some of those writes.
+func (s *State) discardReplies(root string) {
+	for _, old := range s.keys.all() {
+		if len(old.reply) == 0 || old.scope == "" || !nodepath.Overlap(old.scope, root) {
+			continue
+		}
+		r := *old
+		r.reply = nil
+		s.forgetKey(old)
+		s.keys.add(&r)
+		s.charge(r.user, heldKeys, r.size())
+	}
+}
+
+// usedBeforeFailover returns the reply to a retry whose first attempt belongs to another history.
+func (s *State) usedBeforeFailover() []byte {
+	const detail = "this idempotency key was used before a failover; read the nodes to learn the outcome"
+	return s.encodeFailure(wire.CodeForgotten, &znode.Error{Detail: detail})
+}

@@ -103,6 +103,24 @@ func TestMirroredKeysBlockOnlyTheirOwnWrites(t *testing.T) {
 	standby.want("write to another subtree", standby.createKeyed("inside", 0, "/other/"), wire.CodeOK)
 }
 
+func TestFailBackDoesNotConfirmDiscardedWrite(t *testing.T) {
+	for level, want := range map[state.Level]wire.Code{state.LevelEtcd: wire.CodeOK, state.LevelBreaks: wire.CodeForgotten} {
+		source, standby := newCluster(t, 1, level), newCluster(t, 2, level)
+		source.createKeyed("mirrored", 0, "/app/")
+		standby.follow(source)
+		source.createKeyed("lost", 1, "/app/")
+		source.createKeyed("outside", 0, "/other/")
+		standby.promote()
+		source.follow(standby)
+		source.restart()
+		source.promote()
+		source.want("lost write", source.createKeyed("lost", 1, "/app/"), want)
+		source.want("mirrored write", source.createKeyed("mirrored", 0, "/app/"), want)
+		source.want("next number", source.createKeyed("lost", 2, "/app/"), wire.CodeOK)
+		source.want("write to another subtree", source.createKeyed("outside", 0, "/other/"), wire.CodeOK)
+	}
+}
+
 // A source below level 11 may have been restored since the mirror last saw it.
 func TestPromotionExceedsLongZxidsOfOlderSource(t *testing.T) {
 	source, middle, last := newCluster(t, 1, state.LevelEtcd), newCluster(t, 2, state.LevelNewest), newCluster(t, 3, state.LevelNewest)
