@@ -217,6 +217,7 @@ func (s *State) commit(txn znode.Txn, changes []znode.Change) {
 		changes = s.tree.EndLeases(txn.Zxid, changes)
 		s.effects = append(s.effects, Effect{Kind: Changed, Zxid: txn.Zxid, Changes: changes})
 		s.follow(changes)
+		s.recordDeletions(changes)
 		s.imported.follow(changes)
 	}
 }

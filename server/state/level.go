@@ -70,7 +70,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelBreaks: "after a restore or promotion, earlier leases cannot write and zxids have at most 14 digits, " +
 		"standbys keep idempotency keys and queue attempts, and follow large moves within their quota, " +
-		"and a forgotten mirror cannot restart",
+		"a forgotten mirror cannot restart, and etcd watches of unchanged ranges outlast the history",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.
@@ -109,6 +109,9 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 		return
 	}
 	s.level = to
+	if from < LevelBreaks {
+		s.forgetDeletions()
+	}
 	if from < LevelIdentity {
 		s.cluster = cluster
 	}

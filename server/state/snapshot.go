@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/deletions"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -45,6 +46,7 @@ type Snapshot struct {
 	forgotten  []fingerprint
 	inherited  []*keyRecord
 	etcd       etcdState
+	deletions  []deletions.Entry
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -57,6 +59,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.positions = slices.Clone(s.positions)
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
 	n.forgotten, n.inherited = slices.Clone(s.forgotten), s.inherited.all()
+	n.deletions = s.deletions.Entries()
 	n.etcd = etcdState{epoch: s.etcd.epoch, writes: slices.Clone(s.etcd.writes)}
 	return n
 }
@@ -105,6 +108,7 @@ const (
 	sectionEtcd       = 16 // [16, epoch, [[server, boot, number], …]]: see etcdState
 	sectionForgotten  = 17 // [17, hash]: the root of a forgotten mirror, oldest first
 	sectionInherited  = 18 // like sectionKey, for a key that a mirror has carried
+	sectionDeletion   = 19 // [19, prefix, newest, previous]: see [deletions.Entry]
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It briefly holds shared for
@@ -195,6 +199,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	if !n.etcd.empty() {
 		out.end(n.etcd.appendTo(out.begin(etcdFields, sectionEtcd)))
+	}
+	for _, e := range n.deletions {
+		out.end(e.AppendTo(out.begin(1+deletions.Fields, sectionDeletion)))
 	}
 	nodes := 0
 	for shard := range n.tree.Shards() {
@@ -368,6 +375,9 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want, l.state.mirrors = 2, append(l.state.mirrors, d.MirrorState())
 	case section == sectionEtcd && l.state.level >= LevelEtcd:
 		want, l.state.etcd = etcdFields, decodeEtcdState(d)
+	case section == sectionDeletion && l.state.level >= LevelBreaks:
+		want = 1 + deletions.Fields
+		l.state.deletions.Put(deletions.DecodeEntry(d))
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
 			want++

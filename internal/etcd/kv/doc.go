@@ -14,9 +14,8 @@
 // compaction error; nothing is ever skipped.
 //
 // An evicted revision still works if no restore, import or promotion has followed it, and the tree
-// shows that nothing in the range has changed. For a range or an absent key, no key at all may have
-// been created or deleted in the evicted part. A watch gets the compaction error if it falls behind
-// the history, or if one revision exceeds it.
+// and the record of package deletions show that nothing in the range has changed in the evicted part.
+// A watch gets the compaction error if it falls behind the history, or if one revision exceeds it.
 //
 // # Leases
 //

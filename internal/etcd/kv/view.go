@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/deletions"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -17,13 +18,14 @@ import (
 // View is one client's view of a keyspace. It is valid while the state lock is held.
 type View struct {
 	keyspace.Space
-	Tree     *znode.Tree
-	History  *watch.Ring // nil in Apply, because it differs between replicas
-	Caller   *access.Caller
-	Revision znode.Zxid
-	Epoch    znode.Zxid // the tree says nothing about earlier revisions, which may be another cluster's
-	Floor    znode.Zxid // earlier revisions count as compacted
-	ClockMS  int64      // the cluster clock
+	Tree      *znode.Tree
+	History   *watch.Ring       // nil in Apply, because it differs between replicas
+	Deletions *deletions.Record // nil below feature level 11
+	Caller    *access.Caller
+	Revision  znode.Zxid
+	Epoch     znode.Zxid // the tree says nothing about earlier revisions, which may be another cluster's
+	Floor     znode.Zxid // earlier revisions count as compacted
+	ClockMS   int64      // the cluster clock
 }
 
 // Of returns a numeric field of the key at n, or 0 if n is nil.
@@ -176,12 +178,12 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 			}
 		}
 	}
-	return was, v.History.Covers(in.dir, revision) || v.unchanged(in, revision, was, v.History.PzxidAtFloor, budget)
+	return was, v.History.Covers(in.dir, revision) || v.unchanged(in, revision, v.History.Floor(), was, budget)
 }
 
 // unchanged reports whether the tree proves that no key in an interval changed between a revision
-// and the point in time that was and pzxid describe.
-func (v *View) unchanged(in interval, revision znode.Zxid, was past, pzxid func(*znode.Node) znode.Zxid, budget *int) bool {
+// and until, which is the current revision or the history's floor. was describes that point in time.
+func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budget *int) bool {
 	old, exists := revision >= max(v.Epoch, v.Floor), false
 	check := func(n *znode.Node) bool {
 		exists, old = true, old && n.Stat().Mzxid <= revision
@@ -203,9 +205,12 @@ func (v *View) unchanged(in interval, revision znode.Zxid, was past, pzxid func(
 	if !old || exists && in.to == "" {
 		return old
 	}
-	// A deleted key leaves no trace but the pzxid of its nearest remaining ancestor.
+	if v.Deletions != nil && !v.Deletions.MayHold(in.from, in.to, revision, until) {
+		return true
+	}
+	// The only other trace of a deleted key is the pzxid of its nearest remaining ancestor.
 	if dir := v.Tree.Get(in.dir); dir != nil {
-		return pzxid(dir) <= revision
+		return dir.Stat().Pzxid <= revision || until < v.Revision && v.History.PzxidAtFloor(dir) <= revision
 	}
 	above := in.dir
 	for v.Tree.Get(above) == nil {

@@ -237,7 +237,7 @@ func (w *Watch) recover(v *View, scanned *int) bool {
 	budget := readScanMax
 	defer func() { *scanned += readScanMax - budget }()
 	// Most watches that resume have missed nothing, and the tree shows that without a scan.
-	if v.unchanged(w.interval, w.next-1, nil, func(n *znode.Node) znode.Zxid { return n.Stat().Pzxid }, &budget) {
+	if v.unchanged(w.interval, w.next-1, v.Revision, nil, &budget) {
 		w.next = max(w.next, v.Revision+1)
 		return true
 	}

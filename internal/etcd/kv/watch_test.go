@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/deletions"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/znode"
@@ -35,6 +36,11 @@ func (w *world) transact(run func(do func(*znode.Op) *znode.Error) *znode.Error)
 		return
 	}
 	w.Revision++
+	for _, c := range changes {
+		if c.New == nil && w.Deletions != nil {
+			w.Deletions.Add(c.Path, w.Revision)
+		}
+	}
 	w.index.Notify(w.Revision, changes)
 	w.History.Append(w.Revision, changes, 0)
 	state := map[string]znode.Zxid{}
@@ -97,6 +103,9 @@ func TestWatchModel(t *testing.T) {
 	var rescued, compacted int
 	for seed := range uint64(300) {
 		rng, w := rand.New(rand.NewPCG(seed, 0)), newWorld()
+		if seed%2 == 0 {
+			w.Deletions = new(deletions.Record)
+		}
 		woken := false
 		stream, followers := &Stream{Wake: func() { woken = true }}, map[*Watch]*follower{}
 		for range 300 {
@@ -122,6 +131,9 @@ func TestWatchModel(t *testing.T) {
 						if b.Err != nil {
 							if compacted++; f.next > w.History.Floor() {
 								t.Fatalf("seed %d: %+v is compacted above the floor", seed, f)
+							}
+							if w.Deletions != nil && f.span.End == "" && len(w.events(f.span, f.next, w.Revision)) == 0 {
+								t.Fatalf("seed %d: %+v is compacted although it is unchanged", seed, f)
 							}
 							w.index.Remove(b.Watch)
 							delete(followers, b.Watch)
@@ -165,6 +177,9 @@ func TestRangeAtRevisionModel(t *testing.T) {
 	belowFloor := 0
 	for seed := range uint64(100) {
 		rng, w := rand.New(rand.NewPCG(seed, 0)), newWorld()
+		if seed%2 == 0 {
+			w.Deletions = new(deletions.Record)
+		}
 		for range 200 {
 			w.change(rng)
 			op := &Op{Kind: Range, Span: randomSpan(rng), Revision: max(1, int64(w.Revision)-rng.Int64N(20)), Query: Query{Limit: rng.Int64N(3)}}

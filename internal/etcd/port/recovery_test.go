@@ -30,6 +30,7 @@ func TestSnapshotCancelsOnlyWatchesThatMissedEvents(t *testing.T) {
 		c.Partition([]int{old}, others)
 		for range 10 * entries {
 			must(e.Put(ctx, "busy", ""))
+			must(e.Delete(ctx, "busy"))
 		}
 		c.Heal()
 		if got := must(busy.Recv()); !got.Canceled || got.CompactRevision == 0 {

@@ -1,0 +1,10 @@
+// Package deletions keeps a bounded record of when etcd keys were deleted. The tree shows every other
+// change, so the two together can prove a range unchanged long after the history is gone.
+//
+// Each entry covers the paths with some prefix, at first exactly one. When there are too many, the
+// available entries are divided evenly among the branches of the prefix tree, and a branch that has
+// more sub-branches than entries is merged into one. A busy prefix therefore loses its own precision
+// first. The record can thus report a deletion that did not happen, but never hides one.
+//
+// The record is replicated, so all of this is part of feature level 11. The package does no locking.
+package deletions

@@ -1,0 +1,156 @@
+package deletions
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/tidwall/btree"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// These bound a record to 2 MiB.
+const (
+	entriesMax     = 8192
+	prefixBytesMax = 192
+)
+
+// terminator makes a path the prefix of no other, because paths cannot contain it.
+const terminator = "\x00"
+
+// An Entry holds the two newest transactions that deleted a path with some prefix, or 0. The older one
+// lets a watch resume if the newer one is still in the history.
+type Entry struct {
+	Prefix           string
+	Newest, Previous znode.Zxid
+}
+
+// Fields is the number of values in an encoded [Entry].
+const Fields = 3
+
+// AppendTo appends the fields of e.
+func (e Entry) AppendTo(b []byte) []byte {
+	return wire.AppendUint(wire.AppendUint(wire.AppendBytes(b, []byte(e.Prefix)), uint64(e.Newest)), uint64(e.Previous))
+}
+
+// DecodeEntry is the reverse of [Entry.AppendTo].
+func DecodeEntry(d *wire.Decoder) Entry {
+	return Entry{string(d.Bytes()), znode.Zxid(d.Uint()), znode.Zxid(d.Uint())}
+}
+
+func (e Entry) hash() uint64 { return xxhash.Sum64(e.AppendTo(make([]byte, 0, 256))) }
+
+func (e *Entry) absorb(other Entry) {
+	e.Previous = max(e.Previous, other.Previous)
+	if e.Newest != other.Newest {
+		e.Previous = max(e.Previous, min(e.Newest, other.Newest))
+	}
+	e.Newest = max(e.Newest, other.Newest)
+}
+
+// Record is a set of entries. The zero value knows of no deletion.
+type Record struct {
+	entries btree.Map[string, Entry] // by prefix
+	digest  uint64
+}
+
+// Digest returns a hash of the entries, which is 0 if there are none.
+func (r *Record) Digest() uint64 { return r.digest }
+
+// Entries returns a copy of the entries in the order of their prefixes.
+func (r *Record) Entries() []Entry { return r.entries.Values() }
+
+// Forget makes the record report a deletion everywhere, at each revision up to now.
+func (r *Record) Forget(now znode.Zxid) {
+	*r = Record{}
+	r.Put(Entry{Newest: now, Previous: now})
+}
+
+// Put adds an entry, as from a snapshot.
+func (r *Record) Put(e Entry) {
+	if old, found := r.entries.Get(e.Prefix); found {
+		r.digest -= old.hash()
+		e.absorb(old)
+	}
+	r.entries.Set(e.Prefix, e)
+	r.digest += e.hash()
+}
+
+// Add records that transaction zxid has deleted the node at path.
+func (r *Record) Add(path string, zxid znode.Zxid) {
+	if len(path) < prefixBytesMax {
+		r.Put(Entry{Prefix: path + terminator, Newest: zxid})
+	} else {
+		r.Put(Entry{Prefix: strings.Clone(path[:prefixBytesMax]), Newest: zxid})
+	}
+	if r.entries.Len() >= entriesMax {
+		r.shrink(entriesMax / 2)
+	}
+}
+
+func (r *Record) shrink(limit int) {
+	all := r.Entries()
+	*r = Record{}
+	r.putAtMost(limit, all)
+}
+
+// putAtMost adds up to limit entries that cover the sorted entries all.
+func (r *Record) putAtMost(limit int, all []Entry) {
+	if len(all) <= limit {
+		for _, e := range all {
+			r.Put(e)
+		}
+		return
+	}
+	prefix, branches := split(all)
+	if len(branches) > limit {
+		merged := Entry{Prefix: prefix}
+		for _, e := range all {
+			merged.absorb(e)
+		}
+		r.Put(merged)
+		return
+	}
+	// Small branches go first, and leave what they do not need to the others.
+	slices.SortStableFunc(branches, func(a, b []Entry) int { return len(a) - len(b) })
+	end := r.entries.Len() + limit
+	for i, branch := range branches {
+		r.putAtMost((end-r.entries.Len())/(len(branches)-i), branch)
+	}
+}
+
+// split returns the common prefix of two or more sorted entries, and groups them by the next byte.
+func split(all []Entry) (prefix string, branches [][]Entry) {
+	first, last, n := all[0].Prefix, all[len(all)-1].Prefix, 0
+	for n < len(first) && first[n] == last[n] {
+		n++
+	}
+	start := 0
+	for i := 1; i < len(all); i++ {
+		if before := all[i-1].Prefix; len(before) == n || before[n] != all[i].Prefix[n] {
+			branches, start = append(branches, all[start:i]), i
+		}
+	}
+	return first[:n], append(branches, all[start:])
+}
+
+// MayHold reports whether a path in [from, to) may have been deleted by a transaction in
+// (after, until]. An empty to stands for the single path from.
+func (r *Record) MayHold(from, to string, after, until znode.Zxid) (found bool) {
+	matches := func(e Entry) bool { return e.Previous > after || e.Newest > after && e.Newest <= until }
+	for n := range min(len(from), prefixBytesMax+1) {
+		if e, _ := r.entries.Get(from[:n]); matches(e) {
+			return true
+		}
+	}
+	if to == "" {
+		to = from + terminator + terminator
+	}
+	r.entries.Ascend(from, func(prefix string, e Entry) bool {
+		found = prefix < to && matches(e)
+		return prefix < to && !found
+	})
+	return found
+}

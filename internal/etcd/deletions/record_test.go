@@ -1,0 +1,84 @@
+package deletions
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+func TestRecordNeverHidesDeletion(t *testing.T) {
+	type deletion struct {
+		path string
+		zxid znode.Zxid
+	}
+	proofs := 0
+	for seed := range uint64(100) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		draw := func() string {
+			path := "/" + strings.Repeat("x", (prefixBytesMax-4)*rng.IntN(2))
+			for range rng.IntN(6) {
+				path += string("abc"[rng.IntN(3)])
+			}
+			return path
+		}
+		var r Record
+		var truth []deletion
+		for now := znode.Zxid(1); now < 100; now += znode.Zxid(rng.IntN(2)) {
+			truth = append(truth, deletion{draw(), now})
+			r.Add(truth[len(truth)-1].path, now)
+			if limit := 1 + rng.IntN(200); limit == 200 {
+				r.Forget(now)
+			} else {
+				r.shrink(limit)
+				if r.entries.Len() > limit {
+					t.Fatalf("seed %d: %d entries, want at most %d", seed, r.entries.Len(), limit)
+				}
+			}
+			from, to, after, until := draw(), []string{"", draw()}[rng.IntN(2)], rng.Uint64N(uint64(now)), rng.Uint64N(120)
+			if r.MayHold(from, to, znode.Zxid(after), znode.Zxid(until)) {
+				continue
+			}
+			proofs++
+			for _, d := range truth {
+				if (d.path == from && to == "" || from <= d.path && d.path < to) && after < uint64(d.zxid) && uint64(d.zxid) <= until {
+					t.Fatalf("seed %d: [%q, %q) in (%d, %d] hides %+v", seed, from, to, after, until, d)
+				}
+			}
+		}
+	}
+	if proofs < 1000 {
+		t.Errorf("only %d ranges were proved unchanged", proofs)
+	}
+}
+
+func TestRecordKeepsQuietRangeBesideBusyOnes(t *testing.T) {
+	locks := znode.Zxid(1_000_000)
+	if testing.Short() {
+		locks = 30_000
+	}
+	var r Record
+	rng := rand.New(rand.NewPCG(1, 0))
+	r.Add("/long/prefix/b/gone", 1)
+	for now := znode.Zxid(2); now < locks; now++ {
+		r.Add(fmt.Sprintf([]string{"/l/%x", "/long/prefix/a/%x", "/long/prefix/c/%x"}[now%3], rng.Uint64()), now)
+		if r.entries.Len() >= entriesMax {
+			t.Fatalf("%d entries", r.entries.Len())
+		}
+	}
+	r.Add("/long/prefix/b/gone", locks) // the history still has this one
+	var loaded Record
+	for _, e := range r.Entries() {
+		loaded.Put(DecodeEntry(new(wire.NewDecoder(e.AppendTo(nil)))))
+	}
+	if loaded.Digest() != r.Digest() || !slices.Equal(loaded.Entries(), r.Entries()) {
+		t.Error("the record changes when it is stored")
+	}
+	if r.MayHold("/long/prefix/b/", "/long/prefix/b0", 1, locks-1) {
+		t.Error("the quiet range counts as changed")
+	}
+}
