@@ -24,9 +24,12 @@ import (
 )
 
 const (
-	// etcdCutOffAfter is how stale the state may get before etcd clients are sent elsewhere. They have
-	// no session whose heartbeats would reveal it.
+	// etcdCutOffAfter is how long a server may lack a quorum before it rejects etcd requests. Clients
+	// have no session whose heartbeats would reveal it.
 	etcdCutOffAfter = 3 * ageEvery
+
+	// etcdRequestTimeout is etcd's. Most of its clients do not retry a request that times out.
+	etcdRequestTimeout = 7 * time.Second
 
 	// etcdLoginsMax bounds the logins on one connection. Only a proxy has more than one.
 	etcdLoginsMax = 64
@@ -95,10 +98,27 @@ func (b *backend) checkEtcd() error {
 
 // checkCutOff returns an error if the server has lost the quorum for some time.
 func (b *backend) checkCutOff() error {
-	if age := b.freshness.ageMS(); age != wire.AgeUnknown && age > (etcdCutOffAfter+b.raft.leaseGrace()).Milliseconds() {
+	if b.freshness.cutOffFor() > etcdCutOffAfter+b.raft.leaseGrace() {
 		return b.notCurrent()
 	}
 	return nil
+}
+
+// patiently returns a function like [freshness.awaitLog] that waits for etcdRequestTimeout, unless
+// ctx is done.
+func (b *backend) patiently(ctx context.Context) func(done <-chan struct{}) bool {
+	return func(done <-chan struct{}) bool {
+		began := time.Now()
+		if b.freshness.awaitLog(done) {
+			return true
+		}
+		select {
+		case <-done:
+		case <-ctx.Done():
+		case <-time.After(etcdRequestTimeout - time.Since(began)):
+		}
+		return isClosed(done)
+	}
 }
 
 // notCurrent returns the error of a server that cannot catch up. Only a missing leader makes some

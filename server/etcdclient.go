@@ -109,7 +109,7 @@ var etcdKinds = map[kv.Kind]wire.Kind{
 func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool) (result *kv.Result, r etcd.Reservation, err error) {
 	request := subject{kind: etcdKinds[op.Kind], path: c.findHome().root, arrived: measure.Now()}
 	if op.Writes() {
-		if result, err = c.write(op); err == nil {
+		if result, err = c.write(ctx, op); err == nil {
 			bytes := result.Finish(op)
 			if err = c.checkResponse(bytes, "the write was applied, but its response"); err == nil {
 				r, err = c.Reserve(ctx, bytes)
@@ -132,7 +132,7 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 	// A server that lags must not take a revision from another for a future one.
 	op.Each(func(op *kv.Op) { stale = stale && op.Revision <= int64(c.replica.zxid()) })
 	if !stale {
-		if err := c.awaitCurrent(); err != nil {
+		if err := c.awaitCurrent(ctx); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -171,11 +171,11 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 	}
 }
 
-func (c *etcdClient) awaitCurrent() error {
+func (c *etcdClient) awaitCurrent(ctx context.Context) error {
 	if err := c.checkCutOff(); err != nil {
 		return err
 	}
-	if !c.freshness.awaitCurrent() {
+	if !c.freshness.passBarrier(c.patiently(ctx)) {
 		return c.notCurrent()
 	}
 	return nil
@@ -193,7 +193,7 @@ type etcdWrite struct {
 	failed *znode.Error
 }
 
-func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
+func (c *etcdClient) write(ctx context.Context, op *kv.Op) (*kv.Result, error) {
 	if err := c.checkCutOff(); err != nil {
 		return nil, err
 	}
@@ -236,8 +236,12 @@ func (c *etcdClient) write(op *kv.Op) (*kv.Result, error) {
 		propose()
 	}
 	c.submitting.Unlock()
+	await := c.patiently(ctx)
+	if w.renews { // the lease may be running out, and another server may have a quorum
+		await = c.freshness.awaitLog
+	}
 	switch {
-	case !c.freshness.awaitLog(w.done):
+	case !await(w.done):
 		return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
 	case w.failed != nil:
 		return nil, w.failed

@@ -27,6 +27,7 @@ type freshness struct {
 	proposer *proposer.Proposer[waiter]
 
 	upToDateAt atomic.Int64 // when the state was last known to be current; -1 if never
+	passedAt   atomic.Int64 // when the barrier that showed this completed
 	probing    atomic.Bool  // the periodic barrier is in flight
 	probedAt   atomic.Int64 // when it was requested
 	abandoned  atomic.Int64 // barriers in flight that awaitCurrent has given up on
@@ -49,6 +50,7 @@ func (f *freshness) probe(now session.Mono) {
 // BarrierDone implements consensus.Waiter for probe.
 func (f *freshness) BarrierDone(_ bool, err error) {
 	if err == nil {
+		f.passedAt.Store(int64(f.now()))
 		f.upToDateAt.Store(f.probedAt.Load())
 	}
 	f.probing.Store(false)
@@ -62,6 +64,15 @@ func (f *freshness) ageMS() int64 {
 		return wire.AgeUnknown
 	}
 	return int64(f.now()) - at
+}
+
+// cutOffFor returns the time since the periodic barrier last passed, or 0 if it never has. Unlike the
+// age, it drops as soon as an outage ends.
+func (f *freshness) cutOffFor() time.Duration {
+	if f.upToDateAt.Load() < 0 {
+		return 0
+	}
+	return time.Duration(int64(f.now())-f.passedAt.Load()) * time.Millisecond
 }
 
 // wasCurrent reports whether the server has caught up with an initialized cluster since it started.
@@ -93,7 +104,10 @@ func (f *freshness) replayed() bool {
 
 // awaitCurrent waits until the cluster is initialized and the state contains every write that was
 // acknowledged before the call. It returns false if the log does not respond in time.
-func (f *freshness) awaitCurrent() bool {
+func (f *freshness) awaitCurrent() bool { return f.passBarrier(f.awaitLog) }
+
+// passBarrier is like awaitCurrent, but waits for as long as await does.
+func (f *freshness) passBarrier(await func(done <-chan struct{}) bool) bool {
 	if !f.awaitLog(f.replica.raised) {
 		return false
 	}
@@ -102,7 +116,7 @@ func (f *freshness) awaitCurrent() bool {
 	}
 	b := &countedBarrier{done: make(chan struct{}), abandoned: &f.abandoned}
 	f.raft.Barrier(b)
-	if f.awaitLog(b.done) {
+	if await(b.done) {
 		return b.err == nil
 	}
 	f.abandoned.Add(1)

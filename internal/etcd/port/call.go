@@ -51,6 +51,10 @@ func metadataOf(ctx context.Context, key string) string {
 	return ""
 }
 
+func requiresLeader(ctx context.Context) bool {
+	return metadataOf(ctx, rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader
+}
+
 // clientOf returns the client that made a call.
 func clientOf(ctx context.Context) (backend.Client, error) { return logIn(ctx, budget.Connect) }
 

@@ -125,7 +125,10 @@ func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, vi
 		case <-wake:
 			batches, err = stream.Poll()
 		case <-check.C:
-			if err = p.server.Status().Err; err == nil {
+			if requiresLeader(ctx) {
+				err = p.server.Status().Err
+			}
+			if err == nil {
 				batches, err = stream.Poll()
 			}
 		case <-ctx.Done():

@@ -71,8 +71,7 @@ func (s watchService) Watch(out pb.Watch_WatchServer) error {
 	err := w.run()
 	// Clients abandon their watches on etcd's "no leader", which only those that require one expect.
 	// On any other Unavailable they resume at the next server.
-	if failed, ok := err.(*znode.Error); ok && wire.Code(failed.Code) == wire.CodeNoQuorum &&
-		metadataOf(out.Context(), rpctypes.MetadataRequireLeaderKey) != rpctypes.MetadataHasLeader {
+	if failed, ok := err.(*znode.Error); ok && wire.Code(failed.Code) == wire.CodeNoQuorum && !requiresLeader(out.Context()) {
 		return status.Error(codes.Unavailable, "coxswain: "+failed.Detail)
 	}
 	return err
@@ -83,6 +82,9 @@ func (w *watchStream) run() (err error) {
 	check, progress := time.NewTicker(checkEvery), time.NewTicker(progressEvery)
 	defer check.Stop()
 	defer progress.Stop()
+	// As in etcd, a watch waits out a lost quorum, because many clients never resume one. The Go client
+	// does so unnoticed, and is better off on another server.
+	leaves := requiresLeader(ctx) || strings.Contains(metadataOf(ctx, "user-agent"), "grpc-go")
 	for err == nil {
 		select {
 		case r, open := <-requests:
@@ -94,7 +96,10 @@ func (w *watchStream) run() (err error) {
 		case <-w.wake:
 			err = w.deliver(ctx)
 		case <-check.C:
-			if err = w.server.Status().Err; err == nil && len(w.byID) > 0 {
+			if leaves {
+				err = w.server.Status().Err
+			}
+			if err == nil && len(w.byID) > 0 {
 				err = w.deliver(ctx) // fails if the user's keyspace has changed
 			}
 		case <-progress.C:
