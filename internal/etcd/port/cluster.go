@@ -51,7 +51,7 @@ func (s clusterService) MemberList(ctx context.Context, _ *pb.MemberListRequest)
 			m.PeerURLs = []string{"raft://" + server.RaftAddr}
 		}
 		if u := s.clientURL(&server); u != "" {
-			m.ClientURLs = []string{u}
+			m.ClientURLs = []string{withHost(u, server.RaftAddr, reachedAddr(ctx))}
 		}
 		response.Members = append(response.Members, m)
 	}
@@ -66,14 +66,36 @@ func (p *Port) clientURL(s *health.Server) string {
 		text, _ := last.(string)
 		return text
 	}
-	text := s.Report.EtcdURL
-	if u, err := url.Parse(text); err == nil && text != "" && u.Hostname() == "" {
-		host, _, _ := net.SplitHostPort(s.RaftAddr)
-		u.Host = net.JoinHostPort(host, u.Port())
-		text = u.String()
+	p.urls.Store(s.ID, s.Report.EtcdURL)
+	return s.Report.EtcdURL
+}
+
+// withHost completes the URL of a member that listens on all addresses. If its Raft address is on
+// loopback, it shares this server's host, which the client has reached at the given address.
+func withHost(text, raftAddr, reached string) string {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() != "" {
+		return text
 	}
-	p.urls.Store(s.ID, text)
-	return text
+	if isLoopback(raftAddr) {
+		raftAddr = reached
+	}
+	host, _, _ := net.SplitHostPort(raftAddr)
+	u.Host = net.JoinHostPort(host, u.Port())
+	return u.String()
+}
+
+// reachedAddr returns the address at which a call's client has reached this server.
+func reachedAddr(ctx context.Context) string {
+	if dialed := metadataOf(ctx, ":authority"); isLoopback(dialed) { // it may be a forwarded port
+		return dialed
+	}
+	return connOf(ctx).LocalAddr().String()
+}
+
+func isLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // learnURLs asks for the members' URLs until the port closes, so that they are known in an outage.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -42,12 +43,19 @@ func countMessages(data []byte, d protoreflect.MessageDescriptor, depth int) (co
 	return count
 }
 
+// lineBreaks removes the line breaks from JSON strings, and steps over escaped backslashes.
+var lineBreaks = strings.NewReplacer(`\\`, `\\`, `\n`, "", `\r`, "")
+
 // unmarshalJSON ignores unknown fields, which newer clients send, but rejects unknown enum names.
 // protojson would ignore those too, so that a misspelled comparison would test something else. It
 // also rejects rounded numbers.
 func unmarshalJSON(text []byte, m proto.Message) error {
 	if bytes.Count(text, []byte("{")) > messagesMax { // keys and values are in base64
 		return rpctypes.ErrGRPCTooManyOps
+	}
+	// Ruby's and Perl's encoders wrap base64 in lines. Only a login has strings that are not base64.
+	if _, login := m.(*pb.AuthenticateRequest); !login && bytes.Contains(text, []byte(`\n`)) {
+		text = []byte(lineBreaks.Replace(string(text)))
 	}
 	mayBeRounded := bytes.Contains(text, []byte(".")) || bytes.Contains(text, []byte("e+1"))
 	if !mayBeRounded && protojson.Unmarshal(text, m) == nil {

@@ -87,6 +87,7 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rpctypes.TokenFieldNameSwagger, r.Header.Get("Authorization"),
 		rpctypes.TokenFieldNameGRPC, r.Header.Get("Grpc-Metadata-Token"),
 		rpctypes.MetadataRequireLeaderKey, r.Header.Get("Grpc-Metadata-Hasleader"),
+		":authority", r.Host,
 	)))
 	defer cancel()
 	s := newJSONStream(ctx, w, r.Body, r.ContentLength)
@@ -96,7 +97,11 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/version":
 		err = s.write(fmt.Appendf(nil, `{"etcdserver":%q,"etcdcluster":%q}`, serverVersion, clusterVersion))
 	case r.URL.Path == "/health":
-		err = p.serveHealth(s)
+		err = p.serveHealth(s, r.URL.Query().Get("serializable") == "true")
+	case r.URL.Path == "/livez":
+		err = serveProbe(s, nil)
+	case r.URL.Path == "/readyz":
+		err = serveProbe(s, p.server.Status().Err)
 	case r.Header.Get("Origin") != "": // any web page could otherwise write to a loopback port
 		err = status.Error(codes.PermissionDenied, "coxswain: requests from web pages are not accepted")
 	case !known:
@@ -112,16 +117,6 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		s.fail(statusOf(err))
 	}
-}
-
-func (p *Port) serveHealth(s *jsonStream) error {
-	health := map[string]string{"health": "true", "reason": ""}
-	if err := p.server.Status().Err; err != nil {
-		health["health"], health["reason"] = "false", statusOf(err).Message()
-		s.w.WriteHeader(http.StatusServiceUnavailable)
-	}
-	body, _ := json.Marshal(health) // strings cannot fail
-	return s.write(body)
 }
 
 // jsonStream is a [grpc.ServerStream] over one HTTP request, whose body is a sequence of messages.
@@ -260,7 +255,8 @@ func (s *jsonStream) write(text []byte) error {
 		text = append(text, '\n')
 	}
 	const bytesPerSecond = 64 << 10
-	_ = s.control.SetWriteDeadline(time.Now().Add(ioTimeout + time.Duration(len(text)/bytesPerSecond)*time.Second))
+	// A client may pause for as long as over gRPC, where it would then miss a ping.
+	_ = s.control.SetWriteDeadline(time.Now().Add(pingAfter + ioTimeout + time.Duration(len(text)/bytesPerSecond)*time.Second))
 	_, err := s.w.Write(text)
 	if err != nil || !s.streaming {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
@@ -67,6 +68,7 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 		&pb.KV_ServiceDesc: kvService{Port: p}, &pb.Watch_ServiceDesc: watchService{Port: p}, &pb.Lease_ServiceDesc: leaseService{Port: p},
 		&pb.Auth_ServiceDesc: authService{Port: p}, &pb.Cluster_ServiceDesc: clusterService{Port: p},
 		&pb.Maintenance_ServiceDesc: maintenanceService{Port: p}, &lockDesc: p, &electionDesc: p,
+		&healthpb.Health_ServiceDesc: healthService{},
 	} {
 		p.grpc.RegisterService(p.budgeted(desc), service)
 		p.addRoutes(desc, service)

@@ -21,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"google.golang.org/grpc/codes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
@@ -268,6 +269,12 @@ func TestWatchLeavesServerWithoutQuorum(t *testing.T) {
 			t.Errorf("the partitioned server has %v", got.Kvs)
 		}
 		c.wantJSON("/health", "", `503 Service Unavailable {"health":"false"`)
+		c.wantJSON("/readyz", "", "503 Service Unavailable")
+		c.wantJSON("/livez", "", "200 OK")
+		c.wantJSON("/health?serializable=true", "", "200 OK")
+		if got := must(healthpb.NewHealthClient(e.ActiveConnection()).Check(ctx, &healthpb.HealthCheckRequest{})); got.Status != healthpb.HealthCheckResponse_SERVING {
+			t.Errorf("gRPC's probe: %v", got)
+		}
 	})
 }
 
@@ -306,6 +313,18 @@ func TestMemberListKeepsURLOfSilentMember(t *testing.T) {
 		c.wantJSON("/v3/cluster/member/list", "", "http://127.0.0.1:2381")
 		c.wantJSON("/v3/cluster/member/list", "", "http://b.example:80")
 	})
+}
+
+func TestMemberURLIsReachable(t *testing.T) {
+	for _, c := range [][3]string{
+		{"http://:2379", "127.0.0.1:7182", "http://192.0.2.1:2379"},
+		{"http://:2379", "192.0.2.2:7182", "http://192.0.2.2:2379"},
+		{"http://127.0.0.1:2379", "127.0.0.1:7182", "http://127.0.0.1:2379"},
+	} {
+		if got := withHost(c[0], c[1], "192.0.2.1:1"); got != c[2] {
+			t.Errorf("%s with Raft at %s: got %s, want %s", c[0], c[1], got, c[2])
+		}
+	}
 }
 
 func TestLockServiceExcludesMutex(t *testing.T) {
@@ -458,6 +477,8 @@ func TestJSONGateway(t *testing.T) {
 			{"/v3/watch", `{"create_request":7}`, `400 Bad Request {"error":{"code":3,"grpc_code":3`},
 			{"/v3/cluster/member/list", `{}`, `"clientURLs":["http://127.0.0.1:2379"]`},
 			{"/v3/maintenance/snapshot", `{}`, "use coxswain backup"},
+			{"/v3/kv/range", `{"key":"YQ\r\n==\n","future":"\\n"}`, `"count":"1"`},
+			{"/readyz", ``, "200 OK ok"},
 			{"/v2/keys", ``, "404 Not Found"},
 		} {
 			c.wantJSON(r[0], r[1], r[2])

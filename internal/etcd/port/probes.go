@@ -1,0 +1,45 @@
+package port
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"google.golang.org/grpc/codes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+)
+
+// serveHealth serves /health. With serializable set it is a liveness probe, which must not restart
+// servers for the lack of a quorum.
+func (p *Port) serveHealth(s *jsonStream, serializable bool) error {
+	health := map[string]string{"health": "true", "reason": ""}
+	if err := p.server.Status().Err; err != nil && !serializable {
+		health["health"], health["reason"] = "false", statusOf(err).Message()
+		s.w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	body, _ := json.Marshal(health) // strings cannot fail
+	return s.write(body)
+}
+
+// serveProbe serves /livez or /readyz.
+func serveProbe(s *jsonStream, problem error) error {
+	s.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	if problem == nil {
+		return s.write([]byte("ok\n"))
+	}
+	s.w.WriteHeader(http.StatusServiceUnavailable)
+	return s.write([]byte(statusOf(problem).Message() + "\n"))
+}
+
+// healthService is gRPC's standard probe. As in etcd, it does not depend on the quorum.
+type healthService struct {
+	healthpb.UnimplementedHealthServer
+}
+
+func (healthService) Check(_ context.Context, r *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
+	if r.Service != "" {
+		return nil, status.Error(codes.NotFound, "unknown service")
+	}
+	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
+}
