@@ -77,11 +77,15 @@ func (f *File) sawRevision(number json.RawMessage) {
 
 func decodeConsul(value []byte) (Node, error) {
 	var kv struct {
-		Key   string
-		Value []byte
+		Key      string
+		Value    []byte
+		Revision json.RawMessage `json:"mod_revision"`
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
 		return Node{}, explainType(err)
+	}
+	if kv.Revision != nil { // its key is in base64, and it may have a lease
+		return Node{}, errors.New(`this is a list of etcd keys; import the whole output of "etcdctl get --prefix -w json"`)
 	}
 	if halves(value, kv.Key) {
 		return Node{}, errors.New("the key is not UTF-8 text: save the file as UTF-8")

@@ -60,7 +60,9 @@ func TestReadReturnsTheNodesInOrder(t *testing.T) {
 
 func TestReadSaysWhatIsWrongAndWhere(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                   "the file is empty",
+		"":                                  "the file is empty",
+		`[{"key":"YQ==","mod_revision":2}]`: "list of etcd keys",
+		strings.Repeat("\x00", 16) + "\xed\xda\x0c\xed": "etcd snapshot",
 		"hello":                              "not an export file",
 		`{"path":"a"}`:                       "not an export file",
 		header:                               "the file contains no nodes",

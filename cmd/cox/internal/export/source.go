@@ -93,6 +93,9 @@ func (s *source) close() {
 	}
 }
 
+// An etcd snapshot is a bbolt database, which has these bytes at this offset.
+const boltMagic, boltMagicAt = "\xed\xda\x0c\xed", 16
+
 // decode skips a byte order mark. It converts UTF-16, in which PowerShell saves the output of a command, and line ends of the old Mac OS.
 func (s *source) decode() error {
 	const mark = "\ufeff"
@@ -104,6 +107,8 @@ func (s *source) decode() error {
 	start = start[:n]
 	wide := n >= 2 && (start[0] >= 0xfe || start[0] == 0 || start[1] == 0)
 	switch {
+	case bytes.Index(start, []byte(boltMagic)) == boltMagicAt:
+		return errors.New(`this is an etcd snapshot; restore it in etcd, and import the output of "etcdctl get --prefix -w json"`)
 	case wide, bytes.IndexByte(start, '\r') >= 0 && bytes.IndexByte(start, '\n') < 0:
 		return s.convert()
 	case bytes.HasPrefix(start, []byte(mark)):
