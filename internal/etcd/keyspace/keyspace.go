@@ -30,11 +30,6 @@ func IsRoot(path string) bool {
 	return ok && (owner == "" || nodepath.Parent(owner) == access.NamespaceParent)
 }
 
-// Encloses reports whether the subtree at path can contain all keys of a keyspace.
-func Encloses(path string) bool {
-	return path == "/" || path == access.NamespaceParent || IsRoot(path+defaultRoot) || IsRoot(strings.TrimSuffix(path, "/"+KeysName))
-}
-
 // Space locates one keyspace.
 type Space struct {
 	Keys string // the parent of all keys

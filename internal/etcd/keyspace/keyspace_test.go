@@ -6,7 +6,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -58,19 +57,5 @@ func TestIsLease(t *testing.T) {
 		if IsLease(path) != want {
 			t.Errorf("IsLease(%q) is not %t", path, want)
 		}
-	}
-}
-
-func TestEncloses(t *testing.T) {
-	for _, namespace := range []string{"", "pay", "etcd"} {
-		keys := At(Root(namespace)).Keys
-		for path := keys; path != "/"; path = nodepath.Parent(path) {
-			if !Encloses(path) || Encloses(keys+"/a") || Encloses(path+"/other/etcd/leases") {
-				t.Errorf("wrong at or below %s", path)
-			}
-		}
-	}
-	if !Encloses("/") || Encloses("/app") || Encloses("/app/etcd") || Encloses("/namespaces/pay/app") {
-		t.Error("wrong outside the keyspaces")
 	}
 }
