@@ -104,23 +104,6 @@ func (b *backend) checkCutOff() error {
 	return nil
 }
 
-// patiently returns a function like [freshness.awaitLog] that waits for etcdRequestTimeout, unless
-// ctx is done.
-func (b *backend) patiently(ctx context.Context) func(done <-chan struct{}) bool {
-	return func(done <-chan struct{}) bool {
-		began := time.Now()
-		if b.freshness.awaitLog(done) {
-			return true
-		}
-		select {
-		case <-done:
-		case <-ctx.Done():
-		case <-time.After(etcdRequestTimeout - time.Since(began)):
-		}
-		return isClosed(done)
-	}
-}
-
 // notCurrent returns the error of a server that cannot catch up. Only a missing leader makes some
 // clients give up rather than try another server.
 func (b *backend) notCurrent() error {

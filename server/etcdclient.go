@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
@@ -171,11 +172,33 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 	}
 }
 
+// patiently returns a function like [freshness.awaitLog] that waits for at least timeout, unless the
+// call or the connection ends.
+func (c *etcdClient) patiently(ctx context.Context, timeout time.Duration) func(done <-chan struct{}) bool {
+	return func(done <-chan struct{}) bool {
+		began := time.Now()
+		if c.freshness.awaitLog(done) {
+			return true
+		}
+		select {
+		case <-done:
+		case <-ctx.Done():
+		case <-c.owner.closing.Done():
+		case <-time.After(timeout - time.Since(began)):
+		}
+		return isClosed(done)
+	}
+}
+
 func (c *etcdClient) awaitCurrent(ctx context.Context) error {
 	if err := c.checkCutOff(); err != nil {
 		return err
 	}
-	if !c.freshness.passBarrier(c.patiently(ctx)) {
+	timeout := etcdRequestTimeout
+	if deadline, ok := ctx.Deadline(); ok { // leave time to retry the read on another server
+		timeout = min(timeout, time.Until(deadline)/2)
+	}
+	if !c.freshness.passBarrier(c.patiently(ctx, timeout)) {
 		return c.notCurrent()
 	}
 	return nil
@@ -236,7 +259,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op) (*kv.Result, error) {
 		propose()
 	}
 	c.submitting.Unlock()
-	await := c.patiently(ctx)
+	await := c.patiently(ctx, etcdRequestTimeout)
 	if w.renews { // the lease may be running out, and another server may have a quorum
 		await = c.freshness.awaitLog
 	}

@@ -137,8 +137,9 @@ func split(all []Entry) (prefix string, branches [][]Entry) {
 }
 
 // MayHold reports whether a path in [from, to) may have been deleted by a transaction in
-// (after, until]. An empty to stands for the single path from.
-func (r *Record) MayHold(from, to string, after, until znode.Zxid) (found bool) {
+// (after, until]. An empty to stands for the single path from. It takes the entries that it visits
+// off budget, and gives up when that is spent.
+func (r *Record) MayHold(from, to string, after, until znode.Zxid, budget *int) (found bool) {
 	matches := func(e Entry) bool { return e.Previous > after || e.Newest > after && e.Newest <= until }
 	for n := range min(len(from), prefixBytesMax+1) {
 		if e, _ := r.entries.Get(from[:n]); matches(e) {
@@ -149,7 +150,8 @@ func (r *Record) MayHold(from, to string, after, until znode.Zxid) (found bool) 
 		to = from + terminator + terminator
 	}
 	r.entries.Ascend(from, func(prefix string, e Entry) bool {
-		found = prefix < to && matches(e)
+		*budget--
+		found = prefix < to && matches(e) || *budget < 0
 		return prefix < to && !found
 	})
 	return found

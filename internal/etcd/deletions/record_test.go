@@ -40,7 +40,7 @@ func TestRecordNeverHidesDeletion(t *testing.T) {
 				}
 			}
 			from, to, after, until := draw(), []string{"", draw()}[rng.IntN(2)], rng.Uint64N(uint64(now)), rng.Uint64N(120)
-			if r.MayHold(from, to, znode.Zxid(after), znode.Zxid(until)) {
+			if r.MayHold(from, to, znode.Zxid(after), znode.Zxid(until), new(rng.IntN(100))) {
 				continue
 			}
 			proofs++
@@ -78,7 +78,7 @@ func TestRecordKeepsQuietRangeBesideBusyOnes(t *testing.T) {
 	if loaded.Digest() != r.Digest() || !slices.Equal(loaded.Entries(), r.Entries()) {
 		t.Error("the record changes when it is stored")
 	}
-	if r.MayHold("/long/prefix/b/", "/long/prefix/b0", 1, locks-1) {
+	if r.MayHold("/long/prefix/b/", "/long/prefix/b0", 1, locks-1, new(entriesMax)) {
 		t.Error("the quiet range counts as changed")
 	}
 }

@@ -205,18 +205,16 @@ func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budg
 	if !old || exists && in.to == "" {
 		return old
 	}
-	if v.Deletions != nil && !v.Deletions.MayHold(in.from, in.to, revision, until) {
-		return true
-	}
-	// The only other trace of a deleted key is the pzxid of its nearest remaining ancestor.
-	if dir := v.Tree.Get(in.dir); dir != nil {
-		return dir.Stat().Pzxid <= revision || until < v.Revision && v.History.PzxidAtFloor(dir) <= revision
-	}
+	// In the tree, a deleted key leaves no trace but the pzxid of its nearest remaining ancestor.
 	above := in.dir
 	for v.Tree.Get(above) == nil {
 		above = nodepath.Parent(above)
 	}
-	return v.Tree.Get(above).Stat().Pzxid <= revision
+	ancestor := v.Tree.Get(above)
+	if ancestor.Stat().Pzxid <= revision || v.Deletions != nil && !v.Deletions.MayHold(in.from, in.to, revision, until, budget) {
+		return true
+	}
+	return above == in.dir && until < v.Revision && v.History.PzxidAtFloor(ancestor) <= revision
 }
 
 // scan returns the first needed keys of an interval at the point in time that was describes, and the

@@ -105,6 +105,10 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 	return nil, err
 }
 
+// cutOffWaitMax is how long a waiter stays on a server without a quorum. A majority elsewhere may have
+// granted it the lock, which then blocks everyone else.
+const cutOffWaitMax = 30 * time.Second
+
 // follow passes the events of spans to visit until it is done. It also returns nil if events were
 // lost, after which the caller must read the keys again.
 func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, visit func(kv.Event) (done bool, _ error)) error {
@@ -119,14 +123,17 @@ func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, vi
 	for i := 0; i < len(spans) && err == nil; i++ {
 		_, _, err = stream.Add(spans[i], start)
 	}
+	currentAt := time.Now()
 	for err == nil {
 		var batches []kv.Batch
 		select {
 		case <-wake:
 			batches, err = stream.Poll()
 		case <-check.C:
-			if requiresLeader(ctx) {
-				err = p.server.Status().Err
+			if cutOff := p.server.Status().Err; cutOff == nil {
+				currentAt = time.Now()
+			} else if requiresLeader(ctx) || time.Since(currentAt) >= cutOffWaitMax {
+				err = cutOff
 			}
 			if err == nil {
 				batches, err = stream.Poll()

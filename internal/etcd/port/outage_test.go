@@ -52,3 +52,28 @@ func TestStreamsWaitOutLostQuorum(t *testing.T) {
 		}
 	})
 }
+
+func TestLockWaiterLeavesIsolatedServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		must(c.etcd(0).Put(c.ctx, "a/1", "holder"))
+		time.AfterFunc(time.Second, func() { c.Partition([]int{0}, []int{1, 2}) })
+		c.wantJSON("/v3/lock/lock", `{"name":"YQ=="}`, "503 Service Unavailable")
+	})
+}
+
+func TestNewWatchInOutageSparesItsStream(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		c.outage(10 * time.Second)
+		time.Sleep(5 * time.Second) // virtual
+		r := must(c.post(c.ctx, "/v3/watch", `{"create_request":{"key":"YQ==","start_revision":2}}{"create_request":{"key":"Yg=="}}`))
+		defer r.Body.Close()
+		lines := bufio.NewScanner(r.Body)
+		for range 2 {
+			if !lines.Scan() || !strings.HasSuffix(lines.Text(), `"created":true}}`) {
+				t.Errorf("got %s", lines.Text())
+			}
+		}
+	})
+}

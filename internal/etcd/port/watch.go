@@ -17,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -82,9 +83,6 @@ func (w *watchStream) run() (err error) {
 	check, progress := time.NewTicker(checkEvery), time.NewTicker(progressEvery)
 	defer check.Stop()
 	defer progress.Stop()
-	// As in etcd, a watch waits out a lost quorum, because many clients never resume one. The Go client
-	// does so unnoticed, and is better off on another server.
-	leaves := requiresLeader(ctx) || strings.Contains(metadataOf(ctx, "user-agent"), "grpc-go")
 	for err == nil {
 		select {
 		case r, open := <-requests:
@@ -96,7 +94,7 @@ func (w *watchStream) run() (err error) {
 		case <-w.wake:
 			err = w.deliver(ctx)
 		case <-check.C:
-			if leaves {
+			if w.leaves() {
 				err = w.server.Status().Err
 			}
 			if err == nil && len(w.byID) > 0 {
@@ -114,6 +112,22 @@ func (w *watchStream) run() (err error) {
 		}
 	}
 	return err
+}
+
+// leaves reports whether the stream ends when its server loses the quorum. As in etcd, most wait,
+// because many clients never resume a watch. Those for Go and Node do, on another server.
+func (w *watchStream) leaves() bool {
+	agent := metadataOf(w.out.Context(), "user-agent")
+	return requiresLeader(w.out.Context()) || strings.Contains(agent, "grpc-go") || strings.Contains(agent, "grpc-node")
+}
+
+// outlasts waits a moment if err is due to a lost quorum and would end other watches for good. It
+// reports whether to try again.
+func (w *watchStream) outlasts(err error) bool {
+	if statusOf(err).Code() != codes.Unavailable || len(w.byID) == 0 || w.leaves() || w.server.Status().Err == nil {
+		return false
+	}
+	return sleep.For(w.closing, checkEvery) == nil && w.out.Context().Err() == nil
 }
 
 func (w *watchStream) handle(r *pb.WatchRequest) error {
@@ -162,6 +176,9 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 			add = w.watches.Add
 		}
 		watcher.watch, now, err = add(span, znode.Zxid(r.StartRevision))
+		for err != nil && w.outlasts(err) {
+			watcher.watch, now, err = add(span, znode.Zxid(r.StartRevision))
+		}
 	}
 	if err != nil {
 		s := statusOf(err)
