@@ -77,7 +77,7 @@ const (
 	MirrorReport  MirrorAction = 4 // stores Problem until the next batch
 	MirrorPromote MirrorAction = 5 // starts or continues a promotion: Force, SequenceGap
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
-	MirrorShrink  MirrorAction = 7 // applies what frees space in Batch's listing, and restarts the copy
+	MirrorShrink  MirrorAction = 7 // applies what frees space in Batch's listing, which is then copied again
 )
 
 // String returns the action's name in lower case.

@@ -36,6 +36,12 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 	}
 	for name, change := range map[string]func(*testing.T, *client.Client, *Mirror){
 		"move": func(t *testing.T, from *client.Client, _ *Mirror) { move(t, from) },
+		"move and back": func(t *testing.T, from *client.Client, _ *Mirror) {
+			move(t, from)
+			_, _, err := from.MoveTree(t.Context(), root+"/a", root+"/z")
+			must(t, err)
+			fill(t, from, "/a", 0)
+		},
 		"reset": func(t *testing.T, from *client.Client, m *Mirror) {
 			move(t, from)
 			must(t, m.Reset(t.Context()))

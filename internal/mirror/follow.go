@@ -50,7 +50,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	for b := range batches {
 		if err := l.apply(ctx, wire.MirrorApply, b); err != nil {
 			if lacksSpace(err) && !b.To.Complete() {
-				return &crowdedError{err, b.From}
+				return &crowdedError{err, b.From, b.To}
 			}
 			return err
 		}

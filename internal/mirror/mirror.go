@@ -47,7 +47,8 @@ type Mirror struct {
 	last     Event // the latest event about the mirror's state
 	rejected int64 // direct writes that have been reported
 
-	nextShrink time.Time // the earliest
+	nextShrink time.Time       // the earliest
+	shrunkAt   wire.Checkpoint // the start of the batch that caused the last complete shrink
 }
 
 // An Event is a change in a mirror's state, or a warning.
@@ -142,7 +143,7 @@ func (l *link) run(ctx context.Context) error {
 		if err = l.follow(ctx, state); !errors.Is(err, client.ErrMismatch) {
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()}) // Run reports it too
 			if crowded, ok := errors.AsType[*crowdedError](err); ok {
-				if failed := l.shrink(ctx, state.Source, crowded.at); failed != nil {
+				if failed := l.shrink(ctx, state.Source, crowded); failed != nil {
 					return fmt.Errorf("%w; %w", err, failed)
 				}
 			}

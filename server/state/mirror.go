@@ -243,21 +243,22 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 // shrink deletes and shortens the nodes that b's listing shows to be outdated. A copy that takes
 // several batches holds old and new nodes at once, and may only fit once the old ones are gone.
 //
-// The whole subtree is compared again afterwards, so b may be of any age. But a late b must not
+// The listed range is copied again afterwards, so b may be of any age. But a late b must not
 // disturb a copy that another mirror has completed since b.From.
 func (s *State) shrink(txn znode.Txn, m *wire.MirrorState, b *wire.MirrorBatch) *znode.Error {
 	if b.Source != m.Source || b.Path != m.SourcePath || m.Checkpoint.Complete() && b.From != m.Checkpoint {
 		return mirrorError(wire.CodeMismatch, m.Path, "the standby has moved on")
 	}
 	r, err := s.replication(m.Path, b)
-	if err != nil {
+	if err != nil || r.From == "" {
 		return err
 	}
 	r.Shrink = true
+	r.Deltas = slices.DeleteFunc(slices.Clone(r.Deltas), func(d znode.Delta) bool { return nodepath.Compare(d.Path, r.From) < 0 })
 	if _, err := s.replicate(txn, r); err != nil {
 		return err
 	}
-	rewind(m, m.Path)
+	rewind(m, r.From)
 	return nil
 }
 
