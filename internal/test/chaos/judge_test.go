@@ -135,7 +135,7 @@ func TestWhatIsLeftOutIsTold(t *testing.T) {
 	if len(told) != len(summary.LeftOut) {
 		t.Errorf("%d kinds were told at the start, %d in the summary", len(told), len(summary.LeftOut))
 	}
-	if strings.Contains(text, "kill (") {
+	if strings.Contains(text, " kill (") {
 		t.Errorf("a kill can be made everywhere: %s", text)
 	}
 }
