@@ -14,7 +14,8 @@ const pollChangesMax, pollBytesMax = 4096, 1 << 20
 type Watch struct {
 	stream   *Stream
 	interval interval
-	slot     int // in its bucket of the index; -1 once it is removed
+	slot     int // in its bucket of the index; removing another stream's watch can change it
+	removed  bool
 
 	next    znode.Zxid // it needs no events before this revision
 	behind  bool       // it is in stream.behind; otherwise no event since next is undelivered
@@ -100,7 +101,7 @@ func (x *Index) Remove(w *Watch) {
 	bucket := x.buckets[prefix]
 	last := len(bucket) - 1
 	bucket[w.slot], bucket[last].slot = bucket[last], w.slot
-	bucket[last], w.slot = nil, -1
+	bucket[last], w.removed = nil, true
 	if x.buckets[prefix] = bucket[:last]; last > 0 {
 		return
 	}
@@ -178,7 +179,7 @@ func (s *Stream) Poll(v *View) (batches []Batch) {
 	for len(s.behind) > 0 && changes < pollChangesMax && bytes < pollBytesMax {
 		w := s.behind[0]
 		s.behind[0], s.behind = nil, s.behind[1:]
-		if w.slot < 0 {
+		if w.removed {
 			continue
 		}
 		b := w.poll(v, &changes)
