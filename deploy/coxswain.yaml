@@ -167,6 +167,16 @@
 # add data are rejected above two thirds of it
 #memory-limit: auto
 
+# SIZE of the changes kept for resumed watches and old revisions; at most an
+# eighth of --memory-limit is used
+#history-size: 64MiB
+
+# TIME for which those changes are kept
+#history-age: 10m
+
+# maximum NUMBER of operations per branch of an etcd transaction, up to 20000
+#etcd-max-txn-ops: 128
+
 # write periodic backups to DIR, which servers may share; off by default
 #backup-dir: ""
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -45,6 +46,8 @@ func (r *request) readBody() error {
 	limit := int64(valueBytesMax)
 	if r.route.accepts != nil {
 		limit = jsonBytesMax
+	} else if nodepath.IsEtcdKey(r.URL.Path) {
+		limit = nodepath.EtcdValueBytesMax
 	}
 	if r.route.body != "" {
 		if coding := r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
 	"github.com/coxswain-io/coxswain/server/consensus"
@@ -21,6 +22,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -44,6 +46,9 @@ type Config struct {
 	// AdvertiseEtcdAddr is the host and port that etcd's member list gives for this server (default
 	// EtcdAddr, with RaftAddr's host in place of a wildcard).
 	AdvertiseEtcdAddr string
+	// EtcdTxnOpsMax limits the conditions and each branch of an etcd transaction (default 128). More
+	// than the default requires feature level 11.
+	EtcdTxnOpsMax int
 	// ZooKeeperWords lists the enabled four-letter words, or "*" for all (default srvr, ruok, isro
 	// and mntr).
 	ZooKeeperWords []string
@@ -119,6 +124,10 @@ type Config struct {
 	// cluster rejects writes that add data. The caller is responsible for
 	// [runtime/debug.SetMemoryLimit].
 	MemoryLimit uint64
+	// HistorySize and HistoryAge limit the changes that are kept for resumed watches and for reads at
+	// an earlier zxid (default 64 MiB and 10 minutes). At most an eighth of MemoryLimit is used.
+	HistorySize int64
+	HistoryAge  time.Duration
 	// ReadHeap measures the memory in use (default [overload.ReadHeap], which covers the whole process).
 	ReadHeap func() overload.Heap
 	// TuneGC lets the server call [runtime/debug.SetGCPercent], to keep less garbage as the tree
@@ -191,6 +200,15 @@ func (c *Config) validate() error {
 		return fmt.Errorf("the backup interval (%v) and retention count (%d) must not be negative", c.BackupEvery, c.BackupKeep)
 	}
 	c.BackupEvery, c.BackupKeep = cmp.Or(c.BackupEvery, backupEveryDefault), cmp.Or(c.BackupKeep, backupKeepDefault)
+	if c.HistorySize < 0 || c.HistoryAge < 0 {
+		return fmt.Errorf("--history-size (%d) and --history-age (%v) must not be negative", c.HistorySize, c.HistoryAge)
+	}
+	c.HistorySize = cmp.Or(c.HistorySize, watch.RingBytes)
+	c.HistoryAge = cmp.Or(c.HistoryAge, watch.RingAgeMS*time.Millisecond)
+	if c.EtcdTxnOpsMax < 0 || c.EtcdTxnOpsMax > kv.OpsCeiling {
+		return fmt.Errorf("--etcd-max-txn-ops must be between 1 and %d", kv.OpsCeiling)
+	}
+	c.EtcdTxnOpsMax = cmp.Or(c.EtcdTxnOpsMax, kv.OpsMax)
 	if c.Clock == nil {
 		c.Clock = machineClock{}
 	}

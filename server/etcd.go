@@ -81,6 +81,14 @@ func (e *etcdServer) Status() etcd.Status {
 	}
 }
 
+func (e *etcdServer) TxnOpsMax() int {
+	limit := e.server.config.EtcdTxnOpsMax
+	if e.server.replica.level() < state.LevelBreaks {
+		return min(limit, kv.OpsMax)
+	}
+	return limit
+}
+
 func etcdError(code wire.Code, detail string) error {
 	return &znode.Error{Code: znode.Code(code), Detail: detail}
 }

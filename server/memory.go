@@ -11,7 +11,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/server/watch"
 )
 
 // Shares of the memory limit, as divisors.
@@ -119,11 +118,11 @@ func (r *resources) clientBudget(limit, data uint64) int64 {
 // because data can grow before the next measurement.
 func (r *resources) historyBudget(limit uint64) int64 {
 	if limit == 0 {
-		return watch.RingBytes
+		return r.config.HistorySize
 	}
 	used, usable := r.memory.Used()
 	free := usable - min(used, usable)
-	return int64(min(max(free/2, limit/historyShareMin), limit/historyShareMax, watch.RingBytes))
+	return int64(min(max(free/2, limit/historyShareMin), limit/historyShareMax, uint64(r.config.HistorySize)))
 }
 
 // critical reports whether used is about to break a memory limit.

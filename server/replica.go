@@ -71,7 +71,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 	r := &replica{
 		env: e, applyTargets: targets, registered: make(chan struct{}), raised: make(chan struct{}),
 		tookOver: make(chan struct{}),
-		st:       store{State: state.New(), history: watch.NewRing(watch.RingBytes, watch.RingAgeMS)},
+		st:       store{State: state.New(), history: watch.NewRing(e.config.HistorySize, e.config.HistoryAge.Milliseconds())},
 	}
 	r.reaper.Timing = e.config.containerTiming()
 	r.published.level.Store(uint64(r.st.Level()))

@@ -150,7 +150,7 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return Result{}, nil, &Error{Code: CodeBadArguments, Path: clip(op.Path),
 			Detail: "an ephemeral node needs a session that owns it"}
 	}
-	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator()); err != nil {
+	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax()); err != nil {
 		return Result{}, nil, err
 	}
 	if txn.Caller.LacksLogin() {
@@ -212,7 +212,7 @@ func (t *Tree) read(op *Op, n *Node) (Result, *Error) {
 		return Result{Path: op.Path, Kind: OpRead}, nil
 	}
 	t.spent.read += n.data.len()
-	if t.spent.read > MaxDataBytes {
+	if t.spent.read > max(MaxDataBytes, n.data.len()) { // any one node can be read
 		return Result{}, &Error{Code: CodeTooLarge, Path: op.Path, Detail: "the data read in one transaction exceed " +
 			strconv.Itoa(MaxDataBytes) + " bytes; read them in several"}
 	}

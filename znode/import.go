@@ -64,7 +64,7 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 	if r.Kind.Expires() { // its lifetime restarts
 		r.TouchMS = txn.ClockMS
 	}
-	switch broken := r.fault(); {
+	switch broken := r.fault(MaxDataBytes); {
 	case r.Kind == Ephemeral && r.Owner == 0:
 		return fail("an ephemeral node belongs to a session of the other service; leave it out")
 	case broken != "":

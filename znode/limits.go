@@ -5,7 +5,7 @@ package znode
 const (
 	// MaxDataBytes is the largest value of one node. A value travels in one
 	// frame, one log entry and one event; a mebibyte is what users of
-	// ZooKeeper's default already live with.
+	// ZooKeeper's default already live with. An etcd key can hold half as much again.
 	MaxDataBytes = 1 << 20
 
 	// MaxPathBytes is the longest path, in bytes of UTF-8. It is what file

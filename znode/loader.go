@@ -30,7 +30,7 @@ func (l *Loader) Add(r Record) *Error {
 	if err := validateLoadedPath(r.Path); err != nil {
 		return err
 	}
-	if broken := r.fault(); broken != "" {
+	if broken := r.fault(nodepath.EtcdValueBytesMax); broken != "" {
 		return inconsistent(r.Path, broken)
 	}
 	t := l.tree

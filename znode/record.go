@@ -75,9 +75,9 @@ func (r *Record) hasHeadroom() bool { return max(r.Version, r.Aversion, r.Create
 
 // fault returns what is wrong with r by itself, as a clause for humans, "" if
 // nothing is. No sequence of transactions leads to a node that it refuses.
-func (r *Record) fault() string {
+func (r *Record) fault(dataMax int) string {
 	switch {
-	case len(r.Data) > MaxDataBytes:
+	case len(r.Data) > dataMax:
 		return "its data exceed the limit"
 	case !r.Kind.Valid():
 		return "its kind is unknown"

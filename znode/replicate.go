@@ -217,7 +217,7 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	if r.Kind.Expires() {
 		r.TouchMS = replicatedMS
 	}
-	if broken := r.fault(); broken != "" {
+	if broken := r.fault(p.txn.storedBytesMax()); broken != "" {
 		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: " + broken}
 	}
 	if old != nil && old.Kind() != r.Kind { // prune could not remove it, and the tree indexes nodes by kind

@@ -137,6 +137,9 @@ func (t *Tree) do(s step) {
 func (t *Tree) keep() {
 	clear(t.undo) // let go of the versions that were replaced
 	t.undo = t.undo[:0]
+	if cap(t.undo) > 4*MaxTreeNodes { // only an etcd range delete needs more
+		t.undo = nil
+	}
 	t.quotas.settle("")
 	t.spent = budget{}
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 // Txn is what a transaction has besides its operations. It comes from the proposer or
@@ -39,8 +40,8 @@ type Txn struct {
 	// may be larger.
 	ResultBytesMax int64
 
-	// Breaks makes [Tree.Replicate] and [Tree.Release] follow rules H-3 and H-4, as they do since
-	// feature level 11.
+	// Breaks enables the rules of feature level 11: [Tree.Replicate] and [Tree.Release] follow rules
+	// H-3 and H-4, and etcd keys can exceed [MaxDataBytes].
 	Breaks bool
 
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
@@ -55,6 +56,15 @@ func (txn *Txn) version(v int64) int64 {
 		return v & math.MaxInt32
 	}
 	return v
+}
+
+// storedBytesMax returns the most data that any node can hold. Only etcd keys can be written with
+// more than [MaxDataBytes], but they can be copied or mirrored to any path.
+func (txn *Txn) storedBytesMax() int {
+	if txn.Breaks {
+		return nodepath.EtcdValueBytesMax
+	}
+	return MaxDataBytes
 }
 
 func (txn *Txn) maxOps() int {

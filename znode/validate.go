@@ -11,10 +11,11 @@ import (
 // The errors are CodeUnimplemented for an unknown kind or flag; CodeBadArguments
 // for mode, TTL, path, and flags or a guard that contradict themselves; and
 // CodeTooLarge for a path or data beyond their limits.
-func (op *Op) Validate() *Error { return op.validate(true) }
+func (op *Op) Validate() *Error { return op.validate(true, nodepath.EtcdValueBytesMax) }
 
-// validate is Validate for an administrator, or for anybody else.
-func (op *Op) validate(admin bool) *Error {
+// validate is like Validate for a caller that may not be an administrator. etcdMax is the data limit
+// of an etcd key.
+func (op *Op) validate(admin bool, etcdMax int) *Error {
 	switch op.Kind {
 	case OpCreate:
 		if err := op.validateMode(); err != nil {
@@ -26,7 +27,7 @@ func (op *Op) validate(admin bool) *Error {
 		if err := validateWritePath(op.Path, op.Mode.Sequential(), admin); err != nil {
 			return err
 		}
-		return op.validateData()
+		return op.validateData(etcdMax)
 	case OpDelete, OpDeleteTree:
 		if err := validateWritePath(op.Path, false, admin); err != nil {
 			return err
@@ -48,7 +49,7 @@ func (op *Op) validate(admin bool) *Error {
 		if err := validateWritePath(op.Path, false, admin); err != nil {
 			return err
 		}
-		if err := op.validateData(); err != nil {
+		if err := op.validateData(etcdMax); err != nil {
 			return err
 		}
 		return op.Guard.validate(op)
@@ -136,10 +137,14 @@ func (op *Op) validateCopy() *Error {
 	return nil
 }
 
-func (op *Op) validateData() *Error {
-	if len(op.Data) <= MaxDataBytes {
+func (op *Op) validateData(etcdMax int) *Error {
+	limit := MaxDataBytes
+	if len(op.Data) > limit && nodepath.IsEtcdKey(op.Path) {
+		limit = etcdMax
+	}
+	if len(op.Data) <= limit {
 		return nil
 	}
 	return &Error{Code: CodeTooLarge, Path: op.Path, Detail: "the data have " + strconv.Itoa(len(op.Data)) +
-		" bytes, the limit is " + strconv.Itoa(MaxDataBytes) + "; split them over several nodes"}
+		" bytes, the limit is " + strconv.Itoa(limit) + "; split them over several nodes"}
 }

@@ -6,8 +6,8 @@ import "unsafe"
 // allocator size class. The zero value is empty.
 type value struct {
 	first *byte
-	size  int32 // at most MaxDataBytes
-	null  bool  // see [Node.Null]
+	size  int32
+	null  bool // see [Node.Null]
 }
 
 // valueOf returns a value that shares data's memory.

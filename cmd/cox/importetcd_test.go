@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -29,5 +30,25 @@ func TestImportForEtcdNeedsItsNamespace(t *testing.T) {
 		if status == 0 || !strings.Contains(out.String(), "run cox namespace create first") {
 			t.Errorf("%v: status %d: %s", c, status, &out)
 		}
+	}
+}
+
+func TestLargestEtcdValueSurvivesExport(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	run := func(stdin string, args ...string) string {
+		status, stdout, stderr := cox(cluster, stdin, args...)
+		if status != 0 {
+			t.Fatalf("%v: %s", args, stderr)
+		}
+		return stdout
+	}
+	value := strings.Repeat("QUJD", nodepath.EtcdValueBytesMax/3)
+	run(`{"header":{"revision":7},"kvs":[{"key":"aw==","value":"`+value+`"}]}`, "import", "--etcd", "-")
+	saved := run("", "export", "/etcd")
+	run("", "deleteall", "/etcd")
+	run(saved, "import", "-")
+	if got := strings.TrimSpace(run("", "get", "/etcd/keys/k")); len(got) != nodepath.EtcdValueBytesMax {
+		t.Errorf("the key has %d bytes", len(got))
 	}
 }

@@ -156,7 +156,11 @@ func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity,
 	s.request.Reset()
 	s.request.Kind = wire.Multi
 	e := Effect{Kind: RepliedEtcd, Session: client, Detail: s.homeOf(who.User)}
-	switch op, err := kv.Decode(request); {
+	opsMax := kv.OpsMax
+	if s.level >= LevelBreaks {
+		opsMax = kv.OpsCeiling
+	}
+	switch op, err := kv.Decode(request, opsMax); {
 	case !s.etcd.writes.advance(position{s.header.Server, s.header.Boot, number}):
 		e.Failed = &znode.Error{Code: znode.Code(wire.CodeForgotten)}
 	case !s.serves():
@@ -172,6 +176,22 @@ func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity,
 	s.effects = append(s.effects, e)
 }
 
+// extraDeletes returns how many keys the free memory lets a request delete beyond the usual limit.
+// Every replica needs that memory at the same moment, and again if it replays the entry.
+func (s *State) extraDeletes() int {
+	const (
+		deleteBytes = 1 << 10 // for undoing, reporting and auditing one deletion
+		unlimited   = 1 << 30
+	)
+	switch {
+	case s.level < LevelBreaks:
+		return 0
+	case s.capacity == 0:
+		return unlimited
+	}
+	return int(min(max(s.capacity-s.Footprint(), 0)/deleteBytes, unlimited))
+}
+
 func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (result *kv.Result, failed *znode.Error) {
 	txn := s.txn(0)
 	txn.Caller = s.CallerOf(who)
@@ -182,7 +202,7 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 		txn.Veto = directWriter{s, txn.Caller, who.User}
 	}
 	s.changes, failed = s.tree.Transact(txn, s.changes, func(do func(*znode.Op) *znode.Error) (err *znode.Error) {
-		result, err = view.Write(op, func(op znode.Op) *znode.Error {
+		result, err = view.Write(op, s.extraDeletes(), func(op znode.Op) *znode.Error {
 			s.request.Ops = append(s.request.Ops, op)
 			return do(&s.request.Ops[len(s.request.Ops)-1])
 		})

@@ -70,7 +70,8 @@ var changes = [LevelNewest + 1]string{
 
 	LevelBreaks: "after a restore or promotion, earlier leases cannot write and zxids have at most 14 digits, " +
 		"standbys keep idempotency keys and queue attempts, and follow large moves within their quota, " +
-		"a forgotten mirror cannot restart, and etcd watches of unchanged ranges outlast the history",
+		"a forgotten mirror cannot restart, watches of unchanged ranges outlast the history, " +
+		"and etcd clients can write 1.5 MiB values, delete larger ranges and use --etcd-max-txn-ops",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.

@@ -15,12 +15,12 @@ const (
 	// bytes of overhead per watch, a client costs less than 60 MB.
 	MaxPathBytesPerWatcher = 16 << 20
 
-	// RingBytes is the memory budget for the change history. It holds about 200,000 small sets or a
+	// RingBytes is the default size of the change history. It holds about 200,000 small sets or a
 	// million creates: several seconds at peak throughput, or ten minutes at 300 writes per second.
 	// It should cover a reconnect within the session timeout, and a paginated listing.
 	RingBytes = 64 << 20
 
-	// RingAgeMS is how long a change stays in the history. No session timeout is longer, and a
+	// RingAgeMS is the default age limit of the history. No session timeout is longer, and a
 	// client that loses its session rereads everything.
 	RingAgeMS = 10 * 60 * 1000
 

@@ -29,6 +29,8 @@ type Server interface {
 	Serve(handle func(Conn))
 	// Status describes this server without contacting others.
 	Status() Status
+	// TxnOpsMax returns the limit on a transaction's conditions and on each of its branches.
+	TxnOpsMax() int
 	// Cluster asks all members for their health.
 	Cluster(context.Context) health.Cluster
 }

@@ -36,19 +36,23 @@ func (op *Op) Append(b []byte) []byte {
 	return b
 }
 
+// depthMax is how deep transactions can nest.
+const depthMax = OpsMax
+
 const opFields, queryFields, compareFields = 13, 8, 8
 
 func (s Span) appendTo(b []byte) []byte { return wire.AppendString(wire.AppendString(b, s.Key), s.End) }
 
-// Decode is the reverse of [Op.Append]. The result does not alias b.
-func Decode(b []byte) (Op, error) {
+// Decode is the reverse of [Op.Append]. opsMax limits the conditions and each branch of a
+// transaction. The result does not alias b.
+func Decode(b []byte, opsMax int) (Op, error) {
 	d := wire.NewDecoder(b)
-	op := decode(&d, OpsMax)
+	op := decode(&d, opsMax, depthMax)
 	return op, d.End()
 }
 
 // decode reads an operation whose transactions may nest depth more levels.
-func decode(d *wire.Decoder, depth int) Op {
+func decode(d *wire.Decoder, opsMax, depth int) Op {
 	d.Array(opFields, opFields)
 	op := Op{
 		Kind: Kind(d.Uint8()), Span: Span{d.String(), d.String()}, Value: d.BytesCopy(), Lease: d.Int(),
@@ -58,13 +62,13 @@ func decode(d *wire.Decoder, depth int) Op {
 		d.Array(queryFields, queryFields)
 		op.Query = Query{d.Int(), d.Int(), d.Int(), d.Int(), d.Int(), Field(d.Uint8()), d.Bool(), d.Bool()}
 	}
-	for range d.Array(0, OpsMax) {
+	for range d.Array(0, opsMax) {
 		d.Array(compareFields, compareFields)
 		op.If = append(op.If, Compare{Span{d.String(), d.String()}, Field(d.Uint8()), d.Bool(), d.Bool(), d.Bool(), d.Int(), d.BytesCopy()})
 	}
 	for _, branch := range [...]*[]Op{&op.Then, &op.Else} {
-		for n := d.Array(0, min(depth, 1)*OpsMax); n > 0 && d.Err() == nil; n-- {
-			*branch = append(*branch, decode(d, depth-1))
+		for n := d.Array(0, min(depth, 1)*opsMax); n > 0 && d.Err() == nil; n-- {
+			*branch = append(*branch, decode(d, opsMax, depth-1))
 		}
 	}
 	return op

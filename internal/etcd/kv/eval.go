@@ -16,9 +16,10 @@ func (v *View) Read(op *Op) (*Result, *znode.Error) {
 }
 
 // Write runs op as transaction v.Revision+1, and passes its changes to do, which applies them to
-// v.Tree. After an error the caller must roll them back.
-func (v *View) Write(op *Op, do func(znode.Op) *znode.Error) (*Result, *znode.Error) {
-	return (&evaluation{View: *v, budget: writeScanMax, apply: do}).run(op)
+// v.Tree. After an error the caller must roll them back. op may delete extraDeletes keys in addition
+// to its [znode.MaxTreeNodes] changes.
+func (v *View) Write(op *Op, extraDeletes int, do func(znode.Op) *znode.Error) (*Result, *znode.Error) {
+	return (&evaluation{View: *v, budget: writeScanMax, extraDeletes: extraDeletes, apply: do}).run(op)
 }
 
 // evaluation is one request in progress.
@@ -27,6 +28,8 @@ type evaluation struct {
 	apply   func(znode.Op) *znode.Error
 	budget  int // keys that may still be visited
 	changes int
+
+	extraDeletes int // see [View.Write]
 }
 
 func (e *evaluation) run(op *Op) (*Result, *znode.Error) {
@@ -116,11 +119,16 @@ func (e *evaluation) execute(op *Op, r *Result) (err *znode.Error) {
 
 // do applies one change.
 func (e *evaluation) do(op znode.Op) *znode.Error {
-	if e.changes++; e.changes > znode.MaxTreeNodes {
-		return &znode.Error{Code: znode.CodeTooMany, Path: op.Path,
-			Detail: "a request can delete at most " + strconv.Itoa(znode.MaxTreeNodes) + " keys; narrow the range"}
+	e.changes++
+	if e.changes > znode.MaxTreeNodes+e.extraDeletes {
+		return e.tooManyChanges(op.Path)
 	}
 	return e.apply(op)
+}
+
+func (e *evaluation) tooManyChanges(path string) *znode.Error {
+	limit := strconv.Itoa(znode.MaxTreeNodes + e.extraDeletes)
+	return &znode.Error{Code: znode.CodeTooMany, Path: path, Detail: "a request can delete at most " + limit + " keys; narrow the range"}
 }
 
 // store creates or overwrites a node.
@@ -191,7 +199,15 @@ func (e *evaluation) delete(op *Op, r *Result) (err *znode.Error) {
 	if err := e.permit(access.Delete, e.Keys); err != nil {
 		return err
 	}
-	r.Nodes, r.Count, err = e.scan(e.interval(op.Span), nil, math.MaxInt, &e.budget)
+	in := e.interval(op.Span)
+	if e.extraDeletes > 0 {
+		keys := int(e.count(in))
+		if e.changes+keys > znode.MaxTreeNodes+e.extraDeletes {
+			return e.tooManyChanges(e.Keys)
+		}
+		e.budget += keys
+	}
+	r.Nodes, r.Count, err = e.scan(in, nil, math.MaxInt, &e.budget)
 	for i := 0; i < len(r.Nodes) && err == nil; i++ {
 		err = e.do(znode.Op{Kind: znode.OpDelete, Path: r.Nodes[i].Path()})
 	}

@@ -22,6 +22,9 @@ const (
 	writeScanMax, readScanMax = 2 * znode.MaxTreeNodes, 1_000_000
 )
 
+// OpsCeiling is the highest limit that can replace [OpsMax]. It is part of feature level 11.
+const OpsCeiling = 20_000
+
 // The errors that are specific to etcd.
 const (
 	CodeKeyNotFound    = znode.CodeNoNode

@@ -50,11 +50,11 @@ func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	// Conditions alone cannot ask for stale data.
 	ops := slices.Concat(r.Success, r.Failure)
 	stale := len(ops) > 0 && !slices.ContainsFunc(ops, func(op *pb.RequestOp) bool { return !op.GetRequestRange().GetSerializable() })
-	return serve(ctx, s.Port, r, stale, checkedTxnOp, txnResponse)
+	return serve(ctx, s.Port, r, stale, s.checkedTxnOp, txnResponse)
 }
 
-func checkedTxnOp(r *pb.TxnRequest) (kv.Op, error) {
-	op, err := txnOp(r, kv.OpsMax)
+func (s kvService) checkedTxnOp(r *pb.TxnRequest) (kv.Op, error) {
+	op, err := txnOp(r, s.server.TxnOpsMax())
 	if err != nil {
 		return op, err
 	}

@@ -99,7 +99,7 @@ func TestLimitsRejectWithoutEffect(t *testing.T) {
 		e, ctx := c.etcd(0), c.ctx
 		before := must(e.Put(ctx, "a", strings.Repeat("x", 1<<20))).Header.Revision
 		after := func(op clientv3.Op) error { return errorOf(e.Txn(ctx).Then(clientv3.OpDelete("a"), op).Commit()) }
-		c.wantError(after(clientv3.OpPut("b", strings.Repeat("x", 1<<20+1))), rpctypes.ErrRequestTooLarge)
+		c.wantError(after(clientv3.OpPut("b", strings.Repeat("x", requestBytesMax))), rpctypes.ErrRequestTooLarge)
 		c.wantError(after(clientv3.OpPut(strings.Repeat("k", 5000), "")), rpctypes.ErrRequestTooLarge)
 		c.wantError(after(clientv3.OpGet(strings.Repeat("k", requestBytesMax))), rpctypes.ErrRequestTooLarge)
 		c.wantError(after(clientv3.OpPut("b", strings.Repeat("x", 3<<20))), "larger than max")
@@ -506,8 +506,9 @@ func FuzzRequest(f *testing.F) {
 		if newJSONStream(t.Context(), httptest.NewRecorder(), strings.NewReader(body), -1).RecvMsg(r) != nil {
 			return
 		}
-		if op, err := checkedTxnOp(r); err == nil {
-			must(kv.Decode(op.Append(nil)))
+		if op, err := txnOp(r, kv.OpsMax); err == nil {
+			footprintOf(&op)
+			must(kv.Decode(op.Append(nil), kv.OpsMax))
 		}
 	})
 }

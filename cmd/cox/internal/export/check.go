@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -31,8 +32,12 @@ func (f *File) check(n *Node) error {
 	if err := validatePath(f.Path(n)); err != nil {
 		return fmt.Errorf("%q is not a valid node path: %s (import --skip leaves it out)", n.Path, err.Detail)
 	}
-	if len(n.Data) > znode.MaxDataBytes {
-		return fmt.Errorf("%q has %d bytes of data; the limit is %d", n.Path, len(n.Data), znode.MaxDataBytes)
+	limit := znode.MaxDataBytes
+	if nodepath.IsEtcdKey(f.Path(n)) {
+		limit = nodepath.EtcdValueBytesMax
+	}
+	if len(n.Data) > limit {
+		return fmt.Errorf("%q has %d bytes of data; the limit is %d", n.Path, len(n.Data), limit)
 	}
 	if f.options.CompareOnly {
 		return nil

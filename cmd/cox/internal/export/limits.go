@@ -1,9 +1,8 @@
 package export
 
 const (
-	// valueMax is the longest JSON value of one node in bytes: a mebibyte of data has up to six when each byte is escaped, and the path
-	// needs some more.
-	valueMax = 8 << 20
+	// valueMax limits the JSON text of one node. Escaping can turn an etcd key's 1.5 MiB into 9 MiB.
+	valueMax = 12 << 20
 
 	// convertMax is the largest file in bytes that is converted, in memory, because it is UTF-16 or has line ends of the old Mac OS.
 	convertMax = 256 << 20

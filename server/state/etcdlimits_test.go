@@ -1,0 +1,57 @@
+package state
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+func putKeys(first, n int) kv.Op {
+	txn := kv.Op{Kind: kv.Txn}
+	for i := range n {
+		txn.Then = append(txn.Then, kv.Op{Kind: kv.Put, Span: kv.Span{Key: strconv.Itoa(first + i)}})
+	}
+	return txn
+}
+
+func TestEtcdLimitsRiseAtLevel11(t *testing.T) {
+	for name, op := range map[string]kv.Op{
+		"value":      {Kind: kv.Put, Span: kv.Span{Key: "k"}, Value: make([]byte, nodepath.EtcdValueBytesMax)},
+		"operations": putKeys(0, kv.OpsMax+1),
+	} {
+		for _, level := range []Level{LevelEtcd, LevelBreaks} {
+			r := newReplicaAt(t, level)
+			if code := r.applyEtcd(r.etcdEntry(op)); (code == wire.CodeOK) != (level == LevelBreaks) {
+				t.Errorf("%s at level %d: %v", name, level, code)
+			}
+			r.restoreFromSnapshot()
+		}
+	}
+}
+
+func TestEtcdRangeDeleteIsLimitedByFreeMemory(t *testing.T) {
+	const keys = 2*znode.MaxTreeNodes + 1000
+	r := newReplicaAt(t, LevelBreaks)
+	for first := 0; first < keys; first += 1000 {
+		r.applyEtcd(r.etcdEntry(putKeys(first, 1000)))
+	}
+	all := kv.Op{Kind: kv.Delete, Span: kv.Span{Key: "0", End: kv.Unbounded}}
+	for _, c := range []struct {
+		free, left int64
+		code       wire.Code
+	}{{0, keys, wire.CodeTooMany}, {40 << 20, keys, wire.CodeTooMany}, {60 << 20, 0, wire.CodeOK}} {
+		code := r.applyEtcd(r.entry(func(b *Batch) {
+			b.SetCapacity(r.s.Footprint() + c.free)
+			b.Etcd(r.header.Number+1, 1, &access.Identity{}, keyspace.Root(""), all.Append(nil))
+		}))
+		if left, _ := r.s.Tree().Descendants(etcdSpace.Keys); code != c.code || left != c.left {
+			t.Errorf("with %d bytes free: %v and %d keys, want %v and %d", c.free, code, left, c.code, c.left)
+		}
+	}
+}
