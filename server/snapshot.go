@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
@@ -83,8 +84,14 @@ func restoreState(from io.Reader) (*state.State, error) {
 // resync delivers the events that a snapshot skipped, and closes the connections whose sessions
 // expired or moved.
 func (r *replica) resync(before *store) {
+	quiet := native.NewQuiet(r.st.State, r.st.history)
+	deliver := func(c *caller, n watch.Notification) {
+		if e := n.Event; e.Type != wire.EventGap || quiet.Skip(e.Path, true, e.From) < e.Zxid {
+			r.addFired(c, n)
+		}
+	}
 	r.watches.with(func(t *watch.Table[*caller]) {
-		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, r.addFired)
+		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, deliver)
 	})
 	r.deliverFired()
 	r.proposer.SnapshotInstalled()

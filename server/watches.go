@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
@@ -181,6 +182,14 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 }
 
 func (w connWatches) Begin(specs []wire.WatchSpec) error {
+	st := w.c.replica.locked()
+	quiet := native.NewQuiet(st.State, st.history)
+	specs = slices.Clone(specs)
+	for i, s := range specs {
+		if !s.FromNow {
+			specs[i].Since = quiet.Skip(s.Path, s.Mode == wire.Recursive, s.Since)
+		}
+	}
 	begin := func(t *watch.Table[*caller]) (err error) {
 		w.c.replay, err = t.Begin(&w.c.caller, specs)
 		return err

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"strings"
-
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
@@ -61,11 +59,8 @@ func (b *Batch) Etcd(number uint64, client session.ID, who *access.Identity, roo
 // Keyspace returns caller's view of the etcd keyspace at root, without a history.
 func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	v := kv.View{
-		Space: keyspace.At(root), Tree: s.tree, Caller: caller,
+		Space: keyspace.At(root), Tree: s.tree, Deletions: s.Deletions(), Caller: caller,
 		Revision: max(s.zxid, kv.FirstRevision), Epoch: s.etcd.epoch, ClockMS: int64(s.sessions.Clock()),
-	}
-	if s.level >= LevelBreaks {
-		v.Deletions = &s.deletions
 	}
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Phase != wire.MirrorStandby && nodepath.Within(v.Keys, m.Path) {
@@ -73,28 +68,6 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 		}
 	}
 	return v
-}
-
-// recordDeletions notes the etcd keys that the newest transaction has deleted.
-func (s *State) recordDeletions(changes []znode.Change) {
-	if s.level < LevelBreaks {
-		return
-	}
-	for i := range changes {
-		if c := &changes[i]; c.New == nil && strings.Contains(c.Path, sharedKeys) {
-			s.deletions.Add(c.Path, s.zxid)
-		}
-	}
-}
-
-// sharedKeys is also part of the path of each namespace's keys.
-var sharedKeys = keyspace.At(keyspace.Root("")).Keys + "/"
-
-// forgetDeletions notes that the deletions so far are unknown.
-func (s *State) forgetDeletions() {
-	if s.level >= LevelBreaks && s.zxid > 0 {
-		s.deletions.Forget(s.zxid)
-	}
 }
 
 // revokeLeases is part of [State.Refound]. A holder could otherwise renew its lease, and never learn

@@ -111,7 +111,7 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 	}
 	s.level = to
 	if from < LevelBreaks {
-		s.forgetDeletions()
+		s.forgetDeletions("/")
 	}
 	if from < LevelIdentity {
 		s.cluster = cluster

@@ -170,7 +170,9 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		return err
 	}
 	s.skipTo(max(s.zxid, first))
-	s.discardReplies(m.Path)
+	if s.level >= LevelBreaks {
+		s.discardReplies(m.Path)
+	}
 	s.breakHistory(Demoted, m.Path, first)
 	if found {
 		s.mirrors[i] = m
@@ -267,7 +269,7 @@ func (s *State) replicate(txn znode.Txn, r *znode.Replication) (unfinished strin
 	done, err := s.tree.Replicate(txn, r)
 	if len(done.Changes)+len(done.Before) > 0 {
 		s.commit(txn, done.Changes)
-		s.replacedACLs = done.Before
+		s.recordMetadata(done.Before)
 	}
 	return done.Unfinished, err
 }

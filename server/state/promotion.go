@@ -57,7 +57,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	}
 	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap)
 	s.commit(txn, nil)
-	s.replacedACLs = done.Before
+	s.recordMetadata(done.Before)
 	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
 		m.Phase = wire.MirrorPromoted
 		s.breakHistory(Promoted, m.Path, s.zxid)

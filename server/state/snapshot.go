@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/deletions"
+	"github.com/coxswain-io/coxswain/internal/deletions"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"

@@ -3,7 +3,7 @@ package state
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/deletions"
+	"github.com/coxswain-io/coxswain/internal/deletions"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -30,7 +30,7 @@ type State struct {
 	forgotten []fingerprint // the roots of promoted mirrors that have no record, oldest first
 	inherited keyTable      // the keys that mirrors have carried here
 	etcd      etcdState
-	deletions deletions.Record // of etcd keys; empty below LevelBreaks
+	deletions deletions.Record // empty below LevelBreaks
 
 	refounding bool // between Refound and the first entry
 

@@ -169,7 +169,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	}
 	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions
 		s.commit(txn, s.changes)
-		s.replacedACLs = replaced
+		s.recordMetadata(replaced)
 	}
 	return failed
 }

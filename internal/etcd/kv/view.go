@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/etcd/deletions"
+	"github.com/coxswain-io/coxswain/internal/deletions"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -23,7 +23,7 @@ type View struct {
 	Deletions *deletions.Record // nil below feature level 11
 	Caller    *access.Caller
 	Revision  znode.Zxid
-	Epoch     znode.Zxid // the tree says nothing about earlier revisions, which may be another cluster's
+	Epoch     znode.Zxid // only Deletions knows whether earlier revisions may be another cluster's
 	Floor     znode.Zxid // earlier revisions count as compacted
 	ClockMS   int64      // the cluster clock
 }
@@ -184,7 +184,7 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 // unchanged reports whether the tree proves that no key in an interval changed between a revision
 // and until, which is the current revision or the history's floor. was describes that point in time.
 func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budget *int) bool {
-	old, exists := revision >= max(v.Epoch, v.Floor), false
+	old, exists := revision >= v.Floor, false
 	check := func(n *znode.Node) bool {
 		exists, old = true, old && n.Stat().Mzxid <= revision
 		return old
@@ -202,8 +202,15 @@ func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budg
 		}
 		return check(n)
 	})
-	if !old || exists && in.to == "" {
-		return old
+	switch {
+	case !old:
+		return false
+	case v.Deletions != nil && !v.Deletions.MayHold(in.from, in.to, revision, until, budget):
+		return true
+	case revision < v.Epoch:
+		return false
+	case exists && in.to == "":
+		return true
 	}
 	// In the tree, a deleted key leaves no trace but the pzxid of its nearest remaining ancestor.
 	above := in.dir
@@ -211,7 +218,7 @@ func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budg
 		above = nodepath.Parent(above)
 	}
 	ancestor := v.Tree.Get(above)
-	if ancestor.Stat().Pzxid <= revision || v.Deletions != nil && !v.Deletions.MayHold(in.from, in.to, revision, until, budget) {
+	if ancestor.Stat().Pzxid <= revision {
 		return true
 	}
 	return above == in.dir && until < v.Revision && v.History.PzxidAtFloor(ancestor) <= revision

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/deletions"
+	"github.com/coxswain-io/coxswain/internal/deletions"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/znode"
@@ -247,11 +247,11 @@ func FuzzDecode(f *testing.F) {
 	f.Add(op.Append(nil))
 	f.Add([]byte(strings.Repeat("\x9d\x04\xa0\xa0\xc0\x00\xc2\xc2\x00\x00\xc0\x90\x91", 200)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		op, err := Decode(b)
+		op, err := Decode(b, OpsMax)
 		if err != nil {
 			return
 		}
-		if again, err := Decode(op.Append(nil)); err != nil || !reflect.DeepEqual(op, again) {
+		if again, err := Decode(op.Append(nil), OpsMax); err != nil || !reflect.DeepEqual(op, again) {
 			t.Errorf("%+v comes back as %+v, %v", op, again, err)
 		}
 	})

@@ -120,7 +120,7 @@ func (b *batcher) fill() *znode.Error {
 		return &znode.Error{Code: znode.CodeTooMany, Path: b.Path, Detail: "too many clusters feed this subtree; shorten the chain of mirrors"}
 	case resyncing:
 		return nil // the subtree matches no state of its own source
-	case b.From.Next == "/" || b.From.Zxid < settled || !b.History.Covers(b.Path, b.From.Zxid):
+	case b.From.Next == "/" || b.From.Zxid < settled || !b.resumable():
 		b.To = wire.Checkpoint{Zxid: b.State.Zxid(), Next: "/"}
 		b.addKeys()
 	default:
@@ -135,6 +135,11 @@ func (b *batcher) fill() *znode.Error {
 		return nil
 	}
 	return b.addListing()
+}
+
+// resumable reports whether the history holds all of the subtree's changes since the checkpoint.
+func (b *batcher) resumable() bool {
+	return b.History.Covers(b.Path, NewQuiet(b.State, b.History).Skip(b.Path, true, b.From.Zxid))
 }
 
 // addUpstream describes the mirrors that feed the subtree. It returns the zxid at which their last

@@ -32,7 +32,7 @@ func TestRecordNeverHidesDeletion(t *testing.T) {
 			truth = append(truth, deletion{draw(), now})
 			r.Add(truth[len(truth)-1].path, now)
 			if limit := 1 + rng.IntN(200); limit == 200 {
-				r.Forget(now)
+				r.Forget("/", now)
 			} else {
 				r.shrink(limit)
 				if r.entries.Len() > limit {

@@ -1,5 +1,6 @@
-// Package deletions keeps a bounded record of when etcd keys were deleted. The tree shows every other
-// change, so the two together can prove a range unchanged long after the history is gone.
+// Package deletions keeps a bounded record of when nodes were deleted. A change of metadata and a
+// break in history count as deletions, because they leave no zxid in the tree either. The tree shows
+// every other change, so the two together can prove a range unchanged long after the history is gone.
 //
 // Each entry covers the paths with some prefix, at first exactly one. When there are too many, the
 // available entries are divided evenly among the branches of the prefix tree, and a branch that has

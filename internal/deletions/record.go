@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/tidwall/btree"
 
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -62,32 +63,36 @@ func (r *Record) Digest() uint64 { return r.digest }
 // Entries returns a copy of the entries in the order of their prefixes.
 func (r *Record) Entries() []Entry { return r.entries.Values() }
 
-// Forget makes the record report a deletion everywhere, at each revision up to now.
-func (r *Record) Forget(now znode.Zxid) {
-	*r = Record{}
-	r.Put(Entry{Newest: now, Previous: now})
-}
-
-// Put adds an entry, as from a snapshot.
-func (r *Record) Put(e Entry) {
-	if old, found := r.entries.Get(e.Prefix); found {
-		r.digest -= old.hash()
-		e.absorb(old)
-	}
-	r.entries.Set(e.Prefix, e)
-	r.digest += e.hash()
-}
-
 // Add records that transaction zxid has deleted the node at path.
 func (r *Record) Add(path string, zxid znode.Zxid) {
-	if len(path) < prefixBytesMax {
-		r.Put(Entry{Prefix: path + terminator, Newest: zxid})
-	} else {
-		r.Put(Entry{Prefix: strings.Clone(path[:prefixBytesMax]), Newest: zxid})
+	r.add(Entry{Prefix: path + terminator, Newest: zxid})
+}
+
+// Forget makes the record report a deletion throughout the subtree at root, at each zxid up to now.
+func (r *Record) Forget(root string, now znode.Zxid) {
+	r.add(Entry{root + terminator, now, now})
+	r.add(Entry{nodepath.Join(root, ""), now, now})
+}
+
+// add is like Put, but keeps the record within its bounds.
+func (r *Record) add(e Entry) {
+	if len(e.Prefix) > prefixBytesMax {
+		e.Prefix = strings.Clone(e.Prefix[:prefixBytesMax])
 	}
+	r.Put(e)
 	if r.entries.Len() >= entriesMax {
 		r.shrink(entriesMax / 2)
 	}
+}
+
+// Put adds an entry from a snapshot.
+func (r *Record) Put(e Entry) {
+	if old, replaced := r.entries.Set(e.Prefix, e); replaced {
+		r.digest -= old.hash()
+		e.absorb(old)
+		r.entries.Set(e.Prefix, e)
+	}
+	r.digest += e.hash()
 }
 
 func (r *Record) shrink(limit int) {

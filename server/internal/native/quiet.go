@@ -1,0 +1,80 @@
+package native
+
+import (
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// quietVisitsMax bounds the nodes and changes that one [Quiet] visits under the state lock. A gap
+// would cost far more, because the client then reads all those nodes.
+const quietVisitsMax = 1_000_000
+
+// Quiet lets watches and mirrors resume from before the history if the evicted changes did not concern
+// them. It is valid while the state lock is held.
+type Quiet struct {
+	state   *state.State
+	history *watch.Ring
+	budget  int
+}
+
+// NewQuiet returns a Quiet for one request.
+func NewQuiet(s *state.State, history *watch.Ring) *Quiet {
+	return &Quiet{s, history, quietVisitsMax}
+}
+
+// Skip returns a position within the history from which a watch gets the same events as from since.
+// If there is none, or that cannot be proved, it returns since.
+func (q *Quiet) Skip(path string, recursive bool, since znode.Zxid) znode.Zxid {
+	now, floor := q.state.Zxid(), q.history.Floor()
+	switch {
+	case q.history.Covers(path, since), q.state.Deletions() == nil:
+		return since
+	case !recursive && q.nodeUnchanged(path, since), q.subtreeUnchanged(path, since, now):
+		return now
+	case since < floor && floor < now && q.subtreeUnchanged(path, since, floor):
+		return floor
+	}
+	return since
+}
+
+// nodeUnchanged reports whether the node at path and its list of children are as they were at since.
+func (q *Quiet) nodeUnchanged(path string, since znode.Zxid) bool {
+	if n := q.state.Tree().Get(path); n != nil && max(n.Stat().Mzxid, n.Stat().Pzxid) > since {
+		return false
+	}
+	return !q.state.Deletions().MayHold(path, "", since, q.state.Zxid(), &q.budget)
+}
+
+// subtreeUnchanged reports whether no transaction in (since, until] changed the subtree at root. The
+// history must hold all later ones, so that each version from that time is in it or in the tree.
+func (q *Quiet) subtreeUnchanged(root string, since, until znode.Zxid) bool {
+	const afterNames = "\xff" // paths are UTF-8
+	deleted, below := q.state.Deletions(), nodepath.Join(root, "")
+	if deleted.MayHold(root, "", since, until, &q.budget) || deleted.MayHold(below, below+afterNames, since, until, &q.budget) {
+		return false
+	}
+	written := func(n *znode.Node) bool {
+		zxid := n.Stat().Mzxid
+		return since < zxid && zxid <= until
+	}
+	unchanged := true
+	q.state.Tree().Walk(root, "", func(n *znode.Node) bool {
+		q.budget--
+		unchanged = q.budget >= 0 && !written(n)
+		return unchanged
+	})
+	if !unchanged {
+		return false
+	}
+	for _, changes := range q.history.Since(until) {
+		for c := range changes {
+			q.budget--
+			if q.budget < 0 || c.Old != nil && nodepath.Within(c.Path, root) && written(c.Old) {
+				return false
+			}
+		}
+	}
+	return true
+}

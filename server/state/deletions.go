@@ -1,0 +1,45 @@
+package state
+
+import (
+	"github.com/coxswain-io/coxswain/internal/deletions"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Deletions returns the record of deletions, or nil below [LevelBreaks]. It must not be modified.
+func (s *State) Deletions() *deletions.Record {
+	if s.level < LevelBreaks {
+		return nil
+	}
+	return &s.deletions
+}
+
+// recordDeletions records the nodes that the newest transaction has deleted.
+func (s *State) recordDeletions(changes []znode.Change) {
+	if s.level < LevelBreaks {
+		return
+	}
+	for i := range changes {
+		if c := &changes[i]; c.New == nil {
+			s.deletions.Add(c.Path, s.zxid)
+		}
+	}
+}
+
+// recordMetadata records the earlier versions of the nodes whose ACLs or counters the newest
+// transaction has changed.
+func (s *State) recordMetadata(before []*znode.Node) {
+	s.replacedACLs = before
+	if s.level < LevelBreaks {
+		return
+	}
+	for _, n := range before {
+		s.deletions.Add(n.Path(), s.zxid)
+	}
+}
+
+// forgetDeletions records that the deletions so far in the subtree at root are unknown.
+func (s *State) forgetDeletions(root string) {
+	if s.level >= LevelBreaks && s.zxid > 0 {
+		s.deletions.Forget(root, s.zxid)
+	}
+}
