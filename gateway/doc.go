@@ -19,6 +19,18 @@
 // Health checks fail closed: they verify the credentials that were last used with the session, and
 // mark a failing instance critical even if its user may no longer write it.
 //
+// # Limits
+//
+// The HTTP port gets an eighth of the file descriptors. Streams and lock waits may use 87% of its
+// connections, and a namespace 87% of what the others leave. HTTP/2 requests are counted apart: a
+// client address gets 87% of what the others leave, and streams are reset while 500 rejections are
+// unread. Bodies over 4 KiB and responses over 64 KiB wait for memory. A logged-in user whose roles
+// do not grant a feed's whole subtree shares it only with the same login and address.
+//
+// HTTP and TCP checks run 64 at a time in each namespace, and callers outside namespaces count as
+// one. The checks of a session that fails over are exempt from the limit on their number. An
+// instance whose note does not fit its quota turns critical without the note.
+//
 // # Adding a resource
 //
 // Each resource has a file with a table of its routes; [routes] joins the tables. A route declares its parameters and

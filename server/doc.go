@@ -77,6 +77,19 @@
 // If a reconnecting ZooKeeper client's watches do not fit, its reads fail with ConnectionLoss and
 // its writes are served for a second. The connection then closes, so that the client tries again.
 //
+// Log entries that are not yet applied may take an eighth of the memory limit that was set at
+// startup, between 18 and 256 MiB. A copied subtree counts at its full size. Before installing a
+// snapshot, a server disconnects its clients and frees its old tree. Once memory is 80% full and
+// sessions take a sixteenth of it, only administrators get new ones.
+//
+// With [Config].TuneGC, the heap grows between collections by 35% of the tree and 75% of the rest.
+//
+// # Overload
+//
+// At the in-flight limits, a namespace that has less than an eighth of the load can still write.
+// Each server expires up to 10,000 sessions per second in deadline order, and as many again expire
+// for failed servers.
+//
 // # History
 //
 // A bounded history records recent changes. Resumed persistent watches replay it as fast as the

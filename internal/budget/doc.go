@@ -24,10 +24,15 @@
 //
 // Nothing that was admitted is taken back. The table in admission.go has the priorities.
 //
+// A session's claim lasts until the session ends or moves, and that of the etcd clients of one user
+// and address for 30 s. An HTTP stream has no claim. It resumes at priority [Restore], unless it
+// follows a service or configuration and so has no position. An etcd connection that cannot get
+// [Burst] memory is limited to 16 reads and puts at a time.
+//
 // # Flow control
 //
 // Input and Output drain, so they wait instead of being rejected. They use what Resident memory
-// leaves of the pool.
+// leaves of the pool, or 1 GiB if there is no memory limit.
 //
 //	Kind       Limit per account        At the limit
 //	Input      1 × free                 large requests wait
@@ -35,8 +40,8 @@
 //	           3 × free                 holders are evicted at once, because events cannot wait
 //
 // While an account is at its Input or Output limit, those of its holders that have been blocked on
-// their client for [StallMax] are evicted. Holders that share an immutable buffer pin it, and their
-// account pays for it once.
+// their client for [StallMax] are evicted, so a client must then send or read 64 KiB per second.
+// Holders that share an immutable buffer pin it, and their account pays for it once.
 //
 // Usage below [Quantum] is part of a holder's fixed cost, so small requests neither wait nor take a
 // lock. All methods are safe for concurrent use. The pool's lock is a leaf in any lock order.

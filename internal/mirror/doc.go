@@ -19,4 +19,17 @@
 //   - Nothing else changes the subtree until it is promoted, and no batch applies afterwards.
 //   - A standby that has its source's limits catches up, if necessary by shrinking first.
 //   - Zxids after a promotion exceed the source's, under the same conditions as after a restore.
+//
+// # Resynchronization
+//
+// A resynchronization resumes after a restart, finishes however long it takes, and never lowers a
+// sequence counter. If old and new nodes do not fit at once, the mirror reports that and first
+// deletes what the source no longer holds. A recursive delete always fits in one batch.
+//
+// # Limits
+//
+// Each batch or resynchronization carries at most 16,384 idempotency keys. Deleting the source's
+// root deletes the standby's, unless that is / or a namespace root. The target's zxids jump when a
+// mirror starts and at its promotion, which also restarts lifetimes to within 2 s. A mirror's
+// problems delay neither restarts nor membership changes.
 package mirror

@@ -34,6 +34,36 @@
 //     formats remain readable and keep their digest, because newer fields do not affect the digest
 //     while they are empty.
 //
+// # Allowances
+//
+// Since [LevelAccounts], a hard byte limit grants an allowance A: a quarter of the limit, and at
+// least 4 MiB. A namespace without a byte limit has 64 MiB.
+//
+//	Overhead                                   In a namespace       Outside namespaces, together
+//	paths and ACLs beyond 256 bytes per node   A                    by their quotas
+//	sessions                                   A/4                  one million
+//	replies beyond 4 KiB per session           A                    256 MiB
+//	outcomes of ended sessions                 A                    64 MiB and 65,536 sessions
+//	idempotency keys                           2A                   64 MiB
+//
+// A session limit raises the second row to at least 4 KiB per session. At the bound for replies,
+// pipelines shorten and results over 4.5 KiB are throttled. One user gets nearly half the space for
+// keys, and busy users are throttled earlier when it is nearly used up. State that is over a bound
+// stays readable, and can be shrunk or deleted. TestGreedyTeam, which sends arbitrary requests,
+// reaches about twice its byte limit.
+//
+// A full cluster judges a transaction by its net growth, counting paths in steps of 64 bytes.
+// Beyond 1 MiB of outcomes or keys in a namespace, large results and keyed writes that change
+// nothing count as growth too.
+//
+// # Zxids after a break in history
+//
+// Zxids continue from the wall clock, at 100 per millisecond since 2019. They have 14 digits until
+// 2050, which even Lua's JSON preserves. Zxids that are already ahead of that count, and those of
+// data from below level 11, continue from the microseconds since 1970. Those have 16 digits, and
+// the etcd port rejects them if a client rounds them. Zxids that are ahead of that too jump past
+// the next multiple of 2⁵³, and need 64-bit integers.
+//
 // # Concurrency
 //
 // This package does no locking. The caller holds an exclusive lock for Begin, Step, Snapshot and

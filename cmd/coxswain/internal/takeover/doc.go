@@ -28,6 +28,10 @@
 // settings of its own member. Unverifiable options, lost settings and credential files stop
 // blocking once a member is retired, and never keep a server from restarting.
 //
+// Options are also unverifiable if the process is not visible or embeds ZooKeeper. A take-over is
+// blocked if only one side serves anonymous clients, if the files do not match ZooKeeper's node
+// count, or if an ACL uses sasl or x509 and the server lacks ZooKeeper's JAAS file or trust store.
+//
 // # Switching
 //
 // Once the source is retired, a server holds each connecting client for an eighth of its session
