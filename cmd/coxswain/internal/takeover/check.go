@@ -23,7 +23,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// The estimates are extrapolated from the measurements in docs/performance.md.
+// The estimates are extrapolated from the measurements in bench/README.md.
 const (
 	switchPause     = time.Second // including the exit of the JVM
 	pausePerSession = time.Millisecond
