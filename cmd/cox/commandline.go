@@ -26,6 +26,7 @@ var globalOptions = []parse.Option{
 	parse.Flag("", "insecure-login", "allow sending credentials to a remote server without TLS"),
 	parse.Setting("", "session-file", "FILE", "share a session between commands; see help session").WithEnv("COX_SESSION_FILE"),
 	parse.Flag("", "json", "print JSON, one object per line"),
+	parse.Flag("", "etcd-names", "show etcd keys after their node names, as on a terminal"),
 	parse.Setting("", "timeout", "DURATION", "command timeout").WithDefault(timeoutDefault.String()),
 	parse.Flag("", "waitforconnection", "wait up to --timeout instead of one second for a server to start (as in zkCli)"),
 	parse.Flag("r", "stale", "use --level stale for all reads, so they work without a quorum (zkCli's -r)"),
@@ -59,6 +60,7 @@ func aliasesOf(o parse.Option) []string {
 // configure takes the options before the command.
 func (s *shell) configure(c *cli.Context) error {
 	s.out.JSON = c.Bool("json")
+	s.out.EtcdNames = c.Bool("etcd-names")
 	s.out.Interactive = s.out.Interactive && !s.out.JSON
 	var err error
 	if s.servers, s.root, err = parse.Servers(c.String("servers")); err != nil {

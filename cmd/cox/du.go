@@ -47,7 +47,7 @@ func runDu(c *call) error {
 		case c.out.JSON:
 			object.Element(u)
 		default:
-			c.out.Printf("%10d  %12d  %s\n", u.Nodes, u.Bytes, u.Path)
+			c.out.Printf("%10d  %12d  %s\n", u.Nodes, u.Bytes, u.Path+etcdNote(c.out, u.Path))
 		}
 	}
 	total, child := usage{Path: root}, usage{}

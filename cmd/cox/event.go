@@ -50,6 +50,7 @@ func newWatchEndRecord(w watch) *eventRecord {
 
 func (r *eventRecord) PrintText(o *render.Output) {
 	e := r.Event
+	e.Path += etcdNote(o, e.Path)
 	switch {
 	case r.Reason != "" && e.Path != "":
 		o.Printf("WATCHER:: the watch of %s has ended: %s\n", e.Path, r.Reason)

@@ -70,7 +70,7 @@ func runFind(c *call) error {
 			return c.printValue(e)
 		}
 		if !c.out.JSON {
-			c.out.Printf("%s\n", e.Path)
+			c.out.Printf("%s%s\n", e.Path, etcdNote(c.out, e.Path))
 			return nil
 		}
 		return c.out.PrintJSON(foundNodeRecord{e.Path, render.NewStatJSON(e.Stat)})

@@ -54,17 +54,18 @@ type lineMatch struct {
 }
 
 func (r *matchRecord) PrintText(o *render.Output) {
+	label := r.Path + etcdNote(o, r.Path)
 	if r.Name || r.pathOnly {
-		o.Printf("%s\n", r.Path)
+		o.Printf("%s\n", label)
 	}
 	if r.pathOnly {
 		return
 	}
 	for _, line := range r.Lines {
-		o.Printf("%s: %s\n", r.Path, line.Text)
+		o.Printf("%s: %s\n", label, line.Text)
 	}
 	if r.Binary {
-		o.Printf("%s: binary data match\n", r.Path)
+		o.Printf("%s: binary data match\n", label)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 func lsVerb() *verb {
@@ -151,6 +152,7 @@ func (l *listing) begin() {
 
 func (l *listing) printChild(child *client.Child) {
 	s := &child.Stat
+	label := child.Name + etcdNote(l.call.out, nodepath.Join(l.path, child.Name))
 	switch out := l.call.out; {
 	case out.JSON && l.long && !isReadable(*s):
 		l.object.Element(entryRecord{Name: child.Name})
@@ -159,14 +161,14 @@ func (l *listing) printChild(child *client.Child) {
 	case out.JSON:
 		l.object.Element(child.Name)
 	case l.long && !isReadable(*s):
-		out.Printf("%-10s  %10s  %10s  %-19s  %s\n", unreadable, "-", "-", "-", child.Name)
+		out.Printf("%-10s  %10s  %10s  %-19s  %s\n", unreadable, "-", "-", "-", label)
 	case l.long:
 		modified := time.UnixMilli(s.MtimeMS).Format(time.DateTime)
-		out.Printf("%-10s  %10d  %10d  %s  %s\n", s.Kind, s.DataLength, s.NumChildren, modified, child.Name)
+		out.Printf("%-10s  %10d  %10d  %s  %s\n", s.Kind, s.DataLength, s.NumChildren, modified, label)
 	case l.inBrackets():
-		l.printInBrackets(child.Name)
+		l.printInBrackets(label)
 	default:
-		out.Printf("%s\n", child.Name)
+		out.Printf("%s\n", label)
 	}
 }
 
@@ -230,7 +232,7 @@ func runLsRecursive(c *call) error {
 	object := c.out.NewObject()
 	z, err := c.subtree(c.Args[0], func(e client.Entry) error {
 		if !c.out.JSON {
-			c.out.Printf("%s\n", e.Path)
+			c.out.Printf("%s%s\n", e.Path, etcdNote(c.out, e.Path))
 			return nil
 		}
 		if !object.Begun() {

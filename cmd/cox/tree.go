@@ -57,7 +57,7 @@ func runTree(c *call) error {
 			if v.isUnreadable() {
 				mark = " (" + unreadable + ")"
 			}
-			c.out.Printf("%s%s%s\n", render.TreeBranch(lasts), v.name, mark)
+			c.out.Printf("%s%s%s\n", render.TreeBranch(lasts), v.name+etcdNote(c.out, v.path), mark)
 			if lines++; lines%pageLength == 0 {
 				return c.out.Flush()
 			}

@@ -100,14 +100,15 @@ func TestALockMovesAndASessionIsEnded(t *testing.T) {
 
 func TestEtcdKeyLinksToItsLease(t *testing.T) {
 	t.Parallel()
-	for _, call := range [][2]string{{"lease/grant", `{"ID":255,"TTL":600}`}, {"kv/put", `{"key":"YQ==","lease":255}`}} {
+	for _, call := range [][2]string{{"lease/grant", `{"ID":255,"TTL":600}`}, {"kv/put", `{"key":"L2FwcC9hIMOk","lease":255}`}} {
 		r, err := http.Post(etcd+"/v3/"+call[0], "application/json", strings.NewReader(call[1]))
 		must(t, err)
 		if r.Body.Close(); r.StatusCode != http.StatusOK {
 			t.Fatalf("%s: %s", call[0], r.Status)
 		}
 	}
-	p := open(t, "#/nodes/etcd/keys/a")
+	p := open(t, "#/nodes/etcd/keys/.~app.~a!20%7Dc3%7Da4")
+	p.shows("/app/a ä")
 	p.shows("Lease")
 	p.click("00000000000000ff")
 	p.shows("Expires after")

@@ -1,9 +1,10 @@
 import {call, get} from "./api.js";
 import {h, patch} from "./dom.js";
+import {holdsKeys} from "./etcd.js";
 import {editable, forms, fromBase64, textOf} from "./formats.js";
-import {bytes, since} from "./text.js";
+import {bytes, parentOf, since} from "./text.js";
 
-const lengthMax = 1 << 20; // bytes of a node's data
+const nodeBytesMax = 1 << 20, etcdBytesMax = 3 << 19;
 
 const indentedMax = 1 << 18; // bytes: editors of browsers are slow with many lines
 
@@ -47,6 +48,7 @@ export function editor({node, form, end}) {
 		} catch (error) {
 			return complain((draft.form === "json" ? "This is not valid JSON: " : "") + error.message);
 		}
+		const lengthMax = holdsKeys(parentOf(node.path)) ? etcdBytesMax : nodeBytesMax;
 		if (data.length > lengthMax) return complain(`The data is ${bytes(data.length)}; the limit is ${bytes(lengthMax)}.`);
 		save.disabled = true;
 		try {

@@ -2,6 +2,7 @@ import {allowed, call, get} from "./api.js";
 import {configAddress} from "./configs.js";
 import {announce, ask, h, patch} from "./dom.js";
 import {editor} from "./editor.js";
+import {displayName} from "./etcd.js";
 import {bestForm, dumpLines, forms, fromBase64, textOf} from "./formats.js";
 import {claims} from "./locks.js";
 import {sessionLink} from "./sessions.js";
@@ -47,7 +48,7 @@ export function nodeView(element, signal, leave) {
 		const there = node?.stat && !(error?.status === 404);
 		const {may = "", above = ""} = node ?? {};
 		patch(head, crumbs(path),
-			h("div", {class: "title"}, h("h1", null, path === "/" ? "/" : user(nameOf(path))),
+			h("div", {class: "title"}, h("h1", null, path === "/" ? "/" : user(displayName(parentOf(path), nameOf(path)))),
 				h("div", {class: "actions"},
 					there && may.includes("w") && !editing && h("button", {onclick: edit}, "Edit"),
 					there && may.includes("c") && node.stat.kind !== "ephemeral" && h("button", {onclick: () => create(path)}, "New child"),

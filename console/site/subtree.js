@@ -1,7 +1,8 @@
 // @ts-check
 import {get} from "./api.js";
 import {h, patch} from "./dom.js";
-import {count, nameOf, nodeLink} from "./text.js";
+import {displayName} from "./etcd.js";
+import {count, nameOf, nodeLink, parentOf} from "./text.js";
 
 const nodesMax = 20000;
 const matchesShown = 50;
@@ -42,7 +43,7 @@ export function searchInto(element, isHidden, pageSignal) {
 		await new Promise((resolve) => setTimeout(resolve, typingMS));
 		try {
 			const {paths, note} = await readSubtree("/", signal);
-			const matches = paths.filter((path) => nameOf(path).toLowerCase().includes(text.toLowerCase()) && isHidden(path));
+			const matches = paths.filter((path) => displayName(parentOf(path), nameOf(path)).toLowerCase().includes(text.toLowerCase()) && isHidden(path));
 			patch(element, matches.length > 0 && h("p", {class: "muted"}, count(matches.length, "match", "matches") + " in closed branches"),
 				matches.slice(0, matchesShown).map((path) => h("div", null, nodeLink(path))), note);
 		} catch (error) {

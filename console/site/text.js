@@ -1,5 +1,6 @@
 // How values are written for people.
 import {h} from "./dom.js";
+import {displayName} from "./etcd.js";
 
 // Characters that have no picture or change the order of the others. Joiners (U+200C, U+200D) are part of words and emoji.
 const unseen = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb\ufffd]/g;
@@ -35,8 +36,14 @@ export const encodePath = (path) => path.split("/").map(encodeURIComponent).join
 export const address = (page, path = "", query = "") => "#/" + page + encodePath(path) + query;
 export const sessionAddress = (id) => "#/sessions/" + encodeURIComponent(id);
 
+// withKey adds the etcd key that a node stores to its path.
+function withKey(path) {
+	const key = displayName(parentOf(path), nameOf(path));
+	return key === nameOf(path) ? path : `${path} (${key})`;
+}
+
 // nodeLink returns a link to a node, with its path or another text.
-export const nodeLink = (path, text = path) => h("a", {href: address("nodes", path), class: "path"}, user(text));
+export const nodeLink = (path, text = withKey(path)) => h("a", {href: address("nodes", path), class: "path"}, user(text));
 
 const number = new Intl.NumberFormat("en");
 export const count = (n, one, many = one + "s") => number.format(n) + (one ? " " + (n === 1 ? one : many) : "");

@@ -1,5 +1,6 @@
 import {get} from "./api.js";
 import {announce, h, patch} from "./dom.js";
+import {displayName} from "./etcd.js";
 import {address, count, join, nameOf, parentOf, user} from "./text.js";
 
 const rowPX = 26, // as in console.css
@@ -154,7 +155,7 @@ export class Tree {
 		this.#segments = [];
 		let rows = 1; // the root
 		const add = (branch, level) => {
-			branch.shown = this.filter ? branch.names.filter((name) => name.toLowerCase().includes(this.filter) || branch.branches.has(name)) : branch.names;
+			branch.shown = this.filter ? branch.names.filter((name) => displayName(branch.path, name).toLowerCase().includes(this.filter) || branch.branches.has(name)) : branch.names;
 			const open = [...branch.branches].map(([name, below]) => [branch.shown.indexOf(name), below]).filter(([i]) => i >= 0).sort(([a], [b]) => a - b);
 			let from = 0;
 			const run = (to) => {
@@ -222,7 +223,7 @@ export class Tree {
 			"aria-level": level, "aria-setsize": size, "aria-posinset": position, "aria-expanded": children ? String(open) : null,
 			onclick: () => { this.active = path; },
 		}, h("span", {class: "twisty", "aria-hidden": "true", onclick: children && branch && ((event) => { event.preventDefault(); event.stopPropagation(); this.toggle(path); })}, children ? (open ? "▾" : "▸") : ""),
-			h("span", {class: "name"}, user(name)),
+			h("span", {class: "name"}, user(displayName(parentOf(path), name))),
 			failed ? h("span", {class: "bad"}, failed) : h("span", {class: "extra"}, [stat?.kind !== "persistent" && stat?.kind, stat?.num_children > 0 && count(stat.num_children)].filter(Boolean).join(" · ")));
 	}
 

@@ -22,6 +22,7 @@ type Output struct {
 	JSON        bool
 	Terminal    bool // stdout is a terminal
 	Interactive bool // stderr is a terminal, and JSON was not asked for: progress is shown
+	EtcdNames   bool // show etcd keys even if stdout is not a terminal
 
 	buffer *bufio.Writer // of Stdout
 }
