@@ -40,11 +40,13 @@ type waiter struct {
 
 type batch = proposer.Batch[waiter]
 
-// Apply applies entries, delivers their events and responds to this server's writes, all under the
-// state lock, so that no client sees a change before its event.
+// Apply applies entries, delivers or postpones their events and responds to this server's writes, all
+// under the state lock, so that no client sees a change before its event.
 func (r *replica) Apply(entries []consensus.Entry) {
 	var committed time.Duration
+	postponed := r.watches.backlog.weight.Load()
 	r.update(func() {
+		r.delivered = 0
 		r.st.appliedAt, committed = r.now(), measure.Now()
 		for i := range entries {
 			r.applyEntry(entries[i].Cmd)
@@ -53,6 +55,7 @@ func (r *replica) Apply(entries []consensus.Entry) {
 	})
 	r.scheduler.Resume()
 	r.meter.finishApply(committed)
+	r.boundBacklog(postponed)
 }
 
 func (r *replica) applyEntry(entry []byte) {
@@ -224,7 +227,11 @@ func (r *replica) closeRevoked() {
 // because there can be 100,000 changes with many watchers each.
 func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
 	for i := range changes {
-		r.watches.with(func(t *watch.Table[*caller]) { t.Fire(zxid, changes[i:i+1], r.addFired) })
+		r.watches.with(func(t *watch.Table[*caller]) {
+			t.Backlog.Postpone = r.delivered >= promptEventsMax
+			t.Fire(zxid, changes[i:i+1], r.addFired)
+			r.watches.backlog.publish(t)
+		})
 		r.deliverFired()
 	}
 }
@@ -255,10 +262,12 @@ func (r *replica) deliverFired() {
 		if c := r.firing[i].conn; c.event(r.firing[i].notification, shared) {
 			r.touch(c)
 		} else {
+			c.wakeWriter()
 			r.watches.dropSome(&c.caller) // so that a closed connection soon stops matching
 		}
 	}
 	r.counters.Add(metric.WatchEvents, len(r.firing))
+	r.delivered += len(r.firing)
 	clear(r.firing)
 	r.firing = r.firing[:0]
 }

@@ -26,7 +26,7 @@
 //   - Wiring: server, config, env, listen, inprocess, localconn, limits.
 //   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
 //   - Connections: endpoint, conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
-//     send, splice, budget, watches, events; protocol, with native and zookeeper*.
+//     send, splice, budget, watches, events, backlog; protocol, with native and zookeeper*.
 //   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdhome, etcdmemory,
 //     etcdpromotions, etcdwatch.
 //   - Identity: caller, identity, loginpolicy, authenticator, openaccess, audit, tenants. Package
@@ -59,6 +59,10 @@
 // arrive in zxid order, and before any response that reveals their change (W-9). Responses are sent
 // in request order (C-3), except for pings. The server stops reading from a client whose buffer is
 // full and eventually disconnects it, but never drops an event.
+//
+// After some events, Apply postpones those of paths with many persistent watches. The connections get
+// them in turns, and at the latest just before their next result or prompt event. Pongs and
+// rejections do not wait, and carry the zxid up to which the connection has all events.
 //
 // # Logins
 //

@@ -12,19 +12,27 @@ import (
 func (c *conn) event(n watch.Notification, shared sharedEvents) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.appendPostponed(&n)
 	if c.closing {
 		return false
 	}
-	if c.filterEvent(&n) {
-		mark := len(c.out)
-		if c.protocol.appendEvent(n); shared != nil {
-			shared.share(c, mark)
-		}
-	} else {
-		c.rearmWithheld()
-	}
+	c.appendVisible(n, shared)
 	c.boundOut()
 	return true
+}
+
+// appendVisible appends as much of an event as the client may see. The caller holds the state lock
+// and c.mu.
+func (c *conn) appendVisible(n watch.Notification, shared sharedEvents) {
+	if !c.filterEvent(&n) {
+		c.rearmWithheld()
+		return
+	}
+	mark := len(c.out)
+	c.protocol.appendEvent(n)
+	if shared != nil {
+		shared.share(c, mark)
+	}
 }
 
 // filterEvent reports whether the client may see n, redacting it if necessary. If not, the caller

@@ -143,11 +143,11 @@ func (c *nativeConn) appendGoodbye(code wire.Code, detail string) {
 }
 
 func (c *nativeConn) appendPong(xid wire.Xid) {
-	c.out = wire.AppendEmptyReply(c.out, xid, c.replica.zxid())
+	c.out = wire.AppendEmptyReply(c.out, xid, c.deliveredZxid())
 }
 
 func (c *nativeConn) appendRejection(xid wire.Xid, r *rejection, _ responseForm) {
-	c.out = wire.AppendFailureReply(c.out, xid, r.code, c.replica.zxid(), &znode.Error{Detail: r.detail})
+	c.out = wire.AppendFailureReply(c.out, xid, r.code, c.deliveredZxid(), &znode.Error{Detail: r.detail})
 }
 
 func (c *nativeConn) appendWriteResult(p *pending, e *state.Effect) {

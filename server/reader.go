@@ -139,6 +139,7 @@ func (c *conn) waitUntil(ready func() bool) bool {
 // handleRead serves a read immediately if nothing is queued and it needs no barrier. Otherwise it
 // queues the read, which counts as the given number of bytes.
 func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open bool) {
+	c.awaitPostponed()
 	switch {
 	case req.Level != wire.AtLeast:
 		req.AtLeast = 0

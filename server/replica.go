@@ -60,11 +60,12 @@ type replica struct {
 		observer, loginRequired, standby atomic.Bool
 	}
 
-	mu      sync.RWMutex // the state lock
-	st      store
-	boot    session.Boot // zero until the log is open; entries until then are from earlier boots
-	touched []*conn      // connections whose writers update must wake
-	firing  []fired
+	mu        sync.RWMutex // the state lock
+	st        store
+	boot      session.Boot // zero until the log is open; entries until then are from earlier boots
+	touched   []*conn      // connections whose writers update must wake
+	firing    []fired
+	delivered int // events that the current Apply has delivered
 }
 
 func newReplica(e *env, targets applyTargets) *replica {
@@ -132,7 +133,7 @@ func (r *replica) update(f func()) {
 	r.mu.Unlock()
 }
 
-// zxid returns the latest zxid whose events have been appended to all connections.
+// zxid returns the latest zxid whose events have all been delivered or postponed.
 func (r *replica) zxid() znode.Zxid { return znode.Zxid(r.published.zxid.Load()) }
 
 func (r *replica) level() state.Level      { return state.Level(r.published.level.Load()) }

@@ -77,6 +77,7 @@ func (c *conn) respondFront(front *pending) bool {
 func (c *conn) respondWrite(e *state.Effect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.appendPostponed(nil)
 	p := c.queue.front()
 	if c.closing || p == nil {
 		return
@@ -101,6 +102,10 @@ func (c *conn) respondWrite(e *state.Effect) {
 // respond appends the response to a read. The caller holds the state lock and c.mu, so responses
 // and events stay in zxid order and a new watch misses no change.
 func (c *conn) respond(xid wire.Xid, req *wire.Request, form responseForm) (code wire.Code, complete bool) {
+	c.appendPostponed(nil)
+	if c.closing {
+		return wire.CodeOK, true
+	}
 	code, complete = wire.CodeRuntimeInconsistency, true // the result after a panic
 	defer c.containRespond(xid, len(c.out))
 	if code, complete = c.protocol.appendReadResult(req, form); complete {

@@ -25,8 +25,7 @@ type splice struct {
 	start int         // of data in block
 }
 
-// eventBlock holds encoded events for several connections. It only grows, under the exclusive
-// state lock, and is never reallocated.
+// eventBlock holds encoded events for several connections. It only grows, and is never reallocated.
 type eventBlock struct{ events []byte }
 
 // spliceValue sends a node's value at the given offset of out. The caller holds c.mu.
@@ -55,12 +54,12 @@ func (s *splice) extend(event []byte) bool {
 }
 
 // sharedEvents lets connections that receive the same events store them once. It maps the
-// encodings of the current change to the blocks that begin with them. Sharing depends only on the
+// encodings of recent events to the blocks that begin with them. Sharing depends only on the
 // bytes, so it cannot affect what a client may see.
 type sharedEvents map[string]*eventBlock
 
-// share moves the event at c.out[mark:] to a block. The caller holds the state lock exclusively,
-// and c.mu.
+// share moves the event at c.out[mark:] to a block. The caller holds c.mu, and either the state lock
+// exclusively or both it and backlog.mu.
 func (shared sharedEvents) share(c *conn, mark int) {
 	event := c.out[mark:]
 	if mark+c.spliced < privateEventBytes || len(event) == 0 || len(event) > eventBlockBytes {

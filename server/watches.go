@@ -34,6 +34,7 @@ type watchTable struct {
 	leaving map[*caller]*watch.Leaving[*caller] // closed connections that still have watches
 	etcd    kv.Index                            // changed only under the state lock, so Apply reads it without mu
 
+	backlog   *backlog
 	redirects redirects
 }
 
@@ -41,7 +42,7 @@ func newWatchTable(l *limits) *watchTable {
 	table := watch.NewTable[*caller]()
 	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*caller).watchGroup
 	table.Charge = (*caller).chargeWatches
-	return &watchTable{table: table, leaving: map[*caller]*watch.Leaving[*caller]{}}
+	return &watchTable{table: table, backlog: newBacklog(), leaving: map[*caller]*watch.Leaving[*caller]{}}
 }
 
 // with calls f with the table locked. f must take no other lock.

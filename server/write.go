@@ -37,6 +37,7 @@ type proposal struct {
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
 // false if c is closing.
 func (c *conn) handleWrite(p pending, body []byte) bool {
+	c.awaitPostponed()
 	c.mu.Lock()
 	if c.queue.reads > readsBeforeWriteMax || c.queue.reads > 0 && c.queue.lastBulky > c.queue.estimated {
 		c.mu.Unlock()

@@ -207,11 +207,11 @@ func (c *zookeeperConn) append(out []byte, next zookeeper.Next) {
 }
 
 func (c *zookeeperConn) appendPong(xid wire.Xid) {
-	c.append(c.client.Pong(c.out, xid, c.replyZxid(c.replica.zxid())), zookeeper.Go)
+	c.append(c.client.Pong(c.out, xid, c.replyZxid(c.deliveredZxid())), zookeeper.Go)
 }
 
 func (c *zookeeperConn) appendRejection(xid wire.Xid, r *rejection, form responseForm) {
-	c.append(c.client.Refused(c.out, xid, form.zookeeper, r.code, c.replyZxid(c.replica.zxid())))
+	c.append(c.client.Refused(c.out, xid, form.zookeeper, r.code, c.replyZxid(c.deliveredZxid())))
 }
 
 func (c *zookeeperConn) appendWriteResult(p *pending, e *state.Effect) {

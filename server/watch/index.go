@@ -20,8 +20,11 @@ type index[W comparable] struct {
 // pathWatches holds the watches on one path.
 type pathWatches[W comparable] struct {
 	data, child           map[W]struct{} // one-shot watchers; nil if there are none
-	persistent, recursive []*persistentWatch[W]
+	persistent, recursive audience[W]
 }
+
+// audience is the persistent watches with the same path and mode, which all get the same events.
+type audience[W comparable] []*persistentWatch[W]
 
 // persistentWatch is one persistent watch, of either mode.
 type persistentWatch[W comparable] struct {
@@ -94,7 +97,7 @@ func (x *index[W]) remove(s *persistentWatch[W]) {
 }
 
 // list returns the list of a path's watches that s belongs to.
-func (s *persistentWatch[W]) list(at *pathWatches[W]) *[]*persistentWatch[W] {
+func (s *persistentWatch[W]) list(at *pathWatches[W]) *audience[W] {
 	if s.spec.Mode == wire.Recursive {
 		return &at.recursive
 	}
@@ -111,51 +114,45 @@ func (x *index[W]) around(c *znode.Change) (own, above *pathWatches[W]) {
 	return own, above
 }
 
-// match appends a change's events for persistent watches (W-1, W-2): first the node's, then its
-// parent's (W-4). own and above are the results of around.
-func (x *index[W]) match(c *znode.Change, own, above *pathWatches[W], all []delivery[W]) []delivery[W] {
+// match visits the lists of persistent watches that get an event for a change (W-1, W-2): first the
+// node's event, then its parent's (W-4). own and above are the results of around.
+func (x *index[W]) match(c *znode.Change, own, above *pathWatches[W], visit func(*audience[W], wire.EventType)) {
 	event := wire.EventType(c.Type)
 	if own != nil {
-		all = appendDeliveries(all, own.persistent, event)
+		visit(&own.persistent, event)
 	}
-	all = x.matchRecursive(c.Path, event, all)
+	x.eachAncestor(c.Path, func(depth int, path string) {
+		if x.recursive[depth] == 0 {
+			return
+		}
+		if s := x.paths[path]; s != nil {
+			visit(&s.recursive, event)
+		}
+	})
 	if above != nil {
-		all = appendDeliveries(all, above.persistent, wire.EventChildrenChanged)
+		visit(&above.persistent, wire.EventChildrenChanged)
 	}
-	return all
 }
 
-// matchRecursive appends an event for each recursive watch on path or its ancestors, starting at
-// the root.
-func (x *index[W]) matchRecursive(path string, event wire.EventType, all []delivery[W]) []delivery[W] {
+// eachAncestor visits path and its ancestors from the root, down to the deepest recursive watch.
+func (x *index[W]) eachAncestor(path string, visit func(depth int, path string)) {
 	if x.deepest < 0 {
-		return all
+		return
 	}
-	all = x.matchAt(0, "/", event, all)
+	visit(0, "/")
 	if path == "/" {
-		return all
+		return
 	}
 	d := 1
 	for i := 1; i < len(path) && d <= x.deepest; i++ {
 		if path[i] == '/' {
-			all = x.matchAt(d, path[:i], event, all)
+			visit(d, path[:i])
 			d++
 		}
 	}
 	if d <= x.deepest {
-		all = x.matchAt(d, path, event, all)
+		visit(d, path)
 	}
-	return all
-}
-
-// matchAt appends an event for the recursive watches of path, whose depth is d.
-func (x *index[W]) matchAt(d int, path string, event wire.EventType, all []delivery[W]) []delivery[W] {
-	if x.recursive[d] > 0 {
-		if s := x.paths[path]; s != nil {
-			all = appendDeliveries(all, s.recursive, event)
-		}
-	}
-	return all
 }
 
 func appendDeliveries[W comparable](all []delivery[W], watches []*persistentWatch[W], event wire.EventType) []delivery[W] {

@@ -44,8 +44,8 @@ const (
 	// sort in name order.
 	lineDigits = 10
 
-	// deliveriesKeepMax is the largest delivery buffer, in elements, that the table reuses.
-	deliveriesKeepMax = 1024
+	// audienceMin is the smallest audience whose events are postponed.
+	audienceMin = 8
 
 	// chunkLen is the number of changes that the ring allocates at a time (14 KiB).
 	chunkLen = 256

@@ -114,6 +114,7 @@ func (t *Table[W]) Step(r *Replay[W], ring *Ring, now znode.Zxid, room int, deli
 		if !s.removed {
 			s.replay = nil
 			t.index.add(s)
+			t.Backlog.join(s.list(t.index.paths[s.spec.Path]), s)
 		}
 	}
 	*r = Replay[W]{started: true}
@@ -161,12 +162,14 @@ func (r *Replay[W]) look(ring *Ring) {
 		r.index.add(r.watches[r.joined])
 		r.joined++
 	}
+	r.deliveries, r.delivered = r.deliveries[:0], 0
 	if e.aclOnly() {
-		r.deliveries, r.delivered = r.deliveries[:0], 0
 		return
 	}
 	own, above := r.index.around(&r.change)
-	r.deliveries, r.delivered = r.index.match(&r.change, own, above, r.deliveries[:0]), 0
+	r.index.match(&r.change, own, above, func(a *audience[W], event wire.EventType) {
+		r.deliveries = appendDeliveries(r.deliveries, *a, event)
+	})
 }
 
 // deliver delivers the current change's events until room bytes are used, and returns the

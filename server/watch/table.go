@@ -37,11 +37,13 @@ type Table[W comparable] struct {
 	// path pays for what they share, so removing a watch can also raise another watcher's charge.
 	Charge func(w W, bytes int) error
 
-	index      index[W]
-	owned      map[W]*owned[W] // the same watches by watcher, for Drop and the limits
-	count      int
-	deliveries []delivery[W] // of the current change; kept to reuse its memory
-	change     uint64        // see Notification.Change
+	// Backlog holds the events that Fire has postponed.
+	Backlog Backlog[W]
+
+	index  index[W]
+	owned  map[W]*owned[W] // the same watches by watcher, for Drop and the limits
+	count  int
+	change uint64 // see Notification.Change
 }
 
 // owned holds one watcher's watches.
@@ -295,19 +297,20 @@ func (t *Table[W]) Fire(zxid znode.Zxid, changes []znode.Change, deliver func(W,
 		if own != nil {
 			t.fireOwn(zxid, c, own, deliver)
 		}
-		t.deliveries = t.index.match(c, own, above, t.deliveries[:0])
-		for i := range t.deliveries {
-			if d := &t.deliveries[i]; zxid > d.watch.spec.Since {
-				deliver(d.watch.w, d.notification(zxid, c, t.change))
+		t.index.match(c, own, above, func(a *audience[W], event wire.EventType) {
+			if t.Backlog.takes(a) {
+				t.Backlog.add(a, &queuedEvent{kind: event, zxid: zxid, number: t.change, change: *c})
+				return
 			}
-		}
-		clear(t.deliveries) // release the watches
+			for _, s := range *a {
+				if d := (delivery[W]{watch: s, event: event}); zxid > s.spec.Since {
+					deliver(s.w, d.notification(zxid, c, t.change))
+				}
+			}
+		})
 		if above != nil {
 			t.fire(wire.WatchChild, above, wire.Event{Zxid: zxid, Type: wire.EventChildrenChanged, Path: nodepath.Parent(c.Path)}, nil, nil, deliver)
 		}
-	}
-	if cap(t.deliveries) > deliveriesKeepMax {
-		t.deliveries = nil
 	}
 }
 

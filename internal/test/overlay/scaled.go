@@ -12,6 +12,10 @@ const KeyRetention = 6 * time.Second
 // windows, evicts history, and needs several steps for work that is done in parts.
 func scaled() []Replacement {
 	return []Replacement{
+		scale("server/backlog.go", "backlogWeightMax", 4),
+		scale("server/backlog.go", "promptEventsMax", 1),
+		scale("server/backlog.go", "turnEvents", 1),
+		scale("server/watch/limits.go", "audienceMin", 1),
 		scale("server/consensus/transport/limits.go", "windowBytes", 48<<10),
 		scale("server/internal/native/changes.go", "batchBytes", 600),
 		scale("server/state/limits.go", "keyRetentionMS", KeyRetention.Milliseconds()),

@@ -1,0 +1,151 @@
+package server
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// promptEventsMax is how many events one Apply delivers before it postpones those of paths with
+	// many watchers. They take about a millisecond.
+	promptEventsMax = 2048
+
+	// turnEvents is how many postponed events a connection gets while Apply and all others wait.
+	turnEvents = 256
+
+	// backlogWeightMax is about half a second of deliveries. Beyond it, a write that adds to the
+	// backlog slows the log down to the rate of delivery.
+	backlogWeightMax = 1 << 20
+
+	// sharedBlocksMax bounds the event blocks that are kept for connections whose turn is yet to come.
+	sharedBlocksMax = 64
+)
+
+// backlog delivers the events in [watch.Backlog], in short turns under the shared state lock.
+type backlog struct {
+	weight  atomic.Int64  // a copy of [watch.Backlog.Weight], stored under the watch table's lock
+	wake    chan struct{} // capacity 1: there may be events
+	readers chan struct{} // capacity 1: a connection's reader is taking a turn
+
+	mu     sync.Mutex // taken after caller.mu, and before any other lock
+	shared sharedEvents
+	buffer [turnEvents]watch.Notification
+}
+
+func newBacklog() *backlog {
+	return &backlog{wake: make(chan struct{}, 1), readers: make(chan struct{}, 1), shared: sharedEvents{}}
+}
+
+// deliverBacklog gives the connections their turns until ctx is canceled.
+func (r *replica) deliverBacklog(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.watches.backlog.wake:
+		}
+		for ctx.Err() == nil && r.nextTurn() {
+		}
+	}
+}
+
+// nextTurn serves the connection that has waited longest. It returns false if the backlog is empty.
+func (r *replica) nextTurn() (served bool) {
+	var next *caller
+	r.watches.with(func(t *watch.Table[*caller]) { next, served = t.Backlog.Next() })
+	if served {
+		next.endpoint.(*conn).takeTurn()
+	}
+	return served
+}
+
+// boundBacklog follows an Apply that found the backlog at the given weight. One burst may have any
+// size, but a backlog that is already too long cannot grow.
+func (r *replica) boundBacklog(before int64) {
+	for before > backlogWeightMax && r.watches.backlog.weight.Load() > before && r.nextTurn() {
+	}
+}
+
+// publish must follow each change of t.Backlog, under the table's lock.
+func (b *backlog) publish(t *watch.Table[*caller]) {
+	weight := int64(t.Backlog.Weight())
+	if b.weight.Swap(weight) == 0 && weight > 0 {
+		select {
+		case b.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// takeTurn sends c some of its postponed events. The caller holds no lock.
+func (c *conn) takeTurn() {
+	c.replica.read(func(*store) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.appendSomePostponed(nil)
+	})
+	c.wakeWriter()
+}
+
+// awaitPostponed sends c the events that are postponed now, so that the next response does not have to
+// while it blocks Apply. Readers take turns, because Apply waits for all that hold the state lock.
+func (c *conn) awaitPostponed() {
+	b := c.watches.backlog
+	for now := c.replica.zxid(); c.deliveredZxid() < now; {
+		c.backpressured.Store(true)
+		b.readers <- struct{}{}
+		c.takeTurn()
+		<-b.readers
+		c.backpressured.Store(false)
+	}
+}
+
+// appendPostponed appends the postponed events that precede the event before, or all if it is nil. It
+// must be called before any event or result is appended. The caller holds the state lock and c.mu.
+func (c *conn) appendPostponed(before *watch.Notification) {
+	for c.watches.backlog.weight.Load() > 0 && c.appendSomePostponed(before) {
+	}
+}
+
+// appendSomePostponed is like appendPostponed for one turn, and reports whether more events remain.
+func (c *conn) appendSomePostponed(before *watch.Notification) (more bool) {
+	b := c.watches.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var taken int
+	c.watches.with(func(t *watch.Table[*caller]) {
+		taken, more = t.Backlog.Take(&c.caller, before, b.buffer[:])
+		b.publish(t)
+	})
+	for i := 0; i < taken && !c.closing; i++ {
+		c.appendVisible(b.buffer[i], b.shared)
+	}
+	clear(b.buffer[:taken])
+	if len(b.shared) > sharedBlocksMax || b.weight.Load() == 0 {
+		clear(b.shared)
+	}
+	c.counters.Add(metric.WatchEvents, taken)
+	if !c.closing {
+		c.boundOut()
+	}
+	return more
+}
+
+// deliveredZxid returns the latest zxid whose events have all been appended to c. Clients take the
+// zxid of any response for that. The result is only a hint unless the caller holds c.mu.
+func (c *conn) deliveredZxid() znode.Zxid {
+	zxid := c.replica.zxid() // first, because Apply publishes it after postponing its events
+	if c.watches.backlog.weight.Load() > 0 {
+		c.watches.with(func(t *watch.Table[*caller]) {
+			if oldest, behind := t.Backlog.Oldest(&c.caller); behind {
+				zxid = min(zxid, oldest-1)
+			}
+		})
+	}
+	return zxid
+}

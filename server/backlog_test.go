@@ -1,0 +1,67 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+func TestPostponedEventsPrecedeWhatFollowsThem(t *testing.T) {
+	const watchers, nodes = 8, 2 * promptEventsMax / 8
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		writer := open(t, s)
+		writer.done(create("/big"))
+		fill := wire.Request{Kind: wire.Multi}
+		for i := range nodes - 1 {
+			fill.Ops = append(fill.Ops, znode.Op{Kind: znode.OpCreate, Path: fmt.Sprint("/big/", i)})
+		}
+		writer.done(fill)
+		peers := []*peer{writer}
+		for range watchers - 1 {
+			peers = append(peers, open(t, s))
+		}
+		for _, p := range peers {
+			p.done(watchNow(1, wire.Recursive, "/big", 0))
+		}
+		reader, pinger, oneShot, idle := peers[1], peers[2], peers[3], peers[4]
+		oneShot.done(wire.Request{Kind: wire.Children, Path: "/", Level: wire.Session, Watch: true})
+
+		// eventsBefore counts the persistent watch's events up to the next other frame.
+		eventsBefore := func(p *peer, want int) wire.ServerFrame {
+			t.Helper()
+			for events := 0; ; events++ {
+				if f := p.frame(); f.Event.Watch == 0 {
+					if events != want {
+						t.Fatalf("%+v follows %d events, want %d", f, events, want)
+					}
+					return f
+				}
+			}
+		}
+		// Without turns, events stay postponed until something must follow them.
+		synctest.Wait()
+		var wake chan struct{}
+		s.replica.update(func() { wake, s.watches.backlog.wake = s.watches.backlog.wake, nil })
+		writer.ask(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpDeleteTree, Path: "/big"}}})
+		deleted := eventsBefore(writer, nodes).Zxid
+		eventsBefore(oneShot, nodes)
+		reader.ask(get("/", wire.Session, false))
+		eventsBefore(reader, nodes)
+		pinger.ask(wire.Request{Kind: wire.Ping})
+		if pong := eventsBefore(pinger, promptEventsMax/watchers); pong.Zxid >= deleted {
+			t.Errorf("a pong has zxid %v before all events of %v", pong.Zxid, deleted)
+		}
+
+		wake <- struct{}{}
+		for range nodes {
+			if e := idle.frame().Event; e.Type != wire.EventDeleted {
+				t.Fatalf("an idle watcher got %+v", e)
+			}
+		}
+	})
+}

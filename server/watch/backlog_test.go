@@ -1,0 +1,95 @@
+package watch
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// TestBacklogModel checks that postponing changes neither a watcher's events nor their order, however
+// late they are taken and whichever watches come and go meanwhile.
+func TestBacklogModel(t *testing.T) {
+	const watchers = 6
+	paths := []string{"/", "/a", "/a/b"}
+	postponed := 0
+	for seed := range uint64(50) {
+		r, ring := rand.New(rand.NewPCG(seed, 0)), NewRing(0, 0)
+		prompt, late := NewTable[int](), NewTable[int]()
+		var want, got [watchers][]Notification
+		take := func(w int, before *Notification) bool {
+			buffer := make([]Notification, 1+r.IntN(4))
+			n, more := late.Backlog.Take(w, before, buffer)
+			got[w] = append(got[w], buffer[:n]...)
+			postponed += n
+			return more
+		}
+		catchUp := func(w int, before *Notification) {
+			for take(w, before) {
+			}
+		}
+		for zxid := znode.Zxid(1); zxid < 400; zxid++ {
+			w, path := r.IntN(watchers), paths[r.IntN(3)]
+			switch roll := r.IntN(10); {
+			case roll < 4: // a request
+				catchUp(w, nil)
+				spec := wire.WatchSpec{ID: wire.WatchID(1 + r.IntN(10)), Mode: wire.WatchMode(1 + r.IntN(2)), Path: path, FromNow: true}
+				kind := []wire.WatchKind{wire.WatchData, wire.WatchChild}[r.IntN(2)]
+				for _, table := range []*Table[int]{prompt, late} {
+					table.RemoveID(w, spec.ID)
+					replay, err := table.Begin(w, []wire.WatchSpec{spec})
+					if err != nil || !table.Step(replay, ring, zxid, 1, nil) || table.Add(w, kind, path) != nil {
+						t.Fatalf("seed %d: cannot add %+v", seed, spec)
+					}
+				}
+			case roll < 8:
+				changes := []znode.Change{{Type: znode.ChangeType(1 + r.IntN(3)), Path: paths[1+r.IntN(2)]}}
+				prompt.Fire(zxid, changes, func(w int, n Notification) { want[w] = append(want[w], n) })
+				var fired [watchers][]Notification
+				late.Backlog.Postpone = r.IntN(3) == 0
+				late.Fire(zxid, changes, func(w int, n Notification) { fired[w] = append(fired[w], n) })
+				for w := range fired {
+					for _, n := range fired[w] {
+						catchUp(w, &n)
+						got[w] = append(got[w], n)
+					}
+				}
+			default:
+				if w, ok := late.Backlog.Next(); ok {
+					take(w, nil)
+				}
+			}
+			oldest, behind := late.Backlog.Oldest(w)
+			if missing := want[w][len(got[w]):]; behind != (len(missing) > 0) || behind && oldest != missing[0].Event.Zxid {
+				t.Fatalf("seed %d: the oldest event is %v, but these are missing: %v", seed, oldest, missing)
+			}
+		}
+		for w, ok := late.Backlog.Next(); ok; w, ok = late.Backlog.Next() {
+			take(w, nil)
+		}
+		for w := range watchers {
+			sameEvent := func(a, b Notification) bool { return a.Change == b.Change && a.Event.Type == b.Event.Type }
+			if !slices.EqualFunc(got[w], want[w], sameEvent) || !slices.Equal(sortedEvents(got[w]), sortedEvents(want[w])) {
+				t.Fatalf("seed %d: watcher %d got %v, want %v", seed, w, got[w], want[w])
+			}
+		}
+		if b := &late.Backlog; b.Weight()+len(b.queues)+len(b.cursors) != 0 {
+			t.Fatalf("seed %d: the backlog leaks %+v", seed, b)
+		}
+	}
+	if postponed < 10_000 {
+		t.Errorf("only %d events were postponed", postponed)
+	}
+}
+
+// sortedEvents ignores the order in which several watches get the same event, which is unspecified.
+func sortedEvents(all []Notification) (events []string) {
+	for _, n := range all {
+		events = append(events, fmt.Sprint(n.Change, n.Event.Watch, n.Event.Path))
+	}
+	slices.Sort(events)
+	return events
+}
