@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/url"
-	"path"
 	"strings"
 	"testing"
 
@@ -85,7 +84,7 @@ func (s *scenario) pageAndKey() crossing {
 			if err := c.do(s.ctx, list, nil); err == nil || !strings.Contains(err.Error(), "Compacted") {
 				s.Errorf("second page after the break: %v", err)
 			}
-			if path.Base(s.Name()) == "import" {
+			if isFromZooKeeper(s.T) {
 				return // ZooKeeper has no idempotency keys
 			}
 			if response, err := c.send(s.ctx, put); err == nil {

@@ -3,7 +3,6 @@ package contract
 import (
 	"context"
 	"errors"
-	"path"
 	"testing"
 	"time"
 
@@ -17,7 +16,7 @@ func TestBreakKeepsRecipesCorrect(t *testing.T) {
 	eachBreak(t, func(d *disaster) []crossing {
 		s := newScenarioIn(d.T, d.deployment, d.operator, Administrator)
 		all := append(s.holders(), s.partitioner(), s.queue(), s.barrier(), s.followers(), s.registrations(), s.records())
-		if path.Base(s.Name()) != "import" { // an import keeps ZooKeeper's zxids, and ZooKeeper has no leases
+		if !isFromZooKeeper(s.T) { // the nodes keep their zxids, and ZooKeeper has no leases
 			all = append(all, s.lease())
 		}
 		return all

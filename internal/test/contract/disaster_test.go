@@ -11,13 +11,10 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/server/backup"
 	"github.com/coxswain-io/coxswain/server/process"
 	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/znode"
 )
 
 // A disaster replaces the cluster at the clients' addresses by an earlier copy of its data.
@@ -52,14 +49,8 @@ var breaks = map[string]func(d *disaster, lose func()){
 		d.run("coxswain", "members", "recover", "--yes", "--data-dir", d.live.DataDir(0))
 		d.start(d.live)
 	},
-	"import": func(d *disaster, lose func()) {
-		file := d.backUp()
-		lose()
-		d.startSpare()
-		d.importNodes(file)
-		d.copyUsers()
-		d.redirect()
-	},
+	"import":    fromZooKeeper((*disaster).importNodes),
+	"take-over": fromZooKeeper((*disaster).takeOverNodes),
 	"promotion": func(d *disaster, lose func()) {
 		d.startSpare()
 		d.copyUsers()
@@ -208,22 +199,6 @@ func (d *disaster) backUp() string {
 
 func (d *disaster) copyUsers() {
 	d.cox(d.spare, append([]string{"access", "copy", "--from", d.live.Addrs()[0]}, d.login("--from-")...)...)
-}
-
-// importNodes imports a backup's nodes into the spare, as if they were ZooKeeper's.
-func (d *disaster) importNodes(file string) {
-	f, err := os.Open(file)
-	d.ok(err)
-	defer f.Close()
-	_, st, err := backup.ReadState(f)
-	d.ok(err)
-	d.ok(st.Refound()) // drops sessions and etcd leases
-	i := admin.NewImport(d.dial(d.spare), st.Zxid())
-	st.Tree().WalkFrom("/", "/", func(n *znode.Node) bool {
-		d.ok(i.Add(d.Context(), new(n.Record())))
-		return true
-	})
-	d.ok(i.Finish(d.Context()))
 }
 
 // failOver copies the data to the spare, which takes one batch, and promotes it after lose.
