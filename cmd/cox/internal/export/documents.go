@@ -10,6 +10,8 @@ import (
 
 // documents reads a sequence of etcd responses or Consul exports, up to the end of the input.
 type documents struct {
+	source      *source
+	start       int64 // of the current document, which input and decoder read
 	input       *boundedReader
 	decoder     *json.Decoder
 	visit       func(value []byte, at int64) error
@@ -29,19 +31,29 @@ type etcdPage struct {
 // eachKey calls visit with the JSON value and offset of every key in the file.
 func (f *File) eachKey(form form, visit func(value []byte, at int64) error) error {
 	s := f.source
-	input := &boundedReader{in: io.NewSectionReader(s.SectionReader, 0, s.Size()), most: valueMax}
-	d := &documents{input: input, decoder: json.NewDecoder(input), visit: visit, sawRevision: f.sawRevision}
+	d := &documents{source: s, visit: visit, sawRevision: f.sawRevision}
 	switch err := d.read(form); {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New(s.position(s.Size()) + ": the file is truncated")
 	case err != nil:
-		return fmt.Errorf("after %s: %w", s.position(d.decoder.InputOffset()), err)
+		return fmt.Errorf("after %s: %w", s.position(d.offset()), err)
 	}
 	return nil
 }
 
+// seek starts the next document at or after an offset. Each of several concatenated files may have
+// a byte order mark.
+func (d *documents) seek(at int64) {
+	d.start = d.source.skipMarks(at)
+	d.input = &boundedReader{in: io.NewSectionReader(d.source, d.start, d.source.Size()-d.start), most: valueMax}
+	d.decoder = json.NewDecoder(d.input)
+}
+
+// offset returns the decoder's offset in the file.
+func (d *documents) offset() int64 { return d.start + d.decoder.InputOffset() }
+
 func (d *documents) read(f form) error {
-	for {
+	for d.seek(0); ; d.seek(d.offset()) {
 		token, err := d.decoder.Token()
 		switch {
 		case err == io.EOF && d.previous.more:
@@ -77,7 +89,7 @@ func (d *documents) readKeys(page *etcdPage) error {
 			page.first = value
 		}
 		page.last = value
-		if err := d.visit(value, d.decoder.InputOffset()-int64(len(value))); err != nil {
+		if err := d.visit(value, d.offset()-int64(len(value))); err != nil {
 			return err
 		}
 	}

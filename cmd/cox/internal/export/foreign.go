@@ -28,7 +28,7 @@ var errUnknownForm = errors.New(`not an export file: the first line must be {"co
 
 // recognise returns the form of a file, by its first field.
 func recognise(s *source) (form, error) {
-	start := json.NewDecoder(io.NewSectionReader(s.SectionReader, 0, startBytes))
+	start := json.NewDecoder(io.NewSectionReader(s.SectionReader, s.skipMarks(0), startBytes))
 	first, err := start.Token()
 	switch {
 	case errors.Is(err, io.EOF):

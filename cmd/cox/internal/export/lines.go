@@ -53,7 +53,7 @@ func eachLine(s *source, visit func(line []byte, at int64) error) error {
 func decodeLine(line []byte) (Node, error) {
 	var l Line
 	if err := decodeStrictly(line, &l); err != nil {
-		if h := new(Header); json.Unmarshal(line, h) == nil && h.Version > 0 {
+		if h := new(Header); json.Unmarshal(bytes.TrimPrefix(line, []byte(byteOrderMark)), h) == nil && h.Version > 0 {
 			err = errors.New("a second export starts here; import each one separately")
 		}
 		return Node{}, err

@@ -1,10 +1,12 @@
 package export_test
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"reflect"
 	"strings"
 	"testing"
+	"unicode/utf16"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
@@ -54,6 +56,31 @@ func TestReadReturnsTheNodesInOrder(t *testing.T) {
 		}
 		if err != nil || !reflect.DeepEqual(nodes, c.want) {
 			t.Errorf("%s: %+v, %v; want %+v", c.name, nodes, err, c.want)
+		}
+	}
+}
+
+func TestReadSkipsByteOrderMarksBetweenExports(t *testing.T) {
+	for _, order := range []binary.ByteOrder{nil, binary.LittleEndian, binary.BigEndian} {
+		concatenate := func(files ...string) string {
+			text := "\ufeff" + strings.Join(files, "\ufeff")
+			if order == nil {
+				return text
+			}
+			wide, _ := binary.Append(nil, order, utf16.Encode([]rune(text))) // the type is valid
+			return string(wide)
+		}
+		for _, files := range [][]string{
+			{`{"kvs":[{"key":"YQ=="}],"more":true,"count":2}` + "\r\n", `{"kvs":[{"key":"Yu+7v2M="}],"count":1}`},
+			{"", `[{"key":"a"}]`, "\n", "[{\"key\":\"b\ufeffc\"}]", ""},
+		} {
+			_, nodes, err := read(t, concatenate(files...), "")
+			if err != nil || len(nodes) != 3 || nodes[1].Path != "a" || nodes[2].Path != "b\ufeffc" {
+				t.Errorf("%q in byte order %v: %+v, %v", files, order, nodes, err)
+			}
+		}
+		if _, _, err := read(t, concatenate(header, header), ""); err == nil || !strings.Contains(err.Error(), "a second export starts here") {
+			t.Errorf("two cox exports in byte order %v: %v", order, err)
 		}
 	}
 }

@@ -96,9 +96,10 @@ func (s *source) close() {
 // An etcd snapshot is a bbolt database, which has these bytes at this offset.
 const boltMagic, boltMagicAt = "\xed\xda\x0c\xed", 16
 
+const byteOrderMark = "\ufeff"
+
 // decode skips a byte order mark. It converts UTF-16, in which PowerShell saves the output of a command, and line ends of the old Mac OS.
 func (s *source) decode() error {
-	const mark = "\ufeff"
 	start := make([]byte, startBytes)
 	n, err := s.ReadAt(start, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -111,8 +112,8 @@ func (s *source) decode() error {
 		return errors.New(`this is an etcd snapshot; restore it in etcd, and import the output of "etcdctl get --prefix -w json"`)
 	case wide, bytes.IndexByte(start, '\r') >= 0 && bytes.IndexByte(start, '\n') < 0:
 		return s.convert()
-	case bytes.HasPrefix(start, []byte(mark)):
-		s.SectionReader = io.NewSectionReader(s.SectionReader, int64(len(mark)), s.Size()-int64(len(mark)))
+	case bytes.HasPrefix(start, []byte(byteOrderMark)):
+		s.SectionReader = io.NewSectionReader(s.SectionReader, int64(len(byteOrderMark)), s.Size()-int64(len(byteOrderMark)))
 	}
 	return nil
 }
@@ -129,6 +130,18 @@ func (s *source) convert() error {
 	text, err := usertext.Decode(saved)
 	s.SectionReader = io.NewSectionReader(strings.NewReader(text), 0, int64(len(text)))
 	return err
+}
+
+// skipMarks returns the offset after any byte order marks and white space at an offset.
+func (s *source) skipMarks(at int64) int64 {
+	in := bufio.NewReaderSize(io.NewSectionReader(s.SectionReader, at, s.Size()-at), 64)
+	for {
+		r, size, err := in.ReadRune()
+		if err != nil || !strings.ContainsRune(byteOrderMark+" \t\r\n", r) {
+			return at // the caller's next read repeats an error
+		}
+		at += int64(size)
+	}
 }
 
 // position returns the line and the column of a byte as editors show them.
