@@ -68,6 +68,8 @@ type Attempt struct {
 	Certificate *x509.Certificate // verified; nil for none
 	Principal   string            // verified by SASL; empty for none
 	Addr        netip.Addr        // of the client; invalid if it has none
+
+	staleTicket bool // Secret is known to be wrong, and is not a guess
 }
 
 // Cluster is what the cluster says about logins.
@@ -138,6 +140,9 @@ func cannotBe(user, named string) string {
 func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	if access.CheckName(a.User) != nil { // before it is kept or logged anywhere
 		return refused("a password or token requires a user name")
+	}
+	if a.staleTicket {
+		return refused("the password of user %s was changed, or the token was revoked", a.User)
 	}
 	// Tokens cannot be guessed, so they bypass the backoff. They do not reset it either, or a busy
 	// program would lift the limit on password guesses from its address.

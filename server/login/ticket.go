@@ -32,8 +32,8 @@ func (d *Door) Ticket(user string, secret wire.Secret, cluster Cluster) string {
 }
 
 // OpenTicket returns the credentials in a ticket, for [Door.Authenticate]. A ticket that is
-// malformed, forged or revoked yields a wrong secret, so guessing tickets is as slow as guessing
-// passwords. That secret depends only on the ticket, so that a client that repeats it counts once.
+// malformed, forged or revoked yields a wrong secret. Only the super user's ticket can be derived
+// from a guessed password, so only it counts towards the login backoff, once however often it is sent.
 func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened bool) {
 	dot := strings.LastIndexByte(ticket, '.')
 	wrong := d.passwords.sumOf("ticket", ticket)
@@ -41,7 +41,11 @@ func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened boo
 	sealed, _ := base64.RawURLEncoding.DecodeString(ticket[dot+1:]) // a prefix does not open
 	record, _ := cluster.User(a.User)
 	line, _ := d.super.read() // empty after an error
-	verifiers := []string{record.Password, line}
+	verifiers := []string{record.Password}
+	super := strings.HasPrefix(line, a.User+":")
+	if super {
+		verifiers = append(verifiers, line)
+	}
 	for i := range record.Tokens {
 		verifiers = append(verifiers, string(record.Tokens[i].Hash[:]))
 	}
@@ -52,6 +56,7 @@ func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened boo
 			}
 		}
 	}
+	a.staleTicket = !opened && !super
 	return a, opened
 }
 

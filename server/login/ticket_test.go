@@ -4,6 +4,9 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -52,6 +55,38 @@ func TestRepeatedRevokedTicketIsOneFailedLogin(t *testing.T) {
 		a, _ := door.OpenTicket(ticket, cluster)
 		if _, err := door.Authenticate(a, cluster); !errors.Is(err, wire.CodeAuthFailed) {
 			t.Fatalf("attempt %d: got %v, want AuthFailed", i, err)
+		}
+	}
+}
+
+func TestStaleTicketsBypassLoginBackoff(t *testing.T) {
+	door, cluster := NewDoor(Config{}), withPasswordHash("new")
+	door.Close() // hashing a password now fails with Busy
+	for i := range 2 * freeFailures {
+		for _, ticket := range []string{door.Ticket("user", "secret", withPasswordHash(fmt.Sprint(i))), fmt.Sprint("issuedbyetcd.", i)} {
+			a, _ := door.OpenTicket(ticket, cluster)
+			if _, err := door.Authenticate(a, cluster); !errors.Is(err, wire.CodeAuthFailed) {
+				t.Fatalf("ticket %s: got %v, want AuthFailed", ticket, err)
+			}
+			if wait := door.passwords.mustWait(door.passwords.visitor(a)); wait > 0 {
+				t.Fatalf("ticket %s delays logins by %v", ticket, wait)
+			}
+		}
+	}
+}
+
+// Other names would otherwise allow guessing the super user's password without its backoff.
+func TestSuperUserKeyOpensOnlyItsOwnTicket(t *testing.T) {
+	const line = "root:the root password"
+	file := filepath.Join(t.TempDir(), "super")
+	if err := os.WriteFile(file, []byte(line), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	door := NewDoor(Config{SuperUserFile: file})
+	for user, want := range map[string]bool{"root": true, "other": false} {
+		ticket := door.Ticket(user, "secret", withPasswordHash(line))
+		if _, opened := door.OpenTicket(ticket, withPasswordHash("hash")); opened != want {
+			t.Errorf("%s: opened is %t", user, opened)
 		}
 	}
 }
