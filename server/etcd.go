@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/server/clientport"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -172,6 +173,11 @@ func (c *etcdConn) newClient() *etcdClient {
 	client.init(c.backend, c, etcdLoginBytes, nil)
 	client.writer = proposer.Writer{Closed: func() bool { return c.closing.Err() != nil }, Blocked: func(bool) {}}
 	return client
+}
+
+func (c *etcdConn) OffersHTTP1() bool {
+	socket, ok := c.Conn.(*clientport.Conn)
+	return ok && socket.Offered("http/1.1")
 }
 
 func (c *etcdConn) Established(copies int) error {

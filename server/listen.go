@@ -70,9 +70,10 @@ func (l *listeners) listenEtcd(config *Config) (err error) {
 	if l.tls != nil {
 		base := l.tls.ServerConfig(config.ClientAuth(), nil)
 		secure = &tls.Config{MinVersion: base.MinVersion, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			clientport.RecordOffer(hello)
 			c, err := base.GetConfigForClient(hello)
 			if err == nil {
-				c.NextProtos = []string{"http/1.1", "h2"} // only gRPC clients insist on HTTP/2
+				c.NextProtos = []string{"h2", "http/1.1"}
 			}
 			return c, err
 		}}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,6 +43,8 @@ type Conn struct {
 	stream net.Conn  // what the client reads and writes
 	secure *tls.Conn // the same; nil: plaintext
 	err    error     // why there is no stream
+
+	offer []string // see RecordOffer
 }
 
 // Read implements net.Conn.
@@ -68,7 +71,7 @@ func (c *Conn) open() {
 		return
 	}
 	secure := tls.Server(stream, c.config)
-	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), connKey{}, c), handshakeTimeout)
 	defer cancel()
 	if err := secure.HandshakeContext(ctx); err != nil {
 		c.err = &HandshakeError{err}
@@ -76,6 +79,24 @@ func (c *Conn) open() {
 	}
 	c.stream, c.secure, c.err = secure, secure, nil
 }
+
+// connKey finds the Conn in the context of its handshake.
+type connKey struct{}
+
+// offerMax bounds the application protocols that a connection retains. Clients offer up to three.
+const offerMax = 8
+
+// RecordOffer saves a client's application protocols for [Conn.Offered]. Call it from
+// [tls.Config].GetConfigForClient.
+func RecordOffer(hello *tls.ClientHelloInfo) {
+	if c, ok := hello.Context().Value(connKey{}).(*Conn); ok {
+		c.offer = slices.Clone(hello.SupportedProtos[:min(len(hello.SupportedProtos), offerMax)])
+	}
+}
+
+// Offered reports whether [RecordOffer] saw the protocol. It may be called after a successful Read or
+// Write.
+func (c *Conn) Offered(protocol string) bool { return slices.Contains(c.offer, protocol) }
 
 // CloseWrite ends the sending side. It may be called after a successful Read or Write.
 func (c *Conn) CloseWrite() error {

@@ -47,6 +47,9 @@ type Status struct {
 // Conn is a client's connection. It is safe for concurrent use, and must be closed.
 type Conn interface {
 	net.Conn
+	// OffersHTTP1 reports whether the client offered HTTP/1.1 in a TLS handshake. It may be called
+	// after a successful Read.
+	OffersHTTP1() bool
 	// Established ends the handshake timeout. It fails if the client lacks the required TLS. copies is
 	// how often the transport holds a response in memory.
 	Established(copies int) error

@@ -32,6 +32,7 @@ type cluster struct {
 	t     *testing.T
 	ctx   context.Context
 	ports []*Port
+	https *http.Transport // for JSON requests; nil for plaintext
 
 	accepted atomic.Value // the latest backend.Conn
 	received atomic.Int64 // bytes that the servers have read
@@ -127,6 +128,10 @@ func (c *cluster) post(ctx context.Context, path, body string, header ...string)
 	r := must(http.NewRequestWithContext(ctx, "POST", "http://"+c.Server(0).EtcdAddr()+path, strings.NewReader(body)))
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
+	}
+	if c.https != nil {
+		r.URL.Scheme = "https"
+		return c.https.RoundTrip(r)
 	}
 	return (&http.Transport{DialContext: c.DialContext, DisableKeepAlives: true}).RoundTrip(r)
 }

@@ -28,7 +28,22 @@ var allowances = [...]struct {
 	backend.Release:   {16, 1024, budget.Repair},
 }
 
-// calls counts the gRPC calls of a connection by kind.
+func kindOf(method string, streaming bool) backend.CallKind {
+	switch method {
+	case "Lock", "Campaign":
+		return backend.LongCall
+	case "DeleteRange", "LeaseRevoke", "Unlock", "Resign":
+		return backend.Release
+	case "LeaseKeepAlive":
+		return backend.Renewals
+	}
+	if streaming {
+		return backend.LongCall
+	}
+	return backend.ShortCall
+}
+
+// calls counts the calls of a connection by kind.
 type calls [len(allowances)]atomic.Int32
 
 // enter counts a call until leave, and charges it to the memory budget unless it is free.
@@ -72,13 +87,7 @@ func (p *Port) budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 
 // unaryHandler counts a call until its response has been written.
 func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
-	kind, intercept := backend.ShortCall, p.interceptUnary
-	switch m.MethodName {
-	case "Lock", "Campaign":
-		kind = backend.LongCall
-	case "DeleteRange", "LeaseRevoke", "Unlock", "Resign":
-		kind = backend.Release
-	}
+	kind, intercept := kindOf(m.MethodName, false), p.interceptUnary
 	return func(service any, stream grpc.ServerStream) error {
 		ctx := stream.Context()
 		leave, err := enter(ctx, kind)
@@ -86,7 +95,7 @@ func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
 			return err
 		}
 		var response any
-		in, err := newInput(ctx, true)
+		in, err := newInput(stream, true)
 		if err == nil {
 			ctx = context.WithValue(ctx, admissionKey{}, &in.admission)
 			response, err = m.Handler(service, ctx, func(request any) error { return in.decode(ctx, request) }, intercept)
@@ -101,17 +110,14 @@ func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
 }
 
 func (p *Port) streamHandler(serviceName string, s grpc.StreamDesc) grpc.StreamHandler {
-	kind, info := backend.LongCall, &grpc.StreamServerInfo{FullMethod: "/" + serviceName + "/" + s.StreamName}
-	if s.StreamName == "LeaseKeepAlive" {
-		kind = backend.Renewals
-	}
+	kind, info := kindOf(s.StreamName, true), &grpc.StreamServerInfo{FullMethod: "/" + serviceName + "/" + s.StreamName}
 	return func(service any, stream grpc.ServerStream) error {
 		leave, err := enter(stream.Context(), kind)
 		if err != nil {
 			return err
 		}
 		defer leave()
-		in, err := newInput(stream.Context(), !s.ClientStreams)
+		in, err := newInput(stream, !s.ClientStreams)
 		if err != nil {
 			return err
 		}

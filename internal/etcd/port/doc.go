@@ -1,7 +1,10 @@
 // Package port serves etcd's v3 API, over gRPC and as JSON, on top of a [backend.Server].
 //
-//	connection ──┬─ HTTP/2 preface ──▶ gRPC ──┬─▶ services ──▶ kv.Op ──▶ backend.Client
-//	             └─ HTTP/1 ──────────▶ JSON ──┘
+//	connection ──┬─ only HTTP/2 ──▶ gRPC's server ───────────┬─▶ services ──▶ backend.Client
+//	             └─ otherwise ────▶ net/http: JSON or gRPC ──┘
+//
+// A TLS client that offers both HTTP versions gets HTTP/2 from net/http, and may mix gRPC and JSON.
+// All its responses are charged and limited like JSON.
 //
 // Both transports call the same handlers. The services validate requests as etcd does, and return
 // its exact errors where it has one, because clients compare their text. The package keeps no data.

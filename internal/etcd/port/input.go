@@ -67,7 +67,11 @@ type input struct {
 	single bool // the client sends exactly one message
 }
 
-func newInput(ctx context.Context, single bool) (*input, error) {
+func newInput(stream grpc.ServerStream, single bool) (*input, error) {
+	if raw, ok := stream.(*httpStream); ok {
+		return &input{raw: raw, single: single}, nil
+	}
+	ctx := stream.Context()
 	in := &input{raw: grpc.ServerTransportStreamFromContext(ctx).(rawStream), single: single}
 	if in.raw.RecvCompress() == "" {
 		return in, nil

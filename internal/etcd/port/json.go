@@ -37,7 +37,7 @@ const (
 	jsonReadTimeout = 3 * ioTimeout
 )
 
-// route is a method of the JSON gateway. One of unary and stream is set.
+// route is a method that net/http serves. One of unary and stream is set.
 type route struct {
 	method  string
 	service any
@@ -79,8 +79,8 @@ func pathsOf(service, method string) (paths []string) {
 // olderPaths are the prefixes of earlier etcd releases, which some clients still default to.
 var olderPaths = strings.NewReplacer("/v3beta/", "/v3/", "/v3alpha/", "/v3/")
 
-// ServeHTTP serves the JSON gateway.
-func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// serveJSON serves the JSON gateway and the probes.
+func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	ctx, cancel := context.WithCancel(metadata.NewIncomingContext(r.Context(), metadata.Pairs(
@@ -92,8 +92,16 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	s := newJSONStream(ctx, w, r.Body, r.ContentLength)
 	_ = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)) // on failure, so does the read
-	var err error
-	switch route, known := p.routes[olderPaths.Replace(r.URL.Path)]; {
+	s.multiplexed = r.ProtoMajor == 2
+	route, known := p.routes[olderPaths.Replace(r.URL.Path)]
+	leave, err := enter(ctx, kindOf(route.method, route.stream != nil))
+	if err != nil {
+		s.streaming = route.stream != nil
+		s.fail(statusOf(err))
+		return
+	}
+	defer leave()
+	switch {
 	case r.URL.Path == "/version":
 		err = s.write(fmt.Appendf(nil, `{"etcdserver":%q,"etcdcluster":%q}`, serverVersion, clusterVersion))
 	case r.URL.Path == "/health":
@@ -126,7 +134,9 @@ type jsonStream struct {
 	w                 http.ResponseWriter
 	control           *http.ResponseController
 	streaming, sent   bool
-	started           sync.Once // lifts the read deadline after a stream's first request, unless it has ended
+	multiplexed       bool                // other requests share the connection
+	response          backend.Reservation // like [conn].response, if multiplexed
+	started           sync.Once           // lifts the read deadline after a stream's first request, unless it has ended
 
 	reading sync.Mutex    // held during a read, which may outlast the handler
 	decoder *json.Decoder // reads from s; nil once the request is over
@@ -153,9 +163,7 @@ func (s *jsonStream) Read(p []byte) (int, error) {
 	if s.read >= jsonBytesMax {
 		s.rejected = rpctypes.ErrGRPCRequestTooLarge
 	} else if s.read >= backend.LargeBytes && s.held == nil && s.rejected == nil {
-		if s.rejected = s.await(s.ctx, s.size); s.rejected == nil && !s.streaming {
-			s.rejected = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)) // the wait does not count
-		}
+		s.rejected = s.awaitMemory()
 	}
 	if s.rejected != nil {
 		return 0, s.rejected
@@ -163,6 +171,16 @@ func (s *jsonStream) Read(p []byte) (int, error) {
 	n, err := s.body.Read(p[:min(len(p), backend.LargeBytes)])
 	s.read += n
 	return n, err
+}
+
+// awaitMemory suspends a unary request's read deadline, which HTTP/2 cannot extend once it has passed.
+func (s *jsonStream) awaitMemory() error {
+	if s.streaming {
+		return s.await(s.ctx, s.size)
+	}
+	_ = s.control.SetReadDeadline(time.Time{}) // on failure, so does the next call
+	err := s.await(s.ctx, s.size)
+	return cmp.Or(err, s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)))
 }
 
 func (s *jsonStream) Context() context.Context { return s.ctx }
@@ -190,8 +208,10 @@ func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) 
 // beginStream lets requests and responses overlap. The returned function ends any read in progress.
 func (s *jsonStream) beginStream() (end func()) {
 	s.streaming = true
-	_ = s.control.EnableFullDuplex() // HTTP/1 supports it
-	s.w.Header().Set("Connection", "close")
+	if !s.multiplexed {
+		_ = s.control.EnableFullDuplex() // HTTP/1 supports it
+		s.w.Header().Set("Connection", "close")
+	}
 	return func() {
 		s.started.Do(func() {})
 		_ = s.control.SetReadDeadline(time.Now())
@@ -231,9 +251,12 @@ func (s *jsonStream) SendMsg(m any) error {
 	if r, ok := m.(reserved); ok {
 		defer r.Release()
 		r.Sending()
-		c := connOf(s.ctx)
-		m, c.response = r.message, r.Reservation
-		defer func() { c.response = nil }()
+		response := &s.response
+		if !s.multiplexed { // the connection splits the message, so that it remains one chunk
+			response = &connOf(s.ctx).response
+		}
+		m, *response = r.message, r.Reservation
+		defer func() { *response = nil }()
 	}
 	spaced, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(messageOf(m))
 	if err != nil {
@@ -257,11 +280,14 @@ func (s *jsonStream) write(text []byte) error {
 	const bytesPerSecond = 64 << 10
 	// A client may pause for as long as over gRPC, where it would then miss a ping.
 	_ = s.control.SetWriteDeadline(time.Now().Add(pingAfter + ioTimeout + time.Duration(len(text)/bytesPerSecond)*time.Second))
-	_, err := s.w.Write(text)
-	if err != nil || !s.streaming {
+	_, err := writeReserved(s.w, text, s.response)
+	if err != nil || !s.streaming && !s.multiplexed {
 		return err
 	}
-	return s.control.Flush()
+	if err := s.control.Flush(); err != nil || !s.multiplexed {
+		return err
+	}
+	return s.control.SetWriteDeadline(time.Time{}) // HTTP/2 would reset even an idle stream
 }
 
 // fail sends an error with the fields of both etcd 3.5 and later releases.

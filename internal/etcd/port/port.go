@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"net/http"
 	"slices"
@@ -43,10 +42,11 @@ type Port struct {
 	log    zerolog.Logger
 
 	grpc           *grpc.Server
-	http           http.Server
+	http           *http.Server
 	grpcIn, httpIn *handoff
-	routes         map[string]route
-	closing        context.Context // ends the calls that would otherwise never return
+	routes         map[string]route // of JSON, by path
+	methods        map[string]route // of gRPC, by path
+	closing        context.Context  // ends the calls that would otherwise never return
 	cancel         context.CancelFunc
 	serving        sync.WaitGroup
 
@@ -55,7 +55,7 @@ type Port struct {
 
 // Serve serves the etcd port of s until Close.
 func Serve(s backend.Server, logger zerolog.Logger) *Port {
-	p := &Port{server: s, log: logger, grpcIn: newHandoff(), httpIn: newHandoff(), routes: map[string]route{}}
+	p := &Port{server: s, log: logger, grpcIn: newHandoff(), httpIn: newHandoff(), routes: map[string]route{}, methods: map[string]route{}}
 	p.closing, p.cancel = context.WithCancel(context.Background())
 	p.grpc = grpc.NewServer(
 		grpc.ForceServerCodecV2(newCodec()), grpc.MaxHeaderListSize(16<<10),
@@ -70,14 +70,12 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 		&pb.Maintenance_ServiceDesc: maintenanceService{Port: p}, &lockDesc: p, &electionDesc: p,
 		&healthpb.Health_ServiceDesc: healthService{},
 	} {
-		p.grpc.RegisterService(p.budgeted(desc), service)
+		budgeted := p.budgeted(desc)
+		p.grpc.RegisterService(budgeted, service)
+		p.addMethods(budgeted, service)
 		p.addRoutes(desc, service)
 	}
-	p.http = http.Server{
-		Handler: p, ReadHeaderTimeout: ioTimeout, IdleTimeout: 2 * pingAfter, MaxHeaderBytes: 16 << 10,
-		ErrorLog:    log.New(io.Discard, "", 0), // any client can cause any number of lines
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
-	}
+	p.http = newHTTPServer(p)
 	// Both return only when their listener is closed.
 	p.serving.Go(func() { _ = p.grpc.Serve(p.grpcIn) })
 	p.serving.Go(func() { _ = p.http.Serve(p.httpIn) })
@@ -100,12 +98,13 @@ func (p *Port) Close(ctx context.Context) {
 	p.serving.Wait()
 }
 
-// dispatch passes a connection to the transport that its first bytes select.
+// dispatch passes a connection to the transport that its first bytes select. gRPC's is faster, but
+// cannot serve JSON.
 func (p *Port) dispatch(socket backend.Conn) {
 	c := &conn{Conn: socket, head: bufio.NewReaderSize(socket, 16)}
 	preface, err := c.head.Peek(len("PRI "))
 	to, copies := p.httpIn, jsonCopies
-	if string(preface) == "PRI " {
+	if string(preface) == "PRI " && !socket.OffersHTTP1() {
 		to, copies = p.grpcIn, 1
 	}
 	if err == nil {
@@ -125,21 +124,24 @@ type conn struct {
 	head  *bufio.Reader // larger reads bypass it
 	calls calls
 
-	response backend.Reservation // of the large JSON message that is being written, or nil
+	response backend.Reservation // of the large JSON message that is being written over HTTP/1, or nil
 }
 
 func (c *conn) Read(b []byte) (int, error) { return c.head.Read(b) }
 
-func (c *conn) Write(b []byte) (written int, _ error) {
-	if c.response == nil {
-		return c.Conn.Write(b)
+func (c *conn) Write(b []byte) (int, error) { return writeReserved(c.Conn, b, c.response) }
+
+// writeReserved writes b and reports the progress to r, which may be nil.
+func writeReserved(w io.Writer, b []byte, r backend.Reservation) (written int, _ error) {
+	if r == nil {
+		return w.Write(b)
 	}
 	for part := range slices.Chunk(b, partBytes) {
-		n, err := c.Conn.Write(part)
+		n, err := w.Write(part)
 		if written += n; err != nil {
 			return written, err
 		}
-		c.response.Sent(n)
+		r.Sent(n)
 	}
 	return written, nil
 }
