@@ -62,15 +62,19 @@ func (u Users) Delete(ctx context.Context, name string) error {
 }
 
 // SetPassword changes a user's password. Hashing runs locally and takes tens of milliseconds.
-// Existing sessions remain but need the new password to reconnect. It returns [client.ErrNoNode]
-// for an unknown user.
+// Existing sessions remain but need the new password to reconnect. Setting the current password
+// again disconnects nobody. It returns [client.ErrNoNode] for an unknown user.
 func (u Users) SetPassword(ctx context.Context, name string, password client.Secret) error {
 	if password.IsZero() {
 		return errors.New("the password is empty")
 	}
-	hash := hashOf(password)
+	salt := make([]byte, 16)
+	rand.Read(salt) // never fails: crypto/rand ends the process instead
+	hash := hashOf(password, salt)
 	return u.change(ctx, name, false, func(r *access.UserRecord) error {
-		r.Password = hash
+		if !isHashOf(r.Password, password) {
+			r.Password = hash
+		}
 		return nil
 	})
 }
@@ -136,10 +140,18 @@ const (
 	hashPasses    = 2
 )
 
+// isHashOf reports whether phc is a hash of password at the current cost.
+func isHashOf(phc string, password client.Secret) bool {
+	h, err := access.ParseHash(phc)
+	if err != nil {
+		return false
+	}
+	salt, err := base64.RawStdEncoding.DecodeString(h.Salt)
+	return err == nil && hashOf(password, salt) == phc
+}
+
 // hashOf returns a password's hash in PHC form.
-func hashOf(password client.Secret) string {
-	salt := make([]byte, 16)
-	rand.Read(salt) // never fails: crypto/rand ends the process instead
+func hashOf(password client.Secret, salt []byte) string {
 	hash := argon2.IDKey([]byte(password.Reveal()), salt, hashPasses, hashMemoryKiB, 1, 32)
 	b64 := base64.RawStdEncoding.EncodeToString
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=1$%s$%s", argon2.Version, hashMemoryKiB, hashPasses, b64(salt), b64(hash))
