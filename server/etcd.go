@@ -29,8 +29,8 @@ const (
 	// have no session whose heartbeats would reveal it.
 	etcdCutOffAfter = 3 * ageEvery
 
-	// etcdRequestTimeout is etcd's. Most of its clients do not retry a request that times out.
-	etcdRequestTimeout = 7 * time.Second
+	// etcdIsolatedAfter is how long a server may lack a quorum before requests stop waiting for it.
+	etcdIsolatedAfter = 30 * time.Second
 
 	// etcdLoginsMax bounds the logins on one connection. Only a proxy has more than one.
 	etcdLoginsMax = 64
@@ -197,8 +197,17 @@ func (c *etcdConn) Authenticate(user, password string) (string, error) {
 		return "", etcdError(wire.CodeAuthFailed, "the password is empty")
 	}
 	attempt := login.Attempt{User: user, Secret: wire.Secret(password), Certificate: certificateOf(c.Conn)}
-	if _, err := b.logins.logIn(0, c.RemoteAddr(), attempt, forSession); err != nil {
-		return "", etcdError(state.RefusalOf(err))
+	// The Go client logs in for each stream, so its watches and locks depend on logins in an outage.
+	// Local state suffices then, because each request's token is checked by the state that serves it.
+	if b.checkCutOff() == nil {
+		b.freshness.awaitCurrent()
+	}
+	if _, err := b.logins.logIn(0, c.RemoteAddr(), attempt, forStaleReads); err != nil {
+		code, detail := state.RefusalOf(err)
+		if code == wire.CodeNoQuorum { // on etcd's "no leader", the Go client abandons its watches
+			code = wire.CodeBusy
+		}
+		return "", etcdError(code, detail)
 	}
 	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), nil
 }

@@ -82,6 +82,16 @@ func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
 	return err
 }
 
+func (c *etcdClient) Quorum() etcd.QuorumState {
+	switch {
+	case c.checkCutOff() == nil:
+		return etcd.InQuorum
+	case c.freshness.cutOffFor() < etcdIsolatedAfter:
+		return etcd.QuorumLost
+	}
+	return etcd.Isolated
+}
+
 func (c *etcdClient) LockedOut() bool {
 	return c.replica.published.loginRequired.Load() && c.principal.Who().User == ""
 }
@@ -194,7 +204,7 @@ func (c *etcdClient) awaitCurrent(ctx context.Context) error {
 	if err := c.checkCutOff(); err != nil {
 		return err
 	}
-	timeout := etcdRequestTimeout
+	timeout := etcd.RequestTimeout
 	if deadline, ok := ctx.Deadline(); ok { // leave time to retry the read on another server
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
@@ -259,7 +269,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op) (*kv.Result, error) {
 		propose()
 	}
 	c.submitting.Unlock()
-	await := c.patiently(ctx, etcdRequestTimeout)
+	await := c.patiently(ctx, etcd.RequestTimeout)
 	if w.renews { // the lease may be running out, and another server may have a quorum
 		await = c.freshness.awaitLog
 	}

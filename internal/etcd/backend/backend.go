@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -19,6 +20,9 @@ const (
 	// smallest flow control window.
 	UnreadBytesMax = 64 << 10
 )
+
+// RequestTimeout is etcd's. Most of its clients do not retry a request that times out.
+const RequestTimeout = 7 * time.Second
 
 // ErrNoLogin is the error of an anonymous client in a cluster that requires logins.
 var ErrNoLogin = &znode.Error{Code: znode.CodeNoAuth, Detail: "log in first"}
@@ -74,11 +78,25 @@ const (
 	Release
 )
 
+// QuorumState describes a server's contact with the majority.
+type QuorumState int
+
+const (
+	// InQuorum includes the first seconds of an outage, in which requests are still accepted.
+	InQuorum QuorumState = iota
+	// QuorumLost means that requests are rejected, but an election or a restart may soon end that.
+	QuorumLost
+	// Isolated means that the outage has lasted so long that clients should try another server.
+	Isolated
+)
+
 // Client is one login on a connection. It is safe for concurrent use.
 type Client interface {
 	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
 	// [wire.CodeForgotten] may still take effect, once.
 	Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, Reservation, error)
+	// Quorum returns the state of the client's server.
+	Quorum() QuorumState
 	// LockedOut reports whether the client is anonymous although logins are required.
 	LockedOut() bool
 	// ChargeCall takes the memory for a call until release or the end of the connection. It fails if
