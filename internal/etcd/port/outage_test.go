@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
 
@@ -26,6 +28,54 @@ func TestRequestsWaitOutShortOutage(t *testing.T) {
 		}
 		requests.Wait()
 		c.wantJSON("/v3/kv/put", `{"key":"YQ=="}`, "200 OK") // the server is current again
+	})
+}
+
+func TestRequestsDuringOutageWaitForQuorum(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		e := c.etcd(0)
+		c.wantJSON("/v3/lease/grant", `{"ID":1,"TTL":60}`, "200 OK")
+		c.outage(5 * time.Second)
+		var requests sync.WaitGroup
+		for range 5 {
+			requests.Go(func() { c.wantJSON("/v3/lease/keepalive", `{"ID":1}`, `"TTL":"60"`) })
+			requests.Go(func() { c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "200 OK") })
+			requests.Go(func() { must(e.Put(c.ctx, "a", "")) })
+			time.Sleep(time.Second) // virtual
+		}
+		requests.Wait()
+		if version := must(e.Get(c.ctx, "a")).Kvs[0].Version; version != 5 {
+			t.Errorf("5 puts were applied %d times", version)
+		}
+	})
+}
+
+func TestIsolatedServerFailsFast(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		c.Partition([]int{0}, []int{1, 2})
+		time.Sleep(35 * time.Second) // virtual
+		began := time.Now()
+		c.wantError(errorOf(c.etcd(0).Put(c.ctx, "a", "")), rpctypes.ErrNoLeader)
+		c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "no leader")
+		c.wantJSON("/v3/watch", `{"create_request":{"key":"YQ=="}}`, "no leader")
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the requests took %v", took)
+		}
+	})
+}
+
+func TestFirstWatchWaitsForQuorum(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		c.outage(15 * time.Second)
+		time.Sleep(5 * time.Second) // virtual
+		r := must(c.post(c.ctx, "/v3/watch", `{"create_request":{"key":"YQ=="}}`))
+		defer r.Body.Close()
+		if line := must(bufio.NewReader(r.Body).ReadString('\n')); !strings.Contains(line, `"created":true}`) {
+			t.Errorf("got %s", line)
+		}
 	})
 }
 

@@ -121,10 +121,13 @@ func (w *watchStream) leaves() bool {
 	return requiresLeader(w.out.Context()) || strings.Contains(agent, "grpc-go") || strings.Contains(agent, "grpc-node")
 }
 
-// outlasts waits a moment if err is due to a lost quorum and would end other watches for good. It
-// reports whether to try again.
+// outlasts waits a moment if err is due to a lost quorum and the client would not retry. It
+// reports whether to try again. Only a stream with other watches stays on an isolated server.
 func (w *watchStream) outlasts(err error) bool {
-	if statusOf(err).Code() != codes.Unavailable || len(w.byID) == 0 || w.leaves() || w.server.Status().Err == nil {
+	if statusOf(err).Code() != codes.Unavailable || w.leaves() || w.server.Status().Err == nil {
+		return false
+	}
+	if len(w.byID) == 0 && w.client.Quorum() != backend.QuorumLost {
 		return false
 	}
 	return sleep.For(w.closing, checkEvery) == nil && w.out.Context().Err() == nil
