@@ -30,6 +30,7 @@ SCENARIO ?=
 SIZES ?= 100,1000
 LOAD ?= 10s
 REQUESTS ?= 100000
+ACQUISITIONS ?= 1000000
 
 # In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
@@ -135,8 +136,12 @@ fuzz: ## run every fuzz target for SECONDS=60
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
 		echo "== $$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(SECONDS)s || exit 1; done; done
 
-etcd: ## compare REQUESTS=100000 requests from SEED=n with etcd, and run etcdctl
-	$(GO) test -tags interop ./internal/test/etcdpeer -count 1 -v -timeout 0 -args -etcd.requests $(REQUESTS) -etcd.seed $(SEED)
+etcd: ## compare REQUESTS=100000 requests from SEED=n and the effects of faults with etcd, and run etcdctl
+	$(GO) test -tags interop ./internal/test/etcdpeer -run 'TestInterop|TestFaults' -count 1 -v -timeout 0 -args -etcd.requests $(REQUESTS) -etcd.seed $(SEED)
+
+.PHONY: etcd-idle-watchers
+etcd-idle-watchers: ## resume Go, Java and Python watchers after ACQUISITIONS=1000000 locks and a restart (needs Maven and python3)
+	$(GO) test -vet=off -tags interop ./internal/test/etcdpeer -run TestIdleWatchers -count 1 -v -timeout 60m -args -etcd.acquisitions $(ACQUISITIONS)
 
 zookeeper-suites: build ## run ZooKeeper clients' own suites, AGAINST=coxswain or zookeeper; SUITES=kazoo selects
 	@cd bench/peers && $(GO) test -c -o ../../bin/go-zookeeper.test github.com/go-zookeeper/zk && $(GO) build -o ../../bin/coxsuites ./suites

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -47,6 +48,34 @@ func startCoxswain(t testing.TB, flags ...string) (*process.Cluster, []string) {
 
 // startEtcd starts n servers of the etcd that bench/peers pins, and returns their addresses.
 func startEtcd(t testing.TB, n int, flags ...string) []string {
+	return startEtcdCluster(t, n, flags...).addrs
+}
+
+// etcdCluster implements [servers] for etcd.
+type etcdCluster struct {
+	t        testing.TB
+	addrs    []string
+	commands []*exec.Cmd
+}
+
+func (c *etcdCluster) Pause(i int) error  { return c.commands[i].Process.Signal(syscall.SIGSTOP) }
+func (c *etcdCluster) Resume(i int) error { return c.commands[i].Process.Signal(syscall.SIGCONT) }
+func (c *etcdCluster) Kill(i int) error   { return c.terminate(i, syscall.SIGKILL) }
+func (c *etcdCluster) Stop(i int) error   { return c.terminate(i, syscall.SIGTERM) }
+
+func (c *etcdCluster) terminate(i int, signal os.Signal) error {
+	err := c.commands[i].Process.Signal(signal)
+	_ = c.commands[i].Wait() // it reports the signal
+	return err
+}
+
+func (c *etcdCluster) Run(i int) error {
+	c.commands[i] = exec.Command(c.commands[i].Path, c.commands[i].Args[1:]...)
+	start(c.t, c.commands[i])
+	return nil
+}
+
+func startEtcdCluster(t testing.TB, n int, flags ...string) *etcdCluster {
 	dir, addrs := t.TempDir(), must(ports.Free(2*n))
 	binary := filepath.Join(dir, "etcd")
 	build := exec.Command("go", "build", "-o", binary, ".")
@@ -54,24 +83,26 @@ func startEtcd(t testing.TB, n int, flags ...string) []string {
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building etcd: %v\n%s", err, output)
 	}
+	c := &etcdCluster{t: t, addrs: addrs[:n]}
 	var members []string
 	for i, peer := range addrs[n:] {
 		members = append(members, strconv.Itoa(i)+"=http://"+peer)
 	}
 	for i := range n {
 		client, peer := "http://"+addrs[i], "http://"+addrs[n+i]
-		start(t, exec.Command(binary, slices.Concat([]string{
+		c.commands = append(c.commands, exec.Command(binary, slices.Concat([]string{
 			"--name", strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)), "--log-level", "fatal",
 			"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
 			"--initial-advertise-peer-urls", peer, "--initial-cluster", strings.Join(members, ","),
 		}, flags)...))
+		start(t, c.commands[i])
 	}
 	for _, addr := range addrs[:n] {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		must(dial(t, addr).Get(ctx, "ready"))
 		cancel()
 	}
-	return addrs[:n]
+	return c
 }
 
 // start runs a program until the test ends.
