@@ -53,4 +53,14 @@
 //	the parts of a message are freed one by one, in order           output.go   slow readers are evicted
 //	a message that races with a reset is never freed                output.go   nothing; it is freed once
 //	a handler's peer has the connection's own LocalAddr value       call.go     every call panics
+//
+// # Minor differences from etcd
+//
+//   - An unknown comparison is an error, and an empty transaction is never serializable.
+//   - A sort target without an order sorts before the limit applies. Keys-only results include the
+//     lease, as in etcd 3.5.
+//   - Locking again with the same lease rewrites the key and keeps its place. A waiter whose lease
+//     expires gets an error at once.
+//   - MemberList waits up to two seconds for a silent member, and lacks the URL of one that has been
+//     down since this server started.
 package port
