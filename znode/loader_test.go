@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 // sample returns the records of a tree that has everything.
@@ -109,7 +111,7 @@ func TestLoadDamaged(t *testing.T) {
 		{"touch of a persistent node", func(at func(string) *Record) { at("/p").TouchMS = 1 }, CodeRuntimeInconsistency, "/p"},
 		{"set before created", func(at func(string) *Record) { at("/p").Mzxid = 4 }, CodeRuntimeInconsistency, "/p"},
 		{"child before created", func(at func(string) *Record) { at("/p").Pzxid = 4 }, CodeRuntimeInconsistency, "/p"},
-		{"data too large", func(at func(string) *Record) { at("/p").Data = make([]byte, MaxDataBytes+1) }, CodeRuntimeInconsistency, "/p"},
+		{"data too large", func(at func(string) *Record) { at("/p").Data = make([]byte, nodepath.EtcdValueBytesMax+1) }, CodeRuntimeInconsistency, "/p"},
 		{"root that expires", func(at func(string) *Record) { at("/").Kind = Container }, CodeRuntimeInconsistency, "/"},
 	}
 	for _, test := range tests {
