@@ -59,7 +59,7 @@ func (txn *Txn) version(v int64) int64 {
 }
 
 // storedBytesMax returns the most data that any node can hold. Only etcd keys can be written with
-// more than [MaxDataBytes], but they can be copied or mirrored to any path.
+// more than [MaxDataBytes], but they can be mirrored to any path.
 func (txn *Txn) storedBytesMax() int {
 	if txn.Breaks {
 		return nodepath.EtcdValueBytesMax

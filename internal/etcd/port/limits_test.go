@@ -22,11 +22,13 @@ func TestLargestValueWorksOverNativeProtocol(t *testing.T) {
 		value := strings.Repeat("x", requestBytesMax-16)
 		must(e.Put(ctx, "k", value))
 		data := must(native.Get(ctx, path)).Data
-		must(native.Multi(ctx, client.SetOp(path, data), client.CopyTreeOp(path, "/copy")))
-		if got := must(native.Multi(ctx, client.GetOp("/copy")))[0].Data; string(got) != value {
+		must(native.Multi(ctx, client.SetOp(path, data), client.CopyTreeOp(path, path+"2")))
+		if got := must(native.Multi(ctx, client.GetOp(path+"2")))[0].Data; string(got) != value {
 			t.Errorf("the copy has %d bytes, want %d", len(got), len(value))
 		}
-		c.wantError(errorOf(native.Multi(ctx, client.SetOp("/copy", data))), client.ErrTooLarge)
+		for _, op := range []client.Op{client.SetOp("/etcd", data), client.CopyTreeOp("/etcd", "/old"), client.MoveTreeOp(path, "/old")} {
+			c.wantError(errorOf(native.Multi(ctx, op)), client.ErrTooLarge)
+		}
 	})
 }
 
