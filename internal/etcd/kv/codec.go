@@ -36,8 +36,8 @@ func (op *Op) Append(b []byte) []byte {
 	return b
 }
 
-// depthMax is how deep transactions can nest.
-const depthMax = OpsMax
+// DepthMax is how deep transactions can nest.
+const DepthMax = OpsMax
 
 const opFields, queryFields, compareFields = 13, 8, 8
 
@@ -47,7 +47,7 @@ func (s Span) appendTo(b []byte) []byte { return wire.AppendString(wire.AppendSt
 // transaction. The result does not alias b.
 func Decode(b []byte, opsMax int) (Op, error) {
 	d := wire.NewDecoder(b)
-	op := decode(&d, opsMax, depthMax)
+	op := decode(&d, opsMax, DepthMax)
 	return op, d.End()
 }
 

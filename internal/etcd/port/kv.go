@@ -54,7 +54,7 @@ func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 }
 
 func (s kvService) checkedTxnOp(r *pb.TxnRequest) (kv.Op, error) {
-	op, err := txnOp(r, s.server.TxnOpsMax())
+	op, err := txnOp(r, s.server.TxnOpsMax(), kv.DepthMax)
 	if err != nil {
 		return op, err
 	}

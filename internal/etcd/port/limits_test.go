@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 )
@@ -43,6 +44,13 @@ func TestTransactionLimitIsASetting(t *testing.T) {
 		e := c.etcd(0)
 		c.wantError(errorOf(e.Txn(c.ctx).Then(puts...).Commit()), rpctypes.ErrTooManyOps)
 		must(e.Txn(c.ctx).Then(puts[:limit]...).Commit())
+
+		nested := puts[0]
+		for range kv.DepthMax {
+			nested = clientv3.OpTxn(nil, []clientv3.Op{nested}, nil)
+		}
+		must(e.Do(c.ctx, nested))
+		c.wantError(errorOf(e.Txn(c.ctx).Then(nested).Commit()), rpctypes.ErrTooManyOps)
 	})
 }
 

@@ -506,7 +506,7 @@ func FuzzRequest(f *testing.F) {
 		if newJSONStream(t.Context(), httptest.NewRecorder(), strings.NewReader(body), -1).RecvMsg(r) != nil {
 			return
 		}
-		if op, err := txnOp(r, kv.OpsMax); err == nil {
+		if op, err := txnOp(r, kv.OpsMax, kv.DepthMax); err == nil {
 			footprintOf(&op)
 			must(kv.Decode(op.Append(nil), kv.OpsMax))
 		}

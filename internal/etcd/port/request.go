@@ -87,7 +87,7 @@ func compareOf(r *pb.Compare) (kv.Compare, error) {
 }
 
 // txnOp converts a transaction that may have opsMax conditions, and as many operations per branch.
-func txnOp(r *pb.TxnRequest, opsMax int) (op kv.Op, err error) {
+func txnOp(r *pb.TxnRequest, opsMax, depth int) (op kv.Op, err error) {
 	if opsMax -= max(len(r.GetCompare()), len(r.GetSuccess()), len(r.GetFailure())); opsMax < 0 {
 		return op, rpctypes.ErrGRPCTooManyOps
 	}
@@ -97,13 +97,16 @@ func txnOp(r *pb.TxnRequest, opsMax int) (op kv.Op, err error) {
 			return op, err
 		}
 	}
-	if op.Then, err = branchOps(r.GetSuccess(), opsMax); err == nil {
-		op.Else, err = branchOps(r.GetFailure(), opsMax)
+	if op.Then, err = branchOps(r.GetSuccess(), opsMax, depth); err == nil {
+		op.Else, err = branchOps(r.GetFailure(), opsMax, depth)
 	}
 	return op, err
 }
 
-func branchOps(requests []*pb.RequestOp, opsMax int) (ops []kv.Op, err error) {
+func branchOps(requests []*pb.RequestOp, opsMax, depth int) (ops []kv.Op, err error) {
+	if depth == 0 && len(requests) > 0 {
+		return nil, rpctypes.ErrGRPCTooManyOps
+	}
 	ops = make([]kv.Op, len(requests))
 	for i := 0; i < len(ops) && err == nil; i++ {
 		switch r := requests[i].GetRequest().(type) {
@@ -114,7 +117,7 @@ func branchOps(requests []*pb.RequestOp, opsMax int) (ops []kv.Op, err error) {
 		case *pb.RequestOp_RequestDeleteRange:
 			ops[i], err = deleteOp(r.RequestDeleteRange)
 		case *pb.RequestOp_RequestTxn:
-			ops[i], err = txnOp(r.RequestTxn, opsMax)
+			ops[i], err = txnOp(r.RequestTxn, opsMax, depth-1)
 		default:
 			err = rpctypes.ErrGRPCKeyNotFound // as in etcd
 		}
