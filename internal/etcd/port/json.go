@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -106,10 +107,8 @@ func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 		err = s.write(fmt.Appendf(nil, `{"etcdserver":%q,"etcdcluster":%q}`, serverVersion, clusterVersion))
 	case r.URL.Path == "/health":
 		err = p.serveHealth(s, r.URL.Query().Get("serializable") == "true")
-	case r.URL.Path == "/livez":
-		err = serveProbe(s, nil)
-	case r.URL.Path == "/readyz":
-		err = serveProbe(s, p.server.Status().Err)
+	case slices.Contains(probePaths, r.URL.Path):
+		err = serveProbe(s, p.checkProbe(r.URL))
 	case r.Header.Get("Origin") != "": // any web page could otherwise write to a loopback port
 		err = status.Error(codes.PermissionDenied, "coxswain: requests from web pages are not accepted")
 	case !known:

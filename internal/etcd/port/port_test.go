@@ -270,6 +270,10 @@ func TestWatchLeavesServerWithoutQuorum(t *testing.T) {
 		}
 		c.wantJSON("/health", "", `503 Service Unavailable {"health":"false"`)
 		c.wantJSON("/readyz", "", "503 Service Unavailable")
+		c.wantJSON("/readyz/linearizable_read", "", "503 Service Unavailable")
+		c.wantJSON("/readyz?exclude=data_corruption", "", "503 Service Unavailable")
+		c.wantJSON("/readyz?exclude=linearizable_read", "", "200 OK")
+		c.wantJSON("/livez/serializable_read", "", "200 OK")
 		c.wantJSON("/livez", "", "200 OK")
 		c.wantJSON("/health?serializable=true", "", "200 OK")
 		if got := must(healthpb.NewHealthClient(e.ActiveConnection()).Check(ctx, &healthpb.HealthCheckRequest{})); got.Status != healthpb.HealthCheckResponse_SERVING {

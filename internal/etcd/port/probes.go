@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"net/url"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -22,7 +24,25 @@ func (p *Port) serveHealth(s *jsonStream, serializable bool) error {
 	return s.write(body)
 }
 
-// serveProbe serves /livez or /readyz.
+// quorumCheck is etcd's name for the only check that needs a quorum.
+const quorumCheck = "linearizable_read"
+
+// probePaths are etcd's probes and their individual checks.
+var probePaths = []string{
+	"/livez", "/livez/serializable_read",
+	"/readyz", "/readyz/serializable_read", "/readyz/data_corruption", "/readyz/" + quorumCheck,
+}
+
+// checkProbe returns the reason why a probe fails, or nil. The checks besides quorumCheck pass on any
+// running server, because one that finds its data corrupt exits.
+func (p *Port) checkProbe(u *url.URL) error {
+	if u.Path == "/readyz/"+quorumCheck || u.Path == "/readyz" && !slices.Contains(u.Query()["exclude"], quorumCheck) {
+		return p.server.Status().Err
+	}
+	return nil
+}
+
+// serveProbe serves one of probePaths.
 func serveProbe(s *jsonStream, problem error) error {
 	s.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	if problem == nil {
