@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
@@ -149,13 +151,13 @@ func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity,
 	s.effects = append(s.effects, e)
 }
 
+// deleteBytes is the memory for undoing, reporting and auditing one deletion.
+const deleteBytes = 1 << 10
+
 // extraDeletes returns how many keys the free memory lets a request delete beyond the usual limit.
 // Every replica needs that memory at the same moment, and again if it replays the entry.
 func (s *State) extraDeletes() int {
-	const (
-		deleteBytes = 1 << 10 // for undoing, reporting and auditing one deletion
-		unlimited   = 1 << 30
-	)
+	const unlimited = 1 << 30
 	switch {
 	case s.level < LevelBreaks:
 		return 0
@@ -175,8 +177,9 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 		txn.Veto = directWriter{s, txn.Caller, who.User}
 	}
 	s.changes, failed = s.tree.Transact(txn, s.changes, func(do func(*znode.Op) *znode.Error) (err *znode.Error) {
-		result, err = view.Write(op, s.extraDeletes(), func(op znode.Op) *znode.Error {
-			s.request.Ops = append(s.request.Ops, op)
+		result, err = view.Write(op, s.extraDeletes(), func(op znode.Op, following int) *znode.Error {
+			// Growing step by step would leave four times the final size as garbage.
+			s.request.Ops = append(slices.Grow(s.request.Ops, 1+following), op)
 			return do(&s.request.Ops[len(s.request.Ops)-1])
 		})
 		return err
@@ -187,7 +190,9 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 	if own := len(s.changes); own > 0 {
 		first := len(s.effects)
 		s.commit(txn, s.changes)
-		for _, c := range s.effects[first].Changes[own:] { // the keys of a revoked lease
+		leased := s.effects[first].Changes[own:] // the keys of a revoked lease
+		s.request.Ops = slices.Grow(s.request.Ops, len(leased))
+		for _, c := range leased {
 			s.request.Ops = append(s.request.Ops, znode.Op{Kind: znode.OpDelete, Path: c.Path})
 		}
 	}

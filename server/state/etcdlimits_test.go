@@ -1,6 +1,7 @@
 package state
 
 import (
+	"runtime"
 	"strconv"
 	"testing"
 
@@ -53,5 +54,21 @@ func TestEtcdRangeDeleteIsLimitedByFreeMemory(t *testing.T) {
 		if left, _ := r.s.Tree().Descendants(etcdSpace.Keys); code != c.code || left != c.left {
 			t.Errorf("with %d bytes free: %v and %d keys, want %v and %d", c.free, code, left, c.code, c.left)
 		}
+	}
+}
+
+// The garbage counts too, because the collector cannot keep up with a delete.
+func TestEtcdRangeDeleteAllocatesWithinItsAllowance(t *testing.T) {
+	const keys = znode.MaxTreeNodes
+	r := newReplicaAt(t, LevelEtcd) // without the record of deletions, whose size is fixed
+	for first := 0; first < keys; first += 100 {
+		r.applyEtcd(r.etcdEntry(putKeys(first, 100)))
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	code := r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Delete, Span: kv.Span{Key: "0", End: kv.Unbounded}}))
+	runtime.ReadMemStats(&after)
+	if bytes := (after.TotalAlloc - before.TotalAlloc) / keys; code != wire.CodeOK || bytes > deleteBytes {
+		t.Errorf("%v after allocating %d bytes per key, want OK and at most %d", code, bytes, deleteBytes)
 	}
 }

@@ -17,19 +17,19 @@ func (v *View) Read(op *Op) (*Result, *znode.Error) {
 
 // Write runs op as transaction v.Revision+1, and passes its changes to do, which applies them to
 // v.Tree. After an error the caller must roll them back. op may delete extraDeletes keys in addition
-// to its [znode.MaxTreeNodes] changes.
-func (v *View) Write(op *Op, extraDeletes int, do func(znode.Op) *znode.Error) (*Result, *znode.Error) {
+// to its [znode.MaxTreeNodes] changes. following counts the changes that are known to come next.
+func (v *View) Write(op *Op, extraDeletes int, do func(op znode.Op, following int) *znode.Error) (*Result, *znode.Error) {
 	return (&evaluation{View: *v, budget: writeScanMax, extraDeletes: extraDeletes, apply: do}).run(op)
 }
 
 // evaluation is one request in progress.
 type evaluation struct {
 	View
-	apply   func(znode.Op) *znode.Error
+	apply   func(op znode.Op, following int) *znode.Error
 	budget  int // keys that may still be visited
 	changes int
 
-	extraDeletes int // see [View.Write]
+	extraDeletes, following int // see [View.Write]
 }
 
 func (e *evaluation) run(op *Op) (*Result, *znode.Error) {
@@ -123,7 +123,7 @@ func (e *evaluation) do(op znode.Op) *znode.Error {
 	if e.changes > znode.MaxTreeNodes+e.extraDeletes {
 		return e.tooManyChanges(op.Path)
 	}
-	return e.apply(op)
+	return e.apply(op, e.following)
 }
 
 func (e *evaluation) tooManyChanges(path string) *znode.Error {
@@ -209,6 +209,7 @@ func (e *evaluation) delete(op *Op, r *Result) (err *znode.Error) {
 	}
 	r.Nodes, r.Count, err = e.scan(in, nil, math.MaxInt, &e.budget)
 	for i := 0; i < len(r.Nodes) && err == nil; i++ {
+		e.following = len(r.Nodes) - 1 - i
 		err = e.do(znode.Op{Kind: znode.OpDelete, Path: r.Nodes[i].Path()})
 	}
 	return err

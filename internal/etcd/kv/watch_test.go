@@ -72,7 +72,7 @@ func (w *world) change(rng *rand.Rand) {
 		case roll < 75: // pushes the keys' changes out of the history
 			op = Op{Kind: Grant, Lease: rng.Int64()}
 		}
-		_, err := w.Write(&op, 0, func(op znode.Op) *znode.Error { return do(&op) })
+		_, err := w.Write(&op, 0, func(op znode.Op, _ int) *znode.Error { return do(&op) })
 		return err
 	})
 }
