@@ -96,6 +96,7 @@ func (l *Log) AnsweredBriefly(w *Write, code wire.Code, zxid znode.Zxid, results
 
 func (l *Log) add(r record, bytes int) {
 	r.time = time.Now()
+	bytes = min(bytes, queueBytesMax/2) // an etcd range delete can exceed the whole queue
 	l.mu.Lock()
 	if l.bytes+bytes > queueBytesMax && len(l.queue) > 0 {
 		l.lost++
@@ -137,8 +138,10 @@ func (l *Log) write() {
 			l.take()
 		}
 		for l.lines.Len() < linesBytes && len(l.taken) > 0 {
-			l.taken[0].appendTo(&l.lines)
-			l.taken = l.taken[1:]
+			if l.taken[0].appendTo(&l.lines) {
+				l.taken[0] = record{} // release its operations
+				l.taken = l.taken[1:]
+			}
 		}
 		n, err := l.file.write(l.lines.Bytes())
 		l.lines.Next(n)

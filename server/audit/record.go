@@ -69,6 +69,7 @@ type record struct {
 	outcome  []byte
 	replayed bool
 	lost     int // or this many records that were lost
+	next     int // the first operation of write that has no line yet
 }
 
 // line is one line of the file.
@@ -88,8 +89,8 @@ type line struct {
 	Replayed  bool   `json:"replayed,omitempty"` // a retry that changed nothing
 }
 
-// appendTo appends the lines of r.
-func (r *record) appendTo(b *bytes.Buffer) {
+// appendTo appends the next lines of r, until b holds about linesBytes.
+func (r *record) appendTo(b *bytes.Buffer) (complete bool) {
 	l := line{Time: r.time.UTC().Format("2006-01-02T15:04:05.000000Z"), User: r.client.User, Super: r.client.Super, Address: r.client.Address, Result: r.result.Name(), Replayed: r.replayed}
 	if r.client.Session != 0 {
 		l.Session = r.client.Session.String()
@@ -102,12 +103,14 @@ func (r *record) appendTo(b *bytes.Buffer) {
 		l.Operation = "login"
 		l.appendTo(b)
 	default:
-		r.write.appendTo(b, l, r.outcome)
+		r.next = r.write.appendTo(b, l, r.outcome, r.next)
 	}
+	return r.next == 0
 }
 
 // appendTo appends a line for each operation that changes something, or was to change it.
-func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte) {
+// It starts at operation first. If b fills up, it returns the operation to continue at, otherwise 0.
+func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte, first int) (next int) {
 	reply, err := wire.DecodeServerFrame(append(wire.AppendUint(wire.AppendUint(wire.AppendArray(nil, 5), uint64(wire.Reply)), 0), outcome...))
 	if err != nil { // impossible: this server has made it
 		l.Result = err.Error()
@@ -115,7 +118,10 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte) {
 		l.Zxid = uint64(reply.Zxid)
 	}
 	ops, paths := w.carriedOut(reply)
-	for i := range ops {
+	for i := first; i < len(ops); i++ {
+		if i > first && b.Len() >= linesBytes {
+			return i
+		}
 		op, one := &ops[i], l
 		if op.kind == znode.OpCheck || op.kind == znode.OpRead {
 			continue
@@ -130,7 +136,7 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte) {
 		one.appendTo(b)
 	}
 	if len(w.ops)+len(w.otherwise) > 0 {
-		return
+		return 0
 	}
 	l.Operation = w.kind.String()
 	if w.kind == wire.RotateToken && l.User != "" {
@@ -143,6 +149,7 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte) {
 		l.Target = w.target.String()
 	}
 	l.appendTo(b)
+	return 0
 }
 
 // carriedOut returns the operations that were carried out, or have failed, and after a success the paths of their results.
