@@ -38,6 +38,12 @@ func isolated() []Replacement {
 			Old:  "	if debug.disablethp != 0 {\n",
 			New:  "	madvise(v, n, _MADV_HUGEPAGE)\n	if debug.disablethp != 0 {\n",
 		},
+		{ // The collector would adapt this size. Growing each goroutine's stack costs 4% of a run.
+			File: "GOROOT/runtime/stack.go",
+			Old:  "var startingStackSize uint32 = fixedStack\n",
+			New:  "var startingStackSize uint32 = 8 << 10\n",
+		},
+		{File: "GOROOT/runtime/proc.go", Old: "newg = malg(stackMin)", New: "newg = malg(int32(startingStackSize))"},
 		{ // Dragonboat's large buffers stay nearly empty, so clearing huge pages for them is wasted.
 			File: "GOROOT/runtime/malloc.go",
 			Old:  "	span := c.allocLarge(size, typ == nil || !typ.Pointers())\n",

@@ -203,7 +203,9 @@ func (e *etcdChecker) checkError(r etcdRequest, got error) {
 	case is(rpctypes.ErrGRPCNoLeader):
 		return // it must have no effect
 	case !slices.ContainsFunc(modelErrors, is):
-		e.unknown = append(e.unknown, r)
+		if read == nil {
+			e.unknown = append(e.unknown, r)
+		}
 		return
 	}
 	revisions := []int64{r.sent}

@@ -23,7 +23,7 @@ type nodeImage struct {
 }
 
 func imageOf(tree *znode.Tree, root string) image {
-	all := image{}
+	all := make(image, tree.Len())
 	for n := range walk(tree, root) {
 		if r := n.Record(); !access.Reserved(r.Path) {
 			all[nodepath.Rebase(r.Path, root, "/")] = nodeImage{
@@ -44,23 +44,32 @@ func (m image) durable() image {
 
 // before returns the nodes that precede next, or all if that is empty.
 func (m image) before(next string) image {
+	if next == "" {
+		return m
+	}
 	part := maps.Clone(m)
-	maps.DeleteFunc(part, func(path string, _ nodeImage) bool { return next != "" && nodepath.Compare(path, next) >= 0 })
+	maps.DeleteFunc(part, func(path string, _ nodeImage) bool { return nodepath.Compare(path, next) >= 0 })
 	return part
 }
 
 // difference describes the first node in which m is not a copy of original, or returns "". A copy's
 // counter may be ahead.
 func (m image) difference(original image) string {
+	copies := func(got, want nodeImage) bool {
+		got.Counter = min(got.Counter, want.Counter)
+		got.Czxid = want.Czxid
+		return got == want
+	}
+	if maps.EqualFunc(m, original, copies) {
+		return ""
+	}
 	both := maps.Clone(m)
 	maps.Copy(both, original)
 	for _, path := range slices.Sorted(maps.Keys(both)) {
 		got, copied := m[path]
 		want, exists := original[path]
-		got.Counter = min(got.Counter, want.Counter)
-		got.Czxid = want.Czxid
-		if got != want || copied != exists {
-			return fmt.Sprintf("%s is %+v (exists: %t), want %+v (exists: %t)", path, m[path], copied, want, exists)
+		if !copies(got, want) || copied != exists {
+			return fmt.Sprintf("%s is %+v (exists: %t), want %+v (exists: %t)", path, got, copied, want, exists)
 		}
 	}
 	return ""

@@ -13,8 +13,10 @@ import (
 type preemption struct {
 	// A site's nth visit pauses with a probability of rate/n. Rare paths, such as a membership
 	// change, thus get about as many pauses as the busiest loop.
-	rate  float64
-	sites map[uintptr]*codeSite // nil for code that is never preempted
+	rate float64
+	// sites is nil for code that is never preempted. Its keys are the low bits of an address, because
+	// the overlay makes 64-bit keys slow to hash.
+	sites map[uint32]*codeSite
 }
 
 type codeSite struct {
@@ -23,7 +25,7 @@ type codeSite struct {
 }
 
 func newPreemption(rng *rand.Rand) preemption {
-	return preemption{rate: oneOf(rng, 0, 0.05, 0.3), sites: map[uintptr]*codeSite{}}
+	return preemption{rate: oneOf(rng, 0, 0.05, 0.3), sites: map[uint32]*codeSite{}}
 }
 
 const (
@@ -38,7 +40,7 @@ var (
 )
 
 func (w *world) siteAt(pc uintptr) *codeSite {
-	s, known := w.preemption.sites[pc]
+	s, known := w.preemption.sites[uint32(pc)]
 	if known {
 		return s
 	}
@@ -47,7 +49,7 @@ func (w *world) siteAt(pc uintptr) *codeSite {
 	if slices.ContainsFunc(preempted, contains) && !slices.ContainsFunc(neverPreempted, contains) {
 		s = &codeSite{slow: w.oneIn(slowSites)}
 	}
-	w.preemption.sites[pc] = s
+	w.preemption.sites[uint32(pc)] = s
 	return s
 }
 

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -124,7 +125,7 @@ func runApart(t *testing.T, seed uint64, shift int) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "simulation")
+	dir, err := os.MkdirTemp(scratchDir(), "simulation")
 	if err != nil {
 		return nil, err
 	}
@@ -142,6 +143,17 @@ func runApart(t *testing.T, seed uint64, shift int) (*Result, error) {
 	os.Stdout.Write(logged)
 	result := &Result{CPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 	return result, json.NewDecoder(bytes.NewReader(line)).Decode(result)
+}
+
+// scratchDir returns the parent of the runs' directories, or "" for the default. A memory file system
+// saves a tenth of the CPU time, but a container's is often too small.
+func scratchDir() string {
+	const dir, freeBytesMin = "/dev/shm", 1 << 30
+	var fs syscall.Statfs_t
+	if os.Getenv("TMPDIR") != "" || syscall.Statfs(dir, &fs) != nil || fs.Bavail*uint64(fs.Bsize) < freeBytesMin {
+		return ""
+	}
+	return dir
 }
 
 // complaint matches a line with which a test, the runtime or a hung run reports a failure.
