@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// preemptible lets a simulation pause the goroutines of a process before they lock a mutex, use a
-// typed atomic, send on or close a channel, or select. In a program without data races, those are
-// the steps whose order other goroutines can observe.
+// preemptible lets a simulation pause the goroutines of a process before they lock a mutex, use an
+// atomic or a channel, or select. In a program without data races, those are the steps whose order
+// other goroutines can observe.
 func preemptible() []Replacement {
 	all := []Replacement{
 		{File: "GOROOT/runtime/simpreempt.go", New: preemptRuntime},
@@ -16,10 +16,14 @@ func preemptible() []Replacement {
 		preemptAt("runtime/chan.go", "chansend1(c *hchan, elem unsafe.Pointer)"),
 		preemptAt("runtime/chan.go", "closechan(c *hchan)"),
 		preemptAt("runtime/chan.go", "selectnbsend(c *hchan, elem unsafe.Pointer) (selected bool)"),
+		preemptAt("runtime/chan.go", "chanrecv1(c *hchan, elem unsafe.Pointer)"),
+		preemptAt("runtime/chan.go", "chanrecv2(c *hchan, elem unsafe.Pointer) (received bool)"),
+		preemptAt("runtime/chan.go", "selectnbrecv(elem unsafe.Pointer, c *hchan) (selected, received bool)"),
 		preemptAt("runtime/select.go", "selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, block bool) (int, bool)"),
 		preemptAt("sync/mutex.go", "(m *Mutex) Lock()"),
 		preemptAt("sync/rwmutex.go", "(rw *RWMutex) Lock()"),
 		preemptAt("sync/rwmutex.go", "(rw *RWMutex) RLock()"),
+		preemptAt("sync/rwmutex.go", "(rw *RWMutex) TryRLock() bool"),
 	}
 	for _, t := range [][2]string{
 		{"Bool", "bool"}, {"Pointer[T]", "*T"}, {"Int32", "int32"}, {"Int64", "int64"}, {"Uint32", "uint32"}, {"Uint64", "uint64"},
@@ -32,7 +36,37 @@ func preemptible() []Replacement {
 			all = append(all, preemptAt("sync/atomic/type.go", "(x *"+t[0]+") "+strings.ReplaceAll(method, "V", t[1])))
 		}
 	}
-	return all
+	return append(all, preemptAtomicFunctions()...)
+}
+
+// preemptAtomicFunctions covers the function-style atomics, which Dragonboat uses. The compiler
+// replaces calls of those functions by name, so each is renamed and a variable takes its place.
+// AddInt32 and CompareAndSwapInt32 stay, because they implement sync.Mutex.
+func preemptAtomicFunctions() (all []Replacement) {
+	const (
+		dir   = goTree + "sync/atomic/"
+		load  = "(p *V) V { simPreempt(); return F(p) }"
+		store = "(p *V, v V) { simPreempt(); F(p, v) }"
+		swap  = "(p *V, v V) V { simPreempt(); return F(p, v) }"
+	)
+	variables := "package atomic\n"
+	for _, t := range []struct{ name, file string }{{"Int32", "doc.go"}, {"Uint32", "doc.go"}, {"Uint64", "doc_64.go"}} {
+		for _, op := range []struct{ name, literal, methodArgs string }{
+			{"Load", load, "(&x.v) }"}, {"Store", store, "(&x.v, val)"}, {"Swap", swap, "(&x.v, new)"}, {"Add", swap, "(&x.v, delta)"},
+		} {
+			name := op.name + t.name
+			if name == "AddInt32" {
+				continue
+			}
+			rename := func(file, before, after string) Replacement {
+				return Replacement{File: dir + file, Old: before + name + after, New: before + "raw" + name + after}
+			}
+			all = append(all, rename(t.file, "func ", "("), rename("asm.s", "TEXT ·", "("), rename("type.go", " ", op.methodArgs))
+			literal := strings.NewReplacer("V", strings.ToLower(t.name), "F", "raw"+name).Replace(op.literal)
+			variables += fmt.Sprintf("var %s = func%s\n", name, literal)
+		}
+	}
+	return append(all, Replacement{File: dir + "simfunctions.go", New: variables})
 }
 
 // preemptAt begins a function with a call of simPreempt, which needs it to have a stack frame.
