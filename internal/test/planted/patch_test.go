@@ -18,6 +18,10 @@ import (
 
 var patch = flag.String("planted.patch", "", "a diff against the project's root, given by its absolute `path`")
 
+// violation matches a rule that a run has broken, with its time, or a property of a client history.
+// A failure of the simulation itself, such as an undecided history or a timeout, is not a catch.
+const violation = `seed \d+: (at \S+|(\S+: )?P\d+): `
+
 // TestPatchIsCaught plants the bug in a patch file, and runs CI's seeds until the first one fails.
 func TestPatchIsCaught(t *testing.T) {
 	if *patch == "" {
@@ -30,8 +34,8 @@ func TestPatchIsCaught(t *testing.T) {
 	catch(t, tree, time.Hour, Bug{
 		Breaks: *patch, Edits: editsOf(t, tree, *patch),
 		Suite: Suite{
-			Package: "./internal/test/simulation", Run: ".", Deterministic: true, Words: `seed \d+: |no run had `,
-			Args: []string{"-simulation.failfast", "-simulation.runs", "40", "-simulation.seed", "1", "-simulation.twice", "5"},
+			Package: "./internal/test/simulation", Run: ".", Deterministic: true, Words: violation,
+			Args: []string{"-simulation.failfast", "-simulation.runs", "40", "-simulation.seed", "1"},
 		},
 	})
 }

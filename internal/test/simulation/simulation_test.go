@@ -34,7 +34,7 @@ var (
 	twice      = flag.Int("simulation.twice", 0, "run this many of the seeds twice and compare their traces")
 	traceFile  = flag.String("simulation.trace", "", "write every event to this `file`, given by its absolute path")
 	verbose    = flag.Bool("simulation.verbose", false, "print the faults and the log's messages")
-	failFast   = flag.Bool("simulation.failfast", false, "stop at the first seed that fails")
+	failFast   = flag.Bool("simulation.failfast", false, "stop at the first seed that fails, and require no situations")
 	shift      = flag.Int("simulation.shift", 0, "internal: move the heap by this many objects of each size")
 	child      = flag.Bool("simulation.child", false, "internal: make one run in this process")
 )
@@ -77,8 +77,11 @@ func overSeeds(t *testing.T, n int, run func(*testing.T, Config) *Result, requir
 	var failures atomic.Int32
 	var running errgroup.Group
 	running.SetLimit(runtime.GOMAXPROCS(0))
-	for i := 0; i < n && failures.Load() < failuresMax && !(*failFast && t.Failed()); i++ {
+	for i := range n {
 		running.Go(func() error {
+			if failures.Load() >= failuresMax || *failFast && t.Failed() {
+				return nil
+			}
 			seed := first + uint64(i)
 			if err := checkSeed(t, seed, i < *twice, total); err != nil {
 				failures.Add(1)
@@ -91,7 +94,7 @@ func overSeeds(t *testing.T, n int, run func(*testing.T, Config) *Result, requir
 	running.Wait()
 	fmt.Printf("%s: %d failed, %v\n", t.Name(), failures.Load(), total)
 	for _, what := range required {
-		if total.counts[what] == 0 && *runs >= campaignRuns && failures.Load() == 0 {
+		if total.counts[what] == 0 && *runs >= campaignRuns && failures.Load() == 0 && !*failFast {
 			t.Errorf("no run had the situation %q", what)
 		}
 	}
