@@ -47,21 +47,24 @@ func (k *clock) step(by time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.reading += by
-	// Servers take a longer leap for a suspension, of which one step of the cluster clock counts.
-	k.past = append(k.past, skew{time.Now(), time.Now(), min(by, clockStepMax)})
+	k.past = append(k.past, skew{time.Now(), time.Now(), by})
 }
 
 func (k *clock) drift() skew {
 	return skew{k.from, time.Now(), time.Duration(float64(time.Since(k.from)) * (k.rate - 1))}
 }
 
-// skewSince returns how much the clock has gained since t, and how much it has lost.
-func (k *clock) skewSince(t time.Time) (gained, lost time.Duration) {
+// skewSince returns how much the clock has gained since t, and how much it has lost. Servers take a
+// leap beyond clockStepMax for a suspension, so it counts only as the given duration.
+func (k *clock) skewSince(t time.Time, suspension time.Duration) (gained, lost time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, s := range append(k.past, k.drift()) {
 		if s.to.Before(t) {
 			continue
+		}
+		if s.from.Equal(s.to) && s.by > clockStepMax {
+			s.by = suspension
 		}
 		if s.from.Before(t) {
 			s.by = time.Duration(float64(s.by) * float64(s.to.Sub(t)) / float64(s.to.Sub(s.from)))

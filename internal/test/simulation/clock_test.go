@@ -35,7 +35,7 @@ func TestClock(t *testing.T) {
 		k.setRate(0.5)
 		time.Sleep(time.Second)
 		// The last 0.8 s of running fast, one step for the leap, and the slow second.
-		gained, lost := k.skewSince(begun.Add(2 * time.Second))
+		gained, lost := k.skewSince(begun.Add(2*time.Second), clockStepMax)
 		if (gained-1200*time.Millisecond).Abs() > time.Microsecond || lost != 500*time.Millisecond {
 			t.Errorf("it has gained %v and lost %v, want 1.2s and 500ms", gained, lost)
 		}

@@ -53,10 +53,10 @@ func (k *keyedWriter) follow(s *step) {
 		fmt.Sscan(string(c.New.Data()), &i)
 		w := k.writes[i]
 		switch last, used := k.latest[w.key]; {
-		case w.rejected && !k.lasted(w.created, overlay.KeyRetention):
+		case w.rejected && !k.model.elapsed(w.created, overlay.KeyRetention):
 			k.fail("K1: the write with key %s is applied after it was rejected", w.key)
 		case !used || 0 < last.sequence && last.sequence < w.sequence:
-		case k.lasted(last.at, overlay.KeyRetention):
+		case k.model.elapsed(last.at, overlay.KeyRetention):
 			k.count("expired key reused")
 		default:
 			k.fail("K1: key %s is applied with sequence %d, %v after sequence %d", w.key, w.sequence, time.Since(last.at), last.sequence)
@@ -102,7 +102,7 @@ func (k *keyedWriter) write(ctx context.Context, c *client.Client) {
 		k.count("keyed write replayed")
 	case errors.Is(err, client.ErrBadVersion):
 		w.rejected = true
-		if appliedBefore && !k.lasted(w.created, overlay.KeyRetention) {
+		if appliedBefore && !k.model.elapsed(w.created, overlay.KeyRetention) {
 			k.fail("K2: the write with key %s is rejected after it was applied", w.key)
 		}
 	case errors.Is(err, client.ErrKeyReused):

@@ -32,6 +32,7 @@ type sessionModel struct {
 	touched  map[string]time.Time // TTL nodes, by path
 	clock    session.Clock
 	ticked   time.Time
+	gains    []skew // the steps of the cluster clock that were longer than the true time
 }
 
 type modelLease struct {
@@ -58,18 +59,34 @@ func newSessionModel(s *servers) *sessionModel {
 	return m
 }
 
-// lasted reports whether d can have been measured since t, by the leaders and the given servers.
-func (c *cluster) lasted(t time.Time, d time.Duration, servers ...session.Server) bool {
+// lasted reports whether d can have been measured since t, by the leaders and the given servers. See
+// [clock.skewSince] for suspension.
+func (c *cluster) lasted(t time.Time, d, suspension time.Duration, servers ...session.Server) bool {
 	for _, n := range c.nodes {
 		if n == c.leader || !n.ledUntil.Before(t) || slices.Contains(servers, session.Server(n.id)) {
-			gained, _ := n.clock.skewSince(t)
+			gained, _ := n.clock.skewSince(t, suspension)
 			d -= gained
 		}
 	}
 	return time.Since(t) >= d-rounding
 }
 
+// elapsed reports whether the cluster clock can have measured d since t. It does not allow for a step
+// that began before t, because the service must pad its deadlines for that one.
+func (m *sessionModel) elapsed(t time.Time, d time.Duration) bool {
+	for _, gain := range m.gains {
+		if !gain.from.Before(t) {
+			d -= gain.by
+		}
+	}
+	return time.Since(t) >= d-rounding
+}
+
 func (m *sessionModel) follow(s *step) {
+	if slices.ContainsFunc(s.effects, func(e state.Effect) bool { return e.Kind == state.Ticked }) {
+		m.sampleClients()
+		m.tick() // before the expiries that it causes
+	}
 	for i := range s.effects {
 		switch e := &s.effects[i]; e.Kind {
 		case state.Renewed:
@@ -84,9 +101,6 @@ func (m *sessionModel) follow(s *step) {
 				m.expire(e.Session, e.Zxid)
 			}
 			delete(m.sessions, e.Session)
-		case state.Ticked:
-			m.sampleClients()
-			m.tick()
 		case state.Replied:
 			if e.Replayed {
 				m.count("reply replayed")
@@ -111,7 +125,7 @@ func (m *sessionModel) renew(e *state.Effect) {
 
 func (m *sessionModel) endLease(server session.Server) {
 	lease := m.leases[server]
-	if !m.lasted(lease.renewed, serverLease) {
+	if !m.elapsed(lease.renewed, serverLease) {
 		m.fail("S2: the lease of server %d ends %v after its renewal", server, time.Since(lease.renewed))
 	}
 	lease.ended = true
@@ -159,9 +173,9 @@ func (m *sessionModel) expire(id session.ID, zxid znode.Zxid) {
 		m.count("detached session expired")
 	}
 	switch {
-	case !m.lasted(s.reliedOn, s.timeout, s.server):
+	case !m.lasted(s.reliedOn, s.timeout, clockStepMax, s.server):
 		m.fail("S3: session %v expires %v after a request that its client relies on; the timeout is %v", id, time.Since(s.reliedOn), s.timeout)
-	case !m.lasted(s.detached, s.timeout):
+	case !m.elapsed(s.detached, s.timeout):
 		m.fail("S3: session %v expires %v after it was detached; the timeout is %v", id, time.Since(s.detached), s.timeout)
 	}
 }
@@ -194,7 +208,7 @@ func (m *sessionModel) sample(c *client.Client) {
 		return
 	}
 	s.reliedOn = sent
-	_, lost := m.nodes[info.Server-1].clock.skewSince(lease.renewed)
+	_, lost := m.nodes[info.Server-1].clock.skewSince(lease.renewed, 0)
 	if late := sent.Sub(lease.renewed); late > serverLease-serverLease/driftMargin+lost+rounding {
 		m.fail("S4: session %v relies on a request sent %v after the lease of server %d was last renewed", info.ID, late, info.Server)
 	}
@@ -203,8 +217,12 @@ func (m *sessionModel) sample(c *client.Client) {
 // tick checks that the cluster clock is no faster than the servers' clocks.
 func (m *sessionModel) tick() {
 	clock := m.truth.st.Sessions().Clock()
-	if step := time.Duration(clock-m.clock) * time.Millisecond; step <= 0 || step > clockStepMax || !m.lasted(m.ticked, step) {
+	step := time.Duration(clock-m.clock) * time.Millisecond
+	if step <= 0 || step > clockStepMax || !m.lasted(m.ticked, step, clockStepMax) {
 		m.fail("S2: the cluster clock advances by %v after %v", step, time.Since(m.ticked))
+	}
+	if gain := step - time.Since(m.ticked); gain > 0 {
+		m.gains = append(m.gains, skew{m.ticked, time.Now(), gain})
 	}
 	m.clock, m.ticked = clock, time.Now()
 }
@@ -216,7 +234,9 @@ func (m *sessionModel) followTTL(c znode.Change, requested bool) {
 		m.touched[c.Path] = time.Now()
 	case c.New == nil && c.Old.Kind() == znode.TTL && !requested:
 		m.count("TTL expired")
-		if ttl := time.Duration(c.Old.Record().TTLMS) * time.Millisecond; !m.lasted(m.touched[c.Path], ttl) {
+		// The leader also times TTLs on its own clock, but must start over after a suspension.
+		ttl := time.Duration(c.Old.Record().TTLMS) * time.Millisecond
+		if !m.elapsed(m.touched[c.Path], ttl) && !m.lasted(m.touched[c.Path], ttl, 0) {
 			m.fail("S5: %s expires %v after it was renewed for %v", c.Path, time.Since(m.touched[c.Path]), ttl)
 		}
 	}
