@@ -16,6 +16,7 @@ func scaled() []Replacement {
 		scale("server/backlog.go", "promptEventsMax", 1),
 		scale("server/backlog.go", "turnEvents", 1),
 		scale("server/watch/limits.go", "audienceMin", 1),
+		scale("internal/etcd/port/watch.go", "progressEvery", int64(400*time.Millisecond)),
 		scale("server/consensus/transport/limits.go", "windowBytes", 48<<10),
 		scale("server/internal/native/changes.go", "batchBytes", 600),
 		scale("server/state/limits.go", "keyRetentionMS", KeyRetention.Milliseconds()),
@@ -26,6 +27,7 @@ func scaled() []Replacement {
 		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
 		scale("znode/release.go", "releaseNodesMax", 4),
 		scale("znode/replicate.go", "replicateDeletesMax", 8),
+		{File: "internal/deletions/record.go", Old: "\tentriesMax ", New: "\tentriesMax = 48 // "},
 		{File: "internal/etcd/kv/watch.go", Old: "const pollChangesMax, pollBytesMax = ", New: "const pollChangesMax, pollBytesMax = 4, 1 << 10 // "},
 	}
 }

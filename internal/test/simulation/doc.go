@@ -30,7 +30,7 @@
 //	Q1  A subtree stays within its quota, whose usage is exact.
 //	E1  Each change of etcd's keys is an expiry, or the effect of a request that has no other.
 //	E2  Each response to an etcd request is the model's at the revision in its header.
-//	E3  An etcd watch reports exactly the model's events, or ends.
+//	E3  An etcd watch reports exactly the model's events, until it is canceled or compacted.
 //	E4  The oldest contender holds an etcd lock or leads an election.
 //	B1  A backup is a state of its cluster from no earlier than its request.
 //	B2  A restored cluster has the backup's durable nodes, a new identity and higher zxids.

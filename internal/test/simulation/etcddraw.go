@@ -10,6 +10,7 @@ import (
 )
 
 // etcdKeys are few, so that requests collide. Some are prefixes of others, and some need escapes.
+// They are sorted.
 var etcdKeys = []string{"/a", "/a/b", "/a/c", "/a0", "b", "b\x00", "c"}
 
 // etcdLeaseIDs are few, so that they are reused.
@@ -133,8 +134,9 @@ func (e *etcdChecker) drawBranch(writable []int, depth int) (ops []*pb.RequestOp
 			op.Request = &pb.RequestOp_RequestTxn{RequestTxn: e.drawTxn(writable[:half], depth-1)}
 			writable = writable[half:]
 		case n == 3:
-			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(etcdKeys[writable[0]]), PrevKv: true}}
-			writable = writable[1:]
+			r := new(pb.RequestOp_RequestDeleteRange)
+			r.RequestDeleteRange, writable = e.drawDelete(writable)
+			op.Request = r
 		default:
 			op.Request = &pb.RequestOp_RequestPut{RequestPut: e.drawPut(etcdKeys[writable[0]])}
 			writable = writable[1:]
@@ -142,4 +144,20 @@ func (e *etcdChecker) drawBranch(writable []int, depth int) (ops []*pb.RequestOp
 		ops = append(ops, op)
 	}
 	return ops
+}
+
+// drawDelete returns the deletion of one writable key or of a range of them, and the other keys.
+func (e *etcdChecker) drawDelete(writable []int) (_ *pb.DeleteRangeRequest, rest []int) {
+	from, to := writable[0], writable[0]+1
+	r := &pb.DeleteRangeRequest{Key: []byte(etcdKeys[from]), PrevKv: !e.oneIn(4)}
+	if e.oneIn(2) {
+		for slices.Contains(writable, to) && !e.oneIn(4) {
+			to++
+		}
+		r.RangeEnd = []byte("d")
+		if to < len(etcdKeys) {
+			r.RangeEnd = []byte(etcdKeys[to])
+		}
+	}
+	return r, slices.DeleteFunc(slices.Clone(writable), func(i int) bool { return from <= i && i < to })
 }

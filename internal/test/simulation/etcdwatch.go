@@ -10,13 +10,17 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // etcdWatch is a watch and the first revision that it has not reported.
 type etcdWatch struct {
 	*pb.WatchCreateRequest
-	next    int64
-	created bool
+	next      int64
+	created   bool
+	compacted bool // its start revision was, when it was created
+	canceled  bool // by the client
 }
 
 // watch watches at some server for a while.
@@ -29,7 +33,7 @@ func (e *etcdClient) watch(ctx context.Context) {
 // watchAt follows a few spans on one stream until ctx is done. Progress requests expose events that
 // a watch would otherwise never mention.
 func (e *etcdClient) watchAt(ctx context.Context, n *node) {
-	sent := e.revision()
+	sent, supported := e.revision(), e.truth.st.Level() == state.LevelNewest
 	stream, err := pb.NewWatchClient(e.conn(n)).Watch(ctx)
 	if err != nil {
 		return
@@ -43,6 +47,11 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 	go func() {
 		progress := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
 		for wait(ctx, e.about(300*time.Millisecond)) && stream.Send(progress) == nil {
+			if w := watches[1+e.rng.Int64N(12)]; w != nil {
+				w.canceled = true
+				cancel := &pb.WatchCancelRequest{WatchId: w.WatchId}
+				_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}}) // Recv fails too
+			}
 		}
 	}()
 	for len(watches) > 0 {
@@ -51,18 +60,24 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 			return
 		}
 		switch w, revision := watches[response.WatchId], response.Header.GetRevision(); {
+		case response.Created && response.Canceled && !supported:
+			return
+		case w == nil && (response.WatchId != -1 || response.Canceled || response.Created), w != nil && w.created == response.Created:
+			e.fail("E3: a watch stream gets the unexpected response {%v}", response)
 		case response.Canceled:
-			if response.CompactRevision > 0 {
-				e.count("etcd watch compacted")
-			}
+			e.checkCanceled(w, response)
 			delete(watches, response.WatchId)
 		case response.Created:
 			w.created = true
+			w.compacted = w.StartRevision > 0 && w.StartRevision < e.at(revision).compacted
 			if w.StartRevision == 0 {
 				e.checkCurrent(sent, revision)
 				w.next = revision + 1
 			}
 		case w != nil:
+			if len(response.Events) == 0 {
+				e.count("etcd progress notified")
+			}
 			e.checkEvents(w, response.Events, revision)
 		default:
 			for _, w := range watches {
@@ -76,11 +91,25 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 
 func (e *etcdChecker) drawWatch(id int64) *pb.WatchCreateRequest {
 	r := &pb.WatchCreateRequest{WatchId: id, PrevKv: e.oneIn(2), StartRevision: oneOf(e.rng, 0, e.revision()+1, e.drawPast(), e.drawPast())}
+	r.ProgressNotify = e.oneIn(2)
 	r.Key, r.RangeEnd = e.drawSpan()
 	if e.oneIn(6) {
 		r.Filters = append(r.Filters, oneOf(e.rng, pb.WatchCreateRequest_NOPUT, pb.WatchCreateRequest_NODELETE))
 	}
 	return r
+}
+
+// checkCanceled checks that a watch ends only on request, or because it needs a revision before the
+// one that the response offers. Revisions of another cluster cannot be compared.
+func (e *etcdChecker) checkCanceled(w *etcdWatch, response *pb.WatchResponse) {
+	switch offered := response.CompactRevision; {
+	case offered == 0 && w.canceled:
+		e.count("etcd watch canceled")
+	case offered > 0 && (offered > w.next || e.foreign > 0) && offered <= e.revision()+1:
+		e.count("etcd watch compacted")
+	default:
+		e.fail("E3: the watch {%v}, which needs revision %d, ends with {%v}", w.WatchCreateRequest, w.next, response)
+	}
 }
 
 // checkEvents checks that got is all that has happened to a watch through a revision.
@@ -94,8 +123,12 @@ func (e *etcdChecker) checkEvents(w *etcdWatch, got []*mvccpb.Event, through int
 	switch {
 	case w.next <= e.foreign:
 		e.fail("E3: the watch {%v} continues from a revision of another cluster", w.WatchCreateRequest)
+	case w.compacted:
+		e.fail("E3: the watch {%v} continues from a compacted revision", w.WatchCreateRequest)
+	case through < w.next-1 || through > e.revision():
+		e.fail("E3: the watch {%v} goes from revision %d to %d, with the cluster at %d", w.WatchCreateRequest, w.next-1, through, e.revision())
 	case !inOrder || !slices.EqualFunc(got, want, func(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }):
 		e.fail("E3: from revision %d through %d the watch {%v} got %v (in order: %t), want %v", w.next, through, w.WatchCreateRequest, got, inOrder, want)
 	}
-	w.next = max(w.next, through+1)
+	w.next = through + 1
 }

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log"
 	"net"
@@ -42,7 +43,7 @@ func (s *servers) useZooKeeper(ctx context.Context) {
 	defer conn.Close()
 	z.conn = conn
 	for wait(ctx, s.about(thinkMean)) {
-		step := oneOf(s.rng, z.write, z.write, z.read, z.watch, z.createEphemeral)
+		step := oneOf(s.rng, z.write, z.write, z.read, z.watch, z.createEphemeral, z.multi, z.multi, z.delete)
 		if s.truth.st.Tree().Get(z.path) == nil {
 			step = z.create
 		}
@@ -75,6 +76,45 @@ func (z *zooKeeperClient) write() error {
 	stat, err := z.conn.Set(z.path, []byte(strconv.Itoa(z.sent)), -1)
 	if version, value := z.decided(); err == nil && (stat.Version != version || value != strconv.Itoa(z.sent) || int(version) > z.sent) {
 		z.fail("P2: %s has version %d and value %s after write %d was acknowledged as version %d", z.path, version, value, z.sent, stat.Version)
+	}
+	return err
+}
+
+// multi checks that a transaction is applied as a whole, and only if its last operation succeeds. It
+// creates or deletes a child.
+func (z *zooKeeperClient) multi() error {
+	z.sent++
+	child, value, wrong := z.path+"/child", strconv.Itoa(z.sent), z.oneIn(3)
+	existed := z.truth.st.Tree().Get(child) != nil
+	var toggle any = &zk.CreateRequest{Path: child, Acl: zk.WorldACL(zk.PermAll)}
+	if existed {
+		toggle = &zk.DeleteRequest{Path: child}
+	}
+	version, _ := z.decided()
+	if !wrong {
+		version++
+	}
+	_, err := z.conn.Multi(toggle, &zk.SetDataRequest{Path: z.path, Data: []byte(value), Version: -1}, &zk.CheckVersionRequest{Path: z.path, Version: version})
+	_, decided := z.decided()
+	applied, toggled := decided == value, existed != (z.truth.st.Tree().Get(child) != nil)
+	switch {
+	case applied && (wrong || !toggled || errors.Is(err, zk.ErrBadVersion)), err == nil && !applied:
+		z.fail("P2: a ZooKeeper multi on %s returns %v (wrong version: %t, data set: %t, child changed: %t)", z.path, err, wrong, applied, toggled)
+	case err == nil:
+		z.count("ZooKeeper multis")
+	}
+	return err
+}
+
+// delete checks that the child from multi is deleted only at its version, which is always 0.
+func (z *zooKeeperClient) delete() error {
+	child, version := z.path+"/child", oneOf[int32](z.rng, -1, 0, 1)
+	err := z.conn.Delete(child, version)
+	switch exists := z.truth.st.Tree().Get(child) != nil; {
+	case err == nil && (exists || version == 1), errors.Is(err, zk.ErrNoNode) && exists, errors.Is(err, zk.ErrBadVersion) && (!exists || version != 1):
+		z.fail("P2: a ZooKeeper delete of %s at version %d returns %v (exists: %t)", child, version, err, exists)
+	case err == nil:
+		z.count("ZooKeeper deletes")
 	}
 	return err
 }
