@@ -73,8 +73,8 @@ func (m *nemesis) depose(*node) {
 
 // deposeAll mutes or partitions the leader and other nodes, and freezes them until the rest have
 // applied a command. They then get reads before any timer tells them that they have lost the
-// majority. It reports whether the rest have moved on.
-func (m *nemesis) deposeAll(stale []*node, partition bool) (deposed bool) {
+// majority.
+func (m *nemesis) deposeAll(stale []*node, partition bool) {
 	if partition {
 		others := slices.DeleteFunc(m.present(), func(n *node) bool { return slices.Contains(stale, n) })
 		defer m.partition(bothWays(hosts(stale...), hosts(others...))...)()
@@ -90,9 +90,8 @@ func (m *nemesis) deposeAll(stale []*node, partition bool) (deposed bool) {
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, 2*faultLasts)
 	defer cancel()
-	deposed = len(m.raft.Voters()) > 2 && m.await(ctx, elected) != nil && m.await(ctx, applied) != nil
-	if deposed {
-		m.count("read on a deposed leader")
+	if len(m.raft.Voters()) > 2 && m.await(ctx, elected) != nil {
+		m.await(ctx, applied)
 	}
 	m.aimAt(stale...)
 	time.Sleep(2 * wireDelay)
@@ -103,7 +102,6 @@ func (m *nemesis) deposeAll(stale []*node, partition bool) (deposed bool) {
 		m.hold(electionTime / 8)
 		m.aimAt(stale...)
 	}
-	return deposed
 }
 
 // orphanCommit cuts off a leader that has just applied a command, before the others learn that it
@@ -121,7 +119,6 @@ func (m *nemesis) orphanCommit(*node) {
 	if n == nil {
 		return
 	}
-	m.count("read on a new leader")
 	for _, other := range m.present() {
 		other.hungUntil = time.Now().Add(electionTime / 4)
 	}

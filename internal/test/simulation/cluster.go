@@ -34,6 +34,7 @@ type cluster struct {
 	founders  map[uint64]string
 	leader    *node // of the highest term; it may have stepped down
 	term      uint64
+	inherited int      // commands that were applied before that term's election
 	voters    []uint64 // as last checked
 	disturbed bool     // a nemesis is at work
 	idle      int      // if positive, the log's own workload pauses

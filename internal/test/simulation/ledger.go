@@ -98,6 +98,7 @@ func (w *witness) Recover(r io.Reader) error {
 	n, c := w.node, w.node.cluster
 	c.note("snapshot loaded", n.id)
 	if n.running.ready {
+		n.loads++
 		c.count("snapshot loaded while serving")
 	}
 	c.signal(loading, n.id)

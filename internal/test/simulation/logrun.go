@@ -48,6 +48,9 @@ func RunLog(t *testing.T, cfg Config) *Result {
 		if spare != nil && cfg.Seed%trialRuns == 0 { // in turn, so that a short campaign has all
 			r.try(trials[cfg.Seed/trialRuns%uint64(len(trials))], spare)
 		}
+		if spare != nil && cfg.Seed%observerRuns == observerRuns-1 {
+			r.try(briefTrials[cfg.Seed/observerRuns%uint64(len(briefTrials))], spare)
+		}
 		if spare != nil && !spare.retired {
 			ctx, cancel := context.WithTimeout(context.Background(), changeWithin)
 			defer cancel()
@@ -86,9 +89,7 @@ func (r *logRun) deposeWithObserver(observer *node) {
 		time.Sleep(pollEvery)
 	}
 	m := &nemesis{cluster: r.cluster, ctx: context.Background()}
-	if m.deposeAll(stale, false) {
-		r.count("read on a deposed leader's observer")
-	}
+	m.deposeAll(stale, true) // a muted leader would still learn the new term from its read queries
 	stopLoad()
 	reads.stop()
 	r.settle()

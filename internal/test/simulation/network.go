@@ -122,15 +122,15 @@ func (in *instance) listenOn(on *memnet.Network) func(network, addr string) (net
 // dialPeer returns a dialer whose connections show all messages to the Raft checker.
 func (c *cluster) dialPeer(from *instance) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		to := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.raftAddr() == addr })]
-		if to.unreachable > 0 {
+		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.raftAddr() == addr })
+		if i < 0 || c.nodes[i].unreachable > 0 {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.EHOSTUNREACH}
 		}
 		conn, err := c.peers.Host(from.node.host()).Dial(ctx, network, addr)
 		if err != nil || c.restored {
 			return conn, err
 		}
-		return checkedConn{conn.(halfCloser), c.raft.NewStream(), from, to}, nil
+		return checkedConn{conn.(halfCloser), c.raft.NewStream(), from, c.nodes[i]}, nil
 	}
 }
 

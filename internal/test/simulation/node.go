@@ -28,6 +28,8 @@ type node struct {
 	clock    *clock
 	running  *instance // nil while it is down
 	applied  uint64    // log index
+	loads    int       // snapshots that it has loaded while serving
+	moves    uint64    // changes of its Raft address
 	stopped  time.Time // when it last went down
 	ledUntil time.Time // when its latest successor was elected
 
@@ -64,14 +66,15 @@ type service interface {
 // An instance is one boot of a node.
 type instance struct {
 	*process
-	node       *node
-	ctx        context.Context // canceled when it shuts down
-	cancel     context.CancelFunc
-	log        *consensus.Log // nil while it starts, like service
-	service    service
-	ready      bool
-	syncFailed bool // it may crash
-	listeners  []net.Listener
+	node         *node
+	ctx          context.Context // canceled when it shuts down
+	cancel       context.CancelFunc
+	log          *consensus.Log // nil while it starts, like service
+	service      service
+	ready        bool
+	leader, term uint64 // the latest that it knows of
+	syncFailed   bool   // it may crash
+	listeners    []net.Listener
 }
 
 func (c *cluster) newNode(joins bool) *node {
@@ -95,7 +98,7 @@ func (n *node) mount() {
 
 // dataDir is in the working directory. Snapshots record their path, so it must not vary.
 func (n *node) dataDir() string  { return "/proc/self/cwd/" + n.host() }
-func (n *node) raftAddr() string { return fmt.Sprintf("127.0.0.1:%d", 7280+n.id) }
+func (n *node) raftAddr() string { return fmt.Sprintf("127.0.0.1:%d", 7280+n.id+1000*n.moves) }
 func (n *node) host() string     { return fmt.Sprintf("%sserver-%d", n.cluster.name, n.id) }
 
 func isLogFile(path string) bool { return strings.HasSuffix(path, ".log") }
@@ -148,11 +151,12 @@ func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *conse
 	cfg.Listen, cfg.Dial = in.listenOn(c.peers.Network), c.dialPeer(in)
 	cfg.SnapshotEntries, cfg.Log = c.snapshotEntries, c.logger(n)
 	cfg.LeaderChanged = func(leader, term uint64) {
+		in.leader, in.term = leader, term
 		if leader == n.id && term >= c.term {
 			if c.leader != nil {
 				c.leader.ledUntil = time.Now()
 			}
-			c.leader, c.term = n, term
+			c.leader, c.term, c.inherited = n, term, len(c.ledger.commands)
 			c.note("elected", leader, term)
 			c.signal(elected, n.id)
 		}

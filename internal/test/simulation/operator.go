@@ -75,9 +75,13 @@ func (c *cluster) remove(ctx context.Context, by, n *node) bool {
 		n.leaving = time.Now()
 	}
 	err := by.do(func(in *instance) error { return in.service.RemoveMember(ctx, n.id) })
-	if refusal, ok := errors.AsType[*consensus.Refusal](err); ok && refusal.Reason == consensus.ReasonRemoved {
+	switch {
+	case refused(err, consensus.ReasonRemoved):
 		c.count("removal repeated")
-	} else if err != nil {
+	case refused(err, consensus.ReasonQuorum), refused(err, consensus.ReasonLastMember):
+		c.count("unsafe removal refused")
+		return false
+	case err != nil:
 		return false
 	}
 	c.note("removed", n.id)
@@ -85,6 +89,11 @@ func (c *cluster) remove(ctx context.Context, by, n *node) bool {
 	c.note(fmt.Sprintf("%d voters", len(c.raft.Voters())))
 	n.retire()
 	return true
+}
+
+func refused(err error, reason consensus.Reason) bool {
+	refusal, ok := errors.AsType[*consensus.Refusal](err)
+	return ok && refusal.Reason == reason
 }
 
 // checkVoters checks a membership that has just been committed against the operator's requests.
@@ -169,9 +178,7 @@ func (c *cluster) removeUnsafely() {
 	ctx, cancel := context.WithTimeout(context.Background(), changeWithin)
 	defer cancel()
 	n.leaving = time.Time{}
-	if !c.remove(ctx, oneOf(c.rng, others...), n) {
-		c.count("unsafe removal refused")
-	}
+	c.remove(ctx, oneOf(c.rng, others...), n)
 }
 
 // heals checks liveness after the faults: every member serves, and every removed server exits.

@@ -122,6 +122,9 @@ func (p *replica) send(padding int) {
 
 func (p *replica) read(ctx context.Context) error {
 	decided := len(p.run.ledger.commands)
+	if p.state.Commands < decided {
+		p.countReadBehind()
+	}
 	if err := p.Log.Ready(ctx); err != nil {
 		return err
 	}
@@ -129,6 +132,23 @@ func (p *replica) read(ctx context.Context) error {
 		p.run.fail("P1: server %d has %d commands after a barrier, but %d were applied before it", p.node.id, p.state.Commands, decided)
 	}
 	return nil
+}
+
+// countReadBehind counts a read on a replica that lacks a command, but has reason to believe that it
+// or its leader is current.
+func (p *replica) countReadBehind() {
+	in, c := p.node.running, p.run.cluster
+	if in == nil || in.leader == 0 {
+		return
+	}
+	switch leads, deposed := in.leader == p.node.id, in.term < c.term; {
+	case leads && deposed:
+		c.count("read on a deposed leader")
+	case leads && p.state.Commands < c.inherited:
+		c.count("read on a new leader")
+	case deposed && p.state.Observers[p.node.id]:
+		c.count("read on a deposed leader's observer")
+	}
 }
 
 // Ready implements service.

@@ -3,13 +3,12 @@ package simulation
 import (
 	"context"
 	"crypto/rand"
-	"errors"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // A trial checks a promise about progress, which random faults would obscure. It runs on a healthy
@@ -30,6 +29,12 @@ var trials = []trial{
 	{"join under reads", (*logRun).joinUnderReads},
 	{"lost data", (*logRun).lostData},
 	{"old data", (*logRun).oldData},
+}
+
+// briefTrials take turns in the runs that have neither one of trials nor an observer.
+var briefTrials = []trial{
+	{"rollback within a boot", (*logRun).rollbackWithinBoot},
+	{"move", (*logRun).move},
 }
 
 // try runs a trial with at least three voters.
@@ -248,44 +253,26 @@ func (r *logRun) joinUnderReads(*node) {
 	}
 }
 
-// lostData starts a member on an empty disk.
-func (r *logRun) lostData(spare *node) { r.tamper(spare, func() error { return nil }) }
-
-// oldData starts a member on a copy of its data from before its latest boot.
-func (r *logRun) oldData(spare *node) {
-	saved := spare.dataDir() + "-copy"
+// move gives a member a new Raft address, possibly while another one is down and misses the change.
+func (r *logRun) move(spare *node) {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	by, addr := r.follower(spare), (&node{id: spare.id, moves: spare.moves + 1}).raftAddr()
+	update := func(in *instance) error { return in.log.UpdateMember(ctx, spare.id, addr) }
+	if err := by.do(update); !refused(err, consensus.ReasonRunning) {
+		r.fail("V1: moving the running server %d returns %v", spare.id, err)
+	}
 	spare.kill()
-	if err := os.CopyFS(saved, os.DirFS(spare.dataDir())); err != nil {
-		panic(err)
+	if r.oneIn(2) {
+		r.leader.kill()
 	}
+	if err := by.do(update); err != nil {
+		r.fail("P12: server %d cannot be moved: %v", spare.id, err)
+	}
+	spare.moves++
 	if r.settle() && r.writable() {
-		r.tamper(spare, func() error { return os.Rename(saved, spare.dataDir()) })
+		r.count("member moved")
 	}
-}
-
-// tamper replaces a member's data. It has then forgotten its promises, and must refuse to start.
-func (r *logRun) tamper(n *node, replace func() error) {
-	n.kill()
-	if r.oneIn(2) && !r.transferTo(r.follower(n)) { // a new leader does not know n's log
-		return
-	}
-	if r.oneIn(2) { // the peers' heartbeats then come before their responses to n's queries
-		time.AfterFunc(2*faultLasts, r.partition(paths(hosts(n), hosts(r.present()...))...))
-	}
-	if err := errors.Join(os.RemoveAll(n.dataDir()), replace()); err != nil {
-		panic(err)
-	}
-	n.tampered = true
-	r.raft.Lost(n.id)
-	n.mount()
-	n.start()
-	for deadline := time.Now().Add(5 * time.Second); n.running != nil && !r.failed(); time.Sleep(pollEvery) {
-		if n.running.ready || time.Now().After(deadline) {
-			r.fail("V2: server %d runs on lost or outdated data", n.id)
-		}
-	}
-	n.retire()
-	r.leave(n)
 }
 
 // readyWithin starts a node and waits until it is ready.

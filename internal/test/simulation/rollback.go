@@ -1,0 +1,66 @@
+package simulation
+
+import (
+	"errors"
+	"os"
+	"time"
+)
+
+// This file has the trials of V2.
+
+// lostData starts a member on an empty disk.
+func (r *logRun) lostData(spare *node) { r.tamper(spare, r.oneIn(2), func() error { return nil }) }
+
+// oldData starts a member on a copy of its data from before its latest boot.
+func (r *logRun) oldData(spare *node) {
+	spare.kill()
+	restore := spare.copyData()
+	if r.settle() && r.writable() {
+		r.tamper(spare, r.oneIn(2), restore)
+	}
+}
+
+// rollbackWithinBoot starts a member on a snapshot of its disk from its latest boot. Only the leader
+// that got its later acknowledgements can detect that, so it must be reachable.
+func (r *logRun) rollbackWithinBoot(spare *node) {
+	restore := spare.copyData()
+	if r.writable() {
+		time.Sleep(pollEvery) // the quorum does not wait for its acknowledgements
+		r.tamper(spare, false, restore)
+	}
+}
+
+// copyData copies the node's data directory, and returns a function that moves the copy there.
+func (n *node) copyData() (restore func() error) {
+	saved := n.dataDir() + "-copy"
+	if err := os.CopyFS(saved, os.DirFS(n.dataDir())); err != nil {
+		panic(err)
+	}
+	return func() error { return os.Rename(saved, n.dataDir()) }
+}
+
+// tamper replaces a member's data. It has then forgotten its promises, and must refuse to start. If
+// stall is set, the peers' heartbeats come before their responses to its queries.
+func (r *logRun) tamper(n *node, stall bool, replace func() error) {
+	n.kill()
+	if r.oneIn(2) && !r.transferTo(r.follower(n)) { // a new leader does not know n's log
+		return
+	}
+	if stall {
+		time.AfterFunc(2*faultLasts, r.partition(paths(hosts(n), hosts(r.present()...))...))
+	}
+	if err := errors.Join(os.RemoveAll(n.dataDir()), replace()); err != nil {
+		panic(err)
+	}
+	n.tampered = true
+	r.raft.Lost(n.id)
+	n.mount()
+	n.start()
+	for deadline := time.Now().Add(5 * time.Second); n.running != nil && !r.failed(); time.Sleep(pollEvery) {
+		if n.running.ready || time.Now().After(deadline) {
+			r.fail("V2: server %d runs on lost or outdated data", n.id)
+		}
+	}
+	n.retire()
+	r.leave(n)
+}
