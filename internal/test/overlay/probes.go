@@ -48,7 +48,21 @@ var probes = []struct{ situation, file, function, condition string }{
 		"mirror batch overtaken", "server/state/mirror.go",
 		"(s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error", "c.Batch.From != m.Checkpoint",
 	},
+	{
+		"quiet subtree resumed", "server/internal/native/quiet.go", quietSkip,
+		beyondHistory + "q.subtreeUnchanged(path, since, q.state.Zxid())",
+	},
+	{
+		"subtree resumed at the history's start", "server/internal/native/quiet.go", quietSkip,
+		beyondHistory + "!q.subtreeUnchanged(path, since, q.state.Zxid()) && q.subtreeUnchanged(path, since, q.history.Floor())",
+	},
 }
+
+const (
+	quietSkip = "(q *Quiet) Skip(path string, recursive bool, since znode.Zxid) znode.Zxid"
+	// beyondHistory copies q, so that the probe does not use up its budget.
+	beyondHistory = "q := *q; !q.history.Covers(path, since) && q.state.Deletions() != nil && "
+)
 
 // answerExport lets a simulation see at any moment how a log would respond to a read query.
 const answerExport = `package consensus

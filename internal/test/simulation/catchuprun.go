@@ -60,12 +60,16 @@ func (r *catchUpRun) round(root string) error {
 		return err
 	}
 	defer closeClient(resident)
-	all, err := resident.AddWatch(ctx, "/", client.Recursive())
+	all, err := r.addWatch(ctx, resident, "/", true)
 	if err != nil {
 		return err
 	}
-	go r.followAll(all)
+	go all.follow()
 	watches, err := setWatches(ctx, resident, root)
+	if err != nil {
+		return err
+	}
+	persistent, err := r.watchEach(ctx, resident, watches, r.truth.st.Zxid())
 	if err != nil {
 		return err
 	}
@@ -78,14 +82,14 @@ func (r *catchUpRun) round(root string) error {
 
 	attempt := r.model.sessions[resident.Session().ID].attempt
 	before := r.truth.st.Zxid()
-	written := make(chan error, 1)
+	written, abandoned := make(chan error, 1), false
 	loaded, err := r.leaveBehind(ctx, n, func() error {
 		if r.oneIn(3) {
 			streams.run(func(ctx context.Context) { r.readBeforeWrite(ctx, resident, root) })
 			time.Sleep(wireDelay)
 		}
 		go func() { written <- r.writeOnce(ctx, resident, root) }()
-		r.abandonSession(ctx, n)
+		abandoned = r.abandonSession(ctx, n)
 		r.callEtcd(ctx, r.leader)
 		_, _, err := r.writer.Create(ctx, namespaceRoot+root, nil)
 		return errors.Join(err, watches.change(ctx, r.writer))
@@ -96,17 +100,42 @@ func (r *catchUpRun) round(root string) error {
 	if err := <-written; err != nil {
 		return err
 	}
+	resumed, err := r.watchEach(ctx, resident, watches, before)
+	if err != nil {
+		return err
+	}
 	r.readCurrent(ctx, resident) // events precede its response
+	for _, w := range slices.Concat(persistent, resumed) {
+		w.finish()
+		if loaded && w.events == 0 && w.through > before {
+			r.count("quiet watch outlasts a snapshot")
+		}
+	}
 	fired := watches.check(r.world)
 	if s := r.model.sessions[resident.Session().ID]; loaded && s != nil && s.attempt == attempt {
 		r.count("session outlasts a snapshot")
 		r.result.Counts["watch fired by a snapshot"] += fired
+	}
+	if loaded && abandoned {
+		r.count("session abandoned in a snapshot")
 	}
 	r.expiresAbandoned(n, resident.Session().ID)
 	if err := r.resumeAt(ctx, n, oneOf(r.rng, root, namespaceRoot+root), before); err != nil {
 		return err
 	}
 	return r.tearEvents(ctx, n, root)
+}
+
+// watchEach sets a persistent watch of either mode on each of nodes.
+func (r *catchUpRun) watchEach(ctx context.Context, c *client.Client, nodes watchedNodes, since client.Zxid) (all []*checkedWatch, _ error) {
+	for _, n := range nodes {
+		w, err := r.resumeWatch(ctx, c, n.path, r.oneIn(2), since)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, w)
+	}
+	return all, nil
 }
 
 func (r *catchUpRun) dialAt(ctx context.Context, n *node, timeout time.Duration) (*client.Client, error) {
@@ -129,7 +158,7 @@ func (r *catchUpRun) callEtcd(ctx context.Context, n *node) {
 // leaveBehind calls meanwhile while n receives no entries, and waits until n has caught up. It
 // reports whether that took a snapshot.
 func (r *catchUpRun) leaveBehind(ctx context.Context, n *node, meanwhile func() error) (loaded bool, err error) {
-	before := r.result.Counts["snapshot loaded while serving"]
+	before := n.loads
 	unblock := r.block(n)
 	err = meanwhile()
 	r.compactPast(ctx, n)
@@ -138,26 +167,35 @@ func (r *catchUpRun) leaveBehind(ctx context.Context, n *node, meanwhile func() 
 		defer n.stutter()()
 	}
 	r.settle()
-	return r.result.Counts["snapshot loaded while serving"] > before, err
+	return n.loads > before, err
 }
 
 // readBeforeWrite checks that a read does not see the write that its session sends next.
 func (r *catchUpRun) readBeforeWrite(ctx context.Context, c *client.Client, path string) {
-	r.count("read before a write in a snapshot")
-	if node, err := c.Get(ctx, path); err == nil && node.Stat.Version != 0 {
+	n := r.nodes[c.Session().Server-1]
+	loads := n.loads
+	switch node, err := c.Get(ctx, path); {
+	case err != nil:
+	case node.Stat.Version != 0:
 		r.fail("P1: a read of %s sees the write that its session sent later", path)
+	case n.loads > loads:
+		r.count("read before a write in a snapshot")
 	}
 }
 
 // writeOnce makes the first write to a node through a follower that is cut off.
 func (r *catchUpRun) writeOnce(ctx context.Context, c *client.Client, path string) error {
 	n := r.nodes[c.Session().Server-1]
+	loads, missed := n.loads, false
 	defer r.truth.observe(func(s *step) {
 		if len(s.changes) > 0 && s.changes[0].Path == path && n.unreachable > 0 {
-			r.count("write applied in a snapshot")
+			missed = true
 		}
 	})()
 	stat, err := c.Set(ctx, path, nil)
+	if err == nil && missed && n.loads > loads {
+		r.count("write applied in a snapshot")
+	}
 	if decided := r.truth.st.Tree().Get(path).Stat(); err == nil && (stat.Version != 1 || decided.Version != 1) {
 		r.fail("P2: %s has version %d after its only write was acknowledged as version %d", path, decided.Version, stat.Version)
 	}
@@ -165,15 +203,15 @@ func (r *catchUpRun) writeOnce(ctx context.Context, c *client.Client, path strin
 }
 
 // abandonSession asks n for a session, and leaves before n can learn that it was opened.
-func (r *catchUpRun) abandonSession(ctx context.Context, n *node) {
+func (r *catchUpRun) abandonSession(ctx context.Context, n *node) (opened bool) {
 	ctx, cancel := context.WithTimeout(ctx, 10*wireDelay+4*r.commitTime())
 	defer cancel()
 	before := len(r.model.sessions)
 	if c, err := r.dialAt(ctx, n, abandonedTimeout); err == nil {
 		c.Detach()
-	} else if len(r.model.sessions) > before {
-		r.count("session abandoned in a snapshot")
+		return false
 	}
+	return len(r.model.sessions) > before
 }
 
 // expiresAbandoned checks that n times the sessions that it knows only from a snapshot. The

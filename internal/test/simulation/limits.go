@@ -82,7 +82,7 @@ const (
 	pipelineEvery = 500 * time.Microsecond
 	// One in observerRuns runs deposes a leader together with an observer. These have no trial.
 	observerRuns = 2 * trialRuns
-	// One in trialRuns runs ends with a trial.
+	// One in trialRuns runs ends with a trial, and the rest with a brief one.
 	trialRuns            = 2
 	trialSnapshotEntries = 40
 	trialDelay           = time.Millisecond
@@ -112,6 +112,8 @@ const (
 	// shortTTLMax is the longest TTL of a node that is meant to expire.
 	shortTTLMax = 3 * time.Second
 	backupEvery = 2 * time.Second
+	// shortHistoryAge is shorter than most faults, so that watches resume from before the history.
+	shortHistoryAge = 500 * time.Millisecond
 	// mirrorLasts is about how long a standby follows its source under faults.
 	mirrorLasts = 5 * time.Second
 	// zooKeeperClients is the most that a run has.

@@ -2,16 +2,13 @@ package simulation
 
 import (
 	"context"
-	"sort"
+	"slices"
 	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 	"github.com/coxswain-io/coxswain/server/consensus/readindex"
 )
@@ -83,8 +80,8 @@ func (s *servers) readPinned(ctx context.Context, etcd *etcdClient) {
 			pinned[n.slot] = c
 			if c == nil {
 				delete(pinned, n.slot)
-			} else if w, err := c.AddWatch(ctx, "/", client.Recursive()); err == nil {
-				go s.followAll(w)
+			} else if w, err := s.addWatch(ctx, c, "/", true); err == nil {
+				go w.follow()
 			}
 		}
 		if c != nil {
@@ -96,34 +93,6 @@ func (s *servers) readPinned(ctx context.Context, etcd *etcdClient) {
 		closing.Go(func() { closeClient(c) })
 	}
 	closing.Wait()
-}
-
-// followAll compares a watch on the whole tree with the truth, until its client is closed. Unlike
-// the workload's watches, it stays on a server that falls behind and loads a snapshot.
-func (s *servers) followAll(w *client.PersistentWatch) {
-	next := -1 // in the truth's changes; unknown until the first event
-	after := func(zxid client.Zxid) int {
-		return sort.Search(len(s.truth.changes), func(i int) bool { return s.truth.changes[i].Zxid > zxid })
-	}
-	for e := range w.C() {
-		if next < 0 {
-			next = after(e.Zxid - 1)
-		}
-		changes := s.truth.changes
-		for next < len(changes) && hiddenFromAnonymous(changes[next].Path) {
-			next++
-		}
-		switch got := (history.Change{Zxid: e.Zxid, Type: e.Type, Path: e.Path}); {
-		case e.Type == client.EventGap:
-			s.count("watch gap")
-			next = after(e.Zxid)
-		case next == len(changes) || changes[next] != got:
-			s.fail("P6: a watch on all nodes reports %v, but the next change is %v", got, changes[next:min(next+1, len(changes))])
-			return
-		default:
-			next++
-		}
-	}
 }
 
 func (s *servers) readCurrent(ctx context.Context, c *client.Client) {
@@ -138,6 +107,47 @@ func (s *servers) readCurrent(ctx context.Context, c *client.Client) {
 	}
 }
 
-func hiddenFromAnonymous(path string) bool {
-	return access.Reserved(path) || nodepath.Within(path, namespaceRoot)
+// readStale makes stale reads at any server until ctx is done.
+func (s *servers) readStale(ctx context.Context) {
+	for host := s.newClientHost(); wait(ctx, s.about(thinkMean)); {
+		n := s.victim()
+		visit, cancel := context.WithTimeout(ctx, s.about(sessionLasts))
+		c, err := client.Dial(visit, client.Config{Servers: []string{s.clientAddr(n.slot)}, Level: client.Stale, DialContext: s.clients.Host(host).Dial})
+		if err == nil {
+			for wait(visit, s.about(thinkMean)) {
+				s.checkStale(visit, c, n)
+			}
+			closeClient(c)
+		}
+		cancel()
+	}
+}
+
+// checkStale checks that a stale read shows a past state, and is no older than it claims.
+func (s *servers) checkStale(ctx context.Context, c *client.Client, n *node) {
+	var seen client.Zxid
+	var current time.Time
+	path := s.drawChanged().Path
+	stat, exists, err := c.Exists(ctx, path, client.WithZxid(&seen), client.UpToDateAt(&current))
+	if err != nil || n.retired {
+		return
+	}
+	next := s.truth.after(seen)
+	for _, last := range slices.Backward(s.truth.changes[:next]) {
+		if last.Path != path {
+			continue
+		}
+		if exists == (last.Type == client.EventDeleted) || exists && stat.Mzxid != last.Zxid {
+			s.fail("P1: a stale read at transaction %d shows mzxid %d, but the last change was %v", seen, stat.Mzxid, last)
+		}
+		break
+	}
+	if next == len(s.truth.changes) {
+		return
+	}
+	s.count("stale read misses a write")
+	missed := s.truth.changedAt[next]
+	if _, lost := n.clock.skewSince(missed, 0); current.Sub(missed) > lost+rounding {
+		s.fail("P1: a stale read claims to be current as of %v after %v, which it lacks", current.Sub(missed), s.truth.changes[next])
+	}
 }

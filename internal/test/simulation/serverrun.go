@@ -132,6 +132,13 @@ func (r *serverRun) startOthers() *group {
 	others.run(func(ctx context.Context) { r.keepBackups(ctx) })
 	others.run(r.attachWrongly)
 	others.run(r.proposeLate)
+	others.run(r.readStale)
+	counter := r.newCounter()
+	others.run(func(ctx context.Context) {
+		r.inSessions(ctx, thinkMean, func(ctx context.Context, c *client.Client) {
+			oneOf(r.rng, counter.increment, r.resumeNearChange, r.resumeNearChange)(ctx, c)
+		})
+	})
 	if r.truth.st.Level() < state.LevelNewest {
 		return others
 	}

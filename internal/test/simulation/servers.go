@@ -22,10 +22,11 @@ import (
 // servers is a cluster of whole servers.
 type servers struct {
 	*cluster
-	truth   *truth
-	model   *sessionModel
-	dialed  []*client.Client // clients that may hold a session
-	foreign int64            // the last revision of the cluster that this one has taken over from, or 0
+	truth      *truth
+	model      *sessionModel
+	dialed     []*client.Client // clients that may hold a session
+	historyAge time.Duration    // 0 for the default, which no run reaches
+	foreign    int64            // the last revision of the cluster that this one has taken over from, or 0
 }
 
 // The administrator of every simulated cluster.
@@ -34,6 +35,7 @@ const superUser, superPassword, superUserFile = "operator", "simulated", "/proc/
 // newServers makes c run servers whose state begins as st.
 func newServers(c *cluster, st *state.State) *servers {
 	s := &servers{cluster: c, truth: newTruth(st, func(err error) { c.fail("%v", err) })}
+	s.historyAge = oneOf(c.rng, 0, 0, shortHistoryAge)
 	s.model = newSessionModel(s)
 	if err := os.WriteFile(superUserFile, []byte(superUser+":"+superPassword), 0o600); err != nil {
 		panic(err)
@@ -58,6 +60,7 @@ func (s *servers) config(n *node) server.Config {
 	cfg := server.Config{
 		DataDir: n.dataDir(), ID: n.id, RaftAddr: n.raftAddr(), Join: n.joins, Clock: n.clock, SuperUserFile: superUserFile,
 		ClientAddr: s.clientAddr(n.slot), ZooKeeperAddr: s.zooKeeperAddr(n.slot), EtcdAddr: s.etcdAddr(n.slot),
+		HistoryAge: s.historyAge,
 	}
 	if !n.joins {
 		cfg.Members = s.founders

@@ -13,6 +13,7 @@ var logSituations = []string{
 	"read on a new leader", "read falls back to ReadIndex", "read rounds overlap",
 	"snapshot loaded", "snapshot written behind the state",
 	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused", "removal repeated",
+	"member moved", "trial: rollback within a boot",
 }
 
 var serverSituations = []string{
@@ -21,13 +22,15 @@ var serverSituations = []string{
 	"attached session expired", "detached session expired", "detached session reattached", "TTL expired", "wrong password rejected",
 	"keyed write replayed", "expired key reused", "quota exceeded",
 	"etcd operations", "etcd events", "etcd watch compacted", "etcd lease expired", "etcd locks won",
+	"etcd watch canceled", "etcd progress notified", "ZooKeeper multis", "ZooKeeper deletes", "increments", "stale read misses a write",
+	"quiet subtree resumed", "subtree resumed at the history's start",
 	"recovered from a survivor", "survivor has writes past its commit index", "former member refused",
 }
 
 var catchUpSituations = []string{
 	"session outlasts a snapshot", "watch fired by a snapshot", "watch gap", "etcd watch compacted",
 	"write applied in a snapshot", "session abandoned in a snapshot", "read before a write in a snapshot",
-	"watch resumed across a snapshot", "transaction's events torn",
+	"watch resumed across a snapshot", "transaction's events torn", "quiet watch outlasts a snapshot",
 }
 
 var standbySituations = []string{

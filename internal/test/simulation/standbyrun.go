@@ -88,6 +88,7 @@ func (f *failover) startWork() *group {
 	for range 2 {
 		work.run(func(ctx context.Context) { f.source.inSessions(ctx, thinkMean/5, f.source.change) })
 	}
+	work.run(func(ctx context.Context) { f.source.inSessions(ctx, thinkMean, f.source.resumeNearChange) })
 	work.run(f.writeToStandby)
 	work.run(func(ctx context.Context) { f.backup = f.source.keepBackups(ctx) })
 	if f.source.root == "/" {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -22,10 +23,11 @@ type truth struct {
 	broken    func(error)
 	observers []func(*step)
 
-	st      *state.State
-	digests []uint64 // after each entry
-	changes []history.Change
-	fates   fates
+	st        *state.State
+	digests   []uint64 // after each entry
+	changes   []history.Change
+	changedAt []time.Time // of each of changes
+	fates     fates
 }
 
 // A step is what one command has done. It is valid while the observers run.
@@ -58,6 +60,7 @@ func (t *truth) apply(cmd []byte) {
 				s.changes = append(s.changes, e.Changes...)
 				for _, c := range e.Changes {
 					t.changes = append(t.changes, history.Change{Zxid: e.Zxid, Type: client.EventType(c.Type), Path: c.Path})
+					t.changedAt = append(t.changedAt, time.Now())
 				}
 			case state.Replied, state.RepliedEtcd:
 				s.requested = true
@@ -73,6 +76,11 @@ func (t *truth) apply(cmd []byte) {
 	if header.Server == formerServer && t.st.Digest() != before {
 		t.broken(errors.New("S1: a command of a session's former server has taken effect"))
 	}
+}
+
+// after returns the index of the first change after a transaction.
+func (t *truth) after(zxid znode.Zxid) int {
+	return sort.Search(len(t.changes), func(i int) bool { return t.changes[i].Zxid > zxid })
 }
 
 // walk yields the nodes at and below root, parents first.
