@@ -28,6 +28,11 @@ func isolated() []Replacement {
 			Old:  "	return freeBytes(&st), nil\n",
 			New:  "	return 1 << 40, nil\n",
 		},
+		{ // Restores bypass the simulated disk, and a memory file system would clear the reserved space.
+			File: "server/consensus/disk/filesystem_linux.go",
+			Old:  "unix.FALLOC_FL_KEEP_SIZE, 0, n)",
+			New:  "unix.FALLOC_FL_KEEP_SIZE, 0, min(n, 1))",
+		},
 		{ // Servers force a collection before they load a snapshot, and its workers are not seeded.
 			File: "GOROOT/runtime/mgc.go",
 			Old:  "func GC() {\n",
