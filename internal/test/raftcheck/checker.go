@@ -31,6 +31,7 @@ type Checker struct {
 	disks     map[uint64]*durable
 	entries   map[entryID]entry
 	leaders   map[uint64]uint64 // by term
+	nominated map[uint64]bool   // replicas that some entry makes voters, even if it is not committed
 	committed []uint64          // terms by index; index 0 is not used
 	settledIn []uint64          // by index: the term in which the entry was committed
 	configs   []config          // committed; oldest first
@@ -73,7 +74,7 @@ func New(violated func(error), observe func(e Event, replica uint64)) *Checker {
 	return &Checker{
 		violated: violated, observe: observe, disks: map[uint64]*durable{}, entries: map[entryID]entry{},
 		leaders: map[uint64]uint64{}, committed: []uint64{0}, settledIn: []uint64{0},
-		configs: []config{{voters: map[uint64]bool{}}},
+		configs: []config{{voters: map[uint64]bool{}}}, nominated: map[uint64]bool{},
 	}
 }
 
@@ -181,6 +182,9 @@ func (c *Checker) match(replica, previousTerm uint64, entries []raftpb.Entry) {
 			if e.IsConfigChange() {
 				now.change = new(raftpb.ConfigChange)
 				raftpb.MustUnmarshal(now.change, e.Cmd)
+				if now.change.Type == raftpb.AddNode {
+					c.nominated[now.change.ReplicaID] = true
+				}
 			}
 			c.entries[id] = now
 		} else if known.sum != now.sum || known.previousTerm != previousTerm {

@@ -16,6 +16,7 @@
 //	    commits its own removal.
 //	R7  A response to a read query has the term of every vote that its sender has sent. A leader's
 //	    has an index of its own term that covers all that it has applied or declared committed.
+//	R8  A leader asks only voters to confirm a ReadIndex, because Dragonboat counts every response.
 //
 // A [Checker] is not safe for concurrent use.
 package raftcheck

@@ -39,6 +39,9 @@ func (c *Checker) sent(m *raftpb.Message) {
 		if other := c.leaders[m.Term]; other != 0 && other != m.From {
 			c.fail("R2: servers %d and %d both lead term %d", other, m.From, m.Term)
 		}
+		if m.Type == raftpb.Heartbeat && m.Hint != 0 && !c.nominated[m.To] {
+			c.fail("R8: server %d asks the non-voter %d to confirm a read", m.From, m.To)
+		}
 		c.leaders[m.Term] = m.From
 		c.match(m.From, m.LogTerm, m.Entries)
 		c.commit(m.From, m.Commit, "sends commit index")
