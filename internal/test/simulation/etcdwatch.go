@@ -10,8 +10,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // etcdWatch is a watch and the first revision that it has not reported.
@@ -33,7 +31,7 @@ func (e *etcdClient) watch(ctx context.Context) {
 // watchAt follows a few spans on one stream until ctx is done. Progress requests expose events that
 // a watch would otherwise never mention.
 func (e *etcdClient) watchAt(ctx context.Context, n *node) {
-	sent, supported := e.revision(), e.truth.st.Level() == state.LevelNewest
+	sent := e.revision()
 	stream, err := pb.NewWatchClient(e.conn(n)).Watch(ctx)
 	if err != nil {
 		return
@@ -46,8 +44,8 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 	}
 	go func() {
 		progress := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
-		for wait(ctx, e.about(300*time.Millisecond)) && stream.Send(progress) == nil {
-			if w := watches[1+e.rng.Int64N(12)]; w != nil {
+		for wait(ctx, e.about(oneOf(e.rng, wireDelay/10, 400*time.Millisecond))) && stream.Send(progress) == nil {
+			if w := watches[1+e.rng.Int64N(18)]; w != nil {
 				w.canceled = true
 				cancel := &pb.WatchCancelRequest{WatchId: w.WatchId}
 				_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}}) // Recv fails too
@@ -60,7 +58,7 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 			return
 		}
 		switch w, revision := watches[response.WatchId], response.Header.GetRevision(); {
-		case response.Created && response.Canceled && !supported:
+		case response.Created && response.Canceled && e.upgrading:
 			return
 		case w == nil && (response.WatchId != -1 || response.Canceled || response.Created), w != nil && w.created == response.Created:
 			e.fail("E3: a watch stream gets the unexpected response {%v}", response)
