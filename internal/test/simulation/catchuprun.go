@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,6 +41,7 @@ func RunCatchUp(t *testing.T, cfg Config) *Result {
 			}
 		}
 		r.etcd.close()
+		r.loseClients()
 		r.converges()
 	})
 }
@@ -84,6 +86,9 @@ func (r *catchUpRun) round(root string) error {
 	before := r.truth.st.Zxid()
 	written, abandoned := make(chan error, 1), false
 	loaded, err := r.leaveBehind(ctx, n, func() error {
+		if _, _, err := r.writer.Create(ctx, namespaceRoot+root, nil); err != nil { // reads at n now wait
+			return err
+		}
 		if r.oneIn(3) {
 			streams.run(func(ctx context.Context) { r.readBeforeWrite(ctx, resident, root) })
 			time.Sleep(wireDelay)
@@ -91,8 +96,7 @@ func (r *catchUpRun) round(root string) error {
 		go func() { written <- r.writeOnce(ctx, resident, root) }()
 		abandoned = r.abandonSession(ctx, n)
 		r.callEtcd(ctx, r.leader)
-		_, _, err := r.writer.Create(ctx, namespaceRoot+root, nil)
-		return errors.Join(err, watches.change(ctx, r.writer))
+		return watches.change(ctx, r.writer)
 	})
 	if err != nil {
 		return err
@@ -123,7 +127,30 @@ func (r *catchUpRun) round(root string) error {
 	if err := r.resumeAt(ctx, n, oneOf(r.rng, root, namespaceRoot+root), before); err != nil {
 		return err
 	}
-	return r.tearEvents(ctx, n, root)
+	return errors.Join(r.overlapReads(ctx, resident, root), r.tearEvents(ctx, n, root))
+}
+
+// overlapReads starts a read after each write to path, on one connection to a follower that learns of
+// commits late. Each read then needs a later barrier than those that are in flight.
+func (r *catchUpRun) overlapReads(ctx context.Context, c *client.Client, path string) error {
+	defer r.delayTo(r.nodes[c.Session().Server-1], lateDelay)()
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	pending := 0
+	for range catchUpRequests {
+		if _, err := r.writer.Set(ctx, path, nil); err != nil {
+			return err
+		}
+		if pending > 0 {
+			r.count("reads overlap on a connection")
+		}
+		pending++
+		reading.Go(func() {
+			r.readCurrent(ctx, c)
+			pending--
+		})
+	}
+	return nil
 }
 
 // watchEach sets a persistent watch of either mode on each of nodes.
@@ -170,13 +197,14 @@ func (r *catchUpRun) leaveBehind(ctx context.Context, n *node, meanwhile func() 
 	return n.loads > before, err
 }
 
-// readBeforeWrite checks that a read does not see the write that its session sends next.
+// readBeforeWrite checks that a read does not see the write that follows it on its connection. If the
+// client has to resend the read on another connection, it may.
 func (r *catchUpRun) readBeforeWrite(ctx context.Context, c *client.Client, path string) {
-	n := r.nodes[c.Session().Server-1]
-	loads := n.loads
+	n, s := r.nodes[c.Session().Server-1], r.model.sessions[c.Session().ID]
+	loads, attempt := n.loads, s.attempt
 	switch node, err := c.Get(ctx, path); {
 	case err != nil:
-	case node.Stat.Version != 0:
+	case node.Stat.Version != 0 && s.attempt == attempt:
 		r.fail("P1: a read of %s sees the write that its session sent later", path)
 	case n.loads > loads:
 		r.count("read before a write in a snapshot")

@@ -10,11 +10,11 @@
 // minimal replica, which leaves more time for Raft. In both, a nemesis overlaps faults while an
 // operator adds, promotes and removes members. [RunStandby] runs two clusters with a mirror between
 // them, and a third that is restored from a backup. [RunCatchUp] makes followers load snapshots
-// while their clients stay connected.
+// while their clients stay connected, and then cuts off clients until their sessions expire.
 //
 // # Checks
 //
-// Violations start with the name of a rule. Package raftcheck defines R1 to R7, and package history
+// Violations start with the name of a rule. Package raftcheck defines R1 to R8, and package history
 // the properties that start with P. The truth runs the service's own state machine, so it only
 // tells the following models what was decided, and when:
 //
@@ -25,6 +25,8 @@
 //	S3  A session lasts for its timeout after its last request, and after it was detached.
 //	S4  A server responds only while its lease covers the request, less the margin for drift.
 //	S5  A TTL node or an etcd lease lasts for its TTL.
+//	S6  A client counts its session's validity from a request that has arrived.
+//	S7  The outcome of a write without a response can be looked up after its session has expired.
 //	K1  A write with an idempotency key is applied once while the key is retained.
 //	K2  Its repetitions get the first result.
 //	Q1  A subtree stays within its quota, whose usage is exact.

@@ -31,6 +31,7 @@ var catchUpSituations = []string{
 	"session outlasts a snapshot", "watch fired by a snapshot", "watch gap", "etcd watch compacted",
 	"write applied in a snapshot", "session abandoned in a snapshot", "read before a write in a snapshot",
 	"watch resumed across a snapshot", "transaction's events torn", "quiet watch outlasts a snapshot",
+	"reads overlap on a connection", "late response extends a session", "applied write looked up after expiry",
 }
 
 var standbySituations = []string{
