@@ -159,8 +159,8 @@ migration-test: ## run the migration model, 20 switches, kills in every phase, c
 	$(GO) test -vet=off -tags interop -count=1 -timeout 60m -v -run TestMigration ./internal/test/dropin
 
 .PHONY: test-engines
-test-engines: ## run the image, the chart and the Debian package on real engines; TESTS=TestDocker selects (root)
-	$(TEST) -tags engines -count=1 -timeout 60m -v -run '^($(TESTS))$$' ./internal/test/engines
+test-engines: ## run the image, the chart and the Debian package on real engines, and Kubernetes on coxswain; TESTS=TestDocker selects (root)
+	$(TEST) -tags engines -count=1 -timeout 2h -v -run '^($(TESTS))$$' ./internal/test/engines $(FLAGS)
 
 ##@ Benchmarks
 

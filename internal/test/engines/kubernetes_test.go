@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// startKubernetes is like sandboxed, and starts a cluster. kubectl and helm default to the namespace
-// coxswain, which enforces the restricted Pod Security Standard.
-func startKubernetes(t *testing.T) bool {
+var kubernetesPrograms = []string{
+	"containerd", "coredns", "iptables", "kube-apiserver", "kube-controller-manager", "kube-proxy",
+	"kube-scheduler", "kubectl", "kubelet", "openssl", "/usr/lib/cni/bridge",
+}
+
+// bootKubernetes starts a cluster in the current sandbox. Without store URLs it also starts an etcd.
+func bootKubernetes(t *testing.T, store ...string) {
 	t.Helper()
-	if !sandboxed(t, "containerd", "coredns", "etcd", "helm", "iptables", "kube-apiserver", "kube-controller-manager", "kube-proxy",
-		"kube-scheduler", "kubectl", "kubelet", "openssl", "/usr/lib/cni/bridge") {
-		return false
-	}
 	t.Setenv("KUBECONFIG", os.Getenv("HOME")+"/kubeconfig")
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -29,7 +29,17 @@ func startKubernetes(t *testing.T) bool {
 			t.Log(state)
 		}
 	})
-	sh(t, "testdata/kubernetes.sh $"+artifactsVariable)
+	sh(t, "testdata/kubernetes.sh $"+artifactsVariable+" "+strings.Join(store, ","))
+}
+
+// startKubernetes is like sandboxed, and starts a cluster. kubectl and helm default to the namespace
+// coxswain, which enforces the restricted Pod Security Standard.
+func startKubernetes(t *testing.T) bool {
+	t.Helper()
+	if !sandboxed(t, append(kubernetesPrograms, "etcd", "helm")...) {
+		return false
+	}
+	bootKubernetes(t)
 	sh(t, `kubectl create namespace coxswain
 		kubectl label namespace coxswain pod-security.kubernetes.io/enforce=restricted
 		kubectl config set-context --current --namespace coxswain`)

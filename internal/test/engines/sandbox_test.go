@@ -4,6 +4,7 @@ package engines
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -53,6 +54,11 @@ func sandboxed(t *testing.T, programs ...string) bool {
 	})
 	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"testdata/sandbox.sh", t.TempDir(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	flag.Visit(func(f *flag.Flag) {
+		if strings.HasPrefix(f.Name, "engines.") {
+			cmd.Args = append(cmd.Args, "-"+f.Name+"="+f.Value.String())
+		}
+	})
 	// Docker needs cgroups, which no namespace removes.
 	cgroup := fmt.Sprint("coxswain-sandbox-", os.Getpid())
 	defer sh(t, "find /sys/fs/cgroup -depth -type d -path '*/"+cgroup+"*' -delete")

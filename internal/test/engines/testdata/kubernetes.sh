@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# kubernetes.sh IMAGES starts a single-node Kubernetes with RBAC, CoreDNS and kube-proxy, and writes
-# $KUBECONFIG. It runs inside sandbox.sh, whose exit stops everything. Logs go to /var/log.
+# kubernetes.sh IMAGES [STORE] starts a single-node Kubernetes with RBAC, CoreDNS and kube-proxy, and
+# writes $KUBECONFIG. It runs inside sandbox.sh, whose exit stops everything. Logs go to /var/log.
+#
+# STORE lists the URLs of a running store, and turns on leader election. The default is a new etcd.
 #
 # Cgroups are read-only, so resource limits are not enforced. Neither are NetworkPolicies.
 set -euo pipefail
-images=$1 node=10.244.0.1
+images=$1 store=${2-} elect=true node=10.244.0.1
 mkdir -p /var/lib/cluster /etc/cni/net.d
 cd /var/lib/cluster
 
@@ -39,8 +41,11 @@ kubectl config set-credentials admin --token "$token"
 kubectl config set-context test --cluster test --user admin
 kubectl config use-context test
 
-start etcd --data-dir /run/etcd
-start kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address $node --advertise-address $node \
+if [ -z "$store" ]; then
+	start etcd --data-dir /run/etcd
+	store=http://127.0.0.1:2379 elect=false
+fi
+start kube-apiserver --etcd-servers "$store" --bind-address $node --advertise-address $node \
 	--tls-cert-file api.pem --tls-private-key-file api.key --token-auth-file tokens.csv --authorization-mode RBAC \
 	--service-account-issuer https://localhost --service-account-key-file api.pem --service-account-signing-key-file api.key \
 	--service-cluster-ip-range 10.96.0.0/24 --kubelet-preferred-address-types InternalIP
@@ -70,8 +75,8 @@ for image in "$images"/*.tar; do retry ctr --namespace k8s.io images import "$im
 ctr --namespace k8s.io images tag docker.io/library/coxswain:{latest,next}
 
 retry kubectl get --raw /readyz
-start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 --root-ca-file api.pem
-start kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0
+start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=$elect --secure-port 0 --root-ca-file api.pem
+start kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=$elect --secure-port 0
 cat >kubelet.yaml <<END
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
