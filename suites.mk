@@ -162,6 +162,13 @@ migration-test: ## run the migration model, 20 switches, kills in every phase, c
 test-engines: ## run the image, the chart and the Debian package on real engines, and Kubernetes on coxswain; TESTS=TestDocker selects (root)
 	$(TEST) -tags engines -count=1 -timeout 2h -v -run '^($(TESTS))$$' ./internal/test/engines $(FLAGS)
 
+# make lint leaves this module out, because Kubernetes takes minutes to compile.
+.PHONY: test-apiserver
+test-apiserver: ## run the Kubernetes API server's storage tests on the etcd port, and lint their module; TESTS=List selects
+	cd internal/test/apiserver && $(TEST) -count=1 -timeout 20m -v -run 'TestStorage/^($(TESTS))$$' . $(FLAGS)
+	GOBIN=$(CURDIR)/bin $(GO) install $(STATICCHECK)
+	cd internal/test/apiserver && $(GO) vet . && $(CURDIR)/bin/staticcheck .
+
 ##@ Benchmarks
 
 migration-bench: ## measure a switch and a hand-back of 1,000,000 nodes beside a ZooKeeper election
