@@ -126,6 +126,9 @@ func TestSetsFitThisGo(t *testing.T) {
 			continue
 		}
 		for file, text := range read(t, path) {
+			if filepath.Ext(file) == ".s" {
+				continue
+			}
 			if _, err := parser.ParseFile(token.NewFileSet(), file, text, parser.SkipObjectResolution); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
