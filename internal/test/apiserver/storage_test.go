@@ -115,8 +115,9 @@ var storageTests = []struct {
 		f.Interface = etcd3.NewStoreWithUnsafeCorruptObjectDeletion(f.Interface, pods)
 		upstream.RunTestGetListWithErrorAggregation(ctx, t, f, corruptObjectError(ctx))
 	}},
-	{"GetListWithoutErrorAggregation", func(ctx context.Context, t *testing.T, f *fixture) {
+	{"GetListWithoutErrorAggregation", func(ctx context.Context, t *testing.T, _ *fixture) {
 		gates.SetFeatureGateDuringTest(t, feature.DefaultFeatureGate, features.AllowUnsafeMalformedObjectDeletion, false)
+		f := newFixture(t) // the storage reads the gate when it is created
 		upstream.RunTestGetListWithoutErrorAggregation(ctx, t, f, corruptObjectError(ctx))
 	}},
 	{"GuaranteedUpdate", func(ctx context.Context, t *testing.T, f *fixture) {
