@@ -144,7 +144,6 @@ func (k *killTest) run(t *testing.T, seed uint64, more func(round int) bool) {
 	from, to, ctx := dial(t, k.source), dial(t, k.target), t.Context()
 	value := make([]byte, 1<<20)
 	create(t, from, root)
-	create(t, from, "/elsewhere")
 	for w := range writers {
 		ops := []client.Op{client.CreateOp(writerPath(w), []byte("0"), client.WithACL(aclOf(0)))}
 		if w < ballast {
@@ -191,7 +190,7 @@ func (k *killTest) run(t *testing.T, seed uint64, more func(round int) bool) {
 		func() {
 			kill()
 			for i := 0; rounds%4 == 0 && i <= watch.RingBytes/len(value); i++ { // the history overflows
-				_, err := from.Set(ctx, "/elsewhere", value)
+				_, err := from.Set(ctx, root+"/0-ballast", value)
 				must(t, err)
 			}
 			kill = k.startMirror()
