@@ -72,3 +72,20 @@ func TestEtcdRangeDeleteAllocatesWithinItsAllowance(t *testing.T) {
 		t.Errorf("%v after allocating %d bytes per key, want OK and at most %d", code, bytes, deleteBytes)
 	}
 }
+
+func BenchmarkEtcdRangeDelete(b *testing.B) {
+	const keys = 500_000
+	all := kv.Op{Kind: kv.Delete, Span: kv.Span{Key: "0", End: kv.Unbounded}}
+	for b.Loop() {
+		b.StopTimer()
+		r := newReplicaAt(b, LevelBreaks)
+		for first := 0; first < keys; first += 1000 {
+			r.applyEtcd(r.etcdEntry(putKeys(first, 1000)))
+		}
+		b.StartTimer()
+		if code := r.applyEtcd(r.etcdEntry(all)); code != wire.CodeOK {
+			b.Fatal(code)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed())/float64(b.N*keys), "ns/key")
+}
