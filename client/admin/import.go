@@ -74,6 +74,9 @@ func (i *Import) Add(ctx context.Context, node *znode.Record) error {
 func CheckImported(node *znode.Record) error {
 	op := znode.Op{Kind: znode.OpSet, Path: node.Path, Data: node.Data}
 	err := op.Validate()
+	if err == nil && len(node.Data) > znode.MaxDataBytes { // Validate allows more for etcd keys
+		err = &znode.Error{Code: znode.CodeTooLarge, Path: node.Path, Detail: "imported data is limited to 1 MiB"}
+	}
 	if err == nil && access.Reserved(node.Path) {
 		err = &znode.Error{Code: znode.CodeBadArguments, Path: node.Path, Detail: "the path is reserved"}
 	}

@@ -44,6 +44,7 @@ func TestImportOfAQueue(t *testing.T) {
 	}
 	i := admin.NewImport(c, newest)
 	for _, wrong := range []znode.Record{
+		{Path: "/etcd/keys/big", Data: make([]byte, znode.MaxDataBytes+1)},
 		{Path: "/big", Data: make([]byte, znode.MaxDataBytes+1)}, {Path: access.Root}, {Path: "/zookeeper/quota"}, {Path: "/e", Kind: znode.Ephemeral, Owner: 3},
 	} {
 		if err := i.Add(ctx, &wrong); !errors.Is(err, client.ErrTooLarge) && !errors.Is(err, client.ErrBadArguments) {
