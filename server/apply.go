@@ -254,12 +254,9 @@ func (r *replica) deliverFired() {
 	if len(r.firing) == 0 {
 		return
 	}
-	var shared sharedEvents
-	if len(r.firing) >= fanOutMin {
-		shared = sharedEvents{}
-	}
+	shared := sharedEvents{}
 	for i := range r.firing {
-		if c := r.firing[i].conn; c.event(r.firing[i].notification, shared) {
+		if c := r.firing[i].conn; c.event(r.firing[i].notification, len(r.firing), shared) {
 			r.touch(c)
 		} else {
 			c.wakeWriter()

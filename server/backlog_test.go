@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -63,5 +64,24 @@ func TestPostponedEventsPrecedeWhatFollowsThem(t *testing.T) {
 				t.Fatalf("an idle watcher got %+v", e)
 			}
 		}
+	})
+}
+
+// A buffer that grows by copying would take several times the size of the events for each watcher.
+func TestBurstIsStoredInBlocksForASingleWatcher(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		p := open(t, s)
+		p.done(watchNow(1, wire.Recursive, "/", 0))
+		c := s.conns.bound(p.welcome.SessionID)
+		synctest.Wait()
+		s.replica.update(func() {
+			s.replica.fire(s.replica.zxid()+1, slices.Repeat([]znode.Change{{Type: znode.Deleted, Path: "/node"}}, 100_000))
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if len(c.out) > c.backlog()/5 {
+				t.Errorf("%d of %d bytes are in the connection's own buffer", len(c.out), c.backlog())
+			}
+		})
 	})
 }

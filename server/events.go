@@ -7,22 +7,25 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// event appends a watch event to out. It returns false if c was already closing. shared may be nil.
-// The caller holds the state lock exclusively.
-func (c *conn) event(n watch.Notification, shared sharedEvents) bool {
+// event appends an event of a change that has the given number of watchers. It returns false if c was
+// already closing. The caller holds the state lock exclusively.
+func (c *conn) event(n watch.Notification, watchers int, shared sharedEvents) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.appendPostponed(&n)
 	if c.closing {
 		return false
 	}
+	if watchers < fanOutMin && c.backlog() < burstBytes {
+		shared = nil
+	}
 	c.appendVisible(n, shared)
 	c.boundOut()
 	return true
 }
 
-// appendVisible appends as much of an event as the client may see. The caller holds the state lock
-// and c.mu.
+// appendVisible appends as much of an event as the client may see. shared may be nil. The caller
+// holds the state lock and c.mu.
 func (c *conn) appendVisible(n watch.Notification, shared sharedEvents) {
 	if !c.filterEvent(&n) {
 		c.rearmWithheld()

@@ -11,6 +11,9 @@ const (
 	fanOutMin         = 8
 	privateEventBytes = 1 << 10
 
+	// Beyond burstBytes of output, all events go to blocks, because out grows by copying.
+	burstBytes = 256 << 10
+
 	// eventBlockBytes fits an event with the longest path.
 	eventBlockBytes = 16 << 10
 )
