@@ -111,11 +111,11 @@ func TestReadSaysWhatIsWrongAndWhere(t *testing.T) {
 		header + `{"path":"/a"}`:                                              `path "/a" begins with a slash`,
 		header + `{"path":"a/../b"}`:                                          `"a/../b" is not a valid node path`,
 		header + `{"path":"a","data":"` + strings.Repeat("a", 1<<20+1) + `"}`: `"a" has 1048577 bytes of data; the limit is 1048576`,
-		header + `{"path":"a","data":"` + strings.Repeat("a", 13<<20) + `"}`:   "line 2, column 1: the line is longer than 12 MiB",
+		header + `{"path":"a","data":"` + strings.Repeat("a", 13<<20) + `"}`:  "line 2, column 1: the line is longer than 12 MiB",
 		header + `{"path":"a"}` + "\n" + `{"incomplete":"timed out"}`:         "line 3, column 1: the export failed here, the rest is missing: timed out",
 		header + "{\"path\":\"a\"}\n{\"path\":\"b\"}\n{\"path\":\"a\"}":       `line 4, column 1: "a" is a duplicate, first seen in line 2, column 1`,
 		`[{"key":"a","value":"YQ=="}`:                                         "line 1, column 28: the file is truncated",
-		`[{"key":"a","value":"YQ=="},` + strings.Repeat(" ", 13<<20):           "a value is longer than 12 MiB",
+		`[{"key":"a","value":"YQ=="},` + strings.Repeat(" ", 13<<20):          "a value is longer than 12 MiB",
 		"[\n{\"key\":\"a//b\"},\n{\"key\":\"c//d\"}]":                         `line 2, column 1: "a//b" is not a valid node path: a component is empty; write one "/" between names (import --skip leaves it out); 1 more`,
 	} {
 		if _, _, err := read(t, text, ""); err == nil || !strings.Contains(err.Error(), want) {
