@@ -200,7 +200,7 @@ func TestGapIsExact(t *testing.T) {
 	wantGap := func(w *client.PersistentWatch) {
 		e := next(w)
 		if e.Type != client.EventGap || e.From >= missed[0] || e.Zxid < missed[len(missed)-1] || e.Zxid >= after[0] ||
-			w != quiet && e.From+1 < before[len(before)-1] {
+			e.From+1 < before[len(before)-1] {
 			t.Fatalf("got %v from %v to %v, want a gap that covers %v to %v", e.Type, e.From, e.Zxid, missed[0], missed[len(missed)-1])
 		}
 	}
@@ -209,12 +209,16 @@ func TestGapIsExact(t *testing.T) {
 		wantGap(w)
 		wantChanges(w, after)
 	}
-	wantGap(quiet)
 	require(t, observer.Sync(ctx))
 	for w := range busy {
 		if len(w.C())+len(quiet.C()) > 0 {
 			t.Error("there are more events than changes")
 		}
+	}
+	_, err = c.Set(ctx, "/gap/quiet", nil)
+	require(t, err)
+	if e := next(quiet); e.Type != client.EventDataChanged {
+		t.Fatalf("the watch of an unchanged node got %v, want its next change", e.Type)
 	}
 	require(t, errors.Join(c.Close(ctx), observer.Close(ctx)))
 }
