@@ -177,7 +177,7 @@ func (c *etcdConn) newClient() *etcdClient {
 
 func (c *etcdConn) OffersHTTP1() bool {
 	socket, ok := c.Conn.(*clientport.Conn)
-	return ok && socket.Offered("http/1.1")
+	return ok && socket.OffersHTTP1()
 }
 
 func (c *etcdConn) Established(copies int) error {

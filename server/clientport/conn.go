@@ -44,7 +44,7 @@ type Conn struct {
 	secure *tls.Conn // the same; nil: plaintext
 	err    error     // why there is no stream
 
-	offer []string // see RecordOffer
+	offersHTTP1 bool
 }
 
 // Read implements net.Conn.
@@ -83,20 +83,17 @@ func (c *Conn) open() {
 // connKey finds the Conn in the context of its handshake.
 type connKey struct{}
 
-// offerMax bounds the application protocols that a connection retains. Clients offer up to three.
-const offerMax = 8
-
-// RecordOffer saves a client's application protocols for [Conn.Offered]. Call it from
+// RecordOffer checks a client's application protocols for [Conn.OffersHTTP1]. Call it from
 // [tls.Config].GetConfigForClient.
 func RecordOffer(hello *tls.ClientHelloInfo) {
 	if c, ok := hello.Context().Value(connKey{}).(*Conn); ok {
-		c.offer = slices.Clone(hello.SupportedProtos[:min(len(hello.SupportedProtos), offerMax)])
+		c.offersHTTP1 = slices.Contains(hello.SupportedProtos, "http/1.1")
 	}
 }
 
-// Offered reports whether [RecordOffer] saw the protocol. It may be called after a successful Read or
+// OffersHTTP1 reports whether [RecordOffer] saw HTTP/1.1. It may be called after a successful Read or
 // Write.
-func (c *Conn) Offered(protocol string) bool { return slices.Contains(c.offer, protocol) }
+func (c *Conn) OffersHTTP1() bool { return c.offersHTTP1 }
 
 // CloseWrite ends the sending side. It may be called after a successful Read or Write.
 func (c *Conn) CloseWrite() error {
