@@ -40,7 +40,8 @@ func TestWatchersShareEvents(t *testing.T) {
 					}
 				}
 			}
-			if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak < len(value) || peak > watchers*len(value)/3 {
+			oneTurn := min(len(write.Ops), turnEvents) * len(write.Ops[0].Data)
+			if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak < oneTurn || peak > watchers*len(value)/3 {
 				t.Errorf("%d watchers of %d bytes took %d bytes", watchers, len(value), peak)
 			}
 		})
