@@ -145,6 +145,7 @@ func helpTexts(t *testing.T) string {
 	all.WriteString("--rm --detach --wait --from-file --server-side --retry --max-time\n")  // of docker, kubectl and curl
 	all.WriteString("--for --now\n")                                                        // of kubectl wait and systemctl
 	all.WriteString("--replicas --reuse-values --show-only --ignore-not-found --channel\n") // of kubectl, helm and micromamba
+	all.WriteString("--etcd-servers\n")                                                     // of kube-apiserver
 	help := func(program string, args ...string) string {
 		out, err := exec.Command(programs+"/"+program, args...).CombinedOutput()
 		if err != nil {
