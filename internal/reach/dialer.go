@@ -89,8 +89,9 @@ func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
 	}
 	next := time.NewTimer(r.HeadStart)
 	defer next.Stop()
+	due := true // the newest attempt has ended, or has had its head start
 	for queue := slices.Clone(r.Targets); len(queue)+len(pending) > 0 && ctx.Err() == nil; {
-		if len(queue) > 0 {
+		if due && len(queue) > 0 {
 			t := queue[0]
 			if queue = queue[1:]; slices.Contains(started, t) {
 				continue
@@ -98,9 +99,11 @@ func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
 			started, pending = append(started, t), append(pending, t)
 			go func() { outcomes <- d.attempt(ctx, t, r.Greet) }()
 			next.Reset(r.HeadStart)
+			due = false
 		}
 		select {
 		case <-next.C:
+			due = true
 		case <-ctx.Done():
 		case o := <-outcomes:
 			i := slices.Index(pending, o.Target)
@@ -115,6 +118,7 @@ func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
 				fail(o.Target, o.err)
 			}
 			queue = append(o.resolved, queue...)
+			due = due || o.Target == started[len(started)-1] || len(o.resolved) > 0
 		}
 	}
 	return nil, Target{}
