@@ -1,8 +1,6 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
@@ -178,8 +176,7 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 	}
 	s.changes, failed = s.tree.Transact(txn, s.changes, func(do func(*znode.Op) *znode.Error) (err *znode.Error) {
 		result, err = view.Write(op, s.extraDeletes(), func(op znode.Op, following int) *znode.Error {
-			// Growing step by step would leave four times the final size as garbage.
-			s.request.Ops = append(slices.Grow(s.request.Ops, 1+following), op)
+			s.request.Ops = append(growOps(s.request.Ops, 1+following), op)
 			return do(&s.request.Ops[len(s.request.Ops)-1])
 		})
 		return err
@@ -191,10 +188,19 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 		first := len(s.effects)
 		s.commit(txn, s.changes)
 		leased := s.effects[first].Changes[own:] // the keys of a revoked lease
-		s.request.Ops = slices.Grow(s.request.Ops, len(leased))
+		s.request.Ops = growOps(s.request.Ops, len(leased))
 		for _, c := range leased {
 			s.request.Ops = append(s.request.Ops, znode.Op{Kind: znode.OpDelete, Path: c.Path})
 		}
 	}
 	return result, nil
+}
+
+// growOps makes space for n more operations in one allocation. Appending them would leave four times
+// the final size as garbage, and slices.Grow allocates twice under the race detector.
+func growOps(ops []znode.Op, n int) []znode.Op {
+	if n <= cap(ops)-len(ops) {
+		return ops
+	}
+	return append(make([]znode.Op, 0, len(ops)+max(n, len(ops)/4)), ops...)
 }
