@@ -63,7 +63,7 @@ func (u Users) Delete(ctx context.Context, name string) error {
 
 // SetPassword changes a user's password. Hashing runs locally and takes tens of milliseconds.
 // Existing sessions remain but need the new password to reconnect. Setting the current password
-// again disconnects nobody. It returns [client.ErrNoNode] for an unknown user.
+// again closes no connections. It returns [client.ErrNoNode] for an unknown user.
 func (u Users) SetPassword(ctx context.Context, name string, password client.Secret) error {
 	if password.IsZero() {
 		return errors.New("the password is empty")
