@@ -247,7 +247,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op) (*kv.Result, error) {
 	if full := c.shed(outline, len(body)); full != "" {
 		return nil, etcdError(wire.CodeThrottled, full)
 	}
-	w := &etcdWrite{client: c, bytes: len(body), renews: len(op.Then) > 0 && op.Then[0].Kind == kv.Renew, done: make(chan struct{})}
+	w := &etcdWrite{client: c, bytes: len(body), renews: op.Renews(), done: make(chan struct{})}
 	if w.renews {
 		c.returns.Store(true)
 	}

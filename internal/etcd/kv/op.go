@@ -124,3 +124,6 @@ func (op *Op) Writes() (writes bool) {
 	op.Each(func(op *Op) { writes = writes || op.Kind != Range && op.Kind < Inspect })
 	return writes
 }
+
+// Renews reports whether op is a batch of lease renewals.
+func (op *Op) Renews() bool { return len(op.Then) > 0 && op.Then[0].Kind == Renew }

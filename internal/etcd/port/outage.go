@@ -26,13 +26,11 @@ func quorumWait(ctx context.Context, op *kv.Op) time.Duration {
 	switch {
 	case requiresLeader(ctx), // as the Go client's renewal stream does
 		op.Kind == kv.Range && strings.Contains(agent, "grpc-go"),
-		renews(op) && (strings.Contains(agent, "grpc-node") || strings.Contains(agent, "grpc-java")):
+		op.Renews() && (strings.Contains(agent, "grpc-node") || strings.Contains(agent, "grpc-java")):
 		return failoverWait
 	}
 	return backend.RequestTimeout
 }
-
-func renews(op *kv.Op) bool { return len(op.Then) > 0 && op.Then[0].Kind == kv.Renew }
 
 func lacksQuorum(err error) bool {
 	failed, ok := err.(*znode.Error)
@@ -54,7 +52,7 @@ func doWithQuorum(ctx context.Context, client backend.Client, op *kv.Op, stale b
 	for {
 		if client.Quorum() != backend.QuorumLost || expired() {
 			result, r, err := client.Do(ctx, op, stale)
-			if !lacksQuorum(err) || op.Writes() && !renews(op) || expired() || client.Quorum() == backend.Isolated {
+			if !lacksQuorum(err) || op.Writes() && !op.Renews() || expired() || client.Quorum() == backend.Isolated {
 				return result, r, err
 			}
 		}

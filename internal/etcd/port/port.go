@@ -18,11 +18,12 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 const (
 	// requestBytesMax is etcd's default. Messages up to receiveBytesMax get its error rather than gRPC's.
-	requestBytesMax = 3 << 19
+	requestBytesMax = nodepath.EtcdValueBytesMax
 	receiveBytesMax = requestBytesMax + 512<<10
 
 	// The flow control windows are fixed, because sizing them costs a ping per request.
