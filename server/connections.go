@@ -22,14 +22,26 @@ const (
 	// helloTimeout is how long a client may take to send its whole Hello.
 	helloTimeout = 5 * time.Second
 
-	// evictedMax limits the evicted connections that still hold a file descriptor.
+	// excessTimeout replaces helloTimeout for a connection that arrived at a limit.
+	excessTimeout = 2 * time.Second
+
+	// evictedMax limits the file descriptors that clients hold beyond the connection limit.
 	evictedMax = 64
+
+	// excessMax limits the excess connections, and how far returning clients may exceed a limit.
+	excessMax = 32
 
 	drainingDetail  = "the server is shutting down; try another server"
 	unauditedDetail = "the audit log cannot be written and --audit-required is set; try another server"
 )
 
 // connections is the registry of client connections. It enforces the connection limits.
+//
+// A limit must not cost a lock, so it makes room for returning clients: sessions that were last
+// attached to this server, and etcd clients at an address that renews leases here. A native or
+// ZooKeeper connection that arrives at a limit is held as excess until its Hello shows which it is.
+// A session then takes the place of its previous connection, which may be half-open. If it has none,
+// or for etcd, where that connection is unknown, the limits are raised by [withMargin].
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable
@@ -39,9 +51,11 @@ type connections struct {
 	bySession     map[session.ID]*conn
 	byAddr        overload.Tally[netip.Addr]
 	byUser        overload.Tally[string]
-	awaitingHello list.List // of endpoint, oldest first
+	renewing      map[netip.Addr]int // etcd connections that have renewed a lease, open or just closed
+	awaitingHello list.List          // of endpoint, oldest first
 	accepted      uint64
 	evicted       int    // evicted connections that are still registered
+	excess        int    // likewise
 	starting      string // what the first start is waiting for, if anything
 	draining      bool
 }
@@ -51,56 +65,137 @@ type connEntry struct {
 	number   uint64        // in accept order
 	awaiting *list.Element // in awaitingHello until removed; removal is idempotent
 	evicted  bool
+	excess   bool       // not yet counted against the server's or its address's limit
 	addr     netip.Addr // zero for loopback, which all local programs share
 	user     string
 	session  session.ID
 }
 
 func newConnections(e *env) *connections {
-	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}}
+	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}, renewing: map[netip.Addr]int{}}
 }
 
-// register admits c or returns the reason for rejecting it. At the limit it evicts the oldest
-// connection that has sent no Hello, so that idle sockets cannot lock clients out.
+// register admits c, holds it as excess, or returns the reason for rejecting it.
 func (cs *connections) register(c endpoint) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	switch overloaded := cs.work.Crowded(); {
+	switch {
 	case cs.draining:
 		return &rejection{code: wire.CodeDraining, detail: drainingDetail}
 	case cs.starting != "":
 		return &rejection{code: wire.CodeNoQuorum, detail: cs.starting}
 	case cs.unaudited.Load():
 		return &rejection{code: wire.CodeBusy, detail: unauditedDetail}
-	case overloaded != "":
-		return cs.busy("requests", "%s", overloaded)
-	}
-	limits, addr := cs.limits.Load(), remoteAddr(c.netConn().RemoteAddr())
-	if addr.IsLoopback() {
-		addr = netip.Addr{}
-	}
-	if n, ok := cs.byAddr.Add(addr, limits.ConnectionsPerAddressMax); !ok {
-		return cs.busy("connections_per_address", "the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
-			n, addr, limits.ConnectionsPerAddressMax)
 	}
 	// A connection is charged when its Hello shows what it is for. Until then it uses free memory.
 	if n := cs.awaitingHello.Len(); n >= evictedMax && int64(n)*handshakeBytes > cs.budget.Free() && !cs.evict() {
-		cs.byAddr.Remove(addr)
 		return cs.busy("memory", "no memory for another connection (--memory-limit)")
 	}
-	if len(cs.entries)-cs.evicted >= limits.ConnectionsMax && !cs.evict() {
-		cs.byAddr.Remove(addr)
-		return cs.busy("connections", "connection limit (%d) reached", limits.ConnectionsMax)
+	from := remoteAddr(c.netConn().RemoteAddr())
+	e := &connEntry{awaiting: new(list.Element)}
+	if !from.IsLoopback() {
+		e.addr = from
 	}
-	_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout)) // under mu, so it cannot undo an eviction
+	limit, reason := cs.admit(e, false)
+	switch _, sendsHello := c.(*conn); {
+	case limit == "":
+		e.awaiting = cs.awaitingHello.PushBack(c)
+	case cs.excess >= excessMax || !cs.hasSpareDescriptor():
+		return cs.busy(limit, reason)
+	case sendsHello:
+		e.excess = true
+		cs.excess++
+	default:
+		limit, reason = cs.admit(e, cs.renewing[from] > 0)
+		if limit != "" {
+			return cs.busy(limit, reason)
+		}
+	}
+	_ = c.netConn().SetReadDeadline(e.helloDeadline()) // under mu, so it cannot undo an eviction
 	cs.accepted++
-	cs.entries[c] = &connEntry{number: cs.accepted, addr: addr, awaiting: cs.awaitingHello.PushBack(c)}
+	e.number = cs.accepted
+	cs.entries[c] = e
 	return nil
 }
 
+// admit counts e against its address's limit, or names the limit that it would exceed. At the server's
+// limit it evicts the oldest connection that has sent no Hello, so that idle sockets cannot lock
+// clients out. The caller holds cs.mu.
+func (cs *connections) admit(e *connEntry, returning bool) (limit, reason string) {
+	if overloaded := cs.work.Crowded(); overloaded != "" && !returning {
+		return "requests", overloaded
+	}
+	limits := cs.limits.Load()
+	if n, ok := cs.byAddr.Add(e.addr, withMargin(limits.ConnectionsPerAddressMax, returning)); !ok {
+		return "connections_per_address", fmt.Sprintf("the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
+			n, e.addr, limits.ConnectionsPerAddressMax)
+	}
+	if cs.admitted() >= withMargin(limits.ConnectionsMax, returning) && !cs.evict() {
+		cs.byAddr.Remove(e.addr)
+		return "connections", fmt.Sprintf("connection limit (%d) reached", limits.ConnectionsMax)
+	}
+	return "", ""
+}
+
+// withMargin returns the limit for a client. For a returning one it is higher, but at most twice as high.
+func withMargin(limit int, returning bool) int {
+	if returning {
+		return limit + min(limit, excessMax)
+	}
+	return limit
+}
+
+// admitted returns the connections that count against the server's limit. The caller holds cs.mu.
+func (cs *connections) admitted() int { return len(cs.entries) - cs.evicted - cs.excess }
+
+// hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections that
+// exceed the margin too were admitted under a higher limit. The caller holds cs.mu.
+func (cs *connections) hasSpareDescriptor() bool {
+	inMargin := min(max(cs.admitted()-cs.limits.Load().ConnectionsMax, 0), excessMax)
+	return cs.evicted+cs.excess+inMargin < evictedMax
+}
+
+// checkExcess decides on c if it is an excess connection. returning is the session of this server
+// that its Hello resumes, or zero. If c replaces a connection, it remains excess until the log has
+// verified its password: see [connections.bind].
+func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	e, previous := cs.entries[c], cs.entries[cs.bySession[returning]]
+	if !e.excess || previous != nil && previous.addr == e.addr {
+		return nil
+	}
+	if limit, reason := cs.admit(e, returning != 0); limit != "" {
+		return cs.busy(limit, reason)
+	}
+	e.excess = false
+	cs.excess--
+	return nil
+}
+
+// addRenewer records that an etcd connection from addr renews leases, until remove is called.
+func (cs *connections) addRenewer(addr netip.Addr) (remove func()) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.renewing[addr]++
+	return func() {
+		cs.mu.Lock()
+		defer cs.mu.Unlock()
+		cs.renewing[addr]--
+		if cs.renewing[addr] == 0 {
+			delete(cs.renewing, addr)
+		}
+	}
+}
+
+func (cs *connections) hasRenewer(addr netip.Addr) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.renewing[addr] > 0
+}
+
 // busy counts and describes a rejection at the named limit.
-func (cs *connections) busy(limit, format string, args ...any) *rejection {
-	reason := fmt.Sprintf(format, args...)
+func (cs *connections) busy(limit, reason string) *rejection {
 	cs.refused(limit, reason)
 	return &rejection{code: wire.CodeBusy, detail: reason + "; try another server"}
 }
@@ -117,7 +212,7 @@ func remoteAddr(from net.Addr) netip.Addr {
 // caller holds cs.mu.
 func (cs *connections) evict() bool {
 	oldest := cs.awaitingHello.Front()
-	if oldest == nil || cs.evicted >= evictedMax {
+	if oldest == nil || !cs.hasSpareDescriptor() {
 		return false
 	}
 	c := cs.awaitingHello.Remove(oldest).(endpoint)
@@ -133,9 +228,16 @@ func (cs *connections) evict() bool {
 func (cs *connections) startHelloTimeout(c endpoint) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if !cs.entries[c].evicted && !cs.draining {
-		_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout))
+	if e := cs.entries[c]; !e.evicted && !cs.draining {
+		_ = c.netConn().SetReadDeadline(e.helloDeadline())
 	}
+}
+
+func (e *connEntry) helloDeadline() time.Time {
+	if e.excess {
+		return time.Now().Add(excessTimeout)
+	}
+	return time.Now().Add(helloTimeout)
 }
 
 // helloArrived exempts c from eviction. It returns false if c was already evicted.
@@ -146,28 +248,45 @@ func (cs *connections) helloArrived(c endpoint) bool {
 	return !cs.entries[c].evicted
 }
 
-// setUser charges c to user, or rejects it at the user's limit. The connection that c replaces by
-// resuming a session does not count.
-func (cs *connections) setUser(c endpoint, user string, resumes session.ID) *rejection {
+// setUser charges c to user, or rejects it at the user's limit. The limit does not apply if c replaces
+// one of the user's connections by resuming its session.
+func (cs *connections) setUser(c endpoint, user string, resumes session.ID, returning bool) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	limit := cs.limits.Load().ConnectionsPerUserMax
-	if replaced := cs.entries[cs.bySession[resumes]]; limit > 0 && replaced != nil && replaced.user == user {
-		limit++
+	allowed := withMargin(limit, returning)
+	if replaced := cs.entries[cs.bySession[resumes]]; replaced != nil && replaced.user == user {
+		allowed = 0
 	}
-	if n, ok := cs.byUser.Add(user, limit); !ok {
-		return cs.busy("connections_per_user", "user %s has %d connections to this server, and its limit is %d (--max-connections-per-user)", user, n, limit)
+	if n, ok := cs.byUser.Add(user, allowed); !ok {
+		return cs.busy("connections_per_user", fmt.Sprintf("user %s has %d connections to this server, and its limit is %d (--max-connections-per-user)", user, n, limit))
 	}
 	cs.byUser.Remove(cs.entries[c].user) // from an earlier login, if any
 	cs.entries[c].user = user
 	return nil
 }
 
-// bind makes c, which must be registered, the connection of a session.
+// bind makes c, which must be registered, the connection of a session. It takes the place of the
+// previous one, which must be closing.
 func (cs *connections) bind(c *conn, id session.ID) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.bySession[id], cs.entries[c].session = c, id
+	e, previous := cs.entries[c], cs.entries[cs.bySession[id]]
+	cs.bySession[id], e.session = c, id
+	if previous != nil {
+		cs.byUser.Remove(previous.user)
+		previous.user = ""
+	}
+	if !e.excess {
+		return
+	}
+	e.excess = false
+	cs.excess--
+	cs.byAddr.Add(e.addr, 0)
+	if previous != nil {
+		previous.evicted = true
+		cs.evicted++
+	}
 }
 
 func (cs *connections) unregister(c endpoint) {
@@ -175,7 +294,11 @@ func (cs *connections) unregister(c endpoint) {
 	defer cs.mu.Unlock()
 	e := cs.entries[c]
 	delete(cs.entries, c)
-	cs.byAddr.Remove(e.addr)
+	if e.excess {
+		cs.excess--
+	} else {
+		cs.byAddr.Remove(e.addr)
+	}
 	cs.byUser.Remove(e.user)
 	cs.awaitingHello.Remove(e.awaiting)
 	if e.evicted {

@@ -3,11 +3,18 @@ package server
 import (
 	"cmp"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // testEnv returns an environment for testing a component without a server.
@@ -35,7 +42,14 @@ func (s *idleSocket) SetReadDeadline(t time.Time) error {
 func registerFrom(t *testing.T, cs *connections, ip string, want wire.Code) *conn {
 	t.Helper()
 	c := &conn{socket: &idleSocket{ip: ip}}
-	if r := cmp.Or(cs.register(c), &rejection{code: wire.CodeOK}); r.code != want {
+	r := cs.register(c)
+	if r == nil {
+		r = cs.checkExcess(c, 0)
+		if r != nil {
+			cs.unregister(c)
+		}
+	}
+	if r := cmp.Or(r, &rejection{code: wire.CodeOK}); r.code != want {
 		t.Fatalf("register = %s %q, want %s", r.code.Name(), r.detail, want.Name())
 	}
 	return c
@@ -85,11 +99,11 @@ func TestConnectionsResumeSessionAtUserLimit(t *testing.T) {
 	const id = 7
 	cs := newConnections(testEnv(Config{ConnectionsPerUserMax: 1}))
 	old, next := registerFrom(t, cs, "::1", wire.CodeOK), registerFrom(t, cs, "::1", wire.CodeOK)
-	if cs.setUser(old, "app", 0) != nil || cs.setUser(next, "app", 0) == nil {
+	if cs.setUser(old, "app", 0, false) != nil || cs.setUser(next, "app", 0, false) == nil {
 		t.Fatal("want exactly one connection admitted")
 	}
 	cs.bind(old, id)
-	if r := cs.setUser(next, "app", id); r != nil {
+	if r := cs.setUser(next, "app", id, false); r != nil {
 		t.Fatalf("resuming the session: %s", r.detail)
 	}
 	cs.bind(next, id)
@@ -114,4 +128,121 @@ func TestConnectionsRejectWhileUnavailable(t *testing.T) {
 	cs.drain()
 	registerFrom(t, cs, "::1", wire.CodeDraining)
 	cs.unlessDraining(func() { t.Error("a task started while draining") })
+}
+
+// Sessions return faster than their previous connections close, with and without one.
+func TestConnectionsBoundReturningSessions(t *testing.T) {
+	const limit = 200
+	for _, replaces := range []bool{false, true} {
+		cs := newConnections(testEnv(Config{ConnectionsMax: limit}))
+		for i := range limit {
+			c := registerFrom(t, cs, "::1", wire.CodeOK)
+			cs.helloArrived(c)
+			if replaces {
+				cs.bind(c, session.ID(i+1))
+			}
+		}
+		returned := 0
+		for id := session.ID(1); id <= limit; id++ {
+			c := &conn{socket: &idleSocket{ip: "::1"}}
+			if cs.register(c) == nil && cs.checkExcess(c, id) == nil {
+				cs.bind(c, id)
+				returned++
+			}
+		}
+		want := excessMax
+		if replaces {
+			want = evictedMax
+		}
+		if returned != want || cs.count() > limit+evictedMax {
+			t.Errorf("replaces %t: %d sessions returned, want %d; %d sockets are open", replaces, returned, want, cs.count())
+		}
+		for _, c := range cs.all() {
+			cs.unregister(c)
+		}
+		if cs.excess != 0 || cs.evicted != 0 {
+			t.Errorf("leaked %d excess and %d evicted connections", cs.excess, cs.evicted)
+		}
+	}
+}
+
+func TestSessionReturnsAtEveryConnectionLimit(t *testing.T) {
+	for name, limit := range map[string]func(*Config){
+		"server":  func(c *Config) { c.ConnectionsMax = 1 },
+		"address": func(c *Config) { c.ConnectionsPerAddressMax = 1 },
+		"user":    func(c *Config) { c.ConnectionsPerUserMax = 1 },
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "super")
+			if err := os.WriteFile(file, []byte("root:rootpass\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			s := startOne(t, limit, func(c *Config) {
+				c.SuperUserFile = file
+				listen := c.Listen
+				c.Listen = func(network, addr string) (net.Listener, error) {
+					l, err := listen(network, addr)
+					return &from{l, slices.Repeat([]string{"192.0.2.1"}, 20)}, err
+				}
+			})
+			try := func(h wire.Hello, want wire.Code, connections int) *peer {
+				t.Helper()
+				p := connect(t, s)
+				if w := p.hello(h); w.Code != want {
+					t.Fatalf("got %s %q, want %s", w.Code.Name(), w.Detail, want.Name())
+				}
+				poll.Eventually(t, "the other connections are closed", func() bool { return s.conns.count() == connections })
+				return p
+			}
+			fresh := wire.Hello{TimeoutMS: 60_000, User: "root", Secret: "rootpass"}
+			holder := try(fresh, wire.CodeOK, 1)
+			again := fresh
+			again.SessionID = holder.welcome.SessionID
+			try(again, wire.CodeSessionExpired, 1) // without its password
+			holder.ask(wire.Request{Kind: wire.Ping})
+			holder.want("1 OK")
+
+			again.Password = holder.welcome.Password
+			for range 3 { // the previous connection is half-open
+				holder = try(again, wire.CodeOK, 1)
+				try(fresh, wire.CodeBusy, 1)
+			}
+
+			holder.socket.Close()
+			poll.Eventually(t, "the connection is closed", func() bool { return s.conns.count() == 0 })
+			try(fresh, wire.CodeOK, 1) // takes its place
+			try(again, wire.CodeOK, 2)
+			try(again, wire.CodeOK, 2)
+			try(fresh, wire.CodeBusy, 2)
+		})
+	}
+}
+
+func TestSessionReturnsToOverloadedServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, func(c *Config) { c.RequestsInFlightMax = 100 })
+		p := open(t, s)
+		p.hangUp(s)
+		s.work.Add(80, 0)
+		defer s.work.Add(-80, 0)
+		if w := connect(t, s).hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1}); w.Code != wire.CodeBusy {
+			t.Errorf("a new session got %s", w.Code.Name())
+		}
+		if _, w := p.resume(s); w.Code != wire.CodeOK {
+			t.Errorf("the returning session got %s %q", w.Code.Name(), w.Detail)
+		}
+	})
+}
+
+func TestZooKeeperSessionReplacesItsConnectionAtTheLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startZooKeeper(t, func(c *Config) { c.ConnectionsMax = 1 })
+		first := openJute(t, s)
+		next := &juteclient.Client{Session: first.Session, Password: first.Password}
+		reconnect(t, s, next)
+		do(t, next, jute.Request{Op: jute.OpExists, Path: "/"}, jute.CodeOK)
+		if _, err := new(juteclient.Client).ConnectOn(dial(t, s, s.ZooKeeperAddr())); err == nil {
+			t.Error("a new session was admitted")
+		}
+	})
 }

@@ -153,6 +153,7 @@ type etcdConn struct {
 
 	closing context.Context
 	cancel  context.CancelFunc
+	renewer sync.Once // see [etcdConn.expectReturn]
 
 	mu     sync.Mutex             // held during a login
 	logins map[string]*etcdClient // by token; nil once closed
@@ -167,6 +168,12 @@ func (c *etcdConn) disconnect(wire.Code, string) {
 }
 
 func (c *etcdConn) interrupt(code wire.Code, detail string) { c.disconnect(code, detail) }
+
+// expectReturn lets c's address exceed the connection limits until etcdResumeTime after c has closed.
+func (c *etcdConn) expectReturn() {
+	remove := c.backend.conns.addRenewer(remoteAddr(c.RemoteAddr()))
+	context.AfterFunc(c.closing, func() { time.AfterFunc(etcdResumeTime, remove) })
+}
 
 func (c *etcdConn) newClient() *etcdClient {
 	client := &etcdClient{owner: c, number: 1<<63 | session.ID(c.backend.me)<<32 | session.ID(c.server.clients.Add(1))}

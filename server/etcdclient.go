@@ -44,7 +44,8 @@ func (c *etcdClient) start(attempt login.Attempt, priority budget.Priority) erro
 		return etcdError(wire.CodeBusy, err.Error())
 	}
 	if who.User != "" {
-		if r := c.conns.setUser(c.owner, who.User, 0); r != nil {
+		returning := priority >= budget.Restore && c.conns.hasRenewer(remoteAddr(c.addr()))
+		if r := c.conns.setUser(c.owner, who.User, 0, returning); r != nil {
 			return etcdError(r.code, r.detail)
 		}
 	}
@@ -250,6 +251,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op) (*kv.Result, error) {
 	w := &etcdWrite{client: c, bytes: len(body), renews: op.Renews(), done: make(chan struct{})}
 	if w.renews {
 		c.returns.Store(true)
+		c.owner.renewer.Do(c.owner.expectReturn)
 	}
 	c.work.Add(1, w.bytes)
 	propose := func() {

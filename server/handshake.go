@@ -40,7 +40,10 @@ func (c *conn) handshake() bool {
 		c.log.Debug().Err(failed).Stringer("client", c.socket.RemoteAddr()).Msg("client TLS handshake failed")
 		return false
 	}
-	if !c.protocol.readHello(body, err) {
+	if err != nil && !c.checkExcess() { // even a client without a Hello learns of the limit
+		return false
+	}
+	if !c.protocol.readHello(body, err) || !c.checkExcess() {
 		return false
 	}
 	if c.plaintextRefused() {
@@ -84,6 +87,28 @@ func (c *conn) handshake() bool {
 	_ = c.socket.SetReadDeadline(time.Time{}) // the session timeout takes over
 	c.frames.SetLimit(wire.FrameMax)
 	return !c.done.Load() // a concurrent close may have set the deadline just cleared
+}
+
+// checkExcess closes c and returns false if it arrived at a connection limit that still applies to it.
+func (c *conn) checkExcess() bool {
+	r := c.conns.checkExcess(c, c.returningSession())
+	if r != nil {
+		c.disconnect(r.code, r.detail)
+	}
+	return r == nil
+}
+
+// returningSession returns the session that the Hello resumes, if it was last attached to this server.
+func (c *conn) returningSession() (id session.ID) {
+	if c.hello.SessionID == 0 || c.hello.Version == wire.StaleVersion || c.hello.Health {
+		return 0
+	}
+	c.replica.read(func(st *store) {
+		if info, live := st.Sessions().Get(c.hello.SessionID); live && info.Server == c.me {
+			id = info.ID
+		}
+	})
+	return id
 }
 
 // assignAttempt numbers the attach attempt on behalf of the client.

@@ -6,6 +6,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -58,7 +59,11 @@ func (c *conn) checkUserLimits(user string, opensSession bool, priority budget.P
 			return false
 		}
 	}
-	r := c.conns.setUser(c, user, c.hello.SessionID)
+	var returning session.ID
+	if priority >= budget.Resume { // see [zookeeperConn.loginPriority]
+		returning = c.returningSession()
+	}
+	r := c.conns.setUser(c, user, returning, returning != 0)
 	if r != nil {
 		c.disconnect(r.code, r.detail)
 	}

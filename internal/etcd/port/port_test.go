@@ -410,6 +410,40 @@ func TestAnonymousConnectionsGiveWay(t *testing.T) {
 	})
 }
 
+func TestLeaseHolderReturnsAtConnectionLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, func(c *server.Config) { c.ConnectionsMax = 1 })
+		connects := func() bool {
+			ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+			defer cancel()
+			e := c.etcd(0)
+			defer e.Close()
+			return errorOf(e.Get(ctx, "a")) == nil
+		}
+		holder := c.etcd(0)
+		lease := must(holder.Grant(c.ctx, 600)).ID
+		if connects() {
+			t.Fatal("the limit does not apply")
+		}
+		must(holder.KeepAliveOnce(c.ctx, lease))
+		ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+		defer cancel()
+		next := c.etcd(0) // to the server, the previous connection may be half-open
+		must(next.KeepAliveOnce(ctx, lease))
+		if connects() {
+			t.Error("the margin is not bounded")
+		}
+
+		holder.Close()
+		next.Close()
+		time.Sleep(time.Minute) // virtual
+		must(c.etcd(0).Get(c.ctx, "a"))
+		if connects() {
+			t.Error("the address keeps its margin")
+		}
+	})
+}
+
 func TestConcurrentReadsExceedConnectionLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 3, func(c *server.Config) { c.ConnectionsMax = 4 })
