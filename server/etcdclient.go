@@ -83,16 +83,6 @@ func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
 	return err
 }
 
-func (c *etcdClient) Quorum() etcd.QuorumState {
-	switch {
-	case c.checkCutOff() == nil:
-		return etcd.InQuorum
-	case c.freshness.cutOffFor() < etcdIsolatedAfter:
-		return etcd.QuorumLost
-	}
-	return etcd.Isolated
-}
-
 func (c *etcdClient) LockedOut() bool {
 	return c.replica.published.loginRequired.Load() && c.principal.Who().User == ""
 }
@@ -118,17 +108,25 @@ var etcdKinds = map[kv.Kind]wire.Kind{
 	kv.Grant: wire.Create, kv.Revoke: wire.Delete, kv.Inspect: wire.Exists, kv.Leases: wire.Children,
 }
 
-func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool) (result *kv.Result, r etcd.Reservation, err error) {
+func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool, quorumWait time.Duration) (result *kv.Result, r etcd.Reservation, err error) {
 	request := subject{kind: etcdKinds[op.Kind], path: c.findHome().root, arrived: measure.Now()}
-	if op.Writes() {
-		if result, err = c.write(ctx, op); err == nil {
-			bytes := result.Finish(op)
-			if err = c.checkResponse(bytes, "the write was applied, but its response"); err == nil {
-				r, err = c.Reserve(ctx, bytes)
-			}
+	if stale && !op.Writes() {
+		quorumWait = 0
+	}
+	repeatable := !op.Writes() || op.Renews()
+	err = c.withQuorum(ctx, quorumWait, repeatable, func(deadline time.Time) (err error) {
+		if op.Writes() {
+			result, err = c.write(ctx, op, deadline)
+		} else {
+			result, r, err = c.read(ctx, op, stale, deadline)
 		}
-	} else {
-		result, r, err = c.read(ctx, op, stale)
+		return err
+	})
+	if err == nil && op.Writes() {
+		bytes := result.Finish(op)
+		if err = c.checkResponse(bytes, "the write was applied, but its response"); err == nil {
+			r, err = c.Reserve(ctx, bytes)
+		}
 	}
 	code := wire.CodeOK
 	if failed, ok := err.(*znode.Error); ok {
@@ -140,11 +138,11 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool) (result *kv.
 	return result, r, err
 }
 
-func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *kv.Result, r etcd.Reservation, err error) {
+func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline time.Time) (result *kv.Result, r etcd.Reservation, err error) {
 	// A server that lags must not take a revision from another for a future one.
 	op.Each(func(op *kv.Op) { stale = stale && op.Revision <= int64(c.replica.zxid()) })
 	if !stale {
-		if err := c.awaitCurrent(ctx); err != nil {
+		if err := c.awaitCurrent(ctx, deadline); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -183,38 +181,6 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool) (result *k
 	}
 }
 
-// patiently returns a function like [freshness.awaitLog] that waits for at least timeout, unless the
-// call or the connection ends.
-func (c *etcdClient) patiently(ctx context.Context, timeout time.Duration) func(done <-chan struct{}) bool {
-	return func(done <-chan struct{}) bool {
-		began := time.Now()
-		if c.freshness.awaitLog(done) {
-			return true
-		}
-		select {
-		case <-done:
-		case <-ctx.Done():
-		case <-c.owner.closing.Done():
-		case <-time.After(timeout - time.Since(began)):
-		}
-		return isClosed(done)
-	}
-}
-
-func (c *etcdClient) awaitCurrent(ctx context.Context) error {
-	if err := c.checkCutOff(); err != nil {
-		return err
-	}
-	timeout := etcd.RequestTimeout
-	if deadline, ok := ctx.Deadline(); ok { // leave time to retry the read on another server
-		timeout = min(timeout, time.Until(deadline)/2)
-	}
-	if !c.freshness.passBarrier(c.patiently(ctx, timeout)) {
-		return c.notCurrent()
-	}
-	return nil
-}
-
 // etcdWrite is a write that awaits its result.
 type etcdWrite struct {
 	client    *etcdClient
@@ -227,7 +193,7 @@ type etcdWrite struct {
 	failed *znode.Error
 }
 
-func (c *etcdClient) write(ctx context.Context, op *kv.Op) (*kv.Result, error) {
+func (c *etcdClient) write(ctx context.Context, op *kv.Op, deadline time.Time) (*kv.Result, error) {
 	if err := c.checkCutOff(); err != nil {
 		return nil, err
 	}
@@ -271,12 +237,12 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op) (*kv.Result, error) {
 		propose()
 	}
 	c.submitting.Unlock()
-	await := c.patiently(ctx, etcd.RequestTimeout)
+	patience := etcd.RequestTimeout
 	if w.renews { // the lease may be running out, and another server may have a quorum
-		await = c.freshness.awaitLog
+		patience = 0
 	}
 	switch {
-	case !await(w.done):
+	case !c.await(ctx, w.done, patience, deadline):
 		return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
 	case w.failed != nil:
 		return nil, w.failed

@@ -51,7 +51,7 @@ func (s *etcdStream) view(f func(*kv.View) *znode.Error) error {
 func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error) {
 	c := s.client
 	if start == 0 { // the watch must not report what happened before it was requested
-		if err := c.awaitCurrent(c.owner.closing); err != nil {
+		if err := c.awaitCurrent(c.owner.closing, time.Now().Add(etcd.RequestTimeout)); err != nil {
 			return nil, 0, err
 		}
 	}

@@ -127,10 +127,15 @@ func (f *freshness) passBarrier(await func(done <-chan struct{}) bool) bool {
 // awaitLog reports whether done is closed before the log stops making progress. If the pending
 // entries, at least two, were applied without a result, a snapshot has skipped the proposal.
 func (f *freshness) awaitLog(done <-chan struct{}) bool {
+	return f.awaitLogWithin(done, f.raft.progressTimeout())
+}
+
+// awaitLogWithin is like awaitLog, with another timeout for the first progress.
+func (f *freshness) awaitLogWithin(done <-chan struct{}, timeout time.Duration) bool {
 	if f.raft.diskStalled() {
 		return false
 	}
-	timer := time.NewTimer(f.raft.progressTimeout())
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	made, first := f.proposer.Progress()
 	for before := first; ; timer.Reset(f.raft.progressTimeout()) {

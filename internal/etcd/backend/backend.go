@@ -93,8 +93,9 @@ const (
 // Client is one login on a connection. It is safe for concurrent use.
 type Client interface {
 	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
-	// [wire.CodeForgotten] may still take effect, once.
-	Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, Reservation, error)
+	// [wire.CodeForgotten] may still take effect, once. quorumWait, at most [RequestTimeout], is how
+	// long it waits for a quorum that the server knows to be lost.
+	Do(ctx context.Context, op *kv.Op, stale bool, quorumWait time.Duration) (*kv.Result, Reservation, error)
 	// Quorum returns the state of the client's server.
 	Quorum() QuorumState
 	// LockedOut reports whether the client is anonymous although logins are required.

@@ -128,8 +128,8 @@ func (a *admitting) Admit(context.Context, int) (backend.Admission, error) {
 	return a, nil
 }
 
-func (a *admitting) Do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, backend.Reservation, error) {
-	result, _, err := a.Client.Do(ctx, op, stale)
+func (a *admitting) Do(ctx context.Context, op *kv.Op, stale bool, wait time.Duration) (*kv.Result, backend.Reservation, error) {
+	result, _, err := a.Client.Do(ctx, op, stale, wait)
 	a.held.Add(1)
 	return result, a, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
 
@@ -48,6 +49,30 @@ func TestRequestsDuringOutageWaitForQuorum(t *testing.T) {
 		if version := must(e.Get(c.ctx, "a")).Kvs[0].Version; version != 5 {
 			t.Errorf("5 puts were applied %d times", version)
 		}
+	})
+}
+
+// The quorum returns for an instant, so the requests wait for it and then for the log.
+func TestQuorumWaitsShareOneDeadline(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		c.outage(8 * time.Second)
+		time.Sleep(5*time.Second + 25*time.Millisecond) // virtual; between the servers' ticks
+		var requests sync.WaitGroup
+		for _, path := range []string{"/v3/kv/put", "/v3/kv/range"} {
+			requests.Go(func() {
+				began := time.Now()
+				c.wantJSON(path, `{"key":"YQ=="}`, "503 Service Unavailable")
+				if took := time.Since(began); took > backend.RequestTimeout+100*time.Millisecond {
+					t.Errorf("%s took %v", path, took)
+				}
+			})
+		}
+		for c.Server(0).Etcd().Status().Err != nil {
+			time.Sleep(time.Millisecond)
+		}
+		c.Partition([]int{0}, []int{1}, []int{2})
+		requests.Wait()
 	})
 }
 

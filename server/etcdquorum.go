@@ -1,0 +1,82 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// quorumPollEvery is how often a request checks whether a lost quorum is back.
+const quorumPollEvery = 50 * time.Millisecond
+
+func (c *etcdClient) Quorum() etcd.QuorumState {
+	switch {
+	case c.checkCutOff() == nil:
+		return etcd.InQuorum
+	case c.freshness.cutOffFor() < etcdIsolatedAfter:
+		return etcd.QuorumLost
+	}
+	return etcd.Isolated
+}
+
+// withQuorum waits out a short outage as etcd does, because most clients do not retry. For up to wait,
+// it postpones attempt while the quorum is lost, and calls it again if it is repeatable and found none.
+// All attempts share one deadline, which starts with the wait.
+func (c *etcdClient) withQuorum(ctx context.Context, wait time.Duration, repeatable bool, attempt func(deadline time.Time) error) error {
+	began := time.Now()
+	for {
+		if c.Quorum() != etcd.QuorumLost || time.Since(began) >= wait {
+			err := attempt(began.Add(etcd.RequestTimeout))
+			if !lacksQuorum(err) || !repeatable || time.Since(began) >= wait || c.Quorum() == etcd.Isolated {
+				return err
+			}
+		}
+		if err := sleep.For(ctx, quorumPollEvery); err != nil {
+			return err
+		}
+	}
+}
+
+func lacksQuorum(err error) bool {
+	failed, ok := err.(*znode.Error)
+	if !ok {
+		return false
+	}
+	code := wire.Code(failed.Code)
+	return code == wire.CodeNoQuorum || code == wire.CodeForgotten || code == wire.CodeBusy
+}
+
+// await is like [freshness.awaitLog], but waits for at least patience unless the call or the connection
+// ends. It waits beyond the deadline only for a log that makes progress.
+func (c *etcdClient) await(ctx context.Context, done <-chan struct{}, patience time.Duration, deadline time.Time) bool {
+	began := time.Now()
+	left := deadline.Sub(began)
+	if c.freshness.awaitLogWithin(done, min(c.raft.progressTimeout(), left)) {
+		return true
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	case <-c.owner.closing.Done():
+	case <-time.After(min(patience, left) - time.Since(began)):
+	}
+	return isClosed(done)
+}
+
+func (c *etcdClient) awaitCurrent(ctx context.Context, deadline time.Time) error {
+	if err := c.checkCutOff(); err != nil {
+		return err
+	}
+	patience := etcd.RequestTimeout
+	if clientDeadline, ok := ctx.Deadline(); ok { // leave time to retry the read on another server
+		patience = time.Until(clientDeadline) / 2
+	}
+	if !c.freshness.passBarrier(func(done <-chan struct{}) bool { return c.await(ctx, done, patience, deadline) }) {
+		return c.notCurrent()
+	}
+	return nil
+}
