@@ -273,7 +273,7 @@
 //	GetACL       [acl, stat]
 //	Access       [identity, t required, t allowed, s why, s roles, s namespaces]   names separated by spaces
 //	Quotas       [[s path, nodes, bytes, overhead…]…]   quotas on the path and its ancestors
-//	overhead     [i used, i limit]   none, or four: metadata, sessions, outcomes and keys
+//	overhead     [i used, i limit]   none, or five: metadata, sessions, outcomes, keys, one user's keys
 //	nodes, bytes [i soft limit, i hard limit, i used]   a limit of 0 is unlimited
 //	Namespaces   [[[s name, t no dns, i write rate, i watches, i sessions, i nodes, i bytes,
 //	              i used nodes, i used bytes, i used sessions, i used watches]…], t more]

@@ -31,7 +31,7 @@ func appendQuotas(dst []byte, all []znode.QuotaUse) []byte {
 
 // overheadsOf returns the optional fields of a quota in wire order.
 func overheadsOf(q *znode.QuotaUse) []*znode.Overhead {
-	return []*znode.Overhead{&q.Metadata, &q.Sessions, &q.Outcomes, &q.Keys}
+	return []*znode.Overhead{&q.Metadata, &q.Sessions, &q.Outcomes, &q.Keys, &q.UserKeys}
 }
 
 func appendLimit(dst []byte, l access.Limit, used int64) []byte {

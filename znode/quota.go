@@ -21,6 +21,9 @@ type QuotaUse struct {
 	// Sessions, Outcomes and Keys are what a namespace's sessions, unacknowledged write outcomes and
 	// idempotency keys take. They are zero for other quotas.
 	Sessions, Outcomes, Keys Overhead
+	// UserKeys is what the keys of the namespace's busiest user take, and that user's share of Keys.
+	// The share shrinks as other users' keys grow.
+	UserKeys Overhead
 }
 
 // Overhead is memory besides nodes and data, in bytes. Since feature level 9, requests that need more

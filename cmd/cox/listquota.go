@@ -22,6 +22,7 @@ omit PATH to list every quota.
 
 Once they use any, further rows give the bytes of long paths and ACLs, and of a namespace's sessions,
 unacknowledged write outcomes and idempotency keys. Their limits follow from the hard byte limit.
+The row user-keys has the keys of the busiest user, who is throttled at that share of the keys.
 
   listquota /app
   listquota`,
@@ -53,6 +54,7 @@ type quotaRecord struct {
 	Sessions limitRecord `json:"sessions,omitzero"`
 	Outcomes limitRecord `json:"outcomes,omitzero"`
 	Keys     limitRecord `json:"keys,omitzero"`
+	UserKeys limitRecord `json:"user_keys,omitzero"`
 }
 
 // limitRecord has 0 for no limit.
@@ -79,8 +81,8 @@ func (r *quotasRecord) PrintText(o *render.Output) {
 		return strconv.FormatInt(n, 10)
 	}
 	for _, q := range r.Quotas {
-		for i, l := range []limitRecord{q.Nodes, q.Bytes, q.Metadata, q.Sessions, q.Outcomes, q.Keys} {
-			what := [...]string{"nodes", "bytes", "paths+acls", "sessions", "outcomes", "keys"}[i]
+		for i, l := range []limitRecord{q.Nodes, q.Bytes, q.Metadata, q.Sessions, q.Outcomes, q.Keys, q.UserKeys} {
+			what := [...]string{"nodes", "bytes", "paths+acls", "sessions", "outcomes", "keys", "user-keys"}[i]
 			if l.Used > 0 || what == "nodes" || what == "bytes" {
 				rows = append(rows, []string{q.Path, what, strconv.FormatInt(l.Used, 10), number(l.Soft), number(l.Hard)})
 			}
@@ -122,7 +124,7 @@ func (c *call) printQuotas(path string, all []client.QuotaUse) error {
 	for _, q := range all {
 		r.Quotas = append(r.Quotas, quotaRecord{
 			q.Path, limitRecord{q.Nodes.Soft, q.Nodes.Hard, q.UsedNodes}, limitRecord{q.Bytes.Soft, q.Bytes.Hard, q.UsedBytes},
-			overhead(q.Metadata), overhead(q.Sessions), overhead(q.Outcomes), overhead(q.Keys),
+			overhead(q.Metadata), overhead(q.Sessions), overhead(q.Outcomes), overhead(q.Keys), overhead(q.UserKeys),
 		})
 	}
 	return c.print(r)

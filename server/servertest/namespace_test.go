@@ -567,7 +567,7 @@ func TestQuotasShowANamespacesOverhead(t *testing.T) {
 		wantError(t, errorOf(pay.Set(client.WithIdempotencyKey(t.Context(), "k"), "/", nil)), nil)
 		quotas, err := pay.Quotas(t.Context(), "/")
 		wantError(t, err, nil)
-		if q := quotas[0]; q.Sessions.Used == 0 || q.Keys.Used == 0 || q.Outcomes.Limit == 0 || q.Keys.Limit != 2*q.Outcomes.Limit {
+		if q := quotas[0]; q.Sessions.Used == 0 || q.Keys.Used == 0 || q.Outcomes.Limit == 0 || q.Keys.Limit != 2*q.Outcomes.Limit || q.UserKeys.Used != q.Keys.Used {
 			t.Errorf("got %+v", q)
 		}
 	})

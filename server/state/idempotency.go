@@ -170,6 +170,13 @@ func (s *State) KeyRefusal(user, key string) string {
 	return a.describe()
 }
 
+// keyShare returns the bytes from which a user gets a [State.KeyRefusal], in an account with the given
+// limit of which other users hold the given bytes. It solves that method's conditions for the user.
+func keyShare(limit, others int64) int64 {
+	left := max(limit-others, 0)
+	return min(left*7/15, max(limit/4*3-others, left/17))
+}
+
 // ExceedsKeyShare reports whether there is a [State.KeyRefusal].
 func (s *State) ExceedsKeyShare(user, key string) bool { return s.KeyRefusal(user, key) != "" }
 

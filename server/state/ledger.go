@@ -140,6 +140,12 @@ func (s *State) AddOverhead(quotas []znode.QuotaUse) {
 			return znode.Overhead{Used: a.used, Limit: a.limit}
 		}
 		q.Sessions, q.Outcomes, q.Keys = overhead(heldSessions), overhead(heldReplies), overhead(heldKeys)
+		for user, u := range s.ledger.users {
+			if u[heldKeys] > q.UserKeys.Used && s.homeOf(user) == home.Name {
+				q.UserKeys.Used = u[heldKeys]
+			}
+		}
+		q.UserKeys.Limit = keyShare(q.Keys.Limit, q.Keys.Used-q.UserKeys.Used)
 	}
 }
 

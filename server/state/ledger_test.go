@@ -264,6 +264,33 @@ func TestLedgerFollowsUsersAndSessions(t *testing.T) {
 	}
 }
 
+func TestQuotaShowsWhenTheBusiestUserIsThrottled(t *testing.T) {
+	const step = 1 << 10
+	c := newTeams(t, LevelNewest)
+	shown := func() znode.QuotaUse {
+		quotas := c.s.tree.Quotas("/namespaces/ads")
+		c.s.AddOverhead(quotas)
+		return quotas[len(quotas)-1]
+	}
+	c.s.charge("pay0", heldKeys, shown().Keys.Limit) // another namespace does not count
+	for others := range teamUsers - 1 {
+		var used int64
+		for c.s.KeyRefusal("ads0", "k") == "" {
+			c.s.charge("ads0", heldKeys, step)
+			used += step
+		}
+		q := shown()
+		if share := keyShare(q.Keys.Limit, q.Keys.Used-used); used < share-step || used > share+step {
+			t.Errorf("beside %d others, the user is throttled at %d bytes and its share is %d", others, used, share)
+		}
+		if q.UserKeys.Used < used || q.UserKeys.Used > q.Keys.Used || q.UserKeys.Used < q.UserKeys.Limit-step {
+			t.Errorf("beside %d others, a user with %d bytes is throttled and the quota shows %+v", others, used, q.UserKeys)
+		}
+		c.s.charge("ads0", heldKeys, -used)
+		c.s.charge(fmt.Sprint("ads", others+1), heldKeys, q.Keys.Limit/11)
+	}
+}
+
 func TestKeyedReleasesPassWhenTheTeamsKeysAreExhausted(t *testing.T) {
 	c := newTeams(t, LevelNewest)
 	c.must(made("/namespaces/ads/lock", ""))
