@@ -58,7 +58,6 @@ func (e *etcdServer) Serve(handle func(etcd.Conn)) {
 					return
 				}
 				c := &etcdConn{Conn: socket, backend: &s.backend, server: e, accepted: s.now(), copies: 1, logins: map[string]*etcdClient{}}
-				c.uploads.kind, c.downloads.kind = budget.Input, budget.Output
 				c.closing, c.cancel = context.WithCancel(context.Background())
 				if s.conns.register(c) != nil {
 					socket.Close()
@@ -149,7 +148,8 @@ type etcdConn struct {
 	accepted session.Mono
 	copies   int // of a response; set before the first request
 
-	uploads, downloads transfers
+	uploads, downloads budget.Progress
+	sentAt             atomic.Int64 // when a large response last began or advanced, by [env.now]
 
 	closing context.Context
 	cancel  context.CancelFunc

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -22,6 +21,10 @@ const (
 	// etcdResumeTime takes the place of a session timeout: a client has that long to reconnect, and
 	// again to resume its watches.
 	etcdResumeTime = 30 * time.Second
+
+	// etcdBacklogMax is how long incoming bytes count as progress of responses, whose window updates may
+	// be queued behind a burst of requests. It is finite because the client may never read some streams.
+	etcdBacklogMax = 5 * time.Second
 )
 
 // etcdCalls has the memory of a call (its goroutines, its gRPC stream and its small responses), and
@@ -104,9 +107,8 @@ func (c *etcdClient) Admit(ctx context.Context, bytes int) (etcd.Admission, erro
 		h.Close()
 		return nil, ctx.Err()
 	}
-	t := c.owner.newTransfer(h, &c.owner.uploads)
-	t.Sending()
-	return t, nil
+	h.BlockOn(budget.Input, &c.owner.uploads)
+	return transfer{c.owner, h, c.owner.bind(h.Close)}, nil
 }
 
 func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, error) {
@@ -118,7 +120,7 @@ func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, 
 		h.Close()
 		return nil, ctx.Err()
 	}
-	return c.owner.newTransfer(h, &c.owner.downloads), nil
+	return transfer{c.owner, h, c.owner.bind(h.Close)}, nil
 }
 
 // checkResponse rejects a response that would endanger the memory limit.
@@ -142,80 +144,30 @@ func (c *etcdClient) newHolder() *budget.Holder {
 }
 
 // transfer is the memory of a large message. It implements [etcd.Admission] and [etcd.Reservation].
+// The transfers of a connection share its bandwidth, so the progress of one counts for all.
 type transfer struct {
+	conn    *etcdConn
 	holder  *budget.Holder
-	all     *transfers
 	release func()
 }
 
-func (c *etcdConn) newTransfer(h *budget.Holder, all *transfers) transfer {
-	return transfer{h, all, c.bind(h.Close)}
-}
+func (t transfer) Received() { t.holder.Unblock(budget.Input) }
+func (t transfer) Release()  { t.release() }
 
 func (t transfer) Sending() {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
-	if len(t.all.holders) == 0 {
-		t.all.holders, t.all.moved = map[*budget.Holder]struct{}{}, time.Now()
-	}
-	t.all.holders[t.holder] = struct{}{}
-	t.holder.Block(t.all.kind)
+	t.Sent(0)
+	t.holder.BlockOn(budget.Output, &t.conn.downloads)
 }
 
-func (t transfer) Sent(bytes int) { t.all.advance(bytes, true) }
-
-func (t transfer) Received() {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
-	delete(t.all.holders, t.holder)
-	t.holder.Unblock(t.all.kind)
-}
-
-func (t transfer) Release() {
-	t.Received()
-	t.release()
-}
-
-// transfers are the large messages in transit in one direction of a connection. They share its
-// bandwidth, so the progress of one counts for all.
-type transfers struct {
-	kind budget.Kind
-
-	mu       sync.Mutex
-	holders  map[*budget.Holder]struct{}
-	moved    time.Time // when the first began, or any of them last advanced
-	bytes    int       // since the last progress
-	progress time.Time // recorded at intervals, because there may be thousands of holders
-}
-
-// etcdBacklogMax is how long incoming bytes count as progress of responses, whose window updates may
-// be queued behind a burst of requests. It is finite because the client may never read some streams.
-const etcdBacklogMax = 5 * time.Second
-
-// advance counts bytes as progress. own tells whether they belong to t.
-func (t *transfers) advance(bytes int, own bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.holders) == 0 {
-		return
-	}
-	now := time.Now()
-	if own {
-		t.moved = now
-	} else if now.Sub(t.moved) > etcdBacklogMax {
-		return
-	}
-	if t.bytes += bytes; t.bytes >= budget.ProgressBytes && now.Sub(t.progress) >= budget.StallMax/10 {
-		t.bytes, t.progress = 0, now
-		for h := range t.holders {
-			h.Block(t.kind)
-		}
-	}
+func (t transfer) Sent(bytes int) {
+	t.conn.sentAt.Store(int64(t.conn.backend.now()))
+	t.conn.downloads.Add(bytes)
 }
 
 func (c *etcdConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.uploads.advance(n, true)
-	c.downloads.advance(n, false)
+	if c.uploads.Add(n) && int64(c.backend.now())-c.sentAt.Load() <= etcdBacklogMax.Milliseconds() {
+		c.downloads.Add(budget.ProgressBytes)
+	}
 	return n, err
 }

@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"container/list"
 	"io"
 	"runtime"
@@ -13,7 +14,7 @@ type Holder struct {
 	pool      *Pool
 	number    uint64
 	interrupt func()
-	blockedAt [kinds]atomic.Pointer[time.Time] // nil while not blocked
+	blocked   [kinds]atomic.Pointer[wait] // nil while not blocked
 
 	// Written under the pool's lock.
 	account atomic.Pointer[account]
@@ -190,42 +191,64 @@ func (h *Holder) Pace() {
 	<-h.pool.turns
 }
 
+// Progress records when a client last completed [ProgressBytes], so that a trickle does not count.
+type Progress struct {
+	bytes atomic.Int64
+	at    atomic.Pointer[time.Time]
+}
+
+// Add counts n more bytes, and reports whether they complete a step.
+func (p *Progress) Add(n int) bool {
+	completed := p.bytes.Add(int64(n))%ProgressBytes < int64(n)
+	if completed {
+		p.at.Store(new(time.Now()))
+	}
+	return completed
+}
+
+// wait is a holder's wait for its client.
+type wait struct {
+	began    time.Time
+	progress *Progress
+}
+
 // Block records that h starts to wait for its client to send Input or to read Output. Calling it
 // again records progress.
-func (h *Holder) Block(k Kind) { h.blockedAt[k].Store(new(time.Now())) }
+func (h *Holder) Block(k Kind) { h.BlockOn(k, new(Progress)) }
+
+// BlockOn is like Block, but also counts p's progress, which the holders of a connection can share.
+func (h *Holder) BlockOn(k Kind, p *Progress) { h.blocked[k].Store(&wait{time.Now(), p}) }
 
 // Unblock records the end of the wait.
-func (h *Holder) Unblock(k Kind) { h.blockedAt[k].Store(nil) }
+func (h *Holder) Unblock(k Kind) { h.blocked[k].Store(nil) }
 
 // stalled returns how long h's client has made no progress.
 func (h *Holder) stalled(now time.Time) (longest time.Duration) {
-	for k := range h.blockedAt {
-		if at := h.blockedAt[k].Load(); at != nil {
-			longest = max(longest, now.Sub(*at))
+	for k := range h.blocked {
+		if w := h.blocked[k].Load(); w != nil {
+			progressAt := cmp.Or(w.progress.at.Load(), &w.began)
+			longest = max(longest, min(now.Sub(w.began), now.Sub(*progressAt)))
 		}
 	}
 	return longest
 }
 
-// Reader returns a reader of one request from r. h is blocked during each read, and only every
-// [ProgressBytes] count as progress, so that a trickle cannot keep a reservation.
-func (h *Holder) Reader(r io.Reader) io.Reader { return &blockingReader{holder: h, source: r} }
+// Reader returns a reader of one request from r. h is blocked during each read.
+func (h *Holder) Reader(r io.Reader) io.Reader {
+	return &blockingReader{h, r, wait{time.Now(), new(Progress)}}
+}
 
 type blockingReader struct {
 	holder *Holder
 	source io.Reader
-	since  *time.Time // of the latest progress
-	due    int        // bytes until the next
+	wait   wait
 }
 
 func (r *blockingReader) Read(p []byte) (int, error) {
-	if r.due <= 0 {
-		r.since, r.due = new(time.Now()), ProgressBytes
-	}
-	r.holder.blockedAt[Input].Store(r.since)
+	r.holder.blocked[Input].Store(&r.wait)
 	defer r.holder.Unblock(Input)
 	n, err := r.source.Read(p)
-	r.due -= n
+	r.wait.progress.Add(n)
 	return n, err
 }
 
