@@ -38,7 +38,7 @@ type caller struct {
 	strict  bool            // the session was opened with renew=requests
 	stale   bool            // it reads without a session, so without a quorum, too
 
-	priority budget.Priority // at which a full server admits its connection
+	priority budget.Priority // of its request; a connection has at least [budget.Connect]
 	gateway  bool            // the gateway itself, with every permission
 
 	// If delegator is set, the gateway reads on behalf of the users of a namespace: see [feed].
@@ -60,7 +60,7 @@ func (c caller) withoutSession() caller {
 
 // callerOf returns who makes a request.
 func callerOf(r *http.Request) (caller, error) {
-	c := caller{priority: connectionPriority(r)}
+	c := caller{priority: priorityOf(r)}
 	if c.token = r.Header.Get(sessionHeader); c.token != "" {
 		var err error
 		c.token, c.strict = strings.CutSuffix(c.token, strictSuffix)

@@ -44,30 +44,18 @@ func (r *request) keep(bytes int) error {
 	return r.gateway.limits.rejectIfFull(r.memory().Charge(bytes, r.priority()))
 }
 
-// priority classifies the memory that r keeps.
-func (r *request) priority() budget.Priority {
-	switch {
-	case r.route.id == "renewSession":
-		return budget.Resume
-	case resumesStream(r.Request):
-		return budget.Restore
-	}
-	return budget.Ordinary
-}
+// priority classifies the memory that r keeps. A renewal that waits leaves the last of it to repairs.
+func (r *request) priority() budget.Priority { return min(r.caller.priority, budget.Resume) }
 
-// connectionPriority classifies the connection that r's caller may need.
-func connectionPriority(r *http.Request) budget.Priority {
+// priorityOf classifies a request, and with it the connection that its caller may need.
+func priorityOf(r *http.Request) budget.Priority {
 	switch {
 	case r.Method == http.MethodDelete, r.URL.Path == "/v1/session":
 		return budget.Repair
-	case resumesStream(r):
+	case r.Header.Get("Last-Event-Id") != "", r.URL.RawQuery != "" && r.URL.Query().Has("since"):
 		return budget.Restore
 	}
-	return budget.Connect
-}
-
-func resumesStream(r *http.Request) bool {
-	return r.Header.Get("Last-Event-Id") != "" || r.URL.RawQuery != "" && r.URL.Query().Has("since")
+	return budget.Ordinary
 }
 
 // expect waits until there is memory to read and encode a response of about the given size. The

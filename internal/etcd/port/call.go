@@ -83,11 +83,11 @@ func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
 	return result, err
 }
 
-// loginPriority lets a full server admit a client that deletes or revokes, and puts nothing.
+// loginPriority lets a full server admit a client that deletes, revokes or renews, and puts nothing.
 func loginPriority(op *kv.Op) budget.Priority {
 	var frees, adds bool
 	op.Each(func(op *kv.Op) {
-		frees = frees || op.Kind == kv.Delete || op.Kind == kv.Revoke
+		frees = frees || op.Kind == kv.Delete || op.Kind == kv.Revoke || op.Kind == kv.Renew
 		adds = adds || op.Kind == kv.Put
 	})
 	if frees && !adds {

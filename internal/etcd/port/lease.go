@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 )
@@ -60,9 +59,6 @@ func (s leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error
 		}
 		for len(requests) > 0 && len(txn.Then) < kv.OpsMax {
 			txn.Then = append(txn.Then, kv.Op{Kind: kv.Renew, Lease: (<-requests).ID})
-		}
-		if _, err := logIn(ctx, budget.Repair); err != nil {
-			return err
 		}
 		result, err := do(ctx, &txn, false)
 		if err != nil {
