@@ -15,6 +15,8 @@ import (
 const (
 	// etcdLoginBytes covers a connection's transport and its free calls.
 	etcdLoginBytes = 56 << 10
+	// etcdQueuedBytes is the memory of a call that has not started, besides its request.
+	etcdQueuedBytes = 8 << 10
 	// etcdWatchBytes is the memory of a watch besides its placeholder.
 	etcdWatchBytes = 512
 
@@ -53,9 +55,7 @@ func (c *etcdClient) identifyTo(h *budget.Holder) { h.Identify(c.claimant(), etc
 
 func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) {
 	h := c.newHolder()
-	if kind == etcd.LongCall || kind == etcd.Renewals {
-		c.identifyTo(h)
-	}
+	c.identifyTo(h)
 	if err := c.chargeOrClose(h, etcdCalls[kind].bytes, etcdCalls[kind].priority); err != nil {
 		return nil, err
 	}
@@ -65,6 +65,27 @@ func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) 
 		}
 		h.Close()
 	}), nil
+}
+
+func (c *etcdClient) AwaitCall(ctx context.Context, kind etcd.CallKind, slots chan struct{}, requestBytes func() int) (release func(), err error) {
+	h := c.newHolder()
+	full := h.Charge(etcdCalls[kind].bytes, etcdCalls[kind].priority)
+	if full == nil {
+		return c.owner.bind(h.Close), nil
+	}
+	defer h.Close()
+	// requestBytes may wait for the client, so the call is charged first.
+	if h.Queue(etcdQueuedBytes) && h.Queue(etcdQueuedBytes+min(requestBytes(), etcd.UnreadBytesMax)) {
+		select {
+		case slots <- struct{}{}:
+			return func() { <-slots }, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(etcd.RequestTimeout):
+		}
+	}
+	c.refusedForMemory(full)
+	return nil, etcdError(wire.CodeThrottled, full.Error())
 }
 
 // admitLease rejects a new lease unless there is memory for a stream, which its renewals may need.

@@ -27,7 +27,7 @@
 // A session's claim lasts until the session ends or moves, and that of the etcd clients of one user
 // and address for 30 s. An HTTP stream has no claim. It resumes at priority [Restore], unless it
 // follows a service or configuration and so has no position. An etcd connection that cannot get
-// [Burst] memory is limited to 16 reads and puts at a time.
+// [Burst] memory runs 16 reads and puts at a time. Its other calls wait, and count as Input meanwhile.
 //
 // # Flow control
 //

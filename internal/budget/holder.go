@@ -97,6 +97,19 @@ func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.u
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
+// Queue sets h's Input to n bytes, for a request that waits outside the budget, unless that would exceed
+// the Input limit or get queued responses evicted. It reports whether it did.
+func (h *Holder) Queue(n int) (queued bool) {
+	h.update(func() {
+		a := h.account.Load()
+		queued = h.pool.fits(a, Input, int64(n)-h.used[Input].Load()) && !h.pool.nearlyFlooded(a)
+		if queued {
+			h.set(Input, int64(n))
+		}
+	})
+	return queued
+}
+
 // Minor reports whether h's account holds less than an eighth of all memory of one kind.
 func (h *Holder) Minor(k Kind) bool { return 8*h.account.Load().held[k].Load() < h.pool.Held(k) }
 

@@ -100,9 +100,13 @@ type Client interface {
 	Quorum() QuorumState
 	// LockedOut reports whether the client is anonymous although logins are required.
 	LockedOut() bool
-	// ChargeCall takes the memory for a call until release or the end of the connection. It fails if
-	// there is none.
+	// ChargeCall takes the memory for a [LongCall] or [Renewals] until release or the end of the
+	// connection. It fails if there is none.
 	ChargeCall(CallKind) (release func(), err error)
+	// AwaitCall is like ChargeCall for the other kinds. If there is no memory, the call waits for up to
+	// [RequestTimeout] to take one of the semaphore slots, which its connection has paid for. It fails
+	// at once only if there is no memory to wait in either.
+	AwaitCall(ctx context.Context, kind CallKind, slots chan struct{}, requestBytes func() int) (release func(), err error)
 	// Admit waits until there is memory for a request. It fails if too many requests are waiting.
 	Admit(ctx context.Context, bytes int) (Admission, error)
 	// Reserve waits until there is memory for a response.

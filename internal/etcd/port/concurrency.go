@@ -43,32 +43,50 @@ func kindOf(method string, streaming bool) backend.CallKind {
 	return backend.ShortCall
 }
 
-// calls counts the calls of a connection by kind.
-type calls [len(allowances)]atomic.Int32
+// calls are the calls of one kind on a connection.
+type calls struct {
+	count atomic.Int32
+	free  chan struct{} // a semaphore for those without a charge
+}
 
-// enter counts a call until leave, and charges it to the memory budget unless it is free.
-func enter(ctx context.Context, kind backend.CallKind) (leave func(), err error) {
-	count, release := &connOf(ctx).calls[kind], func() {}
-	if n := count.Add(1); n > callsMax {
-		err = rpctypes.ErrGRPCRequestTooManyRequests
-	} else if n > allowances[kind].free {
-		var client backend.Client
-		if client, err = logIn(ctx, allowances[kind].login); err == nil && !client.LockedOut() {
-			release, err = client.ChargeCall(kind)
-		} else if n <= allowances[kind].unknown {
-			err = nil // the method reports it, if it needs a login
-		} else if err == nil {
-			err = backend.ErrNoLogin
-		}
-	}
+// enter counts a call until leave, and charges it to the memory budget unless it is free. A unary call
+// may wait, for which requestBytes must return the size of its request.
+func enter(ctx context.Context, kind backend.CallKind, requestBytes func() int) (leave func(), err error) {
+	c := &connOf(ctx).calls[kind]
+	release, err := c.admit(ctx, kind, c.count.Add(1), requestBytes)
 	if err != nil {
-		count.Add(-1)
+		c.count.Add(-1)
 		return nil, statusOf(err).Err()
 	}
 	return func() {
 		release()
-		count.Add(-1)
+		c.count.Add(-1)
 	}, nil
+}
+
+// admit takes a free slot or memory for the nth concurrent call.
+func (c *calls) admit(ctx context.Context, kind backend.CallKind, n int32, requestBytes func() int) (release func(), err error) {
+	if n > callsMax {
+		return nil, rpctypes.ErrGRPCRequestTooManyRequests
+	}
+	select {
+	case c.free <- struct{}{}:
+		return func() { <-c.free }, nil
+	default:
+	}
+	client, err := logIn(ctx, allowances[kind].login)
+	if err == nil && client.LockedOut() {
+		err = backend.ErrNoLogin
+	}
+	switch {
+	case err != nil && n <= allowances[kind].unknown:
+		return func() {}, nil // the method reports it, if it needs a login
+	case err != nil:
+		return nil, err
+	case kind == backend.ShortCall || kind == backend.Release:
+		return client.AwaitCall(ctx, kind, c.free, requestBytes)
+	}
+	return client.ChargeCall(kind)
 }
 
 // budgeted returns a copy of desc whose calls, requests and responses stay within the memory budget.
@@ -90,17 +108,17 @@ func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
 	kind, intercept := kindOf(m.MethodName, false), p.interceptUnary
 	return func(service any, stream grpc.ServerStream) error {
 		ctx := stream.Context()
-		leave, err := enter(ctx, kind)
+		in, err := newInput(stream, true)
 		if err != nil {
 			return err
 		}
-		var response any
-		in, err := newInput(stream, true)
-		if err == nil {
-			ctx = context.WithValue(ctx, admissionKey{}, &in.admission)
-			response, err = m.Handler(service, ctx, func(request any) error { return in.decode(ctx, request) }, intercept)
-			in.release()
+		leave, err := enter(ctx, kind, in.peekSize)
+		if err != nil {
+			return err
 		}
+		ctx = context.WithValue(ctx, admissionKey{}, &in.admission)
+		response, err := m.Handler(service, ctx, func(request any) error { return in.decode(ctx, request) }, intercept)
+		in.release()
 		if err != nil {
 			leave()
 			return err
@@ -112,7 +130,7 @@ func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
 func (p *Port) streamHandler(serviceName string, s grpc.StreamDesc) grpc.StreamHandler {
 	kind, info := kindOf(s.StreamName, true), &grpc.StreamServerInfo{FullMethod: "/" + serviceName + "/" + s.StreamName}
 	return func(service any, stream grpc.ServerStream) error {
-		leave, err := enter(stream.Context(), kind)
+		leave, err := enter(stream.Context(), kind, nil)
 		if err != nil {
 			return err
 		}

@@ -168,6 +168,55 @@ func TestFullServerAdmitsBurstOfDeletes(t *testing.T) {
 	})
 }
 
+func TestBurstWaitsOnFullServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3, withMemory(64<<20))
+		e := pb.NewKVClient(c.etcd(0).ActiveConnection())
+		must(e.Put(c.ctx, &pb.PutRequest{Key: []byte("a")}))
+		c.fillMemory(budget.Repair)
+		burst := func(calls, valueBytes int) (rejected int) {
+			errs := make(chan error)
+			for range calls {
+				go func() {
+					errs <- errorOf(e.Put(c.ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, valueBytes)}))
+				}()
+			}
+			for range calls {
+				if err := <-errs; err != nil {
+					c.wantError(err, rpctypes.ErrGRPCRequestTooManyRequests)
+					rejected++
+				}
+			}
+			return rejected
+		}
+		if rejected := burst(120, 100); rejected > 0 {
+			t.Errorf("%d calls were rejected although they could wait", rejected)
+		}
+		c.outage(2 * time.Second) // no call completes, so the queue fills
+		if rejected := burst(120, 15<<10); rejected < 50 || rejected > 90 {
+			t.Errorf("%d calls were rejected; want those beyond 16 and about 1 MiB", rejected)
+		}
+	})
+}
+
+func TestQueuedCallGivesUp(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withMemory(64<<20))
+		must(c.etcd(0).Put(c.ctx, "a", ""))
+		client := must(c.accepted.Load().(backend.Conn).Client("", budget.Connect))
+		c.fillMemory(budget.Repair)
+		for timeout, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Minute: backend.RequestTimeout} {
+			ctx, cancel := context.WithTimeout(c.ctx, timeout)
+			began := time.Now()
+			_, err := client.AwaitCall(ctx, backend.ShortCall, make(chan struct{}), func() int { return 0 })
+			cancel()
+			if took := time.Since(began); err == nil || took != want {
+				t.Errorf("with a deadline of %v: %v after %v", timeout, err, took)
+			}
+		}
+	})
+}
+
 func TestWatcherReconnectsToFullServer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, withMemory(64<<20))

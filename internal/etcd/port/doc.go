@@ -16,6 +16,11 @@
 // memory limit, renewals, deletes and resumed watches are accepted longest. At the connection
 // limit, connections that have not logged in give way.
 //
+// A call that gets no memory waits for up to 7 s to become one of its connection's 16. Meanwhile it
+// takes 8 KiB and its unread request from the memory for input, of which a full server has about
+// 1/64 of its limit. It is rejected at once if that is used up, or if the namespace's unread
+// responses are about to be evicted. Streams and lock waiters do not wait.
+//
 // Requests of 16 KiB or more and responses of 4 KiB or more wait for memory. A waiting request
 // takes 64 KiB, and is rejected if that does not fit either. A client that stops sending or reading
 // is disconnected only when memory is short or it misses a ping; one that keeps sending requests

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"math"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -65,6 +66,11 @@ type input struct {
 	admission
 	raw    rawStream
 	single bool // the client sends exactly one message
+
+	// The next message's header, or why it could not be read, once peeked is set.
+	peeked    bool
+	header    [5]byte
+	headerErr error
 }
 
 func newInput(stream grpc.ServerStream, single bool) (*input, error) {
@@ -100,12 +106,22 @@ func (in *input) decode(ctx context.Context, m any) error {
 	return status.Errorf(codes.Internal, "grpc: error unmarshalling request: %v", err)
 }
 
-func (in *input) next(ctx context.Context) ([]byte, error) {
-	var header [5]byte
-	if err := in.raw.ReadMessageHeader(header[:]); err != nil {
-		return nil, err
+// peekSize waits for the next message's header and returns its size. next reports any error.
+func (in *input) peekSize() int {
+	if !in.peeked {
+		in.peeked = true
+		in.headerErr = in.raw.ReadMessageHeader(in.header[:])
 	}
-	compressed, size := header[0] != 0, int64(binary.BigEndian.Uint32(header[1:]))
+	return int(min(binary.BigEndian.Uint32(in.header[1:]), math.MaxInt32))
+}
+
+func (in *input) next(ctx context.Context) ([]byte, error) {
+	size := int64(in.peekSize())
+	in.peeked = false
+	if in.headerErr != nil {
+		return nil, in.headerErr
+	}
+	compressed := in.header[0] != 0
 	if size > receiveBytesMax {
 		return nil, errMessageTooLarge(size)
 	}
@@ -126,7 +142,7 @@ func (in *input) next(ctx context.Context) ([]byte, error) {
 	data := buffers.Materialize()
 	buffers.Free()
 	if in.single {
-		if err := in.raw.ReadMessageHeader(header[:]); err != io.EOF {
+		if err := in.raw.ReadMessageHeader(in.header[:]); err != io.EOF {
 			return nil, cmp.Or(err, errCardinality)
 		}
 	}

@@ -95,7 +95,7 @@ func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 	_ = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)) // on failure, so does the read
 	s.multiplexed = r.ProtoMajor == 2
 	route, known := p.routes[olderPaths.Replace(r.URL.Path)]
-	leave, err := enter(ctx, kindOf(route.method, route.stream != nil))
+	leave, err := enter(ctx, kindOf(route.method, route.stream != nil), func() int { return s.size })
 	if err != nil {
 		s.streaming = route.stream != nil
 		s.fail(statusOf(err))

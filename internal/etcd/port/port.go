@@ -103,6 +103,9 @@ func (p *Port) Close(ctx context.Context) {
 // cannot serve JSON.
 func (p *Port) dispatch(socket backend.Conn) {
 	c := &conn{Conn: socket, head: bufio.NewReaderSize(socket, 16)}
+	for kind, allowance := range allowances {
+		c.calls[kind].free = make(chan struct{}, allowance.free)
+	}
 	preface, err := c.head.Peek(len("PRI "))
 	to, copies := p.httpIn, jsonCopies
 	if string(preface) == "PRI " && !socket.OffersHTTP1() {
@@ -123,7 +126,7 @@ func (p *Port) dispatch(socket backend.Conn) {
 type conn struct {
 	backend.Conn
 	head  *bufio.Reader // larger reads bypass it
-	calls calls
+	calls [len(allowances)]calls
 
 	response backend.Reservation // of the large JSON message that is being written over HTTP/1, or nil
 }
