@@ -31,7 +31,7 @@ func TestGarbagePercent(t *testing.T) {
 func TestOnlyTuneGCChangesTheCollector(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for _, want := range []uint64{100, otherGarbagePercent} {
-		e := &env{config: Config{TuneGC: want != 100, ReadHeap: overload.ReadHeap}}
+		e := &env{config: Config{TuneGC: want != 100, ReadHeap: func() overload.Heap { return overload.Heap{} }}}
 		(&resources{env: e, replica: newReplica(e, applyTargets{})}).paceGC()
 		sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 		if metrics.Read(sample); sample[0].Value.Uint64() != want {
