@@ -35,53 +35,84 @@ ACQUISITIONS ?= 1000000
 # In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
 DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
 
-.PHONY: simulate chaos chaos-mixed chaos-memory memory-upgrade soak kills watches schedules reconnects children imports locks
-.PHONY: etcd bench-etcd pool bench-clients elections dns disks storms power corrupt determinism planted planted-patch fuzz zookeeper-suites zookeeper-apps bench bench-peers bench-neighbour stability reach scale microbench
+.PHONY: suite simulate soak fuzz zookeeper-suites
+.PHONY: bench-etcd bench-clients bench bench-peers bench-neighbour stability reach scale microbench
 
 ##@ Fault suites
+
+# Each suite has a description, which make suite prints, and the arguments of go test.
+
+## run servers in namespaces under random faults, FOR=10m; SEED=n repeats a run (root)
+suite.chaos = ./internal/test/chaos -run 'TestChaos$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
+## run chaos on a secured cluster, with every protocol and membership changes
+suite.chaos-mixed = ./internal/test/chaos -run 'TestMixedProtocols$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
+## run chaos on servers at their memory limit, with Java sessions (needs Java and libzookeeper-java)
+suite.chaos-memory = ./internal/test/chaos -run 'AtMemoryLimit$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
+## compare 10 workloads at the memory limit with an earlier release (needs the git history)
+suite.memory-upgrade = ./internal/test/upgrade -run TestMemoryServes -timeout 0 -args -upgrade.required -upgrade.memory-seeds 10
+## kill the leader ROUNDS=50 times under load
+suite.kills = ./server/process -run TestKillLeader -timeout 30m -args -kill.rounds $(ROUNDS)
+## check WATCHES=100000 watches while leaders are killed and connections cut
+suite.watches = ./server/process -run 'TestWatch|TestGap' -timeout 30m -args -watches.count $(WATCHES)
+## run SCHEDULES=1000 random fault schedules
+suite.schedules = ./internal/test/workload -run 'TestSchedules$$' -timeout 60m -args -schedules $(SCHEDULES)
+## reconnect one client RECONNECTS=10000 times and check for leaks
+suite.reconnects = ./server/servertest -run 'TestReconnects$$' -timeout 60m -args -reconnects $(RECONNECTS)
+## page through a node with CHILDREN=1000000 children
+suite.children = ./server/servertest -run TestLargeParent -timeout 30m -args -children $(CHILDREN)
+## import NODES=1000000 nodes from a ZooKeeper under load
+suite.imports = ./cmd/coxswain -run TestMoveOfAServiceInUse -timeout 60m -args -import.nodes $(NODES)
+## pause a lock holder past its timeout LOCKS=200 times and check the fences
+suite.locks = ./recipes -run 'TestLockCheck$$' -timeout 60m -args -locks.cycles $(LOCKS) -locks.waits 1000
+## run JOBS=10000 jobs on Python, Node and Go workers through kills and freezes
+suite.pool = -tags interop ./internal/test/clients -run TestInteropPool -timeout 60m -args -pool.jobs $(JOBS)
+## check ELECTIONS=200 leader changes of the election recipe under faults
+suite.elections = ./recipes -run 'TestElections$$' -timeout 30m -args -elections $(ELECTIONS)
+## measure a mirror's lag at 80 ms RTT and 5,000 writes per second for SECONDS=60
+suite.mirror-lag = ./internal/mirror -run TestLag -timeout 0 -args -mirror.for $(SECONDS)s
+## check 10,000 DNS queries per second for SECONDS=60 beside 64 writers
+suite.dns = ./gateway/nameserver -run 'TestLoad$$' -args -dns.rate 10000 -dns.for $(SECONDS)s
+## fill, fail or slow the leader's disk DISKS=50 times
+suite.disks = ./internal/test/chaos -run 'TestDisk$$' -timeout 2h -args -disk.rounds $(DISKS)
+## flood a server with connections, watches and garbage; use an idle machine
+suite.storms = ./internal/test/storms -timeout 60m -args -storms.full
+## simulate power loss at POINTS=4500 moments, and fail each fsync once
+suite.power = ./server/consensus -run 'TestPowerLoss|TestAFailedSync' -timeout 2h -args -power.points $(POINTS) -sync.failures 200
+## damage a data file CASES=500 times
+suite.corrupt = ./internal/test/storage -timeout 2h -args -corrupt.cases $(CASES)
+## compare replicas over OPERATIONS=10000000 commands
+suite.determinism = ./server/state -run TestReplicasStayEqual -timeout 2h -args -determinism.operations $(OPERATIONS)
+## plant known bugs and require a suite to catch each within five minutes
+suite.planted = -tags planted ./internal/test/planted -run TestEveryBugIsCaught -timeout 2h
+## require CI's simulation seeds to catch the bug in the diff PATCH=file
+suite.planted-patch = -tags planted ./internal/test/planted -run TestPatchIsCaught -timeout 2h -args -planted.patch $(abspath $(PATCH))
+## compare REQUESTS=100000 requests from SEED=n and the effects of faults with etcd, and run etcdctl
+suite.etcd = -tags interop ./internal/test/etcdpeer -run 'TestInterop|TestFaults' -timeout 0 -args -etcd.requests $(REQUESTS) -etcd.seed $(SEED)
+## resume Go, Java and Python watchers after ACQUISITIONS=1000000 locks and a restart (needs Maven and python3)
+suite.etcd-idle-watchers = -tags interop ./internal/test/etcdpeer -run TestIdleWatchers -timeout 60m -args -etcd.acquisitions $(ACQUISITIONS)
+## run Kafka, Solr and HBase through a leader kill and a rolling restart (needs Maven and a KDC)
+suite.zookeeper-apps = -tags interop -timeout 30m -run TestApp ./internal/test/dropin
+
+SUITE_NAMES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
+
+suite: $(filter $(SUITE_NAMES),$(NAME)) ## run one long test, such as NAME=chaos; without NAME, list them
+ifeq ($(NAME),)
+	@awk '/^## / { text = substr($$0, 4) } /^suite\./ { printf "  %-19s %s\n", substr($$1, 7), text }' suites.mk
+else ifneq ($(filter-out $(SUITE_NAMES),$(NAME)),)
+	@echo 'unknown suite "$(NAME)"; make suite lists the names' >&2; exit 2
+endif
+
+# A suite's name is also a target, so make chaos is make suite NAME=chaos.
+.PHONY: $(SUITE_NAMES)
+$(SUITE_NAMES):
+	$(GO) test -vet=off -count=1 -v $(suite.$@)
 
 simulate: ## simulate RUNS=1000 seeds from SEED=n (0: random), TWICE=20 of them twice; TESTS=TestLog selects
 	$(TEST) $(DETERMINISTIC) ./internal/test/simulation -run '^($(TESTS))$$' -count=1 -timeout 0 -v \
 		-args -simulation.runs $(RUNS) -simulation.seed $(SEED) -simulation.twice $(TWICE) $(FLAGS)
 
-chaos: ## run servers in namespaces under random faults, FOR=10m; SEED=n repeats a run (root)
-	$(GO) test ./internal/test/chaos -run 'TestChaos$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
-
-chaos-mixed: ## the same on a secured cluster, with every protocol and membership changes
-	$(GO) test ./internal/test/chaos -run 'TestMixedProtocols$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
-
-chaos-memory: ## the same on servers at their memory limit, with Java sessions (needs Java and libzookeeper-java)
-	$(GO) test ./internal/test/chaos -run 'AtMemoryLimit$$' -v -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
-
-memory-upgrade: ## compare 10 workloads at the memory limit with an earlier release (needs the git history)
-	$(GO) test ./internal/test/upgrade -run TestMemoryServes -count=1 -v -timeout 0 -args -upgrade.required -upgrade.memory-seeds 10
-
 soak: ## run chaos for HOURS=1
-	@$(MAKE) --no-print-directory chaos FOR=$(HOURS)h
-
-kills: ## kill the leader ROUNDS=50 times under load
-	$(GO) test ./server/process -run TestKillLeader -v -timeout 30m -args -kill.rounds $(ROUNDS)
-
-watches: ## check WATCHES=100000 watches while leaders are killed and connections cut
-	$(GO) test ./server/process -run 'TestWatch|TestGap' -v -timeout 30m -args -watches.count $(WATCHES)
-
-schedules: ## run SCHEDULES=1000 random fault schedules
-	$(GO) test ./internal/test/workload -run 'TestSchedules$$' -v -timeout 60m -args -schedules $(SCHEDULES)
-
-reconnects: ## reconnect one client RECONNECTS=10000 times and check for leaks
-	$(GO) test ./server/servertest -run 'TestReconnects$$' -v -timeout 60m -args -reconnects $(RECONNECTS)
-
-children: ## page through a node with CHILDREN=1000000 children
-	$(GO) test ./server/servertest -run TestLargeParent -v -timeout 30m -args -children $(CHILDREN)
-
-imports: ## import NODES=1000000 nodes from a ZooKeeper under load
-	$(GO) test ./cmd/coxswain -run TestMoveOfAServiceInUse -v -timeout 60m -args -import.nodes $(NODES)
-
-locks: ## pause a lock holder past its timeout LOCKS=200 times and check the fences
-	$(GO) test ./recipes -run 'TestLockCheck$$' -v -timeout 60m -args -locks.cycles $(LOCKS) -locks.waits 1000
-
-pool: ## run JOBS=10000 jobs on Python, Node and Go workers through kills and freezes
-	$(GO) test -vet=off -tags interop ./internal/test/clients -run TestInteropPool -count=1 -v -timeout 60m -args -pool.jobs $(JOBS)
+	@$(MAKE) --no-print-directory suite NAME=chaos FOR=$(HOURS)h
 
 .PHONY: test-tooz test-clients-long test-clients-load
 TOOZ = 'tooz[etcd3gw,ipc,memcached,redis]==9.2.0' testtools==2.9.2 fixtures==4.3.2
@@ -97,58 +128,18 @@ test-clients-long: test-tooz ## run test-tooz, and test-clients with every call 
 test-clients-load: ## run 2,000 watches and 500 waiters on a tenth of a core, silence name servers, and freeze servers behind balancers (needs root, nginx and haproxy)
 	PATH="$$PATH:/usr/sbin" $(GO) test -vet=off -tags interop ./internal/test/clients -run 'TestCrowd|TestBalancer' -count=1 -v -timeout 30m
 
-elections: ## check ELECTIONS=200 leader changes of the election recipe under faults
-	$(GO) test ./recipes -run 'TestElections$$' -v -timeout 30m -args -elections $(ELECTIONS)
-
-.PHONY: mirror-kills mirror-lag
+.PHONY: mirror-kills
 mirror-kills: ## check the mirror model, then kill mirrors and both leaders under load, FOR=10m; SEED=n repeats the faults
 	$(GO) test ./server/internal/native -run TestMirrorModel -timeout 0 -args -mirror.seeds 200
 	$(GO) test ./internal/mirror -run TestKillsOfProcesses -count=1 -v -timeout 0 -args -mirror.for $(FOR) -mirror.seed $(SEED)
-
-mirror-lag: ## measure a mirror's lag at 80 ms RTT and 5,000 writes per second for SECONDS=60
-	$(GO) test ./internal/mirror -run TestLag -count=1 -v -timeout 0 -args -mirror.for $(SECONDS)s
-
-dns: ## check 10,000 DNS queries per second for SECONDS=60 beside 64 writers
-	$(GO) test ./gateway/nameserver -run 'TestLoad$$' -v -args -dns.rate 10000 -dns.for $(SECONDS)s
-
-disks: ## fill, fail or slow the leader's disk DISKS=50 times
-	$(GO) test ./internal/test/chaos -run 'TestDisk$$' -v -timeout 2h -args -disk.rounds $(DISKS)
-
-storms: ## flood a server with connections, watches and garbage; use an idle machine
-	$(GO) test ./internal/test/storms -count=1 -v -timeout 60m -args -storms.full
-
-power: ## simulate power loss at POINTS=4500 moments, and fail each fsync once
-	$(GO) test ./server/consensus -run 'TestPowerLoss|TestAFailedSync' -v -timeout 2h -args -power.points $(POINTS) -sync.failures 200
-
-corrupt: ## damage a data file CASES=500 times
-	$(GO) test ./internal/test/storage -v -timeout 2h -args -corrupt.cases $(CASES)
-
-determinism: ## compare replicas over OPERATIONS=10000000 commands
-	$(GO) test ./server/state -run TestReplicasStayEqual -v -timeout 2h -args -determinism.operations $(OPERATIONS)
-
-planted: ## plant known bugs and require a suite to catch each within five minutes
-	$(GO) test -tags planted ./internal/test/planted -run TestEveryBugIsCaught -v -timeout 2h
-
-planted-patch: ## require CI's simulation seeds to catch the bug in the diff PATCH=file
-	$(GO) test -tags planted ./internal/test/planted -run TestPatchIsCaught -count=1 -v -timeout 2h -args -planted.patch $(abspath $(PATCH))
 
 fuzz: ## run every fuzz target for SECONDS=60
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
 		echo "== $$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(SECONDS)s || exit 1; done; done
 
-etcd: ## compare REQUESTS=100000 requests from SEED=n and the effects of faults with etcd, and run etcdctl
-	$(GO) test -tags interop ./internal/test/etcdpeer -run 'TestInterop|TestFaults' -count 1 -v -timeout 0 -args -etcd.requests $(REQUESTS) -etcd.seed $(SEED)
-
-.PHONY: etcd-idle-watchers
-etcd-idle-watchers: ## resume Go, Java and Python watchers after ACQUISITIONS=1000000 locks and a restart (needs Maven and python3)
-	$(GO) test -vet=off -tags interop ./internal/test/etcdpeer -run TestIdleWatchers -count 1 -v -timeout 60m -args -etcd.acquisitions $(ACQUISITIONS)
-
 zookeeper-suites: build ## run ZooKeeper clients' own suites, AGAINST=coxswain or zookeeper; SUITES=kazoo selects
 	@cd bench/peers && $(GO) test -c -o ../../bin/go-zookeeper.test github.com/go-zookeeper/zk && $(GO) build -o ../../bin/coxsuites ./suites
 	@bin/coxsuites --against $(AGAINST) $(SUITES)
-
-zookeeper-apps: ## run Kafka, Solr and HBase through a leader kill and a rolling restart (needs Maven and a KDC)
-	$(GO) test -vet=off -tags interop -count=1 -timeout 30m -v -run TestApp ./internal/test/dropin
 
 .PHONY: migration-demo migration-test migration-bench
 migration-demo: ## replace three ZooKeepers under running clients and hand back (needs zookeeper, libcurator-recipes-java, python3-kazoo, a JDK)

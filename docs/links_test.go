@@ -116,7 +116,7 @@ func TestInstalledConfigurationIsComplete(t *testing.T) {
 }
 
 // names are what the programs, make and the admin port understand, and where a page may name them.
-var names = regexp.MustCompile(`--[a-z][a-z-]+|COXSWAIN_[A-Z_]+|\bcoxswain_[a-z_]+|\bmake [a-z-]+|\bcox [a-z][A-Za-z-]+|\bcoxswain [a-z]+`)
+var names = regexp.MustCompile(`--[a-z][a-z-]+|COXSWAIN_[A-Z_]+|\bcoxswain_[a-z_]+|\bmake [a-z-]+( NAME=[a-z-]+)?|\bcox [a-z][A-Za-z-]+|\bcoxswain [a-z]+`)
 
 // TestNamesExist: flags, variables, metrics, commands and make targets that a page shows are in the help of the programs, in the
 // Makefile or on the admin port.
@@ -178,6 +178,9 @@ func helpTexts(t *testing.T) string {
 	for line := range strings.Lines(readFile(t, "Makefile") + readFile(t, "suites.mk")) {
 		if target, _, ok := strings.Cut(line, ":"); ok {
 			all.WriteString("make " + target + "\n")
+		}
+		if suite, ok := strings.CutPrefix(line, "suite."); ok {
+			fmt.Fprintf(&all, "make %s\nmake suite NAME=%[1]s\n", strings.Fields(suite)[0])
 		}
 	}
 	for _, m := range measure.Metrics {

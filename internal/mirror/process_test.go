@@ -69,7 +69,7 @@ func TestKillsOfProcesses(t *testing.T) {
 // The mirror runs beside the target.
 func TestLag(t *testing.T) {
 	if *runFor == 0 {
-		t.Skip("run make mirror-lag")
+		t.Skip("run make suite NAME=mirror-lag")
 	}
 	const (
 		rtt, rate, nodes = 80 * time.Millisecond, 5000, 10_000

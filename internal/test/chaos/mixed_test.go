@@ -45,7 +45,7 @@ func TestMixedProtocols(t *testing.T) {
 // sessions that must keep their locks and watches. Its faults are shorter than their session timeout.
 func TestMixedProtocolsAtMemoryLimit(t *testing.T) {
 	if *duration == 0 {
-		t.Skip("needs -chaos.for and Java; run make chaos-memory")
+		t.Skip("needs -chaos.for and Java; run make suite NAME=chaos-memory")
 	}
 	cox := filepath.Join(directory, "cox")
 	if err := binaries.Build(directory, "cmd/cox"); err != nil {

@@ -14,8 +14,9 @@
 //     not count.
 //   - Without the bug the same suite passes, which the ordinary tests show.
 //
-// A run takes minutes per bug, so it needs the build tag "planted": make planted. To try a bug that
-// is not in the set against the seeds that CI simulates, run make planted-patch PATCH=bug.diff.
+// A run takes minutes per bug, so it needs the build tag "planted": make suite NAME=planted. To try
+// a bug that is not in the set against the seeds that CI simulates, run make suite
+// NAME=planted-patch PATCH=bug.diff.
 //
 // # What it does not do
 //

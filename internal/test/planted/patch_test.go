@@ -25,7 +25,7 @@ const violation = `seed \d+: (at \S+|(\S+: )?P\d+): `
 // TestPatchIsCaught plants the bug in a patch file, and runs CI's seeds until the first one fails.
 func TestPatchIsCaught(t *testing.T) {
 	if *patch == "" {
-		t.Skip("run make planted-patch PATCH=file")
+		t.Skip("run make suite NAME=planted-patch PATCH=file")
 	}
 	tree, err := overlay.Find()
 	if err != nil {

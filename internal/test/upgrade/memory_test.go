@@ -27,7 +27,7 @@ var memorySeeds = flag.Uint64("upgrade.memory-seeds", 0, "how many workloads Tes
 // for the memory of clients. A workload counts if that release served all of it within its limit.
 func TestMemoryServesWhatTheReleaseServed(t *testing.T) {
 	if *memorySeeds == 0 {
-		t.Skip("each workload takes a minute; run make memory-upgrade")
+		t.Skip("each workload takes a minute; run make suite NAME=memory-upgrade")
 	}
 	release, current := released(t, level8Release), today(t)
 	compared := 0
