@@ -28,27 +28,15 @@ type enterFunc func(library recipes.Library, queue bool, commit recipes.CommitFu
 // Only joining the queue uses the session. Waiting and withdrawing use the caller's pooled client,
 // so they neither renew the session nor pull it back from another server.
 func (r *request) acquire(path string, enter enterFunc) (hold, error) {
-	wait, _, err := r.duration(waitParam.name)
-	if err != nil {
-		return hold{}, err
-	}
 	library, _, err := value(r, compatibleParam.name, recipes.ParseLibrary)
 	if err != nil {
 		return hold{}, err
 	}
-	if wait > 0 {
-		release, err := r.admitStream()
-		if err != nil {
-			return hold{}, err
-		}
-		defer release()
-	}
-	defer r.keepSession()()
-	pooled, release, err := r.gateway.clients.share(r.ctx, r.caller.withoutSession())
+	w, err := r.beginWait()
 	if err != nil {
 		return hold{}, err
 	}
-	defer release()
+	defer w.end()
 	slot, done := r.gateway.slots.get(r.inSession(path))
 	defer done()
 
@@ -59,7 +47,7 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 	var ticket recipes.Ticket
 	err = slot.join(r.ctx, func() error {
 		replayed, err := r.once(func(commit recipes.CommitFunc) (err error) {
-			ticket, err = enter(library, wait > 0, commit)
+			ticket, err = enter(library, w.waits, commit)
 			return err
 		})
 		if replayed && ticket.Fence() != r.zxid {
@@ -73,7 +61,7 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 		return hold{}, err
 	}
 	r.body.release()
-	return holdOf(ticket), r.await(path, ticket.Via(r.rooted(pooled)), slot, r.began.Add(wait))
+	return holdOf(ticket), r.await(path, ticket.Via(w.client), slot, r.began.Add(w.duration))
 }
 
 // await returns nil if ticket holds by the deadline. Otherwise it withdraws the ticket, or reports

@@ -153,11 +153,12 @@ func (r *request) leave(path string, purpose recipes.Purpose) error {
 // A wait is the part of a request that blocks for up to ?wait=. It reads through the caller's pooled
 // client, so that it neither renews the session nor pulls it back from another server.
 type wait struct {
-	ctx    context.Context // done when the time is up, the client disconnects or the gateway closes
-	waits  bool            // the time is not zero
-	client *client.Client
-	owner  *client.Client // of the request's session
-	undo   []func()
+	ctx      context.Context // done when the time is up, the client disconnects or the gateway closes
+	duration time.Duration   // the value of ?wait=
+	waits    bool            // the duration is not zero
+	client   *client.Client
+	owner    *client.Client // of the request's session
+	undo     []func()
 }
 
 // beginWait prepares a wait, which the caller must end. It extends r.ctx by the waiting time.
@@ -170,7 +171,7 @@ func (r *request) beginWait() (*wait, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &wait{ctx: r.ctx, waits: duration > 0, client: r.rooted(pooled), owner: r.client, undo: []func(){release}}
+	w := &wait{ctx: r.ctx, duration: duration, waits: duration > 0, client: r.rooted(pooled), owner: r.client, undo: []func(){release}}
 	if !w.waits {
 		return w, nil
 	}
