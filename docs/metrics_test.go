@@ -12,7 +12,11 @@ import (
 // metricRow is a row of a table of metrics: name, type, meaning, and when to alert.
 var metricRow = regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\| (counter|gauge|histogram|summary) \\| ([^|]+) \\| [^|]*\\|$")
 
-// The page has every metric, with the type and the description that servers write. Package server tests that they write each one.
+// libraryMetric is an item in the lists of other modules' metrics, which give only the names.
+var libraryMetric = regexp.MustCompile("(?m)`((?:dragonboat|process|go)_[a-z_]+)`(?:,|$)")
+
+// The page has every metric, and each row has the type and the description that servers write.
+// Package server tests that they write each one.
 func TestMetricsPageIsComplete(t *testing.T) {
 	if err := prepare(); err != nil {
 		t.Fatal(err)
@@ -25,13 +29,24 @@ func TestMetricsPageIsComplete(t *testing.T) {
 	for _, row := range metricRow.FindAllStringSubmatch(string(page), -1) {
 		described[row[1]] = measure.Metric{Name: row[1], Type: row[2], Help: strings.TrimSpace(row[3])}
 	}
+	listed := map[string]bool{}
+	for _, item := range libraryMetric.FindAllStringSubmatch(string(page), -1) {
+		listed[item[1]] = true
+	}
 	for _, m := range measure.Metrics {
+		if listed[m.Name] {
+			delete(listed, m.Name)
+			continue
+		}
 		if got, ok := described[m.Name]; !ok {
 			t.Errorf("docs/metrics.md lacks %s", m.Name)
 		} else if got != m {
 			t.Errorf("docs/metrics.md describes %+v, and servers %+v", got, m)
 		}
 		delete(described, m.Name)
+	}
+	for name := range listed {
+		t.Errorf("docs/metrics.md lists %s, which no server writes", name)
 	}
 	for name := range described {
 		t.Errorf("docs/metrics.md has %s, which no server writes", name)

@@ -13,6 +13,8 @@ var (
 	testDeclaration = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	citedTest       = regexp.MustCompile("`(Test\\w+)[`/]")
 	citedFile       = regexp.MustCompile("`(\\w+/[\\w/]+\\.go)`")
+	testName        = regexp.MustCompile(`\bTest[A-Z]\w+`)
+	fileName        = regexp.MustCompile(`[\w/]+\.go\b`)
 	goComment       = regexp.MustCompile(`// .*`)
 	ruleNumber      = regexp.MustCompile(`\b[CMPRSTWZ]-\d{1,2}\b`)
 )
@@ -68,6 +70,29 @@ func TestCitedTestsAndFilesExist(t *testing.T) {
 				if !exists[m[1]] {
 					t.Errorf("%s cites %s, which does not exist", p.name, m[1])
 				}
+			}
+		}
+	}
+}
+
+// These package comments map guarantees, assumptions and runbooks to the tests that check them.
+func TestTestsCitedByPackagesExist(t *testing.T) {
+	exists := map[string]bool{}
+	for _, source := range goSources(t) {
+		for _, m := range testDeclaration.FindAllStringSubmatch(source, -1) {
+			exists[m[1]] = true
+		}
+	}
+	for _, dir := range []string{"server/consensus", "internal/test/contract", "internal/test/engines", "internal/test/simulation"} {
+		comment := readFile(t, dir+"/doc.go")
+		for _, name := range testName.FindAllString(comment, -1) {
+			if !exists[name] {
+				t.Errorf("%s/doc.go cites %s, which does not exist", dir, name)
+			}
+		}
+		for _, name := range fileName.FindAllString(comment, -1) {
+			if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+				t.Errorf("%s/doc.go cites %s: %v", dir, name, err)
 			}
 		}
 	}

@@ -186,6 +186,134 @@
 //   - PreVote keeps a returning server from disrupting the leader, and CheckQuorum makes a leader
 //     without a majority step down.
 //
+// # Reliance on Dragonboat's internals
+//
+// Each entry names the files, what they assume, the fault that they prevent or their gain, and the
+// planted bug (see internal/test/planted) or test that checks it. docs/dragonboat.md says how to
+// upgrade.
+//
+// For safety:
+//
+//   - transport/messagelink.go: A leader sends entries before syncing them, and Commit can be
+//     lowered in transit. Without this code, a non-voter applies an entry that a sole voter then
+//     loses. Checked by unsaved-commit-sent.
+//   - transport/messagelink.go: A sole voter also sends entries before syncing its term. Appends
+//     may be dropped. Without this code, it leads a term twice, and a non-voter diverges. Checked
+//     by unsaved-term-sent.
+//   - disk/membership.go: Membership changes on commit, and tan syncs a record that repeats the
+//     last entry. Without this code, a restart undoes a change, or a removed server exits while the
+//     others still need it. Checked by change-forgotten, change-announced-early.
+//   - members.go: A change with an outdated ID is committed and then rejected. Without this code,
+//     only the leader knows that an acknowledged change is committed. Checked by
+//     change-unconfirmed.
+//   - transport/leadership.go: An acknowledgement can be lowered in transit, an append may be
+//     dropped until the log store has seen it, and a follower obeys any TimeoutNow. Without this
+//     code, a leader commits its own removal and exits before anyone else knows. Checked by
+//     own-removal-committed, own-removal-unguarded.
+//   - disk/staletail.go: tan keeps the entries beyond an installed snapshot until the next append.
+//     Without this code, they return at a restart, and the server is refused as an older copy.
+//     Checked by stale-tail-returns.
+//   - disk/segment_tail.go: Relies on tan's record framing and checksums; at most one record is not
+//     synced. Without this code, a torn record blocks startup, or one whose fsync failed is taken
+//     for durable. Checked by failed-sync-trusted.
+//
+// For progress:
+//
+//   - succession.go: TimeoutNow is ignored while any committed entry is not applied, and may be
+//     repeated. Without this code, transfers under load fail after pausing writes for an election
+//     timeout. Checked by timeout-now-once.
+//   - succession.go: TimeoutNow from a later term makes a leader campaign. Without this code, a
+//     ReadIndex stays pending once one voter remains, and no server can join. Checked by
+//     read-pending-for-ever.
+//   - transport/nonvoters.go: Non-voters get no heartbeats while a ReadIndex is pending. A
+//     heartbeat may commit what its recipient has acknowledged. Without this code, a non-voter that
+//     lost one append never catches up during continuous membership reads. Checked by
+//     non-voter-starved.
+//   - transport/leadership.go: A non-voter does not forward LeaderTransfer. Without this code,
+//     transfers and leader removals hang on an observer. Checked by observer-cannot-transfer.
+//   - transport/peer.go, disk/backlog.go: RateLimit is only advice, and each saved update reports
+//     the applied index. Without this code, any slow member stops all writes, or runs out of
+//     memory. Checked by slow-member-stops-writes, backlog-unbounded.
+//   - snapshotwriter.go: The log is compacted only after a snapshot, and up to a chosen index.
+//     Without this code, a follower on a slow link never catches up. Checked by
+//     compacted-under-follower.
+//   - transport/link.go: A snapshot counts as delivered when its last chunk is written, or on a
+//     late report about the previous one. It may be lost. Without this code, several snapshots
+//     share a slow link. Checked by snapshot-sent-twice.
+//   - barrier.go: A ReadIndex stays valid until it is applied or times out. Without this code, a
+//     lagging server never becomes ready. Checked by late-read-abandoned.
+//
+// For speed, measured with and without each change in bench/README.md:
+//
+//   - readindex: Votes are sent after the term is synced, and ShardInfo changes atomically with
+//     Raft's membership. Gain: linearizable reads wait for no fsync. Checked by leader-of-the-past.
+//   - disk/commitskipping.go, disk/segment.go: An update that changes only the commit index need
+//     not be saved. tan only appends to log files and reads an open file only up to its last
+//     record. Gain: one fsync per write, without metadata. Checked by term-skipped,
+//     TestEverySavedRecordIsReadWhileTheSegmentGrows.
+//   - disk/background.go: Only acknowledgements, commit indexes and Apply expose that appended
+//     entries were saved, except for the first entry of a term. Every step calls SaveRaftState.
+//     Gain: replication continues during fsyncs of 3 to 50 ms. Checked by background-ack-early,
+//     background-apply-early, background-new-term.
+//   - transport/window.go: An append remains valid with entries stripped, and an injected
+//     Unreachable stops the leader from reading ahead. Gain: entries cross a narrow link once, so
+//     catch-up runs at its speed. Checked by stripped-append-misplaced.
+//   - transport/controllane.go, electiontimer.go: Heartbeats may be repeated, and confirm no read
+//     without a ReadIndex context. raftMu guards the election timeout, which can be set by
+//     reflection; startup fails if the fields change. Gain: no election with slow disks or links,
+//     which otherwise cause endless ones from 200 ms. Checked by
+//     TestRepeatedHeartbeatConfirmsNoRead (which would not notice a change in Dragonboat),
+//     TestElectionTimerControlsDragonboat.
+//   - transport/controllane.go: A repeated acknowledgement advances nothing, and the leader sends
+//     another append after each heartbeat response until the follower's log matches. Gain: fewer
+//     messages per write. Checked by lost-ack-not-repeated.
+//   - firstcampaign.go: A replica skips campaigns until it has applied its committed entries, and
+//     draws a new timeout when it campaigns. Gain: faster restarts. Checked by
+//     early-campaign-repeated, TestClusterCampaignsRightAfterALongReplay.
+//   - transport/peer.go, disk/boundedread.go: An acknowledgement of index 0 only marks a follower
+//     as active. A size above the limit from IterateEntries means that more entries follow. Gain: a
+//     returning follower causes no election: each log read blocks Raft for about 10 ms, or for four
+//     records if those take longer. Checked by TestReturningFollowerKeepsLeader,
+//     TestALogThatIsReadInPartsIsReplayedWhole.
+//   - dragonboat.go: entrySliceSize and minEntrySliceSize can be set with go:linkname. This affects
+//     the whole process. Gain: less allocation per commit. Checked by TestACommitAllocatesLittle.
+//
+// For operation:
+//
+//   - transport/filter.go: Peers send only the allowed message types, and an empty SourceAddress is
+//     ignored. Without this code, an invalid message causes a panic. Checked by
+//     TestMessagesThatDragonboatMustNotSeeAreDropped.
+//   - transport/moved.go: Addresses are opaque names, so SourceAddress can be rewritten. Without
+//     this code, a server cannot change its address. Checked by
+//     TestAStoppedServerMovesToAnotherAddress.
+//   - disk/hostfile.go: Relies on the dragonboat.ds format and per-host directory. Without this
+//     code, data does not open under a new host name. Checked by
+//     TestADataDirectoryGoesWithAHostThatHasAnotherName.
+//   - dragonboat.go: The deployment ID, store name and shard counts are recorded on disk and cannot
+//     change. Without this code, released data does not open. Checked by
+//     TestGoldenDataDirectoriesOpen.
+//   - dragonboat.go: NewNodeHost may panic, or return neither a host nor an error. Without this
+//     code, an unreadable log crashes the server without advice. Checked by
+//     TestAPanicWhileTheLogIsOpenedIsARefusal.
+//   - disk/manifest.go: Relies on tan's manifest format. Without this code, tan silently ignores a
+//     log file. Checked by TestALogThatTanWouldIgnoreIsRefused.
+//   - disk/snapshotfile.go: Relies on the snapshot directory layout and checksums. Without this
+//     code, a server starts with a missing or damaged snapshot. Checked by
+//     TestADamagedSnapshotIsRefused, TestASnapshotThatTheLogNeedsMustBeThere.
+//   - disk/snapshotcontent.go: Relies on the snapshot file format. Without this code, a cluster
+//     without a quorum cannot be restored or recovered. Checked by TestASurvivorFoundsACluster,
+//     TestRestoredServersDoNotWaitForOneThatRuns.
+//   - loglines/dragonboat.go: The registry keeps the first address if its "inconsistent target"
+//     panic is suppressed. Without this code, an old log that spells an address in two ways does
+//     not open. Checked by TestALogWithTwoSpellingsOfOneAddressIsFollowed.
+//   - loglines/dragonboat.go: Log messages can be classified by package and text. Without this
+//     code, every election logs warnings. Checked by TestStepsOfAnElectionAreNoWarnings (which
+//     would not notice a change in Dragonboat).
+//   - startchecks.go: Dragonboat loads overrides from known files in the working directory. Without
+//     this code, a stray file changes Raft's constants. Checked by
+//     TestSettingsFilesInTheWorkingDirectoryAreRefused (which would not notice a change in
+//     Dragonboat).
+//
 // # Concurrency
 //
 // All methods of [Log] may be called by any goroutine. Machine.Apply, Snapshot and Recover are

@@ -11,4 +11,32 @@
 // To run the suite against prebuilt programs:
 //
 //	go test ./internal/test/contract -args -contract.bin DIR
+//
+// # Guarantees
+//
+// These tests check the rows of docs/guarantees.md on a secured cluster. They use the project's own
+// ZooKeeper client; TestInteropLocks and TestInteropGoZooKeeperLock test locks against the real
+// ZooKeeper libraries.
+//
+//   - Writes are linearizable and survive crashes. See TestMixedProtocols.
+//   - A write whose response is lost applies exactly once. See
+//     TestWriteWithLostResponseAppliesOnce.
+//   - A read sees every acknowledged write. See TestReadSeesAcknowledgedWrite.
+//   - A persistent watch reports each change in order. See TestWatchReportsEachChangeInOrder.
+//   - Sessions, locks and watches survive a server crash. See
+//     TestSessionLockAndWatchSurviveServerCrash.
+//   - A lock has one holder, and fences increase. See TestLockExcludesAndFences.
+//   - A guarded write applies only while the lock is held. See TestLockExcludesAndFences.
+//   - An election has one leader. See TestElectionHasOneLeader.
+//   - Closing a session removes its locks and ephemeral nodes. See
+//     TestSessionCloseDeletesEphemeralsAndLocks.
+//   - A frozen client loses its locks after its timeout. See TestFrozenClientLosesLockAfterTTL.
+//   - After a restore, recovery, import, take-over, promotion or fail-back, former holders cannot
+//     write and watchers must read again. See TestBreakEndsHoldsAndWatchPositions,
+//     TestBreakKeepsRecipesCorrect.
+//   - Permissions are enforced, and unreadable never means absent. See TestPermissionsConfineUser,
+//     TestUnreadableLeaderIsNotAbsent, TestEtcdClientIsConfinedToItsKeyspace.
+//   - Revocation applies to open connections and restarting servers. See
+//     TestRevokedTokenStopsOpenSessionsAndWatches, TestRestartingServerUsesCurrentCredentials.
+//   - Failed logins never lock out a valid token. See TestFailedLoginsDoNotLockOutValidToken.
 package contract

@@ -3,4 +3,24 @@
 // Its tests need root and the build tag engines; see make test-engines.
 //
 // Each engine runs in private namespaces without a route out, and changes no kernel setting.
+//
+// The image is built offline with the host's Go, and a Debian system is cached in bin/_rootfs or
+// $ENGINES_ROOTFS.
+//
+// # Tests
+//
+//   - TestDocker: the image and Compose, with a rolling restart.
+//   - TestChart: a kazoo client in another namespace keeps its lock through upgrades, scaling,
+//     rollbacks and a lost volume; restore and recovery.
+//   - TestLostVolumes: all data volumes are deleted, an empty cluster forms, and the manual's
+//     procedure restores the data and users.
+//   - TestChartStandby: the previous release's chart is upgraded in place, mirrors a subchart that
+//     helm template rendered, and fails over.
+//   - TestManifest: the manifest applied over the previous release's; scaling and rollouts with a
+//     pod down; restore.
+//   - TestDebianPackage: installation, reboot, restarts and purge under systemd-nspawn; it packages
+//     the last commit.
+//   - TestMigrationRunbook: three Debian ZooKeepers with Kerberos and TLS clients are replaced and
+//     purged; the sessions survive, and the data outlasts a reboot.
+//   - TestControlPlane: Kubernetes on coxswain, through four minutes of faults.
 package engines

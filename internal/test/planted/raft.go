@@ -12,7 +12,7 @@ func inLog(file, before, after string) []overlay.Replacement {
 	return []overlay.Replacement{edit("server/consensus/"+file, before, after)}
 }
 
-// raftBugs each undo one row of docs/dragonboat.md. The simulation must find them.
+// raftBugs each undo one entry in server/consensus/doc.go. The simulation must find them.
 var raftBugs = []Bug{
 	{
 		Name:   "unsaved-term-sent",

@@ -12,6 +12,11 @@
 // them, and a third that is restored from a backup. [RunCatchUp] makes followers load snapshots
 // while their clients stay connected, and then cuts off clients until their sessions expire.
 //
+// The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
+// start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
+// raises the level under faults in 20%, and stays at an older one in 5%. TestStandby runs half as
+// many seeds, TestCatchUp a fifth, and TestSharedSession a tenth.
+//
 // # Checks
 //
 // Violations start with the name of a rule. Package raftcheck defines R1 to R8, and package history
@@ -78,4 +83,12 @@
 // Computation takes no time. There is no TLS, no full disk and no mix of releases; package chaos and
 // the upgrade tests cover those. All clients share one correct clock. The overlay scales down size
 // limits, so a run says nothing about the shipped values.
+//
+//   - There are no namespace logins and no HTTP gateway, and clients are not preempted. They are
+//     anonymous, apart from one administrator.
+//   - Users never change under faults. A member moves, or a disk is rolled back, only after them.
+//   - There is no independent model of tree operations. A watch gap or an etcd compaction error is
+//     accepted even if the server still has the history.
+//   - The standby has no memory limit, idempotency keys, chains of mirrors or cox mirror forget. Other
+//     tests cover the last three.
 package simulation
