@@ -7,6 +7,9 @@
 // The page has no framework and no build step: browsers load the modules as they are. It shows what the gateway says, and offers only
 // changes that the user may make.
 //
+// From the node filter, Tab moves to the tree, the arrow keys expand and collapse nodes, and Enter
+// opens one.
+//
 // # Invariants
 //
 //   - Text of users is text. The page makes elements without a parser of HTML, and the Content-Security-Policy forbids one, as well as scripts

@@ -13,8 +13,7 @@ var (
 	testDeclaration = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	citedTest       = regexp.MustCompile("`(Test\\w+)[`/]")
 	citedFile       = regexp.MustCompile("`(\\w+/[\\w/]+\\.go)`")
-	testName        = regexp.MustCompile(`\bTest[A-Z]\w+`)
-	fileName        = regexp.MustCompile(`[\w/]+\.go\b`)
+	testOrFile      = regexp.MustCompile(`\bTest[A-Z]\w+|[\w/]+\.go\b`)
 	goComment       = regexp.MustCompile(`// .*`)
 	ruleNumber      = regexp.MustCompile(`\b[CMPRSTWZ]-\d{1,2}\b`)
 )
@@ -56,7 +55,9 @@ func goSources(t *testing.T) map[string]string {
 	return sources
 }
 
-func TestCitedTestsAndFilesExist(t *testing.T) {
+// testsAndFiles returns the names of all tests and the paths of all Go files.
+func testsAndFiles(t *testing.T) map[string]bool {
+	t.Helper()
 	exists := map[string]bool{}
 	for path, source := range goSources(t) {
 		exists[path] = true
@@ -64,6 +65,11 @@ func TestCitedTestsAndFilesExist(t *testing.T) {
 			exists[m[1]] = true
 		}
 	}
+	return exists
+}
+
+func TestCitedTestsAndFilesExist(t *testing.T) {
+	exists := testsAndFiles(t)
 	for _, p := range manual(t) {
 		for _, cited := range []*regexp.Regexp{citedTest, citedFile} {
 			for _, m := range cited.FindAllStringSubmatch(p.prose, -1) {
@@ -75,24 +81,17 @@ func TestCitedTestsAndFilesExist(t *testing.T) {
 	}
 }
 
-// These package comments map guarantees, assumptions and runbooks to the tests that check them.
-func TestTestsCitedByPackagesExist(t *testing.T) {
-	exists := map[string]bool{}
-	for _, source := range goSources(t) {
-		for _, m := range testDeclaration.FindAllStringSubmatch(source, -1) {
-			exists[m[1]] = true
-		}
-	}
-	for _, dir := range []string{"server/consensus", "internal/test/contract", "internal/test/engines", "internal/test/simulation"} {
+// The manual refers to these package comments. They name files relative to the package or the module.
+func TestPackageCommentsCiteWhatExists(t *testing.T) {
+	exists := testsAndFiles(t)
+	for _, dir := range []string{
+		"server/consensus", "server/internal/native", "internal/metric",
+		"internal/test/contract", "internal/test/engines", "internal/test/simulation",
+	} {
 		comment := readFile(t, dir+"/doc.go")
-		for _, name := range testName.FindAllString(comment, -1) {
-			if !exists[name] {
+		for _, name := range testOrFile.FindAllString(comment, -1) {
+			if !exists[name] && !exists[dir+"/"+name] {
 				t.Errorf("%s/doc.go cites %s, which does not exist", dir, name)
-			}
-		}
-		for _, name := range fileName.FindAllString(comment, -1) {
-			if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-				t.Errorf("%s/doc.go cites %s: %v", dir, name, err)
 			}
 		}
 	}

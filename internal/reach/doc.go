@@ -17,6 +17,9 @@
 // So that a previous result exists, a client looks up all servers when it connects, and a server
 // looks up its peers every 5 s.
 //
+// A silent address or name server is skipped after 250 ms, which is also when the previous result is
+// used if all name servers in resolv.conf are silent or failing. Results are kept in memory only.
+//
 // # Concurrency
 //
 // A Dialer is safe for concurrent use. A slow lookup outlives its race, so that the next race can

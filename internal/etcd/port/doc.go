@@ -41,6 +41,10 @@
 //
 //   - A client that requires a leader gets "no leader" instead of Unavailable if the server knows
 //     none.
+//   - Without --advertise-etcd-addr, MemberList gives --etcd-addr. A wildcard is replaced by the
+//     Raft address's host, or by the IP address that the client reached if Raft is on loopback.
+//   - Servers remember deletions for up to 8,192 keys or prefixes, in 2 MiB. Beyond that they merge
+//     the keys of the busiest prefixes; see package deletions.
 //   - An unknown enum name in JSON is an error.
 //   - Metrics count requests under the kinds get, set, delete, create, transaction, exists and
 //     children. The audit log lists the nodes that a request changed, except for renewals.

@@ -17,7 +17,7 @@ type expectedFailure struct {
 	count    int    // of those messages
 }
 
-// expectedFailures are explained in docs/etcd.md.
+// expectedFailures are explained in doc.go.
 var expectedFailures = map[string]expectedFailure{
 	"List": {
 		reason:   "six cases predict the revision after a compaction, which takes a revision only in coxswain",

@@ -23,4 +23,10 @@
 // pause doubles from 10 s to 10 minutes, in case the preferred server keeps failing. Each server
 // uses only its own position in its own list of preferred leaders, so lists that differ cause no
 // flapping.
+//
+// # Limits
+//
+// If two consecutive commits take over 2.6 s in total, a server cannot renew its lease. It then holds
+// requests for up to 3 s and disconnects its clients. Large transfers do not delay heartbeats, and
+// time out only when they stop making progress.
 package timing
