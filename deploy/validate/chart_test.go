@@ -60,7 +60,7 @@ func decode(t *testing.T, manifest string) objects {
 	for _, document := range regexp.MustCompile(`(?m)^---$`).Split(manifest, -1) {
 		var header struct {
 			Kind     string
-			Metadata struct{ Name, GenerateName string }
+			Metadata struct{ Name string }
 		}
 		if err := yaml.Unmarshal([]byte(document), &header); err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func decode(t *testing.T, manifest string) objects {
 		if err := yaml.UnmarshalStrict([]byte(document), object); err != nil {
 			t.Fatalf("%s %s: %v", header.Kind, header.Metadata.Name, err)
 		}
-		key := header.Kind + "/" + header.Metadata.Name + header.Metadata.GenerateName
+		key := header.Kind + "/" + header.Metadata.Name
 		if all[key] != nil {
 			t.Errorf("%s is rendered twice", key)
 		}
@@ -291,11 +291,11 @@ func TestTokenOutlastsGracePeriod(t *testing.T) {
 	}
 }
 
-func TestRestorePodsCannotBeApplied(t *testing.T) {
+func TestArgoCDSkipsRestorePods(t *testing.T) {
 	for _, values := range []string{restoring + "latest", "stopped=true,restore.survivor=2"} {
-		pod, ok := render(t, values)["Pod/coxswain-restore-2-"].(*corev1.Pod)
-		if !ok || pod.Name != "" || pod.Annotations["argocd.argoproj.io/hook"] != "Skip" {
-			t.Errorf("%s: a GitOps tool would run %v", values, pod)
+		pod, ok := render(t, values)["Pod/coxswain-restore-2"].(*corev1.Pod)
+		if !ok || pod.Annotations["argocd.argoproj.io/hook"] != "Skip" {
+			t.Errorf("%s: want a pod with a fixed name that Argo CD skips: %v", values, pod)
 		}
 	}
 }
@@ -316,13 +316,13 @@ func TestSubchartNeitherCollidesNorRenames(t *testing.T) {
 	if _, stderr, err := helm(t, "package", "--destination", parent+"/charts"); err != nil {
 		t.Fatal(err, stderr)
 	}
-	for _, c := range []struct{ release, override, want string }{
-		{"shop", "shop-coxswain", "shop-coxswain"}, {"prod", "", "prod"}, {"shop", "", ""}, {"shop-eu", "", ""},
+	for _, c := range []struct{ release, values, want string }{
+		{"shop", "coxswain.fullnameOverride=shop-coxswain", "shop-coxswain"},
+		// The chart of 50da10d9 rendered these.
+		{"prod", "", "prod"}, {"shop", "fullnameOverride=web", "shop"}, {"shop-eu", "fullnameOverride=web", "shop-eu"},
 	} {
-		out, err := exec.Command("helm", "template", c.release, parent, "--set", "coxswain.fullnameOverride="+c.override).CombinedOutput()
-		switch {
-		case c.want == "" && err != nil && strings.Contains(string(out), "set coxswain.fullnameOverride to "+c.release+"-coxswain"):
-		case err != nil || decode(t, string(out))["StatefulSet/"+c.want] == nil:
+		out, err := exec.Command("helm", "template", c.release, parent, "--set", c.values).CombinedOutput()
+		if err != nil || decode(t, string(out))["StatefulSet/"+c.want] == nil {
 			t.Errorf("%+v: %v\n%s", c, err, out)
 		}
 	}

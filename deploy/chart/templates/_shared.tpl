@@ -4,26 +4,12 @@ default in the templates too.
 */}}
 
 {{/*
-The StatefulSet's name, and the prefix of all others. Changing it abandons the volumes. A parent
-chart called coxswain would override a template with the usual name, coxswain.fullname.
+The StatefulSet's name, and the prefix of all others. Changing it abandons the volumes, so a subchart
+keeps the release's name too. A parent chart called coxswain would override a template with the
+usual name, coxswain.fullname.
 */}}
 {{- define "coxswain.setName" -}}
 {{ .Values.fullnameOverride | default .Release.Name }}
-{{- end }}
-
-{{/*
-By convention, a parent chart takes the release's name for its own objects if that contains the
-chart's name. Picking another name here would replace an existing cluster with an empty one under
-helm template, which cannot look it up.
-*/}}
-{{- define "coxswain.checkName" -}}
-{{- $path := splitList "/" .Template.BasePath }}
-{{- $release := .Release.Name }}
-{{- if and (gt (len $path) 2) (not .Values.fullnameOverride) (contains (first $path) $release) (not (contains "coxswain" $release)) }}
-{{- if not (lookup "apps/v1" "Deployment" .Release.Namespace (print $release "-rollout")) }}
-{{- fail (printf "the name %s may collide with the parent chart's objects; set %s.fullnameOverride to %[1]s-coxswain for a new cluster, or to %[1]s for an existing one" $release .Chart.Name) }}
-{{- end }}
-{{- end }}
 {{- end }}
 
 {{/*

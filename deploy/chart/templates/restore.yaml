@@ -15,16 +15,8 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- /*
-  A template cannot tell whether --show-only is set, so these pods must be inert in a full manifest.
-  Argo CD skips them, and only kubectl create accepts a generated name. The pod that reads standard
-  input needs a fixed name, and restores nothing until an operator attaches.
-  */}}
-  {{- if eq $file "-" }}
   name: {{ include "coxswain.setName" $ }}-restore-{{ $n }}
-  {{- else }}
-  generateName: {{ include "coxswain.setName" $ }}-restore-{{ $n }}-
-  {{- end }}
+  {{- /* A template cannot tell whether --show-only is set, and Argo CD applies the full manifest. */}}
   annotations: {argocd.argoproj.io/hook: Skip}
   labels: {app.kubernetes.io/name: {{ include "coxswain.setName" $ }}-restore}
 spec:

@@ -1,4 +1,3 @@
-{{- include "coxswain.checkName" . }}
 {{- $bootstrap := ne (toJson .Values.bootstrap) "false" }}
 {{- $name := include "coxswain.setName" . -}}
 apiVersion: v1

@@ -53,9 +53,6 @@ func TestLostVolumes(t *testing.T) {
 	if log := follow(t, "kubectl logs"+pods+"; kubectl delete pod"+pods); file == "" || strings.Count(log, file) != 3 {
 		t.Fatalf("the pods that refused to choose do not offer %q", file)
 	}
-	if out, err := try(t.Context(), strings.Replace(attempt, "kubectl create", "kubectl apply", 1)); err == nil || sh(t, "kubectl get pods"+pods) != "" {
-		t.Fatalf("kubectl apply started a restore: %s", out)
-	}
 
 	follow(t, strings.Replace(restore, "latest", file, 1))
 	awaitVoters(t, "1 2 3")
