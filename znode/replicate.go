@@ -55,7 +55,7 @@ type Replication struct {
 	// in that range are deleted. An empty To is the end of the subtree.
 	From, To string
 
-	// Shrink skips the deltas that would not make an existing node smaller.
+	// Shrink skips the deltas that would not make an existing node smaller, and all counters.
 	Shrink bool
 
 	// Pinned reports whether a node must outlive its counterpart. Its descendants are still deleted.
@@ -89,22 +89,17 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 	p := replicator{Tree: t, txn: txn, pinned: r.Pinned, deletes: replicateDeletesMax}
 	aclBytes := t.aclBytes
 	err := p.prune(r)
-	deltas := r.Deltas
-	if r.Shrink {
-		deltas = slices.DeleteFunc(slices.Clone(deltas), func(d Delta) bool { return !d.shrinks(t.Get(d.Path)) })
-	}
-	for i := 0; i < len(deltas) && err == nil && p.Unfinished == ""; i++ {
-		switch d := &deltas[i]; d.Op {
-		case DeltaPut:
+	for i := 0; i < len(r.Deltas) && err == nil && p.Unfinished == ""; i++ {
+		switch d := &r.Deltas[i]; {
+		case r.Shrink && !d.shrinks(t.Get(d.Path)):
+		case d.Op == DeltaPut:
 			err = p.overwrite(r.Root, d)
-		case DeltaCount:
-			if t.Get(d.Path) == nil {
-				err = &Error{Code: CodeNoNode, Path: d.Path}
-			}
+		case d.Op == DeltaCount && t.Get(d.Path) == nil:
+			err = &Error{Code: CodeNoNode, Path: d.Path}
 		}
 	}
-	for i := 0; i < len(deltas) && err == nil && p.Unfinished == ""; i++ {
-		p.count(&deltas[i])
+	for i := 0; i < len(r.Deltas) && !r.Shrink && err == nil && p.Unfinished == ""; i++ {
+		p.count(&r.Deltas[i])
 	}
 	if err == nil {
 		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(r.Root, txn.Metadata))

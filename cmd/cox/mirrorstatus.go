@@ -18,7 +18,7 @@ type mirrorsRecord struct {
 
 type mirrorRecord struct {
 	Path            string             `json:"path"`
-	State           mirror.State       `json:"state"`
+	State           standby.State      `json:"state"`
 	SourceCluster   string             `json:"source_cluster"`
 	SourcePath      string             `json:"source_path"`
 	SourceZxid      string             `json:"source_zxid"`
@@ -78,8 +78,8 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		}
 		line(r.Resyncs > 0, "resyncs", "%d", r.Resyncs)
 		line(r.Problem != "", "problem", "%s", r.Problem)
-		line(r.Problem == "" && r.State == mirror.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
-		line(r.State == mirror.Promoting, "problem", "the promotion is unfinished; run cox mirror promote again")
+		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
+		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror promote again")
 		line(r.Fence != "", "fences above", "%s", r.Fence)
 		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))
 	}
@@ -112,10 +112,10 @@ func (c *call) mirrorStatus(path string) error {
 	err = errors.New("there is no standby")
 	for _, r := range all.Mirrors {
 		switch {
-		case r.State == mirror.Promoted:
+		case r.State == standby.Promoted:
 		case r.LagMS != nil && *r.LagMS > maxLag.Milliseconds():
 			return fmt.Errorf("%s lags by more than %v", r.Path, maxLag)
-		case r.LagMS == nil || r.State == mirror.Resynchronizing || r.Problem != "":
+		case r.LagMS == nil || r.State == standby.Resynchronizing || r.Problem != "":
 			return fmt.Errorf("%s is %s", r.Path, r.State)
 		default:
 			err = nil

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
@@ -72,7 +73,7 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 				awaitNode(t, to, fmt.Sprint(root, "/a/", nodes-1), true)
 				poll.Eventually(t, "the standby follows", func() bool {
 					_, state := stateOf(t, to)
-					return state == Following
+					return state == standby.Following
 				})
 			})
 		})

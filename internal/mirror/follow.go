@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -56,7 +56,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 		}
 		l.announceResync(&b.MirrorBatch)
 		// Only the record shows that the copy is complete, because the target may apply part of a batch.
-		caughtUp := b.To.Complete() && l.last.Kind != string(Following)
+		caughtUp := b.To.Complete() && l.last.Kind != string(standby.Following)
 		if !caughtUp && time.Since(checked) < heartbeatInterval {
 			continue
 		}
@@ -66,7 +66,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 			return err
 		}
 		if caughtUp && now.Checkpoint.Complete() {
-			l.announce(Event{string(Following), fmt.Sprintf("the standby equals the source as of zxid %v", now.Checkpoint.Zxid)})
+			l.announce(Event{string(standby.Following), fmt.Sprintf("the standby equals the source as of zxid %v", now.Checkpoint.Zxid)})
 		}
 	}
 	return fetcher.Wait()
@@ -110,8 +110,8 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
 		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
-	} else if ok && e.Code == wire.CodeUnimplemented && strings.HasPrefix(e.Detail, "unknown kind") {
-		return b, &SourceError{errors.New("its release cannot be mirrored; upgrade the source's servers")}
+	} else if errors.Is(err, client.ErrUnimplemented) { // the client would only advise raising the level
+		return b, &SourceError{errors.New("it cannot be mirrored; upgrade the source's servers, which also need feature level 2 or higher")}
 	} else if err != nil {
 		return b, &SourceError{err}
 	}
@@ -124,13 +124,13 @@ func (l *link) apply(ctx context.Context, action wire.MirrorAction, b batch) err
 
 // announceResync reports the resynchronization that b belongs to, if any.
 func (l *link) announceResync(b *wire.MirrorBatch) {
-	resyncing := func(why string) { l.announce(Event{string(Resynchronizing), why}) }
+	resyncing := func(why string) { l.announce(Event{string(standby.Resynchronizing), why}) }
 	switch {
 	case b.Listed == "/" && b.From.Next != "/":
 		resyncing("the source's history no longer reaches back to the checkpoint; comparing all nodes")
 	case b.From.Complete() && !b.To.Complete():
 		resyncing("a source transaction exceeds one request; copying it in parts")
-	case !b.To.Complete() && l.last.Kind != string(Resynchronizing):
+	case !b.To.Complete() && l.last.Kind != string(standby.Resynchronizing):
 		resyncing("copying the subtree")
 	}
 }

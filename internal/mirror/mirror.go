@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -53,7 +54,7 @@ type Mirror struct {
 
 // An Event is a change in a mirror's state, or a warning.
 type Event struct {
-	Kind    string `json:"event"` // a [State], "problem" or "direct-write"
+	Kind    string `json:"event"` // a [standby.State], "problem" or "direct-write"
 	Message string `json:"message"`
 }
 
@@ -74,7 +75,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case m.started && errors.Is(err, ErrPromoted):
-			m.announce(Event{string(Promoted), "the standby was promoted; stopping"})
+			m.announce(Event{string(standby.Promoted), "the standby was promoted; stopping"})
 			return nil
 		case !m.started, errors.Is(err, ErrOtherSource), errors.Is(err, ErrNoMirror), errors.Is(err, client.ErrBadArguments):
 			return err

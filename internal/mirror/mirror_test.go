@@ -116,7 +116,7 @@ func awaitNode(t testing.TB, c *client.Client, path string, want bool) {
 	})
 }
 
-func stateOf(t testing.TB, c *client.Client) (wire.MirrorState, State) {
+func stateOf(t testing.TB, c *client.Client) (wire.MirrorState, standby.State) {
 	t.Helper()
 	m, err := Find(t.Context(), c, root)
 	must(t, err)
@@ -178,7 +178,7 @@ func TestMirrorReportsOutageAndRecovers(t *testing.T) {
 		r.await(t, "following")
 		p.source.Pause(0)
 		r.await(t, "problem: source")
-		if m, state := stateOf(t, p.to); state != Stalled || m.Problem == "" {
+		if m, state := stateOf(t, p.to); state != standby.Stalled || m.Problem == "" {
 			t.Errorf("with a silent source: %v, problem %q", state, m.Problem)
 		}
 		p.source.Resume(0)
@@ -187,7 +187,7 @@ func TestMirrorReportsOutageAndRecovers(t *testing.T) {
 		awaitNode(t, p.to, root, false)
 		create(t, from, root+"/again", client.Parents())
 		awaitNode(t, p.to, root+"/again", true)
-		if m, state := stateOf(t, p.to); state != Following || m.Resyncs != 0 {
+		if m, state := stateOf(t, p.to); state != standby.Following || m.Resyncs != 0 {
 			t.Errorf("after the outage: %v, %d resynchronizations", state, m.Resyncs)
 		}
 	})
@@ -257,8 +257,8 @@ func TestMirrorAnnouncesFollowingOnlyIfTargetIsComplete(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		m := &Mirror{Source: sideOf(configOf(p.source)), Target: sideOf(configOf(p.target)), Timeout: time.Minute, Notify: func(e Event) {
-			if e.Kind == string(Following) {
-				if _, state := stateOf(t, p.to); state != Following {
+			if e.Kind == string(standby.Following) {
+				if _, state := stateOf(t, p.to); state != standby.Following {
 					t.Errorf("%q while the standby is %s", e.Message, state)
 				}
 				cancel()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -15,18 +14,6 @@ const (
 	// SequenceGapDefault is how many sequence numbers a promotion skips under each node, to pass those
 	// that the source issued after the checkpoint. It covers 200 s at 5,000 creates per second.
 	SequenceGapDefault = 1_000_000
-)
-
-// State summarizes a mirror's record.
-type State = standby.State
-
-// The states; see package standby.
-const (
-	Following       = standby.Following
-	Stalled         = standby.Stalled
-	Resynchronizing = standby.Resynchronizing
-	Promoting       = standby.Promoting
-	Promoted        = standby.Promoted
 )
 
 // DirectWrites describes the writes to a standby that were rejected.

@@ -256,7 +256,7 @@ func (s *State) shrink(txn znode.Txn, m *wire.MirrorState, b *wire.MirrorBatch) 
 		return err
 	}
 	r.Shrink = true
-	r.Deltas = slices.DeleteFunc(slices.Clone(r.Deltas), func(d znode.Delta) bool { return nodepath.Compare(d.Path, r.From) < 0 })
+	r.Deltas = slices.DeleteFunc(r.Deltas, func(d znode.Delta) bool { return nodepath.Compare(d.Path, r.From) < 0 })
 	if _, err := s.replicate(txn, r); err != nil {
 		return err
 	}
