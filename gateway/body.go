@@ -14,13 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-const (
-	// valueBytesMax limits a body that is a node's value.
-	valueBytesMax = 1 << 20
-
-	// jsonBytesMax limits a JSON body, which may encode about 1 MiB of values.
-	jsonBytesMax = 4 << 20
-)
+// jsonBytesMax limits a JSON body, which may encode about 1 MiB of values.
+const jsonBytesMax = 4 << 20
 
 // body is a request body and its memory. It is read once, even if the request is retried after its
 // session has moved.
@@ -43,11 +38,9 @@ func (r *request) readBody() error {
 		return nil
 	}
 	r.body.loaded = true
-	limit := int64(valueBytesMax)
+	limit := int64(nodepath.DataLimit(r.URL.Path))
 	if r.route.accepts != nil {
 		limit = jsonBytesMax
-	} else if nodepath.IsEtcdKey(r.URL.Path) {
-		limit = nodepath.EtcdValueBytesMax
 	}
 	if r.route.body != "" {
 		if coding := r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {

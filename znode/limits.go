@@ -1,12 +1,14 @@
 package znode
 
+import "github.com/coxswain-io/coxswain/internal/nodepath"
+
 // Limits of the tree. All of them are enforced inside [Tree.Apply], so they are
 // constants: two replicas that disagreed about one would diverge.
 const (
 	// MaxDataBytes is the largest value of one node. A value travels in one
 	// frame, one log entry and one event; a mebibyte is what users of
 	// ZooKeeper's default already live with. An etcd key can hold half as much again.
-	MaxDataBytes = 1 << 20
+	MaxDataBytes = nodepath.ValueBytesMax
 
 	// MaxPathBytes is the longest path, in bytes of UTF-8. It is what file
 	// systems allow, and keeps a listing of names far below a frame.

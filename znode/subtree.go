@@ -181,7 +181,7 @@ func (t *Tree) checkCopy(op *Op, p *place) *Error {
 	if err := tooDeep(to); err != nil {
 		return err
 	}
-	if p.node.data.len() > MaxDataBytes && !nodepath.IsEtcdKey(to) { // its export could not be imported
+	if len(p.node.Data()) > nodepath.DataLimit(to) { // its export could not be imported
 		return &Error{Code: CodeTooLarge, Path: p.path, Detail: "only an etcd key can exceed " + strconv.Itoa(MaxDataBytes) +
 			" bytes; choose a destination that keeps it under etcd/keys, such as /old/etcd/keys"}
 	}

@@ -138,10 +138,7 @@ func (op *Op) validateCopy() *Error {
 }
 
 func (op *Op) validateData(etcdMax int) *Error {
-	limit := MaxDataBytes
-	if len(op.Data) > limit && nodepath.IsEtcdKey(op.Path) {
-		limit = etcdMax
-	}
+	limit := min(nodepath.DataLimit(op.Path), etcdMax)
 	if len(op.Data) <= limit {
 		return nil
 	}

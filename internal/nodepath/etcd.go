@@ -2,9 +2,20 @@ package nodepath
 
 import "strings"
 
+// ValueBytesMax is the data limit of a node that is not an etcd key.
+const ValueBytesMax = 1 << 20
+
 // EtcdValueBytesMax is the data limit of an etcd key's node since feature level 11. It is etcd's
 // default limit for a request.
 const EtcdValueBytesMax = 3 << 19
+
+// DataLimit returns the most data that can be written to path, in bytes.
+func DataLimit(path string) int {
+	if IsEtcdKey(path) {
+		return EtcdValueBytesMax
+	}
+	return ValueBytesMax
+}
 
 // IsEtcdKey reports whether path is among the keys of an etcd keyspace. The keyspace may be anywhere,
 // so that the result is the same inside and outside a namespace.

@@ -32,11 +32,7 @@ func (f *File) check(n *Node) error {
 	if err := validatePath(f.Path(n)); err != nil {
 		return fmt.Errorf("%q is not a valid node path: %s (import --skip leaves it out)", n.Path, err.Detail)
 	}
-	limit := znode.MaxDataBytes
-	if nodepath.IsEtcdKey(f.Path(n)) {
-		limit = nodepath.EtcdValueBytesMax
-	}
-	if len(n.Data) > limit {
+	if limit := nodepath.DataLimit(f.Path(n)); len(n.Data) > limit {
 		return fmt.Errorf("%q has %d bytes of data; the limit is %d", n.Path, len(n.Data), limit)
 	}
 	if f.options.CompareOnly {
