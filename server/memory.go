@@ -98,6 +98,7 @@ func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
 			floor -= withheld / 2
 		}
 	}
+	floor = max(floor, r.standbyFloor(data))
 	r.dataFloor.Store(floor)
 	full := r.memory.Low() && data >= floor
 	return r.full.Swap(full) != full

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -78,6 +81,66 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMirrorFitsWithinMemoryOfSource(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const size = 256 << 10
+		// A server's heap is its data and a fixed overhead, which no two servers have in common.
+		limited := func(overhead *atomic.Uint64) *servertest.Cluster {
+			var cluster atomic.Pointer[servertest.Cluster]
+			var collections atomic.Uint64
+			cluster.Store(servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+				c.MemoryLimit = overload.MemoryLimitMin
+				c.ReadHeap = func() overload.Heap {
+					heap := overload.Heap{Collections: collections.Add(1), Live: overhead.Load()}
+					if c := cluster.Load(); c != nil && heap.Live > 0 {
+						heap.Live += uint64(c.Server(0).Status().DataBytes)
+					}
+					return heap
+				}
+			}))
+			t.Cleanup(func() { overhead.Store(0) }) // before the server stops
+			return cluster.Load()
+		}
+		var ofSource, ofTarget atomic.Uint64
+		source, target := limited(&ofSource), limited(&ofTarget)
+		ofSource.Store(36 << 20)
+		ofTarget.Store(38 << 20)
+		from, to := source.Client(t), target.Client(t)
+		create(t, from, root+"/z", client.Parents())
+		start(t, sideOf(configOf(source)), sideOf(configOf(target))).await(t, "following")
+		var last string
+		for !source.Server(0).Status().LowMemory {
+			path, _, err := from.Create(t.Context(), root+"/z/", make([]byte, size), client.Sequential())
+			if !errors.Is(err, client.ErrNoSpace) {
+				must(t, err)
+				last = path
+			}
+			time.Sleep(time.Second) // virtual; both servers measure their memory
+		}
+		awaitNode(t, to, last, true)
+
+		// The old and the new nodes do not fit at once.
+		_, _, err := from.MoveTree(t.Context(), root+"/z", root+"/a")
+		must(t, err)
+		awaitNode(t, to, strings.Replace(last, "/z/", "/a/", 1), true)
+		poll.Eventually(t, "the standby follows", func() bool {
+			_, state := stateOf(t, to)
+			return state == standby.Following && !target.Server(0).Status().LowMemory
+		})
+
+		wantFull := func(when string, want bool) {
+			poll.Eventually(t, fmt.Sprintf("%s, full is %t", when, want), func() bool { return target.Server(0).Status().LowMemory == want })
+		}
+		ofTarget.Store(42 << 20)
+		wantFull("beyond three quarters of the limit", true)
+		ofTarget.Store(38 << 20)
+		wantFull("back at the source's size", false)
+		_, err = Promote(t.Context(), to, root, 0, false, time.Minute)
+		must(t, err)
+		wantFull("after the promotion", true)
+	})
 }
 
 func TestForgottenMirrorNeedsReset(t *testing.T) {
