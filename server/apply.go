@@ -85,6 +85,7 @@ func (r *replica) applyEntry(entry []byte) {
 			r.st.history.AppendACLs(r.st.Zxid(), nodes, int64(r.st.appliedAt))
 		}
 		r.observeLoad(effects)
+		r.st.failedStarts.observe(r.st.LastWrite().Mirror, effects, header.TimeMS)
 		r.reaper.Observe(r.st.State, effects)
 		for j := range effects {
 			r.deliver(&effects[j], w)

@@ -3,12 +3,14 @@ package server
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/standby"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -57,6 +59,53 @@ var mirrorProblems = []struct {
 	},
 }
 
+const (
+	// failedStartFor is how long a failed start is reported. It is twice the longest pause that
+	// Kubernetes makes before it restarts a container.
+	failedStartFor = 10 * time.Minute
+
+	// failedStartsMax bounds [failedStarts]. One entry suffices to raise the problem.
+	failedStartsMax = 64
+)
+
+// failedStarts holds the roots of the mirrors that have reported a failure before their first batch,
+// and when they last did. Such a mirror has no record, so this is not part of the replicated state.
+type failedStarts map[string]time.Time
+
+// observe notes the outcome of c, which may be nil. timeMS is the time of its log entry, so that
+// replaying the log revives no old failure.
+func (f *failedStarts) observe(c *wire.MirrorCommand, effects []state.Effect, timeMS int64) {
+	if c == nil || len(effects) == 0 {
+		return
+	}
+	last := &effects[len(effects)-1]
+	if last.Kind != state.Replied || last.Reply == nil || last.Replayed {
+		return
+	}
+	now := time.UnixMilli(timeMS)
+	maps.DeleteFunc(*f, func(_ string, failed time.Time) bool { return now.Sub(failed) >= failedStartFor })
+	switch code := wire.OutcomeCode(last.Reply); {
+	case code == wire.CodeOK:
+		delete(*f, c.Path)
+	// The state checks the sender's permissions before it looks for the record.
+	case code == wire.CodeNoNode && c.Action == wire.MirrorReport && c.Problem != "" && len(*f) < failedStartsMax:
+		if *f == nil {
+			*f = failedStarts{}
+		}
+		(*f)[c.Path] = now
+	}
+}
+
+// startFailed reports whether a mirror has recently failed to start.
+func (m *monitor) startFailed(now time.Time) (recently bool) {
+	m.replica.read(func(st *store) {
+		for _, failed := range st.failedStarts {
+			recently = recently || now.Sub(failed) < failedStartFor
+		}
+	})
+	return recently
+}
+
 func (m *monitor) mirrors() (all []wire.MirrorState) {
 	m.replica.read(func(st *store) { all = slices.Clone(st.Mirrors()) })
 	return all
@@ -85,6 +134,13 @@ func (m *monitor) checkMirrors(now time.Time) {
 			continue
 		}
 		overdue := slices.DeleteFunc(lasted[p.state], func(d time.Duration) bool { return d < p.grace })
+		if len(overdue) == 0 && p.state == standby.Stalled && m.startFailed(now) {
+			m.problems.Begin(health.Problem{
+				Code: p.code, Server: uint64(m.me), Since: now, What: "a mirror has failed before its first batch",
+				Do: fmt.Sprintf("see the output of cox mirror run; this ends when it starts, or %d minutes after its last attempt", failedStartFor/time.Minute),
+			})
+			continue
+		}
 		if len(overdue) == 0 {
 			m.problems.End(now, p.code, uint64(m.me), p.over)
 			continue

@@ -24,6 +24,8 @@ type store struct {
 	appliedAt  session.Mono // when the latest Apply began
 	clockAt    session.Mono // when the cluster clock last advanced
 	reattached uint64       // detached sessions that were attached again
+
+	failedStarts failedStarts
 }
 
 // stat implements [watch.Lookup].

@@ -3,6 +3,7 @@ package validate
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/rulefmt"
@@ -27,9 +28,11 @@ func target(namespace, pod string) labels.Labels {
 	return labels.FromStrings("job", "coxswain", "namespace", namespace, "instance", pod)
 }
 
-func TestTotalOutageIsCritical(t *testing.T) {
+// chartRules returns the alerts of the release coxswain in the namespace shop.
+func chartRules(t *testing.T, values string) []rulefmt.Rule {
+	t.Helper()
 	var chart struct{ Spec rulefmt.RuleGroups }
-	manifest, stderr, err := helm(t, "template", "coxswain", "--namespace", "shop", "--set", everything)
+	manifest, stderr, err := helm(t, "template", "coxswain", "--namespace", "shop", "--set", values)
 	if err != nil {
 		t.Fatal(err, stderr)
 	}
@@ -40,11 +43,16 @@ func TestTotalOutageIsCritical(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return chart.Spec.Groups[0].Rules
+}
+
+func TestTotalOutageIsCritical(t *testing.T) {
+	rules := chartRules(t, everything)
 	for _, ofChart := range []bool{false, true} {
 		for _, up := range []map[string]float64{{"coxswain-1": 1, "coxswain-2": 0}, {"coxswain-1": 0, "coxswain-2": 0}, {}} {
 			p := newPrometheus(t, nil)
 			if ofChart {
-				p.rules = chart.Spec.Groups[0].Rules
+				p.rules = rules
 			}
 			paged := p.pages(t, func() {
 				for pod, value := range up {
@@ -75,6 +83,29 @@ func TestOutdatedStandbyIsCritical(t *testing.T) {
 		})
 		if paged != c.want {
 			t.Errorf("%+v: paged is %t", c, paged)
+		}
+	}
+}
+
+func TestMirrorWithoutStandbyRaisesAlert(t *testing.T) {
+	const others = ",mirrors.spare.path=/app,mirrors.spare.from=source:7181,mirrors.off.path=/off,mirrors.off.from=source:7181,mirrors.off.enabled=false"
+	rules := chartRules(t, everything+others)
+	for following, want := range map[float64]bool{0: true, 1: false} {
+		p := newPrometheus(t, nil)
+		p.rules = rules
+		mirrors := func(namespace, state string, n float64) {
+			p.add(labels.NewBuilder(target(namespace, "coxswain-1")).Set("state", state).Labels(), "coxswain_mirrors", n)
+		}
+		var alerts []string
+		for range 6 * time.Minute / scrapeEvery {
+			p.now = p.now.Add(scrapeEvery)
+			mirrors("shop", "following", following)
+			mirrors("shop", "promoted", 1)
+			mirrors("bank", "following", 1)
+			alerts = p.firing(t)
+		}
+		if slices.Contains(alerts, "CoxswainMirrorMissing ") != want {
+			t.Errorf("with %v standbys, the alerts are %q", following, alerts)
 		}
 	}
 }

@@ -136,6 +136,7 @@ func (l *link) run(ctx context.Context) error {
 			return ErrPromoted // and forgotten
 		}
 		if state, err = l.standby(ctx); failed != nil && err != nil { // another mirror may have been faster
+			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: failed.Error()}) // rejected, but the servers note it
 			return failed
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -190,6 +191,38 @@ func TestMirrorReportsOutageAndRecovers(t *testing.T) {
 		if m, state := stateOf(t, p.to); state != standby.Following || m.Resyncs != 0 {
 			t.Errorf("after the outage: %v, %d resynchronizations", state, m.Resyncs)
 		}
+	})
+}
+
+func TestFailedStartIsAProblemOfTheTarget(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		wantProblem := func(when string, want bool) {
+			t.Helper()
+			time.Sleep(2 * time.Second) // virtual; the server checks once a second
+			problems := p.target.Server(0).Cluster(t.Context()).Problems
+			got := slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Code == health.MirrorStalled })
+			if got != want || strings.Contains(fmt.Sprint(problems), root) {
+				t.Errorf("%s: the problems are %v", when, problems)
+			}
+		}
+		fail := func(source Side) {
+			t.Helper()
+			if start(t, source, sideOf(configOf(p.target))).wait() == nil {
+				t.Fatal("the mirror has started")
+			}
+		}
+		fail(Side{root, func(context.Context) (*client.Client, error) { return nil, errors.New("unreachable") }})
+		wantProblem("without a source", true)
+		time.Sleep(10 * time.Minute)
+		wantProblem("long after the last attempt", false)
+
+		occupant := create(t, p.to, root+"/occupant", client.Parents())
+		fail(sideOf(configOf(p.source)))
+		wantProblem("with data in the target", true)
+		must(t, p.to.Delete(t.Context(), occupant))
+		p.start(t).await(t, "following")
+		wantProblem("once it has started", false)
 	})
 }
 

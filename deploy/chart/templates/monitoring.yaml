@@ -37,11 +37,33 @@ metadata:
   labels: {{ toJson $labels }}
 spec:
   {{- $alerts := required "files/alerts.yml is missing" (.Files.Get "files/alerts.yml") | fromYaml }}
+  {{- if .Values.monitoring.podMonitor }}
   {{- /* All releases share the job, so another release's servers would hide an outage. */}}
-  {{- range (first $alerts.groups).rules }}
-  {{- if and (eq .alert "CoxswainOutage") $.Values.monitoring.podMonitor }}
-  {{- $_ := set . "expr" (replace "}" (printf ",namespace=%q,instance=~\"%s-[0-9]\"}" $.Release.Namespace $name) .expr) }}
-  {{- $_ := merge .labels (dict "namespace" $.Release.Namespace "statefulset" $name) }}
+  {{- $servers := printf "namespace=%q,instance=~\"%s-[0-9]\"" .Release.Namespace $name }}
+  {{- $owner := dict "namespace" .Release.Namespace "statefulset" $name }}
+  {{- $group := first $alerts.groups }}
+  {{- range $group.rules }}
+  {{- if eq .alert "CoxswainOutage" }}
+  {{- $_ := set . "expr" (replace "}" (print "," $servers "}") .expr) }}
+  {{- $_ := merge .labels $owner }}
+  {{- end }}
+  {{- end }}
+  {{- /* The servers cannot know of a mirror that never reaches them. A spare has the same path. */}}
+  {{- $roots := dict }}
+  {{- range .Values.mirrors }}
+  {{- if ne (toJson .enabled) "false" }}
+  {{- $_ := set $roots .path true }}
+  {{- end }}
+  {{- end }}
+  {{- if $roots }}
+  {{- $_ := set $group "rules" (append $group.rules (dict
+    "alert" "CoxswainMirrorMissing"
+    "expr" (printf "max(sum by (instance) (coxswain_mirrors{state!=\"promoted\",%s})) < %d" $servers (len $roots))
+    "for" "5m"
+    "labels" (merge (dict "severity" "warning") $owner)
+    "annotations" (dict
+      "summary" "An enabled mirror has no standby"
+      "description" "It has never applied a batch, or was promoted. Check the mirror's pod and its log, or disable it."))) }}
   {{- end }}
   {{- end }}
   {{- toYaml $alerts | nindent 2 }}
