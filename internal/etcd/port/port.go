@@ -69,7 +69,7 @@ func Serve(s backend.Server, logger zerolog.Logger) *Port {
 		&pb.KV_ServiceDesc: kvService{Port: p}, &pb.Watch_ServiceDesc: watchService{Port: p}, &pb.Lease_ServiceDesc: leaseService{Port: p},
 		&pb.Auth_ServiceDesc: authService{Port: p}, &pb.Cluster_ServiceDesc: clusterService{Port: p},
 		&pb.Maintenance_ServiceDesc: maintenanceService{Port: p}, &lockDesc: p, &electionDesc: p,
-		&healthpb.Health_ServiceDesc: healthService{},
+		&healthpb.Health_ServiceDesc: healthService{closing: p.closing.Done()},
 	} {
 		budgeted := p.budgeted(desc)
 		p.grpc.RegisterService(budgeted, service)

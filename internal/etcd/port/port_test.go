@@ -282,6 +282,27 @@ func TestWatchLeavesServerWithoutQuorum(t *testing.T) {
 	})
 }
 
+func TestHealthWatchLastsUntilPortCloses(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1)
+		probe := healthpb.NewHealthClient(c.etcd(0).ActiveConnection())
+		var streams []healthpb.Health_WatchClient
+		for service, want := range map[string]healthpb.HealthCheckResponse_ServingStatus{
+			"": healthpb.HealthCheckResponse_SERVING, "other": healthpb.HealthCheckResponse_SERVICE_UNKNOWN,
+		} {
+			stream := must(probe.Watch(c.ctx, &healthpb.HealthCheckRequest{Service: service}))
+			if got, err := stream.Recv(); got.GetStatus() != want {
+				t.Fatalf("service %q: got %v, %v, want %v", service, got, err, want)
+			}
+			streams = append(streams, stream)
+		}
+		c.ports[0].Close(c.ctx)
+		for _, stream := range streams {
+			c.wantError(errorOf(stream.Recv()), rpctypes.ErrGRPCStopped)
+		}
+	})
+}
+
 func TestLargeResponsesAreBoundedOrFragmented(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1)

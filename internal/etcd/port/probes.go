@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -55,6 +56,7 @@ func serveProbe(s *jsonStream, problem error) error {
 // healthService is gRPC's standard probe. As in etcd, it does not depend on the quorum.
 type healthService struct {
 	healthpb.UnimplementedHealthServer
+	closing <-chan struct{}
 }
 
 func (healthService) Check(_ context.Context, r *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
@@ -62,4 +64,21 @@ func (healthService) Check(_ context.Context, r *healthpb.HealthCheckRequest) (*
 		return nil, status.Error(codes.NotFound, "unknown service")
 	}
 	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
+}
+
+// Watch serves client-side health checking. The status changes only when the port closes.
+func (s healthService) Watch(r *healthpb.HealthCheckRequest, stream healthpb.Health_WatchServer) error {
+	current := healthpb.HealthCheckResponse_SERVING
+	if r.Service != "" {
+		current = healthpb.HealthCheckResponse_SERVICE_UNKNOWN
+	}
+	if err := stream.Send(&healthpb.HealthCheckResponse{Status: current}); err != nil {
+		return err
+	}
+	select {
+	case <-stream.Context().Done():
+		return stream.Context().Err()
+	case <-s.closing: // a client counts the server as unhealthy once the call has ended
+		return rpctypes.ErrGRPCStopped
+	}
 }
