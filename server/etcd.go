@@ -236,9 +236,14 @@ func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, 
 	if err != nil {
 		return nil, err
 	}
-	client := c.newClient()
-	if err := client.start(attempt, priority); err != nil {
-		client.close()
+	client, err := c.startClient(attempt, priority)
+	if err != nil && token != "" {
+		// A user with the super user's name may have a credential that arrived during the login.
+		if newer, _ := c.backend.logins.auth.door.OpenTicket(token, *c.backend.replica.users()); newer != attempt {
+			client, err = c.startClient(newer, priority)
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
 	c.logins[token] = client
@@ -249,14 +254,23 @@ func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, 
 	return client, nil
 }
 
+func (c *etcdConn) startClient(attempt login.Attempt, priority budget.Priority) (*etcdClient, error) {
+	client := c.newClient()
+	if err := client.start(attempt, priority); err != nil {
+		client.close()
+		return nil, err
+	}
+	return client, nil
+}
+
 // open returns the credentials in a token. Only current state may reject one.
 func (c *etcdConn) open(token string) (login.Attempt, error) {
 	b := c.backend
 	if token == "" {
 		return login.Attempt{}, nil
 	}
-	attempt, opened := b.logins.auth.door.OpenTicket(token, *b.replica.users())
-	if opened {
+	attempt, ok := b.logins.auth.door.OpenTicket(token, *b.replica.users())
+	if ok {
 		return attempt, nil
 	}
 	if !b.freshness.awaitCurrent() {

@@ -25,16 +25,24 @@ func (d *Door) Ticket(user string, secret wire.Secret, cluster Cluster) string {
 	} else if line, err := d.super.read(); err == nil && d.passwords.sumOf(line) == d.passwords.sumOf(user+":"+string(secret)) {
 		verifier = line
 	}
+	return seal(user, string(secret), verifier)
+}
+
+func seal(user, secret, verifier string) string {
 	aead := newAEAD(verifier)
 	// A nonce derived from the secret makes repeated logins yield the same ticket.
-	nonce := derive(verifier, "nonce", string(secret))[:aead.NonceSize()]
+	nonce := derive(verifier, "nonce", secret)[:aead.NonceSize()]
 	return user + "." + base64.RawURLEncoding.EncodeToString(aead.Seal(nonce, nonce, []byte(secret), []byte(user)))
 }
 
 // OpenTicket returns the credentials in a ticket, for [Door.Authenticate]. A ticket that is
 // malformed, forged or revoked yields a wrong secret. Only the super user's ticket can be derived
 // from a guessed password, so only it counts towards the login backoff, once however often it is sent.
-func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened bool) {
+//
+// Unless ok is set, the caller may first wait for newer users and open the ticket again. It is
+// always set for the super user's name, because that wait would reveal a wrong guess without
+// counting it.
+func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, ok bool) {
 	dot := strings.LastIndexByte(ticket, '.')
 	wrong := d.passwords.sumOf("ticket", ticket)
 	a = Attempt{User: ticket[:max(dot, 0)], Secret: wire.Secret(wrong[:])}
@@ -42,9 +50,12 @@ func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened boo
 	record, _ := cluster.User(a.User)
 	line, _ := d.super.read() // empty after an error
 	verifiers := []string{record.Password}
-	super := strings.HasPrefix(line, a.User+":")
-	if super {
-		verifiers = append(verifiers, line)
+	if password, super := strings.CutPrefix(line, a.User+":"); super {
+		ok = true
+		// Decrypting it would let the length of a forged secret show in the time taken.
+		if hmac.Equal([]byte(ticket), []byte(seal(a.User, password, line))) {
+			a.Secret = wire.Secret(password)
+		}
 	}
 	for i := range record.Tokens {
 		verifiers = append(verifiers, string(record.Tokens[i].Hash[:]))
@@ -52,12 +63,12 @@ func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, opened boo
 	for _, verifier := range verifiers {
 		if aead := newAEAD(verifier); verifier != "" && len(sealed) > aead.NonceSize()+aead.Overhead() {
 			if secret, err := aead.Open(nil, sealed[:aead.NonceSize()], sealed[aead.NonceSize():], []byte(a.User)); err == nil {
-				a.Secret, opened = wire.Secret(secret), true
+				a.Secret, ok = wire.Secret(secret), true
 			}
 		}
 	}
-	a.staleTicket = !opened && !super
-	return a, opened
+	a.staleTicket = !ok
+	return a, ok
 }
 
 func derive(key, purpose, input string) []byte {

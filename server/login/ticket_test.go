@@ -84,8 +84,8 @@ func TestSuperUserKeyOpensOnlyItsOwnTicket(t *testing.T) {
 	}
 	door := NewDoor(Config{SuperUserFile: file})
 	for user, want := range map[string]bool{"root": true, "other": false} {
-		ticket := door.Ticket(user, "secret", withPasswordHash(line))
-		if _, opened := door.OpenTicket(ticket, withPasswordHash("hash")); opened != want {
+		a, _ := door.OpenTicket(seal(user, "the root password", line), withPasswordHash("hash"))
+		if opened := a.Secret == "the root password"; opened != want {
 			t.Errorf("%s: opened is %t", user, opened)
 		}
 	}

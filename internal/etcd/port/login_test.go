@@ -1,8 +1,10 @@
 package port
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +75,33 @@ func TestLoginWithoutQuorumGrantsNoWrite(t *testing.T) {
 		c.wantJSON("/v3/kv/put", `{"key":"YQ=="}`, "invalid auth token", "Authorization", token)
 		if must(must(c.login("app", "second", 0)).Get(c.ctx, "a")).Count != 0 {
 			t.Error("a revoked password has written")
+		}
+	})
+}
+
+// The super user's token can be derived from a guessed password. Without a quorum, a read barrier
+// is visible in virtual time.
+func TestLoginBackoffHidesWhetherSuperUserTokenIsRight(t *testing.T) {
+	slow.Skip(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := startWithUser(t, 3)
+		right := must(c.etcd(0).Authenticate(c.ctx, "root", "the root password")).Token
+		try := func(token string) (body string, took time.Duration) {
+			began := time.Now()
+			body = c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "", "Authorization", token)
+			return body, time.Since(began)
+		}
+		const backoff = "too many failed logins"
+		for i := 0; ; i++ {
+			if body, _ := try(fmt.Sprint("root.guess", i)); strings.Contains(body, backoff) {
+				break
+			}
+		}
+		c.Partition([]int{0}, []int{1, 2})
+		rightBody, rightTook := try(right)
+		wrongBody, wrongTook := try("root.another")
+		if !strings.Contains(wrongBody, backoff) || !strings.Contains(rightBody, backoff) || wrongTook != rightTook {
+			t.Errorf("a wrong token got %s after %v, and the right one %s after %v", wrongBody, wrongTook, rightBody, rightTook)
 		}
 	})
 }
