@@ -88,7 +88,7 @@ func write(ctx context.Context, c *client.Client, path string, f func(data strin
 		}
 		op := client.CreateOp(path, []byte(data), client.Parents())
 		if exists {
-			op = client.SetOp(path, []byte(data), client.IfVersion(node.Stat.Version), client.IfCzxid(node.Stat.Czxid))
+			op = client.SetOp(path, []byte(data), client.IfMzxid(node.Stat.Mzxid))
 		}
 		_, err = c.Multi(ctx, slices.Concat(also, []client.Op{op})...)
 		failed, ok := errors.AsType[*client.Error](err)
@@ -106,7 +106,7 @@ func write(ctx context.Context, c *client.Client, path string, f func(data strin
 
 // isConflict reports whether a guarded write lost a race.
 func isConflict(e *client.Error) bool {
-	return slices.ContainsFunc([]error{client.ErrNodeExists, client.ErrNoNode, client.ErrBadVersion, client.ErrMismatch}, e.Is)
+	return slices.ContainsFunc([]error{client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch}, e.Is)
 }
 
 // missing returns err with the name of the user or role that does not exist.

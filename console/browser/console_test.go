@@ -55,6 +55,21 @@ func TestTwoPeopleEditANode(t *testing.T) {
 	p.until(`!document.querySelector("textarea") && document.querySelector("pre")?.innerText.includes("mine")`)
 }
 
+// The new node has the same version, as a changed one can after a restore.
+func TestEditorKeepsRecreatedNode(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "other")
+	create(t, c, "/recreated", "old")
+	p := open(t, "#/nodes/recreated")
+	p.click("Edit")
+	p.fill("textarea", "mine")
+	if _, err := c.Multi(t.Context(), client.DeleteOp("/recreated"), client.CreateOp("/recreated", []byte("theirs"))); err != nil {
+		t.Fatal(err)
+	}
+	p.click("Save")
+	p.shows("Not saved: this node was changed while you edited it.", "theirs")
+}
+
 func TestNodesAreCreatedAndDeleted(t *testing.T) {
 	t.Parallel()
 	create(t, connect(t, "creator"), "/garden/old/leaf", "")

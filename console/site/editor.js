@@ -17,7 +17,7 @@ addEventListener("beforeunload", (event) => { if (drafts.size) event.preventDefa
 export function editor({node, form, end}) {
 	if (form === "json" && node.data.length > indentedMax) form = "text";
 	if (form !== "hex" && !editable(textOf(node.data))) form = "hex";
-	const draft = drafts.get(node.path) ?? {form, version: node.stat.version, data: node.data, text: forms[form].read(node.data)};
+	const draft = drafts.get(node.path) ?? {form, stat: node.stat, data: node.data, text: forms[form].read(node.data)};
 	const {read, write} = forms[draft.form];
 	const text = h("textarea", {spellcheck: "false", "aria-label": "Your data as " + forms[draft.form].name, dir: draft.form === "text" ? "auto" : "ltr"});
 	text.value = draft.text;
@@ -52,10 +52,10 @@ export function editor({node, form, end}) {
 		if (data.length > lengthMax) return complain(`The data is ${bytes(data.length)}; the limit is ${bytes(lengthMax)}.`);
 		save.disabled = true;
 		try {
-			await call("PUT", "nodes", {path: node.path, query: {version: draft.version}, body: data});
+			await call("PUT", "nodes", {path: node.path, headers: {"If-Match": `"${draft.stat.mzxid}"`}, body: data});
 			return finish(true);
 		} catch (error) {
-			if (error.code === "BadVersion") await showTheirs();
+			if (error.code === "Mismatch") await showTheirs();
 			else complain(error.code === "NoNode" ? "This node was deleted. Copy your text if you need it." : error.message);
 		} finally {
 			save.disabled = false;
@@ -72,11 +72,11 @@ export function editor({node, form, end}) {
 		}
 		const {stat} = found, data = fromBase64(found.base64), other = forms[draft.form].fits(data) ? read(data) : forms.hex.read(data);
 		patch(message, h("div", {class: "critical note"}, h("strong", null, "Not saved: this node was changed while you edited it."),
-			h("p", null, `You edited version ${draft.version}. The latest is version ${stat.version}, saved `, since(stat.mtime_ms, " ago"), ". Review the differences before overwriting it.")));
+			h("p", null, `You edited version ${draft.stat.version}. The latest is version ${stat.version}, saved `, since(stat.mtime_ms, " ago"), ". Review the differences before overwriting it.")));
 		patch(theirs, h("h3", null, `Theirs, version ${stat.version}`), h("pre", {tabindex: "0", "aria-label": "Their data"}, marked(other.split("\n"), text.value.split("\n"))));
 		theirs.hidden = yours.hidden = false;
 		columns.classList.add("two");
-		draft.version = stat.version;
+		draft.stat = stat;
 		save.textContent = `Save over version ${stat.version}`;
 		text.focus();
 	}

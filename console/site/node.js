@@ -107,7 +107,7 @@ export function nodeView(element, signal, leave) {
 			title: "Delete this node?", action: "Delete", danger: true,
 			body: [h("p", null, user(path, {class: "path"})),
 				children > 0 && h("label", {class: "check"}, h("input", {type: "checkbox", required: true}), `Also delete its ${count(children, "child", "children")} and all descendants`)],
-			act: () => call("DELETE", "nodes", {path, query: children ? {recursive: true} : {version: stat.version}}),
+			act: () => call("DELETE", "nodes", children ? {path, query: {recursive: true}} : {path, headers: {"If-Match": `"${stat.mzxid}"`}}),
 		});
 		if (done) {
 			location.hash = address("nodes", parentOf(path));

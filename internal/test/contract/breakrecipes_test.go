@@ -3,10 +3,13 @@ package contract
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -15,7 +18,7 @@ import (
 func TestBreakKeepsRecipesCorrect(t *testing.T) {
 	eachBreak(t, func(d *disaster) []crossing {
 		s := newScenarioIn(d.T, d.deployment, d.operator, Administrator)
-		all := append(s.holders(), s.partitioner(), s.queue(), s.barrier(), s.followers(), s.registrations(), s.records())
+		all := append(s.holders(), s.partitioner(), s.queue(), s.barrier(), s.followers(), s.registrations(), s.records(), s.quotaChange())
 		if !isFromZooKeeper(s.T) { // the nodes keep their zxids, and ZooKeeper has no leases
 			all = append(all, s.lease())
 		}
@@ -233,6 +236,39 @@ func (s *scenario) records() crossing {
 				s.Errorf("once, counter, limiter, sequencer and decision: got %v, want %v", got, want)
 			}
 			s.ok("await", <-awaited)
+		}
+	}
+}
+
+// quotaChange reads a lost write before the break, and writes once another has taken its version.
+func (s *scenario) quotaChange() crossing {
+	change := func(f func(*access.Quota)) error { return admin.ChangeQuota(s.ctx, s.operator, "/limited", f) }
+	s.ok("set a quota", change(func(q *access.Quota) { q.Nodes.Soft = 1 }))
+	return func() func() {
+		s.ok("lost change", change(func(q *access.Quota) { q.Nodes.Soft = 2 }))
+		read, resume, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+		pause := sync.OnceFunc(func() {
+			close(read)
+			<-resume
+		})
+		go func() {
+			done <- change(func(q *access.Quota) {
+				pause()
+				q.Bytes.Soft = 100
+			})
+		}()
+		select {
+		case <-read:
+		case err := <-done:
+			s.Fatalf("the change ended before it read the quota: %v", err)
+		}
+		return func() {
+			s.ok("later change", change(func(q *access.Quota) { q.Nodes.Soft = 3 }))
+			close(resume)
+			s.ok("paused change", <-done)
+			if got := must(s.operator.Quotas(s.ctx, "/limited")); len(got) != 1 || got[0].Nodes.Soft != 3 || got[0].Bytes.Soft != 100 {
+				s.Errorf("a change has overwritten one that it never read: %+v", got)
+			}
 		}
 	}
 }
