@@ -182,7 +182,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.st.history.Break(e.Detail, e.Zxid)
 		r.watches.etcd.Break(e.Detail)
 		r.watches.with(func(t *watch.Table[*caller]) { t.Break(e.Detail, e.Zxid, r.st.stat, r.addFired) })
-		r.deliverFired()
+		r.deliverSkipped()
 	case state.Migrated:
 		r.publishStandby() // at once: a thaw may follow in the same update
 		r.migrated(e)
@@ -245,10 +245,20 @@ type fired struct {
 
 // addFired is never called for etcd watches, whose placeholders match no path.
 func (r *replica) addFired(c *caller, n watch.Notification) {
-	if n.Event.Watch == 0 {
-		c.fired++
-	}
+	c.countFired(&n)
 	r.firing = append(r.firing, fired{c.endpoint.(*conn), n})
+}
+
+// deliverSkipped is like deliverFired for the events of a break or a snapshot, which must follow the
+// postponed ones.
+func (r *replica) deliverSkipped() {
+	for i := range r.firing {
+		c := r.firing[i].conn
+		c.mu.Lock()
+		c.appendPostponed()
+		c.mu.Unlock()
+	}
+	r.deliverFired()
 }
 
 func (r *replica) deliverFired() {

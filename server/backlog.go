@@ -6,13 +6,14 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 const (
-	// promptEventsMax is how many events one Apply delivers before it postpones those of paths with
-	// many watchers. They take about a millisecond.
+	// promptEventsMax is how many events one Apply delivers before it postpones the rest. They take
+	// about a millisecond.
 	promptEventsMax = 2048
 
 	// turnEvents is how many postponed events a connection gets while Apply and all others wait.
@@ -87,7 +88,7 @@ func (c *conn) takeTurn() {
 	c.replica.read(func(*store) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.appendSomePostponed(nil)
+		c.appendSomePostponed()
 	})
 	c.wakeWriter()
 }
@@ -105,24 +106,28 @@ func (c *conn) awaitPostponed() {
 	}
 }
 
-// appendPostponed appends the postponed events that precede the event before, or all if it is nil. It
-// must be called before any event or result is appended. The caller holds the state lock and c.mu.
-func (c *conn) appendPostponed(before *watch.Notification) {
-	for c.watches.backlog.weight.Load() > 0 && c.appendSomePostponed(before) {
+// appendPostponed appends all postponed events. It must be called before a result is appended, or an
+// event that is not from [watch.Table.Fire]. The caller holds the state lock and c.mu.
+func (c *conn) appendPostponed() {
+	for c.watches.backlog.weight.Load() > 0 && c.appendSomePostponed() {
 	}
 }
 
 // appendSomePostponed is like appendPostponed for one turn, and reports whether more events remain.
-func (c *conn) appendSomePostponed(before *watch.Notification) (more bool) {
+func (c *conn) appendSomePostponed() (more bool) {
 	b := c.watches.backlog
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var taken int
 	c.watches.with(func(t *watch.Table[*caller]) {
-		taken, more = t.Backlog.Take(&c.caller, before, b.buffer[:])
+		taken, more = t.Take(&c.caller, b.buffer[:])
 		b.publish(t)
+		for i := range taken {
+			c.countFired(&b.buffer[i])
+		}
 	})
 	for i := 0; i < taken && !c.closing; i++ {
+		visible.Update(c.access(), c.replica.locked().Tree(), &b.buffer[i])
 		c.appendVisible(b.buffer[i], b.shared)
 	}
 	clear(b.buffer[:taken])

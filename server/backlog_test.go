@@ -44,13 +44,9 @@ func TestPostponedEventsPrecedeWhatFollowsThem(t *testing.T) {
 				}
 			}
 		}
-		// Without turns, events stay postponed until something must follow them.
-		synctest.Wait()
-		var wake chan struct{}
-		s.replica.update(func() { wake, s.watches.backlog.wake = s.watches.backlog.wake, nil })
+		resume := suspendTurns(s)
 		writer.ask(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpDeleteTree, Path: "/big"}}})
 		deleted := eventsBefore(writer, nodes).Zxid
-		eventsBefore(oneShot, nodes)
 		reader.ask(get("/", wire.Session, false))
 		eventsBefore(reader, nodes)
 		pinger.ask(wire.Request{Kind: wire.Ping})
@@ -58,11 +54,69 @@ func TestPostponedEventsPrecedeWhatFollowsThem(t *testing.T) {
 			t.Errorf("a pong has zxid %v before all events of %v", pong.Zxid, deleted)
 		}
 
-		wake <- struct{}{}
+		resume()
+		eventsBefore(oneShot, nodes)
 		for range nodes {
 			if e := idle.frame().Event; e.Type != wire.EventDeleted {
 				t.Fatalf("an idle watcher got %+v", e)
 			}
+		}
+	})
+}
+
+// suspendTurns makes events stay postponed until a response must follow them.
+func suspendTurns(s *Server) (resume func()) {
+	synctest.Wait()
+	var wake chan struct{}
+	s.replica.update(func() { wake, s.watches.backlog.wake = s.watches.backlog.wake, nil })
+	return func() { wake <- struct{}{} }
+}
+
+// Apply must neither deliver all events of one-shot watches, nor the postponed events that a later
+// event has to follow.
+func TestApplyPostponesOneShotEvents(t *testing.T) {
+	const watchers, nodes = 8, 2 * promptEventsMax / 8
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		writer := open(t, s)
+		writer.done(create("/big"))
+		writer.done(create("/later"))
+		var paths []string
+		fill := wire.Request{Kind: wire.Multi}
+		for i := range nodes {
+			paths = append(paths, fmt.Sprint("/big/", i))
+			fill.Ops = append(fill.Ops, znode.Op{Kind: znode.OpCreate, Path: paths[i]})
+		}
+		writer.done(fill)
+		var peers []*peer
+		for range watchers {
+			p := open(t, s)
+			for _, path := range append(paths, "/later") {
+				p.done(get(path, wire.Session, true))
+			}
+			peers = append(peers, p)
+		}
+
+		resume := suspendTurns(s)
+		for _, path := range []string{"/big", "/later"} {
+			writer.done(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpDeleteTree, Path: path}}})
+		}
+		if postponed, want := s.watches.backlog.weight.Load(), int64(watchers*(nodes+1)-promptEventsMax); postponed != want {
+			t.Errorf("%d events are postponed, want %d", postponed, want)
+		}
+
+		resume()
+		slices.Sort(paths)
+		slices.Reverse(paths)
+		for _, p := range peers {
+			for _, path := range append(paths, "/later") {
+				if e := p.frame().Event; e.Type != wire.EventDeleted || e.Path != path {
+					t.Fatalf("got %+v, want the deletion of %s", e, path)
+				}
+			}
+		}
+		if left := s.Status().Watches; left != 0 {
+			t.Errorf("%d watches are left", left)
 		}
 	})
 }
@@ -79,6 +133,7 @@ func TestBurstIsStoredInBlocksForASingleWatcher(t *testing.T) {
 			s.replica.fire(s.replica.zxid()+1, slices.Repeat([]znode.Change{{Type: znode.Deleted, Path: "/node"}}, 100_000))
 			c.mu.Lock()
 			defer c.mu.Unlock()
+			c.appendPostponed()
 			if len(c.out) > c.backlog()/5 {
 				t.Errorf("%d of %d bytes are in the connection's own buffer", len(c.out), c.backlog())
 			}

@@ -60,9 +60,9 @@
 // in request order (C-3), except for pings. The server stops reading from a client whose buffer is
 // full and eventually disconnects it, but never drops an event.
 //
-// After some events, Apply postpones those of paths with many persistent watches. The connections get
-// them in turns, and at the latest just before their next result or prompt event. Pongs and
-// rejections do not wait, and carry the zxid up to which the connection has all events.
+// After some events, Apply postpones the rest, and any later ones for the same connections. These get
+// them in turns, and at the latest just before their next result. Pongs and rejections do not wait,
+// and carry the zxid up to which the connection has all events.
 //
 // # Logins
 //

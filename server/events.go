@@ -12,7 +12,6 @@ import (
 func (c *conn) event(n watch.Notification, watchers int, shared sharedEvents) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.appendPostponed(&n)
 	if c.closing {
 		return false
 	}

@@ -77,7 +77,7 @@ func (c *conn) respondFront(front *pending) bool {
 func (c *conn) respondWrite(e *state.Effect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.appendPostponed(nil)
+	c.appendPostponed()
 	p := c.queue.front()
 	if c.closing || p == nil {
 		return
@@ -102,7 +102,7 @@ func (c *conn) respondWrite(e *state.Effect) {
 // respond appends the response to a read. The caller holds the state lock and c.mu, so responses
 // and events stay in zxid order and a new watch misses no change.
 func (c *conn) respond(xid wire.Xid, req *wire.Request, form responseForm) (code wire.Code, complete bool) {
-	c.appendPostponed(nil)
+	c.appendPostponed()
 	if c.closing {
 		return wire.CodeOK, true
 	}

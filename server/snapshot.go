@@ -93,7 +93,7 @@ func (r *replica) resync(before *store) {
 	r.watches.with(func(t *watch.Table[*caller]) {
 		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, deliver)
 	})
-	r.deliverFired()
+	r.deliverSkipped()
 	r.proposer.SnapshotInstalled()
 	r.lease.reconcile(r.st.Sessions(), r.now())
 	for _, c := range r.conns.allBound() {

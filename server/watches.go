@@ -245,6 +245,13 @@ func (c *caller) changeWatches(class watchClass, f func(*watch.Table[*caller]) e
 	return err
 }
 
+// countFired lets c set a one-shot watch again with priority. The caller holds the watch table's lock.
+func (c *caller) countFired(n *watch.Notification) {
+	if n.Event.Watch == 0 {
+		c.fired++
+	}
+}
+
 // chargeWatches implements [watch.Table].Charge.
 func (c *caller) chargeWatches(bytes int) error {
 	if c.watchClass == firedWatch { // the client will set it again

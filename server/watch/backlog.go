@@ -4,19 +4,21 @@ import (
 	"container/heap"
 	"slices"
 
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Backlog holds the events that [Table.Fire] has postponed. Each is stored once for all the persistent
 // watches of a path, so firing takes time in proportion to the changes plus the watchers, rather than
-// to their product.
+// to their product. A one-shot watch costs one append; it counts against the limits until its event
+// is taken.
 //
-// Before the caller sends a watcher any other event or a response, it must deliver what
-// [Backlog.Take] returns.
+// Before the caller sends a watcher a response, or an event that is not from Fire, it must deliver
+// what [Table.Take] returns.
 type Backlog[W comparable] struct {
-	// Postpone makes Fire postpone the events of paths with many watchers. Fire then continues to do
-	// so for such a path until all its watchers have caught up.
+	// Postpone makes Fire postpone all events. Otherwise it postpones those that would overtake a
+	// watcher's postponed events.
 	Postpone bool
 
 	queues  map[*audience[W]]*eventQueue[W]
@@ -52,22 +54,31 @@ func (e *queuedEvent) weight() int {
 	return bytes / notificationBytes
 }
 
-// rank orders the events of one watcher: by change, and a node's before its parent's (W-4).
-func rank(change uint64, kind wire.EventType) uint64 {
-	if kind == wire.EventChildrenChanged {
-		return 2*change + 1
+// oneShot returns the notification for a one-shot watch.
+func (e *queuedEvent) oneShot() Notification {
+	n := Notification{Event: wire.Event{Zxid: e.zxid, Type: e.kind, Path: e.change.Path}, Change: e.number}
+	if e.kind == wire.EventChildrenChanged {
+		n.Event.Path = nodepath.Parent(e.change.Path)
+	} else {
+		n.Subject = subject(&e.change)
 	}
-	return 2 * change
+	return n
 }
 
-// A cursor is the next event of one watch.
+// A cursor is the next event of one watch. For a one-shot watch, only event is set.
 type cursor[W comparable] struct {
 	watch *persistentWatch[W]
 	queue *eventQueue[W]
 	event *queuedEvent
 }
 
-func (c *cursor[W]) rank() uint64 { return rank(c.event.number, c.event.kind) }
+// rank orders the events of one watcher: by change, and a node's before its parent's (W-4).
+func (c *cursor[W]) rank() uint64 {
+	if c.event.kind == wire.EventChildrenChanged {
+		return 2*c.event.number + 1
+	}
+	return 2 * c.event.number
+}
 
 // cursors is a heap of one watcher's cursors.
 type cursors[W comparable] []cursor[W]
@@ -84,12 +95,25 @@ func (h *cursors[W]) Pop() any {
 
 // takes reports whether the next event of a must be postponed.
 func (b *Backlog[W]) takes(a *audience[W]) bool {
-	return b.Postpone && len(*a) >= audienceMin || len(b.queues) > 0 && b.queues[a] != nil
+	switch {
+	case len(*a) == 0:
+		return false
+	case b.weight == 0:
+		return b.Postpone
+	}
+	return b.Postpone || b.queues[a] != nil || slices.ContainsFunc(*a, func(s *persistentWatch[W]) bool { return b.behind(s.w) })
 }
 
+// behind reports whether w has postponed events.
+func (b *Backlog[W]) behind(w W) bool {
+	h := b.cursors[w]
+	return h != nil && len(*h) > 0
+}
+
+// add postpones e for the watches of a.
 func (b *Backlog[W]) add(a *audience[W], e *queuedEvent) {
 	if b.queues == nil {
-		b.queues, b.cursors = map[*audience[W]]*eventQueue[W]{}, map[W]*cursors[W]{}
+		b.queues = map[*audience[W]]*eventQueue[W]{}
 	}
 	q := b.queues[a]
 	if q == nil {
@@ -100,7 +124,7 @@ func (b *Backlog[W]) add(a *audience[W], e *queuedEvent) {
 	}
 	for _, s := range q.current {
 		if !s.removed {
-			heap.Push(b.cursorsOf(s.w), cursor[W]{s, q, e})
+			b.push(s.w, cursor[W]{s, q, e})
 			q.behind++
 		}
 	}
@@ -108,14 +132,24 @@ func (b *Backlog[W]) add(a *audience[W], e *queuedEvent) {
 	b.weight += q.behind * e.weight()
 }
 
-func (b *Backlog[W]) cursorsOf(w W) *cursors[W] {
+// addOneShot postpones e for a one-shot watch of w.
+func (b *Backlog[W]) addOneShot(w W, e *queuedEvent) {
+	b.push(w, cursor[W]{event: e})
+	b.weight += e.weight()
+}
+
+// push adds a cursor at the newest event, which belongs at the end of the heap.
+func (b *Backlog[W]) push(w W, c cursor[W]) {
 	h := b.cursors[w]
 	if h == nil {
+		if b.cursors == nil {
+			b.cursors = map[W]*cursors[W]{}
+		}
 		h = new(cursors[W])
 		b.cursors[w] = h
 		b.turns = append(b.turns, w)
 	}
-	return h
+	*h = append(*h, c)
 }
 
 // join must be called when s is added to a.
@@ -130,17 +164,17 @@ func (b *Backlog[W]) Weight() int { return b.weight }
 
 // Oldest returns the zxid of w's next event, or false if there is none.
 func (b *Backlog[W]) Oldest(w W) (znode.Zxid, bool) {
-	if h := b.cursors[w]; h != nil && len(*h) > 0 {
-		return (*h)[0].event.zxid, true
+	if !b.behind(w) {
+		return 0, false
 	}
-	return 0, false
+	return (*b.cursors[w])[0].event.zxid, true
 }
 
 // Next returns the watchers that have events, each in turn, or false if there is none.
 func (b *Backlog[W]) Next() (w W, ok bool) {
 	for len(b.turns) > 0 {
 		w, b.turns = b.turns[0], b.turns[1:]
-		if len(*b.cursors[w]) > 0 {
+		if b.behind(w) {
 			b.turns = append(b.turns, w)
 			return w, true
 		}
@@ -150,20 +184,21 @@ func (b *Backlog[W]) Next() (w W, ok bool) {
 	return w, false
 }
 
-// Take moves w's next events to buffer, and returns their number and whether there are more. If before
-// is not nil, it takes only those that may precede that event.
-func (b *Backlog[W]) Take(w W, before *Notification, buffer []Notification) (n int, more bool) {
+// Take moves w's next postponed events to buffer, and returns their number and whether there are more.
+func (t *Table[W]) Take(w W, buffer []Notification) (n int, more bool) {
+	b := &t.Backlog
 	h := b.cursors[w]
 	for steps := 0; h != nil && len(*h) > 0; steps++ {
-		c := &(*h)[0]
-		if before != nil && c.rank() > rank(before.Change, before.Event.Type) {
-			break
-		}
 		if steps == len(buffer) {
 			return n, true
 		}
-		if e := c.event; !c.watch.removed && e.zxid > c.watch.spec.Since {
-			d := delivery[W]{watch: c.watch, event: e.kind}
+		switch s, e := (*h)[0].watch, (*h)[0].event; {
+		case s == nil:
+			buffer[n] = e.oneShot()
+			t.forgetFiredBy(w, buffer[n].Event)
+			n++
+		case !s.removed && e.zxid > s.spec.Since:
+			d := delivery[W]{watch: s, event: e.kind}
 			buffer[n] = d.notification(e.zxid, &e.change, e.number)
 			n++
 		}
@@ -181,11 +216,12 @@ func (b *Backlog[W]) advance(h *cursors[W]) {
 		heap.Fix(h, 0)
 		return
 	}
-	q := c.queue
-	q.current = append(q.current, c.watch)
-	q.behind--
-	if q.behind == 0 {
-		delete(b.queues, q.audience)
+	if q := c.queue; q != nil {
+		q.current = append(q.current, c.watch)
+		q.behind--
+		if q.behind == 0 {
+			delete(b.queues, q.audience)
+		}
 	}
 	heap.Pop(h)
 }

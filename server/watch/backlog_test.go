@@ -20,22 +20,19 @@ func TestBacklogModel(t *testing.T) {
 		r, ring := rand.New(rand.NewPCG(seed, 0)), NewRing(0, 0)
 		prompt, late := NewTable[int](), NewTable[int]()
 		var want, got [watchers][]Notification
-		take := func(w int, before *Notification) bool {
+		take := func(w int) bool {
 			buffer := make([]Notification, 1+r.IntN(4))
-			n, more := late.Backlog.Take(w, before, buffer)
+			n, more := late.Take(w, buffer)
 			got[w] = append(got[w], buffer[:n]...)
 			postponed += n
 			return more
-		}
-		catchUp := func(w int, before *Notification) {
-			for take(w, before) {
-			}
 		}
 		for zxid := znode.Zxid(1); zxid < 400; zxid++ {
 			w, path := r.IntN(watchers), paths[r.IntN(3)]
 			switch roll := r.IntN(10); {
 			case roll < 4: // a request
-				catchUp(w, nil)
+				for take(w) {
+				}
 				spec := wire.WatchSpec{ID: wire.WatchID(1 + r.IntN(10)), Mode: wire.WatchMode(1 + r.IntN(2)), Path: path, FromNow: true}
 				kind := []wire.WatchKind{wire.WatchData, wire.WatchChild}[r.IntN(2)]
 				for _, table := range []*Table[int]{prompt, late} {
@@ -45,21 +42,21 @@ func TestBacklogModel(t *testing.T) {
 						t.Fatalf("seed %d: cannot add %+v", seed, spec)
 					}
 				}
+			case roll < 5: // a one-shot watch comes or goes while events are postponed
+				kind := []wire.WatchKind{wire.WatchData, wire.WatchChild}[r.IntN(2)]
+				if r.IntN(2) == 0 {
+					_, _ = prompt.Add(w, kind, path), late.Add(w, kind, path)
+				} else if prompt.Remove(w, kind, path) != late.Remove(w, kind, path) {
+					t.Fatalf("seed %d: the tables disagree on removing %v %s", seed, kind, path)
+				}
 			case roll < 8:
 				changes := []znode.Change{{Type: znode.ChangeType(1 + r.IntN(3)), Path: paths[1+r.IntN(2)]}}
 				prompt.Fire(zxid, changes, func(w int, n Notification) { want[w] = append(want[w], n) })
-				var fired [watchers][]Notification
 				late.Backlog.Postpone = r.IntN(3) == 0
-				late.Fire(zxid, changes, func(w int, n Notification) { fired[w] = append(fired[w], n) })
-				for w := range fired {
-					for _, n := range fired[w] {
-						catchUp(w, &n)
-						got[w] = append(got[w], n)
-					}
-				}
+				late.Fire(zxid, changes, func(w int, n Notification) { got[w] = append(got[w], n) })
 			default:
 				if w, ok := late.Backlog.Next(); ok {
-					take(w, nil)
+					take(w)
 				}
 			}
 			oldest, behind := late.Backlog.Oldest(w)
@@ -68,13 +65,16 @@ func TestBacklogModel(t *testing.T) {
 			}
 		}
 		for w, ok := late.Backlog.Next(); ok; w, ok = late.Backlog.Next() {
-			take(w, nil)
+			take(w)
 		}
 		for w := range watchers {
 			sameEvent := func(a, b Notification) bool { return a.Change == b.Change && a.Event.Type == b.Event.Type }
 			if !slices.EqualFunc(got[w], want[w], sameEvent) || !slices.Equal(sortedEvents(got[w]), sortedEvents(want[w])) {
 				t.Fatalf("seed %d: watcher %d got %v, want %v", seed, w, got[w], want[w])
 			}
+		}
+		if late.Len() != prompt.Len() {
+			t.Fatalf("seed %d: %d watches remain, want %d", seed, late.Len(), prompt.Len())
 		}
 		if b := &late.Backlog; b.Weight()+len(b.queues)+len(b.cursors) != 0 {
 			t.Fatalf("seed %d: the backlog leaks %+v", seed, b)
@@ -88,7 +88,7 @@ func TestBacklogModel(t *testing.T) {
 // sortedEvents ignores the order in which several watches get the same event, which is unspecified.
 func sortedEvents(all []Notification) (events []string) {
 	for _, n := range all {
-		events = append(events, fmt.Sprint(n.Change, n.Event.Watch, n.Event.Path))
+		events = append(events, fmt.Sprint(n.Change, n.Event.Watch, n.Event.Path, n.Event.Zxid))
 	}
 	slices.Sort(events)
 	return events

@@ -124,15 +124,17 @@ func (t *Table[W]) resync(root string, since, zxid znode.Zxid, before, now Looku
 	deleted := map[target]struct{}{} // as in CatchUp
 	for _, m := range all {
 		t.change++
-		t.fire(m.kind, t.index.paths[m.event.Path], m.event, nil, nil, func(w W, n Notification) {
+		k := key{m.kind, m.event.Path}
+		for w := range t.index.detach(k) {
+			t.forget(w, k)
 			if m.event.Type == wire.EventDeleted {
-				if _, ok := deleted[target{w, m.event.Path}]; ok {
-					return
+				if _, ok := deleted[target{w, k.path}]; ok {
+					continue
 				}
-				deleted[target{w, m.event.Path}] = struct{}{}
+				deleted[target{w, k.path}] = struct{}{}
 			}
-			deliver(w, n)
-		})
+			deliver(w, Notification{Event: m.event, Change: t.change})
+		}
 	}
 }
 

@@ -63,6 +63,15 @@ func (x *index[W]) prune(path string, s *pathWatches[W]) {
 	}
 }
 
+// detach removes the one-shot watchers of k, of which there must be some, and returns them.
+func (x *index[W]) detach(k key) map[W]struct{} {
+	at := x.paths[k.path]
+	watchers := *at.watchers(k.kind)
+	*at.watchers(k.kind) = nil
+	x.prune(k.path, at)
+	return watchers
+}
+
 // add puts a persistent watch into the index.
 func (x *index[W]) add(s *persistentWatch[W]) {
 	list := s.list(x.at(s.spec.Path))

@@ -44,9 +44,6 @@ const (
 	// sort in name order.
 	lineDigits = 10
 
-	// audienceMin is the smallest audience whose events are postponed.
-	audienceMin = 8
-
 	// chunkLen is the number of changes that the ring allocates at a time (14 KiB).
 	chunkLen = 256
 

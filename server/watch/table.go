@@ -7,9 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/znode"
 )
 
 // ErrTooMany is returned when a watcher would exceed [Table].PerWatcher.
@@ -119,6 +117,7 @@ func (t *Table[W]) charge(w W, mine *owned[W], more int) error {
 // a [*GroupFull].
 func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
 	k := key{kind, path}
+	t.forgetFired(w, k)
 	mine := t.ownedBy(w)
 	if _, ok := mine.keys[k]; ok {
 		return nil
@@ -152,11 +151,11 @@ func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
 
 // Has reports whether w has a one-shot watch of that kind on path.
 func (t *Table[W]) Has(w W, kind wire.WatchKind, path string) bool {
-	mine := t.owned[w]
-	if mine == nil {
+	at := t.index.paths[path]
+	if at == nil {
 		return false
 	}
-	_, ok := mine.keys[key{kind, path}]
+	_, ok := (*at.watchers(kind))[w]
 	return ok
 }
 
@@ -171,6 +170,7 @@ func (s *pathWatches[W]) watchers(kind wire.WatchKind) *map[W]struct{} {
 // Remove removes a one-shot watch and reports whether there was one.
 func (t *Table[W]) Remove(w W, kind wire.WatchKind, path string) bool {
 	k := key{kind, path}
+	t.forgetFired(w, k)
 	mine := t.owned[w]
 	if mine == nil {
 		return false
@@ -282,63 +282,4 @@ func (t *Table[W]) forgot(w W, mine *owned[W], path string) {
 	t.count--
 	mine.group.add(-1)
 	_ = t.charge(w, mine, 0) // only additions fail
-}
-
-// Fire delivers the events for one transaction's changes (trigger table W-1), and removes the
-// one-shot watches that fired.
-func (t *Table[W]) Fire(zxid znode.Zxid, changes []znode.Change, deliver func(W, Notification)) {
-	if t.count == 0 {
-		return
-	}
-	for i := range changes {
-		c := &changes[i]
-		t.change++
-		own, above := t.index.around(c)
-		if own != nil {
-			t.fireOwn(zxid, c, own, deliver)
-		}
-		t.index.match(c, own, above, func(a *audience[W], event wire.EventType) {
-			if t.Backlog.takes(a) {
-				t.Backlog.add(a, &queuedEvent{kind: event, zxid: zxid, number: t.change, change: *c})
-				return
-			}
-			for _, s := range *a {
-				if d := (delivery[W]{watch: s, event: event}); zxid > s.spec.Since {
-					deliver(s.w, d.notification(zxid, c, t.change))
-				}
-			}
-		})
-		if above != nil {
-			t.fire(wire.WatchChild, above, wire.Event{Zxid: zxid, Type: wire.EventChildrenChanged, Path: nodepath.Parent(c.Path)}, nil, nil, deliver)
-		}
-	}
-}
-
-// fireOwn notifies the one-shot watchers of the changed path. A watcher of both data and children
-// gets a single event for a deletion.
-func (t *Table[W]) fireOwn(zxid znode.Zxid, c *znode.Change, own *pathWatches[W], deliver func(W, Notification)) {
-	e := wire.Event{Zxid: zxid, Type: wire.EventType(c.Type), Path: c.Path}
-	data := own.data
-	t.fire(wire.WatchData, own, e, subject(c), nil, deliver)
-	if c.Type == znode.Deleted {
-		t.fire(wire.WatchChild, own, e, subject(c), data, deliver)
-	}
-}
-
-// fire delivers e, with subject about, to the one-shot watchers of the given kind that are not in
-// notified. It removes all watches of that kind on the path.
-func (t *Table[W]) fire(kind wire.WatchKind, at *pathWatches[W], e wire.Event, about *znode.Node, notified map[W]struct{}, deliver func(W, Notification)) {
-	watchers := *at.watchers(kind)
-	if watchers == nil {
-		return
-	}
-	*at.watchers(kind) = nil
-	t.index.prune(e.Path, at)
-	k := key{kind, e.Path}
-	for w := range watchers {
-		t.forget(w, k)
-		if _, ok := notified[w]; !ok {
-			deliver(w, Notification{Event: e, Subject: about, Change: t.change})
-		}
-	}
 }

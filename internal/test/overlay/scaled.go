@@ -15,7 +15,6 @@ func scaled() []Replacement {
 		scale("server/backlog.go", "backlogWeightMax", 4),
 		scale("server/backlog.go", "promptEventsMax", 1),
 		scale("server/backlog.go", "turnEvents", 1),
-		scale("server/watch/limits.go", "audienceMin", 1),
 		scale("internal/etcd/port/watch.go", "progressEvery", int64(400*time.Millisecond)),
 		scale("server/consensus/disk/limits.go", "logBufferBytes", 8<<10),
 		scale("server/consensus/disk/limits.go", "segmentZeros", 48<<10),

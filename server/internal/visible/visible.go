@@ -85,6 +85,21 @@ func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid z
 	return visible, len(visible) == len(events)
 }
 
+// Update replaces the postponed event of a one-shot watch, if caller may not see it, with what the
+// watch would have reported since. A hidden event does not use up a watch.
+func Update(caller *access.Caller, tree *znode.Tree, n *watch.Notification) {
+	e := &n.Event
+	if e.Watch != 0 || e.Type == wire.EventCreated || e.Type == wire.EventDeleted || Event(caller, tree, n) {
+		return
+	}
+	switch now := tree.Get(e.Path); {
+	case now == nil || now.Stat().Czxid >= e.Zxid:
+		e.Type = wire.EventDeleted
+	case e.Type == wire.EventDataChanged && now.Stat().Mzxid > e.Zxid:
+		n.Subject = now
+	}
+}
+
 // Redact reduces an event about an unreadable node to what caller may still learn, and reports
 // whether anything is left.
 func Redact(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool {
