@@ -2,6 +2,7 @@ package kv
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
@@ -114,18 +115,42 @@ func (x *Index) Remove(w *Watch) {
 // Notify reports a transaction, which must be in the history before the lock is released.
 func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) {
 	for length := range x.lengths {
+		// Successive changes tend to share a bucket, and need not visit its woken watches again.
+		var prefix string
+		var idle []*Watch
 		for i := range changes {
 			path := changes[i].Path
 			if len(path) < length {
 				continue
 			}
-			for _, w := range x.buckets[path[:length]] {
-				if !w.behind && zxid >= w.next && w.interval.contains(path) {
-					w.fallBehind(zxid)
-				}
+			if path[:length] != prefix {
+				prefix = path[:length]
+				idle = x.buckets[prefix]
 			}
+			idle = wake(idle, zxid, path)
 		}
 	}
+}
+
+// wake makes those watches fall behind that a change of path concerns. It returns the ones that are
+// not behind, without modifying the slice.
+func wake(watches []*Watch, zxid znode.Zxid, path string) []*Watch {
+	behind := 0
+	for _, w := range watches {
+		if !w.behind && zxid >= w.next && w.interval.contains(path) {
+			w.fallBehind(zxid)
+		}
+		if w.behind {
+			behind++
+		}
+	}
+	switch behind {
+	case 0:
+		return watches
+	case len(watches):
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(watches), func(w *Watch) bool { return w.behind })
 }
 
 // Rewind reports that the transactions after zxid were skipped, as by a snapshot.
