@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ type Snapshot struct {
 	dataBytes int64
 	digest    uint64
 	sorted    []named // memory that Sort uses again
+	paths     []byte  // likewise
 }
 
 // cut is one shard of a snapshot.
@@ -95,11 +97,17 @@ func (s *Snapshot) Shard(i int) []*Node {
 // no lock, so writers do not wait for it.
 func (s *Snapshot) Sort(i int) []*Node {
 	nodes := s.cuts[i].nodes
-	s.sorted = s.sorted[:0]
+	s.sorted, s.paths = s.sorted[:0], s.paths[:0]
+	size := 0
 	for _, n := range nodes {
-		s.sorted = append(s.sorted, named{n.at.path, n})
+		size += len(n.at.path)
 	}
-	slices.SortFunc(s.sorted, func(a, b named) int { return strings.Compare(a.path, b.path) })
+	s.paths = slices.Grow(s.paths, size)
+	for _, n := range nodes {
+		s.paths = append(s.paths, n.at.path...)
+		s.sorted = append(s.sorted, named{s.paths[len(s.paths)-len(n.at.path):], n})
+	}
+	slices.SortFunc(s.sorted, func(a, b named) int { return bytes.Compare(a.path, b.path) })
 	for i := range s.sorted {
 		nodes[i] = s.sorted[i].node
 	}
@@ -109,9 +117,10 @@ func (s *Snapshot) Sort(i int) []*Node {
 // Release frees shard i after it was read. It needs no lock. The shard cannot be read again.
 func (s *Snapshot) Release(i int) { s.cuts[i].nodes = nil }
 
-// named is a node beside its path: while nodes are sorted, that spares each comparison the way from node to path.
+// named is a node with a copy of its path. The copies are adjacent in memory, whereas comparing the
+// paths themselves would miss the CPU caches.
 type named struct {
-	path string
+	path []byte
 	node *Node
 }
 

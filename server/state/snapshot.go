@@ -213,10 +213,13 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 		shared.Lock()
 		n.tree.Shard(shard)
 		shared.Unlock()
-		for _, node := range n.tree.Sort(shard) {
-			r := node.Record()
-			out.end(wire.AppendRecord(out.begin(1+wire.RecordFields(&r), sectionZnode), &r))
-			nodes++
+		for some := range slices.Chunk(n.tree.Sort(shard), prefetchNodes) {
+			prefetch(some)
+			for _, node := range some {
+				r := node.Record()
+				out.end(wire.AppendRecord(out.begin(1+wire.RecordFields(&r), sectionZnode), &r))
+			}
+			nodes += len(some)
 		}
 		written(shard)
 		if out.err != nil {
@@ -230,6 +233,24 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	b = wire.AppendUint(b, n.digest)
 	out.end(wire.AppendUint(b, uint64(len(n.tombstones))))
 	return out.close()
+}
+
+// prefetchNodes is how many small nodes stay in a core's first cache.
+const prefetchNodes = 64
+
+// prefetch loads nodes into the CPU cache. They are scattered over the heap, and in such a short loop
+// the CPU waits for many at once. The result only keeps the compiler from removing the loads.
+//
+//go:noinline
+func prefetch(nodes []*znode.Node) (sum byte) {
+	for _, n := range nodes {
+		path, data := n.Path(), n.Data()
+		sum += path[0] + path[len(path)-1] + byte(n.Kind())
+		if len(data) > 0 {
+			sum += data[0] + data[len(data)-1]
+		}
+	}
+	return sum
 }
 
 // Damaged is the error for a snapshot that cannot be restored.
