@@ -67,11 +67,12 @@ func (s *snapshotSchedule) late() bool {
 
 func (s *snapshotSchedule) bytesBetween() uint64 { return max(snapshotBytesMin, s.size) }
 
+// entriesBetween grows with the work of writing a snapshot, which its compressed size does not show.
 func (s *snapshotSchedule) entriesBetween() uint64 {
 	if s.every > 0 {
 		return s.every
 	}
-	return snapshotEntriesDefault * (s.bytesBetween() / snapshotBytesMin)
+	return snapshotEntriesDefault * (max(s.bytesBetween(), s.state) / snapshotBytesMin)
 }
 
 // overhead returns how many entries to retain before a snapshot: a quarter of the interval, so that

@@ -22,26 +22,29 @@ func TestWhenASnapshotIsDue(t *testing.T) {
 	for name, c := range map[string]struct {
 		every   uint64 // configured
 		size    uint64 // of the last snapshot
+		state   uint64 // its size before compression
 		entries uint64 // since then
 		bytes   uint64 // of each
 		due     bool
 	}{
-		"few small entries":                     {entries: 20_000, bytes: 100},
-		"many small entries":                    {entries: 20_001, bytes: 100, due: true},
-		"few large entries":                     {entries: 63, bytes: mib},
-		"64 MiB of large entries":               {entries: 64, bytes: mib, due: true},
-		"less log than a large state":           {entries: 900, bytes: mib, size: 1 << 30},
-		"as much log as a large state":          {entries: 1024, bytes: mib, size: 1 << 30, due: true},
-		"a large state and small entries":       {entries: 300_000, bytes: 100, size: 1 << 30},
-		"a large state and many small entries":  {entries: 320_001, bytes: 100, size: 1 << 30, due: true},
-		"a configured number":                   {every: 50, entries: 51, bytes: 100, size: 1 << 30, due: true},
-		"not yet the configured number":         {every: 50, entries: 50, bytes: 100},
-		"bytes before the configured number":    {every: 1_000_000, entries: 64, bytes: mib, due: true},
-		"a number for which the log is too big": {every: 1_000_000, entries: 900_000, bytes: 100, due: true},
+		"few small entries":                      {entries: 20_000, bytes: 100},
+		"many small entries":                     {entries: 20_001, bytes: 100, due: true},
+		"few large entries":                      {entries: 63, bytes: mib},
+		"64 MiB of large entries":                {entries: 64, bytes: mib, due: true},
+		"less log than a large state":            {entries: 900, bytes: mib, size: 1 << 30},
+		"as much log as a large state":           {entries: 1024, bytes: mib, size: 1 << 30, due: true},
+		"a large state and small entries":        {entries: 300_000, bytes: 100, size: 1 << 30},
+		"a large state and many small entries":   {entries: 320_001, bytes: 100, size: 1 << 30, due: true},
+		"a compressible state and small entries": {entries: 300_000, bytes: 100, size: mib, state: 1 << 30},
+		"a compressible state and large entries": {entries: 64, bytes: mib, size: mib, state: 1 << 30, due: true},
+		"a configured number":                    {every: 50, entries: 51, bytes: 100, size: 1 << 30, due: true},
+		"not yet the configured number":          {every: 50, entries: 50, bytes: 100},
+		"bytes before the configured number":     {every: 1_000_000, entries: 64, bytes: mib, due: true},
+		"a number for which the log is too big":  {every: 1_000_000, entries: 900_000, bytes: 100, due: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := snapshotSchedule{every: c.every, wake: make(chan struct{}, 1)}
-			s.recover(1000, c.size, 0)
+			s.recover(1000, c.size, c.state)
 			for i := range c.entries {
 				s.apply(1001+i, c.bytes)
 			}
