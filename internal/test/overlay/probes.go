@@ -49,6 +49,10 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error", "c.Batch.From != m.Checkpoint",
 	},
 	{
+		"one-shot event postponed", "server/watch/backlog.go",
+		"(b *Backlog[W]) addOneShot(w W, e *queuedEvent)", "true",
+	},
+	{
 		"quiet subtree resumed", "server/internal/native/quiet.go", quietSkip,
 		beyondHistory + "q.subtreeUnchanged(path, since, q.state.Zxid())",
 	},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -107,7 +108,14 @@ func (s *servers) dial(ctx context.Context, host string, cfg client.Config) (*cl
 	if cfg.Servers == nil {
 		cfg.Servers = allSlots(s.clientAddr)
 	}
-	cfg.Name, cfg.DialContext = host, s.clients.Host(host).Dial
+	cfg.Name = host
+	cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := s.clients.Host(host).Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return s.order.Wrap(conn), nil
+	}
 	c, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/overlay/probe"
+	"github.com/coxswain-io/coxswain/internal/test/tap"
 )
 
 // world is what the clusters of a run share: the seed's choices, the clients and the result.
@@ -23,6 +24,7 @@ type world struct {
 	clusters    []*cluster
 	clients     *network
 	clientHosts []string
+	order       *tap.Monitor // of the frames on native connections
 	preemption  preemption
 }
 
@@ -33,6 +35,7 @@ func newWorld(cfg Config, result *Result) *world {
 	time.Sleep(time.Until(epoch) + time.Duration(rng.IntN(1e6)))
 	reseedDragonboat()
 	w := &world{rng: rng, trace: newTrace(cfg.Trace), verbose: cfg.Verbose, result: result, preemption: newPreemption(rng)}
+	w.order = tap.NewMonitor(0, 0)
 	probe.Reached = w.count
 	w.clients = newNetwork(memnet.Config{Rand: rng, Window: windowBytes, Arrived: w.trace.bytes}, wireDelay)
 	return w
@@ -86,6 +89,9 @@ func (w *world) failed() bool { return len(w.result.Violations) > 0 }
 
 // close stops everything.
 func (w *world) close() {
+	if err := w.order.Err(); err != nil {
+		w.fail("W1: %v", err)
+	}
 	w.result.Simulated = time.Since(w.trace.start)
 	for _, c := range w.clusters {
 		c.stop()
