@@ -55,6 +55,7 @@ func Capacities() []Capacity {
 var capacities = []Capacity{
 	bigList,
 	bulk,
+	crash,
 	failover,
 	fanOut,
 	fanOutOnce,

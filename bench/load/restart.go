@@ -88,6 +88,11 @@ func restartSome(ctx context.Context, c Cluster, path string, servers ...int) (t
 	if err := each(servers, c.Kill); err != nil {
 		return 0, err
 	}
+	return startSome(ctx, c, path, servers...)
+}
+
+// startSome is the second half of restartSome.
+func startSome(ctx context.Context, c Cluster, path string, servers ...int) (time.Duration, error) {
 	begun := time.Now()
 	if err := each(servers, c.Run); err != nil {
 		return 0, err

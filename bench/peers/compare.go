@@ -175,8 +175,9 @@ func (c *comparison) measure(ctx context.Context, cluster load.Cluster, r row) (
 		return c.measureProfile(ctx, cluster, r)
 	}
 	workload := r.workloadOf(cluster.Name())
-	if r.zooKeeper {
-		cluster = withZooKeepersClient(cluster)
+	cluster = withClientOf(r.client, cluster)
+	if r.stall != nil {
+		return r.stall.measure(ctx, cluster, r.options.Nodes)
 	}
 	cluster, err := r.place.of(ctx, cluster)
 	if err != nil {

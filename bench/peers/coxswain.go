@@ -9,11 +9,11 @@ import (
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
-// coxswain is a cluster of ours that ZooKeeper's clients can use, too.
+// coxswain is a cluster of ours that ZooKeeper and etcd clients can use, too.
 type coxswain struct {
 	*load.CoxCluster
-	dir       string
-	zooKeeper []string // where ZooKeeper's clients connect
+	binary, dir            string
+	zooKeeper, etcd, admin []string // addresses of those ports
 }
 
 // startCoxswain starts n servers of binary and waits until each serves.
@@ -21,14 +21,15 @@ func startCoxswain(ctx context.Context, at *site, binary string, n int) (*coxswa
 	if err := built(binary, "make build"); err != nil {
 		return nil, err
 	}
-	addrs, err := at.addrs(n, 4)
+	addrs, err := at.addrs(n, 5)
 	if err != nil {
 		return nil, err
 	}
 	places := make([]process.Place, n)
 	for i := range places {
 		places[i] = process.Place{
-			Client: addrs[n+i], Raft: addrs[2*n+i], Admin: addrs[3*n+i], Through: at.command(i, "env", "COXSWAIN_ZOOKEEPER_ADDR="+addrs[i]),
+			Client: addrs[n+i], Raft: addrs[2*n+i], Admin: addrs[3*n+i],
+			Through: at.command(i, "env", "COXSWAIN_ZOOKEEPER_ADDR="+addrs[i], "COXSWAIN_ETCD_ADDR="+addrs[4*n+i]),
 		}
 	}
 	dir, err := at.newDir()
@@ -41,27 +42,41 @@ func startCoxswain(ctx context.Context, at *site, binary string, n int) (*coxswa
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	return &coxswain{&load.CoxCluster{Cox: load.NewCox(servers.Addrs()), Servers: servers}, dir, addrs[:n]}, nil
+	return &coxswain{
+		CoxCluster: &load.CoxCluster{Cox: load.NewCox(servers.Addrs()), Servers: servers},
+		binary:     binary, dir: dir, zooKeeper: addrs[:n], admin: addrs[3*n : 4*n], etcd: addrs[4*n:],
+	}, nil
 }
+
+func (c *coxswain) addr(i int) string { return c.Servers.Addrs()[i] }
 
 // Close ends all servers and removes their data.
 func (c *coxswain) Close() error { return errors.Join(c.Servers.Close(), os.RemoveAll(c.dir)) }
 
-// withZooKeepersClient is a cluster for go-zookeeper, be it ours or ZooKeeper's.
-func withZooKeepersClient(cluster load.Cluster) load.Cluster {
-	if c, ok := cluster.(*coxswain); ok {
-		return forZooKeeper{c}
+// withClientOf returns our cluster as a peer's client sees it. It returns any other cluster unchanged,
+// and ours if peer is empty.
+func withClientOf(peer string, cluster load.Cluster) load.Cluster {
+	c, isOurs := cluster.(*coxswain)
+	switch {
+	case isOurs && peer == "ZooKeeper":
+		return foreignPort{c, c.zooKeeper, dialZooKeeper}
+	case isOurs && peer == "etcd":
+		return foreignPort{c, c.etcd, dialEtcd}
 	}
 	return cluster
 }
 
-// forZooKeeper is our cluster as ZooKeeper's clients see it.
-type forZooKeeper struct{ *coxswain }
-
-func (c forZooKeeper) Dial(ctx context.Context, _ int) (load.Client, error) {
-	return dialZooKeeper(ctx, c.zooKeeper)
+// foreignPort is our cluster as the clients of one port see it.
+type foreignPort struct {
+	*coxswain
+	addrs []string
+	dial  func(ctx context.Context, addrs []string) (load.Client, error)
 }
 
-func (c forZooKeeper) DialAt(ctx context.Context, i int) (load.Client, error) {
-	return dialZooKeeper(ctx, c.zooKeeper[i:i+1])
+func (p foreignPort) Dial(ctx context.Context, n int) (load.Client, error) {
+	return p.dial(ctx, rotated(p.addrs, n))
+}
+
+func (p foreignPort) DialAt(ctx context.Context, i int) (load.Client, error) {
+	return p.dial(ctx, p.addrs[i:i+1])
 }

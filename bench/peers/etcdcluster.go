@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -80,9 +81,16 @@ func (e *etcd) Name() string { return "etcd" }
 
 // Dial opens a client that knows all servers, in each place the next one first; it sends its calls to all of them in turn.
 func (e *etcd) Dial(ctx context.Context, n int) (load.Client, error) {
-	first := n % len(e.urls)
-	return dialEtcd(ctx, append(append([]string(nil), e.urls[first:]...), e.urls[:first]...))
+	return dialEtcd(ctx, rotated(e.urls, n))
 }
+
+// rotated returns the addresses in the order for the nth client.
+func rotated(addrs []string, n int) []string {
+	first := n % len(addrs)
+	return slices.Concat(addrs[first:], addrs[:first])
+}
+
+func (e *etcd) addr(i int) string { return e.urls[i] }
 
 func (e *etcd) DialAt(ctx context.Context, i int) (load.Client, error) {
 	return dialEtcd(ctx, e.urls[i:i+1])

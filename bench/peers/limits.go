@@ -23,6 +23,11 @@ const (
 	// its limit of 1 MiB for a request.
 	deletesAtOnce = 500
 
+	// stallMax bounds a heavy operation with its preparation, and stallAftermath is how long the bystander
+	// continues after it.
+	stallMax       = 5 * time.Minute
+	stallAftermath = time.Second
+
 	// valueBytes is the data of every node that is written.
 	valueBytes = 100
 

@@ -59,6 +59,7 @@ func newApp(action cli.ActionFunc) *cli.App {
 			&cli.BoolFlag{Name: "render", Usage: "write the report from the --json file without measuring"},
 			&cli.StringFlag{Name: "coxswain", Value: "bin/coxswain", Usage: "coxswain server executable `FILE`"},
 			&cli.StringFlag{Name: "etcd", Value: "bin/peers-etcd", Usage: "etcd server executable `FILE`"},
+			&cli.StringFlag{Name: bystanderFlag, Hidden: true},
 		},
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
@@ -67,6 +68,9 @@ func newApp(action cli.ActionFunc) *cli.App {
 }
 
 func compare(ctx context.Context, c *cli.Context) (err error) {
+	if system := c.String(bystanderFlag); system != "" {
+		return runBystander(ctx, system, c.Args().First())
+	}
 	all := systems(c.String("coxswain"), c.String("etcd"))
 	rows, measured, err := plan(c, all)
 	if err != nil {

@@ -9,19 +9,20 @@ import (
 
 // row is one measurement with what is asked of us in it.
 type row struct {
-	name      string // for --only, and in the file of results
-	title     string
-	workload  string            // of load.Workloads or load.Capacities
-	other     map[string]string // another workload for a system, by the system's name
-	clients   int               // of a workload
-	callers   int               // of each client; 0: 1
-	options   load.Options      // of a capacity
-	takes     time.Duration     // of a capacity, about, for the time that is left
-	rounds    int               // at most; 0: as many as are asked for
-	systems   []string          // those that are measured; none: all
-	place     place             // where the clients connect
-	zooKeeper bool              // the clients are ZooKeeper's, of our cluster too
-	bars      []bar
+	name     string // for --only, and in the file of results
+	title    string
+	workload string            // of load.Workloads or load.Capacities
+	other    map[string]string // another workload for a system, by the system's name
+	clients  int               // of a workload
+	callers  int               // of each client; 0: 1
+	options  load.Options      // of a capacity
+	takes    time.Duration     // of a capacity, about, for the time that is left
+	rounds   int               // at most; 0: as many as are asked for
+	systems  []string          // those that are measured; none: all
+	place    place             // where the clients connect
+	client   string            // the peer whose client is used for our cluster too, if any
+	stall    *stall            // instead of a workload
+	bars     []bar
 
 	profile profile  // zero: loopback and the real disk
 	size    int      // of a value under the profile, in bytes
@@ -52,7 +53,12 @@ var (
 
 // groups are all rows, in the order in which they are measured and told. Which bars there are was decided before anything was
 // measured; a bar is changed only together with its reason.
-var groups = []group{
+var groups = slices.Concat(loopbackGroups, stallGroups(), []group{
+	// Last, because fsync stays intercepted for the rest of the process.
+	{servers: 3, together: true, rows: profileRows()},
+})
+
+var loopbackGroups = []group{
 	{servers: 3, together: true, rows: slices.Concat(
 		oneClient(row{name: "set-1", title: "set", workload: "set", bars: []bar{atMost(0.8, p50)}}),
 		[]row{
@@ -76,10 +82,14 @@ var groups = []group{
 			{name: "handover-16", title: "lock: handovers among 16 contenders", workload: "handover", clients: 16, bars: []bar{atLeast(3, throughput)}},
 			{name: "pipelined-set", title: "set, pipelined", workload: "set", clients: 64, callers: 16, bars: []bar{over(100_000, throughput)}},
 			{name: "pipelined-get", title: "get, local, pipelined", workload: "get-local", clients: 64, callers: 16, bars: []bar{over(500_000, throughput)}},
-			{name: "zookeeper-set-64", title: "set with the ZooKeeper client", workload: "set", clients: 64, systems: sameClient, zooKeeper: true,
+			{name: "zookeeper-set-64", title: "set with the ZooKeeper client", workload: "set", clients: 64, systems: sameClient, client: "ZooKeeper",
 				bars: []bar{atLeast(2, throughput).against("ZooKeeper")}},
-			{name: "zookeeper-get-64", title: "get with the ZooKeeper client", workload: "get-local", clients: 64, systems: sameClient, zooKeeper: true,
+			{name: "zookeeper-get-64", title: "get with the ZooKeeper client", workload: "get-local", clients: 64, systems: sameClient, client: "ZooKeeper",
 				bars: []bar{atLeast(2, throughput).against("ZooKeeper")}},
+			{name: "etcd-set-64", title: "set with the etcd client", workload: "set", clients: 64, systems: withEtcd, client: "etcd",
+				bars: []bar{atLeast(3, throughput).against("etcd")}},
+			{name: "etcd-get-64", title: "get with the etcd client, linearizable", workload: "get", clients: 64, systems: withEtcd, client: "etcd",
+				bars: []bar{atLeast(2, throughput).against("etcd")}},
 
 			{name: "fanout-10", title: "one change to 1,000 one-shot watches on 10 connections", workload: "fanout-one-shot", systems: withOneShot,
 				options: load.Options{Clients: 10, Watches: 1000, Times: 30}, takes: 5 * time.Second, rounds: 2, bars: []bar{
@@ -143,6 +153,13 @@ var groups = []group{
 				atMost(0.5, named("restart until the first read", "restart_ms", "ms", 1)).against("etcd"),
 			}},
 	}},
+	{servers: 1, rows: []row{
+		{name: "crash", title: "restart after kill -9 during writes, 1,000,000 nodes, one server", workload: "crash", systems: withEtcd, rounds: 1,
+			takes: 90 * time.Second, bars: []bar{
+				atMost(1, named("just after the bulk load", "first_ms", "ms", 1)).against("etcd"),
+				atMost(1, named("median of all kills", "median_ms", "ms", 1)).against("etcd"),
+			}},
+	}},
 	{servers: 3, rows: []row{
 		{name: "restart", title: "restart after kill -9 with 200,000 nodes", workload: "restart", rounds: 1, takes: 40 * time.Second,
 			options: load.Options{Times: 3}, bars: []bar{
@@ -158,8 +175,6 @@ var groups = []group{
 				under(1.3, named("create, CPU", "create_us_ratio", "×", 1)),
 			}},
 	}},
-	// Last, because fsync stays intercepted for the rest of the process.
-	{servers: 3, together: true, rows: profileRows()},
 }
 
 // oneClient is a row for a client on the leader, and one for a client on another server: it makes a difference of up to a half.

@@ -11,9 +11,9 @@ import (
 
 // warmLoad is a load that the rows of a cluster need.
 type warmLoad struct {
-	workload  string
-	zooKeeper bool    // by ZooKeeper's client
-	micros    float64 // CPU time of an operation in the last pass; 0: there was none
+	workload string
+	client   string  // see row.client
+	micros   float64 // CPU time of an operation in the last pass; 0: there was none
 }
 
 // warm puts a cluster under all loads that the steps need, in passes, until the CPU time of their operations no longer falls: a virtual
@@ -21,7 +21,7 @@ type warmLoad struct {
 func (c *comparison) warm(ctx context.Context, cluster load.Cluster, steps []step) error {
 	var loads []warmLoad
 	for _, st := range steps {
-		l := warmLoad{workload: st.row.workloadOf(cluster.Name()), zooKeeper: st.row.zooKeeper}
+		l := warmLoad{workload: st.row.workloadOf(cluster.Name()), client: st.row.client}
 		if !st.row.throughput() { // measured on a warm cluster, but nothing that can warm it
 			l.workload = "mix"
 		}
@@ -37,7 +37,7 @@ func (c *comparison) warm(ctx context.Context, cluster load.Cluster, steps []ste
 		var change float64
 		for i := range loads {
 			l := &loads[i]
-			r, err := load.Run(ctx, l.on(cluster), load.Plan{
+			r, err := load.Run(ctx, withClientOf(l.client, cluster), load.Plan{
 				Workload: l.workload, Clients: warmClients, Callers: 1, Size: valueBytes, Duration: each,
 			}, nil)
 			if err != nil {
@@ -61,11 +61,4 @@ func (c *comparison) warm(ctx context.Context, cluster load.Cluster, steps []ste
 	}
 	fmt.Fprint(c.out, ", and still falling")
 	return nil
-}
-
-func (l warmLoad) on(cluster load.Cluster) load.Cluster {
-	if l.zooKeeper {
-		return withZooKeepersClient(cluster)
-	}
-	return cluster
 }

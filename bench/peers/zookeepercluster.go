@@ -115,6 +115,8 @@ func (z *zooKeeper) ask(ctx context.Context, i int, name string) (string, error)
 
 func (z *zooKeeper) Name() string { return "ZooKeeper" }
 
+func (z *zooKeeper) addr(i int) string { return z.addrs[i] }
+
 func (z *zooKeeper) Dial(ctx context.Context, _ int) (load.Client, error) {
 	return dialZooKeeper(ctx, z.addrs)
 }

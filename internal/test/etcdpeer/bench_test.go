@@ -3,8 +3,6 @@
 package etcdpeer
 
 import (
-	"context"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,48 +15,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/resident"
 )
-
-// BenchmarkAgainstEtcd gives both systems the same load in alternating rounds, and reports medians:
-// three servers with default settings, and 64 connections that each wait for their last response.
-func BenchmarkAgainstEtcd(b *testing.B) {
-	const connections, rounds, duration = 64, 5, 2 * time.Second
-	_, ours := startCoxswain(b)
-	var clients [2][]*clientv3.Client
-	for system, addrs := range [...][]string{ours, startEtcd(b, 3)} {
-		for i := range connections {
-			clients[system] = append(clients[system], dial(b, addrs[i%len(addrs)]))
-		}
-	}
-	value := strings.Repeat("x", 100)
-	for _, name := range []string{"put", "get"} {
-		b.Run(name, func(b *testing.B) {
-			var rates [2][]float64
-			for round := range 2 * rounds {
-				var done atomic.Int64
-				var running sync.WaitGroup
-				began := time.Now()
-				for i, c := range clients[round%2] {
-					op := clientv3.OpGet("key" + strconv.Itoa(i))
-					if name == "put" {
-						op = clientv3.OpPut("key"+strconv.Itoa(i), value)
-					}
-					running.Go(func() {
-						for ; time.Since(began) < duration; done.Add(1) {
-							must(c.Do(context.Background(), op))
-						}
-					})
-				}
-				running.Wait()
-				rates[round%2] = append(rates[round%2], float64(done.Load())/time.Since(began).Seconds())
-			}
-			median := func(system int) float64 { return slices.Sorted(slices.Values(rates[system]))[rounds/2] }
-			b.ReportMetric(median(0), "coxswain/s")
-			b.ReportMetric(median(1), "etcd/s")
-			b.ReportMetric(median(0)/median(1), "ratio")
-			b.ReportMetric(0, "ns/op")
-		})
-	}
-}
 
 // BenchmarkLeasesAndWatches keeps 10,000 leases alive for two TTLs through one server with a memory
 // limit, each with a watched key, and then revokes them.

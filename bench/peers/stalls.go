@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/bench/load"
+)
+
+// stall is a heavy operation, whose effect on a bystander is measured at two sizes.
+type stall struct {
+	name    string
+	title   string   // with a verb for the size
+	size    int      // the usual one
+	systems []string // see row.systems
+	client  string   // see row.client
+
+	// prepare returns the operation.
+	prepare func(context.Context, *scene) (func() error, error)
+}
+
+var stalls = []stall{
+	{"fanout", "deleting 2,000 nodes under %s recursive watchers", 200, withEtcd, "", prepareFanOut},
+	{"fanout-etcd", "the same under %s etcd watchers", 200, onlyOurs, "etcd", prepareFanOut},
+	{"fanout-once", "deleting 200 nodes with one-shot watches of %s ZooKeeper clients", 200, withOneShot, "ZooKeeper", prepareOneShotFanOut},
+	{"delete", "deleting a subtree of %s nodes", 4_000, withOneShot, "", prepareDelete},
+	{"delete-etcd", "deleting an etcd prefix of %s keys", 10_000, withEtcd, "etcd", prepareDelete},
+	{"copy", "copying %s nodes", 4_000, onlyOurs, "", prepareCopy},
+	{"list", "listing %s children", 10_000, withOneShot, "", prepareList},
+	{"range", "reading an etcd range of %s keys", 10_000, withEtcd, "etcd", prepareRange},
+	{"expire", "%s sessions expiring", 1_000, nil, "", prepareExpiry},
+	{"reconnect", "%s sessions reconnecting", 1_000, nil, "", prepareReconnect},
+	{"snapshot", "a snapshot of %s nodes", 100_000, onlyOurs, "", prepareSnapshot},
+	{"backup", "a backup of %s nodes", 50_000, withEtcd, "", prepareBackup},
+	{"import", "importing %s nodes", 20_000, onlyOurs, "", prepareImport},
+	{"catch-up", "a follower catching up on %s nodes", 50_000, nil, "", prepareCatchUp},
+	{"mirror", "a standby resynchronizing %s nodes", 20_000, onlyOurs, "", prepareMirror},
+}
+
+var (
+	slowestWrite = named("slowest write", "slowest_ms", "ms", 1)
+	stallTime    = named("operation", "took_ms", "ms", 1)
+)
+
+// stallGroups gives each stall and size a fresh cluster.
+func stallGroups() (all []group) {
+	for i := range stalls {
+		s := &stalls[i]
+		for _, size := range []int{s.size, 10 * s.size} {
+			all = append(all, group{servers: 3, rows: []row{{
+				name: fmt.Sprint("stall-", s.name, "-", size), title: fmt.Sprintf(s.title, number(float64(size))),
+				stall: s, options: load.Options{Nodes: size}, systems: s.systems, client: s.client, rounds: 1, takes: 15 * time.Second,
+				bars: []bar{under(250, slowestWrite)},
+			}}})
+		}
+	}
+	return all
+}
+
+// measure runs the operation at the given size, beside a bystander on the leader.
+func (s *stall) measure(ctx context.Context, cluster load.Cluster, size int) (load.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, stallMax)
+	defer cancel()
+	at, err := openScene(ctx, cluster, size)
+	if err != nil {
+		return load.Result{}, err
+	}
+	defer at.close()
+	run, err := s.prepare(ctx, at)
+	if err != nil {
+		return load.Result{}, fmt.Errorf("preparing: %w", err)
+	}
+	time.Sleep(settleTime) // for the snapshots and garbage collections that preparing has started
+	var took time.Duration
+	slowest, err := besideBystander(ctx, cluster.Name(), cluster.(addressed).addr(at.leader), func() error {
+		began := time.Now()
+		err := run()
+		took = time.Since(began)
+		time.Sleep(stallAftermath)
+		return err
+	})
+	return load.Result{Target: cluster.Name(), Figures: map[string]float64{
+		"slowest_ms": slowest.Seconds() * 1000, "took_ms": took.Seconds() * 1000,
+	}}, err
+}
+
+// addressed is a cluster that knows the address of each server for its system's own client.
+type addressed interface{ addr(i int) string }
+
+const stallMethod = `
+## Pauses beside heavy operations
+
+A bystander in its own process writes through the leader every 2 ms and holds a 2 s lease (a 4 s session on
+ZooKeeper). Each cell has its slowest write, and in brackets the duration of the operation, both in ms, from one
+run on a fresh cluster. A lost lease is listed as a failure. The pauses include waiting for a core. ZooKeeper
+deletes in transactions of 500 nodes, and the others in one.
+
+| operation | coxswain | ZooKeeper | etcd |
+|---|---:|---:|---:|
+`
+
+// stallReport returns the report's section on stalls, or "" if none was measured.
+func stallReport(j *journal) string {
+	var b strings.Builder
+	eachRow(j, func(r row) bool { return r.stall != nil }, func(r row) {
+		fmt.Fprintf(&b, "| %s |", r.title)
+		for _, system := range systemNames {
+			switch slowest := j.all(r.name, slowestWrite)[system].median(); {
+			case slowest > 0:
+				fmt.Fprintf(&b, " %s [%s] |", number(slowest), number(j.all(r.name, stallTime)[system].median()))
+			case slices.ContainsFunc(j.failures(), func(f record) bool { return f.Row == r.name && f.System == system }):
+				b.WriteString(" failed |")
+			default:
+				b.WriteString(" – |")
+			}
+		}
+		b.WriteString("\n")
+	})
+	if b.Len() == 0 {
+		return ""
+	}
+	return stallMethod + b.String()
+}
