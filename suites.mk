@@ -173,7 +173,7 @@ bench-peers: build ## compare with ZooKeeper and etcd over PEER_ROUNDS=5; PEER_R
 	@cd bench/peers && $(GO) build -trimpath -o ../../bin/coxpeers .
 	@bin/coxpeers --rounds $(PEER_ROUNDS) $(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
 
-bench-etcd: ## compare the etcd port with etcd, using etcd's client
+bench-etcd: ## measure the etcd port's memory with many leases and large puts
 	$(GO) test -tags interop ./internal/test/etcdpeer -run '^$$' -bench . -benchtime 1x
 
 stability: binaries ## measure slow disks and links, COUNT=1 times each; SCENARIO=failover selects (root)
