@@ -74,8 +74,8 @@ ci: ## run the checks that every change must pass, installing what they need
 ci-full: ## run those and all slower checks
 	.ci/run full
 
-# Directories with a go.mod of their own.
-MODULES = bench/peers bench/peers/etcd console/browser deploy/validate
+# Directories with a go.mod and Go code of their own.
+MODULES = bench/peers console/browser deploy/validate
 LATEST_RELEASE = 50da10d9
 RELEASES = 7b3f4b7 92e22f8 921a926 $(LATEST_RELEASE)
 
@@ -152,8 +152,8 @@ race: ## run the full in-process tests and the contract suite's servers under th
 	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) -short ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
 	@! grep -rh --include='report.*' '' bin/race
 
-# The packages in which goroutines share the most state.
-CONCURRENT = $(addprefix ./,server/consensus server client gateway server/consensus/transport \
+# The packages in which goroutines share the most state. make race covers all others.
+CONCURRENT = $(addprefix ./,server/consensus server client server/consensus/transport \
 	server/internal/proposer server/internal/tenant internal/budget)
 
 race-short: ## run the short tests of the concurrent packages under the race detector
@@ -184,7 +184,7 @@ test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and P
 # Tests on the wall clock must not compete with a compiler, so the full tier builds for them first.
 COMPILE = -export -deps -f '{{""}}'
 precompile:
-	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) .
+	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) tool
 	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
 
 interop: clients ## test against other projects' programs; .ci/run lists the Debian packages

@@ -169,7 +169,7 @@ bench: build ## measure three servers on loopback
 	@bin/coxbench --local 3
 
 bench-peers: build ## compare with ZooKeeper and etcd over PEER_ROUNDS=5; PEER_ROWS=set-64,mix selects rows
-	@cd bench/peers/etcd && $(GO) build -trimpath -o ../../../bin/peers-etcd .
+	@cd bench/peers/etcd && $(GO) build -trimpath -o ../../../bin/peers-etcd tool
 	@cd bench/peers && $(GO) build -trimpath -o ../../bin/coxpeers .
 	@bin/coxpeers --rounds $(PEER_ROUNDS) $(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
 

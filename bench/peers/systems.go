@@ -98,7 +98,7 @@ func moduleIn(binary, module string) string {
 	if err != nil {
 		return unknown
 	}
-	for _, m := range info.Deps {
+	for _, m := range append(info.Deps, &info.Main) {
 		if m.Path == module {
 			return strings.TrimPrefix(m.Version, "v")
 		}

@@ -1,6 +1,9 @@
+// This module pins etcd's server, so that its requirements do not decide the clients' versions.
 module github.com/coxswain-io/coxswain/bench/peers/etcd
 
 go 1.26.0
+
+tool go.etcd.io/etcd/server/v3
 
 require go.etcd.io/etcd/server/v3 v3.7.3
 

@@ -36,7 +36,7 @@ func TestControlPlane(t *testing.T) {
 	names := strings.Split(*storeNames, ",")
 	if slices.Contains(names, "etcd") && os.Getenv(artifactsVariable) == "" {
 		// Debian's etcd is too old for consistent lists from the API server's cache.
-		run(t, "go", "-C", checkout(t)+"/bench/peers/etcd", "build", "-o", checkout(t)+"/bin/peers-etcd", ".")
+		run(t, "go", "-C", checkout(t)+"/bench/peers/etcd", "build", "-o", checkout(t)+"/bin/peers-etcd", "tool")
 	}
 	for _, name := range names {
 		if storeCommands[name] == "" {

@@ -78,7 +78,7 @@ func (c *etcdCluster) Run(i int) error {
 func startEtcdCluster(t testing.TB, n int, flags ...string) *etcdCluster {
 	dir, addrs := t.TempDir(), must(ports.Free(2*n))
 	binary := filepath.Join(dir, "etcd")
-	build := exec.Command("go", "build", "-o", binary, ".")
+	build := exec.Command("go", "build", "-o", binary, "tool")
 	build.Dir = "../../../bench/peers/etcd"
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building etcd: %v\n%s", err, output)
