@@ -74,7 +74,8 @@ type monitored struct {
 	// replaying holds the newest unanswered request that restores each watch; one-shot watches
 	// share ID 0. Until the response, a watch receives past events.
 	replaying        map[wire.WatchID]wire.Xid
-	responded, fired znode.Zxid // the newest of a response, and of an event
+	responded, fired znode.Zxid // the newest of a response, and of an event other than a gap
+	gap              znode.Zxid // the newest of a gap
 }
 
 func (c *monitored) request(r *wire.Request, frame []byte) []byte {
@@ -138,10 +139,19 @@ func (c *monitored) check(f *wire.ServerFrame) {
 	if _, past := c.replaying[e.Watch]; past || c.violation != nil {
 		return
 	}
+	// After a snapshot, gaps precede the one-shot events that they span: see watch.Table.Resync.
+	fired := c.fired
+	if e.Watch != 0 {
+		fired = max(fired, c.gap)
+	}
 	if e.Zxid <= c.responded {
 		c.violation = fmt.Errorf("%v %s at %v was sent after a response at %v", e.Type, e.Path, e.Zxid, c.responded)
-	} else if e.Zxid < c.fired {
-		c.violation = fmt.Errorf("%v %s at %v was sent after an event at %v", e.Type, e.Path, e.Zxid, c.fired)
+	} else if e.Zxid < fired {
+		c.violation = fmt.Errorf("%v %s at %v was sent after an event at %v", e.Type, e.Path, e.Zxid, fired)
 	}
-	c.fired = max(c.fired, e.Zxid)
+	if e.Type == wire.EventGap {
+		c.gap = max(c.gap, e.Zxid)
+	} else {
+		c.fired = max(c.fired, e.Zxid)
+	}
 }
