@@ -116,7 +116,7 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool, quorumWait t
 	repeatable := !op.Writes() || op.Renews()
 	err = c.withQuorum(ctx, quorumWait, repeatable, func(deadline time.Time) (err error) {
 		if op.Writes() {
-			result, err = c.write(ctx, op, deadline)
+			result, err = c.write(ctx, op, quorumWait, deadline)
 		} else {
 			result, r, err = c.read(ctx, op, stale, deadline)
 		}
@@ -193,7 +193,7 @@ type etcdWrite struct {
 	failed *znode.Error
 }
 
-func (c *etcdClient) write(ctx context.Context, op *kv.Op, deadline time.Time) (*kv.Result, error) {
+func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Duration, deadline time.Time) (*kv.Result, error) {
 	if err := c.checkCutOff(); err != nil {
 		return nil, err
 	}
@@ -237,12 +237,14 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, deadline time.Time) (
 		propose()
 	}
 	c.submitting.Unlock()
-	patience := etcd.RequestTimeout
-	if w.renews { // the lease may be running out, and another server may have a quorum
-		patience = 0
+	var applied bool
+	if w.renews {
+		applied = c.awaitRenewal(ctx, w.done, quorumWait, deadline)
+	} else {
+		applied = c.await(ctx, w.done, etcd.RequestTimeout, deadline)
 	}
 	switch {
-	case !c.await(ctx, w.done, patience, deadline):
+	case !applied:
 		return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
 	case w.failed != nil:
 		return nil, w.failed

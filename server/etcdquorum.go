@@ -67,6 +67,19 @@ func (c *etcdClient) await(ctx context.Context, done <-chan struct{}, patience t
 	return isClosed(done)
 }
 
+// awaitRenewal is like await, but gives up after quorumWait or once the server is isolated: the lease may
+// be running out, and another server may have a quorum. The proposer resends the renewal meanwhile, so
+// proposing another would apply it twice.
+func (c *etcdClient) awaitRenewal(ctx context.Context, done <-chan struct{}, quorumWait time.Duration, deadline time.Time) bool {
+	giveUp := deadline.Add(quorumWait - etcd.RequestTimeout)
+	for !c.await(ctx, done, quorumPollEvery, deadline) {
+		if ctx.Err() != nil || c.owner.closing.Err() != nil || !time.Now().Before(giveUp) || c.Quorum() == etcd.Isolated {
+			return false
+		}
+	}
+	return true
+}
+
 func (c *etcdClient) awaitCurrent(ctx context.Context, deadline time.Time) error {
 	if err := c.checkCutOff(); err != nil {
 		return err
