@@ -163,7 +163,7 @@ func TestWatchesTellOfEachChange(t *testing.T) {
 func TestOneShotWatchesTellOfOneChange(t *testing.T) {
 	eachSystem(t, 1, func(t *testing.T, ctx context.Context, cluster load.Cluster) {
 		setter := dial(t, ctx, cluster, 0)
-		for _, by := range []load.Cluster{cluster, withZooKeepersClient(cluster)} {
+		for _, by := range []load.Cluster{cluster, withClientOf("ZooKeeper", cluster)} {
 			c, err := by.Dial(ctx, 1)
 			if err != nil {
 				t.Fatal(err)
