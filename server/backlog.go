@@ -31,7 +31,7 @@ const (
 type backlog struct {
 	weight  atomic.Int64  // a copy of [watch.Backlog.Weight], stored under the watch table's lock
 	wake    chan struct{} // capacity 1: there may be events
-	readers chan struct{} // capacity 1: a connection's reader is taking a turn
+	readers chan struct{} // capacity 1: a connection's reader or an etcd stream is taking a turn
 
 	mu     sync.Mutex // taken after caller.mu, and before any other lock
 	shared sharedEvents

@@ -135,7 +135,12 @@ func (s *etcdStream) remove(w *kv.Watch, class watchClass) {
 	delete(s.placeholders, w)
 }
 
+// Poll takes a turn, because one transaction can wake all streams, and Apply waits for all that hold
+// the state lock.
 func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
+	turn := s.client.watches.backlog.readers
+	turn <- struct{}{}
+	defer func() { <-turn }()
 	err = s.view(func(v *kv.View) *znode.Error {
 		batches = s.stream.Poll(v)
 		return nil
