@@ -37,6 +37,7 @@
 //	K2  Its repetitions get the first result.
 //	Q1  A subtree stays within its quota, whose usage is exact.
 //	E1  Each change of etcd's keys is an expiry, or the effect of a request that has no other.
+//	    A server repeats a lease renewal only if a snapshot has hidden its result.
 //	E2  Each response to an etcd request is the model's at the revision in its header.
 //	E3  An etcd watch reports exactly the model's events, until it is canceled or compacted.
 //	E4  The oldest contender holds an etcd lock or leads an election.

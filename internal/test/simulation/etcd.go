@@ -76,13 +76,25 @@ func (e *etcdClient) call(ctx context.Context, n *node, request proto.Message) b
 	ctx, cancel := context.WithTimeout(ctx, oneOf(e.rng, callWithin/8, callWithin))
 	defer cancel()
 	r := etcdRequest{Message: request, sent: e.revision()}
+	loads := n.loads
 	response, err := e.send(ctx, e.conn(n), request)
+	if _, renews := request.(*pb.LeaseKeepAliveRequest); renews {
+		e.mayRenewAgain(r, n.loads-loads)
+	}
 	if err != nil {
 		e.checkError(r, err)
 		return false
 	}
 	e.checkResponse(r, response)
 	return true
+}
+
+// mayRenewAgain permits one repetition of a renewal for each snapshot that its server has loaded during
+// the call. A snapshot hides a write's result, and a renewal is the only write that is safe to repeat.
+func (e *etcdClient) mayRenewAgain(r etcdRequest, snapshots int) {
+	for range snapshots {
+		e.unknown = append(e.unknown, r)
+	}
 }
 
 func (e *etcdClient) send(ctx context.Context, conn *grpc.ClientConn, request proto.Message) (etcdResponse, error) {
