@@ -22,9 +22,6 @@ const (
 	// helloTimeout is how long a client may take to send its whole Hello.
 	helloTimeout = 5 * time.Second
 
-	// excessTimeout replaces helloTimeout for a connection that arrived at a limit.
-	excessTimeout = 2 * time.Second
-
 	// evictedMax limits the file descriptors that clients hold beyond the connection limit.
 	evictedMax = 64
 
@@ -32,6 +29,7 @@ const (
 	excessMax = 32
 
 	drainingDetail  = "the server is shutting down; try another server"
+	evictedDetail   = "evicted at the connection limit before the handshake; retry or try another server"
 	unauditedDetail = "the audit log cannot be written and --audit-required is set; try another server"
 )
 
@@ -53,6 +51,7 @@ type connections struct {
 	byUser        overload.Tally[string]
 	renewing      map[netip.Addr]int // etcd connections that have renewed a lease, open or just closed
 	awaitingHello list.List          // of endpoint, oldest first
+	undecided     list.List          // likewise: excess connections not known to resume a session
 	accepted      uint64
 	evicted       int    // evicted connections that are still registered
 	excess        int    // likewise
@@ -63,7 +62,7 @@ type connections struct {
 // connEntry is the registry's record of one connection.
 type connEntry struct {
 	number   uint64        // in accept order
-	awaiting *list.Element // in awaitingHello until removed; removal is idempotent
+	awaiting *list.Element // in awaitingHello or undecided until removed; removal is idempotent
 	evicted  bool
 	excess   bool       // not yet counted against the server's or its address's limit
 	addr     netip.Addr // zero for loopback, which all local programs share
@@ -105,13 +104,17 @@ func (cs *connections) register(c endpoint) *rejection {
 	case sendsHello:
 		e.excess = true
 		cs.excess++
+		if cs.excess == excessMax { // keep a slot free, or idle sockets would lock sessions out
+			cs.evictOldest(&cs.undecided)
+		}
+		e.awaiting = cs.undecided.PushBack(c)
 	default:
 		limit, reason = cs.admit(e, cs.renewing[from] > 0)
 		if limit != "" {
 			return cs.busy(limit, reason)
 		}
 	}
-	_ = c.netConn().SetReadDeadline(e.helloDeadline()) // under mu, so it cannot undo an eviction
+	_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout)) // under mu, so it cannot undo an eviction
 	cs.accepted++
 	e.number = cs.accepted
 	cs.entries[c] = e
@@ -162,14 +165,17 @@ func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection 
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e, previous := cs.entries[c], cs.entries[cs.bySession[returning]]
-	if !e.excess || previous != nil && previous.addr == e.addr {
-		return nil
+	if e.evicted {
+		return &rejection{code: wire.CodeBusy, detail: evictedDetail}
 	}
-	if limit, reason := cs.admit(e, returning != 0); limit != "" {
-		return cs.busy(limit, reason)
+	if e.excess && (previous == nil || previous.addr != e.addr) {
+		if limit, reason := cs.admit(e, returning != 0); limit != "" {
+			return cs.busy(limit, reason) // c can still be evicted while it lingers
+		}
+		e.excess = false
+		cs.excess--
 	}
-	e.excess = false
-	cs.excess--
+	cs.undecided.Remove(e.awaiting)
 	return nil
 }
 
@@ -211,12 +217,20 @@ func remoteAddr(from net.Addr) netip.Addr {
 // evict interrupts the oldest connection that has sent no Hello, and reports whether it could. The
 // caller holds cs.mu.
 func (cs *connections) evict() bool {
-	oldest := cs.awaitingHello.Front()
-	if oldest == nil || !cs.hasSpareDescriptor() {
+	return cs.hasSpareDescriptor() && cs.evictOldest(&cs.awaitingHello)
+}
+
+func (cs *connections) evictOldest(queue *list.List) bool {
+	if queue.Len() == 0 {
 		return false
 	}
-	c := cs.awaitingHello.Remove(oldest).(endpoint)
-	cs.entries[c].evicted = true
+	c := queue.Remove(queue.Front()).(endpoint)
+	e := cs.entries[c]
+	if e.excess {
+		e.excess, e.addr = false, netip.Addr{} // its address was never charged
+		cs.excess--
+	}
+	e.evicted = true
 	cs.evicted++
 	cs.counters.Inc(metric.HandshakesOusted)
 	_ = c.netConn().SetReadDeadline(time.Now())
@@ -229,18 +243,11 @@ func (cs *connections) startHelloTimeout(c endpoint) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if e := cs.entries[c]; !e.evicted && !cs.draining {
-		_ = c.netConn().SetReadDeadline(e.helloDeadline())
+		_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout))
 	}
 }
 
-func (e *connEntry) helloDeadline() time.Time {
-	if e.excess {
-		return time.Now().Add(excessTimeout)
-	}
-	return time.Now().Add(helloTimeout)
-}
-
-// helloArrived exempts c from eviction. It returns false if c was already evicted.
+// helloArrived exempts c from eviction, unless it is excess. It returns false if c was evicted.
 func (cs *connections) helloArrived(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -301,6 +308,7 @@ func (cs *connections) unregister(c endpoint) {
 	}
 	cs.byUser.Remove(e.user)
 	cs.awaitingHello.Remove(e.awaiting)
+	cs.undecided.Remove(e.awaiting)
 	if e.evicted {
 		cs.evicted--
 	}

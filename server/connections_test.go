@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -215,6 +216,49 @@ func TestSessionReturnsAtEveryConnectionLimit(t *testing.T) {
 			try(again, wire.CodeOK, 2)
 			try(fresh, wire.CodeBusy, 2)
 		})
+	}
+}
+
+func TestSessionReturnsPastIdleSockets(t *testing.T) {
+	for name, hello := range map[string]bool{"silent": false, "rejected but still open": true} {
+		bubble.Run(t, name, func(t *testing.T) {
+			s := startZooKeeper(t, func(c *Config) { c.ConnectionsMax = 1 })
+			first := openJute(t, s)
+			for range 2 * evictedMax {
+				socket := dial(t, s, s.ZooKeeperAddr())
+				if hello {
+					if _, err := new(juteclient.Client).ConnectOn(unclosed{socket}); err == nil {
+						t.Fatal("a new session was admitted")
+					}
+				}
+				synctest.Wait()
+			}
+			next := &juteclient.Client{Session: first.Session, Password: first.Password}
+			reconnect(t, s, next)
+			do(t, next, jute.Request{Op: jute.OpExists, Path: "/"}, jute.CodeOK)
+		})
+	}
+}
+
+// unclosed is a socket that its client leaks.
+type unclosed struct{ net.Conn }
+
+func (unclosed) Close() error { return nil }
+
+func TestConnectionsEvictExcessWithoutRefundingItsAddress(t *testing.T) {
+	cs := newConnections(testEnv(Config{ConnectionsPerAddressMax: 1}))
+	registerFrom(t, cs, "192.0.2.1", wire.CodeOK)
+	for range excessMax {
+		cs.register(&conn{socket: &idleSocket{ip: "192.0.2.1"}})
+	}
+	if cs.checkExcess(cs.all()[1], 7) == nil {
+		t.Error("the oldest excess connection was not evicted")
+	}
+	for _, c := range cs.all()[1:] {
+		cs.unregister(c)
+	}
+	if _, perAddress, _ := cs.usage(); perAddress != 1 || cs.admitted() != 1 || cs.undecided.Len() != 0 {
+		t.Errorf("%d per address, %d admitted, %d undecided; want 1, 1, 0", perAddress, cs.admitted(), cs.undecided.Len())
 	}
 }
 

@@ -31,7 +31,7 @@ func (c *conn) handshake() bool {
 	c.readingInput = false
 	c.helloAt = c.now()
 	if !c.conns.helloArrived(c) {
-		c.disconnect(wire.CodeBusy, "evicted at the connection limit before the handshake; retry or try another server")
+		c.disconnect(wire.CodeBusy, evictedDetail)
 		return false
 	}
 	if failed, ok := errors.AsType[*clientport.HandshakeError](err); ok {
