@@ -76,7 +76,7 @@ func (s *shell) configure(c *cli.Context) error {
 		s.caFile = c.String("ca")
 		s.tlsVariables = []string{"COX_CA=" + c.String("ca"), "COX_CERT=" + c.String("cert"), "COX_KEY=" + c.String("key")}
 	}
-	if s.login, err = newLogin(c.String("user"), c.String("password-file"), c.String("token-file")); err != nil {
+	if s.login, err = newLogin("--", c.String("user"), c.String("password-file"), c.String("token-file")); err != nil {
 		return err
 	}
 	s.login.insecure = c.Bool("insecure-login")

@@ -28,7 +28,7 @@ func runLogin(c *call) error {
 	if len(c.Args) > 1 {
 		return c.Misuse("login USER asks for the password: a command line would expose it to other users")
 	}
-	l, err := newLogin(c.Args[0], c.Values["password-file"], c.Values["token-file"])
+	l, err := newLogin("--", c.Args[0], c.Values["password-file"], c.Values["token-file"])
 	if err != nil {
 		return err
 	}

@@ -161,7 +161,7 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 		s.tls, err = client.LoadTLS(from("ca"), from("cert"), from("key"))
 	}
 	if err == nil {
-		s.login, err = newLogin(from("user"), from("password-file"), from("token-file"))
+		s.login, err = newLogin("--from-", from("user"), from("password-file"), from("token-file"))
 	}
 	if s.login.insecure = c.Has("from-insecure-login"); err == nil {
 		err = s.askPassword()

@@ -23,18 +23,23 @@ type login struct {
 	user                    string
 	password, token         client.Secret
 	passwordFile, tokenFile string
+	prefix                  string   // of its options: "--" or "--from-"
 	insecure                bool     // a password may be sent in plaintext to another machine
 	variables               []string // for programs that cox runs
 }
 
-// newLogin reads the files of the options --password-file and --token-file; "" is none.
-func newLogin(user, passwordFile, tokenFile string) (login, error) {
-	l := login{user: user, passwordFile: passwordFile, tokenFile: tokenFile}
+// newLogin reads the password or token file; "" is none. Errors name the options with prefix.
+func newLogin(prefix, user, passwordFile, tokenFile string) (login, error) {
+	l := login{prefix: prefix, user: user, passwordFile: passwordFile, tokenFile: tokenFile}
+	var fileVariables, userVariable string
+	if prefix == "--" {
+		fileVariables, userVariable = " (COX_PASSWORD_FILE and COX_TOKEN_FILE)", " (or COX_USER)"
+	}
 	if passwordFile != "" && tokenFile != "" {
-		return l, &parse.UsageError{Text: "--password-file and --token-file (COX_PASSWORD_FILE and COX_TOKEN_FILE) are mutually exclusive"}
+		return l, &parse.UsageError{Text: fmt.Sprintf("%spassword-file and %stoken-file%s are mutually exclusive", prefix, prefix, fileVariables)}
 	}
 	if passwordFile != "" && user == "" {
-		return l, &parse.UsageError{Text: "--password-file needs --user NAME (or COX_USER)"}
+		return l, &parse.UsageError{Text: fmt.Sprintf("%spassword-file needs %suser NAME%s", prefix, prefix, userVariable)}
 	}
 	var err error
 	if passwordFile != "" {
@@ -74,7 +79,7 @@ func (s *shell) askPassword() error {
 	}
 	var err error
 	if l.password, err = s.askSecret("password of " + l.user + ": "); errors.Is(err, errNoTerminal) {
-		return &parse.UsageError{Text: fmt.Sprintf("user %s: %v: name a file with --password-file or --token-file", l.user, err)}
+		return &parse.UsageError{Text: fmt.Sprintf("user %s: %v: name a file with %spassword-file or %stoken-file", l.user, err, l.prefix, l.prefix)}
 	}
 	return err
 }
