@@ -219,6 +219,8 @@ func (r *request) rejected(e *client.Error) *problem {
 		detail += fmt.Sprintf(", the parent of %s: ?parents=true creates it, too", r.creates)
 	case e.Detail != "":
 		detail += " (" + e.Detail + ")"
+	case e.Code == wire.CodeNoSpace && e.Path == "":
+		detail = "no space: a server is low on disk space or memory; deletes still work"
 	}
 	p := problemOf(e.Code, detail)
 	if e.Code == wire.CodeTooMany && slices.Contains(watchOps, e.Op) {

@@ -127,6 +127,8 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Message = e.Error()
 		f.Hint = "the cluster's release or feature level is too old; run coxswain members level on a server's machine"
 		return f
+	case e.Path == "" && errors.Is(e, client.ErrNoSpace):
+		f.Message = kind + "the cluster rejects writes that add data"
 	case e.Path == "" && withoutPath[e.Op]:
 		f.Message = e.Error()
 		return f

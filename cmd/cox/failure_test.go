@@ -35,6 +35,8 @@ func TestDescribe(t *testing.T) {
 		{&openError{cause: &client.DialError{Attempts: []client.Attempt{{Server: "db:1", Err: &net.DNSError{Err: "no such host", Name: "db"}}}}},
 			"Unreachable", "no server reachable: db:1: the name cannot be resolved (no such host)", "COXSWAIN_SERVERS"},
 		{&openError{cause: timeout}, "Unreachable", "no server reachable: a:1: timed out", "COXSWAIN_SERVERS"},
+		{&client.Error{Code: client.ErrNoSpace.(client.Code), Op: "multi"}, "NoSpace",
+			"no space: the cluster rejects writes that add data", "low on disk space or memory"},
 		{client.ErrClosed, "Closed", "client closed", ""},
 		{errors.New("disk on fire"), "Failed", "disk on fire", ""},
 	}
