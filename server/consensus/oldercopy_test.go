@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/livedir"
@@ -113,6 +114,27 @@ func TestACopyThatStartsAloneEndsWhenTheOthersCome(t *testing.T) {
 			n.start(t)
 		}
 		refusedFor(t, <-ended, ReasonAmnesia, "is an older copy", "has since been started")
+	})
+}
+
+// A copy that keeps running can vote for a peer that knows nothing of the rollback.
+func TestRollbackGuardStopsReplicaDuringMembershipQuery(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		stopped := make(chan error, 1)
+		nodes := newCluster(t, 3, func(c *Config) { c.Fatal = func(err error) { stopped <- err } })
+		leader := leaderOf(t, nodes)
+		submit(t, leader, "first")
+		for _, n := range without(nodes, leader) {
+			n.stop(t)
+		}
+		leader.log.roster.noteChange()
+		synctest.Wait() // the query now waits for a quorum
+
+		began, refusal := time.Now(), errors.New("older copy")
+		leader.log.guard.stop(refusal)
+		if err := <-stopped; err != refusal || time.Since(began) > 0 {
+			t.Errorf("stopped after %v with %q, want %q at once", time.Since(began), err, refusal)
+		}
 	})
 }
 

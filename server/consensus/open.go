@@ -43,6 +43,7 @@ func Open(cfg Config, m Machine) (*Log, error) {
 	l.running.Go(func() { l.submitter.packer.Run(l.ctx, l.submitter.proposePack) })
 	l.running.Go(l.campaignAfterReplay)
 	l.running.Go(l.roster.run)
+	l.running.Go(l.roster.awaitEnd)
 	l.running.Go(l.succession.run)
 	l.running.Go(l.runMonitor)
 	l.running.Go(l.adapter.run)

@@ -59,6 +59,16 @@ func (r *roster) noteEnd(why error) {
 	}
 }
 
+// awaitEnd stops the replica when noteEnd is called. It does not share run's goroutine, which can wait
+// for peers for many seconds, during which a replica with rolled-back data could vote.
+func (r *roster) awaitEnd() {
+	select {
+	case why := <-r.ended:
+		r.cfg.Fatal(why)
+	case <-r.closing:
+	}
+}
+
 // run refreshes the roster and, on the leader, promotes new members.
 //
 // It also exits the process if this replica is removed. The removal entry may never reach a removed
@@ -69,16 +79,13 @@ func (r *roster) run() {
 	stale, led := true, time.Now() // led: when a leader was last known
 	for {
 		select {
-		case why := <-r.ended:
-			r.cfg.Fatal(why)
-			return
 		case <-r.closing:
 			return
 		case <-r.changed:
 			stale = true
 		case <-ticker.C:
 			if err := r.guard.checkOwnStart(); err != nil {
-				r.cfg.Fatal(err)
+				r.noteEnd(err)
 				return
 			}
 			r.history.save(false)
@@ -101,7 +108,7 @@ func (r *roster) run() {
 			led = time.Now()
 		} else if time.Since(led) > limit {
 			if err := r.checkStillMember(); err != nil {
-				r.cfg.Fatal(err)
+				r.noteEnd(err)
 				return
 			}
 			led = time.Now()
