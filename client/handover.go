@@ -111,6 +111,9 @@ const anySeq = ^session.Seq(0)
 // session alive, so it expires after an idle timeout. The token records no read position, so a
 // successor may read older state; see [AtLeast].
 //
+// A client on a server that is cut off learns of a takeover up to three seconds late, and may
+// overestimate the session's validity by as much. Count the timeout from a [Client.Ping] instead.
+//
 // Lasting requires feature level 3, which new clusters support. At lower levels a previous owner's
 // write may be applied after the takeover and its response matched to the new owner's write.
 func (h Handover) Lasting() Handover {
