@@ -29,6 +29,11 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(t *Table) Attach(id ID, secret Secret, a Attempt, s Server, b Boot) Code", "e := t.sessions[id]; e != nil && a < e.attempt",
 	},
 	{
+		"late attach of a detached session", "session/attach.go",
+		"(t *Table) Attach(id ID, secret Secret, a Attempt, s Server, b Boot) Code",
+		"e, h := t.sessions[id], t.servers[s]; e != nil && a <= e.attempt && !e.attached && h != nil && h.boot == b && h.live",
+	},
+	{
 		"late expiry", "session/attach.go",
 		"(t *Table) Expire(id ID, a Attempt) bool", "e := t.sessions[id]; e != nil && a < e.attempt",
 	},

@@ -86,7 +86,7 @@ func (s *servers) restore(file []byte) *servers {
 			s.fail("M7: the restored lease %s keeps czxid %d", n.Path(), n.Stat().Czxid)
 		}
 	}
-	if st.Zxid() <= issued || st.Zxid() >= shortZxidLimit || st.Cluster() == s.truth.st.Cluster() {
+	if !s.mayFollow(issued, st.Zxid()) || st.Cluster() == s.truth.st.Cluster() {
 		s.fail("B2: cluster %v is restored as %v at transaction %d, although it has issued %d", s.truth.st.Cluster(), st.Cluster(), st.Zxid(), issued)
 	}
 	return r

@@ -9,7 +9,26 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
 )
+
+// shortZxidLimit is the first number that Lua clients cannot carry.
+const shortZxidLimit = 1e14
+
+// passClock moves the site's zxids beyond those that a break would derive from the clock, as an import
+// of etcd's keys can.
+func (s site) passClock() bool {
+	s.note("zxids ahead of the clock")
+	s.longZxids = true
+	return s.setUp(func(ctx context.Context, c *client.Client) error {
+		return c.ImportPart(ctx, &wire.ImportPart{Zxid: shortZxidLimit / 2})
+	})
+}
+
+// mayFollow reports whether a cluster may continue at next after a copy that has issued last.
+func (w *world) mayFollow(last, next client.Zxid) bool {
+	return next > last && (next < shortZxidLimit || w.longZxids)
+}
 
 // checkGaps checks that watches which resume from before a break begin with a gap.
 func (s site) checkGaps(positions ...client.Zxid) {

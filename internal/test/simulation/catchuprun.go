@@ -81,6 +81,11 @@ func (r *catchUpRun) round(root string) error {
 		streams.run(func(ctx context.Context) { r.etcd.watchAt(ctx, n) })
 	}
 	r.callEtcd(ctx, n)
+	shared, err := r.shareSession(ctx, n, root+"-shared")
+	if err != nil {
+		return err
+	}
+	defer shared.first.Detach()
 
 	attempt := r.model.sessions[resident.Session().ID].attempt
 	before := r.truth.st.Zxid()
@@ -94,9 +99,10 @@ func (r *catchUpRun) round(root string) error {
 			time.Sleep(wireDelay)
 		}
 		go func() { written <- r.writeOnce(ctx, resident, root) }()
+		shared.startWrite(ctx)
 		abandoned = r.abandonSession(ctx, n)
 		r.callEtcd(ctx, r.leader)
-		return watches.change(ctx, r.writer)
+		return errors.Join(shared.move(ctx), watches.change(ctx, r.writer))
 	})
 	if err != nil {
 		return err
@@ -104,6 +110,7 @@ func (r *catchUpRun) round(root string) error {
 	if err := <-written; err != nil {
 		return err
 	}
+	shared.check()
 	resumed, err := r.watchEach(ctx, resident, watches, before)
 	if err != nil {
 		return err

@@ -32,6 +32,25 @@ func (c *cluster) proposeAgain(ctx context.Context, n *node, latest int) {
 	}
 }
 
+// attachLate proposes the earlier attempts of detached sessions again, until ctx is done.
+func (s *servers) attachLate(ctx context.Context) {
+	for wait(ctx, s.about(thinkMean)) {
+		var late [][]byte
+		for _, id := range slices.Sorted(maps.Keys(s.model.sessions)) {
+			if session := s.model.sessions[id]; !session.detached.IsZero() {
+				late = append(late, session.attaches...)
+			}
+		}
+		if len(late) == 0 {
+			continue
+		}
+		cmd := oneOf(s.rng, late...)
+		call, cancel := context.WithTimeout(ctx, electionTime)
+		_ = s.anyNode().do(func(in *instance) error { return in.log.Submit(call, cmd) }) // the model sees any effect
+		cancel()
+	}
+}
+
 // formerServer proposes only commands that must have no effect, which the truth checks.
 const formerServer session.Server = 1000
 

@@ -53,6 +53,8 @@
 //	M6  It follows neither its own standby nor a restored source.
 //	M7  No guard from before a promotion holds, nor one on a restored lease or a recreated node.
 //	M8  A watch that resumes from before a promotion or restore gets a gap.
+//	M9  A keyed write that a promoted standby holds is not applied again, and one that a fail-back has
+//	    discarded is not acknowledged.
 //
 // After the faults, every member must serve, removed servers must exit, and a member must be able
 // to join and leave. No goroutine may be left. A run of servers ends with a lost quorum and B3. A
@@ -91,6 +93,6 @@
 //   - Users never change under faults. A member moves, or a disk is rolled back, only after them.
 //   - There is no independent model of tree operations. A watch gap or an etcd compaction error is
 //     accepted even if the server still has the history.
-//   - The standby has no memory limit, idempotency keys, chains of mirrors or cox mirror forget. Other
-//     tests cover the last three.
+//   - The standby has no memory limit, chains of mirrors or cox mirror forget. Other tests cover
+//     those.
 package simulation

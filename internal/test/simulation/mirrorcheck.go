@@ -10,9 +10,6 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// shortZxidLimit is the first number that Lua clients cannot carry.
-const shortZxidLimit = 1e14
-
 // A site is a cluster and the subtree that it mirrors, or that is mirrored from it.
 type site struct {
 	*servers
@@ -182,7 +179,7 @@ func (m *mirrorChecker) checkTakeOver(was wire.MirrorState) {
 	if issued > was.Fence {
 		m.count("promotion behind the source")
 	}
-	if m.zxid <= issued || m.zxid >= shortZxidLimit {
+	if !m.mayFollow(issued, m.zxid) {
 		m.fail("M4: the promoted standby continues at transaction %d, but its source has issued %d", m.zxid, issued)
 	}
 	if !was.Checkpoint.Complete() && !m.forced {

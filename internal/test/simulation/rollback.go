@@ -3,31 +3,61 @@ package simulation
 import (
 	"errors"
 	"os"
+	"slices"
 	"time"
 )
 
 // This file has the trials of V2.
 
 // lostData starts a member on an empty disk.
-func (r *logRun) lostData(spare *node) { r.tamper(spare, r.oneIn(2), func() error { return nil }) }
+func (r *logRun) lostData(spare *node) {
+	r.stopAndMayTransfer(spare)
+	r.tamper(spare, r.oneIn(2), func() error { return nil })
+}
 
 // oldData starts a member on a copy of its data from before its latest boot.
 func (r *logRun) oldData(spare *node) {
 	spare.kill()
 	restore := spare.copyData()
 	if r.settle() && r.writable() {
+		r.stopAndMayTransfer(spare)
 		r.tamper(spare, r.oneIn(2), restore)
 	}
 }
 
 // rollbackWithinBoot starts a member on a snapshot of its disk from its latest boot. Only the leader
-// that got its later acknowledgements can detect that, so it must be reachable.
+// that got its later acknowledgements can detect that, so it must be the first peer that responds.
 func (r *logRun) rollbackWithinBoot(spare *node) {
-	restore := spare.copyData()
-	if r.writable() {
-		time.Sleep(pollEvery) // the quorum does not wait for its acknowledgements
+	restore := r.outdateCopy(spare)
+	if r.stopAndMayTransfer(spare) {
 		r.tamper(spare, false, restore)
+		return
 	}
+	unaware := slices.DeleteFunc(r.present(), func(n *node) bool { return n == r.leader })
+	defer r.partition(paths(hosts(spare), hosts(unaware...))...)()
+	r.tamper(spare, true, restore)
+}
+
+// rollbackOfLeader does the same to the leader, whose only promises are its commit indexes.
+func (r *logRun) rollbackOfLeader(*node) {
+	n := r.leader
+	restore := r.outdateCopy(n)
+	n.kill()
+	r.tamper(n, false, restore)
+}
+
+// outdateCopy is like copyData, but then makes n promise more than the copy contains.
+func (r *logRun) outdateCopy(n *node) (restore func() error) {
+	restore = n.copyData()
+	r.writable()
+	time.Sleep(2 * pollEvery) // writes wait neither for every acknowledgement nor for a heartbeat
+	return restore
+}
+
+// stopAndMayTransfer kills a follower, and may choose a new leader, which does not know its log.
+func (r *logRun) stopAndMayTransfer(n *node) (transferred bool) {
+	n.kill()
+	return r.oneIn(2) && r.transferTo(r.follower(n))
 }
 
 // copyData copies the node's data directory, and returns a function that moves the copy there.
@@ -39,11 +69,10 @@ func (n *node) copyData() (restore func() error) {
 	return func() error { return os.Rename(saved, n.dataDir()) }
 }
 
-// tamper replaces a member's data. It has then forgotten its promises, and must refuse to start. If
-// stall is set, the peers' heartbeats come before their responses to its queries.
+// tamper replaces a stopped member's data. It has then forgotten its promises, and must refuse to start.
+// If stall is set, the peers' heartbeats come before their responses to its queries.
 func (r *logRun) tamper(n *node, stall bool, replace func() error) {
-	n.kill()
-	if r.oneIn(2) && !r.transferTo(r.follower(n)) { // a new leader does not know n's log
+	if r.failed() {
 		return
 	}
 	if stall {

@@ -132,6 +132,7 @@ func (r *serverRun) startOthers() *group {
 	others.run(func(ctx context.Context) { r.keepBackups(ctx) })
 	others.run(r.attachWrongly)
 	others.run(r.proposeLate)
+	others.run(r.attachLate)
 	others.run(r.readStale)
 	counter := r.newCounter()
 	others.run(func(ctx context.Context) {

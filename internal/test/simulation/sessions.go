@@ -48,6 +48,7 @@ type modelSession struct {
 	timeout  time.Duration
 	detached time.Time // zero while it is attached
 	reliedOn time.Time // when the latest request on which a client relies was sent
+	attaches [][]byte  // the commands that have reattached it
 }
 
 func newSessionModel(s *servers) *sessionModel {
@@ -159,6 +160,9 @@ func (m *sessionModel) attach(e *state.Effect) {
 		m.fail("S1: the late attempt %d takes back session %v after attempt %d", e.Attempt, e.Session, s.attempt)
 	case !s.detached.IsZero():
 		m.count("detached session reattached")
+	}
+	if e.Kind == state.Attached && e.Attempt > s.attempt {
+		s.attaches = append(s.attaches, m.ledger.commands[len(m.ledger.commands)-1].Cmd)
 	}
 	s.server, s.attempt, s.detached = e.Server, e.Attempt, time.Time{}
 }

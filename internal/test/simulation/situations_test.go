@@ -13,14 +13,14 @@ var logSituations = []string{
 	"read on a new leader", "read falls back to ReadIndex", "read rounds overlap",
 	"snapshot loaded", "snapshot written behind the state",
 	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused", "removal repeated",
-	"member moved", "trial: rollback within a boot",
+	"member moved", "trial: rollback within a boot", "trial: rollback of a leader",
 }
 
 var serverSituations = []string{
 	"operations", "watch events", "lock uses", "ZooKeeper operations", "aimed reads", "backups", "snapshot loaded while serving",
 	"commands duplicated", "late commands", "reply replayed", "late attach", "late expiry", "late clock step", "session window full", "request without a lease",
 	"attached session expired", "detached session expired", "detached session reattached", "TTL expired", "wrong password rejected",
-	"keyed write replayed", "expired key reused", "quota exceeded",
+	"late attach of a detached session", "keyed write replayed", "expired key reused", "quota exceeded",
 	"etcd operations", "etcd events", "etcd watch compacted", "etcd lease expired", "etcd locks won",
 	"etcd watch canceled", "etcd progress notified", "ZooKeeper multis", "ZooKeeper deletes", "increments", "stale read misses a write",
 	"quiet subtree resumed", "subtree resumed at the history's start", "one-shot event postponed",
@@ -32,10 +32,11 @@ var catchUpSituations = []string{
 	"write applied in a snapshot", "session abandoned in a snapshot", "read before a write in a snapshot",
 	"watch resumed across a snapshot", "transaction's events torn", "quiet watch outlasts a snapshot",
 	"reads overlap on a connection", "late response extends a session", "applied write looked up after expiry",
+	"session moved after an unseen write",
 }
 
 var standbySituations = []string{
 	"complete standby states", "standby resynchronized", "mirror batch overtaken", "etcd write to a standby",
 	"promotion behind the source", "promotion in steps", "incomplete standby not promoted", "restored",
-	"watch resumed across a break",
+	"watch resumed across a break", "keyed retry stopped after a failover", "zxids ahead of the clock",
 }

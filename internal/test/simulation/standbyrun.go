@@ -29,9 +29,12 @@ func RunStandby(t *testing.T, cfg Config) *Result {
 				return
 			}
 		}
-		planned := c.oneIn(2)
-		(&failover{planned: planned}).run(a, b)
-		(&failover{planned: !planned, back: true}).run(b, a)
+		if c.oneIn(5) && !a.passClock() {
+			return
+		}
+		planned, keys := c.oneIn(2), &carriedKeys{world: c.world, sites: []site{a, b}}
+		(&failover{keys: keys, planned: planned}).run(a, b)
+		(&failover{keys: keys, planned: !planned, back: true}).run(b, a)
 		for _, s := range []site{a, b} {
 			s.empties()
 			s.converges()
@@ -42,6 +45,7 @@ func RunStandby(t *testing.T, cfg Config) *Result {
 // A failover makes one site a standby of the other, and promotes it.
 type failover struct {
 	*mirrorChecker
+	keys    *carriedKeys
 	planned bool   // the faults end and the standby catches up before its promotion
 	back    bool   // the standby is the former source, and its data must be replaced
 	backup  []byte // of the source
@@ -51,17 +55,22 @@ func (f *failover) run(source, standby site) {
 	if source.failed() || !source.plant() {
 		return
 	}
+	if f.back { // as clients do that have not noticed the failover
+		f.writeKeyed(standby)
+	}
 	var stop func()
 	f.mirrorChecker, stop = checkMirror(source, standby)
 	defer stop()
 	mirrors := newGroup()
 	defer mirrors.stop()
 	mirrors.run(f.keepMirroring)
+	mirrors.run(f.retryKeyed)
 	work := f.startWork()
 	time.Sleep(mirrorLasts/2 + f.about(mirrorLasts/2))
 	if f.planned {
 		work.stop()
 		f.checkAtRest()
+		f.writeKeyed(source)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), mirrorLasts)
 	defer cancel()
@@ -79,6 +88,31 @@ func (f *failover) run(source, standby site) {
 	}
 }
 
+// writeKeyed makes a few keyed writes at a healthy site, and leaves time for a batch after each.
+func (f *failover) writeKeyed(s site) {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	c, err := s.dial(ctx, "client", client.Config{SessionTimeout: sessionTimeout})
+	if err != nil {
+		f.fail("P12: a session cannot be opened without faults: %v", err)
+		return
+	}
+	defer closeClient(c)
+	for range recentWrites / 2 {
+		f.keys.write(ctx, s, c)
+		time.Sleep(pollEvery)
+	}
+}
+
+// retryKeyed retries keyed writes at the standby, before and after its promotion, until ctx is done.
+func (f *failover) retryKeyed(ctx context.Context) {
+	f.standby.inSessions(ctx, 3*thinkMean, func(ctx context.Context, c *client.Client) {
+		if f.record.Path != "" { // a mirror does not start on data
+			f.keys.retryRecent(ctx, f.standby, c)
+		}
+	})
+}
+
 // startWork starts the faults, and the writes to both sites.
 func (f *failover) startWork() *group {
 	work := newGroup()
@@ -89,6 +123,9 @@ func (f *failover) startWork() *group {
 		work.run(func(ctx context.Context) { f.source.inSessions(ctx, thinkMean/5, f.source.change) })
 	}
 	work.run(func(ctx context.Context) { f.source.inSessions(ctx, thinkMean, f.source.resumeNearChange) })
+	work.run(func(ctx context.Context) {
+		f.source.inSessions(ctx, 2*thinkMean, func(ctx context.Context, c *client.Client) { f.keys.write(ctx, f.source, c) })
+	})
 	work.run(f.writeToStandby)
 	work.run(func(ctx context.Context) { f.backup = f.source.keepBackups(ctx) })
 	if f.source.root == "/" {

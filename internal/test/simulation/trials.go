@@ -35,6 +35,7 @@ var trials = []trial{
 var briefTrials = []trial{
 	{"rollback within a boot", (*logRun).rollbackWithinBoot},
 	{"move", (*logRun).move},
+	{"rollback of a leader", (*logRun).rollbackOfLeader},
 }
 
 // try runs a trial with at least three voters.

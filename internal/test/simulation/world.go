@@ -26,6 +26,7 @@ type world struct {
 	clientHosts []string
 	order       *tap.Monitor // of the frames on native connections
 	preemption  preemption
+	longZxids   bool // a cluster's zxids are ahead of the clock, so a break cannot keep them short
 }
 
 // newWorld must be called first in the bubble.
