@@ -17,20 +17,37 @@ type Quiet struct {
 	state   *state.State
 	history *watch.Ring
 	budget  int
+	skipped map[resumption]znode.Zxid // the watchers of a path share one walk
 }
 
-// NewQuiet returns a Quiet for one request.
+// resumption holds the arguments of [Quiet.Skip].
+type resumption struct {
+	path      string
+	recursive bool
+	since     znode.Zxid
+}
+
+// NewQuiet returns a Quiet for one request or snapshot.
 func NewQuiet(s *state.State, history *watch.Ring) *Quiet {
-	return &Quiet{s, history, quietVisitsMax}
+	return &Quiet{s, history, quietVisitsMax, map[resumption]znode.Zxid{}}
 }
 
 // Skip returns a position within the history from which a watch gets the same events as from since.
 // If there is none, or that cannot be proved, it returns since.
 func (q *Quiet) Skip(path string, recursive bool, since znode.Zxid) znode.Zxid {
+	if q.history.Covers(path, since) || q.state.Deletions() == nil {
+		return since
+	}
+	key := resumption{path, recursive, since}
+	if _, known := q.skipped[key]; !known {
+		q.skipped[key] = q.skipEvicted(path, recursive, since)
+	}
+	return q.skipped[key]
+}
+
+func (q *Quiet) skipEvicted(path string, recursive bool, since znode.Zxid) znode.Zxid {
 	now, floor := q.state.Zxid(), q.history.Floor()
 	switch {
-	case q.history.Covers(path, since), q.state.Deletions() == nil:
-		return since
 	case !recursive && q.nodeUnchanged(path, since), q.subtreeUnchanged(path, since, now):
 		return now
 	case since < floor && floor < now && q.subtreeUnchanged(path, since, floor):

@@ -96,3 +96,23 @@ func TestMirrorOfUnchangedSubtreeOutlastsHistory(t *testing.T) {
 		t.Errorf("a new ACL is not copied: %+v", b)
 	}
 }
+
+func TestQuietWalksOnceForAllWatchersOfPath(t *testing.T) {
+	c := newCluster(t, 1, state.LevelNewest)
+	c.write(znode.Op{Kind: znode.OpCreate, Path: "/app"}, znode.Op{Kind: znode.OpCreate, Path: "/app/a"})
+	before := c.Zxid()
+	c.write(znode.Op{Kind: znode.OpSet, Path: "/app/a"})
+	since := c.Zxid()
+	c.write(znode.Op{Kind: znode.OpCreate, Path: "/other"})
+	c.restart()
+	q := NewQuiet(c.State, c.history)
+	q.budget = 20
+	for i := range 100 {
+		if q.Skip("/app", true, since) != c.Zxid() || q.Skip("/app", false, before) != c.Zxid() {
+			t.Fatalf("watcher %d has a gap although it missed nothing", i)
+		}
+		if q.Skip("/app", true, before) != before {
+			t.Fatalf("watcher %d skips a change", i)
+		}
+	}
+}
