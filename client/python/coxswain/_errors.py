@@ -94,10 +94,18 @@ _BY_STATUS: dict[int, type[Error]] = {
     413: BadRequest,
     507: NoSpace,
 }
+# The server's hints name query parameters, which callers cannot set.
+_HINTS = {
+    r": \?parents=true ": ": parents=True ",
+    r"; \?namespace=(\S+) ": r'; Client(namespace="\1") ',
+    r", or use \?replace=true$": ", or use another id",
+}
 
 
 def from_problem(status: int, problem: Mapping[str, Any]) -> Error:
     code, detail = problem["code"], problem.get("detail", "")
+    for hint, replacement in _HINTS.items():
+        detail = re.sub(hint, replacement, detail)
     if status == 501 or detail.startswith('unknown parameter "sequence"'):
         detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)"
     if code == "BadArguments" and re.search(r"/(locks|elections|semaphores|queues|config)//", detail):

@@ -15,6 +15,7 @@ from relay import relay
 
 import coxswain
 from coxswain import Client, aio, op
+from coxswain._errors import from_problem
 
 
 def test_released_names_and_parameters_exist() -> None:
@@ -26,6 +27,17 @@ def test_released_names_and_parameters_exist() -> None:
         assert hasattr(owner, last) or last in getattr(owner, "__dataclass_fields__", ()), name
         if released is not None:
             assert list(inspect.signature(getattr(owner, last)).parameters)[: len(released)] == released, name
+
+
+def test_hints_name_arguments(client: Client, cluster: Cluster) -> None:
+    with pytest.raises(coxswain.NoNode, match=": parents=True creates it"):
+        client.put("/absent/child", "")
+    with client.register("hinted", "127.0.0.1:1", id="a"), Client(cluster.addresses) as other:
+        taken = pytest.raises(coxswain.Error, match="or use another id")
+        with taken, other.register("hinted", "127.0.0.1:2", id="a"):
+            pass
+    error = from_problem(403, {"code": "NoAuth", "detail": "/a; ?namespace=pay selects your namespace"})
+    assert str(error) == '/a; Client(namespace="pay") selects your namespace'
 
 
 def test_lock_is_reusable_and_shareable(client: Client) -> None:

@@ -38,6 +38,11 @@ export function parseProblem(status: number, text: string): Problem {
 }
 
 export function errorOf(status: number, { code, detail, path, operation }: Problem): errors.CoxswainError {
+  // The server's hints name query parameters, which callers cannot set.
+  detail = detail
+    .replace(": ?parents=true ", ": { parents: true } ")
+    .replace(/; \?namespace=(\S+) /, '; new Client({ namespace: "$1" }) ')
+    .replace(/, or use \?replace=true$/, ", or use another id");
   if (status === 501 || detail.startsWith('unknown parameter "sequence"')) {
     detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)";
   }

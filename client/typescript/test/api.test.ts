@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Client, ClosedError, type Hold, type Options, OutcomeUnknownError, WaitTimeoutError, op } from "coxswain";
+import { errorOf } from "../dist/problem.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
 
@@ -18,6 +19,16 @@ async function killSession(client: Client, hold: Hold): Promise<void> {
   const { owner } = (await client.get(hold.node)).stat;
   assert.equal((await fetch(`http://${server}/v1/sessions/${owner}`, { method: "DELETE" })).status, 204);
 }
+
+test("hints name options", async () => {
+  await using client = connect();
+  await using other = connect();
+  await assert.rejects(client.put("/absent/child", ""), /: \{ parents: true \} creates it/);
+  await client.register("hinted", "127.0.0.1:1", { id: "a" });
+  await assert.rejects(other.register("hinted", "127.0.0.1:2", { id: "a" }), /or use another id/);
+  const error = errorOf(403, { code: "NoAuth", detail: "/a; ?namespace=pay selects your namespace" });
+  assert.equal(error.message, '/a; new Client({ namespace: "pay" }) selects your namespace');
+});
 
 test("acquire, try and release, at any path", async () => {
   await using client = connect();
