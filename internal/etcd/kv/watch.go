@@ -2,6 +2,7 @@ package kv
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
@@ -11,6 +12,9 @@ import (
 // One [Stream.Poll] ends at the first transaction boundary after this many changes or bytes.
 const pollChangesMax, pollBytesMax = 4096, 1 << 20
 
+// unknownLast is the last revision of a watch that may have events which Notify did not report.
+const unknownLast znode.Zxid = math.MaxUint64
+
 // Watch follows a span of keys.
 type Watch struct {
 	stream   *Stream
@@ -19,6 +23,7 @@ type Watch struct {
 	removed  bool
 
 	next    znode.Zxid // it needs no events before this revision
+	last    znode.Zxid // no later revision has events for it so far
 	behind  bool       // it is in stream.behind; otherwise no event since next is undelivered
 	resumed bool       // next is the client's start revision, and was not checked yet
 	foreign bool       // next is a revision of another history
@@ -91,6 +96,7 @@ func (x *Index) Add(v *View, s *Stream, span Span, start znode.Zxid) (*Watch, *z
 	}
 	x.buckets[prefix] = append(x.buckets[prefix], w)
 	if w.resumed = w.next <= v.Revision; w.resumed {
+		w.last = unknownLast
 		w.fallBehind(w.next)
 	}
 	return w, nil
@@ -132,31 +138,35 @@ func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) {
 	}
 }
 
-// wake makes those watches fall behind that a change of path concerns. It returns the ones that are
-// not behind, without modifying the slice.
+// wake makes those watches fall behind that a change of path concerns. It returns the ones that
+// transaction zxid has not woken yet, without modifying the slice.
 func wake(watches []*Watch, zxid znode.Zxid, path string) []*Watch {
-	behind := 0
+	woken := 0
 	for _, w := range watches {
-		if !w.behind && zxid >= w.next && w.interval.contains(path) {
-			w.fallBehind(zxid)
+		if w.last < zxid && zxid >= w.next && w.interval.contains(path) {
+			w.last = zxid
+			if !w.behind {
+				w.fallBehind(zxid)
+			}
 		}
-		if w.behind {
-			behind++
+		if w.last >= zxid {
+			woken++
 		}
 	}
-	switch behind {
+	switch woken {
 	case 0:
 		return watches
 	case len(watches):
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(watches), func(w *Watch) bool { return w.behind })
+	return slices.DeleteFunc(slices.Clone(watches), func(w *Watch) bool { return w.last >= zxid })
 }
 
 // Rewind reports that the transactions after zxid were skipped, as by a snapshot.
 func (x *Index) Rewind(zxid znode.Zxid) {
 	for _, bucket := range x.buckets {
 		for _, w := range bucket {
+			w.last = unknownLast
 			if !w.behind {
 				w.fallBehind(max(w.next, zxid+1))
 			}
@@ -234,6 +244,9 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 	w.resumed = false
 	bytes, start := 0, *scanned
 	for zxid, changes := range v.History.Since(w.next - 1) {
+		if zxid > w.last {
+			break
+		}
 		if *scanned-start >= pollChangesMax || bytes >= pollBytesMax {
 			w.next, b.Revision = zxid, zxid-1
 			return b
@@ -249,7 +262,7 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 			bytes += nodeBytes(c.Old) + nodeBytes(c.New)
 		}
 	}
-	w.next, w.behind = max(w.next, v.Revision+1), false
+	w.next, w.last, w.behind = max(w.next, v.Revision+1), 0, false
 	return b
 }
 

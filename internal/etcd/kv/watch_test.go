@@ -173,6 +173,25 @@ func TestWatchModel(t *testing.T) {
 	}
 }
 
+func TestPollStopsAfterLastEvent(t *testing.T) {
+	w := newWorld()
+	w.History.Resize(watch.RingBytes)
+	stream := &Stream{Wake: func() {}}
+	added, _ := w.index.Add(&w.View, stream, Span{Key: "a"}, 0)
+	for _, path := range []string{w.Keys + "/a", "/x", "/y", "/z"} {
+		w.transact(func(do func(*znode.Op) *znode.Error) *znode.Error {
+			err := do(&znode.Op{Kind: znode.OpCreate, Path: path, Flags: znode.CreateParents})
+			for i := 0; i < pollChangesMax/2 && err == nil; i++ {
+				err = do(&znode.Op{Kind: znode.OpSet, Path: "/"})
+			}
+			return err
+		})
+	}
+	if batches := stream.Poll(&w.View); len(batches) != 1 || !added.Current(&w.View) {
+		t.Errorf("the watch is not current after one poll, which returned %+v", batches)
+	}
+}
+
 func TestRangeAtRevisionModel(t *testing.T) {
 	belowFloor := 0
 	for seed := range uint64(100) {
