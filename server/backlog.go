@@ -31,7 +31,8 @@ const (
 type backlog struct {
 	weight  atomic.Int64  // a copy of [watch.Backlog.Weight], stored under the watch table's lock
 	wake    chan struct{} // capacity 1: there may be events
-	readers chan struct{} // capacity 1: a connection's reader or an etcd stream is taking a turn
+	readers chan struct{} // capacity 1: a connection's reader is taking a turn
+	streams turnQueue     // of etcd streams, whose long turns readers must not wait for
 
 	mu     sync.Mutex // taken after caller.mu, and before any other lock
 	shared sharedEvents
@@ -39,7 +40,7 @@ type backlog struct {
 }
 
 func newBacklog() *backlog {
-	return &backlog{wake: make(chan struct{}, 1), readers: make(chan struct{}, 1), shared: sharedEvents{}}
+	return &backlog{wake: make(chan struct{}, 1), readers: make(chan struct{}, 1), streams: newTurnQueue(), shared: sharedEvents{}}
 }
 
 // deliverBacklog gives the connections their turns until ctx is canceled.

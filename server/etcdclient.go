@@ -61,13 +61,13 @@ func (c *etcdClient) close() {
 	c.logins.forget(&c.caller)
 }
 
-// view calls f with the client's keyspace, under the state lock.
-func (c *etcdClient) view(f func(*store, *kv.View) *znode.Error) (err error) {
+// view calls f with the client's keyspace, under the state lock that read takes.
+func (c *etcdClient) view(read readFunc, f func(*store, *kv.View) *znode.Error) (err error) {
 	home := c.findHome()
 	if home.err != nil {
 		return home.err
 	}
-	c.replica.read(func(st *store) {
+	read(func(st *store) {
 		c.mu.Lock()
 		v := st.Keyspace(home.root, c.access())
 		c.mu.Unlock()
@@ -95,7 +95,7 @@ func (c *etcdClient) loginError() error {
 }
 
 func (c *etcdClient) Usage() (index uint64, bytes int64, full bool, err error) {
-	err = c.view(func(st *store, _ *kv.View) *znode.Error {
+	err = c.view(c.replica.read, func(st *store, _ *kv.View) *znode.Error {
 		index, bytes, full = st.index, st.Footprint(), st.Sessions().LowDisk()
 		return nil
 	})
@@ -147,7 +147,7 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline t
 		}
 	}
 	for {
-		err := c.view(func(_ *store, v *kv.View) (failed *znode.Error) {
+		err := c.view(c.replica.read, func(_ *store, v *kv.View) (failed *znode.Error) {
 			result, failed = v.Read(op)
 			return failed
 		})

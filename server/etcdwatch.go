@@ -37,8 +37,8 @@ func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
 }
 
 // view is like [etcdClient.view], but fails if the user has moved to another namespace.
-func (s *etcdStream) view(f func(*kv.View) *znode.Error) error {
-	return s.client.view(func(_ *store, v *kv.View) *znode.Error {
+func (s *etcdStream) view(read readFunc, f func(*kv.View) *znode.Error) error {
+	return s.client.view(read, func(_ *store, v *kv.View) *znode.Error {
 		if len(s.placeholders) == 0 {
 			s.space = v.Space
 		} else if v.Space != s.space {
@@ -93,7 +93,7 @@ func (c *etcdClient) within(d time.Duration, since session.Mono) bool {
 func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priority) (w *kv.Watch, now znode.Zxid, full, err error) {
 	c := s.client
 	c.returns.Store(true)
-	err = s.view(func(v *kv.View) (failed *znode.Error) {
+	err = s.view(c.replica.read, func(v *kv.View) (failed *znode.Error) {
 		now = v.Revision
 		full = c.changeWatches(watchClass{priority: priority}, func(t *watch.Table[*caller]) error {
 			c.watched++
@@ -135,13 +135,9 @@ func (s *etcdStream) remove(w *kv.Watch, class watchClass) {
 	delete(s.placeholders, w)
 }
 
-// Poll takes a turn, because one transaction can wake all streams, and Apply waits for all that hold
-// the state lock.
 func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
-	turn := s.client.watches.backlog.readers
-	turn <- struct{}{}
-	defer func() { <-turn }()
-	err = s.view(func(v *kv.View) *znode.Error {
+	inTurn := func(f func(*store)) { s.client.watches.backlog.streams.do(s.client.replica.read, f) }
+	err = s.view(inTurn, func(v *kv.View) *znode.Error {
 		batches = s.stream.Poll(v)
 		return nil
 	})
@@ -158,7 +154,7 @@ func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
 }
 
 func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
-	_ = s.view(func(v *kv.View) *znode.Error { // after an error no watch is current
+	_ = s.view(s.client.replica.read, func(v *kv.View) *znode.Error { // after an error no watch is current
 		now = v.Revision
 		for w := range s.placeholders {
 			if w.Current(v) {
