@@ -52,6 +52,18 @@ func TestRequestsDuringOutageWaitForQuorum(t *testing.T) {
 	})
 }
 
+func TestSlowRenewalIsAppliedOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		c.wantJSON("/v3/lease/grant", `{"ID":1,"TTL":60}`, "200 OK")
+		c.outage(4 * time.Second)
+		c.wantJSON("/v3/lease/keepalive", `{"ID":1}`, `"TTL":"60"`)
+		if n := must(c.Client(t).Get(c.ctx, "/etcd/leases/0000000000000001")); n.Stat.Version != 1 {
+			t.Errorf("the lease was renewed %d times", n.Stat.Version)
+		}
+	})
+}
+
 // The quorum returns for an instant, so the requests wait for it and then for the log.
 func TestQuorumWaitsShareOneDeadline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
