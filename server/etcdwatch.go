@@ -135,9 +135,23 @@ func (s *etcdStream) remove(w *kv.Watch, class watchClass) {
 	delete(s.placeholders, w)
 }
 
+// readInTurn is a [readFunc] that queues the stream if it has much to collect. Others, such as lock
+// waiters, overtake a burst that does not concern them.
+func (s *etcdStream) readInTurn(f func(*store)) {
+	var large bool
+	s.client.replica.read(func(st *store) {
+		large = s.stream.Backlog() > turnEvents
+		if !large {
+			f(st)
+		}
+	})
+	if large {
+		s.client.watches.backlog.streams.do(s.client.replica.read, f)
+	}
+}
+
 func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
-	inTurn := func(f func(*store)) { s.client.watches.backlog.streams.do(s.client.replica.read, f) }
-	err = s.view(inTurn, func(v *kv.View) *znode.Error {
+	err = s.view(s.readInTurn, func(v *kv.View) *znode.Error {
 		batches = s.stream.Poll(v)
 		return nil
 	})

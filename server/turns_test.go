@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
 
@@ -41,7 +43,7 @@ func TestTurnQueueSharesLockWithApply(t *testing.T) {
 	}
 }
 
-func TestEtcdStreamAwaitsItsTurn(t *testing.T) {
+func TestEtcdStreamAwaitsTurnOnlyForBurst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, func(c *Config) { c.EtcdAddr = "127.0.0.1:2379" })
 		open(t, s)
@@ -55,20 +57,47 @@ func TestEtcdStreamAwaitsItsTurn(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		polled := make(chan struct{})
-		s.watches.backlog.streams.do(func(f func(*store)) { f(nil) }, func(*store) {
+		write := func(op *kv.Op) {
+			t.Helper()
+			if _, _, err := client.Do(t.Context(), op, false, time.Second); err != nil {
+				t.Fatal(err)
+			}
+		}
+		busy, quiet := client.Watch(nil), client.Watch(nil)
+		for stream, span := range map[etcd.Stream]kv.Span{busy: {Key: "a", End: "b"}, quiet: {Key: "lock"}} {
+			if _, _, err := stream.Add(span, 0); err != nil {
+				t.Fatal(err)
+			}
+			defer stream.Close()
+		}
+		burst := &kv.Op{Kind: kv.Txn}
+		for i := range turnEvents + 1 {
+			burst.Then = append(burst.Then, kv.Op{Kind: kv.Put, Span: kv.Span{Key: fmt.Sprint("a", i)}})
+		}
+		write(burst)
+		write(&kv.Op{Kind: kv.Put, Span: kv.Span{Key: "lock"}})
+
+		poll := func(stream etcd.Stream, want int) <-chan struct{} {
+			done := make(chan struct{})
 			go func() {
-				_, err = client.Watch(nil).Poll()
-				close(polled)
+				defer close(done)
+				if got, err := stream.Poll(); err != nil || len(got) != 1 || len(got[0].Events) != want {
+					t.Errorf("got %d batches and error %v, want %d events", len(got), err, want)
+				}
 			}()
 			synctest.Wait()
+			return done
+		}
+		var polled <-chan struct{}
+		s.watches.backlog.streams.do(func(f func(*store)) { f(nil) }, func(*store) {
+			polled = poll(busy, len(burst.Then))
 			if isClosed(polled) {
-				t.Error("a stream was polled during another's turn")
+				t.Error("a burst was collected during another stream's turn")
+			}
+			if !isClosed(poll(quiet, 1)) {
+				t.Error("a single event waits behind a burst")
 			}
 		})
 		<-polled
-		if err != nil {
-			t.Error(err)
-		}
 	})
 }

@@ -31,9 +31,14 @@ type Watch struct {
 
 // Stream is a group of watches with one reader. Wake must not block.
 type Stream struct {
-	Wake   func() // called when there is something to poll
-	behind []*Watch
+	Wake    func() // called when there is something to poll
+	behind  []*Watch
+	backlog int
 }
+
+// Backlog returns the size of the transactions that have woken the stream's watches since all were
+// current, in changes for each watch. The caller holds the shared state lock.
+func (s *Stream) Backlog() int { return s.backlog }
 
 // Batch is the next events of a watch. Each revision is complete.
 type Batch struct {
@@ -133,18 +138,19 @@ func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) {
 				prefix = path[:length]
 				idle = x.buckets[prefix]
 			}
-			idle = wake(idle, zxid, path)
+			idle = wake(idle, zxid, path, len(changes))
 		}
 	}
 }
 
 // wake makes those watches fall behind that a change of path concerns. It returns the ones that
-// transaction zxid has not woken yet, without modifying the slice.
-func wake(watches []*Watch, zxid znode.Zxid, path string) []*Watch {
+// transaction zxid, which has the given number of changes, has not woken yet. It does not modify the slice.
+func wake(watches []*Watch, zxid znode.Zxid, path string, changes int) []*Watch {
 	woken := 0
 	for _, w := range watches {
 		if w.last < zxid && zxid >= w.next && w.interval.contains(path) {
 			w.last = zxid
+			w.stream.backlog += changes
 			if !w.behind {
 				w.fallBehind(zxid)
 			}
@@ -227,6 +233,8 @@ func (s *Stream) Poll(v *View) (batches []Batch) {
 	}
 	if len(s.behind) > 0 {
 		s.Wake()
+	} else {
+		s.backlog = 0
 	}
 	return batches
 }
