@@ -16,6 +16,7 @@ func scaled() []Replacement {
 		scale("server/backlog.go", "promptEventsMax", 1),
 		scale("server/backlog.go", "turnEvents", 1),
 		scale("internal/etcd/port/watch.go", "progressEvery", int64(400*time.Millisecond)),
+		scale("internal/mirror/mirror.go", "retryPause", int64(200*time.Millisecond)), // it follows each replicateDeletesMax
 		scale("server/consensus/disk/limits.go", "logBufferBytes", 8<<10),
 		scale("server/consensus/disk/limits.go", "segmentZeros", 48<<10),
 		scale("server/consensus/transport/limits.go", "growBytes", 4<<10),
