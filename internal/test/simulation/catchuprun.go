@@ -134,7 +134,7 @@ func (r *catchUpRun) round(root string) error {
 	if err := r.resumeAt(ctx, n, oneOf(r.rng, root, namespaceRoot+root), before); err != nil {
 		return err
 	}
-	return errors.Join(r.overlapReads(ctx, resident, root), r.tearEvents(ctx, n, root))
+	return errors.Join(r.overlapReads(ctx, resident, root), r.readBehindWrite(ctx, resident, root), r.tearEvents(ctx, n, root))
 }
 
 // overlapReads starts a read after each write to path, on one connection to a follower that learns of
@@ -158,6 +158,24 @@ func (r *catchUpRun) overlapReads(ctx context.Context, c *client.Client, path st
 		})
 	}
 	return nil
+}
+
+// readBehindWrite queues a read behind its connection's write, on a follower that learns of commits
+// late. The read must also see another client's write that committed after that one.
+func (r *catchUpRun) readBehindWrite(ctx context.Context, c *client.Client, path string) error {
+	defer r.delayTo(r.nodes[c.Session().Server-1], 2*lateDelay)()
+	written := make(chan error, 1)
+	go func() {
+		_, err := c.Set(ctx, path, nil)
+		written <- err
+	}()
+	time.Sleep(r.commitTime() + 2*wireDelay)
+	_, err := r.writer.Set(ctx, path, nil)
+	if len(written) == 0 {
+		r.count("read behind a pending write")
+	}
+	r.readCurrent(ctx, c)
+	return errors.Join(err, <-written)
 }
 
 // watchEach sets a persistent watch of either mode on each of nodes.

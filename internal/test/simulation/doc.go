@@ -32,6 +32,7 @@
 //	S5  A TTL node or an etcd lease lasts for its TTL.
 //	S6  A client counts its session's validity from a request that has arrived.
 //	S7  The outcome of a write without a response can be looked up after its session has expired.
+//	    Until then it is not reported as lost.
 //	W1  A native connection carries an event before any response that reflects its change.
 //	K1  A write with an idempotency key is applied once while the key is retained.
 //	K2  Its repetitions get the first result.

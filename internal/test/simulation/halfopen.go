@@ -45,6 +45,7 @@ func (s *servers) loseClients() {
 	}
 	for _, l := range lost {
 		l.calls.Wait()
+		s.setUp(l.checkUndecided)
 		if s.eventually("a silent session has not expired", func(context.Context) bool { return s.model.sessions[l.client.Session().ID] == nil }) {
 			s.setUp(l.checkOutcomes)
 		}
@@ -85,6 +86,24 @@ func (l *lostClient) write(suffix string) {
 			l.writes[path] = id
 		}
 	})
+}
+
+// checkUndecided checks that no write counts as lost while its session could still resend it.
+func (l *lostClient) checkUndecided(ctx context.Context, c *client.Client) error {
+	for path, id := range l.writes {
+		got, err := c.Outcome(ctx, id)
+		if err != nil {
+			return err
+		}
+		s := l.model.sessions[l.client.Session().ID]
+		if s != nil && !s.detached.IsZero() {
+			l.count("detached session's write looked up")
+		}
+		if s != nil && got.Fate == client.FateNever {
+			l.fail("S7: creating %s is reported as never applied, although its session lives", path)
+		}
+	}
+	return nil
 }
 
 // checkOutcomes looks up the writes through another session.

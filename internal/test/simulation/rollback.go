@@ -38,11 +38,19 @@ func (r *logRun) rollbackWithinBoot(spare *node) {
 	r.tamper(spare, true, restore)
 }
 
-// rollbackOfLeader does the same to the leader, whose only promises are its commit indexes.
+// rollbackOfLeader does the same to the leader, whose only promises are its commit indexes. Its
+// peers restart first, so they must have saved those.
 func (r *logRun) rollbackOfLeader(*node) {
 	n := r.leader
 	restore := r.outdateCopy(n)
 	n.kill()
+	for _, peer := range r.members() {
+		if peer != n {
+			peer.shutDown(false)
+			peer.start()
+		}
+	}
+	time.Sleep(faultLasts)
 	r.tamper(n, false, restore)
 }
 

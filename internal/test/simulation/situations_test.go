@@ -32,7 +32,7 @@ var catchUpSituations = []string{
 	"write applied in a snapshot", "session abandoned in a snapshot", "read before a write in a snapshot",
 	"watch resumed across a snapshot", "transaction's events torn", "quiet watch outlasts a snapshot",
 	"reads overlap on a connection", "late response extends a session", "applied write looked up after expiry",
-	"session moved after an unseen write",
+	"session moved after an unseen write", "read behind a pending write", "detached session's write looked up",
 }
 
 var standbySituations = []string{

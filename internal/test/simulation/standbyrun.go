@@ -58,6 +58,7 @@ func (f *failover) run(source, standby site) {
 	if f.back { // as clients do that have not noticed the failover
 		f.writeKeyed(standby)
 	}
+	began := source.truth.st.Zxid()
 	var stop func()
 	f.mirrorChecker, stop = checkMirror(source, standby)
 	defer stop()
@@ -70,6 +71,9 @@ func (f *failover) run(source, standby site) {
 	if f.planned {
 		work.stop()
 		f.checkAtRest()
+		if f.back && !f.failed() && began <= standby.truth.st.Zxid() { // a later position is rejected
+			standby.checkGaps(began)
+		}
 		f.writeKeyed(source)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), mirrorLasts)
