@@ -92,6 +92,7 @@
 //   - There are no namespace logins and no HTTP gateway, and clients are not preempted. They are
 //     anonymous, apart from one administrator.
 //   - Users never change under faults. A member moves, or a disk is rolled back, only after them.
+//     No server joins a restored cluster.
 //   - There is no independent model of tree operations. A watch gap or an etcd compaction error is
 //     accepted even if the server still has the history.
 //   - The standby has no memory limit, chains of mirrors or cox mirror forget. Other tests cover

@@ -116,6 +116,8 @@ const (
 	shortHistoryAge = 500 * time.Millisecond
 	// mirrorLasts is about how long a standby follows its source under faults.
 	mirrorLasts = 5 * time.Second
+	// In one of aheadRuns runs, the source's zxids are ahead of the clock.
+	aheadRuns = 5
 	// zooKeeperClients is the most that a run has.
 	zooKeeperClients = 2
 	// sessionOverWithin bounds the expiry of a silent session while a majority works: the lease of

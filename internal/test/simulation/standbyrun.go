@@ -29,7 +29,7 @@ func RunStandby(t *testing.T, cfg Config) *Result {
 				return
 			}
 		}
-		if c.oneIn(5) && !a.passClock() {
+		if cfg.Seed%aheadRuns == 0 && !a.passClock() { // in turn, so that a short campaign has some
 			return
 		}
 		planned, keys := c.oneIn(2), &carriedKeys{world: c.world, sites: []site{a, b}}
