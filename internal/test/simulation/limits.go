@@ -125,6 +125,9 @@ const (
 	sessionOverWithin = (session.LeaseMS+2*session.MaxStepMS)*time.Millisecond + sessionTimeout + time.Second
 	// emptyWithin bounds the life of abandoned sessions after the faults.
 	emptyWithin = sessionOverWithin + 2*time.Second
+	// While standstillSessions or more are detached, the leader may stop the cluster clock until
+	// standstillMax after the last one has returned.
+	standstillSessions, standstillMax = 20, 40 * time.Second
 	// checkWithin bounds, in real time, the search for a linear order. It usually takes
 	// milliseconds.
 	checkWithin = time.Minute

@@ -169,14 +169,19 @@ func (s *servers) inSessions(ctx context.Context, think time.Duration, step func
 
 // empties checks that sessions and their nodes disappear soon after all clients have gone.
 func (s *servers) empties() {
-	for deadline := time.Now().Add(emptyWithin); !s.failed(); time.Sleep(pollEvery) {
+	began := time.Now()
+	for deadline := began.Add(emptyWithin); !s.failed(); time.Sleep(pollEvery) {
+		clockStopped := time.Since(s.model.ticked) > clockStepMax
+		if clockStopped && s.truth.st.Sessions().Detached() >= standstillSessions && time.Since(began) < standstillMax {
+			deadline = deadline.Add(pollEvery)
+		}
 		switch expiring, ephemerals := s.truth.left(); {
 		case expiring == 0 && len(ephemerals) > 0:
 			s.fail("P4: no session is left, but these are: %q", ephemerals)
 		case expiring == 0:
 			return
 		case time.Now().After(deadline):
-			s.fail("P4: %v after all clients have gone %d sessions and TTL nodes live, with %q", emptyWithin, expiring, ephemerals)
+			s.fail("P4: %v after all clients have gone %d sessions and TTL nodes live, with %q", time.Since(began), expiring, ephemerals)
 		}
 	}
 }
