@@ -22,6 +22,10 @@ const (
 	// helloTimeout is how long a client may take to send its whole Hello.
 	helloTimeout = 5 * time.Second
 
+	// helloGrace is how long an excess connection is safe from eviction. Without it, clients that
+	// arrive faster than they can send a Hello would evict each other, and none would get in.
+	helloGrace = 500 * time.Millisecond
+
 	// evictedMax limits the file descriptors that clients hold beyond the connection limit.
 	evictedMax = 64
 
@@ -51,7 +55,7 @@ type connections struct {
 	byUser        overload.Tally[string]
 	renewing      map[netip.Addr]int // etcd connections that have renewed a lease, open or just closed
 	awaitingHello list.List          // of endpoint, oldest first
-	undecided     list.List          // likewise: excess connections not known to resume a session
+	undecided     list.List          // likewise, for excess connections
 	accepted      uint64
 	evicted       int    // evicted connections that are still registered
 	excess        int    // likewise
@@ -63,6 +67,7 @@ type connections struct {
 type connEntry struct {
 	number   uint64        // in accept order
 	awaiting *list.Element // in awaitingHello or undecided until removed; removal is idempotent
+	arrived  time.Time
 	evicted  bool
 	excess   bool       // not yet counted against the server's or its address's limit
 	addr     netip.Addr // zero for loopback, which all local programs share
@@ -87,29 +92,35 @@ func (cs *connections) register(c endpoint) *rejection {
 		return &rejection{code: wire.CodeBusy, detail: unauditedDetail}
 	}
 	// A connection is charged when its Hello shows what it is for. Until then it uses free memory.
-	if n := cs.awaitingHello.Len(); n >= evictedMax && int64(n)*handshakeBytes > cs.budget.Free() && !cs.evict() {
-		return cs.busy("memory", "no memory for another connection (--memory-limit)")
+	if n := cs.awaitingHello.Len(); n >= evictedMax && int64(n)*handshakeBytes > cs.budget.Free() {
+		if !cs.hasSpareDescriptor() {
+			return cs.busy("memory", "no memory for another connection (--memory-limit)")
+		}
+		cs.evictOldest(&cs.awaitingHello)
 	}
 	from := remoteAddr(c.netConn().RemoteAddr())
-	e := &connEntry{awaiting: new(list.Element)}
+	e := &connEntry{awaiting: new(list.Element), arrived: time.Now()}
 	if !from.IsLoopback() {
 		e.addr = from
 	}
-	limit, reason := cs.admit(e, false)
-	switch _, sendsHello := c.(*conn); {
+	// A connection that can wait as excess evicts no admitted one until it has sent its own Hello.
+	_, sendsHello := c.(*conn)
+	canWait := sendsHello && cs.hasExcessSlot()
+	limit, reason := cs.admit(e, false, !canWait && cs.hasSpareDescriptor())
+	switch {
 	case limit == "":
 		e.awaiting = cs.awaitingHello.PushBack(c)
-	case cs.excess >= excessMax || !cs.hasSpareDescriptor():
-		return cs.busy(limit, reason)
-	case sendsHello:
-		e.excess = true
-		cs.excess++
-		if cs.excess == excessMax { // keep a slot free, or idle sockets would lock sessions out
+	case canWait:
+		if cs.excess == excessMax {
 			cs.evictOldest(&cs.undecided)
 		}
+		e.excess = true
+		cs.excess++
 		e.awaiting = cs.undecided.PushBack(c)
+	case sendsHello || !cs.hasSpareDescriptor():
+		return cs.busy(limit, reason)
 	default:
-		limit, reason = cs.admit(e, cs.renewing[from] > 0)
+		limit, reason = cs.admit(e, cs.renewing[from] > 0, true)
 		if limit != "" {
 			return cs.busy(limit, reason)
 		}
@@ -121,10 +132,23 @@ func (cs *connections) register(c endpoint) *rejection {
 	return nil
 }
 
+// hasExcessSlot reports whether another connection can be held as excess, if necessary in place of
+// an idle one. The caller holds cs.mu.
+func (cs *connections) hasExcessSlot() bool {
+	if !cs.hasSpareDescriptor() {
+		return false
+	}
+	if cs.excess < excessMax {
+		return true
+	}
+	oldest := cs.undecided.Front()
+	return oldest != nil && time.Since(cs.entries[oldest.Value.(endpoint)].arrived) >= helloGrace
+}
+
 // admit counts e against its address's limit, or names the limit that it would exceed. At the server's
-// limit it evicts the oldest connection that has sent no Hello, so that idle sockets cannot lock
+// limit it may evict the oldest connection that has sent no Hello, so that idle sockets cannot lock
 // clients out. The caller holds cs.mu.
-func (cs *connections) admit(e *connEntry, returning bool) (limit, reason string) {
+func (cs *connections) admit(e *connEntry, returning, mayEvict bool) (limit, reason string) {
 	if overloaded := cs.work.Crowded(); overloaded != "" && !returning {
 		return "requests", overloaded
 	}
@@ -133,7 +157,7 @@ func (cs *connections) admit(e *connEntry, returning bool) (limit, reason string
 		return "connections_per_address", fmt.Sprintf("the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
 			n, e.addr, limits.ConnectionsPerAddressMax)
 	}
-	if cs.admitted() >= withMargin(limits.ConnectionsMax, returning) && !cs.evict() {
+	if cs.admitted() >= withMargin(limits.ConnectionsMax, returning) && (!mayEvict || !cs.evictOldest(&cs.awaitingHello)) {
 		cs.byAddr.Remove(e.addr)
 		return "connections", fmt.Sprintf("connection limit (%d) reached", limits.ConnectionsMax)
 	}
@@ -165,17 +189,13 @@ func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection 
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e, previous := cs.entries[c], cs.entries[cs.bySession[returning]]
-	if e.evicted {
-		return &rejection{code: wire.CodeBusy, detail: evictedDetail}
-	}
 	if e.excess && (previous == nil || previous.addr != e.addr) {
-		if limit, reason := cs.admit(e, returning != 0); limit != "" {
-			return cs.busy(limit, reason) // c can still be evicted while it lingers
+		if limit, reason := cs.admit(e, returning != 0, true); limit != "" {
+			return cs.busy(limit, reason)
 		}
 		e.excess = false
 		cs.excess--
 	}
-	cs.undecided.Remove(e.awaiting)
 	return nil
 }
 
@@ -214,12 +234,8 @@ func remoteAddr(from net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// evict interrupts the oldest connection that has sent no Hello, and reports whether it could. The
+// evictOldest interrupts the first connection of a queue, and reports whether there was one. The
 // caller holds cs.mu.
-func (cs *connections) evict() bool {
-	return cs.hasSpareDescriptor() && cs.evictOldest(&cs.awaitingHello)
-}
-
 func (cs *connections) evictOldest(queue *list.List) bool {
 	if queue.Len() == 0 {
 		return false
@@ -247,12 +263,14 @@ func (cs *connections) startHelloTimeout(c endpoint) {
 	}
 }
 
-// helloArrived exempts c from eviction, unless it is excess. It returns false if c was evicted.
+// helloArrived exempts c from eviction. It returns false if c was evicted.
 func (cs *connections) helloArrived(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.awaitingHello.Remove(cs.entries[c].awaiting)
-	return !cs.entries[c].evicted
+	e := cs.entries[c]
+	cs.awaitingHello.Remove(e.awaiting)
+	cs.undecided.Remove(e.awaiting)
+	return !e.evicted
 }
 
 // setUser charges c to user, or rejects it at the user's limit. The limit does not apply if c replaces

@@ -233,9 +233,46 @@ func TestSessionReturnsPastIdleSockets(t *testing.T) {
 				}
 				synctest.Wait()
 			}
+			if !hello {
+				time.Sleep(helloGrace) // virtual time
+			}
 			next := &juteclient.Client{Session: first.Session, Password: first.Password}
 			reconnect(t, s, next)
 			do(t, next, jute.Request{Op: jute.OpExists, Path: "/"}, jute.CodeOK)
+		})
+	}
+}
+
+// Many more clients connect during each handshake than there are excess slots.
+func TestConnectionsAdmitSessionsDuringStorm(t *testing.T) {
+	for name, free := range map[string]int{"at the limit": 0, "just below it": 3} {
+		bubble.Run(t, name, func(t *testing.T) {
+			const limit, perHandshake = 200, 100
+			cs := newConnections(testEnv(Config{ConnectionsMax: limit}))
+			for range limit - free {
+				cs.helloArrived(registerFrom(t, cs, "::1", wire.CodeOK))
+			}
+			var storm []*conn
+			admitted := 0
+			for i := range 3 * perHandshake {
+				storm = append(storm, &conn{socket: &idleSocket{ip: "::1"}})
+				cs.register(storm[i])
+				for _, c := range storm {
+					if e := cs.entries[c]; e != nil && e.evicted {
+						cs.unregister(c)
+					}
+				}
+				if i < perHandshake {
+					continue
+				}
+				c := storm[i-perHandshake]
+				if cs.entries[c] != nil && cs.helloArrived(c) && cs.checkExcess(c, session.ID(i)) == nil {
+					admitted++
+				}
+			}
+			if admitted < excessMax {
+				t.Errorf("%d sessions were admitted, want at least %d", admitted, excessMax)
+			}
 		})
 	}
 }
@@ -251,7 +288,10 @@ func TestConnectionsEvictExcessWithoutRefundingItsAddress(t *testing.T) {
 	for range excessMax {
 		cs.register(&conn{socket: &idleSocket{ip: "192.0.2.1"}})
 	}
-	if cs.checkExcess(cs.all()[1], 7) == nil {
+	oldest := cs.all()[1]
+	cs.entries[oldest].arrived = time.Now().Add(-helloGrace)
+	cs.register(&conn{socket: &idleSocket{ip: "192.0.2.1"}})
+	if cs.helloArrived(oldest) {
 		t.Error("the oldest excess connection was not evicted")
 	}
 	for _, c := range cs.all()[1:] {
