@@ -135,26 +135,24 @@ func (s *etcdStream) remove(w *kv.Watch, class watchClass) {
 	delete(s.placeholders, w)
 }
 
-// readInTurn is a [readFunc] that queues the stream if it has much to collect. Others, such as lock
-// waiters, overtake a burst that does not concern them.
-func (s *etcdStream) readInTurn(f func(*store)) {
-	var large bool
-	s.client.replica.read(func(st *store) {
-		large = s.stream.Backlog() > turnEvents
-		if !large {
-			f(st)
-		}
-	})
-	if large {
-		s.client.watches.backlog.streams.do(s.client.replica.read, f)
-	}
-}
-
+// Poll queues a stream that has much to collect. Others, such as lock waiters, overtake a burst that
+// does not concern them.
 func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
-	err = s.view(s.readInTurn, func(v *kv.View) *znode.Error {
-		batches = s.stream.Poll(v)
+	read, far := s.client.replica.read, false
+	err = s.view(read, func(v *kv.View) *znode.Error {
+		far = s.stream.FarBehind(v)
+		if !far {
+			batches = s.stream.Poll(v)
+		}
 		return nil
 	})
+	if far {
+		inTurn := func(f func(*store)) { s.client.watches.backlog.streams.do(read, f) }
+		err = s.view(inTurn, func(v *kv.View) *znode.Error {
+			batches = s.stream.Poll(v)
+			return nil
+		})
+	}
 	for _, b := range batches {
 		s.client.counters.Add(metric.WatchEvents, len(b.Events))
 		if b.Err == nil {

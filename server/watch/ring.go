@@ -232,17 +232,18 @@ func (r *Ring) Covers(path string, zxid znode.Zxid) bool { return zxid >= r.floo
 // from [Ring.AppendACLs], as leading changes whose Old and New are the same.
 func (r *Ring) Since(zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Change]] {
 	return func(yield func(znode.Zxid, iter.Seq[znode.Change]) bool) {
-		first, end := r.after(zxid), uint64(0)
+		first, current := r.after(zxid), znode.Zxid(0)
 		changes := func(yield func(znode.Change) bool) {
-			for at := first; at != end && yield(r.at(at).change()); at++ {
+			for at := first; at != r.end && r.at(at).zxid == current && yield(r.at(at).change()); at++ {
 			}
 		}
-		for ; first != r.end; first = end {
-			for end = first; end != r.end && r.at(end).zxid == r.at(first).zxid; {
-				end++
-			}
-			if !yield(r.at(first).zxid, changes) {
+		for first != r.end {
+			current = r.at(first).zxid
+			if !yield(current, changes) {
 				return
+			}
+			for first != r.end && r.at(first).zxid == current {
+				first++
 			}
 		}
 	}

@@ -12,6 +12,9 @@ import (
 // One [Stream.Poll] ends at the first transaction boundary after this many changes or bytes.
 const pollChangesMax, pollBytesMax = 4096, 1 << 20
 
+// shortScanMax is how many changes a stream may scan without being far behind.
+const shortScanMax = 256
+
 // unknownLast is the last revision of a watch that may have events which Notify did not report.
 const unknownLast znode.Zxid = math.MaxUint64
 
@@ -31,14 +34,9 @@ type Watch struct {
 
 // Stream is a group of watches with one reader. Wake must not block.
 type Stream struct {
-	Wake    func() // called when there is something to poll
-	behind  []*Watch
-	backlog int
+	Wake   func() // called when there is something to poll
+	behind []*Watch
 }
-
-// Backlog returns the size of the transactions that have woken the stream's watches since all were
-// current, in changes for each watch. The caller holds the shared state lock.
-func (s *Stream) Backlog() int { return s.backlog }
 
 // Batch is the next events of a watch. Each revision is complete.
 type Batch struct {
@@ -138,19 +136,18 @@ func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) {
 				prefix = path[:length]
 				idle = x.buckets[prefix]
 			}
-			idle = wake(idle, zxid, path, len(changes))
+			idle = wake(idle, zxid, path)
 		}
 	}
 }
 
 // wake makes those watches fall behind that a change of path concerns. It returns the ones that
-// transaction zxid, which has the given number of changes, has not woken yet. It does not modify the slice.
-func wake(watches []*Watch, zxid znode.Zxid, path string, changes int) []*Watch {
+// transaction zxid has not woken yet. It does not modify the slice.
+func wake(watches []*Watch, zxid znode.Zxid, path string) []*Watch {
 	woken := 0
 	for _, w := range watches {
 		if w.last < zxid && zxid >= w.next && w.interval.contains(path) {
 			w.last = zxid
-			w.stream.backlog += changes
 			if !w.behind {
 				w.fallBehind(zxid)
 			}
@@ -213,6 +210,38 @@ func (w *Watch) fallBehind(next znode.Zxid) {
 // later. The caller holds the shared state lock.
 func (w *Watch) Current(v *View) bool { return !w.behind && w.next <= v.Revision+1 }
 
+// FarBehind reports whether [Stream.Poll] has more than a little work to do. The caller holds the
+// shared state lock.
+func (s *Stream) FarBehind(v *View) bool {
+	budget := shortScanMax - len(s.behind)
+	for _, w := range s.behind {
+		if budget < 0 || !w.removed && !w.scansWithin(v, &budget) {
+			return true
+		}
+	}
+	return false
+}
+
+// scansWithin reports whether w can catch up from at most *budget changes of the history, and takes
+// them off the budget.
+func (w *Watch) scansWithin(v *View, budget *int) bool {
+	if !v.History.Covers(w.interval.dir, w.next-1) {
+		return false
+	}
+	for zxid, changes := range v.History.Since(w.next - 1) {
+		if zxid > w.last {
+			break
+		}
+		for range changes {
+			*budget--
+			if *budget < 0 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // Poll returns some of the events that the stream's watches are missing, and calls Wake if there
 // are more. The caller holds the shared state lock.
 func (s *Stream) Poll(v *View) (batches []Batch) {
@@ -233,8 +262,6 @@ func (s *Stream) Poll(v *View) (batches []Batch) {
 	}
 	if len(s.behind) > 0 {
 		s.Wake()
-	} else {
-		s.backlog = 0
 	}
 	return batches
 }
@@ -278,7 +305,7 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 // concerned w.
 func (w *Watch) recover(v *View, scanned *int) bool {
 	covered := v.History.Covers(w.interval.dir, w.next-1)
-	if covered && !w.resumed {
+	if covered && (!w.resumed || w.scansWithin(v, new(shortScanMax))) {
 		return true
 	}
 	budget := readScanMax

@@ -192,6 +192,44 @@ func TestPollStopsAfterLastEvent(t *testing.T) {
 	}
 }
 
+func TestStreamIsFarBehindByWhatItMustScan(t *testing.T) {
+	w := newWorld()
+	w.History.Resize(watch.RingBytes)
+	follow := func(key string, start znode.Zxid) *Stream {
+		stream := &Stream{Wake: func() {}}
+		if _, err := w.index.Add(&w.View, stream, Span{Key: key}, start); err != nil {
+			t.Fatal(err)
+		}
+		return stream
+	}
+	create := func(key string, otherChanges int) {
+		w.transact(func(do func(*znode.Op) *znode.Error) *znode.Error {
+			err := do(&znode.Op{Kind: znode.OpCreate, Path: w.Keys + "/" + key, Flags: znode.CreateParents})
+			for i := 0; i < otherChanges && err == nil; i++ {
+				err = do(&znode.Op{Kind: znode.OpSet, Path: "/"})
+			}
+			return err
+		})
+	}
+	check := func(name string, stream *Stream, want bool) {
+		if got := stream.FarBehind(&w.View); got != want {
+			t.Errorf("%s: FarBehind = %t, want %t", name, got, want)
+		}
+	}
+	before, during, after := follow("a", 0), follow("b", 0), follow("c", 0)
+	create("a", 0)
+	create("b", shortScanMax)
+	create("c", 0)
+	check("woken before the burst", before, false)
+	check("woken by it", during, true)
+	check("woken after it", after, false)
+	check("resumed before it", follow("c", w.Revision-1), true)
+	check("resumed after it", follow("c", w.Revision), false)
+	w.History.Reset(w.Revision)
+	w.index.Rewind(w.Revision - 1)
+	check("rewound", after, true)
+}
+
 func TestRangeAtRevisionModel(t *testing.T) {
 	belowFloor := 0
 	for seed := range uint64(100) {
