@@ -15,13 +15,14 @@ import (
 
 // comparison measures all rows with all systems in turn, in an order that moves on by one from round to round.
 type comparison struct {
-	systems  []system
-	groups   []group
-	rounds   int
-	duration time.Duration // of a workload
-	warmup   time.Duration // before that
-	journal  *journal
-	out      io.Writer // for a line about each step
+	systems   []system
+	groups    []group
+	rounds    int
+	allRounds bool          // ignore row.rounds
+	duration  time.Duration // of a workload
+	warmup    time.Duration // before that
+	journal   *journal
+	out       io.Writer // for a line about each step
 
 	took map[string]time.Duration // by row and system, the last time
 }
@@ -145,12 +146,12 @@ func (c *comparison) end(name string, cluster load.Cluster) {
 func (c *comparison) missing(g group) (steps []step) {
 	for round := range c.rounds {
 		for _, r := range g.rows {
-			if r.rounds > 0 && round >= r.rounds {
+			if !c.allRounds && r.rounds > 0 && round >= r.rounds {
 				continue
 			}
 			for i := range c.systems {
 				s := c.systems[(i+round)%len(c.systems)].name
-				if (len(r.systems) == 0 || slices.Contains(r.systems, s)) && !c.journal.has(round, s, r.name) {
+				if (len(r.systems) == 0 || s == baseline || slices.Contains(r.systems, s)) && !c.journal.has(round, s, r.name) {
 					steps = append(steps, step{round, s, r})
 				}
 			}

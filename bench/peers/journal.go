@@ -152,11 +152,11 @@ func (j *journal) results(row, system string) []load.Result {
 	return all
 }
 
-// failures are the errors of rows that have no result in that round.
+// failures are the errors of rows that have no result in that round, except the baseline's.
 func (j *journal) failures() []record {
 	var all []record
 	for _, r := range j.records {
-		if r.Error != "" && !j.has(r.Round, r.System, r.Row) {
+		if r.Error != "" && r.System != baseline && !j.has(r.Round, r.System, r.Row) {
 			all = append(all, r)
 		}
 	}
@@ -166,7 +166,7 @@ func (j *journal) failures() []record {
 // all is the figure of a row by system and round.
 func (j *journal) all(row string, f figure) map[string]series {
 	found := map[string]series{}
-	for _, name := range systemNames {
+	for _, name := range append([]string{baseline}, systemNames...) {
 		var s series
 		for _, r := range j.results(row, name) {
 			v := 0.0

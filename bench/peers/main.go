@@ -3,6 +3,7 @@
 //
 //	make bench-peers                       builds what it needs and runs it, from the root of the project
 //	coxpeers --only set-1,get-64           measures some rows
+//	coxpeers --baseline old/coxswain       also compares with another build
 //	coxpeers --continue                    goes on where an interrupted run has ended
 //	coxpeers --render                      writes the report again and measures nothing
 //
@@ -58,6 +59,8 @@ func newApp(action cli.ActionFunc) *cli.App {
 			&cli.BoolFlag{Name: "continue", Usage: "skip the results that the --json file already has"},
 			&cli.BoolFlag{Name: "render", Usage: "write the report from the --json file without measuring"},
 			&cli.StringFlag{Name: "coxswain", Value: "bin/coxswain", Usage: "coxswain server executable `FILE`"},
+			&cli.StringFlag{Name: baseline, Usage: "also measure the coxswain executable `FILE`, and print the ratios to it"},
+			&cli.BoolFlag{Name: "all-rounds", Usage: "measure slow rows in every round too"},
 			&cli.StringFlag{Name: "etcd", Value: "bin/peers-etcd", Usage: "etcd server executable `FILE`"},
 			&cli.StringFlag{Name: bystanderFlag, Hidden: true},
 		},
@@ -83,6 +86,9 @@ func compare(ctx context.Context, c *cli.Context) (err error) {
 		}
 		return os.WriteFile(c.String("out"), []byte(report(j)), 0o644)
 	}
+	if binary := c.String(baseline); binary != "" {
+		measured = append(measured, coxswainSystem(baseline, binary))
+	}
 	var missing []error
 	for _, s := range measured {
 		missing = append(missing, s.missing())
@@ -105,13 +111,13 @@ func compare(ctx context.Context, c *cli.Context) (err error) {
 	defer func() { err = errors.Join(err, j.close()) }()
 	running := &comparison{
 		systems: measured, groups: rows, rounds: c.Int("rounds"), duration: c.Duration("duration"), warmup: c.Duration("warmup"),
-		journal: j, out: os.Stderr,
+		allRounds: c.Bool("all-rounds"), journal: j, out: os.Stderr,
 	}
 	err = running.run(ctx)
 	if errors.Is(err, context.Canceled) {
 		err = errors.New("interrupted; resume with --continue")
 	}
-	fmt.Fprint(os.Stderr, missedGoals(j))
+	fmt.Fprint(os.Stderr, missedGoals(j), baselineRatios(j))
 	return errors.Join(err, os.WriteFile(c.String("out"), []byte(report(j)), 0o644))
 }
 

@@ -27,20 +27,7 @@ type system struct {
 // systems are those that are compared, in the order of each round, with the paths of the programs that are built.
 func systems(binary, etcdServer string) []system {
 	return []system{
-		{
-			name:    ours,
-			missing: func() error { return built(binary, "make build") },
-			start: func(ctx context.Context, at *site, n int) (load.Cluster, error) {
-				c, err := startCoxswain(ctx, at, binary, n)
-				if err != nil {
-					return nil, err // and no cluster of another type that is nil
-				}
-				return c, nil
-			},
-			versions: func() string {
-				return fmt.Sprintf("coxswain %s, Dragonboat %s", commit(), moduleIn(binary, "github.com/lni/dragonboat/v4"))
-			},
-		},
+		coxswainSystem(ours, binary),
 		{
 			name:    "ZooKeeper",
 			missing: zooKeeperMissing,
@@ -68,6 +55,23 @@ func systems(binary, etcdServer string) []system {
 			versions: func() string {
 				return fmt.Sprintf("etcd %s, clientv3 %s", moduleIn(etcdServer, "go.etcd.io/etcd/server/v3"), moduleIn(self(), "go.etcd.io/etcd/client/v3"))
 			},
+		},
+	}
+}
+
+func coxswainSystem(name, binary string) system {
+	return system{
+		name:    name,
+		missing: func() error { return built(binary, "make build") },
+		start: func(ctx context.Context, at *site, n int) (load.Cluster, error) {
+			c, err := startCoxswain(ctx, at, binary, n)
+			if err != nil {
+				return nil, err // and no cluster of another type that is nil
+			}
+			return c, nil
+		},
+		versions: func() string {
+			return fmt.Sprintf("coxswain %s, Dragonboat %s", commit(), moduleIn(binary, "github.com/lni/dragonboat/v4"))
 		},
 	}
 }
