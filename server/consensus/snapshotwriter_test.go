@@ -54,15 +54,17 @@ func TestASnapshotLeavesTimeForClients(t *testing.T) {
 
 func TestASnapshotIsNeededSoonWhenTheLogHasGrown(t *testing.T) {
 	for name, c := range map[string]struct {
+		overdue        uint64 // bytes, when the snapshot begins
 		entries, bytes uint64
 		late           bool
 	}{
-		"little":             {entries: 1000, bytes: 100},
-		"half of the bytes":  {entries: 32, bytes: 1 << 20, late: true},
-		"many small entries": {entries: lateEntries * snapshotEntriesDefault, bytes: 1, late: true},
+		"little":              {entries: 1000, bytes: 100},
+		"after a long replay": {overdue: snapshotBytesMin / 2, late: true},
+		"half of the bytes":   {entries: 32, bytes: 1 << 20, late: true},
+		"many small entries":  {entries: lateEntries * snapshotEntriesDefault, bytes: 1, late: true},
 	} {
 		var s snapshotSchedule
-		s.apply(1, 1<<30)
+		s.apply(1, snapshotBytesMin+c.overdue)
 		s.capture()
 		for i := range c.entries {
 			s.apply(2+i, c.bytes)
