@@ -1,9 +1,11 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
@@ -125,26 +127,27 @@ func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int)
 // assignment returns the unclaimed items up to that of ticket, and how many tickets are ahead of it
 // now, which is at most the given number.
 func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]node, int, error) {
-	free, at, err := q.free(ctx, ahead+1)
-	if len(free) == 0 {
-		return nil, 0, err
+	// A claim between the two reads shifts the result. They are sent together, so that is rare.
+	for attempts := 1; ; attempts++ {
+		var names []string
+		var namesAt client.Zxid
+		var namesErr error
+		var reading sync.WaitGroup
+		reading.Go(func() { names, _, namesErr = q.c.Children(ctx, ticket.line, local, client.WithZxid(&namesAt)) })
+		free, at, err := q.free(ctx, ahead+1)
+		if reading.Wait(); errors.Is(namesErr, client.ErrNoNode) {
+			namesErr = nil
+		}
+		if err = cmp.Or(err, namesErr); err != nil {
+			return nil, 0, err
+		}
+		if ahead = min(ahead, slices.Index(names, ticket.name)); ahead < 0 {
+			return nil, 0, ticket.lossError(q.c)
+		}
+		if at == namesAt || ahead == 0 || attempts == queueTicketAttempts {
+			return free, ahead, nil
+		}
 	}
-	// A claim between the two reads would shift the result, so both read the same transaction.
-	page, err := q.c.ListPage(ctx, ticket.line, "", ahead+2, local, client.AsOf(at))
-	position := slices.IndexFunc(page.Entries, func(e client.Entry) bool { return e.Path == ticket.path })
-	if err == nil && position > 0 {
-		return free, position - 1, nil // the listing starts with the parent
-	}
-	// The history may be too short for that, or the ticket gone.
-	names, _, err := q.c.Children(ctx, ticket.line, local)
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
-		return nil, 0, err
-	}
-	position = slices.Index(names, ticket.name)
-	if position < 0 {
-		return nil, 0, ticket.lossError(q.c)
-	}
-	return free, min(ahead, position), nil
 }
 
 // claim makes this consumer the owner of an item, in one transaction with also.
