@@ -23,8 +23,13 @@ func TestTheSilentMakeRoom(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const places = 10
 		s := startOne(t, func(c *Config) { c.ConnectionsMax = places })
-		var silent []*peer
-		for range 3 * places {
+		var silent, excess []*peer
+		for i := range 3 * places {
+			if i == places {
+				for range excessMax - 1 { // these wait beyond the limit, and evict nobody
+					excess = append(excess, connect(t, s))
+				}
+			}
 			silent = append(silent, connect(t, s))
 		}
 		for i, p := range silent[:2*places] {
@@ -45,6 +50,9 @@ func TestTheSilentMakeRoom(t *testing.T) {
 		}
 		for _, p := range honest {
 			p.want("1 OK")
+		}
+		for _, p := range excess {
+			p.socket.Close()
 		}
 		poll.Eventually(t, "those that made room are forgotten", func() bool { return s.conns.count() == places })
 		if w := turnedAway(connect(t, s)); w.Code != wire.CodeBusy {

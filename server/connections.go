@@ -22,10 +22,6 @@ const (
 	// helloTimeout is how long a client may take to send its whole Hello.
 	helloTimeout = 5 * time.Second
 
-	// helloGrace is how long an excess connection is safe from eviction. Without it, clients that
-	// arrive faster than they can send a Hello would evict each other, and none would get in.
-	helloGrace = 500 * time.Millisecond
-
 	// evictedMax limits the file descriptors that clients hold beyond the connection limit.
 	evictedMax = 64
 
@@ -67,7 +63,6 @@ type connections struct {
 type connEntry struct {
 	number   uint64        // in accept order
 	awaiting *list.Element // in awaitingHello or undecided until removed; removal is idempotent
-	arrived  time.Time
 	evicted  bool
 	excess   bool       // not yet counted against the server's or its address's limit
 	addr     netip.Addr // zero for loopback, which all local programs share
@@ -92,33 +87,34 @@ func (cs *connections) register(c endpoint) *rejection {
 		return &rejection{code: wire.CodeBusy, detail: unauditedDetail}
 	}
 	// A connection is charged when its Hello shows what it is for. Until then it uses free memory.
-	if n := cs.awaitingHello.Len(); n >= evictedMax && int64(n)*handshakeBytes > cs.budget.Free() {
-		if !cs.hasSpareDescriptor() {
-			return cs.busy("memory", "no memory for another connection (--memory-limit)")
-		}
-		cs.evictOldest(&cs.awaitingHello)
+	awaiting, spare := cs.awaitingHello.Len(), cs.hasSpareDescriptor()
+	noMemory := awaiting >= evictedMax && int64(awaiting)*handshakeBytes > cs.budget.Free()
+	if noMemory && !spare {
+		return cs.busy("memory", "no memory for another connection (--memory-limit)")
 	}
 	from := remoteAddr(c.netConn().RemoteAddr())
-	e := &connEntry{awaiting: new(list.Element), arrived: time.Now()}
+	e := &connEntry{awaiting: new(list.Element)}
 	if !from.IsLoopback() {
 		e.addr = from
 	}
-	// A connection that can wait as excess evicts no admitted one until it has sent its own Hello.
+	// At a limit, a socket waits as excess if it can, rather than evict another handshake at once.
 	_, sendsHello := c.(*conn)
-	canWait := sendsHello && cs.hasExcessSlot()
-	limit, reason := cs.admit(e, false, !canWait && cs.hasSpareDescriptor())
+	limit, reason := cs.admit(e, false, spare && (!sendsHello || cs.excess >= excessMax-1))
 	switch {
 	case limit == "":
-		e.awaiting = cs.awaitingHello.PushBack(c)
-	case canWait:
-		if cs.excess == excessMax {
-			cs.evictOldest(&cs.undecided)
+		if noMemory && cs.awaitingHello.Len() == awaiting {
+			cs.evict(&cs.awaitingHello, awaiting/2)
 		}
+		e.awaiting = cs.awaitingHello.PushBack(c)
+	case cs.excess >= excessMax || !spare:
+		return cs.busy(limit, reason)
+	case sendsHello:
 		e.excess = true
 		cs.excess++
+		if cs.excess == excessMax { // keep a slot free, or idle sockets would lock sessions out
+			cs.evict(&cs.undecided, cs.undecided.Len()/2)
+		}
 		e.awaiting = cs.undecided.PushBack(c)
-	case sendsHello || !cs.hasSpareDescriptor():
-		return cs.busy(limit, reason)
 	default:
 		limit, reason = cs.admit(e, cs.renewing[from] > 0, true)
 		if limit != "" {
@@ -130,19 +126,6 @@ func (cs *connections) register(c endpoint) *rejection {
 	e.number = cs.accepted
 	cs.entries[c] = e
 	return nil
-}
-
-// hasExcessSlot reports whether another connection can be held as excess, if necessary in place of
-// an idle one. The caller holds cs.mu.
-func (cs *connections) hasExcessSlot() bool {
-	if !cs.hasSpareDescriptor() {
-		return false
-	}
-	if cs.excess < excessMax {
-		return true
-	}
-	oldest := cs.undecided.Front()
-	return oldest != nil && time.Since(cs.entries[oldest.Value.(endpoint)].arrived) >= helloGrace
 }
 
 // admit counts e against its address's limit, or names the limit that it would exceed. At the server's
@@ -157,7 +140,7 @@ func (cs *connections) admit(e *connEntry, returning, mayEvict bool) (limit, rea
 		return "connections_per_address", fmt.Sprintf("the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
 			n, e.addr, limits.ConnectionsPerAddressMax)
 	}
-	if cs.admitted() >= withMargin(limits.ConnectionsMax, returning) && (!mayEvict || !cs.evictOldest(&cs.awaitingHello)) {
+	if cs.admitted() >= withMargin(limits.ConnectionsMax, returning) && (!mayEvict || !cs.evict(&cs.awaitingHello, 0)) {
 		cs.byAddr.Remove(e.addr)
 		return "connections", fmt.Sprintf("connection limit (%d) reached", limits.ConnectionsMax)
 	}
@@ -199,6 +182,12 @@ func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection 
 	return nil
 }
 
+func (cs *connections) isExcess(c endpoint) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.entries[c].excess
+}
+
 // addRenewer records that an etcd connection from addr renews leases, until remove is called.
 func (cs *connections) addRenewer(addr netip.Addr) (remove func()) {
 	cs.mu.Lock()
@@ -234,13 +223,18 @@ func remoteAddr(from net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// evictOldest interrupts the first connection of a queue, and reports whether there was one. The
-// caller holds cs.mu.
-func (cs *connections) evictOldest(queue *list.List) bool {
-	if queue.Len() == 0 {
+// evict interrupts the connection at a position in a queue, and reports whether there was one. A short
+// queue loses its middle one, or clients that arrive faster than they can send a Hello would all evict
+// each other. The caller holds cs.mu.
+func (cs *connections) evict(queue *list.List, position int) bool {
+	if position >= queue.Len() {
 		return false
 	}
-	c := queue.Remove(queue.Front()).(endpoint)
+	victim := queue.Front()
+	for range position {
+		victim = victim.Next()
+	}
+	c := queue.Remove(victim).(endpoint)
 	e := cs.entries[c]
 	if e.excess {
 		e.excess, e.addr = false, netip.Addr{} // its address was never charged

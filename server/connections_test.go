@@ -78,12 +78,19 @@ func TestConnectionsEvictOldestWithoutHello(t *testing.T) {
 
 func TestConnectionsBoundPendingEvictions(t *testing.T) {
 	cs := newConnections(testEnv(Config{ConnectionsMax: 1}))
-	for range 1 + evictedMax {
-		registerFrom(t, cs, "::1", wire.CodeOK)
+	idle := func() *rejection { return cs.register(&conn{socket: &idleSocket{ip: "::1"}}) }
+	for i := range 1 + evictedMax {
+		if r := idle(); r != nil {
+			t.Fatalf("socket %d: %s", i, r.detail)
+		}
 	}
-	registerFrom(t, cs, "::1", wire.CodeBusy)
+	if idle() == nil {
+		t.Error("a socket was accepted without a spare descriptor")
+	}
 	cs.unregister(cs.all()[0])
-	registerFrom(t, cs, "::1", wire.CodeOK)
+	if r := idle(); r != nil {
+		t.Error(r.detail)
+	}
 }
 
 func TestConnectionsLimitPerAddress(t *testing.T) {
@@ -233,9 +240,6 @@ func TestSessionReturnsPastIdleSockets(t *testing.T) {
 				}
 				synctest.Wait()
 			}
-			if !hello {
-				time.Sleep(helloGrace) // virtual time
-			}
 			next := &juteclient.Client{Session: first.Session, Password: first.Password}
 			reconnect(t, s, next)
 			do(t, next, jute.Request{Op: jute.OpExists, Path: "/"}, jute.CodeOK)
@@ -270,8 +274,8 @@ func TestConnectionsAdmitSessionsDuringStorm(t *testing.T) {
 					admitted++
 				}
 			}
-			if admitted < excessMax {
-				t.Errorf("%d sessions were admitted, want at least %d", admitted, excessMax)
+			if admitted < excessMax/2 {
+				t.Errorf("%d sessions were admitted, want at least %d", admitted, excessMax/2)
 			}
 		})
 	}
@@ -288,11 +292,8 @@ func TestConnectionsEvictExcessWithoutRefundingItsAddress(t *testing.T) {
 	for range excessMax {
 		cs.register(&conn{socket: &idleSocket{ip: "192.0.2.1"}})
 	}
-	oldest := cs.all()[1]
-	cs.entries[oldest].arrived = time.Now().Add(-helloGrace)
-	cs.register(&conn{socket: &idleSocket{ip: "192.0.2.1"}})
-	if cs.helloArrived(oldest) {
-		t.Error("the oldest excess connection was not evicted")
+	if cs.helloArrived(cs.all()[excessMax/2]) {
+		t.Error("the middle excess connection was not evicted")
 	}
 	for _, c := range cs.all()[1:] {
 		cs.unregister(c)

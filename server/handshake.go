@@ -93,7 +93,6 @@ func (c *conn) handshake() bool {
 func (c *conn) checkExcess() bool {
 	r := c.conns.checkExcess(c, c.returningSession())
 	if r != nil {
-		c.lingers.Store(false) // a returning session may need its slot
 		c.disconnect(r.code, r.detail)
 	}
 	return r == nil

@@ -235,6 +235,9 @@ func (c *conn) writeLoop() {
 
 // hangUp closes the socket. A lingering socket is only half-closed, and run closes it.
 func (c *conn) hangUp() {
+	if c.lingers.Load() && c.conns.isExcess(c) {
+		c.lingers.Store(false) // a returning session may need its slot
+	}
 	if socket, ok := c.socket.(interface{ CloseWrite() error }); ok && c.lingers.Load() {
 		_ = socket.CloseWrite() // on failure, the next read fails too
 		_ = c.socket.SetReadDeadline(time.Now().Add(lingerTimeout))
