@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/grpc"
@@ -92,6 +93,7 @@ func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 	)))
 	defer cancel()
 	s := newJSONStream(ctx, w, r.Body, r.ContentLength)
+	s.encoders = p.encoders
 	_ = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)) // on failure, so does the read
 	s.multiplexed = r.ProtoMajor == 2
 	route, known := p.routes[olderPaths.Replace(r.URL.Path)]
@@ -132,6 +134,7 @@ type jsonStream struct {
 	ctx               context.Context
 	w                 http.ResponseWriter
 	control           *http.ResponseController
+	encoders          encoders
 	streaming, sent   bool
 	multiplexed       bool                // other requests share the connection
 	response          backend.Reservation // like [conn].response, if multiplexed
@@ -257,18 +260,28 @@ func (s *jsonStream) SendMsg(m any) error {
 		m, *response = r.message, r.Reservation
 		defer func() { *response = nil }()
 	}
-	spaced, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(messageOf(m))
+	text, err := s.encode(m)
 	if err != nil {
 		return err
+	}
+	return s.write(text)
+}
+
+func (s *jsonStream) encode(m any) ([]byte, error) {
+	if r, ok := m.(*pb.WatchResponse); ok {
+		release := s.encoders.acquire(len(r.Events))
+		defer release()
+	}
+	spaced, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(messageOf(m))
+	if err != nil {
+		return nil, err
 	}
 	if s.streaming {
 		spaced = fmt.Appendf(nil, `{"result":%s}`, spaced)
 	}
 	var text bytes.Buffer // protojson adds random spaces
-	if err := json.Compact(&text, spaced); err != nil {
-		return err
-	}
-	return s.write(text.Bytes())
+	err = json.Compact(&text, spaced)
+	return text.Bytes(), err
 }
 
 // write sends one message. In a stream that is one line, and one chunk, which some clients rely on.

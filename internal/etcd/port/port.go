@@ -51,12 +51,14 @@ type Port struct {
 	cancel         context.CancelFunc
 	serving        sync.WaitGroup
 
-	urls sync.Map // member ID to its last known client URL
+	encoders encoders
+	urls     sync.Map // member ID to its last known client URL
 }
 
 // Serve serves the etcd port of s until Close.
 func Serve(s backend.Server, logger zerolog.Logger) *Port {
 	p := &Port{server: s, log: logger, grpcIn: newHandoff(), httpIn: newHandoff(), routes: map[string]route{}, methods: map[string]route{}}
+	p.encoders = newEncoders()
 	p.closing, p.cancel = context.WithCancel(context.Background())
 	p.grpc = grpc.NewServer(
 		grpc.ForceServerCodecV2(newCodec()), grpc.MaxHeaderListSize(16<<10),

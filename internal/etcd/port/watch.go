@@ -255,7 +255,7 @@ func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Ba
 	if err != nil {
 		return err
 	}
-	events := watcher.eventsOf(b)
+	events := watcher.eventsOf(b, w.encoders)
 	if len(events) == 0 && reservation != nil {
 		reservation.Release()
 	}
@@ -296,7 +296,9 @@ func fragmentLength(events []*mvccpb.Event) int {
 	return len(events)
 }
 
-func (w *watcher) eventsOf(b *kv.Batch) (events []*mvccpb.Event) {
+func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event) {
+	release := limit.acquire(len(b.Events))
+	defer release()
 	var before map[string]kv.Event // by path: the first event of the latest revision
 	if w.PrevKv && len(b.Events) > 1 {
 		before = map[string]kv.Event{}
