@@ -28,6 +28,8 @@ type applyTargets struct {
 	audit     *auditor
 	meter     *meter
 	scheduler *tenant.Scheduler
+
+	memoryTight func() bool
 }
 
 // waiter is the connection that awaits the result of a command, or zero.
@@ -145,6 +147,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.lease.forget(e.Session)
 		if c := r.conns.bound(e.Session); c != nil {
 			c.reportSessionRefusal(e)
+			c.flushResults()
 			c.goodbye(e.Code, e.Detail)
 			r.touch(c)
 		}
@@ -196,6 +199,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 func (r *replica) moved(e *state.Effect, to *conn) {
 	if c := r.conns.bound(e.Session); c != nil {
 		if _, attempt := c.session(); attempt != e.Attempt || to != nil && to != c {
+			c.flushResults()
 			c.sessionMoved(fmt.Sprintf("the session has moved to another connection, on server %d", e.Server))
 			r.touch(c)
 		}

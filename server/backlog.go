@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -23,16 +24,21 @@ const (
 	// backlog slows the log down to the rate of delivery.
 	backlogWeightMax = 1 << 20
 
+	// backlogShare divides the longest such pause. The backlog can grow to as many bursts.
+	backlogShare = 16
+
 	// sharedBlocksMax bounds the event blocks that are kept for connections whose turn is yet to come.
 	sharedBlocksMax = 64
 )
 
 // backlog delivers the events in [watch.Backlog], in short turns under the shared state lock.
 type backlog struct {
-	weight  atomic.Int64  // a copy of [watch.Backlog.Weight], stored under the watch table's lock
-	wake    chan struct{} // capacity 1: there may be events
-	readers chan struct{} // capacity 1: a connection's reader is taking a turn
-	streams turnQueue     // of etcd streams, whose long turns readers must not wait for
+	weight atomic.Int64  // a copy of [watch.Backlog.Weight], stored under the watch table's lock
+	wake   chan struct{} // capacity 1: there may be events
+	urgent chan struct{} // capacity 1: a connection whose responses wait is taking an extra turn
+
+	// etcd streams with much to collect queue separately, so that lock waiters overtake a burst.
+	shortPolls, longPolls turnQueue
 
 	mu     sync.Mutex // taken after caller.mu, and before any other lock
 	shared sharedEvents
@@ -40,7 +46,10 @@ type backlog struct {
 }
 
 func newBacklog() *backlog {
-	return &backlog{wake: make(chan struct{}, 1), readers: make(chan struct{}, 1), streams: newTurnQueue(), shared: sharedEvents{}}
+	return &backlog{
+		wake: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
+		shortPolls: newTurnQueue(), longPolls: newTurnQueue(), shared: sharedEvents{},
+	}
 }
 
 // deliverBacklog gives the connections their turns until ctx is canceled.
@@ -67,9 +76,17 @@ func (r *replica) nextTurn() (served bool) {
 }
 
 // boundBacklog follows an Apply that found the backlog at the given weight. One burst may have any
-// size, but a backlog that is already too long cannot grow.
+// size. If the backlog was already too long, the log waits for as many deliveries as it has added, but
+// for no more than a share of the backlog while there is memory to let that grow.
 func (r *replica) boundBacklog(before int64) {
-	for before > backlogWeightMax && r.watches.backlog.weight.Load() > before && r.nextTurn() {
+	if before <= backlogWeightMax {
+		return
+	}
+	weight, goal := &r.watches.backlog.weight, before
+	if now := weight.Load(); !r.memoryTight() {
+		goal = max(goal, now-now/backlogShare)
+	}
+	for weight.Load() > goal && r.nextTurn() {
 	}
 }
 
@@ -94,19 +111,6 @@ func (c *conn) takeTurn() {
 	c.wakeWriter()
 }
 
-// awaitPostponed sends c the events that are postponed now, so that the next response does not have to
-// while it blocks Apply. Readers take turns, because Apply waits for all that hold the state lock.
-func (c *conn) awaitPostponed() {
-	b := c.watches.backlog
-	for now := c.replica.zxid(); c.deliveredZxid() < now; {
-		c.backpressured.Store(true)
-		b.readers <- struct{}{}
-		c.takeTurn()
-		<-b.readers
-		c.backpressured.Store(false)
-	}
-}
-
 // appendPostponed appends all postponed events. It must be called before a result is appended, or an
 // event that is not from [watch.Table.Fire]. The caller holds the state lock and c.mu.
 func (c *conn) appendPostponed() {
@@ -128,9 +132,11 @@ func (c *conn) appendSomePostponed() (more bool) {
 		}
 	})
 	for i := 0; i < taken && !c.closing; i++ {
+		c.releaseResults(b.buffer[i].Event.Zxid)
 		visible.Update(c.access(), c.replica.locked().Tree(), &b.buffer[i])
 		c.appendVisible(b.buffer[i], b.shared)
 	}
+	c.releaseResults(c.nextPostponed())
 	clear(b.buffer[:taken])
 	if len(b.shared) > sharedBlocksMax || b.weight.Load() == 0 {
 		clear(b.shared)
@@ -146,12 +152,21 @@ func (c *conn) appendSomePostponed() (more bool) {
 // zxid of any response for that. The result is only a hint unless the caller holds c.mu.
 func (c *conn) deliveredZxid() znode.Zxid {
 	zxid := c.replica.zxid() // first, because Apply publishes it after postponing its events
+	return min(zxid, c.nextPostponed()-1)
+}
+
+// nonePostponed is later than every transaction.
+const nonePostponed znode.Zxid = math.MaxUint64
+
+// nextPostponed returns the zxid of c's oldest postponed event, or nonePostponed.
+func (c *conn) nextPostponed() znode.Zxid {
+	next := nonePostponed
 	if c.watches.backlog.weight.Load() > 0 {
 		c.watches.with(func(t *watch.Table[*caller]) {
 			if oldest, behind := t.Backlog.Oldest(&c.caller); behind {
-				zxid = min(zxid, oldest-1)
+				next = oldest
 			}
 		})
 	}
-	return zxid
+	return next
 }

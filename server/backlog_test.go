@@ -64,6 +64,97 @@ func TestPostponedEventsPrecedeWhatFollowsThem(t *testing.T) {
 	})
 }
 
+// watchBigTree creates a subtree of nodes whose deletion is mostly postponed, and has p watch it.
+func watchBigTree(p *peer, id wire.WatchID, path string) (deletion wire.Request, nodes int) {
+	p.done(create(path))
+	for batch := range 8 {
+		fill := wire.Request{Kind: wire.Multi}
+		for i := range promptEventsMax / 4 {
+			fill.Ops = append(fill.Ops, znode.Op{Kind: znode.OpCreate, Path: fmt.Sprint(path, "/", batch, "-", i)})
+		}
+		p.done(fill)
+	}
+	p.done(watchNow(id, wire.Recursive, path, 0))
+	return wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpDeleteTree, Path: path}}}, 2*promptEventsMax + 1
+}
+
+func TestResponsesAwaitEventsWithoutDelayingApplyOrPings(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		p := open(t, s)
+		deletion, nodes := watchBigTree(p, 1, "/big")
+		eventsBeforeResponse := func() (events int) {
+			for p.frame().Event.Watch != 0 {
+				events++
+			}
+			return events
+		}
+		suspendTurns(s)
+		s.watches.backlog.urgent <- struct{}{}
+		p.ask(deletion)
+		p.ask(create("/big"))
+		p.ask(get("/big", wire.Linearizable, false))
+		open(t, s).done(create("/unrelated"))
+		p.ask(wire.Request{Kind: wire.Ping})
+		got := []int{eventsBeforeResponse()}
+		<-s.watches.backlog.urgent
+		for range 3 {
+			got = append(got, eventsBeforeResponse())
+		}
+		if want := []int{promptEventsMax, nodes - promptEventsMax, 1, 0}; !slices.Equal(got, want) {
+			t.Errorf("the pong, both results and the read follow %v events, want %v", got, want)
+		}
+	})
+}
+
+func TestHeldResultPrecedesEndOfSession(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		p := open(t, s)
+		deletion, nodes := watchBigTree(p, 1, "/big")
+		suspendTurns(s)
+		s.watches.backlog.urgent <- struct{}{}
+		defer func() { <-s.watches.backlog.urgent }()
+		p.ask(deletion)
+		p.ask(wire.Request{Kind: wire.CloseSession})
+		for i := range nodes + 2 {
+			if f := p.frame(); f.Code != wire.CodeOK || (f.Event.Watch != 0) != (i < nodes) {
+				t.Fatalf("frame %d is %+v, want %d events and two results", i, f, nodes)
+			}
+		}
+	})
+}
+
+func TestSecondBurstWaitsForAShareOfTheBacklog(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		writer, watcher := open(t, s), open(t, s)
+		writer.done(create("/large"))
+		watcher.done(watchNow(1, wire.Recursive, "/large", 0))
+		deletion, _ := watchBigTree(watcher, 2, "/big")
+		suspendTurns(s)
+		writer.done(deletion)
+		// Each event weighs as much as its values.
+		burst := wire.Request{Kind: wire.Multi, Ops: slices.Repeat([]znode.Op{{Kind: znode.OpSet, Path: "/large", Data: make([]byte, 900)}}, 1000)}
+		weight := func() int64 {
+			writer.done(burst)
+			synctest.Wait()
+			return s.watches.backlog.weight.Load()
+		}
+		for range 40 {
+			open(t, s).done(watchNow(1, wire.Recursive, "/large", 0))
+		}
+		first, second := weight(), weight()
+		if first <= backlogWeightMax || second < first*3/2 || second > 2*first-first/backlogShare {
+			t.Errorf("the backlog weighs %d after one burst and %d after two", first, second)
+		}
+		s.replica.update(func() { s.replica.memoryTight = func() bool { return true } })
+		if third := weight(); third > second {
+			t.Errorf("the backlog grew from %d to %d although memory is tight", second, third)
+		}
+	})
+}
+
 // suspendTurns makes events stay postponed until a response must follow them.
 func suspendTurns(s *Server) (resume func()) {
 	synctest.Wait()

@@ -59,7 +59,7 @@ func (c *conn) drawOnClaim() {
 // The caller holds c.mu.
 func (c *conn) settle() {
 	c.holder.Set(budget.Input, c.queue.len()*requestOverheadBytes+c.queue.bytes*budget.RequestCopies)
-	c.holder.Set(budget.Output, footprint(c.out, c.splices)+c.send.bytes+c.queue.promised)
+	c.holder.Set(budget.Output, footprint(c.out, c.splices)+c.send.bytes+c.queue.promised+c.eventWait.bytes)
 	if c.holder.Evicted() {
 		// A goodbye could be mistaken for the rest of a partly sent frame.
 		c.closeLocked()

@@ -94,6 +94,7 @@ type conn struct {
 	send            sender
 	queue           queue
 	barrier         barrierState
+	eventWait       eventWait
 	replay          *watch.Replay[*caller] // of a partly served AddWatches
 	withheld        []wire.Event           // hidden events whose one-shot watches must be rearmed
 	stalled         bool                   // queued reads are waiting for resume
@@ -266,7 +267,7 @@ func (c *conn) session() (session.ID, session.Attempt) {
 func (c *conn) queued() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.queue.len()
+	return c.queue.len() + len(c.eventWait.results)
 }
 
 // hasReadBeforeWrite reports whether a queued read precedes a queued write.

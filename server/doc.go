@@ -26,7 +26,7 @@
 //   - Wiring: server, config, env, listen, inprocess, localconn, limits.
 //   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
 //   - Connections: endpoint, conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
-//     send, splice, budget, watches, events, backlog; protocol, with native and zookeeper*.
+//     send, splice, budget, watches, events, backlog, eventwait; protocol, with native and zookeeper*.
 //   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdhome, etcdmemory,
 //     etcdpromotions, etcdwatch.
 //   - Identity: caller, identity, loginpolicy, authenticator, openaccess, audit, tenants. Package
@@ -61,7 +61,7 @@
 // full and eventually disconnects it, but never drops an event.
 //
 // After some events, Apply postpones the rest, and any later ones for the same connections. These get
-// them in turns, and at the latest just before their next result. Pongs and rejections do not wait,
+// them in turns, and their responses wait behind them: see eventWait. Pongs do not wait,
 // and carry the zxid up to which the connection has all events.
 //
 // # Logins

@@ -135,11 +135,14 @@ func (s *etcdStream) remove(w *kv.Watch, class watchClass) {
 	delete(s.placeholders, w)
 }
 
-// Poll queues a stream that has much to collect. Others, such as lock waiters, overtake a burst that
-// does not concern them.
+// inTurn returns a [readFunc] that waits in q.
+func (s *etcdStream) inTurn(q turnQueue) readFunc {
+	return func(f func(*store)) { q.do(s.client.replica.read, f) }
+}
+
 func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
-	read, far := s.client.replica.read, false
-	err = s.view(read, func(v *kv.View) *znode.Error {
+	backlog, far := s.client.watches.backlog, false
+	err = s.view(s.inTurn(backlog.shortPolls), func(v *kv.View) *znode.Error {
 		far = s.stream.FarBehind(v)
 		if !far {
 			batches = s.stream.Poll(v)
@@ -147,8 +150,7 @@ func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
 		return nil
 	})
 	if far {
-		inTurn := func(f func(*store)) { s.client.watches.backlog.streams.do(read, f) }
-		err = s.view(inTurn, func(v *kv.View) *znode.Error {
+		err = s.view(s.inTurn(backlog.longPolls), func(v *kv.View) *znode.Error {
 			batches = s.stream.Poll(v)
 			return nil
 		})

@@ -4,6 +4,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // pending is a request that awaits its response. Responses are sent in request order.
@@ -17,6 +18,8 @@ type pending struct {
 	rejection *rejection
 	identity  *access.Identity // if not nil, the write replaces the client's identity
 	scheduled bool             // the write goes through the scheduler
+	final     bool             // the write closes the session
+	readyAt   znode.Zxid       // when only postponed events kept the read from being served; 0 until then
 	form      responseForm
 	subject   subject
 }

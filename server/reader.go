@@ -111,7 +111,7 @@ func (c *conn) resetIdleTimeout() bool {
 // canQueue reports whether c may accept another request. It may have only one while the server
 // is overloaded or its namespace has used up its memory. The caller holds c.mu.
 func (c *conn) canQueue() bool {
-	return c.queue.len() < pendingMax && c.queue.bytes < pendingBytesMax && c.outSpace() > 0 &&
+	return c.queue.len() < pendingMax && c.queue.bytes < pendingBytesMax && c.outSpace() > c.eventWait.bytes &&
 		(c.queue.len() == 0 || !c.work.OneByOne() && c.holder.Fits(budget.Input, 0))
 }
 
@@ -139,7 +139,6 @@ func (c *conn) waitUntil(ready func() bool) bool {
 // handleRead serves a read immediately if nothing is queued and it needs no barrier. Otherwise it
 // queues the read, which counts as the given number of bytes.
 func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open bool) {
-	c.awaitPostponed()
 	switch {
 	case req.Level != wire.AtLeast:
 		req.AtLeast = 0
@@ -152,13 +151,13 @@ func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open
 	if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {
 		// Retake the locks in order. The queue stays empty, because only the reader adds to it.
 		c.mu.Unlock()
-		c.replica.read(func(*store) {
+		c.replica.read(func(st *store) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if open = !c.closing; !open {
 				return
 			}
-			if !c.reserveResponse(req) {
+			if c.awaitsEvents(st.Zxid()) || !c.reserveResponse(req) {
 				c.enqueue(req, form, bytes)
 			} else if code, complete := c.respond(req.Xid, req, form); complete {
 				subject := c.subjectOf(req)
@@ -216,7 +215,7 @@ func (c *conn) handleRejected(p pending, code wire.Code, detail string) bool {
 		return false
 	}
 	p.bytes, p.rejection, p.subject = len(detail), &rejection{code: code, detail: detail}, c.subjectOf(c.request)
-	if c.queue.len() == 0 {
+	if c.queue.len() == 0 && len(c.eventWait.results) == 0 {
 		c.protocol.appendRejection(p.xid, p.rejection, p.form)
 		c.meter.served(&c.caller, &p.subject, code)
 		c.wakeIfLarge()

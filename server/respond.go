@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -17,17 +19,21 @@ func (c *conn) resume() {
 }
 
 // respondReady serves reads from the front of the queue until it reaches a write or a read that
-// needs a barrier or memory, or out is full. In Apply it also stops at expensive reads. The caller
-// holds the state lock and c.mu.
-func (c *conn) respondReady(inApply bool) {
+// needs a barrier, memory or postponed events, or out is full. If others are waiting for the caller,
+// as for Apply, it also stops at expensive reads. The caller holds the state lock and c.mu.
+func (c *conn) respondReady(othersWait bool) {
 	c.stalled = false
 	for !c.closing {
 		p := c.queue.front()
 		if p == nil || p.isWrite() || p.read != nil && p.read.Level == wire.Linearizable && p.position > c.barrier.confirmed {
 			return
 		}
+		p.readyAt = cmp.Or(p.readyAt, c.replica.locked().Zxid()) // later events must not starve it
+		if c.awaitsEvents(p.readyAt) {
+			return
+		}
 		expensive := p.expensive()
-		if c.stalled = c.outSpace() <= 0 || expensive && inApply; c.stalled || !c.reserveResponse(p.read) {
+		if c.stalled = c.outSpace() <= 0 || expensive && othersWait; c.stalled || !c.reserveResponse(p.read) {
 			return
 		}
 		if c.stalled = !c.respondFront(p) || expensive; c.stalled {
@@ -47,7 +53,10 @@ func (c *conn) respondBeforeWrite() {
 		if p == nil || p.isWrite() {
 			return
 		}
-		c.respondFront(p)
+		c.appendPostponed() // even a rejection must follow the held results
+		if !c.closing {
+			c.respondFront(p)
+		}
 	}
 }
 
@@ -77,15 +86,19 @@ func (c *conn) respondFront(front *pending) bool {
 func (c *conn) respondWrite(e *state.Effect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.appendPostponed()
 	p := c.queue.front()
+	if p != nil && (p.final || p.identity != nil || p.rejection != nil) { // its result may close c
+		c.appendPostponed()
+	}
 	if c.closing || p == nil {
 		return
 	}
 	if p.rejection == nil && p.identity == nil { // reported already, or when the session ends
 		c.reportWriteRefusal(e)
 	}
+	mark := len(c.out)
 	c.protocol.appendWriteResult(p, e)
+	c.holdResult(mark)
 	c.meter.applied(c, p, e)
 	if c.closing { // closing has emptied the queue
 		return

@@ -89,7 +89,7 @@ func TestEtcdStreamAwaitsTurnOnlyForBurst(t *testing.T) {
 			return done
 		}
 		var polled <-chan struct{}
-		s.watches.backlog.streams.do(func(f func(*store)) { f(nil) }, func(*store) {
+		s.watches.backlog.longPolls.do(func(f func(*store)) { f(nil) }, func(*store) {
 			polled = poll(busy, len(burst.Then))
 			if isClosed(polled) {
 				t.Error("a burst was collected during another stream's turn")

@@ -37,7 +37,6 @@ type proposal struct {
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
 // false if c is closing.
 func (c *conn) handleWrite(p pending, body []byte) bool {
-	c.awaitPostponed()
 	c.mu.Lock()
 	if c.queue.reads > readsBeforeWriteMax || c.queue.reads > 0 && c.queue.lastBulky > c.queue.estimated {
 		c.mu.Unlock()
@@ -60,6 +59,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	} else if w.cost = max(proposer.Cost(c.request.Ops), proposer.Cost(c.request.Else)); w.cost == proposer.TreeCost {
 		p.dataBytes = wire.DataMax
 	}
+	p.final = c.request.Kind == wire.CloseSession
 	p.scheduled = c.scheduler.Applies(&c.scheduled)
 	c.queue.push(p)
 	c.queue.promised = c.queue.replies
@@ -82,6 +82,9 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 // canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The
 // caller holds c.mu.
 func (c *conn) canQueueWrite() bool {
+	if c.queue.reads > 0 && c.nextPostponed() != nonePostponed {
+		return false // Apply would have to serve the reads, and deliver the events before them
+	}
 	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax) &&
 		(c.queue.replies < outKeepBytes || c.holder.Fits(budget.Output, c.queue.replies-c.queue.promised))
 }

@@ -58,6 +58,10 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(b *Backlog[W]) addOneShot(w W, e *queuedEvent)", "true",
 	},
 	{
+		"result held behind events", "server/eventwait.go",
+		"(c *conn) releaseResults(next znode.Zxid)", "len(c.eventWait.results) > 0",
+	},
+	{
 		"quiet subtree resumed", "server/internal/native/quiet.go", quietSkip,
 		beyondHistory + "q.subtreeUnchanged(path, since, q.state.Zxid())",
 	},

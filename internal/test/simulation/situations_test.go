@@ -23,7 +23,7 @@ var serverSituations = []string{
 	"late attach of a detached session", "keyed write replayed", "expired key reused", "quota exceeded",
 	"etcd operations", "etcd events", "etcd watch compacted", "etcd lease expired", "etcd locks won",
 	"etcd watch canceled", "etcd progress notified", "ZooKeeper multis", "ZooKeeper deletes", "increments", "stale read misses a write",
-	"quiet subtree resumed", "subtree resumed at the history's start", "one-shot event postponed",
+	"quiet subtree resumed", "subtree resumed at the history's start", "one-shot event postponed", "result held behind events",
 	"recovered from a survivor", "survivor has writes past its commit index", "former member refused",
 }
 
