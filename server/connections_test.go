@@ -153,7 +153,7 @@ func TestConnectionsBoundReturningSessions(t *testing.T) {
 		returned := 0
 		for id := session.ID(1); id <= limit; id++ {
 			c := &conn{socket: &idleSocket{ip: "::1"}}
-			if cs.register(c) == nil && cs.checkExcess(c, id) == nil {
+			if cs.register(c) == nil && cs.helloArrived(c) && cs.checkExcess(c, id) == nil {
 				cs.bind(c, id)
 				returned++
 			}
