@@ -9,7 +9,7 @@ import (
 
 func TestBaselineIsComparedButNotPublished(t *testing.T) {
 	j := new(journal)
-	for system, rate := range map[string]float64{ours: 600, baseline: 400, "ZooKeeper": 200} {
+	for system, rate := range map[string]float64{ours: 600, baseline: 400, "ZooKeeper": 200, "etcd": 100} {
 		j.records = append(j.records, record{System: system, Row: "get-64", Result: load.Result{Target: system, PerSecond: rate}})
 	}
 	j.records = append(j.records, record{System: baseline, Row: "set-64", Error: "timeout"})
