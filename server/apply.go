@@ -213,6 +213,7 @@ func (r *replica) moved(e *state.Effect, to *conn) {
 // closeSessions closes every connection that has a session.
 func (r *replica) closeSessions(code wire.Code, detail string) {
 	for _, c := range r.conns.allBound() {
+		c.flushResults()
 		c.goodbye(code, detail)
 		r.touch(c)
 	}
@@ -224,6 +225,9 @@ func (r *replica) closeRevoked() {
 		return
 	}
 	for _, revoked := range r.auth.revoked(r.st.users()) {
+		if c, ok := revoked.caller.endpoint.(*conn); ok {
+			c.flushResults()
+		}
 		revoked.caller.endpoint.disconnect(state.RefusalOf(revoked.reason))
 	}
 }

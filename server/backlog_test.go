@@ -107,22 +107,30 @@ func TestResponsesAwaitEventsWithoutDelayingApplyOrPings(t *testing.T) {
 	})
 }
 
-func TestHeldResultPrecedesEndOfSession(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t)
-		p := open(t, s)
-		deletion, nodes := watchBigTree(p, 1, "/big")
-		suspendTurns(s)
-		s.watches.backlog.urgent <- struct{}{}
-		defer func() { <-s.watches.backlog.urgent }()
-		p.ask(deletion)
-		p.ask(wire.Request{Kind: wire.CloseSession})
-		for i := range nodes + 2 {
-			if f := p.frame(); f.Code != wire.CodeOK || (f.Event.Watch != 0) != (i < nodes) {
-				t.Fatalf("frame %d is %+v, want %d events and two results", i, f, nodes)
+func TestHeldResultPrecedesClose(t *testing.T) {
+	for name, end := range map[string]func(*Server, *peer){
+		"by the client": func(_ *Server, p *peer) { p.ask(wire.Request{Kind: wire.CloseSession}) },
+		"by the state": func(s *Server, _ *peer) {
+			s.replica.update(func() { s.replica.closeSessions(wire.CodeNoLease, "") })
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			s := startOne(t)
+			p := open(t, s)
+			deletion, nodes := watchBigTree(p, 1, "/big")
+			suspendTurns(s)
+			s.watches.backlog.urgent <- struct{}{}
+			defer func() { <-s.watches.backlog.urgent }()
+			p.ask(deletion)
+			p.frame() // the deletion has been applied
+			end(s, p)
+			for i := 1; i <= nodes; i++ {
+				if f := p.frame(); f.Code != wire.CodeOK || (f.Event.Watch != 0) != (i < nodes) {
+					t.Fatalf("frame %d is %+v, want %d events and the result", i, f, nodes)
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestSecondBurstWaitsForAShareOfTheBacklog(t *testing.T) {

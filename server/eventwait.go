@@ -80,12 +80,11 @@ func (c *conn) releaseResults(next znode.Zxid) {
 	}
 }
 
-// flushResults appends all held results before c may lose its session, after which the client could not
-// ask for them. The caller holds the state lock.
+// flushResults appends all held results before the state closes c, after which the client may be
+// unable to ask for them. The caller holds the state lock.
 func (c *conn) flushResults() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.eventWait.results) > 0 {
-		c.appendPostponed()
+	for len(c.eventWait.results) > 0 && !c.closing && c.appendSomePostponed() {
 	}
 }

@@ -78,6 +78,9 @@ func (r *replica) publishStandby() {
 	phase := r.st.Migration().Phase
 	standby := !phase.Serves() || phase == migration.None && r.config.ZooKeeper.TakeOver
 	if !r.published.standby.Swap(standby) && standby {
+		for _, c := range r.conns.allBound() {
+			c.flushResults()
+		}
 		for _, c := range r.conns.all() {
 			c.disconnect(wire.CodeBusy, standbyDetail)
 		}

@@ -111,7 +111,8 @@ func (c *conn) resetIdleTimeout() bool {
 // canQueue reports whether c may accept another request. It may have only one while the server
 // is overloaded or its namespace has used up its memory. The caller holds c.mu.
 func (c *conn) canQueue() bool {
-	return c.queue.len() < pendingMax && c.queue.bytes < pendingBytesMax && c.outSpace() > c.eventWait.bytes &&
+	return c.queue.len()+len(c.eventWait.results) < pendingMax &&
+		c.queue.bytes < pendingBytesMax && c.outSpace() > c.eventWait.bytes &&
 		(c.queue.len() == 0 || !c.work.OneByOne() && c.holder.Fits(budget.Input, 0))
 }
 

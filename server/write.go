@@ -82,7 +82,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 // canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The
 // caller holds c.mu.
 func (c *conn) canQueueWrite() bool {
-	if c.queue.reads > 0 && c.nextPostponed() != nonePostponed {
+	if c.queue.reads > 0 && !c.reserved && c.nextPostponed() != nonePostponed {
 		return false // Apply would have to serve the reads, and deliver the events before them
 	}
 	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax) &&
