@@ -4,6 +4,7 @@
 //	make bench-peers                       builds what it needs and runs it, from the root of the project
 //	coxpeers --only set-1,get-64           measures some rows
 //	coxpeers --baseline old/coxswain       also compares with another build
+//	coxpeers --only crash --all-rounds     repeats a slow row too
 //	coxpeers --continue                    goes on where an interrupted run has ended
 //	coxpeers --render                      writes the report again and measures nothing
 //
