@@ -94,12 +94,13 @@ class Runner:
         call = _Call(work)
         self._calls.add(call)
         try:
-            self._submit(call)
+            self._check_usable()
         except BaseException:
             self._calls.discard(call)
             work.close()
             raise
-        try:
+        try:  # from here on the loop may be running the work, so only the loop may end it
+            self._submit(call)
             call.done.wait()
         except BaseException:  # such as KeyboardInterrupt or gevent.Timeout
             with suppress(RuntimeError):  # the loop is closed
@@ -140,16 +141,21 @@ class Runner:
 
         self.run(drain())
 
-    def _submit(self, call: _Call) -> None:
+    def _check_usable(self) -> None:
         if os.getpid() != self._pid:
             raise Closed("holds, watches and registrations stay with the parent process after a fork")
         if self._stopped or sys.is_finalizing():  # the thread can no longer run
             raise Closed("the client is closed")
         if asyncio._get_running_loop() is self._loop:
             raise RuntimeError("a state listener must not call the client; hand the work to another thread")
+
+    def _submit(self, call: _Call) -> None:
         try:
             self._loop.call_soon_threadsafe(self._begin, call)
         except RuntimeError:
+            if not self._loop.is_closed():  # a signal handler has raised it
+                raise
+            call.work.close()
             raise Closed("the client is closed") from None
 
     def _begin(self, call: _Call) -> None:
@@ -159,6 +165,9 @@ class Runner:
     def _cancel(self, call: _Call) -> None:
         if call.task:
             self._loop.call_soon(call.task.cancel)  # after its first step, so that it can clean up
+        else:
+            self._calls.discard(call)
+            call.work.close()
 
     async def _complete(self, call: _Call) -> None:
         try:

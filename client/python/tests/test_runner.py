@@ -1,0 +1,33 @@
+import asyncio
+import queue
+import threading
+from typing import Any
+
+import pytest
+
+from coxswain._runner import Runner
+
+
+def test_signal_just_after_submission_cancels_the_work(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def work() -> None:
+        try:
+            asyncio.get_running_loop().call_soon(waiting.set)
+            await asyncio.Event().wait()
+        except BaseException as e:
+            endings.put(e)
+            raise
+
+    def interrupted(*args: Any) -> None:
+        monkeypatch.undo()
+        runner._loop.call_soon_threadsafe(*args)
+        assert waiting.wait(10)
+        raise KeyboardInterrupt
+
+    endings: queue.Queue[BaseException] = queue.Queue()
+    runner, waiting = Runner(), threading.Event()
+    runner.start()
+    monkeypatch.setattr(runner._loop, "call_soon_threadsafe", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        runner.run(work())
+    assert isinstance(endings.get(timeout=10), asyncio.CancelledError)
+    runner.stop()
