@@ -24,12 +24,13 @@ func TestTheSilentMakeRoom(t *testing.T) {
 		const places = 10
 		s := startOne(t, func(c *Config) { c.ConnectionsMax = places })
 		var silent, excess []*peer
-		for i := range 3 * places {
-			if i == places {
-				for range excessMax - 1 { // these wait beyond the limit, and evict nobody
-					excess = append(excess, connect(t, s))
-				}
-			}
+		for range places {
+			silent = append(silent, connect(t, s))
+		}
+		for range excessMax - 1 { // eviction starts once the excess slots are full
+			excess = append(excess, connect(t, s))
+		}
+		for range 2 * places {
 			silent = append(silent, connect(t, s))
 		}
 		for i, p := range silent[:2*places] {

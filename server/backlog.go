@@ -24,7 +24,8 @@ const (
 	// backlog slows the log down to the rate of delivery.
 	backlogWeightMax = 1 << 20
 
-	// backlogShare divides the longest such pause. The backlog can grow to as many bursts.
+	// One such pause delivers at most 1/backlogShare of the backlog, which can therefore grow to
+	// backlogShare bursts.
 	backlogShare = 16
 
 	// sharedBlocksMax bounds the event blocks that are kept for connections whose turn is yet to come.
@@ -76,8 +77,8 @@ func (r *replica) nextTurn() (served bool) {
 }
 
 // boundBacklog follows an Apply that found the backlog at the given weight. One burst may have any
-// size. If the backlog was already too long, the log waits for as many deliveries as it has added, but
-// for no more than a share of the backlog while there is memory to let that grow.
+// size. If the backlog was already too long, boundBacklog delivers as many events as Apply added.
+// Unless memory is tight, [backlogShare] limits that work.
 func (r *replica) boundBacklog(before int64) {
 	if before <= backlogWeightMax {
 		return
@@ -111,8 +112,8 @@ func (c *conn) takeTurn() {
 	c.wakeWriter()
 }
 
-// appendPostponed appends all postponed events. It must be called before a result is appended, or an
-// event that is not from [watch.Table.Fire]. The caller holds the state lock and c.mu.
+// appendPostponed appends all postponed events and held results. It must precede a result that is
+// not held, or an event that is not from [watch.Table.Fire]. The caller holds the state lock and c.mu.
 func (c *conn) appendPostponed() {
 	for c.watches.backlog.weight.Load() > 0 && c.appendSomePostponed() {
 	}

@@ -223,9 +223,9 @@ func remoteAddr(from net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// evict interrupts the connection at a position in a queue, and reports whether there was one. A short
-// queue loses its middle one, or clients that arrive faster than they can send a Hello would all evict
-// each other. The caller holds cs.mu.
+// evict interrupts the connection at the given position in queue, and reports whether one exists.
+// Evicting from the middle lets older handshakes finish during a connection storm. The caller holds
+// cs.mu.
 func (cs *connections) evict(queue *list.List, position int) bool {
 	if position >= queue.Len() {
 		return false

@@ -84,8 +84,8 @@ func TestConnectionsBoundPendingEvictions(t *testing.T) {
 			t.Fatalf("socket %d: %s", i, r.detail)
 		}
 	}
-	if idle() == nil {
-		t.Error("a socket was accepted without a spare descriptor")
+	if r := idle(); r == nil || r.code != wire.CodeBusy {
+		t.Errorf("register without a spare descriptor = %+v, want Busy", r)
 	}
 	cs.unregister(cs.all()[0])
 	if r := idle(); r != nil {

@@ -19,7 +19,7 @@ type pending struct {
 	identity  *access.Identity // if not nil, the write replaces the client's identity
 	scheduled bool             // the write goes through the scheduler
 	final     bool             // the write closes the session
-	readyAt   znode.Zxid       // when only postponed events kept the read from being served; 0 until then
+	readyAt   znode.Zxid       // the read waits for events up to this zxid; 0 until it is ready
 	form      responseForm
 	subject   subject
 }
