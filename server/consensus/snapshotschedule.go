@@ -59,11 +59,13 @@ func (s *snapshotSchedule) dueLocked() bool {
 }
 
 // late reports whether the log has grown enough that the snapshot in progress should finish soon.
-// Bytes count from the last complete snapshot, because a crash may have interrupted a later one.
+// Bytes also count from the last complete snapshot, because a crash may have interrupted a later one.
 func (s *snapshotSchedule) late() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.applied.bytes-s.newest.bytes >= s.bytesBetween()*3/2 || s.applied.index-s.captured.index >= lateEntries*s.entriesBetween()
+	return s.applied.bytes-s.captured.bytes >= s.bytesBetween()/2 ||
+		s.applied.bytes-s.newest.bytes >= s.bytesBetween()*3/2 ||
+		s.applied.index-s.captured.index >= lateEntries*s.entriesBetween()
 }
 
 func (s *snapshotSchedule) bytesBetween() uint64 { return max(snapshotBytesMin, s.size) }

@@ -74,3 +74,13 @@ func TestASnapshotIsNeededSoonWhenTheLogHasGrown(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotDueByEntriesIsLateAfterHalfTheBytes(t *testing.T) {
+	var s snapshotSchedule
+	s.apply(snapshotEntriesDefault+1, 1)
+	s.capture()
+	s.apply(snapshotEntriesDefault+2, snapshotBytesMin/2)
+	if !s.late() {
+		t.Error("the snapshot is still throttled")
+	}
+}
