@@ -147,9 +147,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.lease.forget(e.Session)
 		if c := r.conns.bound(e.Session); c != nil {
 			c.reportSessionRefusal(e)
-			c.flushResults()
-			c.goodbye(e.Code, e.Detail)
-			r.touch(c)
+			r.closeConn(c, e.Code, e.Detail)
 		}
 		r.budget.Forget(e.Session)
 	case state.Renewed:
@@ -213,10 +211,15 @@ func (r *replica) moved(e *state.Effect, to *conn) {
 // closeSessions closes every connection that has a session.
 func (r *replica) closeSessions(code wire.Code, detail string) {
 	for _, c := range r.conns.allBound() {
-		c.flushResults()
-		c.goodbye(code, detail)
-		r.touch(c)
+		r.closeConn(c, code, detail)
 	}
+}
+
+// closeConn closes c after the results of the writes that have been applied.
+func (r *replica) closeConn(c *conn, code wire.Code, detail string) {
+	c.flushResults()
+	c.goodbye(code, detail)
+	r.touch(c)
 }
 
 // closeRevoked closes the connections whose credentials the state no longer contains.

@@ -137,7 +137,9 @@ func (c *conn) appendSomePostponed() (more bool) {
 		visible.Update(c.access(), c.replica.locked().Tree(), &b.buffer[i])
 		c.appendVisible(b.buffer[i], b.shared)
 	}
-	c.releaseResults(c.nextPostponed())
+	if len(c.eventWait.results) > 0 {
+		c.releaseResults(c.nextPostponed())
+	}
 	clear(b.buffer[:taken])
 	if len(b.shared) > sharedBlocksMax || b.weight.Load() == 0 {
 		clear(b.shared)
