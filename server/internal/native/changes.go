@@ -220,13 +220,13 @@ func (b *batcher) addHistory() *znode.Error {
 		var deltas []znode.Delta
 		if old := durable(t.old); old != nil && (n == nil || n.Stat().Czxid > b.From.Zxid) && (deleted == "" || !nodepath.Within(path, deleted)) {
 			if !visible.Node(b.Caller, old) {
-				return b.unreadable(old)
+				return b.skipUnreadable(path, b.unreadable(old))
 			}
 			deleted, deltas = path, append(deltas, znode.Delta{Op: znode.DeltaDelete, Record: znode.Record{Path: path}})
 		}
 		if n != nil {
 			if err := b.mayCopy(n); err != nil {
-				return err
+				return b.skipUnreadable(path, err)
 			}
 			if t.own {
 				deltas = append(deltas, b.put(n))
@@ -239,6 +239,16 @@ func (b *batcher) addHistory() *znode.Error {
 			break
 		}
 	}
+	return nil
+}
+
+// skipUnreadable handles the failure to read a past version of path, which no change of its ACL can
+// fix. Unless the node is still unreadable, the mirror lists the current nodes from there on.
+func (b *batcher) skipUnreadable(path string, failure *znode.Error) *znode.Error {
+	if n := durable(b.tree.Get(path)); n != nil && b.mayCopy(n) != nil {
+		return failure
+	}
+	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // the client may learn that name
 	return nil
 }
 

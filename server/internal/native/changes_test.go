@@ -28,6 +28,7 @@ type cluster struct {
 	*testing.T
 	*state.State
 	history *watch.Ring
+	reader  *access.Caller // of batches; nil may read everything
 	entries uint64
 	session session.ID
 	seq     session.Seq
@@ -86,9 +87,14 @@ func (c *cluster) mirror(action wire.MirrorAction, root string, b wire.MirrorBat
 	return c.send(wire.Request{Kind: wire.Mirror, Mirror: &wire.MirrorCommand{Action: action, Path: root, Batch: b, SequenceGap: 1000}})
 }
 
-func (c *cluster) batch(root string, from wire.Checkpoint) wire.MirrorBatch {
-	out, code, _ := new(Responder).Respond(nil, View{State: c.State, History: c.history},
+func (c *cluster) requestBatch(root string, from wire.Checkpoint) ([]byte, wire.Code) {
+	out, code, _ := new(Responder).Respond(nil, View{State: c.State, History: c.history, Caller: c.reader},
 		&wire.Request{Kind: wire.Changes, Path: root, Since: from.Zxid, After: from.Next})
+	return out, code
+}
+
+func (c *cluster) batch(root string, from wire.Checkpoint) wire.MirrorBatch {
+	out, code := c.requestBatch(root, from)
 	reply, _ := wire.DecodeServerFrame(out[4:])
 	b, err := wire.DecodeMirrorBatch(reply.Result)
 	if code != wire.CodeOK || err != nil {
@@ -466,6 +472,31 @@ func TestMirrorOfAbsentRootNeedsPermissionOnAncestor(t *testing.T) {
 	}
 	if code := anonymous(wire.MirrorStart, "/open/a", firstBatch()); code != wire.CodeOK {
 		t.Errorf("below an open node: %v", code)
+	}
+}
+
+func TestMirrorResumesOnceNoNodeIsUnreadable(t *testing.T) {
+	const path = "/app/private"
+	for name, fix := range map[string]znode.Op{
+		"opened":  {Kind: znode.OpSetACL, Path: path, ACL: access.Open()},
+		"deleted": {Kind: znode.OpDelete, Path: path},
+	} {
+		t.Run(name, func(t *testing.T) {
+			source, target := newCluster(t, 1, state.LevelNewest), newCluster(t, 2, state.LevelNewest)
+			source.reader = source.CallerOf(access.Identity{})
+			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app"}, znode.Op{Kind: znode.OpCreate, Path: path})
+			target.mirror(wire.MirrorStart, "/app", source.batch("/app", wire.Checkpoint{Next: "/"}))
+			source.write(znode.Op{Kind: znode.OpSetACL, Path: path, ACL: access.List{{Perms: access.Write, ID: access.Anyone}}})
+			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app/z", Data: make([]byte, batchBytes)}) // ends the batch
+			if _, code := source.requestBatch("/app", target.checkpoint()); code != wire.CodeNoAuth {
+				t.Fatalf("with an unreadable node: %v", code)
+			}
+			source.write(fix)
+			target.catchUp("/app", source)
+			if got, want := target.image("/app"), source.image("/app"); !maps.Equal(got, want) {
+				t.Errorf("the standby has %v, want %v", got, want)
+			}
+		})
 	}
 }
 
