@@ -39,24 +39,38 @@ func (s site) checkGaps(positions ...client.Zxid) {
 				if err != nil {
 					return err
 				}
-				var first client.Event
-				select {
-				case first = <-w.C():
-				case <-time.After(callWithin):
-				}
+				first := nextEvent(w.C())
 				w.Close()
 				if first.Type != client.EventGap {
 					s.fail("M8: a watch on %s resumes from %d, before a break, without a gap", path, since)
 				}
 				s.count("watch resumed across a break")
 			}
+			if _, err := c.ListPage(ctx, s.root, "", 1, client.AsOf(since)); err == nil {
+				s.fail("M8: a listing continues as of %d, before a break", since)
+			}
 		}
 		return nil
 	})
 }
 
+// nextEvent returns the zero event if none comes soon.
+func nextEvent(events <-chan client.Event) (e client.Event) {
+	select {
+	case e = <-events:
+	case <-time.After(callWithin):
+	}
+	return e
+}
+
 func (f *failover) catchesUp() bool {
-	return f.standby.eventually("M5: the standby has not caught up", func(context.Context) bool { return f.caughtUp() })
+	if f.failed() {
+		return false
+	}
+	if !f.standby.eventually("M5: the standby has not caught up", func(context.Context) bool { return f.caughtUp() }) {
+		f.fail("M5: its record is %+v", f.record)
+	}
+	return !f.failed()
 }
 
 // movesAtQuota fills a quota that both sites have, and moves more than a batch to an earlier path.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
@@ -42,6 +44,7 @@ func RunCatchUp(t *testing.T, cfg Config) *Result {
 		}
 		r.etcd.close()
 		r.loseClients()
+		r.renewWithWrites()
 		r.converges()
 	})
 }
@@ -79,8 +82,14 @@ func (r *catchUpRun) round(root string) error {
 	defer streams.stop()
 	for range catchUpStreams {
 		streams.run(func(ctx context.Context) { r.etcd.watchAt(ctx, n) })
+		streams.run(r.etcd.contend)
 	}
 	r.callEtcd(ctx, n)
+	streams.run(func(ctx context.Context) { r.readWhileLoading(ctx, n) })
+	revocation, err := r.prepareRevocation(ctx, n)
+	if err != nil {
+		return err
+	}
 	shared, err := r.shareSession(ctx, n, root+"-shared")
 	if err != nil {
 		return err
@@ -100,9 +109,10 @@ func (r *catchUpRun) round(root string) error {
 		}
 		go func() { written <- r.writeOnce(ctx, resident, root) }()
 		shared.startWrite(ctx)
+		r.readBehind(streams, n)
 		abandoned = r.abandonSession(ctx, n)
 		r.callEtcd(ctx, r.leader)
-		return errors.Join(shared.move(ctx), watches.change(ctx, r.writer))
+		return errors.Join(shared.move(ctx), revocation.revoke(ctx), watches.change(ctx, r.writer))
 	})
 	if err != nil {
 		return err
@@ -111,6 +121,7 @@ func (r *catchUpRun) round(root string) error {
 		return err
 	}
 	shared.check()
+	revocation.check(ctx)
 	resumed, err := r.watchEach(ctx, resident, watches, before)
 	if err != nil {
 		return err
@@ -135,6 +146,38 @@ func (r *catchUpRun) round(root string) error {
 		return err
 	}
 	return errors.Join(r.overlapReads(ctx, resident, root), r.readBehindWrite(ctx, resident, root), r.tearEvents(ctx, n, root))
+}
+
+// readBehind starts the reads without a session that n, which is behind, must not serve yet.
+func (r *catchUpRun) readBehind(reads *group, n *node) {
+	reads.run(func(ctx context.Context) { r.backUp(ctx, n) })
+	reads.run(func(ctx context.Context) { r.etcd.watchAt(ctx, n) })
+	for range catchUpStreams {
+		reads.run(func(ctx context.Context) { r.etcd.call(ctx, n, r.etcd.drawRead()) })
+	}
+}
+
+// readWhileLoading makes reads that need no barrier while n loads a snapshot, for which it may have
+// freed its tree.
+func (r *catchUpRun) readWhileLoading(ctx context.Context, n *node) {
+	c, err := r.dialStale(ctx, "client", n, client.Secret{})
+	if err != nil {
+		return
+	}
+	defer c.Detach()
+	if r.await(ctx, loading) != n {
+		return
+	}
+	if r.memoryLimit > 0 {
+		r.count("read on a freed tree")
+	}
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	for range catchUpStreams {
+		all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Serializable: true}
+		reading.Go(func() { r.checkStale(ctx, c, n) })
+		reading.Go(func() { r.etcd.call(ctx, n, all) })
+	}
 }
 
 // overlapReads starts a read after each write to path, on one connection to a follower that learns of

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
@@ -13,6 +14,12 @@ import (
 
 // This file has the faults that put late commands into the log. Real delays produce the same, but
 // rarely at a moment when it matters.
+
+func (n *node) submit(ctx context.Context, timeout time.Duration, cmd []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return n.do(func(in *instance) error { return in.log.Submit(ctx, cmd) })
+}
 
 // duplicate proposes earlier commands again, as any server may at any time.
 func (m *nemesis) duplicate(n *node) {
@@ -27,7 +34,7 @@ func (m *nemesis) duplicate(n *node) {
 func (c *cluster) proposeAgain(ctx context.Context, n *node, latest int) {
 	all := c.ledger.commands
 	cmd := all[len(all)-1-c.rng.IntN(min(len(all), latest))].Cmd
-	if n.do(func(in *instance) error { return in.log.Submit(ctx, cmd) }) == nil {
+	if n.submit(ctx, callWithin, cmd) == nil {
 		c.count("commands duplicated")
 	}
 }
@@ -44,10 +51,7 @@ func (s *servers) attachLate(ctx context.Context) {
 		if len(late) == 0 {
 			continue
 		}
-		cmd := oneOf(s.rng, late...)
-		call, cancel := context.WithTimeout(ctx, electionTime)
-		_ = s.anyNode().do(func(in *instance) error { return in.log.Submit(call, cmd) }) // the model sees any effect
-		cancel()
+		_ = s.anyNode().submit(ctx, electionTime, oneOf(s.rng, late...)) // the model sees any effect
 	}
 }
 
@@ -76,10 +80,8 @@ func (s *servers) proposeLate(ctx context.Context) {
 			}
 		}
 		entry := b.Entry(nil, state.Header{Server: formerServer, Boot: 1, Number: 1})
-		call, cancel := context.WithTimeout(ctx, callWithin)
-		if b.Len() > 0 && s.anyNode().do(func(in *instance) error { return in.log.Submit(call, entry) }) == nil {
+		if b.Len() > 0 && s.anyNode().submit(ctx, callWithin, entry) == nil {
 			s.count("late commands")
 		}
-		cancel()
 	}
 }

@@ -9,13 +9,14 @@
 // [RunServers] runs servers with Go, ZooKeeper and etcd clients. [RunLog] replaces them with a
 // minimal replica, which leaves more time for Raft. In both, a nemesis overlaps faults while an
 // operator adds, promotes and removes members. [RunStandby] runs two clusters with a mirror between
-// them, and a third that is restored from a backup. [RunCatchUp] makes followers load snapshots
-// while their clients stay connected, and then cuts off clients until their sessions expire.
+// them, a standby of the standby, and a cluster that is restored from a backup. [RunCatchUp] makes
+// followers load snapshots while their clients stay connected, and then cuts off clients until their
+// sessions expire.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
-// raises the level under faults in 20%, and stays at an older one in 5%. TestStandby runs half as
-// many seeds, TestCatchUp a fifth, and TestSharedSession a tenth.
+// raises the level under faults in 20%, and stays at an older one in 5%. TestStandby and
+// TestCatchUp run half as many seeds, and TestSharedSession a tenth.
 //
 // # Checks
 //
@@ -24,7 +25,7 @@
 // tells the following models what was decided, and when:
 //
 //	V1  Voters change as the operator has asked, and a removal leaves a running majority.
-//	V2  A member refuses to start on lost or outdated data.
+//	V2  A member refuses to start on lost or outdated data, or at its former address.
 //	S1  Late commands have no effect, and attaching needs a lease and the password.
 //	S2  The cluster clock is no faster than the servers' clocks, and a server's lease lasts its time.
 //	S3  A session lasts for its timeout after its last request, and after it was detached.
@@ -33,6 +34,7 @@
 //	S6  A client counts its session's validity from a request that has arrived.
 //	S7  The outcome of a write without a response can be looked up after its session has expired.
 //	    Until then it is not reported as lost.
+//	S8  A server that has caught up serves neither a killed session nor a revoked login.
 //	W1  A native connection carries an event before any response that reflects its change.
 //	K1  A write with an idempotency key is applied once while the key is retained.
 //	K2  Its repetitions get the first result.
@@ -46,14 +48,14 @@
 //	B2  A restored cluster has the backup's durable nodes, a new identity and higher zxids.
 //	B3  A cluster that is recovered from one member has every write that this member has synced,
 //	    and higher zxids. The other members exit.
-//	M1  A standby equals its source as of its checkpoint.
+//	M1  A standby equals its source as of its checkpoint, also at the end of a chain.
 //	M2  Its reported lag is an upper bound.
 //	M3  Only a complete standby is promoted, and no mirror or client changes it meanwhile.
 //	M4  Its zxids and sequence numbers then exceed the source's.
 //	M5  It catches up after the faults, also when its source has filled a quota that both have.
-//	M6  It follows neither its own standby nor a restored source.
+//	M6  It follows neither its own standby nor another source, and replaces data only on request.
 //	M7  No guard from before a promotion holds, nor one on a restored lease or a recreated node.
-//	M8  A watch that resumes from before a promotion or restore gets a gap.
+//	M8  No watch or listing continues across a promotion, a restore or the start of a mirror.
 //	M9  A keyed write that a promoted standby holds is not applied again, and one that a fail-back has
 //	    discarded is not acknowledged.
 //
@@ -90,11 +92,9 @@
 // limits, so a run says nothing about the shipped values.
 //
 //   - There are no namespace logins and no HTTP gateway, and clients are not preempted. They are
-//     anonymous, apart from one administrator.
-//   - Users never change under faults. A member moves, or a disk is rolled back, only after them.
-//     No server joins a restored cluster.
+//     anonymous, apart from one administrator and one revoked user.
+//   - Users change, members move and disks are rolled back only outside the random faults.
 //   - There is no independent model of tree operations. A watch gap or an etcd compaction error is
 //     accepted even if the server still has the history.
-//   - The standby has no memory limit, chains of mirrors or cox mirror forget. Other tests cover
-//     those.
+//   - No server reaches its memory limit. Other tests cover that.
 package simulation

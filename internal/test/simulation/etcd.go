@@ -101,6 +101,9 @@ func (e *etcdClient) send(ctx context.Context, conn *grpc.ClientConn, request pr
 	kv, leases := pb.NewKVClient(conn), pb.NewLeaseClient(conn)
 	switch r := request.(type) {
 	case *pb.RangeRequest:
+		if e.oneIn(3) {
+			return e.rangeInTxn(ctx, kv, r)
+		}
 		return kv.Range(ctx, r)
 	case *pb.PutRequest:
 		return kv.Put(ctx, r)
@@ -119,14 +122,52 @@ func (e *etcdClient) send(ctx context.Context, conn *grpc.ClientConn, request pr
 	case *pb.LeaseTimeToLiveRequest:
 		return e.timeToLive(ctx, leases, r)
 	}
-	stream, err := leases.LeaseKeepAlive(ctx)
-	if err == nil {
-		err = stream.Send(request.(*pb.LeaseKeepAliveRequest))
+	return e.keepAlive(ctx, leases, request.(*pb.LeaseKeepAliveRequest))
+}
+
+// rangeInTxn sends r beside serializable ranges, which must not affect it.
+func (e *etcdClient) rangeInTxn(ctx context.Context, kv pb.KVClient, r *pb.RangeRequest) (etcdResponse, error) {
+	opOf := func(r *pb.RangeRequest) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
 	}
+	other, position := []*pb.RequestOp{opOf(&pb.RangeRequest{Key: r.Key, Serializable: true})}, e.rng.IntN(2)
+	txn := &pb.TxnRequest{Success: slices.Insert(other, position, opOf(r)), Failure: other}
+	if e.oneIn(2) {
+		txn.Compare = []*pb.Compare{{Key: r.Key, Result: pb.Compare_LESS}} // no version is negative
+		txn.Success, txn.Failure = txn.Failure, txn.Success
+	}
+	response, err := kv.Txn(ctx, txn)
 	if err != nil {
 		return nil, err
 	}
-	return stream.Recv()
+	result := response.Responses[position].GetResponseRange()
+	result.Header = response.Header
+	return result, nil
+}
+
+// keepAlive sends r among renewals of a lease that never exists, so that the server batches them.
+func (e *etcdClient) keepAlive(ctx context.Context, leases pb.LeaseClient, r *pb.LeaseKeepAliveRequest) (result etcdResponse, _ error) {
+	stream, err := leases.LeaseKeepAlive(ctx)
+	if err != nil {
+		return nil, err
+	}
+	requests := slices.Repeat([]*pb.LeaseKeepAliveRequest{{ID: 1 << 40}}, 1+e.rng.IntN(4))
+	requests[e.rng.IntN(len(requests))] = r
+	for _, request := range requests {
+		_ = stream.Send(request) // Recv fails too
+	}
+	for _, request := range requests {
+		switch response, err := stream.Recv(); {
+		case err != nil && result == nil:
+			return nil, err
+		case err != nil:
+		case request == r:
+			result = response
+		case response.ID != request.ID || response.TTL != 0:
+			e.fail("E2: the renewal of an unknown lease gets {%v}", response)
+		}
+	}
+	return result, nil
 }
 
 // timeToLive checks the remaining time, and returns the rest as the model does.

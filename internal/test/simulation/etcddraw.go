@@ -44,6 +44,12 @@ func (e *etcdChecker) draw() proto.Message {
 		&pb.LeaseRevokeRequest{ID: e.drawLease()}, &pb.LeaseLeasesRequest{}, &pb.CompactionRequest{Revision: e.drawRevision()})
 }
 
+// drawRead returns a request that needs a read barrier.
+func (e *etcdChecker) drawRead() proto.Message {
+	return oneOf[proto.Message](e.rng,
+		e.drawRange(), e.drawRange(), e.drawTxn(nil, 0), &pb.LeaseTimeToLiveRequest{ID: e.drawLease(), Keys: true}, &pb.LeaseLeasesRequest{})
+}
+
 // drawLease prefers a lease that exists.
 func (e *etcdChecker) drawLease() int64 {
 	return oneOf(e.rng, append(slices.Sorted(maps.Keys(e.latest().leases)), 1+e.rng.Int64N(etcdLeaseIDs))...)

@@ -88,7 +88,7 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 }
 
 func (e *etcdChecker) drawWatch(id int64) *pb.WatchCreateRequest {
-	r := &pb.WatchCreateRequest{WatchId: id, PrevKv: e.oneIn(2), StartRevision: oneOf(e.rng, 0, e.revision()+1, e.drawPast(), e.drawPast())}
+	r := &pb.WatchCreateRequest{WatchId: id, PrevKv: e.oneIn(2), StartRevision: oneOf(e.rng, 0, e.revision()+1, e.revision()+5, e.drawPast(), e.drawPast())}
 	r.ProgressNotify = e.oneIn(2)
 	r.Key, r.RangeEnd = e.drawSpan()
 	if e.oneIn(6) {

@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -55,8 +56,14 @@ func (s *servers) loseClients() {
 // cutOff loses first the responses and then the requests. The former may still arrive, late.
 func (l *lostClient) cutOff(n *node, timeout time.Duration) {
 	release := l.clients.stall(paths(hosts(n), []string{l.host})...)
-	l.write("-received")
+	for i := range 1 + l.rng.IntN(2) {
+		l.write(fmt.Sprint("-received-", i))
+	}
 	time.Sleep(pollEvery)
+	if l.oneIn(4) {
+		l.calls.Go(func() { closeClient(l.client) })
+		time.Sleep(pollEvery)
+	}
 	l.clients.stall(paths([]string{l.host}, hosts(n))...)
 	cut := time.Now()
 	time.Sleep(timeout / driftMargin)
@@ -109,16 +116,57 @@ func (l *lostClient) checkUndecided(ctx context.Context, c *client.Client) error
 // checkOutcomes looks up the writes through another session.
 func (l *lostClient) checkOutcomes(ctx context.Context, c *client.Client) (failed error) {
 	for path, id := range l.writes {
-		want := client.FateNever
-		if l.truth.st.Tree().Get(path) != nil {
+		want, n := client.FateNever, l.truth.st.Tree().Get(path)
+		if n != nil {
 			want = client.FateApplied
 			l.count("applied write looked up after expiry")
 		}
 		got, err := c.Outcome(ctx, id)
-		if err == nil && got.Fate != want {
-			l.fail("S7: the outcome of creating %s is %q, want %q", path, got.Fate, want)
+		if err == nil && (got.Fate != want || n != nil && got.Zxid != n.Stat().Czxid) {
+			l.fail("S7: the outcome of creating %s is %q in transaction %d, want %q", path, got.Fate, got.Zxid, want)
 		}
 		failed = errors.Join(failed, err)
 	}
 	return failed
+}
+
+// renewWithWrites expires the session of a client that renews it. Of its pending writes, some were
+// applied, some were lost, and some were never sent.
+func (s *servers) renewWithWrites() {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	host, all := []string{s.newClientHost()}, hosts(s.present()...)
+	c, err := s.dial(ctx, host[0], client.Config{SessionTimeout: abandonedTimeout, Renew: true})
+	if err != nil {
+		s.fail("P12: a session cannot be opened without faults: %v", err)
+		return
+	}
+	defer closeClient(c)
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	write := func(suffix string) {
+		for i := range 2 {
+			writing.Go(func() { s.createOnce(ctx, c, fmt.Sprint(foreignPrefix, host[0], suffix, i)) })
+		}
+		time.Sleep(pollEvery)
+	}
+	first := c.Session().ID
+	defer s.clients.stall(paths(all, host)...)()
+	write("-received-")
+	defer s.clients.stall(paths(host, all)...)()
+	write("-lost-")
+	s.eventually("a silent session has not expired", func(context.Context) bool { return s.model.sessions[first] == nil })
+	write("-unsent-")
+}
+
+// createOnce creates a new node, and checks the result against the truth.
+func (s *servers) createOnce(ctx context.Context, c *client.Client, path string) {
+	_, stat, err := c.Create(ctx, path, nil)
+	n := s.truth.st.Tree().Get(path)
+	switch {
+	case err == nil && (n == nil || n.Stat().Czxid != stat.Czxid), err != nil && n != nil && !client.Unknown(err):
+		s.fail("P3: creating %s returns transaction %d and %v (exists: %t)", path, stat.Czxid, err, n != nil)
+	case err == nil && c.Session().Renewals > 0:
+		s.count("write outlasts a renewal")
+	}
 }

@@ -52,15 +52,18 @@ func (m image) before(next string) image {
 	return part
 }
 
-// difference describes the first node in which m is not a copy of original, or returns "". A copy's
-// counter may be ahead.
+// copies reports whether n is a copy of original. A copy's counter may be ahead.
+func (n nodeImage) copies(original nodeImage) bool {
+	n.Counter = min(n.Counter, original.Counter)
+	n.Czxid = original.Czxid
+	return n == original
+}
+
+func (m image) copies(original image) bool { return maps.EqualFunc(m, original, nodeImage.copies) }
+
+// difference describes the first node in which m is not a copy of original, or returns "".
 func (m image) difference(original image) string {
-	copies := func(got, want nodeImage) bool {
-		got.Counter = min(got.Counter, want.Counter)
-		got.Czxid = want.Czxid
-		return got == want
-	}
-	if maps.EqualFunc(m, original, copies) {
+	if m.copies(original) {
 		return ""
 	}
 	both := maps.Clone(m)
@@ -68,7 +71,7 @@ func (m image) difference(original image) string {
 	for _, path := range slices.Sorted(maps.Keys(both)) {
 		got, copied := m[path]
 		want, exists := original[path]
-		if !copies(got, want) || copied != exists {
+		if !got.copies(want) || copied != exists {
 			return fmt.Sprintf("%s is %+v (exists: %t), want %+v (exists: %t)", path, got, copied, want, exists)
 		}
 	}

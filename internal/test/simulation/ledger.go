@@ -102,9 +102,16 @@ func (w *witness) Recover(r io.Reader) error {
 		c.count("snapshot loaded while serving")
 	}
 	c.signal(loading, n.id)
-	time.Sleep(c.about(snapshotTime))
 	w.next = -1
-	return w.Machine.Recover(r)
+	return w.Machine.Recover(io.MultiReader(delay(c.about(snapshotTime)), r))
+}
+
+// delay is an empty reader that takes its time.
+type delay time.Duration
+
+func (d delay) Read([]byte) (int, error) {
+	time.Sleep(time.Duration(d))
+	return 0, io.EOF
 }
 
 // Snapshot implements consensus.Machine.

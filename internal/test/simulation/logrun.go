@@ -30,6 +30,9 @@ func RunLog(t *testing.T, cfg Config) *Result {
 		if !c.found(oneOf(c.rng, 1, 1, 2, 2, 3, 3, 3, 4, 5)) {
 			return
 		}
+		if len(c.founders) > 2 && c.oneIn(3) {
+			r.founderLosesData()
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), logFaultsLast)
 		defer cancel()
 		reads := newGroup()

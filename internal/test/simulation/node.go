@@ -37,7 +37,8 @@ type node struct {
 	mayVote bool
 	leaving time.Time // when its removal was first requested
 
-	tampered bool // its data was deleted, rolled back or superseded, so it must refuse to run
+	tampered  bool // its data was deleted, rolled back or superseded, so it must refuse to run
+	misplaced bool // it has been moved, and must refuse to run at its former address
 
 	// Faults.
 	syncTime    time.Duration // added to each sync
@@ -175,7 +176,7 @@ func (in *instance) crash(err error) {
 	simEnter(nil)
 	var refusal *consensus.Refusal
 	switch {
-	case errors.As(err, &refusal) && n.tampered:
+	case errors.As(err, &refusal) && (n.tampered || n.misplaced):
 		c.note("refuses to start", n.id)
 		n.kill()
 	case errors.As(err, &refusal) && refusal.Reason == consensus.ReasonRemoved:

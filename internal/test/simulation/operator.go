@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/server/consensus"
@@ -158,27 +159,30 @@ func (c *cluster) leave(n *node) {
 	})
 }
 
-// removeUnsafely stops as many voters as an odd number can lose, and asks to remove another. The
-// cluster must refuse, which checkVoters checks.
+// removeUnsafely stops as many voters as the cluster can lose, and asks to remove two others at once.
+// It must refuse at least one, which checkVoters checks.
 func (c *cluster) removeUnsafely() {
 	voters := c.raft.Voters()
-	if c.failed() || len(voters)%2 == 0 {
+	if c.failed() {
 		return
 	}
 	c.rng.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
-	for _, id := range voters[:len(voters)/2] {
+	for _, id := range voters[:(len(voters)-1)/2] {
 		c.nodes[id-1].kill()
 	}
 	time.Sleep(pollEvery)
-	n := c.nodes[voters[len(voters)-1]-1]
-	others := slices.DeleteFunc(c.members(), func(by *node) bool { return by == n || by.running == nil })
-	if len(others) == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), changeWithin)
 	defer cancel()
-	n.leaving = time.Time{}
-	c.remove(ctx, oneOf(c.rng, others...), n)
+	var removing sync.WaitGroup
+	defer removing.Wait()
+	for _, id := range voters[max(len(voters)-2, 0):] {
+		n := c.nodes[id-1]
+		others := slices.DeleteFunc(c.members(), func(by *node) bool { return by == n || by.running == nil })
+		if len(others) > 0 {
+			n.leaving = time.Time{}
+			removing.Go(func() { c.remove(ctx, oneOf(c.rng, others...), n) })
+		}
+	}
 }
 
 // heals checks liveness after the faults: every member serves, and every removed server exits.

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 	"github.com/coxswain-io/coxswain/server/consensus/readindex"
@@ -70,7 +68,7 @@ func (s *servers) readPinned(ctx context.Context, etcd *etcdClient) {
 	host, pinned := s.newClientHost(), map[int]*client.Client{}
 	s.readWhenAimed(ctx, func(ctx context.Context, n *node) {
 		if etcd != nil && s.oneIn(3) {
-			etcd.call(ctx, n, &pb.RangeRequest{Key: []byte(etcdKeys[0])})
+			etcd.call(ctx, n, etcd.drawRead())
 			return
 		}
 		c, known := pinned[n.slot]
@@ -95,10 +93,44 @@ func (s *servers) readPinned(ctx context.Context, etcd *etcdClient) {
 	closing.Wait()
 }
 
+// readAnyhow makes one of the kinds of read that must see transaction decided, and returns the
+// transaction that it has seen.
+func (s *servers) readAnyhow(ctx context.Context, c *client.Client, decided client.Zxid) (seen client.Zxid, err error) {
+	opts := []client.ReadOption{client.WithZxid(&seen)}
+	switch s.rng.IntN(6) {
+	case 0:
+		opts = append(opts, client.AtLeast(decided))
+	case 1:
+		if err := c.Sync(ctx); err != nil {
+			return 0, err
+		}
+		opts = append(opts, client.AtLevel(client.Session))
+	}
+	switch s.rng.IntN(8) {
+	case 0:
+		_, err = c.Get(ctx, "/", opts...)
+	case 1:
+		_, err = c.ChildrenPage(ctx, "/", "", 1, opts...)
+	case 2:
+		_, err = c.ListPage(ctx, "/", "", 1, opts...)
+	case 3:
+		_, _, err = c.MultiRead(ctx, []client.ReadOp{client.ExistsOf("/")}, opts...)
+	case 4:
+		_, _, err = c.ACL(ctx, "/", opts...)
+	case 5:
+		_, err = c.Descendants(ctx, "/", opts...)
+	case 6:
+		_, err = c.Ephemerals(ctx, "/", opts...)
+	default:
+		_, _, err = c.Exists(ctx, "/", opts...)
+	}
+	return seen, err
+}
+
 func (s *servers) readCurrent(ctx context.Context, c *client.Client) {
 	decided, began := s.truth.st.Zxid(), time.Now()
-	var seen client.Zxid
-	if _, _, err := c.Exists(ctx, "/", client.WithZxid(&seen)); err != nil {
+	seen, err := s.readAnyhow(ctx, c, decided)
+	if err != nil {
 		return
 	}
 	s.count("aimed reads")
@@ -112,7 +144,7 @@ func (s *servers) readStale(ctx context.Context) {
 	for host := s.newClientHost(); wait(ctx, s.about(thinkMean)); {
 		n := s.victim()
 		visit, cancel := context.WithTimeout(ctx, s.about(sessionLasts))
-		c, err := client.Dial(visit, client.Config{Servers: []string{s.clientAddr(n.slot)}, Level: client.Stale, DialContext: s.clients.Host(host).Dial})
+		c, err := s.dialStale(visit, host, n, client.Secret{})
 		if err == nil {
 			for wait(visit, s.about(thinkMean)) {
 				s.checkStale(visit, c, n)
@@ -121,6 +153,13 @@ func (s *servers) readStale(ctx context.Context) {
 		}
 		cancel()
 	}
+}
+
+// dialStale connects to n without a session. The token is optional.
+func (s *servers) dialStale(ctx context.Context, host string, n *node, token client.Secret) (*client.Client, error) {
+	return client.Dial(ctx, client.Config{
+		Servers: []string{s.clientAddr(n.slot)}, Level: client.Stale, Token: token, InsecureLogin: true, DialContext: s.clients.Host(host).Dial,
+	})
 }
 
 // checkStale checks that a stale read shows a past state, and is no older than it claims.

@@ -137,12 +137,13 @@ func (r *serverRun) startOthers() *group {
 	counter := r.newCounter()
 	others.run(func(ctx context.Context) {
 		r.inSessions(ctx, thinkMean, func(ctx context.Context, c *client.Client) {
-			oneOf(r.rng, counter.increment, r.resumeNearChange, r.resumeNearChange)(ctx, c)
+			oneOf(r.rng, counter.increment, r.listInPages, r.resumeNearChange, r.resumeNearChange)(ctx, c)
 		})
 	})
 	if r.truth.st.Level() < state.LevelNewest {
 		return others
 	}
+	others.run(r.useRawSessions)
 	var keyed *keyedWriter
 	ready := r.setUp(func(ctx context.Context, c *client.Client) (err error) {
 		keyed, err = r.newKeyedWriter(ctx, c)

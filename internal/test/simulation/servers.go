@@ -23,11 +23,12 @@ import (
 // servers is a cluster of whole servers.
 type servers struct {
 	*cluster
-	truth      *truth
-	model      *sessionModel
-	dialed     []*client.Client // clients that may hold a session
-	historyAge time.Duration    // 0 for the default, which no run reaches
-	foreign    int64            // the last revision of the cluster that this one has taken over from, or 0
+	truth       *truth
+	model       *sessionModel
+	dialed      []*client.Client // clients that may hold a session
+	historyAge  time.Duration    // 0 for the default, which no run reaches
+	memoryLimit uint64           // if set, a server frees its tree before it loads a snapshot
+	foreign     int64            // the last revision of the cluster that this one has taken over from, or 0
 }
 
 // The administrator of every simulated cluster.
@@ -37,6 +38,7 @@ const superUser, superPassword, superUserFile = "operator", "simulated", "/proc/
 func newServers(c *cluster, st *state.State) *servers {
 	s := &servers{cluster: c, truth: newTruth(st, func(err error) { c.fail("%v", err) })}
 	s.historyAge = oneOf(c.rng, 0, 0, shortHistoryAge)
+	s.memoryLimit = oneOf[uint64](c.rng, 0, 0, 1<<30)
 	s.model = newSessionModel(s)
 	if err := os.WriteFile(superUserFile, []byte(superUser+":"+superPassword), 0o600); err != nil {
 		panic(err)
@@ -61,7 +63,7 @@ func (s *servers) config(n *node) server.Config {
 	cfg := server.Config{
 		DataDir: n.dataDir(), ID: n.id, RaftAddr: n.raftAddr(), Join: n.joins, Clock: n.clock, SuperUserFile: superUserFile,
 		ClientAddr: s.clientAddr(n.slot), ZooKeeperAddr: s.zooKeeperAddr(n.slot), EtcdAddr: s.etcdAddr(n.slot),
-		HistoryAge: s.historyAge,
+		HistoryAge: s.historyAge, MemoryLimit: s.memoryLimit,
 	}
 	if !n.joins {
 		cfg.Members = s.founders
@@ -131,14 +133,20 @@ func closeClient(c *client.Client) {
 	_ = c.Close(ctx)
 }
 
-// setUp calls f with an administrator's session of a healthy cluster, and fails the run unless f succeeds.
+// setUp is like inSession for the administrator.
 func (s *servers) setUp(f func(context.Context, *client.Client) error) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
-	defer cancel()
-	cfg := client.Config{SessionTimeout: sessionTimeout}
+	var cfg client.Config
 	if s.truth.st.Level() >= state.LevelAccess {
 		cfg.User, cfg.Password, cfg.InsecureLogin = superUser, client.NewSecret(superPassword), true
 	}
+	return s.inSession(cfg, f)
+}
+
+// inSession calls f with a session of a healthy cluster, and fails the run unless f succeeds.
+func (s *servers) inSession(cfg client.Config, f func(context.Context, *client.Client) error) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	cfg.SessionTimeout = sessionTimeout
 	c, err := s.dial(ctx, "operator", cfg)
 	if err == nil {
 		err = errors.Join(f(ctx, c), c.Close(ctx))

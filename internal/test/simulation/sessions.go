@@ -203,18 +203,23 @@ func (m *sessionModel) sampleClients() {
 	}
 }
 
-// sample notes what a client relies on, and checks that its server's lease covered the response.
+// sample notes what a client relies on.
 func (m *sessionModel) sample(c *client.Client) {
-	info := c.Session()
-	s, lease := m.sessions[info.ID], m.leases[session.Server(info.Server)]
-	sent := info.ValidUntil.Add(-info.Timeout + info.Timeout/driftMargin)
-	if s == nil || lease == nil || info.ValidUntil.IsZero() || sent.Before(s.reliedOn) {
+	if info := c.Session(); !info.ValidUntil.IsZero() {
+		m.rely(info.ID, session.Server(info.Server), info.ValidUntil.Add(-info.Timeout+info.Timeout/driftMargin))
+	}
+}
+
+// rely notes that a server has responded to a request, and checks that its lease covered that.
+func (m *sessionModel) rely(id session.ID, server session.Server, sent time.Time) {
+	s, lease := m.sessions[id], m.leases[server]
+	if s == nil || lease == nil || sent.Before(s.reliedOn) {
 		return
 	}
 	s.reliedOn = sent
-	_, lost := m.nodes[info.Server-1].clock.skewSince(lease.renewed, 0)
+	_, lost := m.nodes[server-1].clock.skewSince(lease.renewed, 0)
 	if late := sent.Sub(lease.renewed); late > serverLease-serverLease/driftMargin+lost+rounding {
-		m.fail("S4: session %v relies on a request sent %v after the lease of server %d was last renewed", info.ID, late, info.Server)
+		m.fail("S4: session %v relies on a request sent %v after the lease of server %d was last renewed", id, late, server)
 	}
 }
 

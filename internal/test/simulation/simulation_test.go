@@ -51,7 +51,7 @@ func TestHistories(t *testing.T) {
 
 // TestCatchUp makes followers load snapshots while their clients stay connected.
 func TestCatchUp(t *testing.T) {
-	overSeeds(t, (*runs+4)/5, RunCatchUp, catchUpSituations...)
+	overSeeds(t, (*runs+1)/2, RunCatchUp, catchUpSituations...)
 }
 
 // TestStandby runs two clusters with a mirror between them, and restores a backup.

@@ -13,7 +13,7 @@ var logSituations = []string{
 	"read on a new leader", "read falls back to ReadIndex", "read rounds overlap",
 	"snapshot loaded", "snapshot written behind the state",
 	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused", "removal repeated",
-	"member moved", "trial: rollback within a boot", "trial: rollback of a leader",
+	"member moved", "trial: rollback within a boot", "trial: rollback of a leader", "founder loses its data",
 }
 
 var serverSituations = []string{
@@ -25,6 +25,7 @@ var serverSituations = []string{
 	"etcd watch canceled", "etcd progress notified", "ZooKeeper multis", "ZooKeeper deletes", "increments", "stale read misses a write",
 	"quiet subtree resumed", "subtree resumed at the history's start", "one-shot event postponed", "result held behind events",
 	"recovered from a survivor", "survivor has writes past its commit index", "former member refused",
+	"write beyond the window", "past subtree listed",
 }
 
 var catchUpSituations = []string{
@@ -33,10 +34,12 @@ var catchUpSituations = []string{
 	"watch resumed across a snapshot", "transaction's events torn", "quiet watch outlasts a snapshot",
 	"reads overlap on a connection", "late response extends a session", "applied write looked up after expiry",
 	"session moved after an unseen write", "read behind a pending write", "detached session's write looked up",
+	"read on a freed tree", "write outlasts a renewal",
 }
 
 var standbySituations = []string{
 	"complete standby states", "standby resynchronized", "mirror batch overtaken", "etcd write to a standby",
 	"promotion behind the source", "promotion in steps", "incomplete standby not promoted", "restored",
 	"watch resumed across a break", "keyed retry stopped after a failover", "zxids ahead of the clock",
+	"complete states in a chain", "watch interrupted by a promotion", "mirror forgotten", "restored cluster's joiner rolled back",
 }

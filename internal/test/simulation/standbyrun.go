@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -46,9 +47,10 @@ func RunStandby(t *testing.T, cfg Config) *Result {
 type failover struct {
 	*mirrorChecker
 	keys    *carriedKeys
-	planned bool   // the faults end and the standby catches up before its promotion
-	back    bool   // the standby is the former source, and its data must be replaced
-	backup  []byte // of the source
+	planned bool       // the faults end and the standby catches up before its promotion
+	back    bool       // the standby is the former source, and its data must be replaced
+	began   znode.Zxid // the source's, before the mirror started
+	backup  []byte     // of the source
 }
 
 func (f *failover) run(source, standby site) {
@@ -58,54 +60,73 @@ func (f *failover) run(source, standby site) {
 	if f.back { // as clients do that have not noticed the failover
 		f.writeKeyed(standby)
 	}
-	began := source.truth.st.Zxid()
+	f.began = source.truth.st.Zxid()
 	var stop func()
 	f.mirrorChecker, stop = checkMirror(source, standby)
 	defer stop()
+	finishChain := func() {}
+	if f.back {
+		f.refusesMirror(source, client.ErrNotEmpty)
+	} else if f.planned {
+		finishChain = f.startChain()
+	}
 	mirrors := newGroup()
 	defer mirrors.stop()
 	mirrors.run(f.keepMirroring)
 	mirrors.run(f.retryKeyed)
+	if f.oneIn(2) { // before a restart or an eviction can cause the gap
+		f.checkStartBreaksHistory()
+	}
 	work := f.startWork()
 	time.Sleep(mirrorLasts/2 + f.about(mirrorLasts/2))
 	if f.planned {
 		work.stop()
 		f.checkAtRest()
-		if f.back && !f.failed() && began <= standby.truth.st.Zxid() { // a later position is rejected
-			standby.checkGaps(began)
-		}
+		f.checkStartBreaksHistory()
 		f.writeKeyed(source)
+		finishChain()
+		f.promoteUnderWatches()
+	} else {
+		f.promoteUnderFaults()
 	}
+	time.Sleep(faultLasts) // for batches that are still on their way
+	work.stop()
+	if !source.heals() || !standby.heals() {
+		return
+	}
+	standby.eventually("the standby cannot be promoted", func(ctx context.Context) bool { return f.promote(ctx, false) })
+	if standby.settle() {
+		f.staysPromoted()
+		standby.checkGaps(znode.Zxid(standby.foreign), f.promoted-1)
+	}
+}
+
+// checkStartBreaksHistory resumes watches on the standby from a position of the source.
+func (f *failover) checkStartBreaksHistory() {
+	started := f.standby.eventually("the mirror has not started", func(context.Context) bool { return f.record.Path != "" })
+	if started && f.began <= f.standby.truth.st.Zxid() { // a later position is rejected
+		f.standby.checkGaps(f.began)
+	}
+}
+
+// promoteUnderFaults may wait for a resynchronization first. It need not succeed.
+func (f *failover) promoteUnderFaults() {
 	ctx, cancel := context.WithTimeout(context.Background(), mirrorLasts)
 	defer cancel()
-	for aimed := !f.planned && f.oneIn(2); aimed && f.record.Checkpoint.Complete() && f.standby.await(ctx, applied) != nil; {
+	for aimed := f.oneIn(2); aimed && f.record.Checkpoint.Complete() && f.standby.await(ctx, applied) != nil; {
 	}
-	if f.promote(ctx, f.oneIn(4)) {
-		time.Sleep(faultLasts) // for batches that are still on their way
-	}
-	work.stop()
-	if f.source.heals() && f.standby.heals() {
-		f.standby.eventually("the standby cannot be promoted", func(ctx context.Context) bool { return f.promote(ctx, false) })
-		if f.standby.settle() {
-			f.standby.checkGaps(znode.Zxid(f.standby.foreign), f.promoted-1)
-		}
-	}
+	f.promote(ctx, f.oneIn(4))
 }
 
 // writeKeyed makes a few keyed writes at a healthy site, and leaves time for a batch after each.
 func (f *failover) writeKeyed(s site) {
-	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
-	defer cancel()
-	c, err := s.dial(ctx, "client", client.Config{SessionTimeout: sessionTimeout})
-	if err != nil {
-		f.fail("P12: a session cannot be opened without faults: %v", err)
-		return
-	}
-	defer closeClient(c)
-	for range recentWrites / 2 {
-		f.keys.write(ctx, s, c)
-		time.Sleep(pollEvery)
-	}
+	s.inSession(client.Config{}, func(ctx context.Context, c *client.Client) error {
+		for range recentWrites / 2 {
+			f.keys.write(ctx, s, c)
+			time.Sleep(pollEvery)
+		}
+		return nil
+	})
 }
 
 // retryKeyed retries keyed writes at the standby, before and after its promotion, until ctx is done.
@@ -193,9 +214,11 @@ func (f *failover) checkAtRest() {
 	if !f.source.heals() || !f.standby.heals() {
 		return
 	}
-	if !f.catchesUp() || !f.movesAtQuota() {
+	if !f.catchesUp() || !f.movesAtQuota() || !f.hidesNode() {
 		return
 	}
+	f.forget()
+	f.refusesMirror(site{f.source.servers, nodepath.Join(f.source.root, "full")}, mirror.ErrOtherSource)
 	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
 	defer cancel()
 	if f.newMirror(f.standby, f.source).Reset(ctx) == nil {
@@ -209,9 +232,7 @@ func (f *failover) checkAtRest() {
 		return
 	}
 	defer restored.stop()
-	if err := f.newMirror(site{restored, f.source.root}, f.standby).Run(ctx); !errors.Is(err, mirror.ErrOtherSource) {
-		f.fail("M6: a mirror from a restored source ends with %v", err)
-	}
+	f.refusesMirror(site{restored, f.source.root}, mirror.ErrOtherSource)
 	site{restored, f.source.root}.checkGaps(znode.Zxid(restored.foreign))
 	etcd := restored.newEtcdClient()
 	brief, cancel := context.WithTimeout(context.Background(), faultLasts)
@@ -219,6 +240,9 @@ func (f *failover) checkAtRest() {
 	etcd.run(brief)
 	etcd.close()
 	restored.converges()
+	if f.oneIn(3) {
+		restored.rollBackJoiner()
+	}
 }
 
 // promote tries to promote the standby until ctx is done, and reports whether it is promoted.

@@ -270,10 +270,24 @@ func (r *logRun) move(spare *node) {
 	if err := by.do(update); err != nil {
 		r.fail("P12: server %d cannot be moved: %v", spare.id, err)
 	}
+	r.refusesFormerAddress(spare)
 	spare.moves++
 	if r.settle() && r.writable() {
 		r.count("member moved")
 	}
+}
+
+// refusesFormerAddress starts a member that was moved, as a forgotten copy of it would.
+func (r *logRun) refusesFormerAddress(n *node) {
+	n.misplaced = true
+	n.start()
+	r.eventually("a moved server keeps running at its former address", func(context.Context) bool {
+		if n.running != nil && n.running.ready {
+			r.fail("V2: server %d serves at its former address", n.id)
+		}
+		return n.running == nil
+	})
+	n.misplaced = false
 }
 
 // readyWithin starts a node and waits until it is ready.

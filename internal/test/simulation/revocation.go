@@ -1,0 +1,56 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+)
+
+// A revocation kills one client's session and deletes another's token. Their server learns of both
+// from a snapshot.
+type revocation struct {
+	*catchUpRun
+	killed, loggedIn *client.Client
+}
+
+const revokedUser, revokedToken = "visitor", "visit"
+
+// prepareRevocation connects both clients to n.
+func (r *catchUpRun) prepareRevocation(ctx context.Context, n *node) (*revocation, error) {
+	users := admin.UsersOf(r.writer)
+	if err := users.Put(ctx, revokedUser); err != nil {
+		return nil, err
+	}
+	token, err := users.NewToken(ctx, revokedUser, revokedToken, time.Hour)
+	if err != nil {
+		return nil, err
+	}
+	v := &revocation{catchUpRun: r}
+	v.killed, err = r.dialAt(ctx, n, 2*sessionTimeout)
+	if err != nil {
+		return nil, err
+	}
+	v.loggedIn, err = r.dialStale(ctx, "client", n, token)
+	return v, err
+}
+
+func (v *revocation) revoke(ctx context.Context) error {
+	return errors.Join(v.writer.KillSession(ctx, v.killed.Session().ID), admin.UsersOf(v.writer).DeleteToken(ctx, revokedUser, revokedToken))
+}
+
+// check checks that the server, which has caught up, serves neither client. It closes them.
+func (v *revocation) check(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, thinkMean)
+	defer cancel()
+	if _, _, err := v.killed.Exists(ctx, "/", client.AtLevel(client.Session)); err == nil {
+		v.fail("S8: a killed session is served")
+	}
+	if _, _, err := v.loggedIn.Exists(ctx, "/"); err == nil {
+		v.fail("S8: a login with a deleted token is served")
+	}
+	v.killed.Detach()
+	v.loggedIn.Detach()
+}
