@@ -44,7 +44,7 @@ func RunCatchUp(t *testing.T, cfg Config) *Result {
 		}
 		r.etcd.close()
 		r.loseClients()
-		r.renewWithWrites()
+		oneOf(r.rng, r.renewWithWrites, r.outlastOutage)()
 		r.converges()
 	})
 }
@@ -145,7 +145,9 @@ func (r *catchUpRun) round(root string) error {
 	if err := r.resumeAt(ctx, n, oneOf(r.rng, root, namespaceRoot+root), before); err != nil {
 		return err
 	}
-	return errors.Join(r.overlapReads(ctx, resident, root), r.readBehindWrite(ctx, resident, root), r.tearEvents(ctx, n, root))
+	return errors.Join(
+		r.overlapReads(ctx, resident, root), r.readBehindWrite(ctx, resident, root),
+		r.tearEvents(ctx, n, root), r.loseSharedWrite(ctx, n, root+"-lost"))
 }
 
 // readBehind starts the reads without a session that n, which is behind, must not serve yet.

@@ -29,6 +29,7 @@
 //	S1  Late commands have no effect, and attaching needs a lease and the password.
 //	S2  The cluster clock is no faster than the servers' clocks, and a server's lease lasts its time.
 //	S3  A session lasts for its timeout after its last request, and after it was detached.
+//	    Time without a quorum does not count.
 //	S4  A server responds only while its lease covers the request, less the margin for drift.
 //	S5  A TTL node or an etcd lease lasts for its TTL.
 //	S6  A client counts its session's validity from a request that has arrived.

@@ -170,3 +170,25 @@ func (s *servers) createOnce(ctx context.Context, c *client.Client, path string)
 		s.count("write outlasts a renewal")
 	}
 }
+
+// outlastOutage leaves a session's server without a quorum for twice the timeout.
+func (s *servers) outlastOutage() {
+	n := s.anyNode()
+	s.inSession(client.Config{Servers: []string{s.clientAddr(n.slot)}}, func(ctx context.Context, c *client.Client) error {
+		for _, other := range s.members() {
+			if other != n {
+				other.kill()
+			}
+		}
+		// An attachment that waits for the quorum would void the expiry.
+		release := s.clients.stall(paths([]string{"operator"}, hosts(n))...)
+		time.Sleep(2 * sessionTimeout)
+		release()
+		s.settle()
+		if err := c.Sync(ctx); err != nil {
+			s.fail("S3: a session does not outlast a lost quorum: %v", err)
+		}
+		s.count("session outlasts an outage")
+		return nil
+	})
+}

@@ -3,8 +3,10 @@ package simulation
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/memnet"
 )
 
 // A movedSession is shared by two processes. The first writes through a follower that is cut off, and
@@ -13,6 +15,7 @@ type movedSession struct {
 	*servers
 	handover client.Handover
 	first    *client.Client
+	host     string // of first
 	path     string
 	written  chan error
 }
@@ -28,13 +31,13 @@ func (r *catchUpRun) shareSession(ctx context.Context, n *node, path string) (*m
 	if err != nil {
 		return nil, err
 	}
-	m := &movedSession{servers: r.servers, handover: handover.Lasting(), path: path, written: make(chan error, 1)}
-	m.first, err = m.attach(ctx, n)
+	m := &movedSession{servers: r.servers, handover: handover.Lasting(), host: r.newClientHost(), path: path, written: make(chan error, 1)}
+	m.first, err = m.attach(ctx, m.host, n)
 	return m, err
 }
 
-func (m *movedSession) attach(ctx context.Context, n *node) (*client.Client, error) {
-	return m.dial(ctx, "client", client.Config{Servers: []string{m.clientAddr(n.slot)}, Handover: m.handover})
+func (m *movedSession) attach(ctx context.Context, host string, n *node) (*client.Client, error) {
+	return m.dial(ctx, host, client.Config{Servers: []string{m.clientAddr(n.slot)}, Handover: m.handover})
 }
 
 func (m *movedSession) startWrite(ctx context.Context) {
@@ -44,10 +47,15 @@ func (m *movedSession) startWrite(ctx context.Context) {
 	}()
 }
 
-func (m *movedSession) move(ctx context.Context) error {
+// takeOver attaches the second process.
+func (m *movedSession) takeOver(ctx context.Context) (*client.Client, error) {
 	// After a takeover, only Ping proves that the session is valid: see [client.Handover.Lasting].
 	m.dialed = slices.DeleteFunc(m.dialed, func(c *client.Client) bool { return c == m.first })
-	second, err := m.attach(ctx, m.leader)
+	return m.attach(ctx, "client", m.leader)
+}
+
+func (m *movedSession) move(ctx context.Context) error {
+	second, err := m.takeOver(ctx)
 	if err == nil {
 		second.Detach()
 	}
@@ -64,4 +72,26 @@ func (m *movedSession) check() {
 	if client.NotApplied(err) {
 		m.fail("P2: %s was created, but its client reports that it was not: %v", m.path, err)
 	}
+}
+
+// loseSharedWrite loses a write of the first process. The second then makes another with the same
+// sequence number, whose result the first must not take for its own.
+func (r *catchUpRun) loseSharedWrite(ctx context.Context, n *node, path string) error {
+	m, err := r.shareSession(ctx, n, path)
+	if err != nil {
+		return err
+	}
+	defer m.first.Detach()
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	defer r.clients.stall(bothWays([]string{m.host}, hosts(n))...)()
+	defer r.clients.Cut(func(p memnet.Path) bool { return p.From == m.host || p.To == m.host })
+	writing.Go(func() { r.createOnce(ctx, m.first, path) })
+	second, err := m.takeOver(ctx)
+	if err != nil {
+		return err
+	}
+	defer second.Detach()
+	r.createOnce(ctx, second, path+"-second")
+	return nil
 }

@@ -42,11 +42,16 @@ func (w *world) hung() {
 }
 
 // simulate calls run in a bubble with an empty cluster.
-func simulate(t *testing.T, cfg Config, run func(*testing.T, *cluster)) *Result {
+func simulate(t *testing.T, cfg Config, run func(*testing.T, *cluster)) (result *Result) {
 	cryptotest.SetGlobalRandom(t, cfg.Seed)
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // clients warn of servers that are down
-	result := &Result{Counts: map[string]int{}}
+	result = &Result{Counts: map[string]int{}}
 	defer quiesce()()
+	defer func() {
+		if len(result.Violations) > 0 {
+			_ = recover() // a failed run may leave goroutines, whose report would hide the cause
+		}
+	}()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(cfg, result)
 		defer time.AfterFunc(runMax, w.hung).Stop()

@@ -34,7 +34,7 @@ var catchUpSituations = []string{
 	"watch resumed across a snapshot", "transaction's events torn", "quiet watch outlasts a snapshot",
 	"reads overlap on a connection", "late response extends a session", "applied write looked up after expiry",
 	"session moved after an unseen write", "read behind a pending write", "detached session's write looked up",
-	"read on a freed tree", "write outlasts a renewal",
+	"read on a freed tree", "write outlasts a renewal", "session outlasts an outage",
 }
 
 var standbySituations = []string{
