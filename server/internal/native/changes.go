@@ -110,6 +110,9 @@ type batcher struct {
 }
 
 func (b *batcher) fill() *znode.Error {
+	if err := b.mayContinue(); err != nil {
+		return err
+	}
 	b.To = b.From
 	if b.State.Level() >= state.LevelBreaks {
 		b.Level = uint64(b.State.Level())
@@ -135,6 +138,18 @@ func (b *batcher) fill() *znode.Error {
 		return nil
 	}
 	return b.addListing()
+}
+
+// mayContinue fails if the checkpoint's Next lies below an unreadable node. The client chooses it, and
+// could otherwise find that node's children by bisection.
+func (b *batcher) mayContinue() (err *znode.Error) {
+	for next := cmp.Or(b.From.Next, "/"); next != "/"; {
+		next = nodepath.Parent(next)
+		if n := durable(b.tree.Get(nodepath.Rebase(next, "/", b.Path))); n != nil && !visible.Node(b.Caller, n) {
+			err = b.unreadable(n) // the highest one, whose name reveals the least
+		}
+	}
+	return err
 }
 
 // resumable reports whether the history holds all of the subtree's changes since the checkpoint.
@@ -214,19 +229,19 @@ func (b *batcher) addHistory() *znode.Error {
 	touched := b.scan()
 	b.addKeys()
 	past, _ := b.History.Past(b.tree, b.Path, b.To.Zxid, b.State.Zxid()) // fill has checked the range
-	deleted := ""
-	for _, path := range slices.SortedFunc(maps.Keys(touched), nodepath.Compare) {
+	paths, deleted := slices.SortedFunc(maps.Keys(touched), nodepath.Compare), ""
+	for i, path := range paths {
 		t, n := touched[path], durable(past.Get(b.tree, path))
 		var deltas []znode.Delta
 		if old := durable(t.old); old != nil && (n == nil || n.Stat().Czxid > b.From.Zxid) && (deleted == "" || !nodepath.Within(path, deleted)) {
 			if !visible.Node(b.Caller, old) {
-				return b.skipUnreadable(path, b.unreadable(old))
+				return b.skipUnreadable(paths[i:], b.unreadable(old))
 			}
 			deleted, deltas = path, append(deltas, znode.Delta{Op: znode.DeltaDelete, Record: znode.Record{Path: path}})
 		}
 		if n != nil {
 			if err := b.mayCopy(n); err != nil {
-				return b.skipUnreadable(path, err)
+				return b.skipUnreadable(paths[i:], err)
 			}
 			if t.own {
 				deltas = append(deltas, b.put(n))
@@ -242,11 +257,16 @@ func (b *batcher) addHistory() *znode.Error {
 	return nil
 }
 
-// skipUnreadable handles the failure to read a past version of path, which no change of its ACL can
-// fix. Unless the node is still unreadable, the mirror lists the current nodes from there on.
-func (b *batcher) skipUnreadable(path string, failure *znode.Error) *znode.Error {
-	if n := durable(b.tree.Get(path)); n != nil && b.mayCopy(n) != nil {
-		return failure
+// skipUnreadable handles the failure to read a past version of paths[0], which no change of its ACL can
+// fix. The mirror lists the current nodes from there on, unless it would stall at one of paths and
+// leave the standby incomplete.
+func (b *batcher) skipUnreadable(paths []string, failure *znode.Error) *znode.Error {
+	for _, path := range paths {
+		if n := durable(b.tree.Get(path)); n != nil {
+			if err := b.mayCopy(n); err != nil {
+				return err
+			}
+		}
 	}
 	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // the client may learn that name
 	return nil

@@ -475,23 +475,45 @@ func TestMirrorOfAbsentRootNeedsPermissionOnAncestor(t *testing.T) {
 	}
 }
 
+var writeOnly = access.List{{Perms: access.Write, ID: access.Anyone}}
+
+func TestChangesRevealNoHiddenNames(t *testing.T) {
+	c := newCluster(t, 1, state.LevelNewest)
+	c.reader = c.CallerOf(access.Identity{})
+	for _, path := range []string{"/private", "/private/gone", "/private/kept"} {
+		c.write(znode.Op{Kind: znode.OpCreate, Path: path, ACL: writeOnly})
+	}
+	c.write(znode.Op{Kind: znode.OpDelete, Path: "/private/gone"})
+	for _, since := range []znode.Zxid{c.Zxid() - 1, c.Zxid()} {
+		want, _ := c.requestBatch("/", wire.Checkpoint{Zxid: since, Next: "/private/a"})
+		for _, next := range []string{"/private/h", "/private/kept/a", "/private/z"} {
+			if got, code := c.requestBatch("/", wire.Checkpoint{Zxid: since, Next: next}); code != wire.CodeNoAuth || !bytes.Equal(got, want) {
+				t.Errorf("from %s since %v: %q, want %q", next, since, got, want)
+			}
+		}
+	}
+}
+
 func TestMirrorResumesOnceNoNodeIsUnreadable(t *testing.T) {
 	const path = "/app/private"
 	for name, fix := range map[string]znode.Op{
-		"opened":  {Kind: znode.OpSetACL, Path: path, ACL: access.Open()},
-		"deleted": {Kind: znode.OpDelete, Path: path},
+		"opened":  {Kind: znode.OpSetACL, ACL: access.Open()},
+		"deleted": {Kind: znode.OpDelete},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source, target := newCluster(t, 1, state.LevelNewest), newCluster(t, 2, state.LevelNewest)
 			source.reader = source.CallerOf(access.Identity{})
 			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app"}, znode.Op{Kind: znode.OpCreate, Path: path})
 			target.mirror(wire.MirrorStart, "/app", source.batch("/app", wire.Checkpoint{Next: "/"}))
-			source.write(znode.Op{Kind: znode.OpSetACL, Path: path, ACL: access.List{{Perms: access.Write, ID: access.Anyone}}})
+			source.write(znode.Op{Kind: znode.OpSetACL, Path: path, ACL: writeOnly})
+			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app/secret", ACL: writeOnly})
 			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app/z", Data: make([]byte, batchBytes)}) // ends the batch
-			if _, code := source.requestBatch("/app", target.checkpoint()); code != wire.CodeNoAuth {
-				t.Fatalf("with an unreadable node: %v", code)
+			for _, fix.Path = range []string{path, "/app/secret"} {
+				if _, code := source.requestBatch("/app", target.checkpoint()); code != wire.CodeNoAuth {
+					t.Fatalf("while %s is unreadable: %v", fix.Path, code)
+				}
+				source.write(fix)
 			}
-			source.write(fix)
 			target.catchUp("/app", source)
 			if got, want := target.image("/app"), source.image("/app"); !maps.Equal(got, want) {
 				t.Errorf("the standby has %v, want %v", got, want)
