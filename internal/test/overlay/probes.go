@@ -54,6 +54,14 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error", "c.Batch.From != m.Checkpoint",
 	},
 	{
+		"past version unreadable", "server/internal/native/changes.go",
+		"(b *batcher) skipUnreadable(paths []string, failure *znode.Error) *znode.Error", "true",
+	},
+	{
+		"read on a freed tree", "server/native.go",
+		"(c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code wire.Code, complete bool)", "c.replica.st.emptied",
+	},
+	{
 		"one-shot event postponed", "server/watch/backlog.go",
 		"(b *Backlog[W]) addOneShot(w W, e *queuedEvent)", "true",
 	},

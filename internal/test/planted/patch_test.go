@@ -19,7 +19,8 @@ import (
 var patch = flag.String("planted.patch", "", "a diff against the project's root, given by its absolute `path`")
 
 // violation matches a rule that a run has broken, with its time, or a property of a client history.
-// A failure of the simulation itself, such as an undecided history or a timeout, is not a catch.
+// That includes a cluster that stops making progress in simulated time (P12). A failure of the
+// simulation itself, such as an undecided history or a timeout in real time, is not a catch.
 const violation = `seed \d+: (at \S+|(\S+: )?P\d+): `
 
 // TestPatchIsCaught plants the bug in a patch file, and runs CI's seeds until the first one fails.
@@ -31,7 +32,7 @@ func TestPatchIsCaught(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	catch(t, tree, time.Hour, Bug{
+	catch(t, tree, 3*suiteWithin, Bug{
 		Breaks: *patch, Edits: editsOf(t, tree, *patch),
 		Suite: Suite{
 			Package: "./internal/test/simulation", Run: ".", Deterministic: true, Words: violation,

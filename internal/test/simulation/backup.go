@@ -55,7 +55,8 @@ func (f *slowFile) Write(p []byte) (int, error) {
 func (s *servers) restore(file []byte) *servers {
 	_, st, err := backup.ReadState(bytes.NewReader(file))
 	if err != nil {
-		panic(err) // backUp has read it
+		s.fail("B1: a healthy cluster has no backup to restore: %v", err)
+		return nil
 	}
 	want := imageOf(st.Tree(), "/").durable()
 	if err := st.Refound(); err != nil {

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -46,8 +47,8 @@ func (s site) checkGaps(positions ...client.Zxid) {
 				}
 				s.count("watch resumed across a break")
 			}
-			if _, err := c.ListPage(ctx, s.root, "", 1, client.AsOf(since)); err == nil {
-				s.fail("M8: a listing continues as of %d, before a break", since)
+			if _, err := c.ListPage(ctx, s.root, "", 1, client.AsOf(since)); !errors.Is(err, client.ErrCompacted) {
+				s.fail("M8: a listing as of %d, before a break, returns %v", since, err)
 			}
 		}
 		return nil

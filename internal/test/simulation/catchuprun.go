@@ -170,9 +170,6 @@ func (r *catchUpRun) readWhileLoading(ctx context.Context, n *node) {
 	if r.await(ctx, loading) != n {
 		return
 	}
-	if r.memoryLimit > 0 {
-		r.count("read on a freed tree")
-	}
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	for range catchUpStreams {
@@ -295,7 +292,7 @@ func (r *catchUpRun) writeOnce(ctx context.Context, c *client.Client, path strin
 		r.count("write applied in a snapshot")
 	}
 	if decided := r.truth.st.Tree().Get(path).Stat(); err == nil && (stat.Version != 1 || decided.Version != 1) {
-		r.fail("P2: %s has version %d after its only write was acknowledged as version %d", path, decided.Version, stat.Version)
+		r.fail("P3: %s has version %d after its only write was acknowledged as version %d", path, decided.Version, stat.Version)
 	}
 	return err
 }

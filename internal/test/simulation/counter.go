@@ -30,7 +30,7 @@ func (k *counter) follow(s *step) {
 		sum, err := strconv.ParseInt(string(c.New.Data()), 10, 64)
 		delta := sum - k.sum
 		if err != nil || delta < 1 || delta > k.sent || k.sums[delta] != 0 {
-			k.fail("P2: the counter goes from %d to %q, which no pending increment explains", k.sum, c.New.Data())
+			k.fail("P3: the counter goes from %d to %q, which no pending increment explains", k.sum, c.New.Data())
 		}
 		k.sum, k.sums[delta] = sum, sum
 	}
@@ -45,6 +45,6 @@ func (k *counter) increment(ctx context.Context, c *client.Client) {
 	}
 	k.count("increments")
 	if want, applied := k.sums[delta]; !applied || sum != want {
-		k.fail("P2: an increment by %d returns %d, want %d (applied: %t)", delta, sum, want, applied)
+		k.fail("P3: an increment by %d returns %d, want %d (applied: %t)", delta, sum, want, applied)
 	}
 }

@@ -21,9 +21,12 @@
 // # Checks
 //
 // Violations start with the name of a rule. Package raftcheck defines R1 to R8, and package history
-// the properties that start with P. The truth runs the service's own state machine, so it only
+// most properties that start with P. The truth runs the service's own state machine, so it only
 // tells the following models what was decided, and when:
 //
+//	P9  All replicas apply the same commands and reach the same state, also through snapshots.
+//	P12 A healthy cluster makes progress.
+//	T1  Copying, moving or deleting a subtree affects exactly its nodes.
 //	V1  Voters change as the operator has asked, and a removal leaves a running majority.
 //	V2  A member refuses to start on lost or outdated data, or at its former address.
 //	S1  Late commands have no effect, and attaching needs a lease and the password.
@@ -95,7 +98,6 @@
 //   - There are no namespace logins and no HTTP gateway, and clients are not preempted. They are
 //     anonymous, apart from one administrator and one revoked user.
 //   - Users change, members move and disks are rolled back only outside the random faults.
-//   - There is no independent model of tree operations. A watch gap or an etcd compaction error is
-//     accepted even if the server still has the history.
+//   - A watch gap or an etcd compaction error is accepted even if the server still has the history.
 //   - No server reaches its memory limit. Other tests cover that.
 package simulation

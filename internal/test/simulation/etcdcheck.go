@@ -11,6 +11,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
@@ -149,6 +151,7 @@ type etcdResponse interface {
 // checkResponse checks the response to a request that has succeeded.
 func (e *etcdChecker) checkResponse(r etcdRequest, response etcdResponse) {
 	e.count("etcd operations")
+	e.count("etcd " + string(proto.MessageName(r.Message).Name()))
 	revision := response.GetHeader().GetRevision()
 	dropHeaders(response)
 	if e.unexplained[revision] && proto.Equal(e.explains(r, revision), response) {
@@ -203,6 +206,9 @@ func (e *etcdChecker) checkError(r etcdRequest, got error) {
 	case is(rpctypes.ErrGRPCNoLeader):
 		return // it must have no effect
 	case !slices.ContainsFunc(modelErrors, is):
+		if status.Code(got) == codes.InvalidArgument {
+			e.fail("E2: the valid request %T{%[1]v} failed with %v", r.Message, got)
+		}
 		if read == nil {
 			e.unknown = append(e.unknown, r)
 		}

@@ -1,8 +1,10 @@
 package simulation
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"path"
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -34,13 +36,21 @@ func (e *etcdClient) contend(ctx context.Context) {
 	case n < 2 || won == nil:
 		e.call(ctx, e.anyNode(), &pb.LeaseRevokeRequest{ID: lease})
 	case n < 4:
-		e.mayApply(&pb.DeleteRangeRequest{Key: won.Key}, nil)
-		_ = e.invoke(ctx, "/v3lockpb.Lock/Unlock", &contendRequest{Name: won.Key}, new(lockResponse)) // or the lease ends
+		e.unlock(ctx, won)
 	case n < 7:
 		e.asLeader(ctx, "Resign", won, nil)
 		if e.oneIn(2) && e.acquire(ctx, lease) != nil { // the former leader must not affect its successor
 			e.asLeader(ctx, oneOf(e.rng, "Proclaim", "Resign"), won, []byte("stale"))
 		}
+	}
+}
+
+func (e *etcdClient) unlock(ctx context.Context, won *leaderKey) {
+	e.mayApply(&pb.DeleteRangeRequest{Key: won.Key}, nil)
+	var response lockResponse
+	err := e.invoke(ctx, "/v3lockpb.Lock/Unlock", &contendRequest{Name: won.Key}, &response)
+	if err == nil && e.at(response.Header.GetRevision()).keys[string(won.Key)] != nil {
+		e.fail("E4: Unlock succeeded, and left %s", won.Key)
 	}
 }
 
@@ -52,7 +62,11 @@ func (e *etcdClient) mayApply(request proto.Message, permits func(*etcdState) bo
 func (e *etcdClient) invoke(ctx context.Context, method string, request, response any) error {
 	ctx, cancel := context.WithTimeout(ctx, e.about(callWithin))
 	defer cancel()
-	return e.conn(e.anyNode()).Invoke(ctx, method, request, response)
+	err := e.conn(e.anyNode()).Invoke(ctx, method, request, response)
+	if err == nil {
+		e.count("etcd " + path.Base(method))
+	}
+	return err
 }
 
 // acquire calls Lock or Campaign, and returns nil unless it has won.
@@ -102,7 +116,8 @@ func (e *etcdClient) asLeader(ctx context.Context, method string, won *leaderKey
 	if e.invoke(ctx, "/v3electionpb.Election/"+method, &proclaimRequest{Leader: won, Value: value}, &response) != nil {
 		return
 	}
-	if after := e.at(response.Header.GetRevision()); leads(after) != proclaims {
+	after := e.at(response.Header.GetRevision())
+	if leads(after) != proclaims || proclaims && !bytes.Equal(after.keys[string(won.Key)].Value, value) {
 		e.fail("E4: %s with %s of revision %d succeeded, and left {%v}", method, won.Key, won.Rev, after.keys[string(won.Key)])
 	}
 }
@@ -129,6 +144,7 @@ func (e *etcdClient) observe(ctx context.Context) {
 		return
 	}
 	for stream.RecvMsg(&response) == nil {
+		e.count("etcd Observe")
 		check()
 	}
 }

@@ -78,6 +78,7 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 			}
 			e.checkEvents(w, response.Events, revision)
 		default:
+			e.count("etcd progress on request")
 			for _, w := range watches {
 				if w.created {
 					e.checkEvents(w, response.Events, revision)
@@ -85,6 +86,24 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 			}
 		}
 	}
+}
+
+// watchQuietly watches an unused key on a healthy server, which must report progress on request.
+func (e *etcdClient) watchQuietly(ctx context.Context, n *node) (pb.Watch_WatchClient, error) {
+	stream, err := pb.NewWatchClient(e.conn(n)).Watch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, request := range []*pb.WatchRequest{
+		{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("absent")}}},
+		{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}},
+	} {
+		_ = stream.Send(request) // Recv fails too
+		if _, err := stream.Recv(); err != nil {
+			return nil, err
+		}
+	}
+	return stream, nil
 }
 
 func (e *etcdChecker) drawWatch(id int64) *pb.WatchCreateRequest {

@@ -34,7 +34,7 @@ func (f *failover) hidesNode() bool {
 			return err
 		}
 		time.Sleep(thinkMean)
-		_, err := c.SetACL(ctx, path, access.Open())
+		_, err := c.Multi(ctx, oneOf(f.rng, client.SetACLOp(path, access.Open()), client.DeleteOp(path)))
 		return err
 	}) && f.catchesUp()
 }
@@ -66,12 +66,7 @@ func (f *failover) promoteUnderWatches() {
 func (f *failover) expectCompaction(ctx context.Context) (check func()) {
 	etcd := f.standby.newEtcdClient()
 	etcd.stop() // its model would not know the mirror's changes
-	stream, err := pb.NewWatchClient(etcd.conn(f.standby.anyNode())).Watch(ctx)
-	if err == nil {
-		create := &pb.WatchCreateRequest{Key: []byte("absent")}
-		_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv fails too
-		_, err = stream.Recv()
-	}
+	stream, err := etcd.watchQuietly(ctx, f.standby.anyNode())
 	return func() {
 		defer etcd.close()
 		var response *pb.WatchResponse

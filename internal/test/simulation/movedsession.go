@@ -70,7 +70,7 @@ func (m *movedSession) check() {
 	}
 	m.count("session moved after an unseen write")
 	if client.NotApplied(err) {
-		m.fail("P2: %s was created, but its client reports that it was not: %v", m.path, err)
+		m.fail("P3: %s was created, but its client reports that it was not: %v", m.path, err)
 	}
 }
 
@@ -82,16 +82,19 @@ func (r *catchUpRun) loseSharedWrite(ctx context.Context, n *node, path string) 
 		return err
 	}
 	defer m.first.Detach()
+	release := r.clients.stall(bothWays([]string{m.host}, hosts(n))...)
 	var writing sync.WaitGroup
-	defer writing.Wait()
-	defer r.clients.stall(bothWays([]string{m.host}, hosts(n))...)()
-	defer r.clients.Cut(func(p memnet.Path) bool { return p.From == m.host || p.To == m.host })
 	writing.Go(func() { r.createOnce(ctx, m.first, path) })
 	second, err := m.takeOver(ctx)
-	if err != nil {
-		return err
+	if err == nil {
+		r.createOnce(ctx, second, path+"-second")
+		second.Detach()
 	}
-	defer second.Detach()
-	r.createOnce(ctx, second, path+"-second")
-	return nil
+	r.clients.Cut(func(p memnet.Path) bool { return p.From == m.host || p.To == m.host })
+	release()
+	writing.Wait()
+	if r.truth.st.Tree().Get(path) == nil {
+		r.count("shared session's write lost")
+	}
+	return err
 }

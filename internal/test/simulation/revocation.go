@@ -43,13 +43,11 @@ func (v *revocation) revoke(ctx context.Context) error {
 
 // check checks that the server, which has caught up, serves neither client. It closes them.
 func (v *revocation) check(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, thinkMean)
-	defer cancel()
-	if _, _, err := v.killed.Exists(ctx, "/", client.AtLevel(client.Session)); err == nil {
-		v.fail("S8: a killed session is served")
+	if _, _, err := v.killed.Exists(ctx, "/", client.AtLevel(client.Session)); !errors.Is(err, client.ErrSessionExpired) {
+		v.fail("S8: a read in a killed session returns %v", err)
 	}
-	if _, _, err := v.loggedIn.Exists(ctx, "/"); err == nil {
-		v.fail("S8: a login with a deleted token is served")
+	if _, _, err := v.loggedIn.Exists(ctx, "/"); !errors.Is(err, client.ErrAuthFailed) {
+		v.fail("S8: a read with a deleted token returns %v", err)
 	}
 	v.killed.Detach()
 	v.loggedIn.Detach()

@@ -134,10 +134,10 @@ func (r *serverRun) startOthers() *group {
 	others.run(r.proposeLate)
 	others.run(r.attachLate)
 	others.run(r.readStale)
-	counter := r.newCounter()
+	counter, subtrees := r.newCounter(), r.newSubtrees()
 	others.run(func(ctx context.Context) {
-		r.inSessions(ctx, thinkMean, func(ctx context.Context, c *client.Client) {
-			oneOf(r.rng, counter.increment, r.listInPages, r.resumeNearChange, r.resumeNearChange)(ctx, c)
+		r.inSessions(ctx, thinkMean/2, func(ctx context.Context, c *client.Client) {
+			oneOf(r.rng, counter.increment, subtrees.change, r.listInPages, r.resumeNearChange, r.resumeNearChange)(ctx, c)
 		})
 	})
 	if r.truth.st.Level() < state.LevelNewest {

@@ -25,7 +25,10 @@ var serverSituations = []string{
 	"etcd watch canceled", "etcd progress notified", "ZooKeeper multis", "ZooKeeper deletes", "increments", "stale read misses a write",
 	"quiet subtree resumed", "subtree resumed at the history's start", "one-shot event postponed", "result held behind events",
 	"recovered from a survivor", "survivor has writes past its commit index", "former member refused",
-	"write beyond the window", "past subtree listed",
+	"write beyond the window", "past subtree listed", "subtree operations", "etcd progress on request",
+	"etcd RangeRequest", "etcd PutRequest", "etcd DeleteRangeRequest", "etcd TxnRequest", "etcd CompactionRequest",
+	"etcd LeaseGrantRequest", "etcd LeaseRevokeRequest", "etcd LeaseKeepAliveRequest", "etcd LeaseTimeToLiveRequest", "etcd LeaseLeasesRequest",
+	"etcd Lock", "etcd Unlock", "etcd Campaign", "etcd Proclaim", "etcd Resign", "etcd Leader", "etcd Observe",
 }
 
 var catchUpSituations = []string{
@@ -34,7 +37,7 @@ var catchUpSituations = []string{
 	"watch resumed across a snapshot", "transaction's events torn", "quiet watch outlasts a snapshot",
 	"reads overlap on a connection", "late response extends a session", "applied write looked up after expiry",
 	"session moved after an unseen write", "read behind a pending write", "detached session's write looked up",
-	"read on a freed tree", "write outlasts a renewal", "session outlasts an outage",
+	"read on a freed tree", "write outlasts a renewal", "session outlasts an outage", "shared session's write lost",
 }
 
 var standbySituations = []string{
@@ -42,4 +45,5 @@ var standbySituations = []string{
 	"promotion behind the source", "promotion in steps", "incomplete standby not promoted", "restored",
 	"watch resumed across a break", "keyed retry stopped after a failover", "zxids ahead of the clock",
 	"complete states in a chain", "watch interrupted by a promotion", "mirror forgotten", "restored cluster's joiner rolled back",
+	"past version unreadable",
 }

@@ -75,7 +75,7 @@ func (z *zooKeeperClient) write() error {
 	z.sent++
 	stat, err := z.conn.Set(z.path, []byte(strconv.Itoa(z.sent)), -1)
 	if version, value := z.decided(); err == nil && (stat.Version != version || value != strconv.Itoa(z.sent) || int(version) > z.sent) {
-		z.fail("P2: %s has version %d and value %s after write %d was acknowledged as version %d", z.path, version, value, z.sent, stat.Version)
+		z.fail("P3: %s has version %d and value %s after write %d was acknowledged as version %d", z.path, version, value, z.sent, stat.Version)
 	}
 	return err
 }
@@ -99,7 +99,7 @@ func (z *zooKeeperClient) multi() error {
 	applied, toggled := decided == value, existed != (z.truth.st.Tree().Get(child) != nil)
 	switch {
 	case applied && (wrong || !toggled || errors.Is(err, zk.ErrBadVersion)), err == nil && !applied:
-		z.fail("P2: a ZooKeeper multi on %s returns %v (wrong version: %t, data set: %t, child changed: %t)", z.path, err, wrong, applied, toggled)
+		z.fail("P3: a ZooKeeper multi on %s returns %v (wrong version: %t, data set: %t, child changed: %t)", z.path, err, wrong, applied, toggled)
 	case err == nil:
 		z.count("ZooKeeper multis")
 	}
@@ -112,7 +112,7 @@ func (z *zooKeeperClient) delete() error {
 	err := z.conn.Delete(child, version)
 	switch exists := z.truth.st.Tree().Get(child) != nil; {
 	case err == nil && (exists || version == 1), errors.Is(err, zk.ErrNoNode) && exists, errors.Is(err, zk.ErrBadVersion) && (!exists || version != 1):
-		z.fail("P2: a ZooKeeper delete of %s at version %d returns %v (exists: %t)", child, version, err, exists)
+		z.fail("P3: a ZooKeeper delete of %s at version %d returns %v (exists: %t)", child, version, err, exists)
 	case err == nil:
 		z.count("ZooKeeper deletes")
 	}
