@@ -3,6 +3,7 @@ package simulation
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -139,6 +140,10 @@ func (e *etcdClient) rangeInTxn(ctx context.Context, kv pb.KVClient, r *pb.Range
 	response, err := kv.Txn(ctx, txn)
 	if err != nil {
 		return nil, err
+	}
+	if len(response.Responses) != 2 {
+		e.fail("E2: {%v} takes the wrong branch", txn)
+		return nil, errors.New("the range has no response")
 	}
 	result := response.Responses[position].GetResponseRange()
 	result.Header = response.Header
