@@ -2,6 +2,7 @@ package budget
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -82,8 +83,13 @@ func (p *Pool) Configure(limit, capacity int64, shared bool) {
 	for _, a := range p.accounts {
 		_ = p.commit(a, 0, 0, Always)
 	}
-	for _, a := range p.accounts {
+	for _, namespace := range slices.Sorted(maps.Keys(p.accounts)) {
+		a := p.accounts[namespace]
 		p.overdraw(a, -min(a.overdraft, max(p.room(a), 0)))
+		// Claims that exceeded an earlier maximum get only what other work has not taken since.
+		more := min(min(a.claimed, p.claimMax)-a.withheld(), max(p.room(a), 0))
+		a.committed += more
+		p.committed += more
 	}
 	p.scheduleReview()
 }
@@ -156,9 +162,17 @@ func (p *Pool) overdraw(a *account, n int64) {
 	p.overdraft.Add(n)
 }
 
+// withheld returns the memory that is kept for a's claims.
+func (a *account) withheld() int64 { return a.committed - a.held[Resident].Load() }
+
 // commit changes a's Resident memory and its claims by the given bytes, if that is admitted.
 func (p *Pool) commit(a *account, resident, claimed int64, priority Priority) error {
-	more := a.held[Resident].Load() + resident + min(a.claimed+claimed, p.claimMax) - a.committed
+	withheld := a.withheld()
+	if resident != 0 { // a forgotten claim leaves its memory to the others
+		withheld = max(withheld+claimed, 0)
+	}
+	withheld = min(withheld, a.claimed+claimed, p.claimMax)
+	more := resident + withheld - a.withheld()
 	if err := p.admit(a, more, priority); err != nil {
 		return err
 	}

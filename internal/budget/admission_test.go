@@ -87,6 +87,33 @@ func TestClaimsOfAllNamespacesAreBoundedTogether(t *testing.T) {
 	}
 }
 
+func TestClaimsDoNotRegainMemoryThatOthersTook(t *testing.T) {
+	var p Pool
+	p.Configure(640*mib, 420*mib, true)
+	holders := []*Holder{p.NewHolder("a", nil), p.NewHolder("b", nil)}
+	for i, h := range holders {
+		h.Identify(i, time.Hour)
+		if err := h.Charge(128*mib, Ordinary); err != nil {
+			t.Fatal(err)
+		}
+		h.Yield(0)
+	}
+	p.Configure(640*mib, 420*mib, true) // each keeps half
+	for _, namespace := range []string{"c", "d", "e", "f"} {
+		fill(p.NewHolder(namespace, nil), Repair)
+	}
+	for i, h := range holders {
+		if got := fill(h, Ordinary); got < 64 {
+			t.Errorf("client %d got back %d MiB, less than was withheld for it", i, got)
+		}
+		p.Forget(i)
+		p.Configure(640*mib, 420*mib, true)
+	}
+	if held := p.Held(Resident) / mib; held > 440 {
+		t.Errorf("clients take %d MiB, more than the pool and the reserve", held)
+	}
+}
+
 func TestSmallYieldsDoNotRenewLargeClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Pool
@@ -133,7 +160,7 @@ func TestAdmissionModel(t *testing.T) {
 			}
 		}
 		var data, yieldedAtConfigure int64
-		returned := 0
+		returned, overflowed := 0, false
 		for step := range 1500 {
 			id := rng.IntN(len(clients))
 			c := &clients[id]
@@ -142,6 +169,8 @@ func TestAdmissionModel(t *testing.T) {
 				resident += int64(other.has)
 				yielded += int64(other.had - other.has)
 			}
+			// Other work may take what claims beyond their share cover, even if they shrink again.
+			overflowed = max(yielded, yieldedAtConfigure) > limit/claimsShare || overflowed && p.Usage().Committed < resident+yielded
 			if c.holder == nil {
 				c.holder = p.NewHolder(c.namespace, nil)
 				c.holder.Identify(id, time.Hour)
@@ -152,7 +181,7 @@ func TestAdmissionModel(t *testing.T) {
 				if err == nil {
 					c.has = c.had
 					returned++
-				} else if max(yielded, yieldedAtConfigure) <= limit/claimsShare {
+				} else if !overflowed {
 					t.Fatalf("seed %d, step %d: a returning client is rejected: %v", seed, step, err)
 				}
 			case action < 7:
