@@ -38,6 +38,7 @@ func (s *State) Step() []Effect {
 		s.changes = nil
 	}
 	s.changes = s.changes[:0]
+	s.results = s.results[:0]
 	if cap(s.results) > changesKeepMax {
 		s.results = nil
 	}

@@ -48,7 +48,6 @@ func (b *Batch) Identify(id session.ID, a session.Attempt, seq session.Seq, who 
 func (s *State) identifyAs(id session.ID, seq session.Seq, who access.Identity) {
 	if s.admit(id, seq, seq-min(seq, 1), true) && !s.endOverLimit(id, seq, &who) {
 		s.setIdentity(id, who, s.callers.owner(id))
-		s.results = s.results[:0]
 		s.recordBrief(id, seq, outcome{})
 	}
 }

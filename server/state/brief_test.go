@@ -55,6 +55,14 @@ func (v *visiting) attach(a session.Attempt, who access.Identity) Effect {
 	return v.step(func(b *Batch) { b.Attach(v.id, session.Secret{1}, a, &who) })[0]
 }
 
+func TestBriefCloseHasNoResultsOfEarlierWrite(t *testing.T) {
+	v := newVisiting(t)
+	v.brief(wire.Create, create("/a", znode.ModePersistent))
+	if e := v.brief(wire.CloseSession); e.Code != wire.CodeOK || len(e.Results) > 0 {
+		t.Errorf("%+v", e)
+	}
+}
+
 func TestABriefWriteIsAnsweredWithValues(t *testing.T) {
 	v := newVisiting(t)
 	e := v.brief(wire.Multi, create("/q", znode.ModePersistent), create("/q/n-", znode.ModeEphemeralSequential), znode.Op{Kind: znode.OpSet, Path: "/q", Data: []byte("x")},

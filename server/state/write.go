@@ -113,7 +113,6 @@ func (s *State) close(id session.ID, seq session.Seq, brief bool) {
 
 // carryOut applies an admitted write as one transaction.
 func (s *State) carryOut(id session.ID, req *wire.Request, limit resultLimit) outcome {
-	s.results = s.results[:0]
 	switch {
 	case !req.Kind.Write():
 		return outcome{code: wire.CodeUnimplemented}
