@@ -167,15 +167,17 @@ func (a *account) withheld() int64 { return a.committed - a.held[Resident].Load(
 
 // commit changes a's Resident memory and its claims by the given bytes, if that is admitted.
 func (p *Pool) commit(a *account, resident, claimed int64, priority Priority) error {
-	withheld := a.withheld()
-	if resident != 0 { // a forgotten claim leaves its memory to the others
-		withheld = max(withheld+claimed, 0)
+	before := a.withheld()
+	withheld := min(before+max(claimed, 0), a.claimed+claimed, p.claimMax)
+	err := p.admit(a, resident+withheld-before, priority)
+	if err != nil && claimed < 0 { // use the withheld memory, although other claims need it too
+		withheld = min(withheld, max(before+claimed, 0))
+		err = p.admit(a, resident+withheld-before, priority)
 	}
-	withheld = min(withheld, a.claimed+claimed, p.claimMax)
-	more := resident + withheld - a.withheld()
-	if err := p.admit(a, more, priority); err != nil {
+	if err != nil {
 		return err
 	}
+	more := resident + withheld - before
 	p.charge(a, Resident, resident)
 	a.claimed += claimed
 	a.committed += more

@@ -85,6 +85,11 @@ func TestClaimsOfAllNamespacesAreBoundedTogether(t *testing.T) {
 			t.Errorf("%s withholds %d MiB, want %d", namespace, got, want)
 		}
 	}
+	p.Forget("a")
+	p.Configure(640*mib, 420*mib, true)
+	if got := p.accounts["b"].committed / mib; got != 100 {
+		t.Errorf("without a's claim, b withholds %d MiB, want 100", got)
+	}
 }
 
 func TestClaimsDoNotRegainMemoryThatOthersTook(t *testing.T) {

@@ -20,7 +20,8 @@
 //  4. A client that disconnects, or whose one-shot watches fire, keeps a claim to that memory and
 //     gets it back without admission. Other work and data cannot use it meanwhile. Claims withhold
 //     at most 1/5 of the limit together, so that crashed clients cannot make a half-empty server
-//     reject work. What they cover beyond that is admitted at priority [Restore].
+//     reject work. What they cover beyond that is admitted at priority [Restore]. When other
+//     claims end, it is withheld again only as far as the pool has room.
 //
 // Nothing that was admitted is taken back. The table in admission.go has the priorities.
 //
