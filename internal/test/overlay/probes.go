@@ -55,7 +55,7 @@ var probes = []struct{ situation, file, function, condition string }{
 	},
 	{
 		"past version unreadable", "server/internal/native/changes.go",
-		"(b *batcher) skipUnreadable(paths []string, failure *znode.Error) *znode.Error", "true",
+		"(b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error)", "true",
 	},
 	{
 		"read on a freed tree", "server/native.go",

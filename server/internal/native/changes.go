@@ -24,6 +24,9 @@ const (
 	// nodes too bounds the time that a batch holds the state lock.
 	deltaBytes = 64
 
+	// precheckNodesMax bounds the time for which [batcher.skipUnreadable] holds the state lock.
+	precheckNodesMax = 100_000
+
 	// keyBytes bounds the size of an encoded [wire.MirrorKey].
 	keyBytes = 28
 )
@@ -229,19 +232,19 @@ func (b *batcher) addHistory() *znode.Error {
 	touched := b.scan()
 	b.addKeys()
 	past, _ := b.History.Past(b.tree, b.Path, b.To.Zxid, b.State.Zxid()) // fill has checked the range
-	paths, deleted := slices.SortedFunc(maps.Keys(touched), nodepath.Compare), ""
-	for i, path := range paths {
+	deleted := ""
+	for _, path := range slices.SortedFunc(maps.Keys(touched), nodepath.Compare) {
 		t, n := touched[path], durable(past.Get(b.tree, path))
 		var deltas []znode.Delta
 		if old := durable(t.old); old != nil && (n == nil || n.Stat().Czxid > b.From.Zxid) && (deleted == "" || !nodepath.Within(path, deleted)) {
 			if !visible.Node(b.Caller, old) {
-				return b.skipUnreadable(paths[i:], b.unreadable(old))
+				return b.skipUnreadable(b.unreadable(old))
 			}
 			deleted, deltas = path, append(deltas, znode.Delta{Op: znode.DeltaDelete, Record: znode.Record{Path: path}})
 		}
 		if n != nil {
 			if err := b.mayCopy(n); err != nil {
-				return b.skipUnreadable(paths[i:], err)
+				return b.skipUnreadable(err)
 			}
 			if t.own {
 				deltas = append(deltas, b.put(n))
@@ -257,19 +260,20 @@ func (b *batcher) addHistory() *znode.Error {
 	return nil
 }
 
-// skipUnreadable handles the failure to read a past version of paths[0], which no change of its ACL can
-// fix. The mirror lists the current nodes from there on, unless it would stall at one of paths and
-// leave the standby incomplete.
-func (b *batcher) skipUnreadable(paths []string, failure *znode.Error) *znode.Error {
-	for _, path := range paths {
-		if n := durable(b.tree.Get(path)); n != nil {
-			if err := b.mayCopy(n); err != nil {
-				return err
-			}
-		}
-	}
+// skipUnreadable handles the failure to read a past version of a node, which no change of its ACL can
+// fix. The mirror lists the current nodes from there on, unless it would stall at one of them and leave
+// the standby incomplete.
+func (b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error) {
 	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // the client may learn that name
-	return nil
+	visited := 0
+	b.tree.WalkFrom(b.Path, failure.Path, func(n *znode.Node) bool {
+		if durable(n) != nil {
+			err = b.mayCopy(n)
+		}
+		visited++
+		return err == nil && visited < precheckNodesMax
+	})
+	return err
 }
 
 // addListing adds the current nodes from To.Next onward, as far as they fit.

@@ -506,8 +506,8 @@ func TestMirrorResumesOnceNoNodeIsUnreadable(t *testing.T) {
 			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app"}, znode.Op{Kind: znode.OpCreate, Path: path})
 			target.mirror(wire.MirrorStart, "/app", source.batch("/app", wire.Checkpoint{Next: "/"}))
 			source.write(znode.Op{Kind: znode.OpSetACL, Path: path, ACL: writeOnly})
-			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app/secret", ACL: writeOnly})
 			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app/z", Data: make([]byte, batchBytes)}) // ends the batch
+			source.write(znode.Op{Kind: znode.OpCreate, Path: "/app/secret", ACL: writeOnly})
 			for _, fix.Path = range []string{path, "/app/secret"} {
 				if _, code := source.requestBatch("/app", target.checkpoint()); code != wire.CodeNoAuth {
 					t.Fatalf("while %s is unreadable: %v", fix.Path, code)
