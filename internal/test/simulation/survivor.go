@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 // loseQuorum ends a healthy cluster in the middle of writes, and recovers it from one member as
 // coxswain members recover does.
 func (s *servers) loseQuorum() {
-	if s.failed() {
+	if !s.eventually("a member has not saved a new member's address", s.addressesSaved) {
 		return
 	}
 	written := s.crashUnderWrites()
@@ -53,6 +54,20 @@ func (s *servers) loseQuorum() {
 	if len(others) > 0 {
 		r.refuses(r.nodes[oneOf(s.rng, others...).id-1])
 	}
+}
+
+// addressesSaved reports whether each member could reach any survivor after a restart. A lost
+// membership query delays that by a timeout, which the faults may have raised to many seconds.
+func (s *servers) addressesSaved(context.Context) bool {
+	for _, n := range s.members() {
+		saved, _ := os.ReadFile(filepath.Join(n.dataDir(), "addresses.json")) // absent until it has an entry
+		for _, other := range s.members() {
+			if other.joins && other != n && !bytes.Contains(saved, []byte(other.raftAddr())) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // A decidedWrite is the creation of a node by the log entry at index.
