@@ -153,7 +153,8 @@ func (s *Survivor) apply(m Machine, log []raftpb.Entry, members map[uint64]bool)
 			if err := change.Unmarshal(e.Cmd); err != nil {
 				return fmt.Errorf("entry %d: %w", e.Index, err)
 			}
-			if change.Type == raftpb.RemoveNode {
+			// The survivor's own removal may have been rejected, or never committed.
+			if change.Type == raftpb.RemoveNode && change.ReplicaID != s.Replica {
 				delete(members, change.ReplicaID)
 				s.removed[change.ReplicaID] = true
 			} else {

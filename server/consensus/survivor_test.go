@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lni/dragonboat/v4/raftpb"
 	"github.com/rs/zerolog"
 )
 
@@ -98,5 +99,21 @@ func TestOnlyADirectoryWithDataSurvives(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("files are in it now: %v, %v", left, err)
+	}
+}
+
+type discardingMachine struct{ Machine }
+
+func (discardingMachine) Apply([]Entry) {}
+
+func TestSurvivorIgnoresItsOwnRemoval(t *testing.T) {
+	var log []raftpb.Entry
+	for id := uint64(1); id <= 2; id++ {
+		removal := &raftpb.ConfigChange{Type: raftpb.RemoveNode, ReplicaID: id}
+		log = append(log, raftpb.Entry{Index: id, Type: raftpb.ConfigChangeEntry, Cmd: raftpb.MustMarshal(removal)})
+	}
+	s := &Survivor{Replica: 1, removed: map[uint64]bool{}}
+	if err := s.apply(discardingMachine{}, log, map[uint64]bool{}); err != nil || s.removed[1] || !s.removed[2] {
+		t.Errorf("removed %v, want only server 2: %v", s.removed, err)
 	}
 }
