@@ -4,10 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
@@ -25,7 +23,7 @@ const entriesBytesMax = 16 << 20
 // use.
 type Survivor struct {
 	Replica uint64
-	Others  []uint64 // the other members, according to the log
+	Others  []uint64 // the other servers that may be members, according to the log
 	// The last log entry. The most complete survivor has the highest term, then the highest index.
 	Index, Term uint64
 
@@ -68,21 +66,16 @@ func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survi
 	if err != nil {
 		return nil, err
 	}
-	members := map[uint64]bool{}
-	for member := range id.Members {
-		members[member] = true
-	}
+	members := newLoggedMembers(id.Members)
 	if err := s.read(m, members); err != nil {
 		return nil, unreadableLog(s.cfg, err)
 	}
-	delete(members, s.Replica)
-	s.Others = slices.Sorted(maps.Keys(members))
-	maps.Copy(s.removed, members)
+	s.Others, s.removed = members.without(s.Replica)
 	return s, nil
 }
 
-// read replays the log, adding to members and recording removals.
-func (s *Survivor) read(m Machine, members map[uint64]bool) (err error) {
+// read replays the snapshot and the log into m and members.
+func (s *Survivor) read(m Machine, members *loggedMembers) (err error) {
 	defer recoverStart(s.cfg, &err)
 	defer loglines.Attach(s.cfg.Log)()
 	hostname, err := ownHostname()
@@ -111,23 +104,18 @@ func (s *Survivor) read(m Machine, members map[uint64]bool) (err error) {
 	if err != nil {
 		return err
 	}
-	s.Index, s.Term, s.removed = snapshot.Index, snapshot.Term, map[uint64]bool{}
+	s.Index, s.Term = snapshot.Index, snapshot.Term
 	if snapshot.Index > 0 {
 		if err := disk.ReadSnapshot(snapshot.Filepath, m.Recover); err != nil {
 			return err
 		}
-		maps.Copy(s.removed, snapshot.Membership.Removed)
-		clear(members)
-		for _, group := range []map[uint64]string{snapshot.Membership.Addresses, snapshot.Membership.NonVotings} {
-			for id := range group {
-				members[id] = true
-			}
-		}
+		members.restore(snapshot.Membership)
 	}
 	log, err := db.ReadRaftState(shardID, s.Replica, snapshot.Index)
 	if err != nil && !errors.Is(err, raftio.ErrNoSavedLog) {
 		return err
 	}
+	members.commit = log.State.Commit
 	for end := snapshot.Index + log.EntryCount; s.Index < end; {
 		entries, _, err := db.IterateEntries(nil, 0, shardID, s.Replica, s.Index+1, end+1, entriesBytesMax)
 		if err != nil {
@@ -143,7 +131,7 @@ func (s *Survivor) read(m Machine, members map[uint64]bool) (err error) {
 	return nil
 }
 
-func (s *Survivor) apply(m Machine, log []raftpb.Entry, members map[uint64]bool) error {
+func (s *Survivor) apply(m Machine, log []raftpb.Entry, members *loggedMembers) error {
 	var entries []Entry
 	for _, e := range log {
 		s.Index, s.Term = e.Index, e.Term
@@ -153,13 +141,7 @@ func (s *Survivor) apply(m Machine, log []raftpb.Entry, members map[uint64]bool)
 			if err := change.Unmarshal(e.Cmd); err != nil {
 				return fmt.Errorf("entry %d: %w", e.Index, err)
 			}
-			// The survivor's own removal may have been rejected, or never committed.
-			if change.Type == raftpb.RemoveNode && change.ReplicaID != s.Replica {
-				delete(members, change.ReplicaID)
-				s.removed[change.ReplicaID] = true
-			} else {
-				members[change.ReplicaID] = true
-			}
+			members.apply(e.Index, change)
 		case len(e.Cmd) == 0: // a new leader's no-op
 		default:
 			cmd := e.Cmd

@@ -1,14 +1,16 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/lni/dragonboat/v4/raftpb"
+	"github.com/lni/dragonboat/v4"
 	"github.com/rs/zerolog"
 )
 
@@ -102,18 +104,48 @@ func TestOnlyADirectoryWithDataSurvives(t *testing.T) {
 	}
 }
 
-type discardingMachine struct{ Machine }
-
-func (discardingMachine) Apply([]Entry) {}
-
-func TestSurvivorIgnoresItsOwnRemoval(t *testing.T) {
-	var log []raftpb.Entry
-	for id := uint64(1); id <= 2; id++ {
-		removal := &raftpb.ConfigChange{Type: raftpb.RemoveNode, ReplicaID: id}
-		log = append(log, raftpb.Entry{Index: id, Type: raftpb.ConfigChangeEntry, Cmd: raftpb.MustMarshal(removal)})
+// otherMembers stops n and returns the other members according to its data directory.
+func otherMembers(t *testing.T, n *node) []uint64 {
+	t.Helper()
+	n.stop(t)
+	s, _ := survive(t, n.cfg.DataDir)
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
 	}
-	s := &Survivor{Replica: 1, removed: map[uint64]bool{}}
-	if err := s.apply(discardingMachine{}, log, map[uint64]bool{}); err != nil || s.removed[1] || !s.removed[2] {
-		t.Errorf("removed %v, want only server 2: %v", s.removed, err)
-	}
+	return s.Others
+}
+
+func TestSurvivorIsAloneAfterRemovingItsPeer(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 2, nil)
+		submit(t, nodes[0], "first")
+		if err := nodes[0].log.RemoveMember(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		if others := otherMembers(t, nodes[0]); len(others) > 0 {
+			t.Errorf("the other members are %v, want none", others)
+		}
+	})
+}
+
+func TestSurvivorKeepsPeerThatFailedDuringItsRemoval(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 2, nil)
+		leader := leaderOf(t, nodes)
+		peer := nodes[2-leader.cfg.ReplicaID]
+		m, err := leader.log.roster.read(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		peer.stop(t)
+		err = leader.log.withHostFor(t.Context(), time.Second, func(ctx context.Context, host *dragonboat.NodeHost) error {
+			return host.SyncRequestDeleteReplica(ctx, shardID, peer.cfg.ReplicaID, m.change)
+		})
+		if err == nil {
+			t.Fatal("the removal succeeded without a quorum")
+		}
+		if others := otherMembers(t, leader); !slices.Equal(others, []uint64{peer.cfg.ReplicaID}) {
+			t.Errorf("the other members are %v, want server %d", others, peer.cfg.ReplicaID)
+		}
+	})
 }

@@ -1,0 +1,63 @@
+package consensus
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/lni/dragonboat/v4/raftpb"
+)
+
+// loggedMembers derives the servers that may be members from a stopped replica's log. The log also
+// holds changes that Raft rejected or never committed. A server that wrongly appeared to be alone
+// could neither start nor be recovered, so a removal counts only if it is known to have taken effect.
+type loggedMembers struct {
+	current map[uint64]string // Raft addresses by replica
+	removed map[uint64]bool
+	changed uint64 // index of the last change that Raft may have accepted
+	commit  uint64 // the saved commit index
+}
+
+func newLoggedMembers(founders map[uint64]string) *loggedMembers {
+	l := new(loggedMembers)
+	l.restore(raftpb.Membership{Addresses: founders})
+	return l
+}
+
+// restore replaces the members with those of a snapshot.
+func (l *loggedMembers) restore(m raftpb.Membership) {
+	l.current = map[uint64]string{}
+	maps.Copy(l.current, m.Addresses)
+	maps.Copy(l.current, m.NonVotings)
+	l.removed = map[uint64]bool{}
+	maps.Copy(l.removed, m.Removed)
+	l.changed = m.ConfigChangeId
+}
+
+// apply records the change in the log entry with the given index.
+func (l *loggedMembers) apply(index uint64, change raftpb.ConfigChange) {
+	// Raft rejects a change that was proposed before the previous one took effect.
+	inOrder := change.Initialize || change.ConfigChangeId >= l.changed
+	if inOrder {
+		l.changed = index
+	}
+	switch {
+	case change.Type != raftpb.RemoveNode:
+		l.current[change.ReplicaID] = change.Address
+	case inOrder && index <= l.commit:
+		delete(l.current, change.ReplicaID)
+		l.removed[change.ReplicaID] = true
+	}
+}
+
+// without returns the members other than self, and the set of those and all former members.
+func (l *loggedMembers) without(self uint64) (others []uint64, ever map[uint64]bool) {
+	ever = maps.Clone(l.removed)
+	delete(ever, self)
+	for _, id := range slices.Sorted(maps.Keys(l.current)) {
+		if id != self {
+			others = append(others, id)
+			ever[id] = true
+		}
+	}
+	return others, ever
+}
