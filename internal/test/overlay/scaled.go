@@ -32,14 +32,14 @@ func scaled() []Replacement {
 		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
 		scale("znode/release.go", "releaseNodesMax", 4),
 		scale("znode/replicate.go", "replicateDeletesMax", 8),
-		{File: "server/memory.go", Old: "\tdropTreeShare ", New: "\tdropTreeShare = 1 << 30 // "},
-		{File: "internal/deletions/record.go", Old: "\tentriesMax ", New: "\tentriesMax = 48 // "},
+		scale("server/memory.go", "dropTreeShare", 1<<30),
+		scale("internal/deletions/record.go", "entriesMax", 48),
 		{File: "internal/etcd/kv/watch.go", Old: "const pollChangesMax, pollBytesMax = ", New: "const pollChangesMax, pollBytesMax = 4, 1 << 10 // "},
 	}
 }
 
 // scale sets a constant of a const block, whatever its value was.
 func scale(file, name string, value int64) Replacement {
-	declaration := "\t" + name + " = "
-	return Replacement{File: file, Old: declaration, New: fmt.Sprintf("%s%d // ", declaration, value)}
+	declaration := "\t" + name + " " // gofmt may align the equals sign
+	return Replacement{File: file, Old: declaration, New: fmt.Sprintf("%s= %d // ", declaration, value)}
 }

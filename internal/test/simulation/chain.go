@@ -30,8 +30,7 @@ func (f *failover) startChain() (finish func()) {
 	last.truth.observe(c.follow)
 	mirrors := newGroup()
 	mirrors.run(func(ctx context.Context) {
-		for f.record.Path == "" && wait(ctx, pollEvery) {
-		}
+		f.awaitFirstBatch(ctx)
 		c.keepMirroring(ctx)
 	})
 	return func() {

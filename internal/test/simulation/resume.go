@@ -35,12 +35,10 @@ func (r *catchUpRun) resumeAt(ctx context.Context, n *node, path string, since c
 		return err
 	}
 	defer w.Close()
-	select {
-	case e := <-w.C():
-		if e.Type == client.EventGap {
-			r.count("watch resumed across a snapshot")
-		}
-	case <-time.After(callWithin):
+	switch nextEvent(w.C()).Type {
+	case client.EventGap:
+		r.count("watch resumed across a snapshot")
+	case 0:
 		r.fail("P6: a watch on %s that resumes from %d reports neither its change nor a gap", path, since)
 	}
 	return nil

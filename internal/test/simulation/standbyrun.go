@@ -163,10 +163,15 @@ func (f *failover) startWork() *group {
 	return work
 }
 
+// awaitFirstBatch waits until the standby has recorded its mirror.
+func (f *failover) awaitFirstBatch(ctx context.Context) {
+	for f.record.Path == "" && wait(ctx, pollEvery) {
+	}
+}
+
 // writeToStandby makes writes that must have no effect until the promotion has ended.
 func (f *failover) writeToStandby(ctx context.Context) {
-	for f.record.Path == "" && wait(ctx, pollEvery) { // a mirror does not start on data
-	}
+	f.awaitFirstBatch(ctx) // a mirror does not start on data
 	etcd := f.standby.newEtcdClient()
 	etcd.stop() // its model would not know the mirror's changes
 	defer etcd.close()
