@@ -91,7 +91,7 @@ func (a *adapter) startProbe(ctx context.Context, id uint64, name string) {
 	a.running.Go(func() {
 		a.transport.Probe(ctx, id, name, func(s transport.Sample) {
 			a.peers.record(id, s)
-			if s.Answer.Role == peerquery.RoleRemoved {
+			if s.Answer.Role == peerquery.RoleRemoved || a.supersedes(s.Answer) {
 				a.roster.noteEnd(a.removedBy(s.Answer))
 			}
 		})

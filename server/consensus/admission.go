@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
@@ -89,12 +90,15 @@ func (l *Log) refuseOtherClusters() func(from uint64) error {
 		case grown.Load():
 			if m := l.roster.newest.Load(); l.beginning > 0 && m != nil {
 				if _, removed := m.removed[from]; removed {
-					return fmt.Errorf("server %d holds data from before the cluster was recovered, and server %d is running without it; stop it and delete its data", from, self)
+					return strayError(from, self)
 				}
 			}
 			return nil
 		case !ready:
 			return transport.ErrUndecided
+		case l.recovered:
+			l.strays.note(from, time.Now())
+			return strayError(from, self)
 		default:
 			return fmt.Errorf("server %d considers server %d a member of its cluster, but server %d has created its own cluster. "+
 				"If it belongs to the other one, its data was lost: stop it, and %s", from, self, self, restoreOrReplace(self, 0))

@@ -75,5 +75,6 @@ func (d *dataDir) recordBeginning(cfg Config, b Beginning) error {
 	}
 	id := cfg.identity(hostname)
 	id.Beginning = b.Index
+	id.Recovered = len(b.removed) > 0
 	return d.writeIdentity(id)
 }

@@ -30,8 +30,9 @@ type identity struct {
 	Joined   bool              `json:"joined,omitempty"`
 	// Beginning is the index of the initial state (see [Restore]), or 0 if the log began empty.
 	Beginning uint64 `json:"beginning,omitempty"`
-	Level     uint64 `json:"level,omitempty"`   // omitted at feature level 1
-	Release   string `json:"release,omitempty"` // the release that set Level
+	Recovered bool   `json:"recovered,omitempty"` // that state came from a [Survivor]
+	Level     uint64 `json:"level,omitempty"`     // omitted at feature level 1
+	Release   string `json:"release,omitempty"`   // the release that set Level
 }
 
 func (c Config) identity(hostname string) identity {

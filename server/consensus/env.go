@@ -16,6 +16,7 @@ type env struct {
 	founders   int    // number of initial members; 0 if this replica joined later
 	joins      bool   // this replica was not an initial member
 	beginning  uint64 // see identity
+	recovered  bool   // see identity
 	leadership *leadership
 	pacer      *pacer
 	stats      *stats

@@ -182,7 +182,7 @@ func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 
 // publish sets the initial member list and the stage reported to peers.
 func (s *firstStart) publish(members map[uint64]string, stage peerquery.Stage) {
-	s.info.Store(&peerquery.Info{RaftAddr: s.cfg.RaftAddr, Founders: members, Stage: stage, Beginning: s.beginning})
+	s.info.Store(&peerquery.Info{RaftAddr: s.cfg.RaftAddr, Founders: members, Stage: stage, Beginning: s.beginning, Recovered: s.recovered})
 }
 
 // disputed returns the refusal for a conflicting member list, and includes that list in later

@@ -172,7 +172,7 @@ func (l *Log) open() error {
 	l.history.saved.Store(&pasts)
 	members := l.cfg.Members
 	if id != nil {
-		members, l.beginning = id.Members, id.Beginning
+		members, l.beginning, l.recovered = id.Members, id.Beginning, id.Recovered
 	}
 	l.founders, l.joins = len(members), len(members) == 0
 	l.firstStart.publish(members, peerquery.StageAsking)

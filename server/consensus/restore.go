@@ -24,7 +24,7 @@ type Beginning struct {
 	Index, Term uint64
 	// Write writes the state as [Machine].Recover reads it.
 	Write func(io.Writer) error
-	// removed are replicas that can never be members.
+	// removed are the replicas that a [Survivor] has left behind. They can never be members.
 	removed map[uint64]bool
 }
 

@@ -12,16 +12,32 @@ import (
 
 // supersedes reports whether a comes from a [Survivor] that has left this replica behind.
 func (e *env) supersedes(a peerquery.Answer) bool {
-	return a.Role == peerquery.RoleRemoved && a.Info != nil && a.Info.Beginning > e.beginning && !e.joins
+	if a.Info == nil {
+		return false
+	}
+	// The survivor may never have heard of this replica. No member of its new cluster has a
+	// membership from before that cluster's first entry.
+	if a.Info.Recovered {
+		if changed := e.raft.shardInfo().ConfigChangeIndex; changed > 0 {
+			return changed < a.Info.Beginning
+		}
+	}
+	// The membership has not been replayed yet, or the survivor's release does not mark a recovery.
+	return a.Role == peerquery.RoleRemoved && a.Info.Beginning > e.beginning && !e.joins
 }
 
-// removedBy returns why this replica must stop, given a response that lists it as removed.
+// removedBy returns why this replica must stop, given a response that removes or supersedes it.
 func (e *env) removedBy(a peerquery.Answer) error {
 	refusal := removedRefusal(e.cfg.ReplicaID)
 	if e.supersedes(a) {
 		refusal.Detail = fmt.Sprintf("the cluster was recovered from server %d, so %s", a.Replica, refusal.Detail)
 	}
 	return refusal
+}
+
+func strayError(stray, self uint64) error {
+	return fmt.Errorf("server %d holds data from before the cluster was recovered, and server %d is running without it; "+
+		"stop server %[1]d and delete its data", stray, self)
 }
 
 // strays tracks servers that a [Survivor] left behind and that still contact it. Together they may

@@ -9,6 +9,18 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 )
 
+// recoverFrom turns the stopped node n into a cluster of its own.
+func recoverFrom(t *testing.T, n *node) {
+	t.Helper()
+	s, m := survive(t, n.cfg.DataDir)
+	_, err := s.Found(Beginning{Index: 1000, Term: 1000, Write: func(w io.Writer) error {
+		return ledgerSnapshot(m.list()).WriteTo(w, nil)
+	}})
+	if err := errors.Join(err, s.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestSupersededMajorityStops(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		stopped := make(chan error, 4)
@@ -16,13 +28,7 @@ func TestSupersededMajorityStops(t *testing.T) {
 		recovered := nodes[0]
 		submit(t, recovered, "before")
 		recovered.stop(t)
-		s, m := survive(t, recovered.cfg.DataDir)
-		_, err := s.Found(Beginning{Index: 1000, Term: 1000, Write: func(w io.Writer) error {
-			return ledgerSnapshot(m.list()).WriteTo(w, nil)
-		}})
-		if err := errors.Join(err, s.Close()); err != nil {
-			t.Fatal(err)
-		}
+		recoverFrom(t, recovered)
 		submit(t, nodes[1], "the old majority still has a leader")
 
 		recovered.start(t)
@@ -37,5 +43,62 @@ func TestSupersededMajorityStops(t *testing.T) {
 			})
 		}
 		submit(t, recovered, "after")
+	})
+}
+
+func TestSupersededMemberStopsAlthoughUnknownToSurvivor(t *testing.T) {
+	for name, newID := range map[string]uint64{"unknown ID": 5, "reused ID": 4} {
+		t.Run(name, func(t *testing.T) {
+			virtually(t, func(t *testing.T) {
+				nodes := newCluster(t, 3, nil)
+				recovered := nodes[2]
+				submit(t, recovered, "before")
+				recovered.stop(t)
+				old := newJoiner(t, 4, nil)
+				stopped := recordFatal(old)
+				join(t, nodes[0], old)
+				submit(t, old, "as a voter")
+				for _, n := range []*node{nodes[0], nodes[1], old} {
+					n.stop(t)
+				}
+
+				recoverFrom(t, recovered)
+				recovered.start(t)
+				current := newJoiner(t, newID, nil)
+				join(t, recovered, current)
+				current.stop(t)
+				current.start(t)
+
+				old.start(t)
+				waitFor(t, "the old server to stop", func() bool { return len(stopped) == 1 })
+				if err := <-stopped; !errors.Is(err, ReasonRemoved) || !strings.Contains(err.Error(), "recovered from server 3") {
+					t.Errorf("stopped with: %v", err)
+				}
+				submit(t, current, "after")
+			})
+		})
+	}
+}
+
+// Restoring a backup on one member's machine is a mistake that must not stop the others.
+func TestRestoredServerSupersedesNobody(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		restored := nodes[2]
+		submit(t, restored, "before")
+		restored.stop(t)
+		restored.cfg.DataDir, restored.cfg.Members = t.TempDir(), nil
+		err := Restore(restored.cfg, Beginning{Index: 1000, Term: 1000, Write: func(w io.Writer) error {
+			return ledgerSnapshot(nil).WriteTo(w, nil)
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		restored.start(t)
+		submit(t, restored, "alone")
+		if a := restored.log.answer(nodes[0].log.cfg.question()); nodes[0].log.supersedes(a) {
+			t.Errorf("superseded by %+v", a.Info)
+		}
+		submit(t, nodes[0], "after")
 	})
 }

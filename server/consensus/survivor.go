@@ -57,7 +57,8 @@ func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survi
 		return nil, err
 	}
 	if starting, err := dir.has(startingName); err != nil || starting {
-		return nil, &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("server %d on %s never completed its first start, so it has no data", id.Replica, dir.path), Err: err}
+		return nil, &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("server %d on %s never completed its first start, so it has no data of its own; "+
+			"if it was restored from a backup, use that backup", id.Replica, dir.path), Err: err}
 	}
 	s.Replica = id.Replica
 	s.cfg, err = Config{

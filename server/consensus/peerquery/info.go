@@ -34,6 +34,8 @@ type Info struct {
 	// Beginning is the index of the restored state that the log starts from, or 0 if it began
 	// empty.
 	Beginning uint64 `json:"beginning,omitempty"`
+	// Recovered is set if that state is the server's own, recovered after the loss of a quorum.
+	Recovered bool `json:"recovered,omitempty"`
 	// Release names the server's release, and NewestLevel is the highest feature level that it
 	// supports. Level is its data directory's marked level.
 	Release     string `json:"release,omitempty"`
