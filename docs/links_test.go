@@ -53,16 +53,10 @@ func hasHeading(text, anchor string) bool {
 	return false
 }
 
-// TestReadmeLinksEveryPage: the README has the table of contents.
-func TestReadmeLinksEveryPage(t *testing.T) {
-	readme, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range manual(t) {
-		if strings.HasPrefix(p.name, "docs/") && !strings.Contains(string(readme), "]("+p.name+")") {
-			t.Errorf("README.md has no link to %s", p.name)
-		}
+// With TestIndexLinksEveryPage, this makes every page reachable from the README.
+func TestReadmeLinksIndex(t *testing.T) {
+	if !strings.Contains(readFile(t, "README.md"), "](docs/README.md)") {
+		t.Error("README.md has no link to docs/README.md")
 	}
 }
 
