@@ -104,6 +104,8 @@
 // RemoveMember requires a running majority to remain. A removed replica learns of its removal from
 // the log or from its peers. It exits through [Config.Fatal], and its ID cannot be reused.
 // Membership cannot change without a quorum; use a [Survivor] to create a new cluster from the data.
+// Its log begins above every index of the old cluster. A peer whose last membership change is below
+// that index therefore belongs to the old cluster, and stops when it probes the survivor.
 //
 // A change takes effect when it is committed, so knowledge of the commit must survive crashes. Each
 // replica syncs it before telling others, and a leader hands over rather than commit its own

@@ -30,7 +30,8 @@ func (e *env) supersedes(a peerquery.Answer) bool {
 func (e *env) removedBy(a peerquery.Answer) error {
 	refusal := removedRefusal(e.cfg.ReplicaID)
 	if e.supersedes(a) {
-		refusal.Detail = fmt.Sprintf("the cluster was recovered from server %d, so %s", a.Replica, refusal.Detail)
+		refusal.Detail = fmt.Sprintf("the cluster was recovered from server %d, so this server must stop. If that recovery was a "+
+			"mistake or concerned another cluster, stop server %[1]d and restart this one. Otherwise %[2]s", a.Replica, refusal.Detail)
 	}
 	return refusal
 }
