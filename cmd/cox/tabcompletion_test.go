@@ -6,22 +6,21 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// Tab completes commands, options and paths.
-func TestComplete(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	status, _, stderr := cox(cluster, "create -p /app/config/db\ncreate /app/cache\ncreate /apple\ncreate \"/two words\"\ncreate \"/rtl\u202ex\"\n")
-	if status != exitDone {
-		t.Fatal(stderr)
+// Tab completes commands, options and paths. It gives up quickly, so the test needs virtual time.
+func TestComplete(t *testing.T) { bubble.Test(t, testComplete) }
+
+func testComplete(t *testing.T) {
+	c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+	for _, path := range []string{"/app", "/app/config", "/app/config/db", "/app/cache", "/apple", "/two words", "/rtl\u202ex"} {
+		if _, _, err := c.Create(t.Context(), path, nil); err != nil {
+			t.Fatal(err)
+		}
 	}
-	s := &shell{mode: interactive, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault}
-	if _, err := s.connect(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	defer s.closeSession()
+	s := &shell{mode: interactive, verbs: allVerbs(), client: c}
 	tests := []struct {
 		line string
 		head string
