@@ -135,10 +135,10 @@ test-clients: binaries bin/python/bin/pytest client/typescript/node_modules ## r
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = $(addprefix ./,znode session wire server/state server/watch client/internal/session)
 # The compiler is faster without debug information, and gcc without optimization. Password hashing
-# takes three times as long if the standard library's primitives are instrumented.
+# takes three times as long if its primitives are instrumented.
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
 RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false' \
-	-overlay "$$($(GO) run ./internal/test/overlay/make race)"
+	-gcflags='golang.org/x/crypto/argon2=-dwarf=false -race=false' -overlay "$$($(GO) run ./internal/test/overlay/make race)"
 # A race-enabled process otherwise sleeps for a second before it exits.
 RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
 
