@@ -162,11 +162,24 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 			m.fail("M7: %s keeps czxid %d, which an earlier holder may use as its guard", path, n.Czxid)
 		}
 	}
-	// Only a parent that has had children is certain to skip the source's sequence numbers.
-	latest := m.past[len(m.past)-1].image
+	if was.Checkpoint.Complete() {
+		m.checkSequences(m.past[m.position(was.Checkpoint.Zxid):])
+	}
+}
+
+// checkSequences compares the promoted standby's counters with the source's states since the
+// checkpoint. Only a mirrored parent that has had children is certain to skip the source's numbers.
+// A later node at its path may be a copy, which starts with the counter of its original.
+func (m *mirrorChecker) checkSequences(since []sourceState) {
 	for path, n := range m.copy {
-		if m.past[m.position(was.Checkpoint.Zxid)].image[path].Counter > 0 && was.Checkpoint.Complete() && n.Counter < latest[path].Counter {
-			m.fail("M4: %s continues with sequence number %d, but the source has reached %d", path, n.Counter, latest[path].Counter)
+		mirrored := since[0].image[path]
+		if mirrored.Counter == 0 {
+			continue
+		}
+		for _, s := range since {
+			if later := s.image[path]; later.Czxid == mirrored.Czxid && n.Counter < later.Counter {
+				m.fail("M4: %s continues with sequence number %d, but the source has reached %d", path, n.Counter, later.Counter)
+			}
 		}
 	}
 }
