@@ -13,7 +13,8 @@ import (
 // These values are part of feature level 9.
 const (
 	// replicateDeletesMax bounds the nodes that one [Tree.Replicate] deletes. It exceeds what one
-	// source transaction and the rest of its batch can delete.
+	// source transaction and the rest of its batch can delete. It must also exceed the depth of any
+	// tree, because the way down to the first leaf counts against it.
 	replicateDeletesMax = 2 * MaxTreeNodes
 
 	// replicatedMS is the touch time of a replicated container or TTL node. Only its source may

@@ -32,6 +32,10 @@ func scaled() []Replacement {
 		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
 		scale("znode/release.go", "releaseNodesMax", 4),
 		scale("znode/replicate.go", "replicateDeletesMax", 8),
+		{ // the real budget exceeds the depth of any tree, so it always reaches a first leaf
+			File: "znode/replicate.go", Old: "all = p.deletes > 0",
+			New: "all = p.deletes > 0 || len(p.Changes) == 0 && !slices.ContainsFunc(places, func(at *place) bool { return at.node.children() == 0 })",
+		},
 		scale("server/memory.go", "dropTreeShare", 1<<30),
 		scale("internal/deletions/record.go", "entriesMax", 48),
 		{File: "internal/etcd/kv/watch.go", Old: "const pollChangesMax, pollBytesMax = ", New: "const pollChangesMax, pollBytesMax = 4, 1 << 10 // "},
