@@ -169,15 +169,20 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 
 // checkSequences compares the promoted standby's counters with the source's states since the
 // checkpoint. Only a mirrored parent that has had children is certain to skip the source's numbers.
-// A later node at its path may be a copy, which starts with the counter of its original.
+// A later node at its path may be a copy. The numbers that it inherits were issued elsewhere.
 func (m *mirrorChecker) checkSequences(since []sourceState) {
 	for path, n := range m.copy {
 		mirrored := since[0].image[path]
 		if mirrored.Counter == 0 {
 			continue
 		}
+		czxid, inherited := mirrored.Czxid, int64(0)
 		for _, s := range since {
-			if later := s.image[path]; later.Czxid == mirrored.Czxid && n.Counter < later.Counter {
+			later := s.image[path]
+			if later.Czxid != czxid {
+				czxid, inherited = later.Czxid, max(0, later.Counter-mirrored.Counter)
+			}
+			if n.Counter < later.Counter-inherited {
 				m.fail("M4: %s continues with sequence number %d, but the source has reached %d", path, n.Counter, later.Counter)
 			}
 		}
