@@ -119,9 +119,7 @@ func TestSurvivorIsAloneAfterRemovingItsPeer(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 2, nil)
 		submit(t, nodes[0], "first")
-		if err := nodes[0].log.RemoveMember(t.Context(), 2); err != nil {
-			t.Fatal(err)
-		}
+		remove(t, nodes[0], 2)
 		if others := otherMembers(t, nodes[0]); len(others) > 0 {
 			t.Errorf("the other members are %v, want none", others)
 		}
