@@ -185,7 +185,12 @@ func (in *instance) crash(err error) {
 		n.retire()
 	case in.syncFailed:
 		n.kill()
-		time.AfterFunc(c.about(faultLasts), n.start)
+		crashed := n.stopped
+		time.AfterFunc(c.about(faultLasts), func() {
+			if n.stopped.Equal(crashed) { // whoever has stopped it since relies on it staying down
+				n.start()
+			}
+		})
 	default:
 		c.fail("server %d crashes: %v", n.id, err)
 		n.kill()
