@@ -187,7 +187,7 @@ func (in *instance) crash(err error) {
 		n.kill()
 		crashed := n.stopped
 		time.AfterFunc(c.about(faultLasts), func() {
-			if n.stopped.Equal(crashed) { // whoever has stopped it since relies on it staying down
+			if n.stopped.Equal(crashed) { // do not undo a later stop
 				n.start()
 			}
 		})
