@@ -16,7 +16,7 @@ import (
 )
 
 // releases are the versions that a cluster can be upgraded from, as git names them.
-var releases = []string{level1Release, level6Release, level8Release, level10Release}
+var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release}
 
 // The releases, named after their newest feature level.
 const (
@@ -24,6 +24,7 @@ const (
 	level6Release  = "92e22f8db42414a78d026e12ec906f9bdeb54882"
 	level8Release  = "921a926ba23f50b1a228e76932184ddd1afd00b9"
 	level10Release = "50da10d9fd1062c2909e9192f0436085498f72e3"
+	level11Release = "1e8661df5128ba4b3307bea0901803bd8b433f45"
 )
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
