@@ -172,6 +172,12 @@ var raftBugs = []Bug{
 		Suite:  simulatedLog(`P1: `),
 	},
 	{
+		Name:   "non-voter-confirms-read",
+		Breaks: "a read on an observer is linearizable: its own response counts toward the old leader's majority",
+		Edits:  inLog("readindex/answer.go", "for _, voter := range a.Voters {", "for voter := range answers {"),
+		Suite:  simulatedLog(`P1: `),
+	},
+	{
 		Name:   "stripped-append-misplaced",
 		Breaks: "logs match: an append that has lost its first entries keeps their predecessor's term",
 		Edits:  inLog("transport/window.go", "m.LogIndex+sent, m.Entries[sent-1].Term,", "m.LogIndex+sent, m.LogTerm,"),

@@ -68,17 +68,22 @@ func (m *nemesis) depose(*node) {
 			stale = append(stale, n)
 		}
 	}
-	m.deposeAll(stale, m.oneIn(3))
+	if m.oneIn(3) {
+		m.deposeAll(stale, stale)
+	} else {
+		m.deposeAll(stale, nil)
+	}
 }
 
-// deposeAll mutes or partitions the leader and other nodes, and freezes them until the rest have
-// applied a command. They then get reads before any timer tells them that they have lost the
-// majority.
-func (m *nemesis) deposeAll(stale []*node, partition bool) {
-	if partition {
+// deposeAll freezes the leader and other stale nodes until the rest have applied a command. They then
+// get reads before any timer tells them that they have lost the majority. Those in partitioned cannot
+// reach the rest at all. The others are muted, so their read queries still pass.
+func (m *nemesis) deposeAll(stale, partitioned []*node) {
+	if len(partitioned) > 0 {
 		others := slices.DeleteFunc(m.present(), func(n *node) bool { return slices.Contains(stale, n) })
-		defer m.partition(bothWays(hosts(stale...), hosts(others...))...)()
-	} else {
+		defer m.partition(bothWays(hosts(partitioned...), hosts(others...))...)()
+	}
+	if len(partitioned) < len(stale) {
 		defer m.mute(stale...)()
 	}
 	var frozen []*instance

@@ -46,7 +46,8 @@ func RunLog(t *testing.T, cfg Config) *Result {
 		observes := cfg.Seed%observerRuns == 1
 		spare := c.join(observes || c.oneIn(6))
 		if spare != nil && observes {
-			r.deposeWithObserver(spare)
+			r.deposeWithObserver(spare, false)
+			r.deposeWithObserver(spare, true)
 		}
 		if spare != nil && cfg.Seed%trialRuns == 0 { // in turn, so that a short campaign has all
 			r.try(trials[cfg.Seed/trialRuns%uint64(len(trials))], spare)
@@ -73,8 +74,9 @@ func (r *logRun) read(ctx context.Context, n *node) {
 }
 
 // deposeWithObserver leaves the leader with followers that would be a majority if an observer had a
-// vote.
-func (r *logRun) deposeWithObserver(observer *node) {
+// vote. If queriesPass, the observer's read queries still reach the other voters. It then has all the
+// responses that it waits for, and must not count its own.
+func (r *logRun) deposeWithObserver(observer *node, queriesPass bool) {
 	if !r.restartWithThreeVoters() {
 		return
 	}
@@ -92,7 +94,8 @@ func (r *logRun) deposeWithObserver(observer *node) {
 		time.Sleep(pollEvery)
 	}
 	m := &nemesis{cluster: r.cluster, ctx: context.Background()}
-	m.deposeAll(stale, true) // a muted leader would still learn the new term from its read queries
+	// A leader that is only muted would learn the new term from its read queries.
+	m.deposeAll(stale, slices.DeleteFunc(slices.Clone(stale), func(n *node) bool { return n == observer && queriesPass }))
 	stopLoad()
 	reads.stop()
 	r.settle()
