@@ -29,12 +29,12 @@ func NewAuthority(t testing.TB, name string) *Authority {
 	return &Authority{a}
 }
 
-// Issue writes the files for a server at host into dir. It replaces those that are there.
-func (a *Authority) Issue(t testing.TB, dir, host string) Files {
+// Issue writes the files for a server at hosts into dir. It replaces those that are there.
+func (a *Authority) Issue(t testing.TB, dir string, hosts ...string) Files {
 	t.Helper()
 	return a.write(t, dir, tlsfiles.Certificate{
 		Name:  "127.0.0.1", // only the SANs may count
-		Hosts: []string{host}, Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		Hosts: hosts, Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	})
 }
 

@@ -5,5 +5,22 @@
 //	                                         ├─▶ three servers ──▶ stop one, start the other release on its data, wait until it is ready
 //	this source ──▶ binaries of today ───────┘
 //
-// The binaries of a release are built once for each user, and kept in the user's cache directory.
+// The source, binaries and client packages of a release are kept in the user's cache directory.
+//
+// # Comparison with the releases
+//
+// Whatever a release has served within its memory limit must still be served. A seed draws a cluster
+// and two applications, which use the client packages of the version under test. Each of these is
+// chosen independently, as far as the run stays short:
+//
+//	library     Go, ZooKeeper, etcd, HTTP or DNS; and blocking Python, asyncio or Node
+//	processes   a fleet that restarts, short jobs or caches; which close, are killed or pause
+//	work        locks, bursts of writes, abandoned watches, and watches on a tree that is deleted
+//	route       distance, slow reading, HAProxy, an absolute name, or a name with a silent address
+//	cluster     IPv4 or IPv6, TLS, and one server or three of which one is killed
+//	memory      no limit, or 50% to 60% of the limit in use
+//
+// A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
+// memory. It measures no times, but calls have the deadlines that applications would set. Distance is
+// a delay in a relay, so no packet is lost or reordered.
 package upgrade

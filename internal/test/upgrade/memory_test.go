@@ -1,3 +1,5 @@
+//go:build linux
+
 package upgrade_test
 
 import (
@@ -16,40 +18,21 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/server/process"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
-var memorySeeds = flag.Uint64("upgrade.memory-seeds", 0, "how many workloads TestMemoryServesWhatTheReleaseServed runs")
+var memorySeeds = flag.String("upgrade.memory-seeds", "", "the workloads of TestMemoryServesWhatTheReleaseServed, such as 0-9")
 
-// TestMemoryServesWhatTheReleaseServed compares this source with the last release that did not account
-// for the memory of clients. A workload counts if that release served all of it within its limit.
+// TestMemoryServesWhatTheReleaseServed compares a failover of many watches with the last release that
+// did not account for the memory of clients.
 func TestMemoryServesWhatTheReleaseServed(t *testing.T) {
-	if *memorySeeds == 0 {
+	if *memorySeeds == "" {
 		t.Skip("each workload takes a minute; run make suite NAME=memory-upgrade")
 	}
-	release, current := released(t, level8Release), today(t)
-	compared := 0
-	for seed := range *memorySeeds {
-		load := newMemoryLoad(seed)
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			oldPeak, oldErr := load.run(t, release)
-			newPeak, newErr := load.run(t, current)
-			t.Logf("%+v\nrelease: %d MiB, error %v\ntoday:   %d MiB, error %v", load, oldPeak>>20, oldErr, newPeak>>20, newErr)
-			if oldErr != nil || oldPeak>>20 >= int64(load.LimitMiB) {
-				return
-			}
-			compared++
-			if newErr != nil || newPeak>>20 >= int64(load.LimitMiB) {
-				t.Error("the release served this workload within its limit, and this source does not")
-			}
-		})
-	}
-	t.Logf("%d of %d workloads were compared", compared, *memorySeeds)
-	if compared == 0 {
-		t.Error("the release served no workload")
-	}
+	release := version{name: level8Release[:7], coxswain: filepath.Join(released(t, level8Release), "coxswain")}
+	current := version{name: "this source", coxswain: filepath.Join(today(t), "coxswain")}
+	compare(t, parseSeeds(t, *memorySeeds), newMemoryLoad, current, []version{release})
 }
 
 // memoryLoad is a workload for three servers.
@@ -78,22 +61,16 @@ func newMemoryLoad(seed uint64) memoryLoad {
 	return l
 }
 
-// run returns the highest peak resident memory, and the first thing that the servers did not do.
-func (l memoryLoad) run(t *testing.T, programs string) (peak int64, err error) {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+func (l memoryLoad) run(t *testing.T, v version) error {
+	ctx, cancel := context.WithTimeout(t.Context(), runWithin)
 	defer cancel()
-	cluster, addrs := startWithPort(ctx, t, programs, 3, "COXSWAIN_ZOOKEEPER_ADDR", "--memory-limit", strconv.Itoa(l.LimitMiB<<20))
+	cluster, addrs := startWithPort(ctx, t, v.coxswain, 3, "COXSWAIN_ZOOKEEPER_ADDR", "--memory-limit", strconv.Itoa(l.LimitMiB<<20))
 	defer cluster.Close()
-	err = l.apply(ctx, cluster, addrs)
-	for i := range 2 {
-		bytes, readErr := resident.PeakBytes(cluster.PID(i))
-		peak, err = max(peak, bytes), errors.Join(err, readErr)
-	}
-	return peak, err
+	return errors.Join(l.apply(ctx, cluster, addrs), checkPeak(cluster, 0, l.LimitMiB), checkPeak(cluster, 1, l.LimitMiB))
 }
 
 // startWithPort starts servers that each have a further port, which an environment variable sets.
-func startWithPort(ctx context.Context, t *testing.T, programs string, n int, variable string, flags ...string) (*process.Cluster, []string) {
+func startWithPort(ctx context.Context, t *testing.T, coxswain string, n int, variable string, flags ...string) (*process.Cluster, []string) {
 	places, placesErr := process.Loopback(n)
 	addrs, err := ports.Free(n)
 	if err := errors.Join(placesErr, err); err != nil {
@@ -102,7 +79,7 @@ func startWithPort(ctx context.Context, t *testing.T, programs string, n int, va
 	for i := range places {
 		places[i].Through = []string{"env", variable + "=" + addrs[i]}
 	}
-	cluster, err := process.StartAt(ctx, filepath.Join(programs, "coxswain"), t.TempDir(), places, flags...)
+	cluster, err := process.StartAt(ctx, coxswain, t.TempDir(), places, flags...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,48 +29,63 @@ const (
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
 
-// released returns the directory with coxswain and cox of a release. It builds them if no earlier test has.
+// released returns the directory with coxswain and cox of a release.
 func released(t *testing.T, commit string) string {
+	t.Helper()
+	return cached(t, commit, func(dir string) {
+		run(t, releasedSource(t, commit), "go", "build", "-o", dir, "./cmd/coxswain", "./cmd/cox")
+	})
+}
+
+// releasedSource returns the directory with the source of a release.
+func releasedSource(t *testing.T, commit string) string {
+	t.Helper()
+	return cached(t, commit+"-source", func(dir string) {
+		top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+		if err == nil {
+			err = exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run()
+		}
+		if err != nil {
+			if *required {
+				t.Fatalf("git does not have commit %s: %v: fetch the whole history (git fetch --unshallow)", commit, err)
+			}
+			t.Skipf("git does not have commit %s: %v: this is no checkout, or a shallow one", commit, err)
+		}
+		archive := filepath.Join(t.TempDir(), "source.tar")
+		run(t, strings.TrimSpace(string(top)), "git", "archive", "--output", archive, commit)
+		run(t, dir, "tar", "-xf", archive)
+	})
+}
+
+// cached returns a directory in the user's cache. It calls fill unless an earlier test has.
+func cached(t *testing.T, name string, fill func(dir string)) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("-short: needs the git history; run make upgrade")
 	}
 	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	cache = filepath.Join(cache, "coxswain-releases")
-	programs := filepath.Join(cache, commit)
-	if _, err := os.Stat(programs); err == nil {
-		return programs
+	dir := filepath.Join(cache, name)
+	if _, err := os.Stat(dir); err == nil {
+		return dir
 	}
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err == nil {
-		err = exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run()
-	}
-	if err != nil {
-		if *required {
-			t.Fatalf("git does not have commit %s: %v: fetch the whole history (git fetch --unshallow)", commit, err)
-		}
-		t.Skipf("git does not have commit %s: %v: this is no checkout, or a shallow one", commit, err)
-	}
-	source := t.TempDir()
-	archive := filepath.Join(source, "source.tar")
-	run(t, strings.TrimSpace(string(top)), "git", "archive", "--output", archive, commit)
-	run(t, source, "tar", "-xf", archive)
-	if err := os.MkdirAll(cache, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	check(t, os.MkdirAll(cache, 0o755))
 	building, err := os.MkdirTemp(cache, "building-")
+	check(t, err)
+	defer os.RemoveAll(building)
+	fill(building)
+	if err := os.Rename(building, dir); err != nil && !errors.Is(err, fs.ErrExist) { // another test was faster
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer os.RemoveAll(building)
-	run(t, source, "go", "build", "-o", building, "./cmd/coxswain", "./cmd/cox")
-	if err := os.Rename(building, programs); err != nil && !errors.Is(err, fs.ErrExist) { // another test was faster
-		t.Fatal(err)
-	}
-	return programs
 }
 
 // today returns the directory with coxswain of this source.

@@ -1,0 +1,64 @@
+//go:build linux
+
+package upgrade_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	packages "github.com/coxswain-io/coxswain/internal/test/clients"
+)
+
+// A version is a server, with applications that use the client packages of the same commit.
+type version struct {
+	name     string
+	coxswain string
+	app      string // package app
+	python   string // an interpreter that can import the wheel
+	script   string // app.mjs, in a directory where it can import the npm package
+}
+
+// releasedVersion builds a release. Its binaries and packages are cached.
+func releasedVersion(t *testing.T, commit string) version {
+	programs, source := released(t, commit), releasedSource(t, commit)
+	run(t, source, "flock", "Makefile", "make", "bin/_clients/installed") // other checkouts share the cache
+	return newVersion(t, commit[:8], programs, source, filepath.Join(source, "bin", "_clients"))
+}
+
+func todaysVersion(t *testing.T) version {
+	installed, err := packages.Install()
+	check(t, err)
+	return newVersion(t, "this source", today(t), ".", installed)
+}
+
+// newVersion compiles package app in the module at source. installed is the result of make clients.
+func newVersion(t *testing.T, name, programs, source, installed string) version {
+	dir := t.TempDir()
+	v := version{
+		name:     name,
+		coxswain: filepath.Join(programs, "coxswain"),
+		app:      filepath.Join(dir, "app"),
+		python:   filepath.Join(installed, "python", "bin", "python"),
+		script:   filepath.Join(dir, "app.mjs"),
+	}
+	pattern, err := filepath.Abs("app/*.go")
+	check(t, err)
+	files, err := filepath.Glob(pattern)
+	check(t, err)
+	run(t, source, "go", append([]string{"build", "-o", v.app}, files...)...)
+	run(t, "", "cp", "testdata/app.mjs", v.script)
+	check(t, os.Symlink(filepath.Join(installed, "node_modules"), filepath.Join(dir, "node_modules")))
+	return v
+}
+
+// command returns the application that uses a library.
+func (v version) command(library string) []string {
+	switch library {
+	case "python", "asyncio":
+		return []string{v.python, "testdata/app.py"}
+	case "node":
+		return []string{"node", v.script}
+	}
+	return []string{v.app}
+}
