@@ -21,19 +21,6 @@
 //   - resources tracks disk space and memory, and freshness the staleness of the state.
 //   - housekeeper renews the lease and expires sessions; monitor runs the health checks.
 //
-// # Files
-//
-//   - Wiring: server, config, env, listen, inprocess, localconn, limits.
-//   - Replicated state: replica, apply, snapshot, log, level, members, freshness.
-//   - Connections: endpoint, conn, connections, handshake, attacher, reader, queue, write, barrier, respond,
-//     send, splice, budget, watches, events, backlog, eventwait; protocol, with native and zookeeper*.
-//   - The etcd port, whose protocol is in internal/etcd: etcd, etcdclient, etcdhome, etcdmemory,
-//     etcdpromotions, etcdwatch.
-//   - Identity: caller, identity, loginpolicy, authenticator, openaccess, audit, tenants. Package
-//     principal holds the identity, permissions and namespace of a connection.
-//   - Timers and health: housekeeper, lease, resources, monitor, status, metrics.
-//   - Operations: backup, restore, survivor, migration.
-//
 // # Locks
 //
 // The lock order is replica.mu (the state lock), then caller.mu, then the lock of one other

@@ -31,7 +31,9 @@ func (r *resources) standbyFloor(data uint64) uint64 {
 	}
 	used, usable := r.memory.Used()
 	extra := usable / standbyShare
-	if r.full.Load() { // hysteresis, which must end above the source's threshold
+	if r.full.Load() {
+		// A full standby must free some memory before it accepts data again, but not so much that
+		// it would have to hold less than its source.
 		extra -= extra / 4
 	}
 	return data + usable + extra - min(used, usable+extra)

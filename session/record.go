@@ -105,7 +105,7 @@ func (t *Table) restoreServer(r *ServerRecord) error {
 	case r.Live && (r.LeaseEnd <= t.clock || r.LeaseEnd > t.clock+LeaseMS+MaxStepMS):
 		return fmt.Errorf("its live lease ends at %d, the clock is %d", r.LeaseEnd, t.clock)
 	case !r.Live && (r.LeaseEnd != 0 || r.LowDisk):
-		return errors.New("no live lease, but a lease end or a low disk")
+		return errors.New("it has no live lease, yet its lease end or low-disk flag is set")
 	}
 	h := newReplica(r.Server)
 	h.boot, h.beats, h.opens, h.live, h.leaseEnd, h.lowDisk = r.Boot, r.Beats, r.Opens, r.Live, r.LeaseEnd, r.LowDisk

@@ -50,7 +50,8 @@ func (t *Tree) Verify() (digestMatches bool, err error) {
 	case e.last.zxid < e.expected:
 		return false, fmt.Errorf("a log is missing: a snapshot contains transaction %v, but %s ends at %v", e.expected, e.lastLog.name, e.last.zxid)
 	}
-	// The guess comes last, so that overriding it hides no other error.
+	// lacksRoll is a heuristic that the operator may override. It is checked last, so that no
+	// certain error is overridden with it.
 	if digestMatches, err = e.verifyDigest(t.Nodes(), t.Zxid); err == nil && e.lacksRoll(t.Zxid) {
 		return false, fmt.Errorf("log.%x is probably missing: ZooKeeper starts a new log with each snapshot; all other checks passed", uint64(t.Zxid+1))
 	}
