@@ -3,32 +3,23 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
+	"net"
 	"path"
-	"time"
-
-	"github.com/miekg/dns"
 )
 
-// dnsSession queries the DNS port over TCP. It can only read.
-type dnsSession struct {
-	client dns.Client
-	conn   *dns.Conn
-}
+// dnsSession sends every query to the DNS port, over TCP. It can only read.
+type dnsSession struct{ net.Resolver }
 
-func dialDNS(ctx context.Context, cfg *config) (_ session, err error) {
-	s := &dnsSession{client: dns.Client{Net: "tcp", Timeout: time.Duration(cfg.TimeoutMS) * time.Millisecond}}
-	s.conn, err = s.client.DialContext(ctx, cfg.Servers[0])
-	return s, err
+func dialDNS(_ context.Context, cfg *config) (session, error) {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", cfg.Servers[0])
+	}
+	return &dnsSession{net.Resolver{PreferGo: true, Dial: dial}}, nil
 }
 
 // read resolves the service that has the node's name.
 func (s *dnsSession) read(ctx context.Context, node string) error {
-	query := new(dns.Msg).SetQuestion(path.Base(node)+".service.coxswain.", dns.TypeA)
-	response, _, err := s.client.ExchangeWithConnContext(ctx, query, s.conn)
-	if err == nil && len(response.Answer) == 0 {
-		return fmt.Errorf("no records: %s", dns.RcodeToString[response.Rcode])
-	}
+	_, _, err := s.LookupSRV(ctx, "", "", path.Base(node)+".service.coxswain.")
 	return err
 }
 
@@ -42,4 +33,4 @@ func (s *dnsSession) lock(context.Context, string) (func(context.Context) error,
 	return nil, errors.ErrUnsupported
 }
 
-func (s *dnsSession) close(context.Context) error { return s.conn.Close() }
+func (s *dnsSession) close(context.Context) error { return nil }
