@@ -103,6 +103,9 @@ func drawService(rng *rand.Rand) program {
 	case "etcd", "http": // their clients and connections cost several times as much
 		p.Processes, p.Clients, p.Nodes = min(p.Processes, 10), p.Clients/4, min(p.Nodes, 2000)
 	}
+	if p.Address == partlySilent { // each connection may first wait for that address
+		p.Processes = min(p.Processes, 10)
+	}
 	if p.RTT > 0 {
 		p.Processes = min(p.Processes, 2)
 		p.Clients = min(p.Clients, distantClientsMax/p.Processes)
