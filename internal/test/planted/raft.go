@@ -3,9 +3,11 @@ package planted
 import "github.com/coxswain-io/coxswain/internal/test/overlay"
 
 // simulatedLog is the simulation of the log alone.
-func simulatedLog(words string) Suite {
+func simulatedLog(words string) Suite { return simulatedLogFrom("1", words) }
+
+func simulatedLogFrom(seed, words string) Suite {
 	return Suite{Package: "./internal/test/simulation", Run: "^TestLog$", Deterministic: true,
-		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", "1"}, Words: words}
+		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", seed}, Words: words}
 }
 
 func inLog(file, before, after string) []overlay.Replacement {
@@ -78,7 +80,7 @@ var raftBugs = []Bug{
 		Name:   "compacted-under-follower",
 		Breaks: "a follower catches up: the leader compacts the entries that follow its snapshot",
 		Edits:  inLog("snapshotwriter.go", "option.CompactionOverhead); index > 0 {", "option.CompactionOverhead); index < 1 && index > 0 {"),
-		Suite:  simulatedLog(`L4: `),
+		Suite:  simulatedLogFrom("6", `L4: `), // the first narrow catch-up; seed 4 fails too, but breaks L3
 	},
 	{
 		Name:   "snapshot-sent-twice",
