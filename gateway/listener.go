@@ -53,8 +53,7 @@ func Listen(addr string, connections int, config *tls.Config) (*Listener, error)
 	if err != nil {
 		return nil, fmt.Errorf("HTTP address %s: %w: choose another --http-addr", addr, err)
 	}
-	budget.LimitSockets(socket)
-	return serve(socket, connections, config), nil
+	return serve(budget.LimitSockets(socket), connections, config), nil
 }
 
 // serve is [Listen] for a port that is already open.

@@ -123,7 +123,8 @@ func openPort(config *Config, addr string, secure *tls.Config) (net.Listener, er
 	if err != nil {
 		return nil, err
 	}
-	if budget.LimitSockets(listener); secure == nil {
+	listener = budget.LimitSockets(listener)
+	if secure == nil {
 		return listener, nil
 	}
 	return clientport.Listen(listener, secure), nil

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
 const (
@@ -29,7 +31,7 @@ func listen(addr string) (net.PacketConn, net.Listener, error) {
 		}
 		udp, err := net.ListenPacket("udp", tcp.Addr().String())
 		if err == nil {
-			return udp, netutil.LimitListener(listener{tcp}, connectionsMax), nil
+			return udp, netutil.LimitListener(listener{budget.LimitSockets(tcp)}, connectionsMax), nil
 		}
 		tcp.Close()
 		if _, port, _ := net.SplitHostPort(addr); port != "0" || attempt == portAttempts || !errors.Is(err, syscall.EADDRINUSE) {

@@ -1,27 +1,30 @@
-//go:build linux || darwin
-
 package budget
 
-import (
-	"net"
-	"syscall"
+import "net"
 
-	"golang.org/x/sys/unix"
+const (
+	// unsentBytes is how much the kernel queues for a client beyond what is in flight. It may add
+	// one segment of up to 64 KiB.
+	unsentBytes = 16 << 10
+
+	// fixedBufferBytes is the send buffer on systems that lack that limit. It includes the data in
+	// flight, and so allows 12 MiB/s at 80 ms RTT.
+	fixedBufferBytes = 1 << 20
 )
 
-// unsentBytes is how much the kernel queues for a client beyond what is in flight.
-const unsentBytes = 32 << 10
+// LimitSockets returns a listener whose connections do not buffer megabytes in the kernel. Those
+// copies would escape the budget, yet count against a container's memory limit, and heartbeats
+// would wait behind them.
+func LimitSockets(l net.Listener) net.Listener { return limitedListener{l} }
 
-// LimitSockets keeps the kernel from buffering megabytes for each connection that l accepts. Those
-// copies would escape the budget, yet count against a container's memory limit. It is best effort.
-func LimitSockets(l net.Listener) {
-	socket, ok := l.(syscall.Conn)
-	if !ok {
-		return
+type limitedListener struct{ net.Listener }
+
+// Accept sets the limit on each connection, because those of a Multipath TCP listener, which is Go's
+// default, do not inherit it.
+func (l limitedListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if socket, ok := c.(*net.TCPConn); ok && limitUnsent(socket) != nil {
+		_ = socket.SetWriteBuffer(fixedBufferBytes) // fails only if the socket is closed
 	}
-	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytes)
-		})
-	}
+	return c, err
 }

@@ -2,7 +2,9 @@
 
 package budget
 
-import "net"
+import (
+	"errors"
+	"net"
+)
 
-// LimitSockets has no effect on this system.
-func LimitSockets(net.Listener) {}
+func limitUnsent(*net.TCPConn) error { return errors.ErrUnsupported }

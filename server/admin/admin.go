@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 )
@@ -45,6 +46,7 @@ func Listen(addr string, s *server.Server) (*Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin address %s: %w: choose another --admin-addr, or off for no admin port", addr, err)
 	}
+	listener = budget.LimitSockets(listener)
 	if s == nil {
 		return start(listener, starting(startingText)), nil
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -32,7 +33,7 @@ func ListenTLS(addr string, s *server.Server, config *tls.Config) (*Listener, er
 		l.http.Handler = certified(l.http.Handler)
 	}
 	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
-	l.run(tls.NewListener(listener, config))
+	l.run(tls.NewListener(budget.LimitSockets(listener), config))
 	return l, nil
 }
 
