@@ -149,7 +149,6 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			c.reportSessionRefusal(e)
 			r.closeConn(c, e.Code, e.Detail)
 		}
-		r.budget.Forget(e.Session)
 	case state.Renewed:
 		if e.Server == r.me && e.Boot == r.boot {
 			r.lease.renewed(e.Number)
@@ -203,7 +202,6 @@ func (r *replica) moved(e *state.Effect, to *conn) {
 		}
 	}
 	if e.Server != r.me || e.Boot != r.boot {
-		r.budget.Forget(e.Session)
 		r.lease.forget(e.Session) // last, or a request could close the connection with NoLease
 	}
 }

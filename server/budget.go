@@ -25,10 +25,6 @@ const (
 	spliceOverheadBytes  = 96  // a splice and its pin
 )
 
-// claimGrace is how long a claim outlasts its session's timeout, which stands still without a quorum.
-// Normally the claim ends earlier, with the session.
-const claimGrace = time.Minute
-
 // priority classifies c by its Hello. The program name proves nothing, and need not: it only opens
 // a small part of the reserve.
 func (c *conn) priority() budget.Priority {
@@ -36,23 +32,26 @@ func (c *conn) priority() budget.Priority {
 	resumes := c.hello.SessionID != 0 && c.hello.Version != wire.StaleVersion
 	previous := c.conns.bound(c.hello.SessionID)
 	requested := budget.Priority(c.minPriority.Load())
+	if strings.HasPrefix(c.hello.Name, "cox@") {
+		requested = budget.Repair
+	}
 	switch {
 	case resumes && previous != nil && previous != c: // it frees the connection that it replaces
 		return budget.Always
-	case strings.HasPrefix(c.hello.Name, "cox@"):
-		return budget.Repair
+	case c.returningHolder:
+		return max(c.budget.ReturningHolder(), requested)
 	case resumes:
 		return max(budget.Resume, requested)
 	}
 	return max(budget.Connect, requested)
 }
 
-// drawOnClaim gives c the memory that its session held here before. A ZooKeeper client has not logged
-// in yet, so the claim also determines its namespace.
-func (c *conn) drawOnClaim() {
-	if namespace, ok := c.holder.Identify(c.hello.SessionID, 0); ok {
-		_ = c.holder.Move(namespace, budget.Always) // it holds nothing yet
+// isReturningHolder reports whether the Hello resumes a session of this server that may hold a lock.
+func (c *conn) isReturningHolder() (is bool) {
+	if id := c.returningSession(); id != 0 {
+		c.replica.read(func(st *store) { is = st.Tree().EphemeralCount(uint64(id)) > 0 })
 	}
+	return is
 }
 
 // settle reports the size of c's queue and output to the budget, and closes c if it was evicted.

@@ -38,7 +38,7 @@ type caller struct {
 
 	// Guarded by the watch table's lock, once there are watches.
 	fixedBytes int        // the charge without watches
-	watchClass watchClass // of the caller's own change in progress, or else firedWatch
+	watchClass watchClass // of the caller's own change in progress, or else existingWatch
 	fired      int        // one-shot watches that have fired and were not replaced yet
 
 	mu sync.Mutex
@@ -47,7 +47,7 @@ type caller struct {
 
 // init prepares c. evict is called when c must give up its output: see [budget.Pool.NewHolder].
 func (c *caller) init(b *backend, e endpoint, fixedBytes int, evict func()) {
-	c.backend, c.endpoint, c.fixedBytes, c.watchClass = b, e, fixedBytes, firedWatch
+	c.backend, c.endpoint, c.fixedBytes, c.watchClass = b, e, fixedBytes, existingWatch
 	c.holder = b.budget.NewHolder("", evict) // the login may move it to a namespace
 }
 

@@ -81,6 +81,7 @@ type conn struct {
 	hello                wire.Hello
 	helloAt              session.Mono
 	serverAssignsAttempt bool // the client does not number its attach attempts
+	returningHolder      bool // see [conn.isReturningHolder]
 	stale                bool // the client reads without a session
 
 	// Guarded by mu.

@@ -26,9 +26,8 @@ type etcdClient struct {
 	number session.ID // tells it from other writers; see [tenant.Contention]
 	home   atomic.Pointer[etcdHome]
 
-	returns    atomic.Bool // it has watched or renewed, so it will reconnect
-	submitting sync.Mutex  // serializes the submissions to the scheduler
-	watched    uint64      // watches made so far; guarded by the watch table's lock
+	submitting sync.Mutex // serializes the submissions to the scheduler
+	watched    uint64     // watches made so far; guarded by the watch table's lock
 }
 
 // start logs the client in. The state that serves a request authorizes it, so the login needs no
@@ -39,8 +38,7 @@ func (c *etcdClient) start(attempt login.Attempt, priority budget.Priority) erro
 		return etcdError(state.RefusalOf(err))
 	}
 	c.principal.SetIdentity(who)
-	c.identifyTo(c.holder)
-	if err := c.admit(who.User, priority); err != nil {
+	if err := c.admit(who.User, c.raised(priority)); err != nil {
 		return etcdError(wire.CodeBusy, err.Error())
 	}
 	if who.User != "" {
@@ -54,9 +52,6 @@ func (c *etcdClient) start(attempt login.Attempt, priority budget.Priority) erro
 }
 
 func (c *etcdClient) close() {
-	if c.returns.Load() {
-		c.holder.Vacate()
-	}
 	c.holder.Close()
 	c.logins.forget(&c.caller)
 }
@@ -216,7 +211,6 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	}
 	w := &etcdWrite{client: c, bytes: len(body), renews: op.Renews(), done: make(chan struct{})}
 	if w.renews {
-		c.returns.Store(true)
 		c.owner.renewer.Do(c.owner.expectReturn)
 	}
 	c.work.Add(1, w.bytes)

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -41,30 +40,21 @@ var etcdCalls = [...]struct {
 	etcd.Release:   {12 << 10, budget.Repair},
 }
 
-// etcdClaimant identifies a client across connections, since the protocol has no sessions.
-type etcdClaimant struct {
-	user string
-	addr netip.Addr
+// raised returns the priority for a login or call. Renewals and releases from an address that has
+// recently renewed here stand for a returning session, which the protocol lacks.
+func (c *etcdClient) raised(priority budget.Priority) budget.Priority {
+	if priority >= budget.Resume && c.conns.hasRenewer(remoteAddr(c.addr())) {
+		return max(priority, c.budget.ReturningHolder())
+	}
+	return priority
 }
-
-func (c *etcdClient) claimant() etcdClaimant {
-	return etcdClaimant{c.principal.Who().User, remoteAddr(c.addr())}
-}
-
-func (c *etcdClient) identifyTo(h *budget.Holder) { h.Identify(c.claimant(), etcdResumeTime) }
 
 func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) {
 	h := c.newHolder()
-	c.identifyTo(h)
-	if err := c.chargeOrClose(h, etcdCalls[kind].bytes, etcdCalls[kind].priority); err != nil {
+	if err := c.chargeOrClose(h, etcdCalls[kind].bytes, c.raised(etcdCalls[kind].priority)); err != nil {
 		return nil, err
 	}
-	return c.owner.bind(func() {
-		if c.owner.closing.Err() != nil || c.checkCutOff() != nil { // the client did not end the call
-			h.Vacate()
-		}
-		h.Close()
-	}), nil
+	return c.owner.bind(h.Close), nil
 }
 
 func (c *etcdClient) AwaitCall(ctx context.Context, kind etcd.CallKind, slots chan struct{}, requestBytes func() int) (release func(), err error) {

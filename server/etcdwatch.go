@@ -92,7 +92,6 @@ func (c *etcdClient) within(d time.Duration, since session.Mono) bool {
 // resumed one looks like a new one that follows a read.
 func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priority) (w *kv.Watch, now znode.Zxid, full, err error) {
 	c := s.client
-	c.returns.Store(true)
 	err = s.view(c.replica.read, func(v *kv.View) (failed *znode.Error) {
 		now = v.Revision
 		full = c.changeWatches(watchClass{priority: priority}, func(t *watch.Table[*caller]) error {
@@ -120,13 +119,10 @@ func (c *etcdClient) removePlaceholder(t *watch.Table[*caller], placeholder stri
 	t.Remove(&c.caller, wire.WatchData, placeholder)
 }
 
-func (s *etcdStream) Remove(w *kv.Watch) { s.remove(w, newWatch) }
-
-// remove leaves the client a claim to the watch's memory if class is firedWatch.
-func (s *etcdStream) remove(w *kv.Watch, class watchClass) {
+func (s *etcdStream) Remove(w *kv.Watch) {
 	c := s.client
 	c.replica.read(func(*store) {
-		_ = c.changeWatches(class, func(t *watch.Table[*caller]) error {
+		_ = c.changeWatches(newWatch, func(t *watch.Table[*caller]) error {
 			c.removePlaceholder(t, s.placeholders[w])
 			c.watches.etcd.Remove(w)
 			return nil
@@ -180,10 +176,8 @@ func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
 	return now
 }
 
-// Close keeps the memory for the client, which resumes a stream that has failed, and watches the next
-// key in a lock's queue.
 func (s *etcdStream) Close() {
 	for w := range s.placeholders {
-		s.remove(w, firedWatch)
+		s.Remove(w)
 	}
 }

@@ -66,7 +66,7 @@ func (c *conn) handshake() bool {
 		}
 		return false
 	}
-	c.drawOnClaim()
+	c.returningHolder = c.isReturningHolder()
 	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0, c.priority()) {
 		return false
 	}
@@ -213,7 +213,6 @@ func (c *conn) finishHandshake(e *state.Effect) {
 	c.id, c.attempt, c.replacedAttempt, c.established = e.Session, e.Attempt, e.Previous, true
 	c.sawAllWrites = c.replica.hasAccess() // at lower levels, writes do not carry their attempt
 	c.conns.bind(c, c.id)
-	c.holder.Identify(c.id, time.Duration(e.TimeoutMS)*time.Millisecond+claimGrace)
 	var password wire.Password // sent only for a new session
 	if c.hello.SessionID == 0 {
 		if password = c.hello.Password; c.policy.derivesPasswords {

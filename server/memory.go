@@ -52,11 +52,9 @@ func (r *resources) measureMemory() {
 	heap := r.config.ReadHeap()
 	charged := uint64(r.budget.TakePeak() + r.budget.Held(budget.Input))
 	if heap.Collections != r.collections {
-		// Clients count against the data with what they have committed, including their claims, but
-		// not with their own share or the reserve.
-		usage := r.budget.Usage()
-		r.collections, r.clientBytes = heap.Collections, max(charged, uint64(usage.Committed))
-		r.clientBytes -= min(r.clientBytes, limit/clientsShare+uint64(usage.Overdraft))
+		// Clients count against the data, but not with their own share or the reserve.
+		r.collections, r.clientBytes = heap.Collections, charged
+		r.clientBytes -= min(r.clientBytes, limit/clientsShare+uint64(r.budget.Usage().Overdraft))
 		heap.Live += r.clientBytes
 		heap.Live -= min(heap.Live, charged)
 	}
@@ -77,7 +75,7 @@ func (r *resources) measureMemory() {
 	r.problems.Set(time.Now(), r.full.Load(), health.Problem{
 		Code: health.MemoryFull, Server: uint64(r.me), What: "memory nearly full: " + r.memoryLeft() + r.shortageEffect(),
 		Do: fmt.Sprintf("delete nodes, or give the server more memory and a higher --memory-limit; watches and connections take %s",
-			binaryBytes(uint64(r.budget.Usage().Committed))),
+			binaryBytes(uint64(r.budget.Held(budget.Resident)))),
 	}, "memory recovered; writes are accepted again")
 	r.proposer.Schedule(proposer.Beat)
 }

@@ -71,8 +71,7 @@ func TestMemoryRejectsNewWorkFirst(t *testing.T) {
 			t.Errorf("a new connection got %v %q", w.Code, w.Detail)
 		}
 		for i := range 20 { // a holder that cannot watch its node has to give up its lock
-			lock := create(fmt.Sprint("/lock", i))
-			lock.Ops[0].Mode = znode.ModeEphemeral
+			lock := createEphemeral(fmt.Sprint("/lock", i))
 			p.done(lock)
 			p.done(get(lock.Ops[0].Path, wire.Session, true))
 		}
@@ -89,29 +88,50 @@ func TestSessionReconnectsToFullServer(t *testing.T) {
 		bubble.Run(t, fmt.Sprint("server noticed the disconnect: ", noticed), func(t *testing.T) {
 			s := startOne(t, withSmallMemory)
 			p := open(t, s)
+			p.done(createEphemeral("/lock"))
 			p.done(existsWatches("a"))
 			if noticed {
 				p.hangUp(s)
 			}
-			fillMemory(s, budget.Repair)
+			others := fillMemory(s, budget.Repair)
 			p, w := p.resume(s)
 			if w.Code != wire.CodeOK {
 				t.Fatalf("got %v %q", w.Code, w.Detail)
 			}
-			p.done(existsWatches("a"))
 
-			// Another server may have room for what this one never held.
+			// Another server may have room for watches that do not fit here.
 			p.ask(existsWatches("b"))
 			p.want("goodbye Busy", "closed")
 
 			// A client that comes back has found none, and must be able to release its locks.
+			fillMemory(s, budget.Repair)
 			p, _ = p.resume(s)
-			p.done(existsWatches("a"))
 			p.ask(existsWatches("b"))
-			p.want("2 TooMany")
-			p.done(get("/", wire.Linearizable, false))
+			p.want("1 TooMany")
+			p.done(get("/lock", wire.Linearizable, true))
+
+			others.Close()
+			p.done(existsWatches("b"))
 		})
 	}
+}
+
+func TestReturningSessionRestoresWatchesPastNewWork(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withSmallMemory)
+		p := open(t, s)
+		p.done(existsWatches("a"))
+		p.hangUp(s)
+		fillMemory(s, budget.Connect)
+		p, _ = p.resume(s)
+		p.done(existsWatches("a"))
+	})
+}
+
+func createEphemeral(path string) wire.Request {
+	r := create(path)
+	r.Ops[0].Mode = znode.ModeEphemeral
+	return r
 }
 
 func TestSessionIsRedirectedAgainInALaterFailover(t *testing.T) {
@@ -139,7 +159,6 @@ func TestRestoredWatchesLeaveMemoryForSessions(t *testing.T) {
 		s := startOne(t, withSmallMemory)
 		p := open(t, s)
 		p.hangUp(s)
-		s.budget.Forget(p.welcome.SessionID) // as if it came from another server
 		fillMemory(s, budget.Restore)
 		if _, w := p.resume(s); w.Code != wire.CodeOK {
 			t.Errorf("got %v %q", w.Code, w.Detail)
@@ -155,7 +174,7 @@ func TestFiredWatchesCanBeSetAgainOnFullServer(t *testing.T) {
 		p.done(get(path, wire.Linearizable, true))
 		writer.done(set(path))
 		p.frame() // the event
-		fillMemory(s, budget.Repair)
+		fillMemory(s, budget.Connect)
 		p.done(get(path, wire.Linearizable, true))
 	})
 }
@@ -201,7 +220,7 @@ func TestWatchesAreRestoredByReading(t *testing.T) {
 		do(t, c, watch("a"), jute.CodeNoNode)
 		fillMemory(s, budget.Restore)
 		code := jute.CodeNoNode
-		for name := 'b'; code == jute.CodeNoNode; name++ { // the claim of the first connection covers some
+		for name := 'b'; code == jute.CodeNoNode; name++ { // the first few fit the connection's own charge
 			reply, err := c.Do(watch(string(name)))
 			if err != nil {
 				t.Fatal(err)
@@ -246,20 +265,25 @@ func TestClientsCannotKeepWritesStopped(t *testing.T) {
 	})
 }
 
-func TestClaimEndsWithItsSession(t *testing.T) {
+func TestAbsentClientsAndFiredWatchesKeepNoMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withSmallMemory)
-		p := open(t, s)
-		p.done(existsWatches("a"))
-		p.hangUp(s)
-		wrong := connect(t, s).hello(wire.Hello{SessionID: p.welcome.SessionID, TimeoutMS: sessionMS})
-		unknown := connect(t, s).hello(wire.Hello{SessionID: p.welcome.SessionID + 1, TimeoutMS: sessionMS})
-		if n := s.budget.Usage().Committed; n < 1_000_000 || wrong.Code != wire.CodeSessionExpired || unknown.Code != wire.CodeSessionExpired {
-			t.Errorf("%d bytes are committed after %v and %v", n, wrong.Code, unknown.Code)
+		live, path := open(t, s), "/"+strings.Repeat("n", 4000)
+		free := s.budget.Usage().Room
+		for i := range 20 {
+			killed := open(t, s)
+			killed.done(createEphemeral(fmt.Sprint("/lock", i)))
+			killed.done(existsWatches("a"))
+			killed.hangUp(s)
+
+			live.ask(wire.Request{Kind: wire.Exists, Path: fmt.Sprint(path, i), Level: wire.Session, Watch: true})
+			live.frame()
+			live.ask(create(fmt.Sprint(path, i)))
+			live.frame() // the event
+			live.frame()
 		}
-		time.Sleep(2 * sessionMS * time.Millisecond)
-		if n := s.budget.Usage().Committed; n != 0 {
-			t.Errorf("%d bytes are still committed", n)
+		if kept := s.budget.Held(budget.Resident) - connectionBytes; kept != 0 || s.budget.Usage().Room < free-1<<20 {
+			t.Errorf("%d bytes are charged, and the room has shrunk from %d to %d", kept, free, s.budget.Usage().Room)
 		}
 	})
 }
@@ -277,30 +301,6 @@ func heapOf(s *atomic.Pointer[Server], data *atomic.Uint64) func(*Config) {
 			return heap
 		}
 	}
-}
-
-func TestDataCannotTakeClaimedMemory(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		var server atomic.Pointer[Server]
-		var data atomic.Uint64
-		s := startOne(t, heapOf(&server, &data))
-		server.Store(s)
-		absent := s.budget.NewHolder("", nil)
-		absent.Identify("absent", time.Hour)
-		if err := absent.Charge(16<<20, budget.Ordinary); err != nil {
-			t.Fatal(err)
-		}
-		absent.Vacate()
-		data.Store(48 << 20)
-		for p := open(t, s); !s.Status().LowMemory; time.Sleep(2 * periodicEvery) {
-			p.done(createMiB(fmt.Sprint("/", data.Load())))
-			data.Add(1 << 20)
-		}
-		if got := data.Load() >> 20; got != 64+6-16 {
-			t.Errorf("the data has grown to %d MiB", got)
-		}
-		open(t, s).done(get("/", wire.Linearizable, true)) // it may have come to delete
-	})
 }
 
 func TestClientsCannotStopWrites(t *testing.T) {
@@ -382,8 +382,8 @@ func TestStatusWarnsBeforeMemoryRejectsWork(t *testing.T) {
 	}
 }
 
-// Until its claim expires, a reconnecting session can be counted twice: for the connection that it
-// has replaced, and for the shared paths that another watcher now pays for.
+// A reconnecting session must not be counted twice: for the connection that it has replaced, or
+// for the shared paths that another watcher now pays for.
 func TestReconnectsDoNotUseUpTheReserve(t *testing.T) {
 	for name, load := range map[string]struct{ sessions, batches int }{"connections": {140, 0}, "shared watches": {2, 20}} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -399,7 +399,6 @@ func TestReconnectsDoNotUseUpTheReserve(t *testing.T) {
 			}
 			holder := open(t, s)
 			holder.hangUp(s)
-			s.budget.Forget(holder.welcome.SessionID) // as if it came from another server
 			peers := make([]*peer, load.sessions)
 			for i := range peers {
 				peers[i] = open(t, s)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"maps"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -19,7 +20,7 @@ const (
 // coming back has found no other server, and must be told.
 type redirects struct {
 	mu        sync.Mutex
-	failovers map[any]failover // by session ID or etcdClaimant
+	failovers map[any]failover // by session ID or etcdOrigin
 }
 
 // failover has the times of a client's first and latest rejection.
@@ -52,10 +53,17 @@ func (c *nativeConn) redirectWatches() bool {
 	return !repeated
 }
 
+// etcdOrigin identifies a client across connections, since the protocol has no sessions.
+type etcdOrigin struct {
+	user string
+	addr netip.Addr
+}
+
 // redirect reports whether c should try another server with a watch that does not fit. Clients do
 // that without telling the application, so it stops after etcdResumeTime.
 func (c *etcdClient) redirect() bool {
-	if _, age := c.watches.redirects.record(c.claimant()); age >= etcdResumeTime {
+	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
+	if _, age := c.watches.redirects.record(origin); age >= etcdResumeTime {
 		return false
 	}
 	conn := c.owner

@@ -24,7 +24,7 @@ type watchClass struct {
 var (
 	newWatch      = watchClass{priority: budget.Ordinary}
 	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
-	firedWatch    = watchClass{priority: budget.Always} // its removal leaves a claim to its memory
+	existingWatch = watchClass{priority: budget.Always} // it has fired, or pays for what it shares
 )
 
 // watchTable holds the watches of all connections.
@@ -228,7 +228,7 @@ func (c *caller) changeWatches(class watchClass, f func(*watch.Table[*caller]) e
 		}
 		c.watchClass = class
 		err = f(t)
-		c.watchClass, t.Max = firedWatch, limit
+		c.watchClass, t.Max = existingWatch, limit
 	})
 	switch err.(type) {
 	case *watch.Full:
@@ -254,9 +254,6 @@ func (c *caller) countFired(n *watch.Notification) {
 
 // chargeWatches implements [watch.Table].Charge.
 func (c *caller) chargeWatches(bytes int) error {
-	if c.watchClass == firedWatch { // the client will set it again
-		c.holder.Yield(c.fixedBytes + bytes)
-	}
 	return c.holder.Charge(c.fixedBytes+bytes, c.watchClass.priority)
 }
 

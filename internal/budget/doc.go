@@ -17,18 +17,16 @@
 //  3. In a cluster with namespaces, an account takes at most three quarters of what the others
 //     leave, of the pool and of the reserve. A team therefore reaches its own limit first, without
 //     fixed shares that would leave most memory idle.
-//  4. A client that disconnects, or whose one-shot watches fire, keeps a claim to that memory and
-//     gets it back without admission. Other work and data cannot use it meanwhile. Claims withhold
-//     at most 1/5 of the limit together, so that crashed clients cannot make a half-empty server
-//     reject work. What they cover beyond that is admitted at priority [Restore]. When other
-//     claims end, it is withheld again only as far as the pool has room.
+//  4. Nothing is kept for a client that has disconnected, or for watches that have fired. A lock
+//     holder that returns to its server gets its connection even so, until such connections exceed
+//     the reserve by 1/8 of the limit: see [Pool.ReturningHolder]. Its watches return at priority
+//     [Restore], or wait.
 //
 // Nothing that was admitted is taken back. The table in admission.go has the priorities.
 //
-// A session's claim lasts until the session ends or moves, and that of the etcd clients of one user
-// and address for 30 s. An HTTP stream has no claim. It resumes at priority [Restore], unless it
-// follows a service or configuration and so has no position. An etcd connection that cannot get
-// [Burst] memory runs 16 reads and puts at a time. Its other calls wait, and count as Input meanwhile.
+// An HTTP stream resumes at priority [Restore], unless it follows a service or configuration and so
+// has no position. An etcd connection that cannot get [Burst] memory runs 16 reads and puts at a
+// time. Its other calls wait, and count as Input meanwhile.
 //
 // # Flow control
 //

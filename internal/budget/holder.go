@@ -22,8 +22,6 @@ type Holder struct {
 	evicted atomic.Bool
 
 	// Guarded by the pool's lock.
-	client   any           // see [Holder.Identify]
-	patience time.Duration // likewise
 	vacated  bool
 	closed   bool
 	reserved [kinds]reservation
@@ -44,7 +42,7 @@ func (p *Pool) NewHolder(namespace string, interrupt func()) *Holder {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.holders == 0 {
-		p.turns, p.accounts, p.claims = make(chan struct{}, 1), map[string]*account{}, map[any]*claim{}
+		p.turns, p.accounts = make(chan struct{}, 1), map[string]*account{}
 	}
 	p.holders++
 	h := &Holder{pool: p, number: p.holders, interrupt: interrupt}
@@ -303,7 +301,6 @@ func (h *Holder) Evicted() bool { return h.evicted.Load() }
 
 func (h *Holder) evict() {
 	h.evicted.Store(true)
-	h.vacate()
 	h.close()
 	h.interrupt()
 }

@@ -64,11 +64,8 @@ type Pool struct {
 	mu        sync.Mutex
 	limit     int64
 	shared    bool
-	committed int64               // by all accounts
-	forced    int64               // likewise
-	claims    map[any]*claim      // by client
-	claimMax  int64               // see fairClaim
-	accounts  map[string]*account // those that have holders or claims
+	forced    int64               // by all accounts
+	accounts  map[string]*account // those that have holders
 	holders   uint64              // created so far
 	peak      int64
 	reviewing bool // a review is scheduled
@@ -80,11 +77,9 @@ type Pool struct {
 type account struct {
 	namespace string
 	held      [kinds]atomic.Int64
-	claimed   int64                // the sum of its claims
-	committed int64                // its Resident memory, and what its claims withhold
-	overdraft int64                // the part of that which the pool lacks
-	forced    int64                // the part of that from priority Always; the rest is in the reserve
-	holders   int                  // and claims
+	overdraft int64 // the part of its Resident memory that the pool lacks
+	forced    int64 // the part of that from priority Always; the rest is in the reserve
+	holders   int
 	busy      map[*Holder]struct{} // those with Input or Output
 	pinned    map[*byte]int        // pins by the first byte of the buffer
 	waiting   [kinds]list.List     // of *Holder, in arrival order

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -147,7 +148,7 @@ func TestWatchesResumeOnFullServerAfterQuorumLoss(t *testing.T) {
 		watchAll()
 		c.Partition([]int{0}, []int{1, 2})
 		time.Sleep(10 * time.Second) // virtual; the server ends its streams
-		c.fillMemory(budget.Repair)
+		c.fillMemory(budget.Connect)
 		c.Heal()
 		time.Sleep(3 * time.Second)
 		watchAll()
@@ -234,9 +235,24 @@ func TestWatcherReconnectsToFullServer(t *testing.T) {
 		socket.Close()
 		watcher.Close()
 
-		c.fillMemory(budget.Repair)
+		c.fillMemory(budget.Connect)
 		watchAll(c.etcd(0))
 		must(0, renew(c.ctx, filler, lease))
+	})
+}
+
+func TestLeaseHolderReconnectsToFullServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withMemory(64<<20))
+		holder := c.etcd(0)
+		lease := must(holder.Grant(c.ctx, 600)).ID
+		must(0, renew(c.ctx, holder, lease))
+		c.accepted.Load().(backend.Conn).Close()
+		holder.Close()
+		synctest.Wait()
+
+		c.fillMemory(budget.Repair)
+		must(0, renew(c.ctx, c.etcd(0), lease))
 	})
 }
 
