@@ -102,7 +102,7 @@ func (j *journal) trim() {
 	for len(j.entries) > 0 && (j.entries[0].unread == 0 || len(j.entries) > entriesMax && j.bytes+j.events*eventBytes > bytesMax) {
 		e := j.entries[0]
 		if len(e.data) > 0 {
-			j.holder.Unpin(1)
+			j.holder.Unpin(e.data)
 		}
 		j.entries[0], j.entries = nil, j.entries[1:]
 		j.first, j.floor = j.first+1, e.zxid

@@ -80,7 +80,7 @@ func (s *stream) share(data []byte) (done func()) {
 		return func() {}
 	}
 	s.r.memory().Pin(data)
-	return func() { s.r.memory().Unpin(1) }
+	return func() { s.r.memory().Unpin(data) }
 }
 
 func (s *stream) write(data []byte) {

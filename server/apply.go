@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -196,7 +197,6 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 func (r *replica) moved(e *state.Effect, to *conn) {
 	if c := r.conns.bound(e.Session); c != nil {
 		if _, attempt := c.session(); attempt != e.Attempt || to != nil && to != c {
-			c.flushResults()
 			c.sessionMoved(fmt.Sprintf("the session has moved to another connection, on server %d", e.Server))
 			r.touch(c)
 		}
@@ -215,7 +215,6 @@ func (r *replica) closeSessions(code wire.Code, detail string) {
 
 // closeConn closes c after the results of the writes that have been applied.
 func (r *replica) closeConn(c *conn, code wire.Code, detail string) {
-	c.flushResults()
 	c.goodbye(code, detail)
 	r.touch(c)
 }
@@ -226,9 +225,6 @@ func (r *replica) closeRevoked() {
 		return
 	}
 	for _, revoked := range r.auth.revoked(r.st.users()) {
-		if c, ok := revoked.caller.endpoint.(*conn); ok {
-			c.flushResults()
-		}
 		revoked.caller.endpoint.disconnect(state.RefusalOf(revoked.reason))
 	}
 }
@@ -261,20 +257,18 @@ func (r *replica) addFired(c *caller, n watch.Notification) {
 // deliverSkipped is like deliverFired for the events of a break or a snapshot, which must follow the
 // postponed ones.
 func (r *replica) deliverSkipped() {
-	for i := range r.firing {
-		c := r.firing[i].conn
-		c.mu.Lock()
-		c.appendPostponed()
-		c.mu.Unlock()
+	for _, f := range r.firing {
+		f.conn.skippedEvent(f.notification)
+		r.touch(f.conn)
 	}
-	r.deliverFired()
+	r.endFiring()
 }
 
 func (r *replica) deliverFired() {
 	if len(r.firing) == 0 {
 		return
 	}
-	shared := sharedEvents{}
+	shared := outbox.Shared{}
 	for i := range r.firing {
 		if c := r.firing[i].conn; c.event(r.firing[i].notification, len(r.firing), shared) {
 			r.touch(c)
@@ -283,6 +277,10 @@ func (r *replica) deliverFired() {
 			r.watches.dropSome(&c.caller) // so that a closed connection soon stops matching
 		}
 	}
+	r.endFiring()
+}
+
+func (r *replica) endFiring() {
 	r.counters.Add(metric.WatchEvents, len(r.firing))
 	r.delivered += len(r.firing)
 	clear(r.firing)

@@ -2,13 +2,14 @@ package server
 
 import (
 	"context"
-	"math"
 	"sync"
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -42,14 +43,14 @@ type backlog struct {
 	shortPolls, longPolls turnQueue
 
 	mu     sync.Mutex // taken after caller.mu, and before any other lock
-	shared sharedEvents
+	shared outbox.Shared
 	buffer [turnEvents]watch.Notification
 }
 
 func newBacklog() *backlog {
 	return &backlog{
 		wake: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
-		shortPolls: newTurnQueue(), longPolls: newTurnQueue(), shared: sharedEvents{},
+		shortPolls: newTurnQueue(), longPolls: newTurnQueue(), shared: outbox.Shared{},
 	}
 }
 
@@ -104,72 +105,75 @@ func (b *backlog) publish(t *watch.Table[*caller]) {
 
 // takeTurn sends c some of its postponed events. The caller holds no lock.
 func (c *conn) takeTurn() {
-	c.replica.read(func(*store) {
+	c.replica.read(func(st *store) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.appendSomePostponed()
+		if st.emptied { // the events cannot be checked against the nodes' ACLs
+			c.abortLocked(wire.CodeNoQuorum, loadingDetail)
+		}
+		c.out.Turn()
+		c.boundOut()
+		c.capacity.Broadcast()
 	})
 	c.wakeWriter()
 }
 
-// appendPostponed appends all postponed events and held results. It must precede a result that is
-// not held, or an event that is not from [watch.Table.Fire]. The caller holds the state lock and c.mu.
-func (c *conn) appendPostponed() {
-	for c.watches.backlog.weight.Load() > 0 && c.appendSomePostponed() {
+// hurry gives c extra turns while replies wait for its postponed events. The caller holds c.mu.
+func (c *conn) hurry() {
+	if c.out.HeldReplies() > 0 && !c.hurried {
+		c.hurried = true
+		go c.hurryEvents()
 	}
 }
 
-// appendSomePostponed is like appendPostponed for one turn, and reports whether more events remain.
-func (c *conn) appendSomePostponed() (more bool) {
-	b := c.watches.backlog
+// hurryEvents takes turns with other connections, because Apply waits for all that hold the state lock.
+func (c *conn) hurryEvents() {
+	urgent := c.watches.backlog.urgent
+	for more := true; more; {
+		urgent <- struct{}{}
+		c.takeTurn()
+		<-urgent
+		c.mu.Lock()
+		more = c.out.HeldReplies() > 0
+		c.hurried = more
+		c.mu.Unlock()
+	}
+}
+
+// postponedEvents is one connection's part of the backlog. It implements [outbox.Postponed].
+type postponedEvents struct{ c *conn }
+
+func (p postponedEvents) Oldest() znode.Zxid {
+	c, oldest := p.c, outbox.None
+	if c.watches.backlog.weight.Load() > 0 {
+		c.watches.with(func(t *watch.Table[*caller]) {
+			if zxid, behind := t.Backlog.Oldest(&c.caller); behind {
+				oldest = zxid
+			}
+		})
+	}
+	return oldest
+}
+
+func (p postponedEvents) Deliver() {
+	c, b := p.c, p.c.watches.backlog
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var taken int
 	c.watches.with(func(t *watch.Table[*caller]) {
-		taken, more = t.Take(&c.caller, b.buffer[:])
+		taken, _ = t.Take(&c.caller, b.buffer[:])
 		b.publish(t)
 		for i := range taken {
 			c.countFired(&b.buffer[i])
 		}
 	})
-	for i := 0; i < taken && !c.closing; i++ {
-		c.releaseResults(b.buffer[i].Event.Zxid)
+	for i := 0; i < taken && !c.out.Finished(); i++ {
 		visible.Update(c.access(), c.replica.locked().Tree(), &b.buffer[i])
-		c.appendVisible(b.buffer[i], b.shared)
-	}
-	if len(c.eventWait.results) > 0 {
-		c.releaseResults(c.nextPostponed())
+		c.sendVisible(b.buffer[i], b.shared)
 	}
 	clear(b.buffer[:taken])
 	if len(b.shared) > sharedBlocksMax || b.weight.Load() == 0 {
 		clear(b.shared)
 	}
 	c.counters.Add(metric.WatchEvents, taken)
-	if !c.closing {
-		c.boundOut()
-	}
-	return more
-}
-
-// deliveredZxid returns the latest zxid whose events have all been appended to c. Clients take the
-// zxid of any response for that. The result is only a hint unless the caller holds c.mu.
-func (c *conn) deliveredZxid() znode.Zxid {
-	zxid := c.replica.zxid() // first, because Apply publishes it after postponing its events
-	return min(zxid, c.nextPostponed()-1)
-}
-
-// nonePostponed is later than every transaction.
-const nonePostponed znode.Zxid = math.MaxUint64
-
-// nextPostponed returns the zxid of c's oldest postponed event, or nonePostponed.
-func (c *conn) nextPostponed() znode.Zxid {
-	next := nonePostponed
-	if c.watches.backlog.weight.Load() > 0 {
-		c.watches.with(func(t *watch.Table[*caller]) {
-			if oldest, behind := t.Backlog.Oldest(&c.caller); behind {
-				next = oldest
-			}
-		})
-	}
-	return next
 }

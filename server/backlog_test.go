@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -120,10 +121,11 @@ func TestHeldResultPrecedesClose(t *testing.T) {
 			deletion, nodes := watchBigTree(p, 1, "/big")
 			suspendTurns(s)
 			s.watches.backlog.urgent <- struct{}{}
-			defer func() { <-s.watches.backlog.urgent }()
 			p.ask(deletion)
 			p.frame() // the deletion has been applied
 			end(s, p)
+			synctest.Wait()
+			<-s.watches.backlog.urgent
 			for i := 1; i <= nodes; i++ {
 				if f := p.frame(); f.Code != wire.CodeOK || (f.Event.Watch != 0) != (i < nodes) {
 					t.Fatalf("frame %d is %+v, want %d events and the result", i, f, nodes)
@@ -232,9 +234,11 @@ func TestBurstIsStoredInBlocksForASingleWatcher(t *testing.T) {
 			s.replica.fire(s.replica.zxid()+1, slices.Repeat([]znode.Change{{Type: znode.Deleted, Path: "/node"}}, 100_000))
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.appendPostponed()
-			if len(c.out) > c.backlog()/5 {
-				t.Errorf("%d of %d bytes are in the connection's own buffer", len(c.out), c.backlog())
+			for (postponedEvents{c}).Oldest() != outbox.None {
+				c.out.Turn()
+			}
+			if c.out.Footprint() > c.out.Queued()/5 {
+				t.Errorf("%d of %d bytes are in the connection's own buffer", c.out.Footprint(), c.out.Queued())
 			}
 		})
 	})

@@ -19,7 +19,7 @@ func (b *barrierState) needed() bool { return b.wanted > b.requested && len(b.ar
 func (c *conn) requestBarrier() bool {
 	c.mu.Lock()
 	stalled := c.stalled && c.outSpace() > 0
-	needed := c.barrier.needed() && !c.closing
+	needed := c.barrier.needed() && !c.out.Closed()
 	if needed {
 		c.barrier.requested = c.barrier.wanted
 		c.barrier.armed = append(c.barrier.armed, c.barrier.wanted)
@@ -57,5 +57,5 @@ func (c *conn) BarrierDone(last bool, err error) {
 func (c *conn) hasShortOut() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.backlog() < outKeepBytes
+	return c.out.Queued() < outKeepBytes
 }

@@ -22,7 +22,7 @@ func BenchmarkAnswer(b *testing.B) {
 			b.Fatal("the connection has ended")
 		}
 		c.mu.Lock()
-		c.out = c.out[:0]
+		c.endSend(c.beginSend().Len())
 		c.mu.Unlock()
 	}
 }

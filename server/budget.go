@@ -22,7 +22,7 @@ const (
 	localConnectionBytes = 3 * connectionBytes
 
 	requestOverheadBytes = 512 // a queued request's structures
-	spliceOverheadBytes  = 96  // a splice and its pin
+
 )
 
 // priority classifies c by its Hello. The program name proves nothing, and need not: it only opens
@@ -58,21 +58,11 @@ func (c *conn) isReturningHolder() (is bool) {
 // The caller holds c.mu.
 func (c *conn) settle() {
 	c.holder.Set(budget.Input, c.queue.len()*requestOverheadBytes+c.queue.bytes*budget.RequestCopies)
-	c.holder.Set(budget.Output, footprint(c.out, c.splices)+c.send.bytes+c.queue.promised+c.eventWait.bytes)
+	c.holder.Set(budget.Output, c.out.Footprint()+c.queue.promised)
 	if c.holder.Evicted() {
-		// A goodbye could be mistaken for the rest of a partly sent frame.
+		c.out.Discard() // a goodbye could be mistaken for the rest of a partly sent frame
 		c.closeLocked()
-		c.out, c.splices, c.spliced = nil, nil, 0
 	}
-}
-
-// footprint returns the memory of an output buffer, excluding the shared bytes.
-func footprint(out []byte, splices []splice) int {
-	n := len(out)
-	if cap(out) > outKeepBytes {
-		n = cap(out)
-	}
-	return n + len(splices)*spliceOverheadBytes
 }
 
 // evict makes the writer drop the output and close the socket. It takes no lock.

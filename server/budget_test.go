@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -45,55 +44,6 @@ func TestWatchersShareEvents(t *testing.T) {
 				t.Errorf("%d watchers of %d bytes took %d bytes", watchers, len(value), peak)
 			}
 		})
-	}
-}
-
-// Whichever events each connection gets, and whenever it sends, its bytes stay the same.
-func TestSharedEventsKeepEachStream(t *testing.T) {
-	for seed := range uint64(20) {
-		rng, b := rand.New(rand.NewPCG(seed, 0)), notStarted()
-		var conns [6]*conn
-		var want, got [len(conns)][]byte
-		for i := range conns {
-			conns[i] = newConn(b, &idleSocket{}, newNativeConn)
-		}
-		send := func(i int) {
-			out, splices, _ := conns[i].beginSend()
-			for rest := pieces(out, splices); len(rest) > 0; {
-				var first [][]byte
-				first, rest = cutPieces(rest, 1+rng.IntN(5000))
-				got[i] = append(got[i], slices.Concat(first...)...)
-			}
-			conns[i].holder.Unpin(len(splices))
-			conns[i].endSend(out)
-		}
-		for change := range 500 {
-			shared := sharedEvents{}
-			for i, c := range conns {
-				event, mark := fmt.Appendf(nil, "%0*d/%d", 1+change%300, change, rng.IntN(20)/19), len(c.out)
-				switch n := rng.IntN(100); {
-				case n == 0:
-					send(i)
-				case n < 95:
-					c.out, want[i] = append(c.out, event...), append(want[i], event...)
-					if n == 1 {
-						c.spliceValue(len(c.out), event)
-						want[i] = append(want[i], event...)
-					}
-					if n != 2 { // otherwise it is a response
-						shared.share(c, mark)
-					}
-				}
-			}
-		}
-		for i := range conns {
-			if send(i); !bytes.Equal(got[i], want[i]) {
-				t.Fatalf("seed %d: the output of connection %d differs", seed, i)
-			}
-		}
-		if n := b.budget.Held(budget.Output); n != 0 {
-			t.Errorf("seed %d: %d bytes are still charged", seed, n)
-		}
 	}
 }
 
@@ -139,24 +89,4 @@ func TestZooKeeperReadersShareAValue(t *testing.T) {
 			t.Errorf("reading %d bytes took %d", len(value), peak)
 		}
 	})
-}
-
-// A shared event that follows other output must not take a new block.
-func TestInterleavedEventsFillTheirBlock(t *testing.T) {
-	for name, other := range map[string]func(*conn){
-		"private event": func(c *conn) { c.out = append(c.out, "private"...) },
-		"shared value":  func(c *conn) { c.out = append(c.out, "head"...); c.spliceValue(len(c.out), make([]byte, 100)) },
-	} {
-		b := notStarted()
-		c := newConn(b, &idleSocket{}, newNativeConn)
-		for change := range 1000 {
-			other(c)
-			mark := len(c.out)
-			c.out = fmt.Appendf(c.out, "%050d", change)
-			sharedEvents{}.share(c, mark)
-		}
-		if held := int(b.budget.Held(budget.Output)); held > 2*c.backlog() {
-			t.Errorf("%s: %d bytes of output hold %d", name, c.backlog(), held)
-		}
-	}
 }

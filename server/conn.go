@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -45,12 +46,13 @@ type reporter interface {
 }
 
 // conn is a client connection, which carries at most one session. The reader goroutine decodes
-// requests and serves or queues them. Responses and events collect in out, which the reader or the
-// writer goroutine sends: see [sender].
+// requests and serves or queues them. Responses and events collect in out, from which the reader or
+// the writer goroutine sends: see [sender].
 type conn struct {
 	caller
 	socket   net.Conn
 	protocol protocol
+	send     sender
 
 	local       bool         // the client is in this process, and has reserved the memory for what it sends and reads
 	minPriority atomic.Int32 // see [localConn.SetPriority]
@@ -60,7 +62,7 @@ type conn struct {
 	written  chan struct{} // closed when the writer exits
 
 	lingers       atomic.Bool // drain input before closing: see lingerTimeout
-	done          atomic.Bool // mirrors closing, for use without mu
+	done          atomic.Bool // mirrors out.Closed, for use without mu
 	backpressured atomic.Bool // the reader is blocked, so heartbeats may be waiting unread
 	batchFull     atomic.Bool // like backpressured, for a write that is blocked in the proposer
 
@@ -89,18 +91,14 @@ type conn struct {
 	attempt         session.Attempt
 	replacedAttempt session.Attempt // of the previous connection of a resumed session
 	attachTries     int
-	out             []byte
-	splices         []splice // shared data within out
-	spliced         int      // its total size
-	send            sender
+	out             *outbox.Outbox
 	queue           queue
 	barrier         barrierState
-	eventWait       eventWait
+	hurried         bool                   // hurryEvents is running
 	replay          *watch.Replay[*caller] // of a partly served AddWatches
 	withheld        []wire.Event           // hidden events whose one-shot watches must be rearmed
 	stalled         bool                   // queued reads are waiting for resume
 	reserved        bool                   // the first queued read has, or is waiting for, a reservation
-	closing         bool                   // out is final; the writer sends it and closes the socket
 	established     bool                   // the handshake succeeded
 	sawAllWrites    bool                   // each applied write got a response, and none applies after a reattach
 	unrestored      error                  // see [connWatches.restore]
@@ -117,6 +115,7 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
 	c.init(b, c, connectionBytes, c.evict)
+	c.out = outbox.New(postponedEvents{c}, c.holder)
 	c.policy.plaintext = b.config.ClientPlaintext
 	c.protocol = newProtocol(c)
 	c.writer = proposer.Writer{Closed: c.done.Load, Blocked: func(blocked bool) {
@@ -137,12 +136,12 @@ func (c *conn) accept() func() {
 	}
 	c.holder.Close()
 	return func() {
-		c.goodbye(r.code, r.detail)
+		response := c.protocol.appendGoodbye(nil, r.code, r.detail)
 		_ = c.socket.SetDeadline(time.Now().Add(goodbyeTimeout))
 		if z, ok := c.protocol.(*zookeeperConn); ok && r.code == wire.CodeNoQuorum {
-			z.serveWordWhileStarting()
+			response = z.appendWordWhileStarting(response)
 		}
-		_, _ = c.socket.Write(c.out) // best effort
+		_, _ = c.socket.Write(response) // best effort
 		_ = c.socket.Close()
 	}
 }
@@ -181,13 +180,14 @@ func (c *conn) readLoop() {
 	}
 }
 
-// closeLocked drops the queue and any held writes, and lets the writer close the socket once out is
-// sent. The caller holds c.mu and wakes the writer.
-func (c *conn) closeLocked() {
-	if !c.closing {
-		c.holder.Vacate() // now, because the session's next connection may be waiting for the memory
-	}
-	c.closing = true
+// closeLocked closes c without a goodbye. The caller holds c.mu and wakes the writer.
+func (c *conn) closeLocked() { c.closeAfter(nil) }
+
+// closeAfter drops the queue and any held writes, and lets the writer close the socket after the
+// responses so far and the given last frames. The caller holds c.mu and wakes the writer.
+func (c *conn) closeAfter(last []byte) {
+	c.out.Close(last)
+	c.holder.Vacate() // now, because the session's next connection may be waiting for the memory
 	c.done.Store(true)
 	c.queue.clear()
 	c.scheduler.Close(&c.scheduled)
@@ -202,10 +202,15 @@ func (c *conn) goodbye(code wire.Code, detail string) {
 }
 
 func (c *conn) goodbyeLocked(code wire.Code, detail string) {
-	if !c.closing {
-		c.closeLocked()
-		c.protocol.appendGoodbye(code, detail)
+	if !c.out.Closed() {
+		c.closeAfter(c.protocol.appendGoodbye(nil, code, detail))
 	}
+}
+
+// abortLocked is like goodbyeLocked for a connection that has lost events: see [outbox.Outbox.Abort].
+func (c *conn) abortLocked(code wire.Code, detail string) {
+	c.out.Abort(c.protocol.appendGoodbye(nil, code, detail))
+	c.closeLocked()
 }
 
 // disconnect is like goodbye, but also wakes the writer.
@@ -221,13 +226,10 @@ func (c *conn) interrupt(code wire.Code, detail string) {
 	_ = c.socket.SetWriteDeadline(time.Now().Add(goodbyeTimeout))
 }
 
-// respondAndClose closes c after a final response, which appendResponse adds under c.mu.
-func (c *conn) respondAndClose(appendResponse func()) {
+// respondAndClose closes c after its only response.
+func (c *conn) respondAndClose(response []byte) {
 	c.mu.Lock()
-	if !c.closing {
-		c.closeLocked()
-		appendResponse()
-	}
+	c.closeAfter(response)
 	c.mu.Unlock()
 	c.wakeWriter()
 }
@@ -268,7 +270,7 @@ func (c *conn) session() (session.ID, session.Attempt) {
 func (c *conn) queued() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.queue.len() + len(c.eventWait.results)
+	return c.queue.len() + c.out.HeldReplies()
 }
 
 // hasReadBeforeWrite reports whether a queued read precedes a queued write.

@@ -2,39 +2,55 @@ package server
 
 import (
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// event appends an event of a change that has the given number of watchers. It returns false if c was
+// Connections share the events of a change that has at least fanOutMin watchers. Beyond burstBytes
+// of output, they share all, because a private buffer grows by copying.
+const (
+	fanOutMin  = 8
+	burstBytes = 256 << 10
+)
+
+// event sends an event of a change that has the given number of watchers. It returns false if c was
 // already closing. The caller holds the state lock exclusively.
-func (c *conn) event(n watch.Notification, watchers int, shared sharedEvents) bool {
+func (c *conn) event(n watch.Notification, watchers int, shared outbox.Shared) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closing {
+	if c.out.Closed() {
 		return false
 	}
-	if watchers < fanOutMin && c.backlog() < burstBytes {
+	if watchers < fanOutMin && c.out.Queued() < burstBytes {
 		shared = nil
 	}
-	c.appendVisible(n, shared)
+	c.sendVisible(n, shared)
 	c.boundOut()
 	return true
 }
 
-// appendVisible appends as much of an event as the client may see. shared may be nil. The caller
-// holds the state lock and c.mu.
-func (c *conn) appendVisible(n watch.Notification, shared sharedEvents) {
-	if !c.filterEvent(&n) {
-		c.rearmWithheld()
-		return
+// sendVisible sends as much of an event as the client may see. No postponed event may precede it.
+// shared may be nil. The caller holds the state lock and c.mu.
+func (c *conn) sendVisible(n watch.Notification, shared outbox.Shared) {
+	if c.filterEvent(&n) {
+		c.out.Event(n.Event.Zxid, shared, func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
-	mark := len(c.out)
-	c.protocol.appendEvent(n)
-	if shared != nil {
-		shared.share(c, mark)
+	c.rearmWithheld()
+}
+
+// skippedEvent is like event for one that stands for a break or a snapshot, and so follows the
+// postponed events.
+func (c *conn) skippedEvent(n watch.Notification) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.filterEvent(&n) {
+		c.out.Follow(c.replica.locked().Zxid(), func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
+	c.rearmWithheld()
+	c.hurry()
+	c.boundOut()
 }
 
 // filterEvent reports whether the client may see n, redacting it if necessary. If not, the caller
@@ -70,7 +86,7 @@ func (c *conn) rearmWithheld() {
 			err = connWatches{c}.Add(wire.WatchChild, e.Path)
 		}
 		if err != nil {
-			c.goodbyeLocked(wire.CodeBusy, err.Error())
+			c.abortLocked(wire.CodeBusy, err.Error())
 		}
 	}
 	c.withheld = nil

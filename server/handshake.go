@@ -126,12 +126,10 @@ func (c *conn) reportHealth() {
 		c.disconnect(wire.CodeRuntimeInconsistency, err.Error())
 		return
 	}
-	c.respondAndClose(func() {
-		c.protocol.appendWelcome(&wire.Welcome{
-			Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, Zxid: c.replica.zxid(),
-			Cluster: c.replica.clusterID(), Health: string(text),
-		})
-	})
+	c.respondAndClose(wire.AppendWelcome(nil, &wire.Welcome{
+		Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, Zxid: c.replica.zxid(),
+		Cluster: c.replica.clusterID(), Health: string(text),
+	}))
 }
 
 // welcomeStale completes the handshake of a sessionless client, which needs no quorum.
@@ -148,11 +146,11 @@ func (c *conn) welcomeStale() bool {
 	c.hello.TimeoutMS = min(max(c.hello.TimeoutMS, session.MinTimeoutMS), session.MaxTimeoutMS)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closing {
+	if c.out.Closed() {
 		return false
 	}
 	c.stale, c.established = true, true
-	c.protocol.appendWelcome(&wire.Welcome{
+	c.welcome(&wire.Welcome{
 		Code: wire.CodeOK, Version: wire.StaleVersion, Server: c.me, TimeoutMS: c.hello.TimeoutMS, Zxid: c.replica.zxid(),
 		Limits: wire.DefaultLimits(), Cluster: c.replica.clusterID(),
 	})
@@ -194,7 +192,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		return
 	}
 	defer close(c.welcomed)
-	if c.closing {
+	if c.out.Closed() {
 		return
 	}
 	if e.Code != wire.CodeOK {
@@ -221,18 +219,23 @@ func (c *conn) finishHandshake(e *state.Effect) {
 	}
 	limits := wire.DefaultLimits()
 	limits.Watches = int64(c.limits.Load().WatchesPerConnectionMax)
-	c.protocol.appendWelcome(&wire.Welcome{
+	c.welcome(&wire.Welcome{
 		Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, SessionID: e.Session, Password: password,
 		Capabilities: c.hello.Capabilities & wire.CanReportHidden,
 		TimeoutMS:    e.TimeoutMS, Zxid: e.Zxid, LastSeq: e.Last, Limits: limits, Cluster: c.replica.clusterID(),
 	})
 }
 
+// welcome sends the first frame. The caller holds c.mu.
+func (c *conn) welcome(w *wire.Welcome) {
+	c.out.Reply(w.Zxid, func(out []byte) []byte { return c.protocol.appendWelcome(out, w) })
+}
+
 // retryAttach proposes the attach again with a higher attempt, and reports whether it did. It gives
 // up on a disconnected client, which may have reattached elsewhere. The caller holds the state lock
 // and c.mu.
 func (c *conn) retryAttach() bool {
-	if c.attachTries++; c.attachTries >= attachTriesMax || c.closing || c.send.hungUp() {
+	if c.attachTries++; c.attachTries >= attachTriesMax || c.out.Closed() || c.send.hungUp() {
 		return false
 	}
 	c.hello.Attempt = c.attacher.nextAttempt(c.replica.locked(), c.hello.SessionID)

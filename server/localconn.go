@@ -93,7 +93,7 @@ func (l *localConn) asClient(f func(*store, *access.Caller)) {
 		c := l.conn
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.established && !c.closing {
+		if c.established && !c.out.Closed() {
 			f(st, c.access())
 		}
 	})

@@ -78,9 +78,6 @@ func (r *replica) publishStandby() {
 	phase := r.st.Migration().Phase
 	standby := !phase.Serves() || phase == migration.None && r.config.ZooKeeper.TakeOver
 	if !r.published.standby.Swap(standby) && standby {
-		for _, c := range r.conns.allBound() {
-			c.flushResults()
-		}
 		for _, c := range r.conns.all() {
 			c.disconnect(wire.CodeBusy, standbyDetail)
 		}
@@ -107,7 +104,7 @@ func (c *conn) checkSessionAllowed() bool {
 // password for a new session.
 func (c *zookeeperConn) checkMigration() bool {
 	if c.replica.standby() && !c.awaitSwitch() {
-		c.respondAndClose(func() {}) // the client retries elsewhere, and does not count it as a timeout
+		c.respondAndClose(nil) // the client retries elsewhere, and does not count it as a timeout
 		return false
 	}
 	var m migration.State

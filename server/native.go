@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/server/internal/native"
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
@@ -19,7 +20,7 @@ type nativeConn struct {
 }
 
 func newNativeConn(c *conn) protocol {
-	return &nativeConn{conn: c, responder: native.Responder{Watches: connWatches{c}, Tenants: c.tenants, Grow: growForPage, Share: c.spliceValue}}
+	return &nativeConn{conn: c, responder: native.Responder{Watches: connWatches{c}, Tenants: c.tenants, Grow: outbox.GrowForPage, Share: c.out.Splice}}
 }
 
 func (*nativeConn) traits() traits {
@@ -130,27 +131,28 @@ func (c *nativeConn) rejectWrite(req *wire.Request, code wire.Code, detail strin
 	return c.handleWrite(pending{xid: req.Xid, rejection: &rejection{code: code, detail: detail, numbered: true}}, header)
 }
 
-func (c *nativeConn) appendWelcome(w *wire.Welcome) { c.out = wire.AppendWelcome(c.out, w) }
+func (c *nativeConn) appendWelcome(out []byte, w *wire.Welcome) []byte {
+	return wire.AppendWelcome(out, w)
+}
 
-func (c *nativeConn) appendGoodbye(code wire.Code, detail string) {
+func (c *nativeConn) appendGoodbye(out []byte, code wire.Code, detail string) []byte {
 	if c.established {
-		c.out = wire.AppendGoodbye(c.out, code, detail)
-		return
+		return wire.AppendGoodbye(out, code, detail)
 	}
-	c.out = wire.AppendWelcome(c.out, &wire.Welcome{
+	return wire.AppendWelcome(out, &wire.Welcome{
 		Code: code, Version: wire.ProtocolVersion, Server: c.me, Detail: detail, Cluster: c.replica.clusterID(),
 	})
 }
 
-func (c *nativeConn) appendPong(xid wire.Xid) {
-	c.out = wire.AppendEmptyReply(c.out, xid, c.deliveredZxid())
+func (c *nativeConn) appendPong(out []byte, xid wire.Xid, delivered znode.Zxid) []byte {
+	return wire.AppendEmptyReply(out, xid, delivered)
 }
 
-func (c *nativeConn) appendRejection(xid wire.Xid, r *rejection, _ responseForm) {
-	c.out = wire.AppendFailureReply(c.out, xid, r.code, c.deliveredZxid(), &znode.Error{Detail: r.detail})
+func (c *nativeConn) appendRejection(out []byte, xid wire.Xid, r *rejection, _ responseForm, delivered znode.Zxid) []byte {
+	return wire.AppendFailureReply(out, xid, r.code, delivered, &znode.Error{Detail: r.detail})
 }
 
-func (c *nativeConn) appendWriteResult(p *pending, e *state.Effect) {
+func (c *nativeConn) appendWriteResult(out []byte, p *pending, e *state.Effect) []byte {
 	outcome := e.Reply
 	if r := p.rejection; r != nil {
 		// The log omits the detail. Add it, unless Apply rejected the write for another reason.
@@ -159,31 +161,31 @@ func (c *nativeConn) appendWriteResult(p *pending, e *state.Effect) {
 			outcome = wire.AppendFailure(nil, code, zxid, &znode.Error{Detail: r.detail})
 		}
 	}
-	c.out = wire.AppendReply(c.out, p.xid, outcome)
+	return wire.AppendReply(out, p.xid, outcome)
 }
 
-func (c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code wire.Code, complete bool) {
+func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool) {
 	st := c.replica.locked()
 	if c.stale {
 		if st.emptied {
 			c.goodbyeLocked(wire.CodeNoQuorum, loadingDetail)
-			return wire.CodeOK, true
+			return out, wire.CodeOK, true
 		}
-		c.out = wire.AppendAge(c.out, c.freshness.ageMS())
+		out = wire.AppendAge(out, c.freshness.ageMS())
 	}
-	mark := len(c.out)
-	c.out, code, complete = c.responder.Respond(c.out, native.View{
+	mark := len(out)
+	out, code, complete = c.responder.Respond(out, native.View{
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
 		Capacity: c.outSpace(),
 	}, req)
 	if c.unrestored != nil && c.redirectWatches() { // the response would end the watches
-		c.out = c.out[:mark]
+		out = out[:mark]
 		c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
 	}
 	c.unrestored = nil
-	return code, complete
+	return out, code, complete
 }
 
-func (c *nativeConn) appendEvent(n watch.Notification) {
-	c.out = c.responder.AppendEvent(c.out, c.replica.locked().Tree(), c.access(), &n)
+func (c *nativeConn) appendEvent(out []byte, n watch.Notification) []byte {
+	return c.responder.AppendEvent(out, c.replica.locked().Tree(), c.access(), &n)
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"runtime/debug"
-	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/wire"
@@ -31,17 +30,15 @@ func (c *conn) containReader() {
 }
 
 // containRespond recovers from a panic in serving a read, unless it occurred in the shared watch
-// table. mark is the length of out before the response. It must be deferred under c.mu.
-func (c *conn) containRespond(xid wire.Xid, mark int) {
+// table. It must be deferred under c.mu.
+func (c *conn) containRespond(xid wire.Xid) {
 	if c.inWatches {
 		return
 	}
 	if p := recover(); p != nil {
 		c.logPanic("answering", p)
-		c.out = c.out[:min(mark, len(c.out))]
-		c.splices = slices.DeleteFunc(c.splices, func(s splice) bool { return s.at > mark })
 		// Without a response the client would retry the request on the next server.
-		c.protocol.appendRejection(xid, &rejection{code: wire.CodeRuntimeInconsistency, detail: internalError}, responseForm{})
+		c.reject(xid, &rejection{code: wire.CodeRuntimeInconsistency, detail: internalError}, responseForm{})
 		c.goodbyeLocked(wire.CodeRuntimeInconsistency, internalError)
 	}
 }

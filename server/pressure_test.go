@@ -36,7 +36,7 @@ func theConn(s *Server) *conn {
 func waiting(c *conn) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.backlog()
+	return c.unsent()
 }
 
 // TestClientThatDiesUnreadIsForgotten: a client that has asked for more than it reads, and is killed, leaves nothing behind

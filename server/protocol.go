@@ -5,6 +5,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // protocol encodes and decodes the messages of one connection. Framing, ordering, the log, watches
@@ -24,20 +25,21 @@ type protocol interface {
 	// tooLarge handles an oversized request, which the frame reader has skipped.
 	tooLarge(f *wire.FrameTooLarge) bool
 
-	// These methods append to conn.out. The caller holds conn.mu.
+	// These methods encode frames for the outbox. The caller holds conn.mu, unless no goroutine of
+	// the connection has started.
 
-	appendWelcome(w *wire.Welcome)
+	appendWelcome(out []byte, w *wire.Welcome) []byte
 	// appendGoodbye reports why the connection closes, or why the handshake failed.
-	appendGoodbye(code wire.Code, detail string)
-	appendPong(xid wire.Xid)
-	appendRejection(xid wire.Xid, r *rejection, form responseForm)
+	appendGoodbye(out []byte, code wire.Code, detail string) []byte
+	appendPong(out []byte, xid wire.Xid, delivered znode.Zxid) []byte
+	appendRejection(out []byte, xid wire.Xid, r *rejection, form responseForm, delivered znode.Zxid) []byte
 
 	// For these the caller also holds the state lock.
 
-	appendWriteResult(p *pending, e *state.Effect)
+	appendWriteResult(out []byte, p *pending, e *state.Effect) []byte
 	// appendReadResult is called again with the same request until it is complete.
-	appendReadResult(req *wire.Request, form responseForm) (code wire.Code, complete bool)
-	appendEvent(n watch.Notification)
+	appendReadResult(out []byte, req *wire.Request, form responseForm) (_ []byte, code wire.Code, complete bool)
+	appendEvent(out []byte, n watch.Notification) []byte
 }
 
 // traits are the differences between protocols that affect common code.

@@ -4,7 +4,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/znode"
 )
 
 // pending is a request that awaits its response. Responses are sent in request order.
@@ -18,8 +17,6 @@ type pending struct {
 	rejection *rejection
 	identity  *access.Identity // if not nil, the write replaces the client's identity
 	scheduled bool             // the write goes through the scheduler
-	final     bool             // the write closes the session
-	readyAt   znode.Zxid       // the read waits for events up to this zxid; 0 until it is ready
 	form      responseForm
 	subject   subject
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 const (
@@ -72,7 +73,7 @@ func (c *conn) readRequests() {
 // heartbeat renews the session and reports whether this server may still serve it.
 func (c *conn) heartbeat() bool {
 	c.mu.Lock()
-	id, attempt, closing := c.id, c.attempt, c.closing
+	id, attempt, closing := c.id, c.attempt, c.out.Closed()
 	c.mu.Unlock()
 	if closing {
 		return false
@@ -111,8 +112,8 @@ func (c *conn) resetIdleTimeout() bool {
 // canQueue reports whether c may accept another request. It may have only one while the server
 // is overloaded or its namespace has used up its memory. The caller holds c.mu.
 func (c *conn) canQueue() bool {
-	return c.queue.len()+len(c.eventWait.results) < pendingMax &&
-		c.queue.bytes < pendingBytesMax && c.outSpace() > c.eventWait.bytes &&
+	return c.queue.len()+c.out.HeldReplies() < pendingMax &&
+		c.queue.bytes < pendingBytesMax && c.outSpace() > 0 &&
 		(c.queue.len() == 0 || !c.work.OneByOne() && c.holder.Fits(budget.Input, 0))
 }
 
@@ -120,21 +121,21 @@ func (c *conn) canQueue() bool {
 // if c is closing. The caller holds c.mu.
 func (c *conn) waitUntil(ready func() bool) bool {
 	defer c.backpressured.Store(false)
-	for !c.closing && !ready() {
+	for !c.out.Closed() && !ready() {
 		c.backpressured.Store(true)
 		if c.stalled || c.barrier.needed() {
 			// The queue may be full of reads that are ready or still need a barrier.
 			c.mu.Unlock()
 			moved := c.requestBarrier()
 			c.mu.Lock()
-			if moved || c.closing || ready() {
+			if moved || c.out.Closed() || ready() {
 				continue
 			}
 		}
 		c.wakeWriter()
 		c.capacity.Wait()
 	}
-	return !c.closing
+	return !c.out.Closed()
 }
 
 // handleRead serves a read immediately if nothing is queued and it needs no barrier. Otherwise it
@@ -152,13 +153,13 @@ func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open
 	if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {
 		// Retake the locks in order. The queue stays empty, because only the reader adds to it.
 		c.mu.Unlock()
-		c.replica.read(func(st *store) {
+		c.replica.read(func(*store) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if open = !c.closing; !open {
+			if open = !c.out.Closed(); !open {
 				return
 			}
-			if c.awaitsEvents(st.Zxid()) || !c.reserveResponse(req) {
+			if !c.reserveResponse(req) {
 				c.enqueue(req, form, bytes)
 			} else if code, complete := c.respond(req.Xid, req, form); complete {
 				subject := c.subjectOf(req)
@@ -199,10 +200,12 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 func (c *conn) handlePing(xid wire.Xid) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.waitUntil(func() bool { return c.outSpace() > 0 }) {
+	if !c.waitUntil(func() bool { return c.outSpace()+c.out.Held() > 0 }) {
 		return false
 	}
-	c.protocol.appendPong(xid)
+	c.out.Pong(c.replica.zxid(), func(out []byte, delivered znode.Zxid) []byte {
+		return c.protocol.appendPong(out, xid, delivered)
+	})
 	c.settle()
 	c.wakeIfLarge()
 	return true
@@ -216,8 +219,8 @@ func (c *conn) handleRejected(p pending, code wire.Code, detail string) bool {
 		return false
 	}
 	p.bytes, p.rejection, p.subject = len(detail), &rejection{code: code, detail: detail}, c.subjectOf(c.request)
-	if c.queue.len() == 0 && len(c.eventWait.results) == 0 {
-		c.protocol.appendRejection(p.xid, p.rejection, p.form)
+	if c.queue.len() == 0 {
+		c.reject(p.xid, p.rejection, p.form)
 		c.meter.served(&c.caller, &p.subject, code)
 		c.wakeIfLarge()
 	} else {

@@ -1,8 +1,7 @@
 package server
 
 import (
-	"cmp"
-
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -19,17 +18,13 @@ func (c *conn) resume() {
 }
 
 // respondReady serves reads from the front of the queue until it reaches a write or a read that
-// needs a barrier, memory or postponed events, or out is full. If others are waiting for the caller,
+// needs a barrier or memory, or out is full. If others are waiting for the caller,
 // as for Apply, it also stops at expensive reads. The caller holds the state lock and c.mu.
 func (c *conn) respondReady(othersWait bool) {
 	c.stalled = false
-	for !c.closing {
+	for !c.out.Closed() {
 		p := c.queue.front()
 		if p == nil || p.isWrite() || p.read != nil && p.read.Level == wire.Linearizable && p.position > c.barrier.confirmed {
-			return
-		}
-		p.readyAt = cmp.Or(p.readyAt, c.replica.locked().Zxid()) // later events must not starve it
-		if c.awaitsEvents(p.readyAt) {
 			return
 		}
 		expensive := p.expensive()
@@ -48,15 +43,12 @@ func (c *conn) respondReady(othersWait bool) {
 func (c *conn) respondBeforeWrite() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for !c.closing {
+	for !c.out.Closed() {
 		p := c.queue.front()
 		if p == nil || p.isWrite() {
 			return
 		}
-		c.appendPostponed() // even a rejection must follow the held results
-		if !c.closing {
-			c.respondFront(p)
-		}
+		c.respondFront(p)
 	}
 }
 
@@ -66,11 +58,11 @@ func (c *conn) respondFront(front *pending) bool {
 	p := *front
 	if p.rejection != nil {
 		c.queue.pop()
-		c.protocol.appendRejection(p.xid, p.rejection, p.form)
+		c.reject(p.xid, p.rejection, p.form)
 		c.meter.served(&c.caller, &p.subject, p.rejection.code)
 	} else {
 		code, complete := c.respond(p.xid, p.read, p.form)
-		if !complete || c.closing { // closing has emptied the queue
+		if !complete || c.out.Closed() { // closing has emptied the queue
 			return complete
 		}
 		c.queue.pop()
@@ -87,20 +79,15 @@ func (c *conn) respondWrite(e *state.Effect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.queue.front()
-	if p != nil && (p.final || p.identity != nil || p.rejection != nil) { // its result may close c
-		c.appendPostponed()
-	}
-	if c.closing || p == nil {
+	if c.out.Closed() || p == nil {
 		return
 	}
 	if p.rejection == nil && p.identity == nil { // reported already, or when the session ends
 		c.reportWriteRefusal(e)
 	}
-	mark := len(c.out)
-	c.protocol.appendWriteResult(p, e)
-	c.holdResult(mark)
+	c.reply(func(out []byte) []byte { return c.protocol.appendWriteResult(out, p, e) })
 	c.meter.applied(c, p, e)
-	if c.closing { // closing has emptied the queue
+	if c.out.Closed() { // closing has emptied the queue
 		return
 	}
 	if p.scheduled {
@@ -115,18 +102,31 @@ func (c *conn) respondWrite(e *state.Effect) {
 // respond appends the response to a read. The caller holds the state lock and c.mu, so responses
 // and events stay in zxid order and a new watch misses no change.
 func (c *conn) respond(xid wire.Xid, req *wire.Request, form responseForm) (code wire.Code, complete bool) {
-	c.appendPostponed()
-	if c.closing {
-		return wire.CodeOK, true
-	}
 	code, complete = wire.CodeRuntimeInconsistency, true // the result after a panic
-	defer c.containRespond(xid, len(c.out))
-	if code, complete = c.protocol.appendReadResult(req, form); complete {
+	defer c.containRespond(xid)
+	c.reply(func(out []byte) []byte {
+		out, code, complete = c.protocol.appendReadResult(out, req, form)
+		return out
+	})
+	if complete {
 		c.rearmWithheld()
 	}
 	c.releaseResponse()
 	c.boundOut()
 	return code, complete
+}
+
+// reply sends a response that reflects the current state. The caller holds the state lock and c.mu.
+func (c *conn) reply(encode outbox.Encoder) {
+	c.out.Reply(c.replica.locked().Zxid(), encode)
+	c.hurry()
+}
+
+// reject sends an error response. The caller holds c.mu.
+func (c *conn) reject(xid wire.Xid, r *rejection, form responseForm) {
+	c.out.Reject(c.replica.zxid(), func(out []byte, delivered znode.Zxid) []byte {
+		return c.protocol.appendRejection(out, xid, r, form, delivered)
+	})
 }
 
 // estimateResponses estimates the response sizes of the queued reads.

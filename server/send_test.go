@@ -12,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -22,7 +23,12 @@ import (
 // notStarted returns a backend that only supports sending.
 func notStarted() *backend {
 	e := testEnv(Config{})
-	return &backend{env: e, resources: &resources{env: e}, meter: newMeter(e), scheduler: tenant.NewScheduler(measure.Now)}
+	return &backend{env: e, resources: &resources{env: e}, meter: newMeter(e), scheduler: tenant.NewScheduler(measure.Now), watches: newWatchTable(e.limits.Load())}
+}
+
+// put queues data for c. The caller holds c.mu.
+func put(c *conn, data []byte) {
+	c.out.Reply(0, func(out []byte) []byte { return append(out, data...) })
 }
 
 // TestWhoeverSendsTheOrderStays: what is put into out arrives in that order and once, whoever sends it, while a client that
@@ -39,11 +45,11 @@ func TestWhoeverSendsTheOrderStays(t *testing.T) {
 		sending.Go(func() {
 			for range each {
 				c.mu.Lock()
-				for len(c.out) >= outHighBytes {
+				for c.unsent() >= outHighBytes {
 					c.wakeWriter()
 					c.capacity.Wait()
 				}
-				c.out = append(binary.BigEndian.AppendUint32(c.out, next), make([]byte, record-4)...)
+				put(c, append(binary.BigEndian.AppendUint32(nil, next), make([]byte, record-4)...))
 				next++
 				c.mu.Unlock()
 				if i%2 == 0 {
@@ -81,11 +87,11 @@ func TestFlushDoesNotWait(t *testing.T) {
 	go c.writeLoop()
 	const much = 32 << 20
 	c.mu.Lock()
-	c.out = make([]byte, much)
+	put(c, make([]byte, much))
 	c.mu.Unlock()
 	c.flush()
 	c.mu.Lock()
-	c.out = append(c.out, 1)
+	put(c, []byte{1})
 	c.mu.Unlock()
 	c.flush()
 	if n, err := io.CopyN(io.Discard, client, much+1); err != nil {
@@ -151,7 +157,7 @@ func TestLongListsAreWhole(t *testing.T) {
 			p.ask(create(dir))
 			p.want("1 OK")
 			children := wire.Request{Kind: wire.Multi}
-			for i := range longListEntries {
+			for i := range outbox.LongListEntries {
 				children.Ops = append(children.Ops, znode.Op{Kind: znode.OpCreate, Path: fmt.Sprintf("%s/of%s-%04d", dir, dir[1:], i)})
 			}
 			p.ask(children)
@@ -176,7 +182,7 @@ func TestLongListsAreWhole(t *testing.T) {
 							continue
 						}
 						names, more, _, err := wire.DecodeChildNames(f.Result)
-						if err != nil || more || len(names) != longListEntries {
+						if err != nil || more || len(names) != outbox.LongListEntries {
 							t.Errorf("%d names, more: %v, %v", len(names), more, err)
 							return
 						}
@@ -288,7 +294,7 @@ func TestGoodbyeInTheMiddleOfAFlush(t *testing.T) {
 			})
 			return attempt(fd)
 		}
-		c.out = make([]byte, much)
+		put(c, make([]byte, much))
 		go c.writeLoop()
 		c.flush()
 		if n, err := io.CopyN(io.Discard, client, int64(much)); err != nil {

@@ -97,7 +97,6 @@ func (r *replica) resync(before *store) {
 	r.proposer.SnapshotInstalled()
 	r.lease.reconcile(r.st.Sessions(), r.now())
 	for _, c := range r.conns.allBound() {
-		c.flushResults()
 		c.skippedEntries()
 		id, attempt := c.session()
 		switch info, ok := r.st.Sessions().Get(id); {

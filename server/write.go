@@ -59,7 +59,6 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	} else if w.cost = max(proposer.Cost(c.request.Ops), proposer.Cost(c.request.Else)); w.cost == proposer.TreeCost {
 		p.dataBytes = wire.DataMax
 	}
-	p.final = c.request.Kind == wire.CloseSession
 	p.scheduled = c.scheduler.Applies(&c.scheduled)
 	c.queue.push(p)
 	c.queue.promised = c.queue.replies
@@ -82,9 +81,6 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 // canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The
 // caller holds c.mu.
 func (c *conn) canQueueWrite() bool {
-	if c.queue.reads > 0 && !c.reserved && c.nextPostponed() != nonePostponed {
-		return false // Apply would have to serve the reads, and deliver the events before them
-	}
 	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax) &&
 		(c.queue.replies < outKeepBytes || c.holder.Fits(budget.Output, c.queue.replies-c.queue.promised))
 }

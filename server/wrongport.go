@@ -62,6 +62,6 @@ func (c *nativeConn) redirect(f *foreign) {
 	text := fmt.Sprintf("%s is coxswain's client port: %s", c.cluster.ClientAddr(), f.advice)
 	c.warnOnce(c.socket.RemoteAddr(), "a client speaks "+f.name+": "+text)
 	if f.reply != nil {
-		c.respondAndClose(func() { c.out = append(c.out, f.reply(text+"\n")...) })
+		c.respondAndClose([]byte(f.reply(text + "\n")))
 	}
 }

@@ -104,11 +104,11 @@ func (c *zookeeperConn) mismatch(err error) string {
 
 // appendWelcome rejects a resumed session that has seen a later zxid: it belongs to another
 // cluster, or data was lost. New sessions are accepted, so that clients can migrate from ZooKeeper.
-func (c *zookeeperConn) appendWelcome(w *wire.Welcome) {
+func (c *zookeeperConn) appendWelcome(out []byte, w *wire.Welcome) []byte {
 	if c.hello.SessionID != 0 && c.lastZxid > w.Zxid {
 		c.logRejection(wire.CodeZxidAhead, fmt.Sprintf("the client has seen zxid %v, but this server is at %v", c.lastZxid, w.Zxid))
 		c.closeLocked()
-		return
+		return out
 	}
 	if c.stale {
 		// Clients take 0, or a changed ID, for an expired session. The ID grants nothing here.
@@ -118,19 +118,20 @@ func (c *zookeeperConn) appendWelcome(w *wire.Welcome) {
 	}
 	c.proven = c.principal.Who()
 	c.logIdentity()
-	c.out = c.client.AppendConnected(c.out, w)
+	return c.client.AppendConnected(out, w)
 }
 
 // appendGoodbye reports an expired session during the handshake. The protocol cannot express any
 // other reason.
-func (c *zookeeperConn) appendGoodbye(code wire.Code, detail string) {
+func (c *zookeeperConn) appendGoodbye(out []byte, code wire.Code, detail string) []byte {
 	if c.established && code != wire.CodeTooMany { // a namespace's session limit applies at login
-		return
+		return out
 	}
 	c.logRejection(code, detail)
-	if code == wire.CodeSessionExpired {
-		c.out = c.client.AppendConnected(c.out, &wire.Welcome{Code: code})
+	if code != wire.CodeSessionExpired {
+		return out
 	}
+	return c.client.AppendConnected(out, &wire.Welcome{Code: code})
 }
 
 // tooLarge closes the connection, as ZooKeeper clients expect.
@@ -195,26 +196,28 @@ func (b *backend) readOnlyMode() bool {
 	return b.config.ZooKeeper.ReadOnly && !b.replica.standby() && b.freshness.stalled()
 }
 
-// append stores the extended output buffer, and closes the connection if next says so.
-func (c *zookeeperConn) append(out []byte, next zookeeper.Next) {
-	if len(out) > len(c.out) {
+// finish counts the frame that was appended at out[mark:], if any, and closes the connection after
+// it if next says so. It returns out.
+func (c *zookeeperConn) finish(out []byte, mark int, next zookeeper.Next) []byte {
+	if len(out) > mark {
 		c.sent.Add(1)
 	}
-	c.out = out
-	if next == zookeeper.Close && !c.closing {
+	if next == zookeeper.Close {
 		c.closeLocked()
 	}
+	return out
 }
 
-func (c *zookeeperConn) appendPong(xid wire.Xid) {
-	c.append(c.client.Pong(c.out, xid, c.replyZxid(c.deliveredZxid())), zookeeper.Go)
+func (c *zookeeperConn) appendPong(out []byte, xid wire.Xid, delivered znode.Zxid) []byte {
+	return c.finish(c.client.Pong(out, xid, c.replyZxid(delivered)), len(out), zookeeper.Go)
 }
 
-func (c *zookeeperConn) appendRejection(xid wire.Xid, r *rejection, form responseForm) {
-	c.append(c.client.Refused(c.out, xid, form.zookeeper, r.code, c.replyZxid(c.deliveredZxid())))
+func (c *zookeeperConn) appendRejection(out []byte, xid wire.Xid, r *rejection, form responseForm, delivered znode.Zxid) []byte {
+	extended, next := c.client.Refused(out, xid, form.zookeeper, r.code, c.replyZxid(delivered))
+	return c.finish(extended, len(out), next)
 }
 
-func (c *zookeeperConn) appendWriteResult(p *pending, e *state.Effect) {
+func (c *zookeeperConn) appendWriteResult(out []byte, p *pending, e *state.Effect) []byte {
 	if p.identity != nil && e.Code == wire.CodeOK {
 		c.principal.SetIdentity(p.identity)
 	}
@@ -223,48 +226,52 @@ func (c *zookeeperConn) appendWriteResult(p *pending, e *state.Effect) {
 		backdated.Zxid = c.restoreFrom
 		e = &backdated
 	}
-	c.append(c.client.Wrote(c.out, p.xid, p.form.zookeeper, e))
+	extended, next := c.client.Wrote(out, p.xid, p.form.zookeeper, e)
+	return c.finish(extended, len(out), next)
 }
 
-func (c *zookeeperConn) appendReadResult(req *wire.Request, form responseForm) (code wire.Code, complete bool) {
-	st, v, mark := c.replica.locked(), &c.view, len(c.out)
+func (c *zookeeperConn) appendReadResult(out []byte, req *wire.Request, form responseForm) (_ []byte, code wire.Code, complete bool) {
+	st, v, mark := c.replica.locked(), &c.view, len(out)
 	if req.AtLeast > st.Zxid() || c.stale && st.emptied { // the client is ahead of this state
 		c.closeLocked()
-		return wire.CodeOK, true
+		return out, wire.CodeOK, true
 	}
 	if c.watchesLost && !form.zookeeper.IsLogin() {
-		return c.appendUnserved(req), true
+		out = c.appendUnserved(out, req)
+		return out, zookeeper.FailureIn(out[mark:]), true
 	}
 	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), c.outSpace()
-	out, next := c.client.Answer(c.out, v, req, form.zookeeper)
+	out, next := c.client.Answer(out, v, req, form.zookeeper)
 	switch {
 	case next == zookeeper.Close && isSetWatches(req):
-		c.out = out // the events that the restored watches had missed
-		c.loseWatches(req, req.Since)
+		c.loseWatches(req.Since)
+		out = c.appendUnserved(out, req) // after the events that the restored watches had missed
 	case c.unrestored != nil && c.restoresByReading: // kazoo's watchers would log the error and stop
-		c.loseWatches(req, c.lastZxid)
+		c.loseWatches(c.lastZxid)
+		out = c.appendUnserved(out[:mark], req)
 	default:
-		c.append(out, next)
+		out = c.finish(out, mark, next)
 	}
 	c.advanceCursor()
 	v.State = nil // an idle connection must not retain a replaced state
-	code = zookeeper.FailureIn(c.out[mark:])
+	code = zookeeper.FailureIn(out[mark:])
 	if path := req.Path; code == wire.CodeOK && req.Kind == wire.Children && req.Watch && !c.stale && c.replica.reaper.Watch(st.Tree().Get(path)) {
 		c.proposer.Add(func(b *batch) { b.Commands.Watching(path) })
 	}
-	return code, next != zookeeper.More
+	return out, code, next != zookeeper.More
 }
 
 // shareValue implements [zookeeper.View].Share.
 func (c *zookeeperConn) shareValue(at int, value []byte) bool {
 	large := len(value) >= native.SharedValueBytes
 	if large {
-		c.spliceValue(at, value)
+		c.out.Splice(at, value)
 	}
 	return large
 }
 
-func (c *zookeeperConn) appendEvent(n watch.Notification) {
-	c.append(c.client.Told(c.out, &n))
+func (c *zookeeperConn) appendEvent(out []byte, n watch.Notification) []byte {
+	extended, next := c.client.Told(out, &n)
 	c.advanceCursor()
+	return c.finish(extended, len(out), next)
 }

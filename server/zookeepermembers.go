@@ -51,12 +51,14 @@ func (c *zookeeperConn) refreshConfig(req *wire.Request) {
 	if config == c.view.Config { // only the reader writes it
 		return
 	}
-	c.replica.read(func(*store) {
+	c.replica.read(func(st *store) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.view.Config = config; !c.closing {
-			c.append(c.view.AppendConfigChanged(c.out), zookeeper.Go)
-		}
+		c.view.Config = config
+		c.out.Follow(st.Zxid(), func(out []byte) []byte {
+			return c.finish(c.view.AppendConfigChanged(out), len(out), zookeeper.Go)
+		})
+		c.settle()
 	})
 }
 

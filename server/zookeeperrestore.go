@@ -9,12 +9,11 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// loseWatches responds to a request whose watches could not be restored, and closes the connection
-// after redirectDelay: no client acts on an error code here. Until then only writes and pings are
+// loseWatches records that a request's watches could not be restored, and closes the connection after
+// redirectDelay: no client acts on an error code here. Until then only writes and pings are
 // served, because a read could reveal a change whose event is still due.
-func (c *zookeeperConn) loseWatches(req *wire.Request, since znode.Zxid) {
+func (c *zookeeperConn) loseWatches(since znode.Zxid) {
 	c.watchesLost, c.restoreFrom, c.unrestored = true, since, nil
-	c.appendUnserved(req)
 	time.AfterFunc(redirectDelay, func() {
 		// aiozk notices a closed connection one session timeout after its last response. Renewing the
 		// session now leaves it redirectDelay to reconnect.
@@ -26,15 +25,15 @@ func (c *zookeeperConn) loseWatches(req *wire.Request, since znode.Zxid) {
 
 // appendUnserved fails a read as if the connection had closed already. A setWatches gets no error:
 // most clients would ignore it, and aiozk would never reconnect, as when it gets no response at all.
-func (c *zookeeperConn) appendUnserved(req *wire.Request) wire.Code {
+func (c *zookeeperConn) appendUnserved(out []byte, req *wire.Request) []byte {
 	header := jute.ReplyHeader{Xid: int32(uint32(req.Xid)), Zxid: c.restoreFrom, Code: jute.CodeConnectionLoss}
 	if isSetWatches(req) {
 		header.Code = jute.CodeOK
 	}
-	out, start := jute.BeginFrame(c.out)
+	mark := len(out)
+	out, start := jute.BeginFrame(out)
 	out = jute.AppendReplyHeader(out, header)
-	c.append(jute.EndFrame(out, start), zookeeper.Go)
-	return wire.Code(header.Code)
+	return c.finish(jute.EndFrame(out, start), mark, zookeeper.Go)
 }
 
 // replyZxid returns the zxid for a response header. A client restores its watches from the latest one

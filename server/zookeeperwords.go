@@ -25,23 +25,22 @@ func (c *zookeeperConn) serveWord() {
 	}
 	if word, ok := zookeeper.Word([4]byte(first)); ok {
 		f := c.port.figures(c.backend, word)
-		c.respondAndClose(func() {
-			c.lingers.Store(true) // many tools send a newline after the word
-			c.out = zookeeper.AppendWord(c.out, word, c.config.ZooKeeperWords, &f)
-		})
+		c.lingers.Store(true) // many tools send a newline after the word
+		c.respondAndClose(zookeeper.AppendWord(nil, word, c.config.ZooKeeperWords, &f))
 	}
 }
 
-// serveWordWhileStarting responds to a four-letter word on a connection that a first start has
+// appendWordWhileStarting responds to a four-letter word on a connection that a first start has
 // rejected. Probes expect imok without a quorum, and may delay the other members until they get it.
-func (c *zookeeperConn) serveWordWhileStarting() {
+func (c *zookeeperConn) appendWordWhileStarting(out []byte) []byte {
 	var first [64]byte // with any line ending, because closing with unread input resets the connection
 	if _, err := io.ReadAtLeast(c.socket, first[:], 4); err != nil || c.plaintextRefused() {
-		return
+		return out
 	}
 	if word, ok := zookeeper.Word([4]byte(first[:])); ok && word != "conf" && word != "envi" { // those need figures
-		c.out = zookeeper.AppendWord(c.out[:0], word, c.config.ZooKeeperWords, &zookeeper.Figures{})
+		return zookeeper.AppendWord(out, word, c.config.ZooKeeperWords, &zookeeper.Figures{})
 	}
+	return out
 }
 
 // figures collects the statistics for word. Expensive values are computed only if it needs

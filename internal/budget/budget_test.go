@@ -104,9 +104,11 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 				case 4:
 					h.Pin(values[rng.IntN(len(values))])
 				case 5:
-					pins := 0
-					h.update(func() { pins = len(h.pins) })
-					h.Unpin(rng.IntN(pins + 1))
+					var pins [][]byte
+					h.update(func() { pins = h.pins })
+					if len(pins) > 0 {
+						h.Unpin(pins[rng.IntN(len(pins))])
+					}
 				case 6:
 					h.Block(k)
 				case 7:

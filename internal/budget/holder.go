@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"io"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -174,20 +175,21 @@ func (h *Holder) Pin(buffer []byte) {
 	})
 }
 
-// Unpin releases h's n oldest pins.
-func (h *Holder) Unpin(n int) {
-	if n > 0 {
-		h.update(func() { h.unpin(n) })
-	}
+// Unpin releases one pin of buffer. It is fastest if pins are released in order.
+func (h *Holder) Unpin(buffer []byte) {
+	h.update(func() {
+		h.unpin(slices.IndexFunc(h.pins, func(pinned []byte) bool { return &pinned[0] == &buffer[0] }))
+	})
 }
 
-func (h *Holder) unpin(n int) {
-	for _, buffer := range h.pins[:n] {
-		h.pinned -= int64(len(buffer))
-		h.pool.unpin(h.account.Load(), buffer)
-	}
-	clear(h.pins[:n])
-	if h.pins = h.pins[n:]; len(h.pins) == 0 {
+func (h *Holder) unpin(i int) {
+	buffer := h.pins[i]
+	h.pinned -= int64(len(buffer))
+	h.pool.unpin(h.account.Load(), buffer)
+	copy(h.pins[1:], h.pins[:i])
+	h.pins[0] = nil
+	h.pins = h.pins[1:]
+	if len(h.pins) == 0 {
 		h.pins = nil
 	}
 }
@@ -314,7 +316,9 @@ func (h *Holder) close() {
 		h.cancel(k)
 		h.set(k, 0)
 	}
-	h.unpin(len(h.pins))
+	for len(h.pins) > 0 {
+		h.unpin(0)
+	}
 	h.closed = true
 	h.index()
 	h.pool.leave(h.account.Load())

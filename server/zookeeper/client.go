@@ -22,6 +22,7 @@ type Client struct {
 	persistent  map[watchKey]wire.WatchID // the persistent watches of the connection
 	newestID    wire.WatchID
 	notified    notified   // the newest notification
+	replayed    notified   // likewise among those of missed changes, which may be encoded ahead of their turn
 	newestEvent znode.Zxid // see NewestEvent
 	caughtUp    int        // paths of the setWatches that is being answered whose missed changes were notified
 	replaying   bool       // the same for its persistent watches, which are added

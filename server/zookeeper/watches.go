@@ -41,15 +41,16 @@ func (c *Client) Told(out []byte, n *watch.Notification) ([]byte, Next) {
 	if n.Event.Type == wire.EventGap {
 		return out, Close
 	}
-	return c.notify(out, n), Go
+	return c.notify(out, n, &c.notified), Go
 }
 
-func (c *Client) notify(out []byte, n *watch.Notification) []byte {
+// notify appends n unless it repeats the previous notification from the same source, which it updates.
+func (c *Client) notify(out []byte, n *watch.Notification, previous *notified) []byte {
 	what := notified{n.Change, n.Event.Type, n.Event.Path}
-	if what == c.notified {
+	if what == *previous {
 		return out
 	}
-	c.notified, c.newestEvent = what, max(c.newestEvent, n.Event.Zxid)
+	*previous, c.newestEvent = what, max(c.newestEvent, n.Event.Zxid)
 	return jute.AppendNotification(out, &jute.Notification{
 		Zxid: n.Event.Zxid, Type: int32(n.Event.Type), State: jute.StateConnected, Path: n.Event.Path,
 	})
@@ -83,7 +84,7 @@ const catchUpMax = wire.WatchPathsPerFrameMax
 func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]byte, Next) {
 	deliver := func(n watch.Notification) {
 		if n.Event.Type != wire.EventGap { // the client has just lost a connection, and reads again
-			out = c.notify(out, &n)
+			out = c.notify(out, &n, &c.replayed)
 		}
 	}
 	fail := func() ([]byte, Next) {

@@ -59,15 +59,15 @@ var probes = []struct{ situation, file, function, condition string }{
 	},
 	{
 		"read on a freed tree", "server/native.go",
-		"(c *nativeConn) appendReadResult(req *wire.Request, _ responseForm) (code wire.Code, complete bool)", "c.replica.st.emptied",
+		"(c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool)", "c.replica.st.emptied",
 	},
 	{
 		"one-shot event postponed", "server/watch/backlog.go",
 		"(b *Backlog[W]) addOneShot(w W, e *queuedEvent)", "true",
 	},
 	{
-		"result held behind events", "server/eventwait.go",
-		"(c *conn) releaseResults(next znode.Zxid)", "len(c.eventWait.results) > 0",
+		"result held behind events", "server/internal/outbox/outbox.go",
+		"(o *Outbox) release(next znode.Zxid)", "len(o.held) > 0",
 	},
 	{
 		"quiet subtree resumed", "server/internal/native/quiet.go", quietSkip,

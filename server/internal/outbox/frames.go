@@ -1,0 +1,212 @@
+package outbox
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	// KeepBytes is the largest buffer that is worth keeping for an idle connection.
+	KeepBytes = 16 << 10
+
+	// sparesMax allows for one buffer that is being sent, and one that is being filled.
+	sparesMax = 2
+
+	// spliceOverheadBytes is the memory of a splice and its pin.
+	spliceOverheadBytes = 96
+
+	// Lists of at least LongListEntries use a pooled buffer, which fits a page, its frame and a
+	// last entry of 4 KiB.
+	LongListEntries = KeepBytes / 32
+	pageBufferBytes = wire.PageBytesMax + 8<<10
+)
+
+// Frames is a run of whole frames.
+type Frames struct {
+	data    []byte
+	splices []splice
+	spliced int // their total size
+	sent    int // bytes at the start
+}
+
+// splice is immutable data that is sent at an offset of [Frames].data without being copied into it.
+type splice struct {
+	at   int
+	data []byte
+
+	block *eventBlock // contains data, unless it is a value
+	start int         // of data in block
+}
+
+// Len returns the number of unsent bytes.
+func (f *Frames) Len() int { return len(f.data) + f.spliced - f.sent }
+
+// Contiguous returns the unsent bytes if they are in one piece, or else nil.
+func (f *Frames) Contiguous() []byte {
+	if len(f.splices) > 0 {
+		return nil
+	}
+	return f.data[f.sent:]
+}
+
+// Pieces returns the unsent bytes in sending order.
+func (f *Frames) Pieces() [][]byte {
+	all, from := make([][]byte, 0, 2*len(f.splices)+1), 0
+	for _, s := range f.splices {
+		if s.at > from {
+			all = append(all, f.data[from:s.at])
+		}
+		all, from = append(all, s.data), s.at
+	}
+	if from < len(f.data) {
+		all = append(all, f.data[from:])
+	}
+	_, unsent := Cut(all, f.sent)
+	return unsent
+}
+
+// Cut splits pieces, which it modifies, after n bytes.
+func Cut(pieces [][]byte, n int) (first, rest [][]byte) {
+	for i, piece := range pieces {
+		if n == 0 {
+			return pieces[:i], pieces[i:]
+		}
+		if len(piece) > n {
+			pieces[i] = piece[n:]
+			return append(pieces[:i:i], piece[:n]), pieces[i:]
+		}
+		n -= len(piece)
+	}
+	return pieces, nil
+}
+
+// footprint returns the memory of f, excluding the shared bytes.
+func (f *Frames) footprint() int {
+	n := len(f.data)
+	if cap(f.data) > KeepBytes {
+		n = cap(f.data)
+	}
+	return n + len(f.splices)*spliceOverheadBytes
+}
+
+// append moves the frames of other to the end of f.
+func (f *Frames) append(other *Frames) {
+	for _, s := range other.splices {
+		s.at += len(f.data)
+		f.splices = append(f.splices, s)
+	}
+	f.data = append(f.data, other.data...)
+	f.spliced += other.spliced
+}
+
+// Splice sends an immutable value at an offset of the running [Encoder]'s buffer, without copying it.
+func (o *Outbox) Splice(at int, value []byte) {
+	o.splices = append(o.splices, splice{at: at, data: value})
+}
+
+// encode appends to f, and returns the number of bytes added.
+func (o *Outbox) encode(f *Frames, encode Encoder) int {
+	size, footprint := f.Len(), f.footprint()
+	o.splices = nil // an encoder may have panicked
+	f.data = encode(f.data)
+	for _, s := range o.splices {
+		if s.at <= len(f.data) { // otherwise the encoder has taken the frame back
+			f.splices = append(f.splices, s)
+			f.spliced += len(s.data)
+			o.holder.Pin(s.data)
+		}
+	}
+	o.splices = nil
+	o.footprint += f.footprint() - footprint
+	return f.Len() - size
+}
+
+// last returns the end of the queue, for appending.
+func (o *Outbox) last() *Frames {
+	if len(o.queue) == 0 {
+		o.queue = append(o.queue, o.newFrames())
+	}
+	return o.queue[len(o.queue)-1]
+}
+
+func (o *Outbox) newFrames() *Frames {
+	n := len(o.spares)
+	if n == 0 {
+		return new(Frames)
+	}
+	f := o.spares[n-1]
+	o.spares = slices.Delete(o.spares, n-1, n)
+	return f
+}
+
+// free releases the memory of f.
+func (o *Outbox) free(f *Frames) {
+	o.footprint -= f.footprint()
+	for _, s := range f.splices {
+		if s.block != nil {
+			o.holder.Unpin(s.block.events[:eventBlockBytes])
+		} else {
+			o.holder.Unpin(s.data)
+		}
+	}
+	if size := cap(f.data); size >= pageBufferBytes && size <= 2*pageBufferBytes {
+		pageBuffers.Put(new(f.data))
+	}
+}
+
+// Take returns the next frames and the exclusive right to send, which ends with Done. It returns nil
+// if nothing is queued, or another caller has that right.
+func (o *Outbox) Take() *Frames {
+	if o.sending {
+		return nil
+	}
+	if o.Finished() && o.goodbye != nil {
+		o.queuedBytes += o.encode(o.last(), func(out []byte) []byte { return append(out, o.goodbye...) })
+		o.goodbye = nil
+	}
+	if o.taken == nil && len(o.queue) > 0 {
+		o.taken = o.queue[0]
+		o.queue = slices.Delete(o.queue, 0, 1)
+		o.queuedBytes -= o.taken.Len()
+	}
+	o.sending = o.taken != nil
+	return o.taken
+}
+
+// Done records how many bytes of the taken frames were sent. The next Take returns any others. A
+// buffer of up to keepBytes, at most [KeepBytes], is kept for later output.
+func (o *Outbox) Done(sent, keepBytes int) {
+	f := o.taken
+	f.sent += sent
+	o.sending = false
+	if f.Len() > 0 {
+		return
+	}
+	o.taken = nil
+	o.free(f)
+	if cap(f.data) <= keepBytes && len(o.spares) < sparesMax {
+		*f = Frames{data: f.data[:0]}
+		o.spares = append(o.spares, f)
+	}
+}
+
+// Empty reports whether all output has been sent, apart from what is held.
+func (o *Outbox) Empty() bool {
+	return o.taken == nil && len(o.queue) == 0 && (o.goodbye == nil || len(o.held) > 0)
+}
+
+// pageBuffers pools list buffers, which are too large to retain per connection.
+var pageBuffers = sync.Pool{New: func() any {
+	b := make([]byte, 0, pageBufferBytes)
+	return &b
+}}
+
+// GrowForPage moves an [Encoder]'s buffer to a pooled one if a long list would make it grow repeatedly.
+func GrowForPage(out []byte, entries int64) []byte {
+	if entries < LongListEntries || cap(out)-len(out) >= wire.PageBytesMax {
+		return out
+	}
+	return append((*pageBuffers.Get().(*[]byte))[:0], out...)
+}

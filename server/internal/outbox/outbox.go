@@ -1,0 +1,205 @@
+// Package outbox holds the unsent output of one client connection, and keeps it in order.
+//
+//	postponed events ──Turn──┐
+//	Event ───────────────────┼──▶ queue ──Take──▶ socket
+//	Reply ──▶ held ──────────┘
+//
+// # Order
+//
+//   - An event precedes every reply that reflects it (W-9). A reply is held until the postponed
+//     events up to its zxid are queued, and precedes later events.
+//   - Replies keep their order. Pongs do not wait for them.
+//   - The zxid that a pong or rejection carries is never ahead of the events before it.
+//   - The goodbye follows every reply.
+//
+// # Concurrency
+//
+// An Outbox does no locking. The connection's lock guards it, but not the [Frames] that were taken.
+// The state must not change during a call that is given its zxid, or during [Outbox.Turn].
+package outbox
+
+import (
+	"math"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// None is later than every transaction.
+const None znode.Zxid = math.MaxUint64
+
+// Postponed is the source of the events that have occurred, but are not in the outbox yet.
+type Postponed interface {
+	// Oldest returns the zxid of the first event, or [None].
+	Oldest() znode.Zxid
+	// Deliver passes some of the first events to [Outbox.Event].
+	Deliver()
+}
+
+// An Encoder appends whole frames to out. Of the outbox's methods, it may call only Splice, Close
+// and those that change nothing. If it panics, the outbox is unchanged.
+type Encoder func(out []byte) []byte
+
+// A ZxidEncoder is an [Encoder] for a frame that says up to which zxid the client has all events.
+type ZxidEncoder func(out []byte, delivered znode.Zxid) []byte
+
+// Outbox is the unsent output of one connection.
+type Outbox struct {
+	postponed Postponed
+	holder    *budget.Holder // pins the spliced values
+
+	taken  *Frames   // being sent, or partly sent
+	queue  []*Frames // ready to be sent
+	held   []held
+	spares []*Frames // empty, and kept for their buffers
+
+	sending     bool // the caller of Take has not called Done yet
+	queuedBytes int
+	heldBytes   int
+	footprint   int
+	replied     znode.Zxid // of the latest reply
+	splices     []splice   // of the running encoder
+	closed      bool
+	goodbye     []byte // nil once it is queued
+}
+
+// held is output that follows the events up to its zxid, and precedes later ones.
+type held struct {
+	zxid   znode.Zxid
+	frames *Frames
+}
+
+// New returns an empty outbox.
+func New(postponed Postponed, holder *budget.Holder) *Outbox {
+	return &Outbox{postponed: postponed, holder: holder}
+}
+
+// Event appends an event of transaction zxid that no postponed event precedes.
+func (o *Outbox) Event(zxid znode.Zxid, shared Shared, encode Encoder) {
+	o.release(zxid)
+	if o.Finished() {
+		return
+	}
+	f := o.last()
+	mark := len(f.data)
+	o.queuedBytes += o.encode(f, encode)
+	if shared != nil {
+		o.footprint -= f.footprint()
+		shared.share(f, mark, o.holder)
+		o.footprint += f.footprint()
+	}
+}
+
+// Reply appends a response that reflects the state at zxid.
+func (o *Outbox) Reply(zxid znode.Zxid, encode Encoder) {
+	o.Follow(zxid, encode)
+	o.replied = max(o.replied, zxid)
+}
+
+// Follow appends frames after all replies and the postponed events up to zxid. Unlike a reply, they
+// do not tell the client that it has all events of that transaction.
+func (o *Outbox) Follow(zxid znode.Zxid, encode Encoder) {
+	if o.closed {
+		return
+	}
+	if len(o.held) == 0 && o.postponed.Oldest() > zxid {
+		o.queuedBytes += o.encode(o.last(), encode)
+		return
+	}
+	f := new(Frames)
+	o.heldBytes += o.encode(f, encode)
+	o.held = append(o.held, held{zxid, f})
+}
+
+// Reject appends a response that does not depend on the state. All events up to zxid applied must
+// have been delivered or postponed.
+func (o *Outbox) Reject(applied znode.Zxid, encode ZxidEncoder) {
+	delivered := max(o.delivered(applied), o.replied)
+	o.Reply(delivered, func(out []byte) []byte { return encode(out, delivered) })
+}
+
+// Pong appends the response to a heartbeat. applied is as for Reject.
+func (o *Outbox) Pong(applied znode.Zxid, encode ZxidEncoder) {
+	if o.closed {
+		return
+	}
+	delivered := o.delivered(applied)
+	o.queuedBytes += o.encode(o.last(), func(out []byte) []byte { return encode(out, delivered) })
+}
+
+// delivered returns the latest zxid whose events have all been queued.
+func (o *Outbox) delivered(applied znode.Zxid) znode.Zxid {
+	return min(applied, o.postponed.Oldest()-1)
+}
+
+// Turn queues some postponed events, and the replies that were waiting for them.
+func (o *Outbox) Turn() {
+	o.postponed.Deliver()
+	if len(o.held) > 0 {
+		o.release(o.postponed.Oldest())
+	}
+}
+
+// release queues the held output that precedes the events of transaction next.
+func (o *Outbox) release(next znode.Zxid) {
+	for len(o.held) > 0 && o.held[0].zxid < next {
+		f := o.held[0].frames
+		o.held[0] = held{}
+		o.held = o.held[1:]
+		o.heldBytes -= f.Len()
+		o.queuedBytes += f.Len()
+
+		last := o.last()
+		o.footprint -= f.footprint() + last.footprint()
+		last.append(f)
+		o.footprint += last.footprint()
+	}
+}
+
+// Close rejects further replies. goodbye, which may be nil, follows the held ones. Only the first
+// call has an effect.
+func (o *Outbox) Close(goodbye []byte) {
+	if !o.closed {
+		o.closed, o.goodbye = true, goodbye
+	}
+}
+
+// Abort is like Close for a connection that has lost events. It drops the held replies, which may
+// reflect those, and replaces any earlier goodbye, which would imply that no reply is missing.
+func (o *Outbox) Abort(goodbye []byte) {
+	if o.Finished() {
+		return
+	}
+	for _, h := range o.held {
+		o.free(h.frames)
+	}
+	o.held, o.heldBytes = nil, 0
+	o.closed, o.goodbye = true, goodbye
+}
+
+// Discard closes o and drops all that was not taken, without a goodbye.
+func (o *Outbox) Discard() {
+	o.Abort(nil)
+	for _, f := range o.queue {
+		o.free(f)
+	}
+	o.queue, o.queuedBytes, o.goodbye = nil, 0, nil
+}
+
+// Closed reports whether Close, Abort or Discard was called.
+func (o *Outbox) Closed() bool { return o.closed }
+
+// Finished reports whether o is closed and needs no more turns.
+func (o *Outbox) Finished() bool { return o.closed && len(o.held) == 0 }
+
+// Queued returns the bytes that are ready to be taken.
+func (o *Outbox) Queued() int { return o.queuedBytes }
+
+// Held returns the bytes that wait for postponed events.
+func (o *Outbox) Held() int { return o.heldBytes }
+
+// HeldReplies returns the number of replies among those.
+func (o *Outbox) HeldReplies() int { return len(o.held) }
+
+// Footprint returns the memory of all output, except the spliced values.
+func (o *Outbox) Footprint() int { return o.footprint }

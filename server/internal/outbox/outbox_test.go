@@ -1,0 +1,222 @@
+package outbox
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// A frame of the model is one line: its kind, its number among that kind, a zxid, and padding.
+type frame struct {
+	kind   string
+	number int
+	zxid   znode.Zxid
+}
+
+// model is a connection without a server. It is the source of its outbox's postponed events.
+type model struct {
+	*Outbox
+	rng       *rand.Rand
+	zxid      znode.Zxid
+	postponed []frame
+	made      map[string][]frame // what the outbox has accepted, and all events
+	received  []byte
+}
+
+func (m *model) Oldest() znode.Zxid {
+	if len(m.postponed) == 0 {
+		return None
+	}
+	return m.postponed[0].zxid
+}
+
+func (m *model) Deliver() {
+	n := min(m.rng.IntN(5), len(m.postponed))
+	events := m.postponed[:n]
+	m.postponed = m.postponed[n:]
+	for _, e := range events {
+		m.Event(e.zxid, Shared{}, func(out []byte) []byte { return m.append(out, e) })
+	}
+}
+
+// next numbers a frame of the given kind.
+func (m *model) next(kind string, zxid znode.Zxid) frame {
+	f := frame{kind, len(m.made[kind]), zxid}
+	m.made[kind] = append(m.made[kind], f)
+	return f
+}
+
+func (m *model) append(out []byte, f frame) []byte {
+	out = fmt.Appendf(out, "%s %d %d ", f.kind, f.number, uint64(f.zxid))
+	padding := bytes.Repeat([]byte("."), 1+m.rng.IntN(6)*m.rng.IntN(1000))
+	if m.rng.IntN(4) == 0 {
+		m.Splice(len(out), padding)
+	} else {
+		out = append(out, padding...)
+	}
+	return append(out, '\n')
+}
+
+func (m *model) encoder(kind string) ZxidEncoder {
+	return func(out []byte, zxid znode.Zxid) []byte { return m.append(out, m.next(kind, zxid)) }
+}
+
+// transact commits a transaction whose events may be postponed from any one on.
+func (m *model) transact() {
+	m.zxid++
+	for range m.rng.IntN(6) {
+		e := m.next("event", m.zxid)
+		if len(m.postponed) > 0 || m.rng.IntN(8) == 0 {
+			m.postponed = append(m.postponed, e)
+		} else {
+			m.Event(e.zxid, nil, func(out []byte) []byte { return m.append(out, e) })
+		}
+	}
+}
+
+// send sends a part of the next frames.
+func (m *model) send() {
+	f := m.Take()
+	if f == nil {
+		return
+	}
+	if m.Take() != nil {
+		panic("two senders")
+	}
+	n := min(f.Len(), m.rng.IntN(40_000))
+	sent, _ := Cut(f.Pieces(), n)
+	m.received = append(m.received, slices.Concat(sent...)...)
+	m.Done(n, KeepBytes)
+}
+
+func (m *model) step() {
+	switch roll := m.rng.IntN(20); {
+	case roll < 4:
+		m.transact()
+	case roll < 7:
+		m.Reply(m.zxid, func(out []byte) []byte { return m.encoder("reply")(out, m.zxid) })
+	case roll < 8:
+		m.Reject(m.zxid, m.encoder("reply"))
+	case roll < 9: // a break, which has events of its own
+		m.zxid++
+		for range 3 {
+			m.Follow(m.zxid, func(out []byte) []byte { return m.encoder("event")(out, m.zxid) })
+		}
+	case roll < 11:
+		m.Pong(m.zxid, m.encoder("pong"))
+	case roll < 16:
+		m.Turn()
+	default:
+		m.send()
+	}
+}
+
+// check compares what the client has received with what was made for it.
+func (m *model) check() error {
+	got, events := map[string]int{}, m.made["event"]
+	var claimed znode.Zxid // the client believes that it has all events up to here
+	for line := range strings.Lines(string(m.received)) {
+		var f frame
+		if got["goodbye"] > 0 {
+			return fmt.Errorf("%.30q follows the goodbye", line)
+		}
+		if _, err := fmt.Sscanf(line, "%s %d %d ", &f.kind, &f.number, &f.zxid); err != nil {
+			return fmt.Errorf("%.30q: %w", line, err)
+		}
+		if f != m.made[f.kind][got[f.kind]] {
+			return fmt.Errorf("got %v, want %v", f, m.made[f.kind][got[f.kind]])
+		}
+		got[f.kind]++
+		if f.kind != "reply" && f.kind != "pong" {
+			continue
+		}
+		if got["event"] < len(events) && events[got["event"]].zxid <= f.zxid {
+			return fmt.Errorf("%v overtakes %v", f, events[got["event"]])
+		}
+		if f.kind == "pong" && f.zxid < claimed {
+			return fmt.Errorf("%v goes back from %v", f, claimed)
+		}
+		if f.kind == "reply" {
+			claimed = f.zxid
+		}
+	}
+	for _, kind := range []string{"reply", "pong", "goodbye"} {
+		if got[kind] != len(m.made[kind]) {
+			return fmt.Errorf("got %d of %d frames of kind %s", got[kind], len(m.made[kind]), kind)
+		}
+	}
+	return nil
+}
+
+func TestOutboxOrderModel(t *testing.T) {
+	held := 0
+	for seed := range uint64(40) {
+		var pool budget.Pool
+		m := &model{rng: rand.New(rand.NewPCG(seed, 0)), made: map[string][]frame{}}
+		m.Outbox = New(m, pool.NewHolder("", nil))
+		for range 200 {
+			m.step()
+		}
+		held += m.HeldReplies()
+		m.Close(fmt.Appendf(nil, "goodbye 0 %d \n", uint64(m.next("goodbye", 0).zxid)))
+		for !m.Finished() || !m.Empty() {
+			m.step()
+		}
+		if err := m.check(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		if m.Queued() != 0 || m.Held() != 0 || m.Footprint() != 0 || pool.Held(budget.Output) != 0 {
+			t.Fatalf("seed %d: %d queued, %d held, %d private and %d pinned bytes remain",
+				seed, m.Queued(), m.Held(), m.Footprint(), pool.Held(budget.Output))
+		}
+	}
+	if held < 20 {
+		t.Errorf("only %d replies were held at a close", held)
+	}
+}
+
+// behind returns an outbox with one postponed event.
+func behind(pool *budget.Pool) *model {
+	m := &model{rng: rand.New(rand.NewPCG(1, 0)), zxid: 1, made: map[string][]frame{}}
+	m.postponed = append(m.postponed, m.next("event", 1))
+	m.Outbox = New(m, pool.NewHolder("", nil))
+	return m
+}
+
+func TestAbortDropsHeldRepliesAndTheirGoodbye(t *testing.T) {
+	var pool budget.Pool
+	m := behind(&pool)
+	m.Reply(1, func(out []byte) []byte {
+		m.Splice(1, []byte("value"))
+		return append(out, "<>"...)
+	})
+	m.Close([]byte("moved"))
+	m.Abort([]byte("busy"))
+	m.send()
+	if string(m.received) != "busy" || !m.Finished() || pool.Held(budget.Output) != 0 {
+		t.Errorf("got %q with %d bytes pinned", m.received, pool.Held(budget.Output))
+	}
+}
+
+func TestEncoderThatPanicsLeavesNoOutput(t *testing.T) {
+	var pool budget.Pool
+	m := behind(&pool)
+	func() {
+		defer func() { _ = recover() }()
+		m.Reply(0, func(out []byte) []byte {
+			m.Splice(1, []byte("value"))
+			panic(append(out, "half"...))
+		})
+	}()
+	m.Reply(0, func(out []byte) []byte { return append(out, "whole"...) })
+	m.send()
+	if string(m.received) != "whole" {
+		t.Errorf("got %q", m.received)
+	}
+}
