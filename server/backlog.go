@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 
@@ -35,46 +34,41 @@ const (
 
 // backlog delivers the events in [watch.Backlog], in short turns under the shared state lock.
 type backlog struct {
-	weight atomic.Int64  // a copy of [watch.Backlog.Weight], stored under the watch table's lock
-	wake   chan struct{} // capacity 1: there may be events
-	urgent chan struct{} // capacity 1: a connection whose responses wait is taking an extra turn
-
-	// etcd streams with much to collect queue separately, so that lock waiters overtake a burst.
-	shortPolls, longPolls turnQueue
+	weight atomic.Int64 // a copy of [watch.Backlog.Weight], stored under the watch table's lock
 
 	mu     sync.Mutex // taken after caller.mu, and before any other lock
 	shared outbox.Shared
 	buffer [turnEvents]watch.Notification
 }
 
-func newBacklog() *backlog {
-	return &backlog{
-		wake: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
-		shortPolls: newTurnQueue(), longPolls: newTurnQueue(), shared: outbox.Shared{},
-	}
+func newBacklog() *backlog { return &backlog{shared: outbox.Shared{}} }
+
+// lag is a connection's state in the backlog.
+type lag struct {
+	paused     bool // its events come only from turns: see [watch.Backlog.Pause]
+	awaitsTurn [turnClasses]bool
 }
 
-// deliverBacklog gives the connections their turns until ctx is canceled.
-func (r *replica) deliverBacklog(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.watches.backlog.wake:
-		}
-		for ctx.Err() == nil && r.nextTurn() {
-		}
+// scheduleLagging starts the turns of the connections that have fallen behind. The caller holds the
+// state lock exclusively.
+func (r *replica) scheduleLagging() {
+	if r.watches.backlog.weight.Load() == 0 {
+		return
 	}
-}
-
-// nextTurn serves the connection that has waited longest. It returns false if the backlog is empty.
-func (r *replica) nextTurn() (served bool) {
-	var next *caller
-	r.watches.with(func(t *watch.Table[*caller]) { next, served = t.Backlog.Next() })
-	if served {
-		next.endpoint.(*conn).takeTurn()
+	var lagging []*caller
+	r.watches.with(func(t *watch.Table[*caller]) {
+		for c, ok := t.Backlog.Next(); ok; c, ok = t.Backlog.Next() {
+			t.Backlog.Pause(c)
+			lagging = append(lagging, c)
+		}
+	})
+	for _, c := range lagging {
+		c := c.endpoint.(*conn)
+		c.mu.Lock()
+		c.lag.paused = true
+		c.requestTurn()
+		c.mu.Unlock()
 	}
-	return served
 }
 
 // boundBacklog follows an Apply that found the backlog at the given weight. One burst may have any
@@ -88,55 +82,64 @@ func (r *replica) boundBacklog(before int64) {
 	if now := weight.Load(); !r.memoryTight() {
 		goal = max(goal, now-now/backlogShare)
 	}
-	for weight.Load() > goal && r.nextTurn() {
+	for served := true; served && weight.Load() > goal; {
+		r.read(func(st *store) { served = r.turns.runNext(st) })
 	}
 }
 
 // publish must follow each change of t.Backlog, under the table's lock.
 func (b *backlog) publish(t *watch.Table[*caller]) {
-	weight := int64(t.Backlog.Weight())
-	if b.weight.Swap(weight) == 0 && weight > 0 {
-		select {
-		case b.wake <- struct{}{}:
-		default:
-		}
+	b.weight.Store(int64(t.Backlog.Weight()))
+}
+
+// requestTurn schedules the delivery of c's postponed events, if it has any. The caller holds c.mu.
+func (c *conn) requestTurn() {
+	if !c.lag.paused || c.out.Finished() {
+		return
+	}
+	class := bulkTurn
+	if c.out.HeldReplies() > 0 {
+		class = urgentTurn
+	}
+	if !c.lag.awaitsTurn[class] {
+		c.lag.awaitsTurn[class] = true
+		c.replica.turns.add(class, func(st *store) { c.takeTurn(st, class) })
 	}
 }
 
-// takeTurn sends c some of its postponed events. The caller holds no lock.
-func (c *conn) takeTurn() {
-	c.replica.read(func(st *store) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if st.emptied { // the events cannot be checked against the nodes' ACLs
-			c.abortLocked(wire.CodeNoQuorum, loadingDetail)
+// takeTurn sends c some of its postponed events.
+func (c *conn) takeTurn(st *store, class turnClass) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lag.awaitsTurn[class] = false
+	if st.emptied { // the events cannot be checked against the nodes' ACLs
+		c.abortLocked(wire.CodeNoQuorum, loadingDetail)
+	}
+	c.out.Turn()
+	c.boundOut()
+	c.watches.with(func(t *watch.Table[*caller]) {
+		if _, behind := t.Backlog.Oldest(&c.caller); !behind {
+			t.Backlog.Resume(&c.caller)
+			c.lag.paused = false
 		}
-		c.out.Turn()
-		c.boundOut()
-		c.capacity.Broadcast()
 	})
+	c.requestTurn()
 	c.wakeWriter()
 }
 
-// hurry gives c extra turns while replies wait for its postponed events. The caller holds c.mu.
-func (c *conn) hurry() {
-	if c.out.HeldReplies() > 0 && !c.hurried {
-		c.hurried = true
-		go c.hurryEvents()
-	}
-}
-
-// hurryEvents takes turns with other connections, because Apply waits for all that hold the state lock.
-func (c *conn) hurryEvents() {
-	urgent := c.watches.backlog.urgent
+// discard drops the postponed events of a connection that has closed and has no watches left.
+func (b *backlog) discard(c *caller) {
 	for more := true; more; {
-		urgent <- struct{}{}
-		c.takeTurn()
-		<-urgent
-		c.mu.Lock()
-		more = c.out.HeldReplies() > 0
-		c.hurried = more
-		c.mu.Unlock()
+		b.mu.Lock()
+		c.watches.with(func(t *watch.Table[*caller]) {
+			_, more = t.Take(c, b.buffer[:])
+			b.publish(t)
+			if !more {
+				t.Backlog.Resume(c)
+			}
+		})
+		clear(b.buffer[:])
+		b.mu.Unlock()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -47,15 +48,16 @@ func TestPostponedEventsPrecedeWhatFollowsThem(t *testing.T) {
 		}
 		resume := suspendTurns(s)
 		writer.ask(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpDeleteTree, Path: "/big"}}})
-		deleted := eventsBefore(writer, nodes).Zxid
+		poll.Eventually(t, "events are postponed", func() bool { return s.watches.backlog.weight.Load() > 0 })
 		reader.ask(get("/", wire.Session, false))
-		eventsBefore(reader, nodes)
 		pinger.ask(wire.Request{Kind: wire.Ping})
-		if pong := eventsBefore(pinger, promptEventsMax/watchers); pong.Zxid >= deleted {
-			t.Errorf("a pong has zxid %v before all events of %v", pong.Zxid, deleted)
-		}
+		pong := eventsBefore(pinger, promptEventsMax/watchers)
 
 		resume()
+		if deleted := eventsBefore(writer, nodes).Zxid; pong.Zxid >= deleted {
+			t.Errorf("a pong has zxid %v before all events of %v", pong.Zxid, deleted)
+		}
+		eventsBefore(reader, nodes)
 		eventsBefore(oneShot, nodes)
 		for range nodes {
 			if e := idle.frame().Event; e.Type != wire.EventDeleted {
@@ -90,15 +92,14 @@ func TestResponsesAwaitEventsWithoutDelayingApplyOrPings(t *testing.T) {
 			}
 			return events
 		}
-		suspendTurns(s)
-		s.watches.backlog.urgent <- struct{}{}
+		resume := suspendTurns(s)
 		p.ask(deletion)
 		p.ask(create("/big"))
 		p.ask(get("/big", wire.Linearizable, false))
 		open(t, s).done(create("/unrelated"))
 		p.ask(wire.Request{Kind: wire.Ping})
 		got := []int{eventsBeforeResponse()}
-		<-s.watches.backlog.urgent
+		resume()
 		for range 3 {
 			got = append(got, eventsBeforeResponse())
 		}
@@ -119,13 +120,12 @@ func TestHeldResultPrecedesClose(t *testing.T) {
 			s := startOne(t)
 			p := open(t, s)
 			deletion, nodes := watchBigTree(p, 1, "/big")
-			suspendTurns(s)
-			s.watches.backlog.urgent <- struct{}{}
+			resume := suspendTurns(s)
 			p.ask(deletion)
 			p.frame() // the deletion has been applied
 			end(s, p)
 			synctest.Wait()
-			<-s.watches.backlog.urgent
+			resume()
 			for i := 1; i <= nodes; i++ {
 				if f := p.frame(); f.Code != wire.CodeOK || (f.Event.Watch != 0) != (i < nodes) {
 					t.Fatalf("frame %d is %+v, want %d events and the result", i, f, nodes)
@@ -163,14 +163,6 @@ func TestSecondBurstWaitsForAShareOfTheBacklog(t *testing.T) {
 			t.Errorf("the backlog grew from %d to %d although memory is tight", second, third)
 		}
 	})
-}
-
-// suspendTurns makes events stay postponed until a response must follow them.
-func suspendTurns(s *Server) (resume func()) {
-	synctest.Wait()
-	var wake chan struct{}
-	s.replica.update(func() { wake, s.watches.backlog.wake = s.watches.backlog.wake, nil })
-	return func() { wake <- struct{}{} }
 }
 
 // Apply must neither deliver all events of one-shot watches, nor the postponed events that a later

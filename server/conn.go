@@ -94,7 +94,7 @@ type conn struct {
 	out             *outbox.Outbox
 	queue           queue
 	barrier         barrierState
-	hurried         bool                   // hurryEvents is running
+	lag             lag
 	replay          *watch.Replay[*caller] // of a partly served AddWatches
 	withheld        []wire.Event           // hidden events whose one-shot watches must be rearmed
 	stalled         bool                   // queued reads are waiting for resume

@@ -131,14 +131,14 @@ func (s *etcdStream) Remove(w *kv.Watch) {
 	delete(s.placeholders, w)
 }
 
-// inTurn returns a [readFunc] that waits in q.
-func (s *etcdStream) inTurn(q turnQueue) readFunc {
-	return func(f func(*store)) { q.do(s.client.replica.read, f) }
+// inTurn returns a [readFunc] that waits for a turn.
+func (s *etcdStream) inTurn(class turnClass) readFunc {
+	return func(f func(*store)) { s.client.replica.turns.do(class, f) }
 }
 
 func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
-	backlog, far := s.client.watches.backlog, false
-	err = s.view(s.inTurn(backlog.shortPolls), func(v *kv.View) *znode.Error {
+	var far bool
+	err = s.view(s.inTurn(urgentTurn), func(v *kv.View) *znode.Error {
 		far = s.stream.FarBehind(v)
 		if !far {
 			batches = s.stream.Poll(v)
@@ -146,7 +146,7 @@ func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
 		return nil
 	})
 	if far {
-		err = s.view(s.inTurn(backlog.longPolls), func(v *kv.View) *znode.Error {
+		err = s.view(s.inTurn(bulkTurn), func(v *kv.View) *znode.Error {
 			batches = s.stream.Poll(v)
 			return nil
 		})

@@ -49,7 +49,7 @@ func (c *conn) skippedEvent(n watch.Notification) {
 		c.out.Follow(c.replica.locked().Zxid(), func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
 	c.rearmWithheld()
-	c.hurry()
+	c.requestTurn()
 	c.boundOut()
 }
 

@@ -48,6 +48,7 @@ type replica struct {
 	lockMixes  mixDetector
 	relogins   principal.Relogins
 	reaper     reaper.Reaper
+	turns      turnScheduler
 	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 
 	registered chan struct{} // closed when the state has recorded this boot
@@ -76,6 +77,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 		tookOver: make(chan struct{}),
 		st:       store{State: state.New(), history: watch.NewRing(e.config.HistorySize, e.config.HistoryAge.Milliseconds())},
 	}
+	r.turns.read = r.read
 	r.reaper.Timing = e.config.containerTiming()
 	r.published.level.Store(uint64(r.st.Level()))
 	r.published.cluster.Store(new(wire.Cluster))
@@ -105,6 +107,9 @@ func (r *replica) read(f func(*store)) {
 	r.mu.RUnlock()
 }
 
+// A readFunc calls its argument under the shared state lock.
+type readFunc func(func(*store))
+
 // locked returns the store to code that is already running inside read or update.
 func (r *replica) locked() *store { return &r.st }
 
@@ -126,6 +131,7 @@ func (r *replica) update(f func()) {
 		p.cluster.Store(new(id))
 	}
 	r.publishStandby()
+	r.scheduleLagging()
 	for _, c := range r.touched {
 		c.touched = false
 		c.wakeWriter()

@@ -119,7 +119,7 @@ func (c *conn) respond(xid wire.Xid, req *wire.Request, form responseForm) (code
 // reply sends a response that reflects the current state. The caller holds the state lock and c.mu.
 func (c *conn) reply(encode outbox.Encoder) {
 	c.out.Reply(c.replica.locked().Zxid(), encode)
-	c.hurry()
+	c.requestTurn()
 }
 
 // reject sends an error response. The caller holds c.mu.

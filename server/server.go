@@ -136,7 +136,7 @@ func (s *Server) startTasks(ctx context.Context) {
 	})
 	for _, task := range []func(context.Context){
 		s.raiseNewCluster, keeper.run, s.monitor.run, s.logins.closeExpired, s.resources.collectWhileLow, s.keepBackups,
-		s.scheduler.Run, s.tenants.run, s.replica.deliverBacklog,
+		s.scheduler.Run, s.tenants.run,
 	} {
 		s.tasks.Go(func() { task(ctx) })
 	}

@@ -1,52 +1,118 @@
 package server
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
-// turnsTimeMax is the longest that a [turnQueue] starts new turns without releasing the state lock.
-const turnsTimeMax = 50 * time.Millisecond
+const (
+	// turnsTimeMax is the longest that the scheduler starts new turns without releasing the state lock.
+	turnsTimeMax = 50 * time.Millisecond
 
-// A readFunc calls its argument under the shared state lock.
-type readFunc func(func(*store))
+	// urgentRunMax is how many urgent turns may pass before a waiting bulk turn.
+	urgentRunMax = 8
+)
 
-// A turnQueue lets its callers read the state one at a time, in order. One transaction can wake thousands
-// of watchers, and Apply waits for all that hold the state lock.
-type turnQueue struct {
-	serving chan struct{}     // capacity 1: a caller is taking its turn, and then those of others
-	waiting chan func(*store) // unbuffered
+// A turn reads the state on behalf of one watcher, briefly.
+type turn func(*store)
+
+// turnClass selects the queue of a turn.
+type turnClass int
+
+const (
+	// urgentTurn is for a watcher with few events, or with responses that wait behind them.
+	urgentTurn turnClass = iota
+	bulkTurn
+
+	turnClasses
+)
+
+// turnScheduler runs turns one at a time under the shared state lock. One transaction can wake
+// thousands of watchers, and Apply waits for all that hold the lock.
+type turnScheduler struct {
+	read func(func(*store))
+
+	mu        sync.Mutex // a leaf in the lock order
+	queues    [turnClasses][]turn
+	urgentRun int  // urgent turns since the last bulk turn
+	running   bool // a goroutine is serving the queues
 }
 
-func newTurnQueue() turnQueue {
-	return turnQueue{serving: make(chan struct{}, 1), waiting: make(chan func(*store))}
+// add queues t. It never blocks and may be called with any locks held.
+func (s *turnScheduler) add(class turnClass, t turn) {
+	if s.enqueue(class, t) {
+		go s.run()
+	}
 }
 
-// do is like read(f), but may call f on another goroutine. The caller holds no lock.
+// do queues t and waits for it. It may run on another goroutine. The caller holds no lock.
+func (s *turnScheduler) do(class turnClass, t turn) {
+	done := make(chan struct{})
+	first := s.enqueue(class, func(st *store) {
+		t(st)
+		close(done)
+	})
+	if first && s.serve() { // a lone caller saves two goroutine switches
+		go s.run()
+	}
+	<-done
+}
+
+// enqueue reports whether the caller must serve the queues.
+func (s *turnScheduler) enqueue(class turnClass, t turn) (first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queues[class] = append(s.queues[class], t)
+	first = !s.running
+	s.running = true
+	return first
+}
+
+func (s *turnScheduler) run() {
+	for s.serve() {
+	}
+}
+
+// serve takes the state lock once, and reports whether it must be called again.
 //
 // A busy log admits readers only once per Apply, so a thousand separate turns would wait for a thousand
-// Applies. The first caller therefore keeps the lock for the others, for as long as it waited for it.
-func (q turnQueue) do(read readFunc, f func(*store)) {
-	done := make(chan struct{})
-	turn := func(st *store) {
-		f(st)
-		close(done)
-	}
-	select {
-	case q.waiting <- turn:
-		<-done
-		return
-	case q.serving <- struct{}{}:
-	}
-	defer func() { <-q.serving }()
+// Applies. It therefore keeps the lock for as long as it waited for it.
+func (s *turnScheduler) serve() (more bool) {
 	began := time.Now()
-	read(func(st *store) {
+	s.read(func(st *store) {
 		end := time.Now().Add(min(time.Since(began), turnsTimeMax))
-		f(st)
-		for time.Now().Before(end) {
-			select {
-			case other := <-q.waiting:
-				other(st)
-			default:
-				return
-			}
+		for s.runNext(st) && time.Now().Before(end) {
 		}
 	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running = len(s.queues[urgentTurn])+len(s.queues[bulkTurn]) > 0
+	return s.running
+}
+
+// runNext runs the next turn, and reports whether there was one. The caller holds the state lock.
+func (s *turnScheduler) runNext(st *store) bool {
+	t := s.dequeue()
+	if t != nil {
+		t(st)
+	}
+	return t != nil
+}
+
+func (s *turnScheduler) dequeue() turn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	urgent, bulk := &s.queues[urgentTurn], &s.queues[bulkTurn]
+	queue := urgent
+	s.urgentRun++
+	if len(*bulk) > 0 && (len(*urgent) == 0 || s.urgentRun > urgentRunMax) {
+		queue, s.urgentRun = bulk, 0
+	}
+	if len(*queue) == 0 {
+		return nil
+	}
+	t := (*queue)[0]
+	(*queue)[0] = nil
+	*queue = (*queue)[1:]
+	return t
 }

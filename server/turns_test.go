@@ -15,7 +15,7 @@ import (
 )
 
 // Sleeping in virtual time stands for the work of Apply and of a turn.
-func TestTurnQueueSharesLockWithApply(t *testing.T) {
+func TestTurnSchedulerSharesLockWithApply(t *testing.T) {
 	const callers, turnTime = 20, turnsTimeMax / 10
 	for applyTime, turnsPerLock := range map[time.Duration]int{0: 1, 4 * turnTime: 4, time.Minute: 10} {
 		synctest.Test(t, func(t *testing.T) {
@@ -25,11 +25,11 @@ func TestTurnQueueSharesLockWithApply(t *testing.T) {
 				turns = append(turns, 0)
 				f(nil)
 			}
-			q := newTurnQueue()
+			q := turnScheduler{read: read}
 			var all sync.WaitGroup
 			for range callers {
 				all.Go(func() {
-					q.do(read, func(*store) {
+					q.do(bulkTurn, func(*store) {
 						time.Sleep(turnTime)
 						turns[len(turns)-1]++
 					})
@@ -77,27 +77,55 @@ func TestEtcdStreamAwaitsTurnOnlyForBurst(t *testing.T) {
 		write(burst)
 		write(&kv.Op{Kind: kv.Put, Span: kv.Span{Key: "lock"}})
 
-		poll := func(stream etcd.Stream, want int) <-chan struct{} {
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
+		resume := suspendTurns(s)
+		var order []string
+		var polls sync.WaitGroup
+		poll := func(name string, stream etcd.Stream, want int) {
+			polls.Go(func() {
 				if got, err := stream.Poll(); err != nil || len(got) != 1 || len(got[0].Events) != want {
 					t.Errorf("got %d batches and error %v, want %d events", len(got), err, want)
 				}
-			}()
+				order = append(order, name)
+			})
 			synctest.Wait()
-			return done
 		}
-		var polled <-chan struct{}
-		s.watches.backlog.longPolls.do(func(f func(*store)) { f(nil) }, func(*store) {
-			polled = poll(busy, len(burst.Then))
-			if isClosed(polled) {
-				t.Error("a burst was collected during another stream's turn")
-			}
-			if !isClosed(poll(quiet, 1)) {
-				t.Error("a single event waits behind a burst")
-			}
-		})
-		<-polled
+		poll("burst", busy, len(burst.Then))
+		runTurn(s) // it finds that it has much to collect
+		poll("single event", quiet, 1)
+		runTurn(s)
+		resume()
+		polls.Wait()
+		if order[0] != "single event" {
+			t.Error("a single event waits behind a burst")
+		}
 	})
+}
+
+func TestTurnSchedulerDoesNotStarveBulkTurns(t *testing.T) {
+	s := turnScheduler{running: true}
+	var order []turnClass
+	for _, class := range slices.Concat([]turnClass{bulkTurn}, slices.Repeat([]turnClass{urgentTurn}, 2*urgentRunMax)) {
+		s.add(class, func(*store) { order = append(order, class) })
+	}
+	for s.runNext(nil) {
+	}
+	if at := slices.Index(order, bulkTurn); at != urgentRunMax {
+		t.Errorf("the bulk turn came after %d urgent ones, want %d", at, urgentRunMax)
+	}
+}
+
+// suspendTurns makes events stay postponed.
+func suspendTurns(s *Server) (resume func()) {
+	synctest.Wait()
+	turns := &s.replica.turns
+	turns.mu.Lock()
+	defer turns.mu.Unlock()
+	turns.running = true
+	return func() { go turns.run() }
+}
+
+// runTurn runs one of the suspended turns, and waits for its consequences.
+func runTurn(s *Server) {
+	s.replica.read(func(st *store) { s.replica.turns.runNext(st) })
+	synctest.Wait()
 }

@@ -65,10 +65,12 @@ func (w *watchTable) dropSome(c *caller) (done bool) {
 	return done
 }
 
-// drop removes all watches of a closed connection, in steps so as not to block Apply.
+// drop removes all watches and postponed events of a closed connection, in steps so as not to block
+// Apply.
 func (w *watchTable) drop(c *caller) {
 	for !w.dropSome(c) {
 	}
+	w.backlog.discard(c)
 }
 
 // connWatches is one connection's part of the watch table. It implements native.Watches and

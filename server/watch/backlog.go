@@ -14,17 +14,24 @@ import (
 // to their product. A one-shot watch costs one append; it counts against the limits until its event
 // is taken.
 //
-// Before the caller sends a watcher a response, or an event that is not from Fire, it must deliver
-// what [Table.Take] returns.
+// A response, or an event that is not from Fire, must follow the events that were postponed for its
+// watcher until then. A watch that is removed still gets those.
 type Backlog[W comparable] struct {
 	// Postpone makes Fire postpone all events. Otherwise it postpones those that would overtake a
 	// watcher's postponed events.
 	Postpone bool
 
 	queues  map[*audience[W]]*eventQueue[W]
-	cursors map[W]*cursors[W]
-	turns   []W // the keys of cursors
+	cursors map[W]*position[W]
+	turns   []W // the watchers whose position is listed
+	paused  int // watchers
 	weight  int
+}
+
+// position is the state of a watcher that is behind or paused, or was so recently.
+type position[W comparable] struct {
+	cursors[W]
+	listed, paused bool
 }
 
 // eventQueue is the linked list of one audience's events. Only cursors refer to the older ones.
@@ -98,16 +105,22 @@ func (b *Backlog[W]) takes(a *audience[W]) bool {
 	switch {
 	case len(*a) == 0:
 		return false
-	case b.weight == 0:
+	case b.weight == 0 && b.paused == 0:
 		return b.Postpone
 	}
-	return b.Postpone || b.queues[a] != nil || slices.ContainsFunc(*a, func(s *persistentWatch[W]) bool { return b.behind(s.w) })
+	return b.Postpone || b.queues[a] != nil || slices.ContainsFunc(*a, func(s *persistentWatch[W]) bool { return b.waits(s.w) })
 }
 
 // behind reports whether w has postponed events.
 func (b *Backlog[W]) behind(w W) bool {
-	h := b.cursors[w]
-	return h != nil && len(*h) > 0
+	p := b.cursors[w]
+	return p != nil && p.Len() > 0
+}
+
+// waits reports whether w is behind or paused.
+func (b *Backlog[W]) waits(w W) bool {
+	p := b.cursors[w]
+	return p != nil && (p.Len() > 0 || p.paused)
 }
 
 // add postpones e for the watches of a.
@@ -140,16 +153,54 @@ func (b *Backlog[W]) addOneShot(w W, e *queuedEvent) {
 
 // push adds a cursor at the newest event, which belongs at the end of the heap.
 func (b *Backlog[W]) push(w W, c cursor[W]) {
-	h := b.cursors[w]
-	if h == nil {
+	p := b.positionOf(w)
+	p.cursors = append(p.cursors, c)
+	b.list(w, p)
+}
+
+// positionOf returns the position of w, creating it if needed.
+func (b *Backlog[W]) positionOf(w W) *position[W] {
+	p := b.cursors[w]
+	if p == nil {
 		if b.cursors == nil {
-			b.cursors = map[W]*cursors[W]{}
+			b.cursors = map[W]*position[W]{}
 		}
-		h = new(cursors[W])
-		b.cursors[w] = h
+		p = new(position[W])
+		b.cursors[w] = p
+	}
+	return p
+}
+
+// list makes Next visit w, unless it is paused.
+func (b *Backlog[W]) list(w W, p *position[W]) {
+	if !p.listed && !p.paused {
+		p.listed = true
 		b.turns = append(b.turns, w)
 	}
-	*h = append(*h, c)
+}
+
+// Pause postpones all further events of w, and makes [Backlog.Next] skip it. It is for a watcher
+// whose events the caller takes at a pace of its own.
+func (b *Backlog[W]) Pause(w W) {
+	if p := b.positionOf(w); !p.paused {
+		p.paused = true
+		b.paused++
+	}
+}
+
+// Resume undoes any Pause.
+func (b *Backlog[W]) Resume(w W) {
+	p := b.cursors[w]
+	if p == nil || !p.paused {
+		return
+	}
+	p.paused = false
+	b.paused--
+	if p.Len() > 0 {
+		b.list(w, p)
+	} else if !p.listed {
+		delete(b.cursors, w)
+	}
 }
 
 // join must be called when s is added to a.
@@ -167,18 +218,23 @@ func (b *Backlog[W]) Oldest(w W) (znode.Zxid, bool) {
 	if !b.behind(w) {
 		return 0, false
 	}
-	return (*b.cursors[w])[0].event.zxid, true
+	return b.cursors[w].cursors[0].event.zxid, true
 }
 
 // Next returns the watchers that have events, each in turn, or false if there is none.
 func (b *Backlog[W]) Next() (w W, ok bool) {
 	for len(b.turns) > 0 {
 		w, b.turns = b.turns[0], b.turns[1:]
-		if b.behind(w) {
-			b.turns = append(b.turns, w)
+		p := b.cursors[w]
+		p.listed = false
+		switch {
+		case p.paused:
+		case p.Len() > 0:
+			b.list(w, p)
 			return w, true
+		default:
+			delete(b.cursors, w)
 		}
-		delete(b.cursors, w)
 	}
 	b.turns = nil // release the watchers
 	return w, false
@@ -187,8 +243,11 @@ func (b *Backlog[W]) Next() (w W, ok bool) {
 // Take moves w's next postponed events to buffer, and returns their number and whether there are more.
 func (t *Table[W]) Take(w W, buffer []Notification) (n int, more bool) {
 	b := &t.Backlog
-	h := b.cursors[w]
-	for steps := 0; h != nil && len(*h) > 0; steps++ {
+	if !b.behind(w) {
+		return 0, false
+	}
+	h := &b.cursors[w].cursors
+	for steps := 0; len(*h) > 0; steps++ {
 		if steps == len(buffer) {
 			return n, true
 		}
@@ -197,7 +256,7 @@ func (t *Table[W]) Take(w W, buffer []Notification) (n int, more bool) {
 			buffer[n] = e.oneShot()
 			t.forgetFiredBy(w, buffer[n].Event)
 			n++
-		case !s.removed && e.zxid > s.spec.Since:
+		case (!s.removed || e.number <= s.removedAfter) && e.zxid > s.spec.Since:
 			d := delivery[W]{watch: s, event: e.kind}
 			buffer[n] = d.notification(e.zxid, &e.change, e.number)
 			n++

@@ -29,10 +29,8 @@ func TestBacklogModel(t *testing.T) {
 		}
 		for zxid := znode.Zxid(1); zxid < 400; zxid++ {
 			w, path := r.IntN(watchers), paths[r.IntN(3)]
-			switch roll := r.IntN(10); {
+			switch roll := r.IntN(12); {
 			case roll < 4: // a request
-				for take(w) {
-				}
 				spec := wire.WatchSpec{ID: wire.WatchID(1 + r.IntN(10)), Mode: wire.WatchMode(1 + r.IntN(2)), Path: path, FromNow: true}
 				kind := []wire.WatchKind{wire.WatchData, wire.WatchChild}[r.IntN(2)]
 				for _, table := range []*Table[int]{prompt, late} {
@@ -54,15 +52,27 @@ func TestBacklogModel(t *testing.T) {
 				prompt.Fire(zxid, changes, func(w int, n Notification) { want[w] = append(want[w], n) })
 				late.Backlog.Postpone = r.IntN(3) == 0
 				late.Fire(zxid, changes, func(w int, n Notification) { got[w] = append(got[w], n) })
+			case roll < 9:
+				if r.IntN(2) == 0 {
+					late.Backlog.Pause(w)
+				} else {
+					late.Backlog.Resume(w)
+				}
+			case roll < 10:
+				for take(w) {
+				}
 			default:
 				if w, ok := late.Backlog.Next(); ok {
 					take(w)
 				}
 			}
 			oldest, behind := late.Backlog.Oldest(w)
-			if missing := want[w][len(got[w]):]; behind != (len(missing) > 0) || behind && oldest != missing[0].Event.Zxid {
+			if missing := want[w][len(got[w]):]; len(missing) > 0 && (!behind || oldest > missing[0].Event.Zxid) {
 				t.Fatalf("seed %d: the oldest event is %v, but these are missing: %v", seed, oldest, missing)
 			}
+		}
+		for w := range watchers {
+			late.Backlog.Resume(w)
 		}
 		for w, ok := late.Backlog.Next(); ok; w, ok = late.Backlog.Next() {
 			take(w)
@@ -76,7 +86,7 @@ func TestBacklogModel(t *testing.T) {
 		if late.Len() != prompt.Len() {
 			t.Fatalf("seed %d: %d watches remain, want %d", seed, late.Len(), prompt.Len())
 		}
-		if b := &late.Backlog; b.Weight()+len(b.queues)+len(b.cursors) != 0 {
+		if b := &late.Backlog; b.Weight()+len(b.queues)+len(b.cursors)+b.paused != 0 {
 			t.Fatalf("seed %d: the backlog leaks %+v", seed, b)
 		}
 	}

@@ -61,7 +61,7 @@ func (t *Table[W]) fire(kind wire.WatchKind, at *pathWatches[W], e queuedEvent, 
 	var postponed *queuedEvent
 	for w := range t.index.detach(k) {
 		_, duplicate := notified[w]
-		switch prompt := !t.Backlog.Postpone && !t.Backlog.behind(w); {
+		switch prompt := !t.Backlog.Postpone && !t.Backlog.waits(w); {
 		case prompt && duplicate:
 			t.forget(w, k)
 		case prompt:

@@ -28,11 +28,12 @@ type audience[W comparable] []*persistentWatch[W]
 
 // persistentWatch is one persistent watch, of either mode.
 type persistentWatch[W comparable] struct {
-	w        W
-	spec     wire.WatchSpec // Since: changes up to this zxid were delivered, or are not wanted
-	replay   *Replay[W]     // delivers missed events; nil once the watch is live
-	removed  bool           // gets no more events, even if a replay still refers to it
-	position int            // in the list of its path, once it is live
+	w            W
+	spec         wire.WatchSpec // Since: changes up to this zxid were delivered, or are not wanted
+	replay       *Replay[W]     // delivers missed events; nil once the watch is live
+	removed      bool           // gets no more events, even if a replay still refers to it
+	removedAfter uint64         // the last change before that: see Notification.Change
+	position     int            // in the list of its path, once it is live
 }
 
 // delivery is one event for one persistent watch: of the current change, or a gap.

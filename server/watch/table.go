@@ -213,7 +213,7 @@ func (t *Table[W]) RemoveID(w W, id wire.WatchID) bool {
 	if s == nil {
 		return false
 	}
-	s.removed = true
+	s.removed, s.removedAfter = true, t.change
 	if s.replay != nil {
 		s.replay.left--
 	} else {
