@@ -9,7 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -29,8 +28,6 @@ type applyTargets struct {
 	audit     *auditor
 	meter     *meter
 	scheduler *tenant.Scheduler
-
-	memoryTight func() bool
 }
 
 // waiter is the connection that awaits the result of a command, or zero.
@@ -47,7 +44,7 @@ type batch = proposer.Batch[waiter]
 // under the state lock, so that no client sees a change before its event.
 func (r *replica) Apply(entries []consensus.Entry) {
 	var committed time.Duration
-	postponed := r.watches.backlog.weight.Load()
+	backlogWeight, backlogBytes := r.watches.backlog.weight.Load(), r.watches.backlog.bytes.Load()
 	r.update(func() {
 		r.delivered = 0
 		r.st.appliedAt, committed = r.now(), measure.Now()
@@ -58,7 +55,8 @@ func (r *replica) Apply(entries []consensus.Entry) {
 	})
 	r.scheduler.Resume()
 	r.meter.finishApply(committed)
-	r.boundBacklog(postponed)
+	r.paceLog(backlogWeight)
+	r.spillBacklog(backlogBytes)
 }
 
 func (r *replica) applyEntry(entry []byte) {
@@ -268,9 +266,8 @@ func (r *replica) deliverFired() {
 	if len(r.firing) == 0 {
 		return
 	}
-	shared := outbox.Shared{}
 	for i := range r.firing {
-		if c := r.firing[i].conn; c.event(r.firing[i].notification, len(r.firing), shared) {
+		if c := r.firing[i].conn; c.event(r.firing[i].notification) {
 			r.touch(c)
 		} else {
 			c.wakeWriter()

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
@@ -20,6 +21,12 @@ const (
 	// turnEvents is how many postponed events a connection gets while Apply and all others wait.
 	turnEvents = 256
 
+	// A connection gets no more events while eventWindowBytes of output are queued for it. Later ones
+	// stay in the backlog, where they are stored once for all watchers. The smaller window is part of
+	// the connection's fixed charge.
+	eventWindowBytes      = outbox.ChunkBytes
+	eventWindowTightBytes = budget.Quantum / 4
+
 	// backlogWeightMax is about half a second of deliveries. Beyond it, a write that adds to the
 	// backlog slows the log down to the rate of delivery.
 	backlogWeightMax = 1 << 20
@@ -28,20 +35,28 @@ const (
 	// backlogShare bursts.
 	backlogShare = 16
 
-	// sharedBlocksMax bounds the event blocks that are kept for connections whose turn is yet to come.
-	sharedBlocksMax = 64
+	// The backlog may take half of the memory for output, but at least backlogBytesMin and at most
+	// backlogBytesMax, which is about 400,000 events without data.
+	backlogBytesMin = 8 << 20
+	backlogBytesMax = 128 << 20
 )
+
+// backlogAccount pays for the backlog, which all namespaces share. It is not a valid namespace.
+const backlogAccount = "/backlog"
 
 // backlog delivers the events in [watch.Backlog], in short turns under the shared state lock.
 type backlog struct {
-	weight atomic.Int64 // a copy of [watch.Backlog.Weight], stored under the watch table's lock
+	// Copies of [watch.Backlog.Weight] and [watch.Backlog.Bytes], stored under the watch table's lock.
+	weight, bytes atomic.Int64
+	holder        *budget.Holder
 
 	mu     sync.Mutex // taken after caller.mu, and before any other lock
-	shared outbox.Shared
 	buffer [turnEvents]watch.Notification
 }
 
-func newBacklog() *backlog { return &backlog{shared: outbox.Shared{}} }
+func newBacklog(pool *budget.Pool) *backlog {
+	return &backlog{holder: pool.NewHolder(backlogAccount, nil)}
+}
 
 // lag is a connection's state in the backlog.
 type lag struct {
@@ -71,30 +86,71 @@ func (r *replica) scheduleLagging() {
 	}
 }
 
-// boundBacklog follows an Apply that found the backlog at the given weight. One burst may have any
-// size. If the backlog was already too long, boundBacklog delivers as many events as Apply added.
-// Unless memory is tight, [backlogShare] limits that work.
-func (r *replica) boundBacklog(before int64) {
+// paceLog follows an Apply that found the backlog at the given weight. One burst may have any size. If
+// the backlog was already too long, paceLog delivers as many events as Apply added, within
+// [backlogShare]. Slow clients request few turns, and so do not slow the log.
+func (r *replica) paceLog(before int64) {
 	if before <= backlogWeightMax {
 		return
 	}
-	weight, goal := &r.watches.backlog.weight, before
-	if now := weight.Load(); !r.memoryTight() {
-		goal = max(goal, now-now/backlogShare)
-	}
+	weight := &r.watches.backlog.weight
+	now := weight.Load()
+	goal := max(before, now-now/backlogShare)
 	for served := true; served && weight.Load() > goal; {
 		r.read(func(st *store) { served = r.turns.runNext(st) })
+	}
+}
+
+// spillBacklog follows an Apply that found the backlog at the given size. If that was already too
+// much, the connections that are furthest behind get what Apply added although they have no room.
+// The limits for output then decide which of them are disconnected.
+func (r *replica) spillBacklog(before int64) {
+	b := r.watches.backlog
+	if before <= backlogBytesMin || before <= backlogBytesMax && b.holder.Fits(budget.Output, 0) {
+		return
+	}
+	for excess := int(b.bytes.Load() - before); excess > 0; excess = int(b.bytes.Load() - before) {
+		var laggards []*caller
+		r.watches.with(func(t *watch.Table[*caller]) { laggards = t.Backlog.Laggards(excess) })
+		for _, c := range laggards {
+			c := c.endpoint.(*conn)
+			r.read(func(st *store) {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				c.deliverPostponed(st, excess)
+			})
+		}
 	}
 }
 
 // publish must follow each change of t.Backlog, under the table's lock.
 func (b *backlog) publish(t *watch.Table[*caller]) {
 	b.weight.Store(int64(t.Backlog.Weight()))
+	b.bytes.Store(int64(t.Backlog.Bytes()))
+	b.holder.Set(budget.Output, t.Backlog.Bytes())
 }
 
-// requestTurn schedules the delivery of c's postponed events, if it has any. The caller holds c.mu.
+// eventWindow returns the queued output from which c gets no more events.
+func (c *conn) eventWindow() int {
+	if c.holder.Roomy() {
+		return eventWindowBytes
+	}
+	return eventWindowTightBytes
+}
+
+// pauseIfFull postpones c's further events if it has no room for them. The writer requests a turn when
+// it has made some. The caller holds the state lock exclusively, and c.mu.
+func (c *conn) pauseIfFull() {
+	if queued := c.out.Queued(); queued >= eventWindowTightBytes && queued >= c.eventWindow() {
+		c.watches.with(func(t *watch.Table[*caller]) { t.Backlog.Pause(&c.caller) })
+		c.lag.paused = true
+	}
+}
+
+// requestTurn schedules the delivery of c's postponed events, if it has room for a good part of a
+// window. The caller holds c.mu.
 func (c *conn) requestTurn() {
-	if !c.lag.paused || c.out.Finished() {
+	if !c.lag.paused || c.out.Finished() || c.out.Queued() > c.eventWindow()/2 {
 		return
 	}
 	class := bulkTurn
@@ -107,16 +163,12 @@ func (c *conn) requestTurn() {
 	}
 }
 
-// takeTurn sends c some of its postponed events.
+// takeTurn fills c's window with postponed events.
 func (c *conn) takeTurn(st *store, class turnClass) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lag.awaitsTurn[class] = false
-	if st.emptied { // the events cannot be checked against the nodes' ACLs
-		c.abortLocked(wire.CodeNoQuorum, loadingDetail)
-	}
-	c.out.Turn()
-	c.boundOut()
+	c.deliverPostponed(st, c.eventWindow()-c.out.Queued())
 	c.watches.with(func(t *watch.Table[*caller]) {
 		if _, behind := t.Backlog.Oldest(&c.caller); !behind {
 			t.Backlog.Resume(&c.caller)
@@ -124,6 +176,16 @@ func (c *conn) takeTurn(st *store, class turnClass) {
 		}
 	})
 	c.requestTurn()
+}
+
+// deliverPostponed sends c postponed events up to about the given size. The caller holds the state
+// lock and c.mu.
+func (c *conn) deliverPostponed(st *store, bytes int) {
+	if st.emptied { // the events cannot be checked against the nodes' ACLs
+		c.abortLocked(wire.CodeNoQuorum, loadingDetail)
+	}
+	c.out.Turn(bytes)
+	c.boundOut()
 	c.wakeWriter()
 }
 
@@ -158,25 +220,27 @@ func (p postponedEvents) Oldest() znode.Zxid {
 	return oldest
 }
 
-func (p postponedEvents) Deliver() {
+func (p postponedEvents) Deliver(bytes int) {
 	c, b := p.c, p.c.watches.backlog
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var taken int
 	c.watches.with(func(t *watch.Table[*caller]) {
-		taken, _ = t.Take(&c.caller, b.buffer[:])
-		b.publish(t)
-		for i := range taken {
-			c.countFired(&b.buffer[i])
+		for step, more := 0, true; step < turnEvents && more && bytes > 0; step++ {
+			var n int
+			n, more = t.Take(&c.caller, b.buffer[taken:taken+1])
+			if n > 0 {
+				c.countFired(&b.buffer[taken])
+				bytes -= b.buffer[taken].Bytes()
+				taken++
+			}
 		}
+		b.publish(t)
 	})
 	for i := 0; i < taken && !c.out.Finished(); i++ {
 		visible.Update(c.access(), c.replica.locked().Tree(), &b.buffer[i])
-		c.sendVisible(b.buffer[i], b.shared)
+		c.sendVisible(b.buffer[i])
 	}
 	clear(b.buffer[:taken])
-	if len(b.shared) > sharedBlocksMax || b.weight.Load() == 0 {
-		clear(b.shared)
-	}
 	c.counters.Add(metric.WatchEvents, taken)
 }

@@ -18,7 +18,7 @@ func (b *barrierState) needed() bool { return b.wanted > b.requested && len(b.ar
 // stalled reads. It reports whether it did either.
 func (c *conn) requestBarrier() bool {
 	c.mu.Lock()
-	stalled := c.stalled && c.outSpace() > 0
+	stalled := c.resumable()
 	needed := c.barrier.needed() && !c.out.Closed()
 	if needed {
 		c.barrier.requested = c.barrier.wanted

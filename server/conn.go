@@ -66,6 +66,8 @@ type conn struct {
 	backpressured atomic.Bool // the reader is blocked, so heartbeats may be waiting unread
 	batchFull     atomic.Bool // like backpressured, for a write that is blocked in the proposer
 
+	timeoutMS atomic.Int64 // of the session; 0 during the handshake
+
 	// Owned by the reader.
 	frames        *wire.FrameReader
 	reservedFrame io.Reader // of a frame that has a reservation; see [conn.reserveFrame]
@@ -99,6 +101,7 @@ type conn struct {
 	withheld        []wire.Event           // hidden events whose one-shot watches must be rearmed
 	stalled         bool                   // queued reads are waiting for resume
 	reserved        bool                   // the first queued read has, or is waiting for, a reservation
+	respondsOnce    bool                   // see [conn.respondAndClose]
 	established     bool                   // the handshake succeeded
 	sawAllWrites    bool                   // each applied write got a response, and none applies after a reattach
 	unrestored      error                  // see [connWatches.restore]
@@ -226,9 +229,10 @@ func (c *conn) interrupt(code wire.Code, detail string) {
 	_ = c.socket.SetWriteDeadline(time.Now().Add(goodbyeTimeout))
 }
 
-// respondAndClose closes c after its only response.
+// respondAndClose closes c after its only response, which the client may read at its own pace.
 func (c *conn) respondAndClose(response []byte) {
 	c.mu.Lock()
+	c.respondsOnce = !c.out.Closed()
 	c.closeAfter(response)
 	c.mu.Unlock()
 	c.wakeWriter()

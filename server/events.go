@@ -2,40 +2,32 @@ package server
 
 import (
 	"github.com/coxswain-io/coxswain/internal/metric"
-	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Connections share the events of a change that has at least fanOutMin watchers. Beyond burstBytes
-// of output, they share all, because a private buffer grows by copying.
-const (
-	fanOutMin  = 8
-	burstBytes = 256 << 10
-)
-
-// event sends an event of a change that has the given number of watchers. It returns false if c was
-// already closing. The caller holds the state lock exclusively.
-func (c *conn) event(n watch.Notification, watchers int, shared outbox.Shared) bool {
+// event sends an event that was not postponed. It returns false if c was already closing. The caller
+// holds the state lock exclusively.
+func (c *conn) event(n watch.Notification) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.out.Closed() {
 		return false
 	}
-	if watchers < fanOutMin && c.out.Queued() < burstBytes {
-		shared = nil
-	}
-	c.sendVisible(n, shared)
+	c.sendVisible(n)
 	c.boundOut()
+	if !c.out.Closed() {
+		c.pauseIfFull()
+	}
 	return true
 }
 
 // sendVisible sends as much of an event as the client may see. No postponed event may precede it.
-// shared may be nil. The caller holds the state lock and c.mu.
-func (c *conn) sendVisible(n watch.Notification, shared outbox.Shared) {
+// The caller holds the state lock and c.mu.
+func (c *conn) sendVisible(n watch.Notification) {
 	if c.filterEvent(&n) {
-		c.out.Event(n.Event.Zxid, shared, func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
+		c.out.Event(n.Event.Zxid, func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
 	c.rearmWithheld()
 }

@@ -228,6 +228,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 
 // welcome sends the first frame. The caller holds c.mu.
 func (c *conn) welcome(w *wire.Welcome) {
+	c.timeoutMS.Store(w.TimeoutMS)
 	c.out.Reply(w.Zxid, func(out []byte) []byte { return c.protocol.appendWelcome(out, w) })
 }
 

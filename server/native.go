@@ -176,7 +176,7 @@ func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseF
 	mark := len(out)
 	out, code, complete = c.responder.Respond(out, native.View{
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
-		Capacity: c.outSpace(),
+		Capacity: c.eventWindow(),
 	}, req)
 	if c.unrestored != nil && c.redirectWatches() { // the response would end the watches
 		out = out[:mark]

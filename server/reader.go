@@ -18,6 +18,9 @@ const (
 	pendingMax      = 4096
 	pendingBytesMax = 4 << 20
 
+	// pongsMax is how many pongs may be unsent although the output is full.
+	pongsMax = 64
+
 	// Reads queued before a write are served in Apply, even if the client is not reading. A write
 	// therefore waits while both their number and their estimated response bytes exceed these
 	// limits.
@@ -110,10 +113,10 @@ func (c *conn) resetIdleTimeout() bool {
 }
 
 // canQueue reports whether c may accept another request. It may have only one while the server
-// is overloaded or its namespace has used up its memory. The caller holds c.mu.
+// is overloaded or its namespace has used up its memory. Unread output does not matter, because
+// heartbeats would wait behind the request. The caller holds c.mu.
 func (c *conn) canQueue() bool {
-	return c.queue.len()+c.out.HeldReplies() < pendingMax &&
-		c.queue.bytes < pendingBytesMax && c.outSpace() > 0 &&
+	return c.queue.len() < pendingMax && c.queue.bytes < pendingBytesMax &&
 		(c.queue.len() == 0 || !c.work.OneByOne() && c.holder.Fits(budget.Input, 0))
 }
 
@@ -196,11 +199,11 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 	return position
 }
 
-// handlePing responds ahead of any queued request: a pong only confirms the server's lease.
+// handlePing responds ahead of any queued request and most output: a pong only confirms the server's lease.
 func (c *conn) handlePing(xid wire.Xid) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.waitUntil(func() bool { return c.outSpace()+c.out.Held() > 0 }) {
+	if !c.waitUntil(func() bool { return c.out.Pongs() < pongsMax || c.outSpace() > 0 }) {
 		return false
 	}
 	c.out.Pong(c.replica.zxid(), func(out []byte, delivered znode.Zxid) []byte {
@@ -219,7 +222,7 @@ func (c *conn) handleRejected(p pending, code wire.Code, detail string) bool {
 		return false
 	}
 	p.bytes, p.rejection, p.subject = len(detail), &rejection{code: code, detail: detail}, c.subjectOf(c.request)
-	if c.queue.len() == 0 {
+	if c.queue.len() == 0 && c.outSpace() > 0 {
 		c.reject(p.xid, p.rejection, p.form)
 		c.meter.served(&c.caller, &p.subject, code)
 		c.wakeIfLarge()

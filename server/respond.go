@@ -28,7 +28,7 @@ func (c *conn) respondReady(othersWait bool) {
 			return
 		}
 		expensive := p.expensive()
-		if c.stalled = c.outSpace() <= 0 || expensive && othersWait; c.stalled || !c.reserveResponse(p.read) {
+		if c.stalled = !c.hasSpaceFor(p) || expensive && othersWait; c.stalled || !c.reserveResponse(p.read) {
 			return
 		}
 		if c.stalled = !c.respondFront(p) || expensive; c.stalled {
@@ -36,6 +36,18 @@ func (c *conn) respondReady(othersWait bool) {
 		}
 	}
 }
+
+// hasSpaceFor reports whether the output has space for the response to p, which may be nil. Missed
+// events are replayed a window at a time, like postponed ones. The caller holds c.mu.
+func (c *conn) hasSpaceFor(p *pending) bool {
+	if p != nil && p.read != nil && p.read.Kind == wire.AddWatches && c.out.Queued() >= c.eventWindow() {
+		return false
+	}
+	return c.outSpace() > 0
+}
+
+// resumable reports whether resume would serve a stalled read. The caller holds c.mu.
+func (c *conn) resumable() bool { return c.stalled && c.hasSpaceFor(c.queue.front()) }
 
 // respondBeforeWrite serves all reads ahead of the write that Apply is about to execute. They need
 // no barrier, because the write was proposed after they arrived. None is a watch replay: see

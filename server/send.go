@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -25,9 +26,8 @@ const (
 )
 
 const (
-	// A client must read writeStepBytes within writeTimeout, or the final output within
-	// goodbyeTimeout.
-	writeStepBytes = 256 << 10
+	// A client must read the next chunk of output within writeTimeout: see [conn.writeOpen]. Once its
+	// connection is closing, it may make the writer wait for goodbyeTimeout in all.
 	writeTimeout   = 10 * time.Second
 	goodbyeTimeout = time.Second
 
@@ -42,6 +42,8 @@ const (
 type sender struct {
 	raw     syscall.RawConn // nil: only the writer sends
 	attempt func(fd uintptr) bool
+
+	closingWait time.Duration // owned by the writer: see [conn.writeClosing]
 
 	// Owned by the goroutine that has taken frames from the outbox.
 	sending []byte
@@ -107,6 +109,7 @@ func (c *conn) beginSend() *outbox.Frames {
 	frames := c.out.Take()
 	if frames != nil {
 		c.capacity.Broadcast()
+		c.requestTurn()
 	}
 	return frames
 }
@@ -164,7 +167,7 @@ func (c *conn) writeLoop() {
 		c.mu.Lock()
 		c.settle()
 		frames := c.beginSend()
-		closing := c.out.Closed()
+		closing := c.out.Closed() && !c.respondsOnce
 		c.mu.Unlock()
 		var err error
 		if frames != nil {
@@ -183,7 +186,7 @@ func (c *conn) writeLoop() {
 			c.closeLocked()
 		}
 		over := err != nil || c.out.Finished() && c.out.Empty()
-		resumable := c.stalled && c.outSpace() > 0 || c.reserved
+		resumable := c.resumable() || c.reserved
 		c.mu.Unlock()
 		if over {
 			return // closing the socket interrupts the reader
@@ -193,7 +196,7 @@ func (c *conn) writeLoop() {
 		}
 		c.mu.Lock()
 		// The budget signals a reservation, and a turn signals held replies.
-		more := !c.out.Empty() && (frames != nil || resumable) || c.stalled && c.outSpace() > 0 || resumable && c.out.Finished()
+		more := !c.out.Empty() && (frames != nil || resumable) || c.resumable() || resumable && c.out.Finished()
 		c.mu.Unlock()
 		if more {
 			c.wakeWriter()
@@ -220,27 +223,56 @@ func (c *conn) sendAll(frames *outbox.Frames, closing bool) (err error) {
 	if sent == size {
 		return nil
 	}
-	_, rest := outbox.Cut(frames.Pieces(), sent)
-	defer c.socket.SetWriteDeadline(time.Time{}) // an expired deadline would fail the next try
 	defer c.holder.Unblock(budget.Output)
-	if closing {
-		_ = c.socket.SetWriteDeadline(time.Now().Add(goodbyeTimeout))
-	}
-	for step := 0; len(rest) > 0 && err == nil; step++ {
+	for _, rest := outbox.Cut(frames.Pieces(), sent); len(rest) > 0 && err == nil; {
 		if size >= budget.PacedBytes && !closing {
 			c.holder.Pace()
-		}
-		if !closing && step%(writeStepBytes/budget.ProgressBytes) == 0 {
-			_ = c.socket.SetWriteDeadline(time.Now().Add(writeTimeout))
-		}
-		if c.holder.Evicted() { // the deadline that evict has set may have been replaced
-			return os.ErrDeadlineExceeded
 		}
 		var next net.Buffers
 		next, rest = outbox.Cut(rest, budget.ProgressBytes)
 		c.holder.Block(budget.Output)
-		_, err = next.WriteTo(c.socket)
+		if closing {
+			err = c.writeClosing(next)
+		} else {
+			err = c.writeOpen(next)
+		}
 	}
+	return err
+}
+
+// writeOpen lets a client read nothing for as long as its session would survive a pause, since its
+// events wait in the backlog. It gives up after writeTimeout if the reader is blocked, which keeps the
+// session from expiring.
+func (c *conn) writeOpen(data net.Buffers) error {
+	var returned atomic.Bool
+	var check func()
+	began := time.Now()
+	check = func() {
+		switch {
+		case returned.Load():
+		case c.backpressured.Load() || c.done.Load() || time.Since(began).Milliseconds() >= c.timeoutMS.Load():
+			_ = c.socket.SetWriteDeadline(time.Now())
+		default:
+			time.AfterFunc(time.Second, check)
+		}
+	}
+	timer := time.AfterFunc(writeTimeout, check)
+	_, err := data.WriteTo(c.socket)
+	returned.Store(true)
+	timer.Stop()
+	return err
+}
+
+// writeClosing waits for what is left of goodbyeTimeout.
+func (c *conn) writeClosing(data net.Buffers) error {
+	began := time.Now()
+	_ = c.socket.SetWriteDeadline(began.Add(goodbyeTimeout - c.send.closingWait))
+	defer c.socket.SetWriteDeadline(time.Time{}) // an expired deadline would fail the next try
+	if c.holder.Evicted() {                      // the deadline that evict has set was just replaced
+		return os.ErrDeadlineExceeded
+	}
+	_, err := data.WriteTo(c.socket)
+	c.send.closingWait += time.Since(began)
 	return err
 }
 

@@ -43,14 +43,14 @@ func newServer(e *env, ports *listeners) *Server {
 	s := &Server{ports: ports, zookeeper: newZooKeeperPort(ports)}
 	s.backend = backend{
 		env: e, cluster: s, raft: new(raftLog), lease: new(lease), proposer: proposer.New[waiter](),
-		conns: newConnections(e), watches: newWatchTable(e.limits.Load()), meter: newMeter(e),
+		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
 		scheduler: tenant.NewScheduler(measure.Now),
 	}
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})
 	s.audit = &auditor{env: e, conns: s.conns}
 	s.replica = newReplica(e, applyTargets{
 		proposer: s.proposer, conns: s.conns, watches: s.watches, lease: s.lease, auth: auth, audit: s.audit, meter: s.meter,
-		scheduler: s.scheduler, memoryTight: func() bool { return s.resources.memoryTight() },
+		scheduler: s.scheduler,
 	})
 	s.freshness = newFreshness(e, s.raft, s.replica, s.proposer)
 	s.logins = &loginPolicy{env: e, auth: auth, audit: s.audit, replica: s.replica, freshness: s.freshness}

@@ -38,11 +38,11 @@ type watchTable struct {
 	redirects redirects
 }
 
-func newWatchTable(l *limits) *watchTable {
+func newWatchTable(l *limits, pool *budget.Pool) *watchTable {
 	table := watch.NewTable[*caller]()
 	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*caller).watchGroup
 	table.Charge = (*caller).chargeWatches
-	return &watchTable{table: table, backlog: newBacklog(), leaving: map[*caller]*watch.Leaving[*caller]{}}
+	return &watchTable{table: table, backlog: newBacklog(pool), leaving: map[*caller]*watch.Leaving[*caller]{}}
 }
 
 // with calls f with the table locked. f must take no other lock.

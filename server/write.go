@@ -81,7 +81,8 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 // canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The
 // caller holds c.mu.
 func (c *conn) canQueueWrite() bool {
-	return c.canQueue() && c.queue.replays == 0 && (c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax) &&
+	return c.canQueue() && c.outSpace() > 0 && c.queue.replays == 0 &&
+		(c.queue.reads <= readsBeforeWriteMax || c.queue.replies <= repliesBeforeWriteMax) &&
 		(c.queue.replies < outKeepBytes || c.holder.Fits(budget.Output, c.queue.replies-c.queue.promised))
 }
 

@@ -240,7 +240,7 @@ func (c *zookeeperConn) appendReadResult(out []byte, req *wire.Request, form res
 		out = c.appendUnserved(out, req)
 		return out, zookeeper.FailureIn(out[mark:]), true
 	}
-	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), c.outSpace()
+	v.State, v.Session, v.Caller, v.Identity, v.Room = st.State, c.id, c.access(), c.principal.Who(), c.eventWindow()
 	out, next := c.client.Answer(out, v, req, form.zookeeper)
 	switch {
 	case next == zookeeper.Close && isSetWatches(req):

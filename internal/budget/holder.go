@@ -96,6 +96,10 @@ func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.u
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
+// Roomy reports whether h's account could double its Output. Buffers that merely save time should
+// stay small otherwise, because at the limit slow clients are evicted.
+func (h *Holder) Roomy() bool { return h.Fits(Output, int(h.account.Load().held[Output].Load())) }
+
 // Queue sets h's Input to n bytes, for a request that waits outside the budget, unless that would exceed
 // the Input limit or get queued responses evicted. It reports whether it did.
 func (h *Holder) Queue(n int) (queued bool) {

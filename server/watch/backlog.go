@@ -26,6 +26,7 @@ type Backlog[W comparable] struct {
 	turns   []W // the watchers whose position is listed
 	paused  int // watchers
 	weight  int
+	bytes   int
 }
 
 // position is the state of a watcher that is behind or paused, or was so recently.
@@ -36,10 +37,12 @@ type position[W comparable] struct {
 
 // eventQueue is the linked list of one audience's events. Only cursors refer to the older ones.
 type eventQueue[W comparable] struct {
-	audience *audience[W]
-	last     *queuedEvent
-	behind   int                   // watches that have a cursor
-	current  []*persistentWatch[W] // the others
+	audience  *audience[W]
+	last      *queuedEvent
+	total     int                   // bytes of all events that were added
+	wantsNode bool                  // a watch has asked for the stat or data
+	behind    int                   // watches that have a cursor
+	current   []*persistentWatch[W] // the others
 }
 
 type queuedEvent struct {
@@ -48,18 +51,41 @@ type queuedEvent struct {
 	number uint64 // see Notification.Change
 	change znode.Change
 	next   *queuedEvent
+
+	offset  int // its queue's total before it
+	readers int // cursors that have yet to pass it
 }
 
-// weight counts an event that retains large values as several.
-func (e *queuedEvent) weight() int {
-	bytes := notificationBytes
-	for _, n := range [...]*znode.Node{e.change.Old, e.change.New} {
-		if n != nil {
-			bytes += len(n.Data())
-		}
+// trim drops the nodes that e's notifications do not need, which could otherwise retain large
+// values for as long as a slow watcher takes.
+func (e *queuedEvent) trim(wantsNode bool) {
+	c := &e.change
+	n := subject(c)
+	switch {
+	case e.kind == wire.EventChildrenChanged:
+		n = nil
+	case n != nil && (!wantsNode || c.New == nil):
+		n = n.Outline()
 	}
-	return bytes / notificationBytes
+	if c.New == nil {
+		*c = znode.Change{Type: c.Type, Path: c.Path, Old: n}
+	} else {
+		*c = znode.Change{Type: c.Type, Path: c.Path, New: n}
+	}
 }
+
+func (e *queuedEvent) dataBytes() int {
+	if n := e.change.New; n != nil {
+		return len(n.Data())
+	}
+	return 0
+}
+
+// bytes estimates the memory that a trimmed event retains.
+func (e *queuedEvent) bytes() int { return postponedBytes + len(e.change.Path) + e.dataBytes() }
+
+// weight counts an event that retains a large value as several.
+func (e *queuedEvent) weight() int { return 1 + e.dataBytes()/notificationBytes }
 
 // oneShot returns the notification for a one-shot watch.
 func (e *queuedEvent) oneShot() Notification {
@@ -139,10 +165,15 @@ func (b *Backlog[W]) add(a *audience[W], e *queuedEvent) {
 		if !s.removed {
 			b.push(s.w, cursor[W]{s, q, e})
 			q.behind++
+			q.wantsNode = q.wantsNode || s.spec.Options != 0
 		}
 	}
+	e.trim(q.wantsNode)
+	e.offset, e.readers = q.total, q.behind
 	q.last, q.current = e, nil
+	q.total += e.bytes()
 	b.weight += q.behind * e.weight()
+	b.bytes += e.bytes()
 }
 
 // addOneShot postpones e for a one-shot watch of w.
@@ -213,6 +244,30 @@ func (b *Backlog[W]) join(a *audience[W], s *persistentWatch[W]) {
 // Weight returns the number of undelivered events, where 64 bytes of node data count as another one.
 func (b *Backlog[W]) Weight() int { return b.weight }
 
+// Bytes estimates the memory of the persistent watches' events. Those of one-shot watches take about as
+// much as the watches, which are still charged.
+func (b *Backlog[W]) Bytes() int { return b.bytes }
+
+// Laggards returns the watchers that must take events for Bytes to shrink by n: the one that is furthest
+// behind, and those that are less than n bytes ahead of it. Their order is unspecified.
+func (b *Backlog[W]) Laggards(n int) (laggards []W) {
+	lags, furthest := make(map[W]int, len(b.cursors)), 0
+	for w, p := range b.cursors {
+		for _, c := range p.cursors {
+			if c.queue != nil {
+				lags[w] += c.queue.total - c.event.offset
+			}
+		}
+		furthest = max(furthest, lags[w])
+	}
+	for w, lag := range lags {
+		if lag > furthest-n {
+			laggards = append(laggards, w)
+		}
+	}
+	return laggards
+}
+
 // Oldest returns the zxid of w's next event, or false if there is none.
 func (b *Backlog[W]) Oldest(w W) (znode.Zxid, bool) {
 	if !b.behind(w) {
@@ -270,6 +325,12 @@ func (t *Table[W]) Take(w W, buffer []Notification) (n int, more bool) {
 func (b *Backlog[W]) advance(h *cursors[W]) {
 	c := &(*h)[0]
 	b.weight -= c.event.weight()
+	if c.queue != nil {
+		c.event.readers--
+		if c.event.readers == 0 {
+			b.bytes -= c.event.bytes()
+		}
+	}
 	if c.event.next != nil {
 		c.event = c.event.next
 		heap.Fix(h, 0)

@@ -86,7 +86,7 @@ func TestBacklogModel(t *testing.T) {
 		if late.Len() != prompt.Len() {
 			t.Fatalf("seed %d: %d watches remain, want %d", seed, late.Len(), prompt.Len())
 		}
-		if b := &late.Backlog; b.Weight()+len(b.queues)+len(b.cursors)+b.paused != 0 {
+		if b := &late.Backlog; b.Weight()+b.Bytes()+len(b.queues)+len(b.cursors)+b.paused != 0 {
 			t.Fatalf("seed %d: the backlog leaks %+v", seed, b)
 		}
 	}

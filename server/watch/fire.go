@@ -70,6 +70,7 @@ func (t *Table[W]) fire(kind wire.WatchKind, at *pathWatches[W], e queuedEvent, 
 		case !duplicate:
 			if postponed == nil {
 				postponed = new(e)
+				postponed.trim(false)
 			}
 			t.Backlog.addOneShot(w, postponed)
 		}

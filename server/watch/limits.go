@@ -37,6 +37,9 @@ const (
 	watcherSetBytes = 272 // the one-shot watchers of one path and kind
 	persistentBytes = 192
 
+	// postponedBytes is the memory of a postponed event and its node, without the path and data.
+	postponedBytes = 224
+
 	// notificationBytes estimates the size of an event without its path and data, in bytes.
 	notificationBytes = 64
 

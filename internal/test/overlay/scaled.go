@@ -13,7 +13,12 @@ const KeyRetention = 6 * time.Second
 func scaled() []Replacement {
 	return []Replacement{
 		scale("server/backlog.go", "backlogWeightMax", 4),
+		scale("server/backlog.go", "backlogBytesMin", 2<<10),
+		scale("server/backlog.go", "backlogBytesMax", 2<<10),
+		scale("server/backlog.go", "eventWindowBytes", 100),
+		scale("server/backlog.go", "eventWindowTightBytes", 50),
 		scale("server/backlog.go", "promptEventsMax", 1),
+		scale("server/internal/outbox/frames.go", "ChunkBytes", 60),
 		scale("server/backlog.go", "turnEvents", 1),
 		scale("internal/etcd/port/watch.go", "progressEvery", int64(400*time.Millisecond)),
 		scale("internal/mirror/mirror.go", "retryPause", int64(200*time.Millisecond)), // it follows each replicateDeletesMax

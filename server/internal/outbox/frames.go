@@ -5,9 +5,18 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 const (
+	// ChunkBytes is the size from which further frames begin a new chunk.
+	ChunkBytes = 16 << 10
+
+	// A chunk that reaches pooledFromBytes moves to a pooled buffer, which also fits its last frame
+	// unless that is large.
+	pooledFromBytes  = 4 << 10
+	chunkBufferBytes = ChunkBytes + 4<<10
+
 	// KeepBytes is the largest buffer that is worth keeping for an idle connection.
 	KeepBytes = 16 << 10
 
@@ -16,6 +25,9 @@ const (
 
 	// spliceOverheadBytes is the memory of a splice and its pin.
 	spliceOverheadBytes = 96
+
+	// heldOverheadBytes is the memory of a held reply besides its frames.
+	heldOverheadBytes = 128
 
 	// Lists of at least LongListEntries use a pooled buffer, which fits a page, its frame and a
 	// last entry of 4 KiB.
@@ -29,15 +41,15 @@ type Frames struct {
 	splices []splice
 	spliced int // their total size
 	sent    int // bytes at the start
+
+	pongs     int
+	delivered znode.Zxid // a client that has read these frames has all events up to this one
 }
 
 // splice is immutable data that is sent at an offset of [Frames].data without being copied into it.
 type splice struct {
 	at   int
 	data []byte
-
-	block *eventBlock // contains data, unless it is a value
-	start int         // of data in block
 }
 
 // Len returns the number of unsent bytes.
@@ -125,19 +137,27 @@ func (o *Outbox) encode(f *Frames, encode Encoder) int {
 
 // last returns the end of the queue, for appending.
 func (o *Outbox) last() *Frames {
-	if len(o.queue) == 0 {
+	if n := len(o.queue); n == 0 || o.queue[n-1].Len() >= ChunkBytes {
 		o.queue = append(o.queue, o.newFrames())
 	}
-	return o.queue[len(o.queue)-1]
+	f := o.queue[len(o.queue)-1]
+	if len(f.data) >= pooledFromBytes && cap(f.data) < ChunkBytes {
+		o.footprint -= f.footprint()
+		f.data = append(chunkBuffers.Get().(*[chunkBufferBytes]byte)[:0], f.data...)
+		o.footprint += f.footprint()
+	}
+	return f
 }
 
+// newFrames returns an empty chunk for the end of the queue.
 func (o *Outbox) newFrames() *Frames {
 	n := len(o.spares)
 	if n == 0 {
-		return new(Frames)
+		return &Frames{delivered: o.announced}
 	}
 	f := o.spares[n-1]
 	o.spares = slices.Delete(o.spares, n-1, n)
+	f.delivered = o.announced
 	return f
 }
 
@@ -145,13 +165,12 @@ func (o *Outbox) newFrames() *Frames {
 func (o *Outbox) free(f *Frames) {
 	o.footprint -= f.footprint()
 	for _, s := range f.splices {
-		if s.block != nil {
-			o.holder.Unpin(s.block.events[:eventBlockBytes])
-		} else {
-			o.holder.Unpin(s.data)
-		}
+		o.holder.Unpin(s.data)
 	}
-	if size := cap(f.data); size >= pageBufferBytes && size <= 2*pageBufferBytes {
+	switch size := cap(f.data); {
+	case size == chunkBufferBytes:
+		chunkBuffers.Put((*[chunkBufferBytes]byte)(f.data[:size]))
+	case size >= pageBufferBytes && size <= 2*pageBufferBytes:
 		pageBuffers.Put(new(f.data))
 	}
 }
@@ -196,6 +215,8 @@ func (o *Outbox) Done(sent, keepBytes int) {
 func (o *Outbox) Empty() bool {
 	return o.taken == nil && len(o.queue) == 0 && (o.goodbye == nil || len(o.held) > 0)
 }
+
+var chunkBuffers = sync.Pool{New: func() any { return new([chunkBufferBytes]byte) }}
 
 // pageBuffers pools list buffers, which are too large to retain per connection.
 var pageBuffers = sync.Pool{New: func() any {

@@ -8,9 +8,14 @@
 //
 //   - An event precedes every reply that reflects it (W-9). A reply is held until the postponed
 //     events up to its zxid are queued, and precedes later events.
-//   - Replies keep their order. Pongs do not wait for them.
+//   - Replies keep their order, and so do pongs.
 //   - The zxid that a pong or rejection carries is never ahead of the events before it.
 //   - The goodbye follows every reply.
+//
+// # Heartbeats
+//
+// The queue consists of chunks of about [ChunkBytes], which end between frames. A pong joins the first
+// chunk, so it waits for that and for the one that is being sent, however much output follows.
 //
 // # Concurrency
 //
@@ -32,8 +37,8 @@ const None znode.Zxid = math.MaxUint64
 type Postponed interface {
 	// Oldest returns the zxid of the first event, or [None].
 	Oldest() znode.Zxid
-	// Deliver passes some of the first events to [Outbox.Event].
-	Deliver()
+	// Deliver passes the first events to [Outbox.Event], up to about the given size.
+	Deliver(bytes int)
 }
 
 // An Encoder appends whole frames to out. Of the outbox's methods, it may call only Splice, Close
@@ -58,6 +63,7 @@ type Outbox struct {
 	heldBytes   int
 	footprint   int
 	replied     znode.Zxid // of the latest reply
+	announced   znode.Zxid // of the latest reply or pong that has reached the queue
 	splices     []splice   // of the running encoder
 	closed      bool
 	goodbye     []byte // nil once it is queued
@@ -75,40 +81,42 @@ func New(postponed Postponed, holder *budget.Holder) *Outbox {
 }
 
 // Event appends an event of transaction zxid that no postponed event precedes.
-func (o *Outbox) Event(zxid znode.Zxid, shared Shared, encode Encoder) {
+func (o *Outbox) Event(zxid znode.Zxid, encode Encoder) {
 	o.release(zxid)
-	if o.Finished() {
-		return
-	}
-	f := o.last()
-	mark := len(f.data)
-	o.queuedBytes += o.encode(f, encode)
-	if shared != nil {
-		o.footprint -= f.footprint()
-		shared.share(f, mark, o.holder)
-		o.footprint += f.footprint()
+	if !o.Finished() {
+		o.queuedBytes += o.encode(o.last(), encode)
 	}
 }
 
 // Reply appends a response that reflects the state at zxid.
 func (o *Outbox) Reply(zxid znode.Zxid, encode Encoder) {
-	o.Follow(zxid, encode)
+	o.follow(zxid, zxid, encode)
 	o.replied = max(o.replied, zxid)
 }
 
 // Follow appends frames after all replies and the postponed events up to zxid. Unlike a reply, they
 // do not tell the client that it has all events of that transaction.
-func (o *Outbox) Follow(zxid znode.Zxid, encode Encoder) {
+func (o *Outbox) Follow(zxid znode.Zxid, encode Encoder) { o.follow(zxid, 0, encode) }
+
+// follow is like Follow for frames that tell the client that it has all events up to delivered.
+func (o *Outbox) follow(zxid, delivered znode.Zxid, encode Encoder) {
 	if o.closed {
 		return
 	}
 	if len(o.held) == 0 && o.postponed.Oldest() > zxid {
 		o.queuedBytes += o.encode(o.last(), encode)
+		o.announce(delivered)
 		return
 	}
-	f := new(Frames)
+	f := &Frames{delivered: delivered}
 	o.heldBytes += o.encode(f, encode)
 	o.held = append(o.held, held{zxid, f})
+}
+
+// announce records that the end of the queue tells the client that it has all events up to zxid.
+func (o *Outbox) announce(zxid znode.Zxid) {
+	o.announced = max(o.announced, zxid)
+	o.queue[len(o.queue)-1].delivered = o.announced
 }
 
 // Reject appends a response that does not depend on the state. All events up to zxid applied must
@@ -123,8 +131,23 @@ func (o *Outbox) Pong(applied znode.Zxid, encode ZxidEncoder) {
 	if o.closed {
 		return
 	}
-	delivered := o.delivered(applied)
-	o.queuedBytes += o.encode(o.last(), func(out []byte) []byte { return encode(out, delivered) })
+	if len(o.queue) == 0 {
+		o.queue = append(o.queue, o.newFrames())
+	}
+	if len(o.queue) == 1 { // it overtakes no queued event
+		o.announce(o.delivered(applied))
+	}
+	first := o.queue[0]
+	first.pongs++
+	o.queuedBytes += o.encode(first, func(out []byte) []byte { return encode(out, first.delivered) })
+}
+
+// Pongs returns the number of pongs that have not been taken.
+func (o *Outbox) Pongs() int {
+	if len(o.queue) == 0 {
+		return 0
+	}
+	return o.queue[0].pongs
 }
 
 // delivered returns the latest zxid whose events have all been queued.
@@ -132,9 +155,9 @@ func (o *Outbox) delivered(applied znode.Zxid) znode.Zxid {
 	return min(applied, o.postponed.Oldest()-1)
 }
 
-// Turn queues some postponed events, and the replies that were waiting for them.
-func (o *Outbox) Turn() {
-	o.postponed.Deliver()
+// Turn queues postponed events up to about the given size, and the replies that were waiting for them.
+func (o *Outbox) Turn(bytes int) {
+	o.postponed.Deliver(bytes)
 	if len(o.held) > 0 {
 		o.release(o.postponed.Oldest())
 	}
@@ -149,10 +172,15 @@ func (o *Outbox) release(next znode.Zxid) {
 		o.heldBytes -= f.Len()
 		o.queuedBytes += f.Len()
 
-		last := o.last()
-		o.footprint -= f.footprint() + last.footprint()
-		last.append(f)
-		o.footprint += last.footprint()
+		if f.Len() >= ChunkBytes {
+			o.queue = append(o.queue, f)
+		} else {
+			last := o.last()
+			o.footprint -= f.footprint() + last.footprint()
+			last.append(f)
+			o.footprint += last.footprint()
+		}
+		o.announce(f.delivered)
 	}
 }
 
@@ -202,4 +230,4 @@ func (o *Outbox) Held() int { return o.heldBytes }
 func (o *Outbox) HeldReplies() int { return len(o.held) }
 
 // Footprint returns the memory of all output, except the spliced values.
-func (o *Outbox) Footprint() int { return o.footprint }
+func (o *Outbox) Footprint() int { return o.footprint + len(o.held)*heldOverheadBytes }

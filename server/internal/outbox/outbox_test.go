@@ -36,12 +36,12 @@ func (m *model) Oldest() znode.Zxid {
 	return m.postponed[0].zxid
 }
 
-func (m *model) Deliver() {
-	n := min(m.rng.IntN(5), len(m.postponed))
+func (m *model) Deliver(n int) {
+	n = min(n, len(m.postponed))
 	events := m.postponed[:n]
 	m.postponed = m.postponed[n:]
 	for _, e := range events {
-		m.Event(e.zxid, Shared{}, func(out []byte) []byte { return m.append(out, e) })
+		m.Event(e.zxid, func(out []byte) []byte { return m.append(out, e) })
 	}
 }
 
@@ -75,7 +75,7 @@ func (m *model) transact() {
 		if len(m.postponed) > 0 || m.rng.IntN(8) == 0 {
 			m.postponed = append(m.postponed, e)
 		} else {
-			m.Event(e.zxid, nil, func(out []byte) []byte { return m.append(out, e) })
+			m.Event(e.zxid, func(out []byte) []byte { return m.append(out, e) })
 		}
 	}
 }
@@ -111,8 +111,8 @@ func (m *model) step() {
 	case roll < 11:
 		m.Pong(m.zxid, m.encoder("pong"))
 	case roll < 16:
-		m.Turn()
-	default:
+		m.Turn(m.rng.IntN(5))
+	case m.closed || m.zxid%16 < 8: // otherwise the client pauses
 		m.send()
 	}
 }
@@ -142,9 +142,7 @@ func (m *model) check() error {
 		if f.kind == "pong" && f.zxid < claimed {
 			return fmt.Errorf("%v goes back from %v", f, claimed)
 		}
-		if f.kind == "reply" {
-			claimed = f.zxid
-		}
+		claimed = max(claimed, f.zxid)
 	}
 	for _, kind := range []string{"reply", "pong", "goodbye"} {
 		if got[kind] != len(m.made[kind]) {
@@ -218,5 +216,25 @@ func TestEncoderThatPanicsLeavesNoOutput(t *testing.T) {
 	m.send()
 	if string(m.received) != "whole" {
 		t.Errorf("got %q", m.received)
+	}
+}
+
+func TestPongOvertakesAllButTwoChunks(t *testing.T) {
+	var pool budget.Pool
+	m := behind(&pool)
+	m.Turn(1)
+	for range 500 {
+		m.zxid++
+		m.Reply(m.zxid, func(out []byte) []byte { return m.encoder("reply")(out, m.zxid) })
+	}
+	m.Take()
+	m.Done(1, KeepBytes)
+	m.Pong(m.zxid, m.encoder("pong"))
+	for !m.Empty() {
+		m.send()
+	}
+	const frameMax = 6000
+	if at := bytes.Index(m.received, []byte("pong")); at < 0 || at > 2*(ChunkBytes+frameMax) {
+		t.Errorf("the pong follows %d of %d bytes", at, len(m.received))
 	}
 }
