@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/server/internal/connlimit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -62,8 +63,8 @@ func TestTheSilentMakeRoom(t *testing.T) {
 		if got, want := s.counters[metric.HandshakesOusted].Load(), uint64(3*places); got != want {
 			t.Errorf("%d were evicted, want %d", got, want)
 		}
-		if s.conns.mu.Lock(); s.conns.evicted != 0 || s.conns.awaitingHello.Len() != 0 {
-			t.Errorf("%d evicted and %d silent ones are left", s.conns.evicted, s.conns.awaitingHello.Len())
+		if s.conns.mu.Lock(); s.conns.slots.Len(connlimit.Evicted) != 0 || s.conns.slots.Len(connlimit.Handshaking) != 0 {
+			t.Errorf("%d evicted and %d silent ones are left", s.conns.slots.Len(connlimit.Evicted), s.conns.slots.Len(connlimit.Handshaking))
 		}
 		s.conns.mu.Unlock()
 		honest[0].socket.Close()

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"container/list"
 	"fmt"
 	"maps"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/connlimit"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -22,52 +22,35 @@ const (
 	// helloTimeout is how long a client may take to send its whole Hello.
 	helloTimeout = 5 * time.Second
 
-	// evictedMax limits the file descriptors that clients hold beyond the connection limit.
-	evictedMax = 64
-
-	// excessMax limits the excess connections, and how far returning clients may exceed a limit.
-	excessMax = 32
-
 	drainingDetail  = "the server is shutting down; try another server"
 	evictedDetail   = "evicted at the connection limit before the handshake; retry or try another server"
 	unauditedDetail = "the audit log cannot be written and --audit-required is set; try another server"
 )
 
-// connections is the registry of client connections. It enforces the connection limits.
-//
-// A limit must not cost a lock, so it makes room for returning clients: sessions that were last
-// attached to this server, and etcd clients at an address that renews leases here. A native or
-// ZooKeeper connection that arrives at a limit is held as excess until its Hello shows which it is.
-// A session then takes the place of its previous connection, which may be half-open. If it has none,
-// or for etcd, where that connection is unknown, the limits are raised by [withMargin].
+// connections is the registry of client connections. It enforces the connection limits, whose rules are
+// in package connlimit. Returning clients are sessions that were last attached to this server, and etcd
+// clients at an address that renews leases here.
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable
 
-	mu            sync.Mutex
-	entries       map[endpoint]*connEntry
-	bySession     map[session.ID]*conn
-	byAddr        overload.Tally[netip.Addr]
-	byUser        overload.Tally[string]
-	renewing      map[netip.Addr]int // etcd connections that have renewed a lease, open or just closed
-	awaitingHello list.List          // of endpoint, oldest first
-	undecided     list.List          // likewise, for excess connections
-	accepted      uint64
-	evicted       int    // evicted connections that are still registered
-	excess        int    // likewise
-	starting      string // what the first start is waiting for, if anything
-	draining      bool
+	mu        sync.Mutex
+	entries   map[endpoint]*connEntry
+	bySession map[session.ID]*conn
+	slots     connlimit.Table[endpoint]
+	byUser    overload.Tally[string]
+	renewing  map[netip.Addr]int // etcd connections that have renewed a lease, open or just closed
+	accepted  uint64
+	starting  string // what the first start is waiting for, if anything
+	draining  bool
 }
 
 // connEntry is the registry's record of one connection.
 type connEntry struct {
-	number   uint64        // in accept order
-	awaiting *list.Element // in awaitingHello or undecided until removed; removal is idempotent
-	evicted  bool
-	excess   bool       // not yet counted against the server's or its address's limit
-	addr     netip.Addr // zero for loopback, which all local programs share
-	user     string
-	session  session.ID
+	slot    connlimit.Slot[endpoint]
+	number  uint64 // in accept order
+	user    string
+	session session.ID
 }
 
 func newConnections(e *env) *connections {
@@ -86,40 +69,19 @@ func (cs *connections) register(c endpoint) *rejection {
 	case cs.unaudited.Load():
 		return &rejection{code: wire.CodeBusy, detail: unauditedDetail}
 	}
-	// A connection is charged when its Hello shows what it is for. Until then it uses free memory.
-	awaiting, spare := cs.awaitingHello.Len(), cs.hasSpareDescriptor()
-	noMemory := awaiting >= evictedMax && int64(awaiting)*handshakeBytes > cs.budget.Free()
-	if noMemory && !spare {
-		return cs.busy("memory", "no memory for another connection (--memory-limit)")
-	}
 	from := remoteAddr(c.netConn().RemoteAddr())
-	e := &connEntry{awaiting: new(list.Element)}
-	if !from.IsLoopback() {
-		e.addr = from
+	e := &connEntry{slot: connlimit.Slot[endpoint]{Conn: c}}
+	if !from.IsLoopback() { // which all local programs share
+		e.slot.Addr = from
 	}
-	// At a limit, a socket waits as excess if it can, rather than evict another handshake at once.
-	_, sendsHello := c.(*conn)
-	limit, reason := cs.admit(e, false, spare && (!sendsHello || cs.excess >= excessMax-1))
-	switch {
-	case limit == "":
-		if noMemory && cs.awaitingHello.Len() == awaiting {
-			cs.evict(&cs.awaitingHello, awaiting/2)
-		}
-		e.awaiting = cs.awaitingHello.PushBack(c)
-	case cs.excess >= excessMax || !spare:
-		return cs.busy(limit, reason)
-	case sendsHello:
-		e.excess = true
-		cs.excess++
-		if cs.excess == excessMax { // keep a slot free, or idle sockets would lock sessions out
-			cs.evict(&cs.undecided, cs.undecided.Len()/2)
-		}
-		e.awaiting = cs.undecided.PushBack(c)
-	default:
-		limit, reason = cs.admit(e, cs.renewing[from] > 0, true)
-		if limit != "" {
-			return cs.busy(limit, reason)
-		}
+	var d connlimit.Decision[endpoint]
+	if _, sendsHello := c.(*conn); sendsHello {
+		d = cs.slots.Arrive(&e.slot, cs.slotLimits())
+	} else {
+		d = cs.slots.ArriveAs(&e.slot, classOf(cs.renewing[from] > 0), cs.slotLimits())
+	}
+	if r := cs.carryOut(d, e); r != nil {
+		return r
 	}
 	_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout)) // under mu, so it cannot undo an eviction
 	cs.accepted++
@@ -128,64 +90,67 @@ func (cs *connections) register(c endpoint) *rejection {
 	return nil
 }
 
-// admit counts e against its address's limit, or names the limit that it would exceed. At the server's
-// limit it may evict the oldest connection that has sent no Hello, so that idle sockets cannot lock
-// clients out. The caller holds cs.mu.
-func (cs *connections) admit(e *connEntry, returning, mayEvict bool) (limit, reason string) {
-	if overloaded := cs.work.Crowded(); overloaded != "" && !returning {
-		return "requests", overloaded
-	}
-	limits := cs.limits.Load()
-	if n, ok := cs.byAddr.Add(e.addr, withMargin(limits.ConnectionsPerAddressMax, returning)); !ok {
-		return "connections_per_address", fmt.Sprintf("the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
-			n, e.addr, limits.ConnectionsPerAddressMax)
-	}
-	if cs.admitted() >= withMargin(limits.ConnectionsMax, returning) && (!mayEvict || !cs.evict(&cs.awaitingHello, 0)) {
-		cs.byAddr.Remove(e.addr)
-		return "connections", fmt.Sprintf("connection limit (%d) reached", limits.ConnectionsMax)
-	}
-	return "", ""
-}
-
-// withMargin returns the limit for a client. For a returning one it is higher, but at most twice as high.
-func withMargin(limit int, returning bool) int {
+func classOf(returning bool) connlimit.Class {
 	if returning {
-		return limit + min(limit, excessMax)
+		return connlimit.Returning
 	}
-	return limit
+	return connlimit.New
 }
 
-// admitted returns the connections that count against the server's limit. The caller holds cs.mu.
-func (cs *connections) admitted() int { return len(cs.entries) - cs.evicted - cs.excess }
-
-// hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections that
-// exceed the margin too were admitted under a higher limit. The caller holds cs.mu.
-func (cs *connections) hasSpareDescriptor() bool {
-	inMargin := min(max(cs.admitted()-cs.limits.Load().ConnectionsMax, 0), excessMax)
-	return cs.evicted+cs.excess+inMargin < evictedMax
+func (cs *connections) slotLimits() connlimit.Limits {
+	limits := cs.limits.Load()
+	return connlimit.Limits{
+		Connections: limits.ConnectionsMax, PerAddress: limits.ConnectionsPerAddressMax,
+		Handshakes: int(cs.budget.Free() / handshakeBytes), Overloaded: cs.work.Crowded() != "",
+	}
 }
 
-// checkExcess decides on c if it is an excess connection. returning is the session of this server
-// that its Hello resumes, or zero. If c replaces a connection, it remains excess until the log has
-// verified its password: see [connections.bind].
+// carryOut interrupts the victim of a decision on e, and returns its rejection or nil. The caller
+// holds cs.mu.
+func (cs *connections) carryOut(d connlimit.Decision[endpoint], e *connEntry) *rejection {
+	if d.Victim != nil {
+		cs.counters.Inc(metric.HandshakesOusted)
+		_ = d.Victim.Conn.netConn().SetReadDeadline(time.Now())
+	}
+	var reason string
+	switch limits := cs.limits.Load(); d.Limit {
+	case "":
+		return nil
+	case connlimit.Server:
+		reason = fmt.Sprintf("connection limit (%d) reached", limits.ConnectionsMax)
+	case connlimit.Address:
+		reason = fmt.Sprintf("the server has %d connections from %v, and its limit is %d (--max-connections-per-address)",
+			cs.slots.From(e.slot.Addr), e.slot.Addr, limits.ConnectionsPerAddressMax)
+	case connlimit.Memory:
+		reason = "no memory for another connection (--memory-limit)"
+	case connlimit.Overload:
+		reason = cmp.Or(cs.work.Crowded(), "too many requests are in flight")
+	}
+	return cs.busy(string(d.Limit), reason)
+}
+
+// slotOf returns the slot of a session's connection, or nil. The caller holds cs.mu.
+func (cs *connections) slotOf(id session.ID) *connlimit.Slot[endpoint] {
+	if e := cs.entries[cs.bySession[id]]; e != nil {
+		return &e.slot
+	}
+	return nil
+}
+
+// checkExcess decides on c if it has arrived at a limit. returning is the session of this server that
+// its Hello resumes, or zero.
 func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	e, previous := cs.entries[c], cs.entries[cs.bySession[returning]]
-	if e.excess && (previous == nil || previous.addr != e.addr) {
-		if limit, reason := cs.admit(e, returning != 0, true); limit != "" {
-			return cs.busy(limit, reason)
-		}
-		e.excess = false
-		cs.excess--
-	}
-	return nil
+	e := cs.entries[c]
+	return cs.carryOut(cs.slots.Decide(&e.slot, classOf(returning != 0), cs.slotOf(returning), cs.slotLimits()), e)
 }
 
 func (cs *connections) isExcess(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return cs.entries[c].excess
+	state := cs.entries[c].slot.State()
+	return state == connlimit.Excess || state == connlimit.Pending
 }
 
 // addRenewer records that an etcd connection from addr renews leases, until remove is called.
@@ -223,36 +188,12 @@ func remoteAddr(from net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// evict interrupts the connection at the given position in queue, and reports whether one exists.
-// Evicting from the middle lets older handshakes finish during a connection storm. The caller holds
-// cs.mu.
-func (cs *connections) evict(queue *list.List, position int) bool {
-	if position >= queue.Len() {
-		return false
-	}
-	victim := queue.Front()
-	for range position {
-		victim = victim.Next()
-	}
-	c := queue.Remove(victim).(endpoint)
-	e := cs.entries[c]
-	if e.excess {
-		e.excess, e.addr = false, netip.Addr{} // its address was never charged
-		cs.excess--
-	}
-	e.evicted = true
-	cs.evicted++
-	cs.counters.Inc(metric.HandshakesOusted)
-	_ = c.netConn().SetReadDeadline(time.Now())
-	return true
-}
-
 // startHelloTimeout restarts the timeout when c's reader begins, which in a connection storm can be
 // long after accept.
 func (cs *connections) startHelloTimeout(c endpoint) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if e := cs.entries[c]; !e.evicted && !cs.draining {
+	if cs.entries[c].slot.State() != connlimit.Evicted && !cs.draining {
 		_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout))
 	}
 }
@@ -261,10 +202,7 @@ func (cs *connections) startHelloTimeout(c endpoint) {
 func (cs *connections) helloArrived(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	e := cs.entries[c]
-	cs.awaitingHello.Remove(e.awaiting)
-	cs.undecided.Remove(e.awaiting)
-	return !e.evicted
+	return cs.slots.Hello(&cs.entries[c].slot)
 }
 
 // setUser charges c to user, or rejects it at the user's limit. The limit does not apply if c replaces
@@ -273,7 +211,7 @@ func (cs *connections) setUser(c endpoint, user string, resumes session.ID, retu
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	limit := cs.limits.Load().ConnectionsPerUserMax
-	allowed := withMargin(limit, returning)
+	allowed := classOf(returning).Allowance(limit)
 	if replaced := cs.entries[cs.bySession[resumes]]; replaced != nil && replaced.user == user {
 		allowed = 0
 	}
@@ -291,20 +229,11 @@ func (cs *connections) bind(c *conn, id session.ID) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e, previous := cs.entries[c], cs.entries[cs.bySession[id]]
+	cs.slots.Bind(&e.slot, cs.slotOf(id))
 	cs.bySession[id], e.session = c, id
 	if previous != nil {
 		cs.byUser.Remove(previous.user)
 		previous.user = ""
-	}
-	if !e.excess {
-		return
-	}
-	e.excess = false
-	cs.excess--
-	cs.byAddr.Add(e.addr, 0)
-	if previous != nil {
-		previous.evicted = true
-		cs.evicted++
 	}
 }
 
@@ -313,17 +242,8 @@ func (cs *connections) unregister(c endpoint) {
 	defer cs.mu.Unlock()
 	e := cs.entries[c]
 	delete(cs.entries, c)
-	if e.excess {
-		cs.excess--
-	} else {
-		cs.byAddr.Remove(e.addr)
-	}
+	cs.slots.Leave(&e.slot)
 	cs.byUser.Remove(e.user)
-	cs.awaitingHello.Remove(e.awaiting)
-	cs.undecided.Remove(e.awaiting)
-	if e.evicted {
-		cs.evicted--
-	}
 	if cs.bySession[e.session] == c {
 		delete(cs.bySession, e.session)
 	}
@@ -368,7 +288,7 @@ func (cs *connections) count() int {
 func (cs *connections) usage() (sessions, perAddress, perUser int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return len(cs.bySession), cs.byAddr.Most(), cs.byUser.Most()
+	return len(cs.bySession), cs.slots.MostPerAddress(), cs.byUser.Most()
 }
 
 // setStarting rejects new connections with the given reason, or admits them again if it is "".

@@ -13,10 +13,13 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/internal/connlimit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
+
+const excessMax, evictedMax = connlimit.ExcessMax, connlimit.SpareDescriptors
 
 // testEnv returns an environment for testing a component without a server.
 func testEnv(config Config) *env {
@@ -168,8 +171,8 @@ func TestConnectionsBoundReturningSessions(t *testing.T) {
 		for _, c := range cs.all() {
 			cs.unregister(c)
 		}
-		if cs.excess != 0 || cs.evicted != 0 {
-			t.Errorf("leaked %d excess and %d evicted connections", cs.excess, cs.evicted)
+		if n := cs.slots.Len(connlimit.Excess, connlimit.Pending, connlimit.Evicted); n != 0 {
+			t.Errorf("leaked %d excess or evicted connections", n)
 		}
 	}
 }
@@ -262,7 +265,7 @@ func TestConnectionsAdmitSessionsDuringStorm(t *testing.T) {
 				storm = append(storm, &conn{socket: &idleSocket{ip: "::1"}})
 				cs.register(storm[i])
 				for _, c := range storm {
-					if e := cs.entries[c]; e != nil && e.evicted {
+					if e := cs.entries[c]; e != nil && e.slot.State() == connlimit.Evicted {
 						cs.unregister(c)
 					}
 				}
@@ -298,8 +301,9 @@ func TestConnectionsEvictExcessWithoutRefundingItsAddress(t *testing.T) {
 	for _, c := range cs.all()[1:] {
 		cs.unregister(c)
 	}
-	if _, perAddress, _ := cs.usage(); perAddress != 1 || cs.admitted() != 1 || cs.undecided.Len() != 0 {
-		t.Errorf("%d per address, %d admitted, %d undecided; want 1, 1, 0", perAddress, cs.admitted(), cs.undecided.Len())
+	admitted, undecided := cs.slots.Len(connlimit.Handshaking, connlimit.Admitted), cs.slots.Len(connlimit.Excess)
+	if _, perAddress, _ := cs.usage(); perAddress != 1 || admitted != 1 || undecided != 0 {
+		t.Errorf("%d per address, %d admitted, %d undecided; want 1, 1, 0", perAddress, admitted, undecided)
 	}
 }
 

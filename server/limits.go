@@ -26,7 +26,8 @@ const (
 	slowLogDefault = time.Second
 
 	// descriptorsReserved is the number of file descriptors withheld from clients: just over 256
-	// for Raft, about 20 for the log and snapshots, 32 for the admin port, and evictedMax.
+	// for Raft, about 20 for the log and snapshots, 32 for the admin port, and the spare ones of
+	// package connlimit.
 	descriptorsReserved = 384
 
 	// connectionsMin is the least number of descriptors that must be left for clients.

@@ -1,0 +1,275 @@
+// Package connlimit decides which connections a server admits. It has no locks, sockets or clocks.
+//
+//	Arrive ─┬─▶ Handshaking ──Hello──────────────────────────▶ Admitted ──▶ Leave
+//	        └─▶ Excess ──Hello──▶ Pending ──Decide or Bind──▶
+//
+// A limit must not cost a lock, so it makes room for clients that return. A connection that arrives at
+// a limit is held as Excess until its Hello shows its [Class]. A session then takes the place of its
+// previous connection, which may be half-open, once the log has verified its password. If it has none,
+// its class raises the limits.
+//
+// A connection that has sent no Hello may be Evicted, so that idle sockets cannot lock clients out.
+// The caller interrupts such a victim, whose slot lasts until it leaves.
+package connlimit
+
+import (
+	"container/list"
+	"net/netip"
+)
+
+const (
+	// SpareDescriptors is how many sockets may be open beyond the limit.
+	SpareDescriptors = 64
+
+	// ExcessMax limits the Excess and Pending connections together.
+	ExcessMax = 32
+
+	// margin is how far returning clients may exceed a limit.
+	margin = 32
+)
+
+// State is the state of a [Slot].
+type State int
+
+const (
+	// Gone is a slot that was rejected or has left.
+	Gone State = iota
+	// Handshaking counts against the limits, and has sent no Hello.
+	Handshaking
+	// Excess does not count against the limits, and has sent no Hello.
+	Excess
+	// Pending is like Excess after the Hello.
+	Pending
+	// Admitted counts against the limits.
+	Admitted
+	// Evicted is closing, and no longer counts against the server's limit.
+	Evicted
+
+	states
+)
+
+// Class tells how far a client may exceed the limits.
+type Class int
+
+const (
+	// New may not.
+	New Class = iota
+	// Returning was last connected to this server.
+	Returning
+)
+
+// Allowance returns a limit for a client of class c. It is at most twice as high, and 0 stays no limit.
+func (c Class) Allowance(limit int) int {
+	if c == Returning {
+		return limit + min(limit, margin)
+	}
+	return limit
+}
+
+// Limit names the reason for a rejection, as in the metrics.
+type Limit string
+
+// The limits that reject a connection.
+const (
+	Server   Limit = "connections"
+	Address  Limit = "connections_per_address"
+	Memory   Limit = "memory"
+	Overload Limit = "requests"
+)
+
+// Limits are the conditions at the time of a call.
+type Limits struct {
+	Connections int
+	PerAddress  int  // 0 is no limit
+	Handshakes  int  // for which there is memory
+	Overloaded  bool // too many requests are in flight for new clients
+}
+
+// Slot is a connection of type C in a [Table].
+type Slot[C any] struct {
+	Conn C
+	Addr netip.Addr // zero if it has no limit
+
+	state       State
+	element     *list.Element // in the list of its state
+	countedAddr bool
+}
+
+// State returns the state of s.
+func (s *Slot[C]) State() State { return s.state }
+
+// Decision is the outcome of a call.
+type Decision[C any] struct {
+	Limit  Limit    // that rejects the connection, or ""
+	Victim *Slot[C] // that the call has evicted, or nil
+}
+
+// Table holds the slots of one server. The zero value is empty.
+type Table[C any] struct {
+	slots  [states]list.List // of *Slot, by how long they have been in that state
+	byAddr map[netip.Addr]int
+}
+
+// move is the only function that changes a slot's state or the counts.
+func (t *Table[C]) move(s *Slot[C], to State) {
+	if s.state != Gone {
+		t.slots[s.state].Remove(s.element)
+	}
+	s.state = to
+	if to != Gone {
+		s.element = t.slots[to].PushBack(s)
+	}
+	switch {
+	case !s.countedAddr && s.Addr.IsValid() && (to == Handshaking || to == Admitted):
+		if t.byAddr == nil {
+			t.byAddr = map[netip.Addr]int{}
+		}
+		s.countedAddr = true
+		t.byAddr[s.Addr]++
+	case s.countedAddr && to == Gone:
+		s.countedAddr = false
+		t.byAddr[s.Addr]--
+		if t.byAddr[s.Addr] == 0 {
+			delete(t.byAddr, s.Addr)
+		}
+	}
+}
+
+// Len returns the number of slots in the given states.
+func (t *Table[C]) Len(states ...State) (n int) {
+	for _, state := range states {
+		n += t.slots[state].Len()
+	}
+	return n
+}
+
+// From returns the number of connections that count against the limit of addr.
+func (t *Table[C]) From(addr netip.Addr) int { return t.byAddr[addr] }
+
+// MostPerAddress returns the highest value of From.
+func (t *Table[C]) MostPerAddress() (most int) {
+	for _, n := range t.byAddr {
+		most = max(most, n)
+	}
+	return most
+}
+
+// hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections that
+// exceed the margin too were admitted under a higher limit.
+func (t *Table[C]) hasSpareDescriptor(l Limits) bool {
+	inMargin := min(max(t.Len(Handshaking, Admitted)-l.Connections, 0), margin)
+	return t.Len(Excess, Pending, Evicted)+inMargin < SpareDescriptors
+}
+
+// makeRoom decides whether s fits the limits of its class. At the server's limit it may evict the
+// oldest handshake.
+func (t *Table[C]) makeRoom(s *Slot[C], class Class, l Limits, mayEvict bool) Decision[C] {
+	switch {
+	case l.Overloaded && class == New:
+		return Decision[C]{Limit: Overload}
+	case l.PerAddress > 0 && t.From(s.Addr) >= class.Allowance(l.PerAddress):
+		return Decision[C]{Limit: Address}
+	case t.Len(Handshaking, Admitted) < class.Allowance(l.Connections):
+		return Decision[C]{}
+	case mayEvict && t.Len(Handshaking) > 0:
+		return Decision[C]{Victim: t.evict(Handshaking, 0)}
+	}
+	return Decision[C]{Limit: Server}
+}
+
+// evict evicts the slot at a position among those of one state, or returns nil if there is none.
+// Evicting from the middle lets older handshakes finish during a connection storm.
+func (t *Table[C]) evict(state State, position int) *Slot[C] {
+	if position >= t.Len(state) {
+		return nil
+	}
+	e := t.slots[state].Front()
+	for range position {
+		e = e.Next()
+	}
+	victim := e.Value.(*Slot[C])
+	t.move(victim, Evicted)
+	return victim
+}
+
+// Arrive adds a connection whose Hello will show its class, unless it is rejected.
+func (t *Table[C]) Arrive(s *Slot[C], l Limits) Decision[C] {
+	// At a limit, it waits as Excess if it can, rather than evict another handshake at once.
+	spare := t.hasSpareDescriptor(l)
+	d := t.start(s, New, l, spare && t.Len(Excess, Pending) >= ExcessMax-1)
+	if d.Limit == "" || !spare || t.Len(Excess, Pending) >= ExcessMax {
+		return d
+	}
+	d.Limit = ""
+	if t.Len(Excess, Pending) == ExcessMax-1 { // keep a slot free, or idle sockets would lock sessions out
+		d.Victim = t.evict(Excess, t.Len(Excess)/2)
+	}
+	t.move(s, Excess)
+	return d
+}
+
+// ArriveAs is like Arrive for a connection whose class is known already.
+func (t *Table[C]) ArriveAs(s *Slot[C], class Class, l Limits) Decision[C] {
+	spare := t.hasSpareDescriptor(l)
+	d := t.start(s, New, l, spare)
+	if d.Limit == "" || !spare || t.Len(Excess, Pending) >= ExcessMax {
+		return d
+	}
+	return t.start(s, class, l, true)
+}
+
+// start makes s a handshake, if it fits. Handshakes are not charged, so they use free memory.
+func (t *Table[C]) start(s *Slot[C], class Class, l Limits, mayEvict bool) Decision[C] {
+	handshakes := t.Len(Handshaking)
+	noMemory := handshakes >= SpareDescriptors && handshakes > l.Handshakes
+	if noMemory && !t.hasSpareDescriptor(l) {
+		return Decision[C]{Limit: Memory}
+	}
+	d := t.makeRoom(s, class, l, mayEvict)
+	if d.Limit != "" {
+		return d
+	}
+	if noMemory && d.Victim == nil {
+		d.Victim = t.evict(Handshaking, handshakes/2)
+	}
+	t.move(s, Handshaking)
+	return d
+}
+
+// Hello exempts s from eviction. It returns false if s was evicted.
+func (t *Table[C]) Hello(s *Slot[C]) bool {
+	switch s.state {
+	case Handshaking:
+		t.move(s, Admitted)
+	case Excess:
+		t.move(s, Pending)
+	}
+	return s.state != Evicted
+}
+
+// Decide admits or rejects s if it has arrived at a limit. previous is the connection of the session
+// that it resumes, or nil. If s can replace that, it stays Pending until [Table.Bind].
+func (t *Table[C]) Decide(s *Slot[C], class Class, previous *Slot[C], l Limits) Decision[C] {
+	if s.state != Excess && s.state != Pending || previous != nil && previous.Addr == s.Addr {
+		return Decision[C]{}
+	}
+	d := t.makeRoom(s, class, l, true)
+	if d.Limit == "" {
+		t.move(s, Admitted)
+	}
+	return d
+}
+
+// Bind admits s, whose session has been attached. The caller closes any previous connection.
+func (t *Table[C]) Bind(s, previous *Slot[C]) {
+	if s.state != Excess && s.state != Pending {
+		return
+	}
+	t.move(s, Admitted)
+	if previous != nil {
+		t.move(previous, Evicted)
+	}
+}
+
+// Leave removes s.
+func (t *Table[C]) Leave(s *Slot[C]) { t.move(s, Gone) }
