@@ -46,14 +46,6 @@ func (c *conn) priority() budget.Priority {
 	return max(budget.Connect, requested)
 }
 
-// isReturningHolder reports whether the Hello resumes a session of this server that may hold a lock.
-func (c *conn) isReturningHolder() (is bool) {
-	if id := c.returningSession(); id != 0 {
-		c.replica.read(func(st *store) { is = st.Tree().EphemeralCount(uint64(id)) > 0 })
-	}
-	return is
-}
-
 // settle reports the size of c's queue and output to the budget, and closes c if it was evicted.
 // The caller holds c.mu.
 func (c *conn) settle() {

@@ -178,8 +178,9 @@ type Config struct {
 	Fatal func(error)
 
 	// Test hooks.
-	freeDisk  func(dir string) (uint64, error)
-	openFiles func() (uint64, error)
+	freeDisk    func(dir string) (uint64, error)
+	openFiles   func() (uint64, error)
+	descriptors int // see [Config.boundConnections]
 }
 
 func (c *Config) validate() error {

@@ -85,7 +85,7 @@ type conn struct {
 	hello                wire.Hello
 	helloAt              session.Mono
 	serverAssignsAttempt bool // the client does not number its attach attempts
-	returningHolder      bool // see [conn.isReturningHolder]
+	returningHolder      bool // the session was last attached to this server, and may hold a lock
 	stale                bool // the client reads without a session
 
 	// Guarded by mu.

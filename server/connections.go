@@ -24,6 +24,7 @@ const (
 
 	drainingDetail  = "the server is shutting down; try another server"
 	evictedDetail   = "evicted at the connection limit before the handshake; retry or try another server"
+	displacedDetail = "evicted at the connection limit to make room for a lock holder; try another server"
 	unauditedDetail = "the audit log cannot be written and --audit-required is set; try another server"
 )
 
@@ -39,11 +40,14 @@ type connections struct {
 	bySession map[session.ID]*conn
 	slots     connlimit.Table[endpoint]
 	byUser    overload.Tally[string]
-	renewing  map[netip.Addr]int // etcd connections that have renewed a lease, open or just closed
+	renewers  map[netip.Addr]renewers
 	accepted  uint64
 	starting  string // what the first start is waiting for, if anything
 	draining  bool
 }
+
+// renewers counts the etcd connections from one address that have renewed a lease.
+type renewers struct{ open, justClosed int }
 
 // connEntry is the registry's record of one connection.
 type connEntry struct {
@@ -54,7 +58,7 @@ type connEntry struct {
 }
 
 func newConnections(e *env) *connections {
-	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}, renewing: map[netip.Addr]int{}}
+	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}, renewers: map[netip.Addr]renewers{}}
 }
 
 // register admits c, holds it as excess, or returns the reason for rejecting it.
@@ -78,7 +82,7 @@ func (cs *connections) register(c endpoint) *rejection {
 	if _, sendsHello := c.(*conn); sendsHello {
 		d = cs.slots.Arrive(&e.slot, cs.slotLimits())
 	} else {
-		d = cs.slots.ArriveAs(&e.slot, classOf(cs.renewing[from] > 0), cs.slotLimits())
+		d = cs.slots.ArriveAs(&e.slot, cs.classOf(c, cs.renewers[from] != renewers{}), cs.slotLimits())
 	}
 	if r := cs.carryOut(d, e); r != nil {
 		return r
@@ -90,25 +94,36 @@ func (cs *connections) register(c endpoint) *rejection {
 	return nil
 }
 
-func classOf(returning bool) connlimit.Class {
-	if returning {
-		return connlimit.Returning
+// classOf classifies c, which is returning or not. The caller holds cs.mu.
+func (cs *connections) classOf(c endpoint, returning bool) connlimit.Class {
+	if !returning {
+		return connlimit.New
 	}
-	return connlimit.New
+	holder := cs.renewers[remoteAddr(c.netConn().RemoteAddr())].justClosed > 0
+	if c, hasSession := c.(*conn); hasSession {
+		holder = c.returningHolder
+	}
+	if holder {
+		return connlimit.Holder
+	}
+	return connlimit.Returning
 }
 
 func (cs *connections) slotLimits() connlimit.Limits {
 	limits := cs.limits.Load()
 	return connlimit.Limits{
-		Connections: limits.ConnectionsMax, PerAddress: limits.ConnectionsPerAddressMax,
-		Handshakes: int(cs.budget.Free() / handshakeBytes), Overloaded: cs.work.Crowded() != "",
+		Connections: limits.ConnectionsMax, Descriptors: max(limits.descriptors, limits.ConnectionsMax),
+		PerAddress: limits.ConnectionsPerAddressMax, Handshakes: int(cs.budget.Free() / handshakeBytes),
+		Overloaded: cs.work.Crowded() != "",
 	}
 }
 
 // carryOut interrupts the victim of a decision on e, and returns its rejection or nil. The caller
 // holds cs.mu.
 func (cs *connections) carryOut(d connlimit.Decision[endpoint], e *connEntry) *rejection {
-	if d.Victim != nil {
+	if d.Displaced {
+		go d.Victim.Conn.interrupt(wire.CodeBusy, displacedDetail) // its lock precedes cs.mu
+	} else if d.Victim != nil {
 		cs.counters.Inc(metric.HandshakesOusted)
 		_ = d.Victim.Conn.netConn().SetReadDeadline(time.Now())
 	}
@@ -143,35 +158,32 @@ func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection 
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e := cs.entries[c]
-	return cs.carryOut(cs.slots.Decide(&e.slot, classOf(returning != 0), cs.slotOf(returning), cs.slotLimits()), e)
+	return cs.carryOut(cs.slots.Decide(&e.slot, cs.classOf(c, returning != 0), cs.slotOf(returning), cs.slotLimits()), e)
 }
 
 func (cs *connections) isExcess(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	state := cs.entries[c].slot.State()
-	return state == connlimit.Excess || state == connlimit.Pending
+	return cs.entries[c].slot.IsExcess()
 }
 
-// addRenewer records that an etcd connection from addr renews leases, until remove is called.
-func (cs *connections) addRenewer(addr netip.Addr) (remove func()) {
+// countRenewers adds change to the renewers at addr.
+func (cs *connections) countRenewers(addr netip.Addr, change renewers) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.renewing[addr]++
-	return func() {
-		cs.mu.Lock()
-		defer cs.mu.Unlock()
-		cs.renewing[addr]--
-		if cs.renewing[addr] == 0 {
-			delete(cs.renewing, addr)
-		}
+	r := cs.renewers[addr]
+	r.open += change.open
+	r.justClosed += change.justClosed
+	cs.renewers[addr] = r
+	if r == (renewers{}) {
+		delete(cs.renewers, addr)
 	}
 }
 
 func (cs *connections) hasRenewer(addr netip.Addr) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return cs.renewing[addr] > 0
+	return cs.renewers[addr] != renewers{}
 }
 
 // busy counts and describes a rejection at the named limit.
@@ -211,7 +223,7 @@ func (cs *connections) setUser(c endpoint, user string, resumes session.ID, retu
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	limit := cs.limits.Load().ConnectionsPerUserMax
-	allowed := classOf(returning).Allowance(limit)
+	allowed := cs.classOf(c, returning).Allowance(limit)
 	if replaced := cs.entries[cs.bySession[resumes]]; replaced != nil && replaced.user == user {
 		allowed = 0
 	}
@@ -223,18 +235,25 @@ func (cs *connections) setUser(c endpoint, user string, resumes session.ID, retu
 	return nil
 }
 
-// bind makes c, which must be registered, the connection of a session. It takes the place of the
-// previous one, which must be closing.
-func (cs *connections) bind(c *conn, id session.ID) {
+// bind makes c, which must be registered, the connection of a session, unless a limit rejects it. It
+// takes the place of the previous one, which must be closing. The caller holds the state lock.
+func (cs *connections) bind(c *conn, id session.ID) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e, previous := cs.entries[c], cs.entries[cs.bySession[id]]
-	cs.slots.Bind(&e.slot, cs.slotOf(id))
+	d := cs.slots.Bind(&e.slot, cs.classOf(c, true), cs.slotOf(id), cs.slotLimits(), func(other endpoint) bool {
+		otherID := cs.entries[other].session
+		return otherID != 0 && !other.(*conn).local && c.replica.locked().Tree().EphemeralCount(uint64(otherID)) == 0
+	})
+	if r := cs.carryOut(d, e); r != nil {
+		return r
+	}
 	cs.bySession[id], e.session = c, id
 	if previous != nil {
 		cs.byUser.Remove(previous.user)
 		previous.user = ""
 	}
+	return nil
 }
 
 func (cs *connections) unregister(c endpoint) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -334,4 +335,39 @@ func TestZooKeeperSessionReplacesItsConnectionAtTheLimit(t *testing.T) {
 			t.Error("a new session was admitted")
 		}
 	})
+}
+
+// New clients fill the server while all lock holders are away.
+func TestHoldersReturnToAServerThatFilledUp(t *testing.T) {
+	const limit = connectionsMin + 16
+	for name, files := range map[string]uint64{"spare descriptors": 10_000, "none": descriptorsReserved + limit} {
+		bubble.Run(t, name, func(t *testing.T) {
+			s := startOne(t, func(c *Config) {
+				c.ConnectionsMax, c.openFiles = limit, func() (uint64, error) { return files, nil }
+			})
+			var holders []*peer
+			for i := range limit {
+				holders = append(holders, open(t, s))
+				holders[i].done(createEphemeral(fmt.Sprint("/lock", i)))
+			}
+			for _, p := range holders {
+				p.hangUp(s)
+			}
+			for range limit {
+				open(t, s)
+			}
+			for i, p := range holders {
+				if _, w := p.resume(s); w.Code != wire.CodeOK {
+					t.Fatalf("holder %d got %s %q", i, w.Code.Name(), w.Detail)
+				}
+			}
+			synctest.Wait()
+			if n, want := s.conns.count(), min(2*limit, int(files)-descriptorsReserved+excessMax); n != want {
+				t.Errorf("%d connections are open, want %d", n, want)
+			}
+			if w := connect(t, s).hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1}); w.Code != wire.CodeBusy {
+				t.Errorf("a new session got %s", w.Code.Name())
+			}
+		})
+	}
 }

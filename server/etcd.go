@@ -171,8 +171,12 @@ func (c *etcdConn) interrupt(code wire.Code, detail string) { c.disconnect(code,
 
 // expectReturn lets c's address exceed the connection limits until etcdResumeTime after c has closed.
 func (c *etcdConn) expectReturn() {
-	remove := c.backend.conns.addRenewer(remoteAddr(c.RemoteAddr()))
-	context.AfterFunc(c.closing, func() { time.AfterFunc(etcdResumeTime, remove) })
+	conns, addr := c.backend.conns, remoteAddr(c.RemoteAddr())
+	conns.countRenewers(addr, renewers{open: 1})
+	context.AfterFunc(c.closing, func() {
+		conns.countRenewers(addr, renewers{open: -1, justClosed: 1})
+		time.AfterFunc(etcdResumeTime, func() { conns.countRenewers(addr, renewers{justClosed: -1}) })
+	})
 }
 
 func (c *etcdConn) newClient() *etcdClient {

@@ -66,7 +66,6 @@ func (c *conn) handshake() bool {
 		}
 		return false
 	}
-	c.returningHolder = c.isReturningHolder()
 	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0, c.priority()) {
 		return false
 	}
@@ -91,7 +90,9 @@ func (c *conn) handshake() bool {
 
 // checkExcess closes c and returns false if it arrived at a connection limit that still applies to it.
 func (c *conn) checkExcess() bool {
-	r := c.conns.checkExcess(c, c.returningSession())
+	returning := c.returningSession()
+	c.returningHolder = returning != 0 && c.mayHoldLock(returning)
+	r := c.conns.checkExcess(c, returning)
 	if r != nil {
 		c.disconnect(r.code, r.detail)
 	}
@@ -109,6 +110,12 @@ func (c *conn) returningSession() (id session.ID) {
 		}
 	})
 	return id
+}
+
+// mayHoldLock reports whether a session owns an ephemeral node.
+func (c *conn) mayHoldLock(id session.ID) (may bool) {
+	c.replica.read(func(st *store) { may = st.Tree().EphemeralCount(uint64(id)) > 0 })
+	return may
 }
 
 // assignAttempt numbers the attach attempt on behalf of the client.
@@ -208,10 +215,13 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		c.goodbyeLocked(wire.CodeBusy, "the cluster now requires a login; reconnect")
 		return
 	}
+	if r := c.conns.bind(c, e.Session); r != nil {
+		c.goodbyeLocked(r.code, r.detail)
+		return
+	}
 	c.id, c.attempt, c.replacedAttempt, c.established = e.Session, e.Attempt, e.Previous, true
 	c.sawAllWrites = c.replica.hasAccess() // at lower levels, writes do not carry their attempt
-	c.conns.bind(c, c.id)
-	var password wire.Password // sent only for a new session
+	var password wire.Password             // sent only for a new session
 	if c.hello.SessionID == 0 {
 		if password = c.hello.Password; c.policy.derivesPasswords {
 			password = session.ZooKeeperPassword(e.Session)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -43,12 +44,14 @@ type limits struct {
 	DiskWatermark, MemoryLimit                                      uint64
 	SlowLog                                                         time.Duration
 	leaderRank                                                      uint
+	descriptors                                                     int // that are available to clients
 }
 
 func (c *Config) limits() *limits {
 	return &limits{
 		c.ConnectionsMax, c.ConnectionsPerAddressMax, c.ConnectionsPerUserMax, c.SessionsPerUserMax, c.WatchesMax,
 		c.WatchesPerConnectionMax, c.RequestsInFlightMax, c.BytesInFlightMax, c.DiskWatermark, c.MemoryLimit, c.SlowLog, c.leaderRank(),
+		c.descriptors,
 	}
 }
 
@@ -111,6 +114,7 @@ func (c *Config) boundConnections() (message string, err error) {
 			limit, reserved+connectionsMin)
 	}
 	available := limit - reserved
+	c.descriptors = int(min(available, math.MaxInt32))
 	if uint64(c.ConnectionsMax) <= available {
 		return "", nil
 	}

@@ -6,7 +6,8 @@
 // A limit must not cost a lock, so it makes room for clients that return. A connection that arrives at
 // a limit is held as Excess until its Hello shows its [Class]. A session then takes the place of its
 // previous connection, which may be half-open, once the log has verified its password. If it has none,
-// its class raises the limits.
+// its class raises the limits. If the descriptors do not allow that, a [Holder] takes the place of the
+// newest connection that holds no lock.
 //
 // A connection that has sent no Hello may be Evicted, so that idle sockets cannot lock clients out.
 // The caller interrupts such a victim, whose slot lasts until it leaves.
@@ -18,13 +19,13 @@ import (
 )
 
 const (
-	// SpareDescriptors is how many sockets may be open beyond the limit.
+	// SpareDescriptors is how many sockets may be open beyond [Limits].Descriptors.
 	SpareDescriptors = 64
 
 	// ExcessMax limits the Excess and Pending connections together.
 	ExcessMax = 32
 
-	// margin is how far returning clients may exceed a limit.
+	// margin is how far returning clients may exceed a limit. It takes spare descriptors if necessary.
 	margin = 32
 )
 
@@ -56,12 +57,18 @@ const (
 	New Class = iota
 	// Returning was last connected to this server.
 	Returning
+	// Holder is Returning, and may hold a lock. New clients can fill the server while all holders are
+	// away, so it may double a limit.
+	Holder
 )
 
 // Allowance returns a limit for a client of class c. It is at most twice as high, and 0 stays no limit.
 func (c Class) Allowance(limit int) int {
-	if c == Returning {
+	switch c {
+	case Returning:
 		return limit + min(limit, margin)
+	case Holder:
+		return 2 * limit
 	}
 	return limit
 }
@@ -80,6 +87,7 @@ const (
 // Limits are the conditions at the time of a call.
 type Limits struct {
 	Connections int
+	Descriptors int  // for connections, besides SpareDescriptors; at least Connections
 	PerAddress  int  // 0 is no limit
 	Handshakes  int  // for which there is memory
 	Overloaded  bool // too many requests are in flight for new clients
@@ -98,10 +106,19 @@ type Slot[C any] struct {
 // State returns the state of s.
 func (s *Slot[C]) State() State { return s.state }
 
+// IsExcess reports whether s is Excess or Pending.
+func (s *Slot[C]) IsExcess() bool { return s.state == Excess || s.state == Pending }
+
+// replaces reports whether s can take the place of previous, which may be nil.
+func (s *Slot[C]) replaces(previous *Slot[C]) bool {
+	return previous != nil && previous.state == Admitted && previous.Addr == s.Addr
+}
+
 // Decision is the outcome of a call.
 type Decision[C any] struct {
-	Limit  Limit    // that rejects the connection, or ""
-	Victim *Slot[C] // that the call has evicted, or nil
+	Limit     Limit    // that rejects the connection, or ""
+	Victim    *Slot[C] // that the call has evicted, or nil
+	Displaced bool     // the victim was Admitted, rather than waiting for its Hello
 }
 
 // Table holds the slots of one server. The zero value is empty.
@@ -157,7 +174,7 @@ func (t *Table[C]) MostPerAddress() (most int) {
 // hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections that
 // exceed the margin too were admitted under a higher limit.
 func (t *Table[C]) hasSpareDescriptor(l Limits) bool {
-	inMargin := min(max(t.Len(Handshaking, Admitted)-l.Connections, 0), margin)
+	inMargin := min(max(t.Len(Handshaking, Admitted)-l.Descriptors, 0), margin)
 	return t.Len(Excess, Pending, Evicted)+inMargin < SpareDescriptors
 }
 
@@ -169,7 +186,7 @@ func (t *Table[C]) makeRoom(s *Slot[C], class Class, l Limits, mayEvict bool) De
 		return Decision[C]{Limit: Overload}
 	case l.PerAddress > 0 && t.From(s.Addr) >= class.Allowance(l.PerAddress):
 		return Decision[C]{Limit: Address}
-	case t.Len(Handshaking, Admitted) < class.Allowance(l.Connections):
+	case t.Len(Handshaking, Admitted) < min(class.Allowance(l.Connections), l.Descriptors+margin):
 		return Decision[C]{}
 	case mayEvict && t.Len(Handshaking) > 0:
 		return Decision[C]{Victim: t.evict(Handshaking, 0)}
@@ -248,27 +265,45 @@ func (t *Table[C]) Hello(s *Slot[C]) bool {
 }
 
 // Decide admits or rejects s if it has arrived at a limit. previous is the connection of the session
-// that it resumes, or nil. If s can replace that, it stays Pending until [Table.Bind].
+// that it resumes, or nil. If s needs another connection's place, it stays Pending until [Table.Bind].
 func (t *Table[C]) Decide(s *Slot[C], class Class, previous *Slot[C], l Limits) Decision[C] {
-	if s.state != Excess && s.state != Pending || previous != nil && previous.Addr == s.Addr {
+	if !s.IsExcess() || s.replaces(previous) {
 		return Decision[C]{}
 	}
 	d := t.makeRoom(s, class, l, true)
-	if d.Limit == "" {
+	switch {
+	case d.Limit == "":
 		t.move(s, Admitted)
+	case d.Limit == Server && class == Holder:
+		d.Limit = ""
 	}
 	return d
 }
 
-// Bind admits s, whose session has been attached. The caller closes any previous connection.
-func (t *Table[C]) Bind(s, previous *Slot[C]) {
-	if s.state != Excess && s.state != Pending {
-		return
+// Bind is like Decide once the session of s has been attached, and leaves nothing Pending unless it
+// rejects s. The caller closes any previous connection. holdsNoLock reports whether a connection may be
+// displaced.
+func (t *Table[C]) Bind(s *Slot[C], class Class, previous *Slot[C], l Limits, holdsNoLock func(C) bool) Decision[C] {
+	if !s.IsExcess() {
+		return Decision[C]{}
 	}
-	t.move(s, Admitted)
-	if previous != nil {
+	if s.replaces(previous) {
 		t.move(previous, Evicted)
+		t.move(s, Admitted)
+		return Decision[C]{}
 	}
+	d := t.Decide(s, class, nil, l)
+	if d.Limit != "" || !s.IsExcess() {
+		return d
+	}
+	for e := t.slots[Admitted].Back(); e != nil; e = e.Prev() {
+		if victim := e.Value.(*Slot[C]); holdsNoLock(victim.Conn) {
+			t.move(victim, Evicted)
+			t.move(s, Admitted)
+			return Decision[C]{Victim: victim, Displaced: true}
+		}
+	}
+	return Decision[C]{Limit: Server}
 }
 
 // Leave removes s.
