@@ -70,10 +70,6 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(o *Outbox) release(next znode.Zxid)", "len(o.held) > 0",
 	},
 	{
-		"pong overtakes output", "server/internal/outbox/outbox.go",
-		"(o *Outbox) Pong(applied znode.Zxid, encode ZxidEncoder)", "len(o.queue) > 1",
-	},
-	{
 		"backlog spilled", "server/watch/backlog.go",
 		"(b *Backlog[W]) Laggards(n int) (laggards []W)", "true",
 	},

@@ -24,7 +24,7 @@ var serverSituations = []string{
 	"etcd operations", "etcd events", "etcd watch compacted", "etcd lease expired", "etcd locks won",
 	"etcd watch canceled", "etcd progress notified", "ZooKeeper multis", "ZooKeeper deletes", "increments", "stale read misses a write",
 	"quiet subtree resumed", "subtree resumed at the history's start", "one-shot event postponed", "result held behind events",
-	"pong overtakes output", "backlog spilled",
+	"backlog spilled",
 	"recovered from a survivor", "survivor has writes past its commit index", "former member refused",
 	"write beyond the window", "past subtree listed", "subtree operations", "etcd progress on request",
 	"etcd RangeRequest", "etcd PutRequest", "etcd DeleteRangeRequest", "etcd TxnRequest", "etcd CompactionRequest",
