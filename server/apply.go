@@ -180,7 +180,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 	case state.Promoted:
 		r.st.history.Break(e.Detail, e.Zxid)
 		r.watches.etcd.Break(e.Detail)
-		r.watches.with(func(t *watch.Table[*caller]) { t.Break(e.Detail, e.Zxid, r.st.stat, r.addFired) })
+		r.watches.with(func(t *watch.Table[*conn]) { t.Break(e.Detail, e.Zxid, r.st.stat, r.addFired) })
 		r.deliverSkipped()
 	case state.Migrated:
 		r.publishStandby() // at once: a thaw may follow in the same update
@@ -231,7 +231,7 @@ func (r *replica) closeRevoked() {
 // because there can be 100,000 changes with many watchers each.
 func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
 	for i := range changes {
-		r.watches.with(func(t *watch.Table[*caller]) {
+		r.watches.with(func(t *watch.Table[*conn]) {
 			t.Backlog.Postpone = r.delivered >= promptEventsMax
 			t.Fire(zxid, changes[i:i+1], r.addFired)
 			r.watches.backlog.publish(t)
@@ -246,10 +246,8 @@ type fired struct {
 	notification watch.Notification
 }
 
-// addFired is never called for etcd watches, whose placeholders match no path.
-func (r *replica) addFired(c *caller, n watch.Notification) {
-	c.countFired(&n)
-	r.firing = append(r.firing, fired{c.endpoint.(*conn), n})
+func (r *replica) addFired(c *conn, n watch.Notification) {
+	r.firing = append(r.firing, fired{c, n})
 }
 
 // deliverSkipped is like deliverFired for the events of a break or a snapshot, which must follow the
@@ -271,7 +269,7 @@ func (r *replica) deliverFired() {
 			r.touch(c)
 		} else {
 			c.wakeWriter()
-			r.watches.dropSome(&c.caller) // so that a closed connection soon stops matching
+			r.watches.dropSome(c) // so that a closed connection soon stops matching
 		}
 	}
 	r.endFiring()

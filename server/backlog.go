@@ -70,15 +70,14 @@ func (r *replica) scheduleLagging() {
 	if r.watches.backlog.weight.Load() == 0 {
 		return
 	}
-	var lagging []*caller
-	r.watches.with(func(t *watch.Table[*caller]) {
+	var lagging []*conn
+	r.watches.with(func(t *watch.Table[*conn]) {
 		for c, ok := t.Backlog.Next(); ok; c, ok = t.Backlog.Next() {
 			t.Backlog.Pause(c)
 			lagging = append(lagging, c)
 		}
 	})
 	for _, c := range lagging {
-		c := c.endpoint.(*conn)
 		c.mu.Lock()
 		c.lag.paused = true
 		c.requestTurn()
@@ -110,10 +109,9 @@ func (r *replica) spillBacklog(before int64) {
 		return
 	}
 	for excess := int(b.bytes.Load() - before); excess > 0; excess = int(b.bytes.Load() - before) {
-		var laggards []*caller
-		r.watches.with(func(t *watch.Table[*caller]) { laggards = t.Backlog.Laggards(excess) })
+		var laggards []*conn
+		r.watches.with(func(t *watch.Table[*conn]) { laggards = t.Backlog.Laggards(excess) })
 		for _, c := range laggards {
-			c := c.endpoint.(*conn)
 			r.read(func(st *store) {
 				c.mu.Lock()
 				defer c.mu.Unlock()
@@ -124,7 +122,7 @@ func (r *replica) spillBacklog(before int64) {
 }
 
 // publish must follow each change of t.Backlog, under the table's lock.
-func (b *backlog) publish(t *watch.Table[*caller]) {
+func (b *backlog) publish(t *watch.Table[*conn]) {
 	b.weight.Store(int64(t.Backlog.Weight()))
 	b.bytes.Store(int64(t.Backlog.Bytes()))
 	b.holder.Set(budget.Output, t.Backlog.Bytes())
@@ -142,7 +140,7 @@ func (c *conn) eventWindow() int {
 // it has made some. The caller holds the state lock exclusively, and c.mu.
 func (c *conn) pauseIfFull() {
 	if queued := c.out.Queued(); queued >= eventWindowTightBytes && queued >= c.eventWindow() {
-		c.watches.with(func(t *watch.Table[*caller]) { t.Backlog.Pause(&c.caller) })
+		c.watches.with(func(t *watch.Table[*conn]) { t.Backlog.Pause(c) })
 		c.lag.paused = true
 	}
 }
@@ -169,9 +167,9 @@ func (c *conn) takeTurn(st *store, class turnClass) {
 	defer c.mu.Unlock()
 	c.lag.awaitsTurn[class] = false
 	c.deliverPostponed(st, c.eventWindow()-c.out.Queued())
-	c.watches.with(func(t *watch.Table[*caller]) {
-		if _, behind := t.Backlog.Oldest(&c.caller); !behind {
-			t.Backlog.Resume(&c.caller)
+	c.watches.with(func(t *watch.Table[*conn]) {
+		if _, behind := t.Backlog.Oldest(c); !behind {
+			t.Backlog.Resume(c)
 			c.lag.paused = false
 		}
 	})
@@ -190,10 +188,10 @@ func (c *conn) deliverPostponed(st *store, bytes int) {
 }
 
 // discard drops the postponed events of a connection that has closed and has no watches left.
-func (b *backlog) discard(c *caller) {
+func (b *backlog) discard(c *conn) {
 	for more := true; more; {
 		b.mu.Lock()
-		c.watches.with(func(t *watch.Table[*caller]) {
+		c.watches.with(func(t *watch.Table[*conn]) {
 			_, more = t.Take(c, b.buffer[:])
 			b.publish(t)
 			if !more {
@@ -211,8 +209,8 @@ type postponedEvents struct{ c *conn }
 func (p postponedEvents) Oldest() znode.Zxid {
 	c, oldest := p.c, outbox.None
 	if c.watches.backlog.weight.Load() > 0 {
-		c.watches.with(func(t *watch.Table[*caller]) {
-			if zxid, behind := t.Backlog.Oldest(&c.caller); behind {
+		c.watches.with(func(t *watch.Table[*conn]) {
+			if zxid, behind := t.Backlog.Oldest(c); behind {
 				oldest = zxid
 			}
 		})
@@ -225,12 +223,11 @@ func (p postponedEvents) Deliver(bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var taken int
-	c.watches.with(func(t *watch.Table[*caller]) {
+	c.watches.with(func(t *watch.Table[*conn]) {
 		for step, more := 0, true; step < turnEvents && more && bytes > 0; step++ {
 			var n int
-			n, more = t.Take(&c.caller, b.buffer[taken:taken+1])
+			n, more = t.Take(c, b.buffer[taken:taken+1])
 			if n > 0 {
-				c.countFired(&b.buffer[taken])
 				bytes -= b.buffer[taken].Bytes()
 				taken++
 			}

@@ -24,22 +24,18 @@ import (
 // reported against. A native or ZooKeeper connection has one, and an etcd connection one per token.
 type caller struct {
 	*backend
-	endpoint  endpoint
-	policy    portPolicy
-	latency   *latency            // nil unless the protocol reports it
-	principal principal.Principal // after the login, its identity is guarded by mu
-	writer    proposer.Writer
-	scheduled tenant.Client
-	holder    *budget.Holder
+	endpoint   endpoint
+	policy     portPolicy
+	latency    *latency            // nil unless the protocol reports it
+	principal  principal.Principal // after the login, its identity is guarded by mu
+	writer     proposer.Writer
+	scheduled  tenant.Client
+	holder     *budget.Holder
+	fixedBytes int // the charge without watches
 
 	// Owned by the goroutine that logs in.
 	admitted          bool
 	credentialOmitted bool // the replicated identity does not say which token logged in
-
-	// Guarded by the watch table's lock, once there are watches.
-	fixedBytes int        // the charge without watches
-	watchClass watchClass // of the caller's own change in progress, or else existingWatch
-	fired      int        // one-shot watches that have fired and were not replaced yet
 
 	mu sync.Mutex
 	id session.ID // zero without a session
@@ -47,7 +43,7 @@ type caller struct {
 
 // init prepares c. evict is called when c must give up its output: see [budget.Pool.NewHolder].
 func (c *caller) init(b *backend, e endpoint, fixedBytes int, evict func()) {
-	c.backend, c.endpoint, c.fixedBytes, c.watchClass = b, e, fixedBytes, existingWatch
+	c.backend, c.endpoint, c.fixedBytes = b, e, fixedBytes
 	c.holder = b.budget.NewHolder("", evict) // the login may move it to a namespace
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/watch"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 func TestCallerAppliesLimitsWithoutAConnection(t *testing.T) {
@@ -33,11 +32,11 @@ func TestCallerAppliesLimitsWithoutAConnection(t *testing.T) {
 		if err := c.admit("", budget.Resume); err != nil {
 			t.Fatal(err)
 		}
-		add := func(t *watch.Table[*caller]) error {
-			return t.Add(c, wire.WatchData, string(make([]byte, budget.Quantum)))
+		add := func(a watch.Adder[*conn]) error {
+			return a.Admit(new(watch.Account), 1, budget.Quantum)
 		}
-		wantFull(c.changeWatches(newWatch, add), 2)
-		if err := c.changeWatches(watchClass{priority: budget.Resume}, add); err != nil {
+		wantFull(c.addWatches(newWatch, add), 2)
+		if err := c.addWatches(watchClass{priority: budget.Resume}, add); err != nil {
 			t.Error(err)
 		}
 

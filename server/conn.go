@@ -97,14 +97,15 @@ type conn struct {
 	queue           queue
 	barrier         barrierState
 	lag             lag
-	replay          *watch.Replay[*caller] // of a partly served AddWatches
-	withheld        []wire.Event           // hidden events whose one-shot watches must be rearmed
-	stalled         bool                   // queued reads are waiting for resume
-	reserved        bool                   // the first queued read has, or is waiting for, a reservation
-	respondsOnce    bool                   // see [conn.respondAndClose]
-	established     bool                   // the handshake succeeded
-	sawAllWrites    bool                   // each applied write got a response, and none applies after a reattach
-	unrestored      error                  // see [connWatches.restore]
+	replay          *watch.Replay[*conn] // of a partly served AddWatches
+	fired           int                  // one-shot watches that have fired and were not replaced yet
+	withheld        []wire.Event         // hidden events whose one-shot watches must be rearmed
+	stalled         bool                 // queued reads are waiting for resume
+	reserved        bool                 // the first queued read has, or is waiting for, a reservation
+	respondsOnce    bool                 // see [conn.respondAndClose]
+	established     bool                 // the handshake succeeded
+	sawAllWrites    bool                 // each applied write got a response, and none applies after a reattach
+	unrestored      error                // see [connWatches.restore]
 
 	// restoresByReading is set for a ZooKeeper client until it sends setWatches. kazoo never does.
 	restoresByReading bool
@@ -166,7 +167,7 @@ func (c *conn) run() {
 		_, _ = io.Copy(io.Discard, c.socket) // until EOF or the deadline
 		c.socket.Close()
 	}
-	c.watches.drop(&c.caller)
+	c.watches.drop(c)
 	c.holder.Close()
 	c.logins.forget(&c.caller)
 	c.protocol.closed()

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -26,8 +27,8 @@ type etcdClient struct {
 	number session.ID // tells it from other writers; see [tenant.Contention]
 	home   atomic.Pointer[etcdHome]
 
-	submitting sync.Mutex // serializes the submissions to the scheduler
-	watched    uint64     // watches made so far; guarded by the watch table's lock
+	submitting sync.Mutex    // serializes the submissions to the scheduler
+	watched    watch.Account // guarded by the watch table's lock
 }
 
 // start logs the client in. The state that serves a request authorizes it, so the login needs no

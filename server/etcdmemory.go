@@ -16,8 +16,8 @@ const (
 	etcdLoginBytes = 56 << 10
 	// etcdQueuedBytes is the memory of a call that has not started, besides its request.
 	etcdQueuedBytes = 8 << 10
-	// etcdWatchBytes is the memory of a watch besides its placeholder.
-	etcdWatchBytes = 512
+	// etcdWatchBytes is the memory of a watch besides its keys.
+	etcdWatchBytes = 896
 
 	// etcdResumeTime takes the place of a session timeout: a client has that long to reconnect, and
 	// again to resume its watches.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -22,13 +21,11 @@ type etcdStream struct {
 	stream kv.Stream
 	space  keyspace.Space // of its watches
 
-	// Each watch has a placeholder in the watch table, which no path matches. It counts against the
-	// limits and the memory budget.
-	placeholders map[*kv.Watch]string
+	keyBytes map[*kv.Watch]int // the size of each watch's span
 }
 
 func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
-	return &etcdStream{client: c, opened: c.now(), placeholders: map[*kv.Watch]string{}, stream: kv.Stream{Wake: func() {
+	return &etcdStream{client: c, opened: c.now(), keyBytes: map[*kv.Watch]int{}, stream: kv.Stream{Wake: func() {
 		select {
 		case wake <- struct{}{}:
 		default:
@@ -39,7 +36,7 @@ func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
 // view is like [etcdClient.view], but fails if the user has moved to another namespace.
 func (s *etcdStream) view(read readFunc, f func(*kv.View) *znode.Error) error {
 	return s.client.view(read, func(_ *store, v *kv.View) *znode.Error {
-		if len(s.placeholders) == 0 {
+		if len(s.keyBytes) == 0 {
 			s.space = v.Space
 		} else if v.Space != s.space {
 			return &znode.Error{Code: znode.CodeNoAuth, Path: s.space.Keys}
@@ -94,41 +91,44 @@ func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priorit
 	c := s.client
 	err = s.view(c.replica.read, func(v *kv.View) (failed *znode.Error) {
 		now = v.Revision
-		full = c.changeWatches(watchClass{priority: priority}, func(t *watch.Table[*caller]) error {
-			c.watched++
-			placeholder := fmt.Sprintf("etcd %d %s %s", c.watched, keyspace.Name(span.Key), keyspace.Name(span.End))
-			c.fixedBytes += etcdWatchBytes
-			full := t.Add(&c.caller, wire.WatchData, placeholder)
-			if full == nil {
-				w, failed = c.watches.etcd.Add(v, &s.stream, span, start)
-			}
-			if w == nil {
-				c.removePlaceholder(t, placeholder)
+		keyBytes := len(keyspace.Name(span.Key)) + len(keyspace.Name(span.End))
+		full = c.addWatches(watchClass{priority: priority}, func(a watch.Adder[*conn]) error {
+			return a.Admit(&c.watched, keyBytes, c.watchBytes()+etcdWatchBytes+keyBytes)
+		})
+		if full != nil {
+			return nil
+		}
+		c.watches.with(func(t *watch.Table[*conn]) {
+			if w, failed = c.watches.etcd.Add(v, &s.stream, span, start); w == nil {
+				c.releaseWatch(t, keyBytes)
 			} else {
-				s.placeholders[w] = placeholder
+				s.keyBytes[w] = keyBytes
 			}
-			return full
 		})
 		return failed
 	})
 	return w, now, full, err
 }
 
-func (c *etcdClient) removePlaceholder(t *watch.Table[*caller], placeholder string) {
-	c.fixedBytes -= etcdWatchBytes
-	t.Remove(&c.caller, wire.WatchData, placeholder)
+// watchBytes returns the memory of c's watches. The caller holds the watch table's lock.
+func (c *etcdClient) watchBytes() int {
+	return c.watched.Len()*etcdWatchBytes + c.watched.PathBytes()
+}
+
+func (c *etcdClient) releaseWatch(t *watch.Table[*conn], keyBytes int) {
+	t.Release(&c.watched, keyBytes)
+	_ = c.holder.Charge(c.fixedBytes+c.watchBytes(), budget.Always) // shrinking always succeeds
 }
 
 func (s *etcdStream) Remove(w *kv.Watch) {
 	c := s.client
 	c.replica.read(func(*store) {
-		_ = c.changeWatches(newWatch, func(t *watch.Table[*caller]) error {
-			c.removePlaceholder(t, s.placeholders[w])
+		c.watches.with(func(t *watch.Table[*conn]) {
+			c.releaseWatch(t, s.keyBytes[w])
 			c.watches.etcd.Remove(w)
-			return nil
 		})
 	})
-	delete(s.placeholders, w)
+	delete(s.keyBytes, w)
 }
 
 // inTurn returns a [readFunc] that waits for a turn.
@@ -166,7 +166,7 @@ func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
 func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
 	_ = s.view(s.client.replica.read, func(v *kv.View) *znode.Error { // after an error no watch is current
 		now = v.Revision
-		for w := range s.placeholders {
+		for w := range s.keyBytes {
 			if w.Current(v) {
 				visit(w)
 			}
@@ -177,7 +177,7 @@ func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
 }
 
 func (s *etcdStream) Close() {
-	for w := range s.placeholders {
+	for w := range s.keyBytes {
 		s.Remove(w)
 	}
 }

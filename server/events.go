@@ -26,6 +26,7 @@ func (c *conn) event(n watch.Notification) bool {
 // sendVisible sends as much of an event as the client may see. No postponed event may precede it.
 // The caller holds the state lock and c.mu.
 func (c *conn) sendVisible(n watch.Notification) {
+	c.countFired(&n)
 	if c.filterEvent(&n) {
 		c.out.Event(n.Event.Zxid, func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
@@ -37,12 +38,20 @@ func (c *conn) sendVisible(n watch.Notification) {
 func (c *conn) skippedEvent(n watch.Notification) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.countFired(&n)
 	if c.filterEvent(&n) {
 		c.out.Follow(c.replica.locked().Zxid(), func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
 	c.rearmWithheld()
 	c.requestTurn()
 	c.boundOut()
+}
+
+// countFired lets c set a one-shot watch again with priority. The caller holds c.mu.
+func (c *conn) countFired(n *watch.Notification) {
+	if n.Event.Watch == 0 {
+		c.fired++
+	}
 }
 
 // filterEvent reports whether the client may see n, redacting it if necessary. If not, the caller

@@ -73,7 +73,7 @@ func (s *Server) SetLimits(config Config) error {
 	}
 	s.limits.Store(config.limits())
 	s.work.SetLimits(config.RequestsInFlightMax, config.BytesInFlightMax)
-	s.watches.with(func(t *watch.Table[*caller]) { t.Max, t.PerWatcher = config.WatchesMax, config.WatchesPerConnectionMax })
+	s.watches.with(func(t *watch.Table[*conn]) { t.Max, t.PerWatcher = config.WatchesMax, config.WatchesPerConnectionMax })
 	return nil
 }
 

@@ -85,12 +85,12 @@ func restoreState(from io.Reader) (*state.State, error) {
 // expired or moved.
 func (r *replica) resync(before *store) {
 	quiet := native.NewQuiet(r.st.State, r.st.history)
-	deliver := func(c *caller, n watch.Notification) {
+	deliver := func(c *conn, n watch.Notification) {
 		if e := n.Event; e.Type != wire.EventGap || quiet.Skip(e.Path, true, e.From) < e.Zxid {
 			r.addFired(c, n)
 		}
 	}
-	r.watches.with(func(t *watch.Table[*caller]) {
+	r.watches.with(func(t *watch.Table[*conn]) {
 		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, deliver)
 	})
 	r.deliverSkipped()

@@ -95,7 +95,7 @@ func (s *Server) Status() Status {
 	v.ZooKeeperConnections, v.ZooKeeperRequests, v.ZooKeeperReplies = s.zookeeper.stats()
 	v.RequestsInFlight, v.BytesInFlight = s.work.InFlight()
 	_, v.ConnectionsPerAddress, v.ConnectionsPerUser = s.conns.usage()
-	s.watches.with(func(t *watch.Table[*caller]) { v.Watches = t.Len() })
+	s.watches.with(func(t *watch.Table[*conn]) { v.Watches = t.Len() })
 	s.replica.read(func(st *store) {
 		mark := st.Mark()
 		v.Applied = max(raft.Applied, st.index) // the log's index trails the state briefly

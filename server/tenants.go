@@ -28,7 +28,7 @@ func (t *tenants) Describe(st *state.State, n access.Namespace) wire.NamespaceEn
 		Namespace: n, Nodes: quota.Nodes.Hard, Bytes: quota.Bytes.Hard,
 		UsedNodes: quota.UsedNodes, UsedBytes: quota.UsedBytes, UsedSessions: st.SessionsIn(n),
 	}
-	t.watches.with(func(*watch.Table[*caller]) { e.UsedWatches = account.Watches.Len() })
+	t.watches.with(func(*watch.Table[*conn]) { e.UsedWatches = account.Watches.Len() })
 	return e
 }
 

@@ -24,36 +24,35 @@ type watchClass struct {
 var (
 	newWatch      = watchClass{priority: budget.Ordinary}
 	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
-	existingWatch = watchClass{priority: budget.Always} // it has fired, or pays for what it shares
 )
 
 // watchTable holds the watches of all connections.
 type watchTable struct {
 	mu      sync.Mutex
-	table   *watch.Table[*caller]
-	leaving map[*caller]*watch.Leaving[*caller] // closed connections that still have watches
-	etcd    kv.Index                            // changed only under the state lock, so Apply reads it without mu
+	table   *watch.Table[*conn]
+	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
+	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
 
 	backlog   *backlog
 	redirects redirects
 }
 
 func newWatchTable(l *limits, pool *budget.Pool) *watchTable {
-	table := watch.NewTable[*caller]()
-	table.Max, table.PerWatcher, table.GroupOf = l.WatchesMax, l.WatchesPerConnectionMax, (*caller).watchGroup
-	table.Charge = (*caller).chargeWatches
-	return &watchTable{table: table, backlog: newBacklog(pool), leaving: map[*caller]*watch.Leaving[*caller]{}}
+	table := watch.NewTable[*conn]()
+	table.Max, table.PerWatcher = l.WatchesMax, l.WatchesPerConnectionMax
+	table.Charge = func(c *conn, bytes int) error { return c.holder.Charge(c.fixedBytes+bytes, budget.Always) }
+	return &watchTable{table: table, backlog: newBacklog(pool), leaving: map[*conn]*watch.Leaving[*conn]{}}
 }
 
 // with calls f with the table locked. f must take no other lock.
-func (w *watchTable) with(f func(*watch.Table[*caller])) {
+func (w *watchTable) with(f func(*watch.Table[*conn])) {
 	w.mu.Lock()
 	f(w.table)
 	w.mu.Unlock()
 }
 
 // dropSome removes some watches of a closed connection and reports whether none are left.
-func (w *watchTable) dropSome(c *caller) (done bool) {
+func (w *watchTable) dropSome(c *conn) (done bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.leaving[c] == nil {
@@ -67,7 +66,7 @@ func (w *watchTable) dropSome(c *caller) (done bool) {
 
 // drop removes all watches and postponed events of a closed connection, in steps so as not to block
 // Apply.
-func (w *watchTable) drop(c *caller) {
+func (w *watchTable) drop(c *conn) {
 	for !w.dropSome(c) {
 	}
 	w.backlog.discard(c)
@@ -78,19 +77,19 @@ func (w *watchTable) drop(c *caller) {
 type connWatches struct{ c *conn }
 
 // with is like [watchTable.with], but makes a panic in f fatal: see panic.go.
-func (w connWatches) with(f func(*watch.Table[*caller])) {
+func (w connWatches) with(f func(*watch.Table[*conn])) {
 	w.c.inWatches = true
 	w.c.watches.with(f)
 	w.c.inWatches = false
 }
 
-// change is like with, for a function that adds or removes watches.
-func (w connWatches) change(class watchClass, f func(*watch.Table[*caller]) error) error {
+// add is like with, for a function that adds watches of the given class.
+func (w connWatches) add(class watchClass, f func(watch.Adder[*conn]) error) error {
 	if w.c.local { // it serves DNS, or a stream or wait that the gateway has already admitted
 		class.priority = max(class.priority, budget.Restore)
 	}
 	w.c.inWatches = true
-	err := w.c.changeWatches(class, f)
+	err := w.c.addWatches(class, f)
 	w.c.inWatches = false
 	return err
 }
@@ -105,13 +104,13 @@ func (w connWatches) resuming() bool {
 	return int64(c.now()-c.helloAt) < info.TimeoutMS
 }
 
-// restore is like change, for watches that a session may have had on its previous connection. If they
+// restore is like add, for watches that a session may have had on its previous connection. If they
 // do not fit, it sets conn.unrestored, and the protocol decides whether to close the connection.
-func (w connWatches) restore(f func(*watch.Table[*caller]) error) error {
+func (w connWatches) restore(f func(watch.Adder[*conn]) error) error {
 	if !w.resuming() {
-		return w.change(newWatch, f)
+		return w.add(newWatch, f)
 	}
-	err := w.change(restoredWatch, f)
+	err := w.add(restoredWatch, f)
 	if _, full := err.(*budget.Full); full {
 		w.c.unrestored = err
 	}
@@ -123,20 +122,19 @@ func (w connWatches) restore(f func(*watch.Table[*caller]) error) error {
 // The gateway watches on behalf of other sessions.
 func (w connWatches) Add(kind wire.WatchKind, path string) error {
 	c := w.c
-	add := func(t *watch.Table[*caller]) error {
-		if c.fired > 0 && !t.Has(&c.caller, kind, path) {
-			c.fired--
-			c.watchClass.priority = max(c.watchClass.priority, budget.Restore)
-		}
-		return t.Add(&c.caller, kind, path)
+	class := newWatch
+	if c.fired > 0 && !w.Has(kind, path) {
+		c.fired--
+		class.priority = budget.Restore
 	}
+	add := func(a watch.Adder[*conn]) error { return a.Add(c, kind, path) }
 	if owner := w.ownerOf(path); owner != 0 && (owner == c.id || c.local) {
-		return w.change(watchClass{priority: budget.Resume, exempt: owner == c.id}, add)
+		return w.add(watchClass{priority: budget.Resume, exempt: owner == c.id}, add)
 	}
-	if c.restoresByReading {
+	if c.restoresByReading && w.resuming() {
 		return w.restore(add)
 	}
-	return w.change(newWatch, add)
+	return w.add(class, add)
 }
 
 // ownerOf returns the session that owns an ephemeral node, or zero.
@@ -149,31 +147,25 @@ func (w connWatches) ownerOf(path string) session.ID {
 }
 
 func (w connWatches) Has(kind wire.WatchKind, path string) (found bool) {
-	w.with(func(t *watch.Table[*caller]) { found = t.Has(&w.c.caller, kind, path) })
+	w.with(func(t *watch.Table[*conn]) { found = t.Has(w.c, kind, path) })
 	return found
 }
 
 func (w connWatches) Remove(kind wire.WatchKind, path string) (found bool) {
-	_ = w.change(newWatch, func(t *watch.Table[*caller]) error {
-		found = t.Remove(&w.c.caller, kind, path)
-		return nil
-	})
+	w.with(func(t *watch.Table[*conn]) { found = t.Remove(w.c, kind, path) })
 	return found
 }
 
 func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
-	_ = w.change(newWatch, func(t *watch.Table[*caller]) error {
-		found = t.RemoveID(&w.c.caller, id)
-		return nil
-	})
+	w.with(func(t *watch.Table[*conn]) { found = t.RemoveID(w.c, id) })
 	return found
 }
 
 func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) error {
 	w.c.restoresByReading = false
 	resuming := w.resuming()
-	return w.restore(func(t *watch.Table[*caller]) error {
-		return t.CatchUp(&w.c.caller, since, list, w.c.replica.locked().stat, func(_ *caller, n watch.Notification) {
+	return w.restore(func(a watch.Adder[*conn]) error {
+		return a.CatchUp(w.c, since, list, w.c.replica.locked().stat, func(_ *conn, n watch.Notification) {
 			if resuming {
 				w.c.fired++
 			}
@@ -193,22 +185,22 @@ func (w connWatches) Begin(specs []wire.WatchSpec) error {
 			specs[i].Since = quiet.Skip(s.Path, s.Mode == wire.Recursive, s.Since)
 		}
 	}
-	begin := func(t *watch.Table[*caller]) (err error) {
-		w.c.replay, err = t.Begin(&w.c.caller, specs)
+	begin := func(a watch.Adder[*conn]) (err error) {
+		w.c.replay, err = a.Begin(w.c, specs)
 		return err
 	}
 	if slices.ContainsFunc(specs, func(s wire.WatchSpec) bool { return !s.FromNow }) {
 		return w.restore(begin)
 	}
-	return w.change(newWatch, begin)
+	return w.add(newWatch, begin)
 }
 
 func (w connWatches) Replaying() bool { return w.c.replay != nil }
 
 func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done bool) {
 	st := w.c.replica.locked()
-	w.with(func(t *watch.Table[*caller]) {
-		done = t.Step(w.c.replay, st.history, st.Zxid(), capacity, func(_ *caller, n watch.Notification) {
+	w.with(func(t *watch.Table[*conn]) {
+		done = t.Step(w.c.replay, st.history, st.Zxid(), capacity, func(_ *conn, n watch.Notification) {
 			if w.c.filterEvent(&n) {
 				deliver(n)
 			}
@@ -221,16 +213,13 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 	return done
 }
 
-// changeWatches calls f with the watch table locked, and reports a rejection.
-func (c *caller) changeWatches(class watchClass, f func(*watch.Table[*caller]) error) (err error) {
-	c.watches.with(func(t *watch.Table[*caller]) {
-		limit := t.Max
-		if class.exempt {
-			t.Max = 0
-		}
-		c.watchClass = class
-		err = f(t)
-		c.watchClass, t.Max = existingWatch, limit
+// addWatches calls f with the watch table locked, and reports a rejection.
+func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) (err error) {
+	c.watches.with(func(t *watch.Table[*conn]) {
+		err = f(t.Under(watch.Terms{
+			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt,
+			Charge: func(bytes int) error { return c.holder.Charge(c.fixedBytes+bytes, class.priority) },
+		}))
 	})
 	switch err.(type) {
 	case *watch.Full:
@@ -245,21 +234,4 @@ func (c *caller) changeWatches(class watchClass, f func(*watch.Table[*caller]) e
 		}
 	}
 	return err
-}
-
-// countFired lets c set a one-shot watch again with priority. The caller holds the watch table's lock.
-func (c *caller) countFired(n *watch.Notification) {
-	if n.Event.Watch == 0 {
-		c.fired++
-	}
-}
-
-// chargeWatches implements [watch.Table].Charge.
-func (c *caller) chargeWatches(bytes int) error {
-	return c.holder.Charge(c.fixedBytes+bytes, c.watchClass.priority)
-}
-
-// watchGroup implements [watch.Table].GroupOf.
-func (c *caller) watchGroup() *watch.Group {
-	return c.principal.Membership().WatchGroup(c.watchClass.exempt)
 }

@@ -88,7 +88,7 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 	case "envi":
 		f.Host, _ = os.Hostname() // empty if unknown
 	case "wchs":
-		b.watches.with(func(t *watch.Table[*caller]) { f.WatchingConnections, f.WatchedPaths = t.Spread() })
+		b.watches.with(func(t *watch.Table[*conn]) { f.WatchingConnections, f.WatchedPaths = t.Spread() })
 	case "dirs":
 		f.DataDirBytes = bytesBelow(b.config.DataDir)
 	case "mntr":

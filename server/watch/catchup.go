@@ -26,11 +26,17 @@ type List struct {
 // deletion, whose zxid is unknown. If some watches do not fit, CatchUp sets the others and returns
 // [ErrTooMany], a [*Full] or a [*GroupFull].
 func (t *Table[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliver func(W, Notification)) error {
+	return t.adderFor(w).CatchUp(w, since, list, lookup, deliver)
+}
+
+// CatchUp is like [Table.CatchUp].
+func (a Adder[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliver func(W, Notification)) error {
+	t := a.table
 	var missed []wire.Event
 	deleted := map[string]struct{}{} // one Deleted event serves both kinds of watches
 	add := func(kind wire.WatchKind, path string, e wire.Event, fired bool) error {
 		if !fired {
-			return t.Add(w, kind, path)
+			return a.Add(w, kind, path)
 		}
 		if e.Type == wire.EventDeleted {
 			if _, ok := deleted[path]; ok {

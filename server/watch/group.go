@@ -25,11 +25,3 @@ type GroupFull Group
 func (e *GroupFull) Error() string {
 	return fmt.Sprintf("namespace %s reached its watch limit (%d per server); remove watches, or raise --watches with cox namespace set", e.Namespace, e.Max)
 }
-
-// regroup moves the watches of one watcher to g, which may be nil.
-func (o *owned[W]) regroup(g *Group) {
-	watches := len(o.keys) + len(o.ids)
-	o.group.add(-watches)
-	g.add(watches)
-	o.group = g
-}

@@ -38,7 +38,12 @@ type Replay[W comparable] struct {
 // a [*GroupFull], or [ErrDuplicateID] if an ID occurs twice in specs or is in use, except by an
 // identical live watch. specs is not retained.
 func (t *Table[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
-	bytes := 0
+	return t.adderFor(w).Begin(w, specs)
+}
+
+// Begin is like [Table.Begin].
+func (a Adder[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
+	t, bytes := a.table, 0
 	for i := range specs {
 		bytes += len(specs[i].Path)
 	}
@@ -47,7 +52,7 @@ func (t *Table[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
 		return r, nil
 	}
 	mine := t.ownedBy(w)
-	err := t.room(w, mine, len(specs), bytes, len(specs)*persistentBytes)
+	err := a.check(&mine.Account, len(specs), bytes, mine.memory()+bytes+len(specs)*persistentBytes)
 	for i := 0; i < len(specs) && err == nil; i++ {
 		if old := mine.ids[specs[i].ID]; old != nil && old.replay == nil && old.spec.Same(&specs[i]) {
 			bytes -= len(specs[i].Path) // a resent request: the watch is already live
@@ -67,9 +72,7 @@ func (t *Table[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
 		bytes, r.watches = 0, nil
 	}
 	r.left = len(r.watches)
-	mine.bytes += bytes
-	t.count += len(r.watches)
-	mine.group.add(len(r.watches))
+	t.tally(&mine.Account, len(r.watches), bytes)
 	if len(mine.keys) == 0 && len(mine.ids) == 0 {
 		delete(t.owned, w)
 	}

@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,11 +45,10 @@ type Table[W comparable] struct {
 
 // owned holds one watcher's watches.
 type owned[W comparable] struct {
-	keys  map[key]bool                         // true if this watcher pays for the set of watchers
-	sets  int                                  // for which it pays
-	ids   map[wire.WatchID]*persistentWatch[W] // also those that are not live yet
-	bytes int                                  // of their paths
-	group *Group
+	keys map[key]bool                         // true if this watcher pays for the set of watchers
+	sets int                                  // for which it pays
+	ids  map[wire.WatchID]*persistentWatch[W] // also those that are not live yet
+	Account
 }
 
 // NewTable returns a table without watches.
@@ -71,16 +69,12 @@ func (t *Table[W]) ownedBy(w W) *owned[W] {
 		mine = &owned[W]{keys: map[key]bool{}, ids: map[wire.WatchID]*persistentWatch[W]{}}
 		t.owned[w] = mine
 	}
-	if t.GroupOf != nil {
-		mine.regroup(t.GroupOf(w))
-	}
 	return mine
 }
 
-// fits reports whether the given number of watches and path bytes fit the watcher's limits.
-func (o *owned[W]) fits(watches, bytes, limit int) bool {
-	scale := max(1, float64(limit)/MaxPerWatcher)
-	return len(o.keys)+len(o.ids)+watches <= limit && float64(o.bytes+bytes) <= scale*MaxPathBytesPerWatcher
+// memory returns the memory of the watches.
+func (o *owned[W]) memory() int {
+	return len(o.keys)*oneShotBytes + o.sets*watcherSetBytes + len(o.ids)*persistentBytes + o.pathBytes
 }
 
 // Full is returned when a table has [Table.Max] watches.
@@ -91,32 +85,22 @@ func (e *Full) Error() string {
 	return fmt.Sprintf("the server has %d watches in total, and its limit is %d (--max-watches): remove some, or use another server", e.Watches, e.Max)
 }
 
-// room returns an error if adding the given number of watches would exceed a limit. bytes is the
-// size of their paths, and overhead the rest of their memory.
-func (t *Table[W]) room(w W, mine *owned[W], watches, bytes, overhead int) error {
-	switch g := mine.group; {
-	case !mine.fits(watches, bytes, cmp.Or(t.PerWatcher, MaxPerWatcher)):
-		return ErrTooMany
-	case g != nil && g.Max > 0 && g.count+int64(watches) > g.Max:
-		return new(GroupFull(*g))
-	case t.Max > 0 && t.count+watches > t.Max:
-		return &Full{t.count, t.Max}
+// recharge calls t.Charge for memory that is already in use, and so cannot be refused.
+func (t *Table[W]) recharge(w W, mine *owned[W]) {
+	if t.Charge != nil {
+		_ = t.Charge(w, mine.memory())
 	}
-	return t.charge(w, mine, bytes+overhead)
-}
-
-// charge calls t.Charge for the memory of w's watches and the given further bytes.
-func (t *Table[W]) charge(w W, mine *owned[W], more int) error {
-	if t.Charge == nil {
-		return nil
-	}
-	return t.Charge(w, len(mine.keys)*oneShotBytes+mine.sets*watcherSetBytes+len(mine.ids)*persistentBytes+mine.bytes+more)
 }
 
 // Add sets a one-shot watch on path, which need not exist. It fails with [ErrTooMany], a [*Full] or
 // a [*GroupFull].
 func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
-	k := key{kind, path}
+	return t.adderFor(w).Add(w, kind, path)
+}
+
+// Add is like [Table.Add].
+func (a Adder[W]) Add(w W, kind wire.WatchKind, path string) error {
+	t, k := a.table, key{kind, path}
 	t.forgetFired(w, k)
 	mine := t.ownedBy(w)
 	if _, ok := mine.keys[k]; ok {
@@ -127,7 +111,7 @@ func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
 	if first {
 		overhead += watcherSetBytes
 	}
-	if err := t.room(w, mine, 1, len(path), overhead); err != nil {
+	if err := a.check(&mine.Account, 1, len(path), mine.memory()+len(path)+overhead); err != nil {
 		if len(mine.keys)+len(mine.ids) == 0 {
 			delete(t.owned, w)
 		}
@@ -143,9 +127,7 @@ func (t *Table[W]) Add(w W, kind wire.WatchKind, path string) error {
 	}
 	(*at.watchers(kind))[w] = struct{}{}
 	mine.keys[k] = first
-	mine.bytes += len(path)
-	t.count++
-	mine.group.add(1)
+	t.tally(&mine.Account, 1, len(path))
 	return nil
 }
 
@@ -198,7 +180,7 @@ func (t *Table[W]) passOn(k key, watchers map[W]struct{}) {
 		heir := t.owned[w]
 		heir.keys[k] = true
 		heir.sets++
-		_ = t.charge(w, heir, 0) // the memory is already in use
+		t.recharge(w, heir)
 		return
 	}
 }
@@ -275,11 +257,9 @@ func (t *Table[W]) forget(w W, k key) {
 
 // forgot updates the counts after a watch of w on path was removed.
 func (t *Table[W]) forgot(w W, mine *owned[W], path string) {
-	mine.bytes -= len(path)
+	t.tally(&mine.Account, -1, -len(path))
 	if len(mine.keys) == 0 && len(mine.ids) == 0 {
 		delete(t.owned, w)
 	}
-	t.count--
-	mine.group.add(-1)
-	_ = t.charge(w, mine, 0) // only additions fail
+	t.recharge(w, mine)
 }

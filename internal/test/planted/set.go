@@ -117,8 +117,8 @@ var coreBugs = []Bug{
 		Name:   "event-dropped",
 		Breaks: "a watch tells every change: now and then one is not told",
 		Edits: []overlay.Replacement{edit("server/apply.go",
-			"r.firing = append(r.firing, fired{c.endpoint.(*conn), n})",
-			"if n.Event.Zxid%32 != 0 { r.firing = append(r.firing, fired{c.endpoint.(*conn), n}) }")},
+			"r.firing = append(r.firing, fired{c, n})",
+			"if n.Event.Zxid%32 != 0 { r.firing = append(r.firing, fired{c, n}) }")},
 		Suite: simulated(`\bP6`),
 	},
 	{

@@ -73,15 +73,13 @@ func (p *Principal) Charge(user string, st *state.State, accounts *tenant.Accoun
 // Outdated reports whether the user's roles or limits may differ at the given access version.
 func (m *Membership) Outdated(version uint64) bool { return m.User != "" && m.version != version }
 
-// WatchGroup returns the group that new watches are charged to, or nil. If exempt is set, the
-// group has no limit until the next call. The caller holds the watch table's lock.
-func (m *Membership) WatchGroup(exempt bool) *watch.Group {
+// WatchGroup returns the group that new watches are charged to, or nil. The caller holds the watch
+// table's lock.
+func (m *Membership) WatchGroup() *watch.Group {
 	if m.Account == nil {
 		return nil
 	}
-	if m.Account.Watches.Max = m.Namespace.Watches; exempt {
-		m.Account.Watches.Max = 0
-	}
+	m.Account.Watches.Max = m.Namespace.Watches
 	return &m.Account.Watches
 }
 

@@ -43,12 +43,12 @@ func TestPermissionsFollowIdentityAndState(t *testing.T) {
 
 func TestMembershipFollowsHome(t *testing.T) {
 	st, p, accounts := withMember(), new(Principal), new(tenant.Accounts)
-	if m := p.Membership(); m.WatchGroup(false) != nil || m.Outdated(st.AccessVersion()) {
+	if m := p.Membership(); m.WatchGroup() != nil || m.Outdated(st.AccessVersion()) {
 		t.Errorf("an anonymous client is charged to %+v", m)
 	}
 	p.Charge("alice", st, accounts)
 	m := p.Membership()
-	if m.Namespace.Name != "pay" || m.WatchGroup(true).Max != 0 || m.WatchGroup(false).Max != 5 || m.Outdated(st.AccessVersion()) {
+	if m.Namespace.Name != "pay" || m.WatchGroup().Max != 5 || m.Outdated(st.AccessVersion()) {
 		t.Errorf("a member is charged to %+v", m)
 	}
 	if st.Access().Set(access.UserRoot+"/alice", nil); !m.Outdated(st.AccessVersion()) {
