@@ -62,7 +62,7 @@ func newMemoryLoad(seed uint64) memoryLoad {
 }
 
 func (l memoryLoad) run(t *testing.T, v version) error {
-	ctx, cancel := context.WithTimeout(t.Context(), runWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	cluster, addrs := startWithPort(ctx, t, v.coxswain, 3, "COXSWAIN_ZOOKEEPER_ADDR", "--memory-limit", strconv.Itoa(l.LimitMiB<<20))
 	defer cluster.Close()

@@ -29,7 +29,7 @@ import (
 )
 
 // runWithin ends a run in which a program waits for something that never comes.
-const runWithin = 3 * time.Minute
+const runWithin = 90 * time.Second
 
 // A site is the cluster of one run.
 type site struct {
