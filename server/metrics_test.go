@@ -188,6 +188,7 @@ func TestMetrics(t *testing.T) {
 			known[m.Name] = true
 			switch why := constant[m.Name]; {
 			case strings.HasPrefix(m.Name, "coxswain_dns_"), strings.HasPrefix(m.Name, "coxswain_http_"): // those of package gateway and below
+			case strings.HasPrefix(m.Name, "process_pressure_"), strings.HasPrefix(m.Name, "process_cgroup_"): // not on every system
 			case after[m.Name] == "":
 				t.Errorf("no server writes %s", m.Name)
 			case why == "" && strings.HasPrefix(m.Name, "coxswain_") && after[m.Name] == before[m.Name] && busy[m.Name] == before[m.Name]:
