@@ -36,6 +36,7 @@ func (c *core) recycle(cl *machine.Call) {
 // be used.
 func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) error {
 	addIdempotencyKey(ctx, cl)
+	cl.Revocable = patience.Of(ctx).Revocable
 	if c.cfg.Observe == nil {
 		return c.carryOut(ctx, cl, op, path)
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/patience"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -45,11 +46,13 @@ func (r *request) nextKey() string {
 }
 
 // writeContext returns the context for the request's next write, which must not depend on a read.
+// The gateway's session outlives the request, and must not resend the write after it (rule C-4).
 func (r *request) writeContext() context.Context {
+	ctx := patience.Revocable(r.ctx)
 	if key := r.nextKey(); key != "" {
-		return client.WithIdempotencyKey(r.ctx, key)
+		return client.WithIdempotencyKey(ctx, key)
 	}
-	return r.ctx
+	return ctx
 }
 
 // once runs a recipe's read-modify-write operation under the request's hold and idempotency key. If

@@ -36,6 +36,9 @@ type waiter struct {
 	hello bool         // the command is an Open or Attach rather than a write
 	audit *audit.Write // nil unless the write is audited
 	etcd  *etcdWrite   // instead of the other fields
+
+	closes   bool          // the write closes the session
+	proposed time.Duration // by [measure.Now]
 }
 
 type batch = proposer.Batch[waiter]
@@ -76,6 +79,9 @@ func (r *replica) applyEntry(entry []byte) {
 		detached, accessVersion := r.st.Sessions().Detached(), r.st.AccessVersion()
 		zxid, epoch := r.st.Zxid(), r.st.Epoch()
 		effects := r.st.Step()
+		if w.etcd != nil && len(effects) == 0 { // it was withdrawn
+			w.etcd.finish(nil, &znode.Error{Code: znode.Code(wire.CodeForgotten)})
+		}
 		if r.st.Epoch() != epoch {
 			r.watches.etcd.Skip(max(zxid, kv.FirstRevision), r.st.Epoch())
 		}

@@ -184,6 +184,9 @@ type etcdWrite struct {
 	scheduled bool
 	renews    bool // it is a batch of renewals
 
+	call     context.Context
+	timedOut atomic.Bool
+
 	done   chan struct{} // closed when one of these is set
 	result *kv.Result
 	failed *znode.Error
@@ -210,7 +213,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	if full := c.shed(outline, len(body)); full != "" {
 		return nil, etcdError(wire.CodeThrottled, full)
 	}
-	w := &etcdWrite{client: c, bytes: len(body), renews: op.Renews(), done: make(chan struct{})}
+	w := &etcdWrite{client: c, bytes: len(body), renews: op.Renews(), call: ctx, done: make(chan struct{})}
 	if w.renews {
 		c.owner.renewer.Do(c.owner.expectReturn)
 	}
@@ -240,6 +243,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	}
 	switch {
 	case !applied:
+		w.timedOut.Store(true)
 		return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
 	case w.failed != nil:
 		return nil, w.failed
@@ -263,6 +267,11 @@ func outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
 		}
 	})
 	return outline, cost
+}
+
+// abandoned reports whether the client has stopped waiting for w.
+func (w *etcdWrite) abandoned() bool {
+	return w.timedOut.Load() || w.call.Err() != nil || w.client.owner.closing.Err() != nil
 }
 
 // applied runs in Apply.

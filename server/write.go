@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -28,6 +29,7 @@ type proposal struct {
 	seq      session.Seq
 	code     wire.Code // if not OK, the write only consumes its sequence number
 	body     []byte
+	closes   bool             // it closes the session
 	identity *access.Identity // see [pending]
 	audit    *audit.Write
 	cost     int           // see [proposer.Cost]
@@ -59,6 +61,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	} else if w.cost = max(proposer.Cost(c.request.Ops), proposer.Cost(c.request.Else)); w.cost == proposer.TreeCost {
 		p.dataBytes = wire.DataMax
 	}
+	w.closes = c.request.Kind == wire.CloseSession
 	p.scheduled = c.scheduler.Applies(&c.scheduled)
 	c.queue.push(p)
 	c.queue.promised = c.queue.replies
@@ -104,7 +107,7 @@ func (c *conn) propose(w *proposal) bool {
 		default:
 			b.Commands.WriteBy(w.session, w.attempt, w.code, w.body)
 		}
-		b.Await(&c.writer, waiter{conn: c, audit: w.audit})
+		b.Await(&c.writer, waiter{conn: c, audit: w.audit, closes: w.closes, proposed: measure.Now()})
 	})
 }
 

@@ -19,6 +19,7 @@ type conn struct {
 
 	// Guarded by net.mu.
 	read, write deadline
+	discards    bool // see SetLinger
 	writing     bool // a Write is in progress; as on a socket, writes do not interleave
 }
 
@@ -123,6 +124,11 @@ func (c *conn) shut() {
 	}
 }
 
+// SetLinger is like [net.TCPConn.SetLinger]: after 0, Close resets the connection.
+func (c *conn) SetLinger(seconds int) error {
+	return c.whileOpen("set", func() { c.discards = seconds == 0 })
+}
+
 // Close closes c. Written data still arrives. Unread data resets the connection, as in TCP.
 func (c *conn) Close() error {
 	return c.whileOpen("close", func() {
@@ -132,6 +138,9 @@ func (c *conn) Close() error {
 		switch {
 		case c.out.abandoned:
 			c.net.reset(c.in.link)
+		case c.discards:
+			c.out.discardPending()
+			c.out.send(chunk{rst: true})
 		case len(c.in.arrived) > 0:
 			c.out.send(chunk{rst: true})
 		default:

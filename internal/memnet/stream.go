@@ -54,6 +54,14 @@ func (s *stream) send(c chunk) {
 	s.transmit()
 }
 
+// discardPending drops the chunks that the sender would have to send or retransmit.
+func (s *stream) discardPending() {
+	s.unsent = nil
+	if s.route.stalled {
+		s.inFlight = nil
+	}
+}
+
 // transmit launches unsent chunks as fast as the route's bandwidth allows.
 func (s *stream) transmit() {
 	for r := s.route; len(s.unsent) > 0 && !s.transmitting && !r.stalled; {

@@ -16,6 +16,9 @@ type Patience struct {
 	// Droppable writes are not queued during an outage, so they are never sent if their context ends first.
 	Droppable bool
 
+	// Revocable writes are not resent once their caller has stopped waiting.
+	Revocable bool
+
 	// Caller, if set, cancels the calls that have not been numbered yet. See [Committed].
 	Caller context.Context
 }
@@ -44,6 +47,13 @@ func Endless(ctx context.Context) context.Context {
 func Droppable(ctx context.Context) context.Context {
 	p := Of(ctx)
 	p.Droppable = true
+	return context.WithValue(ctx, key{}, p)
+}
+
+// Revocable returns a context whose writes are [Patience.Revocable].
+func Revocable(ctx context.Context) context.Context {
+	p := Of(ctx)
+	p.Revocable = true
 	return context.WithValue(ctx, key{}, p)
 }
 

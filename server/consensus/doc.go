@@ -122,6 +122,10 @@
 // commit (see package pack). On a leader change, a missing connection or a timeout, Submit falls
 // back to Dragonboat.
 //
+// A command is not sent after its Submit has failed, and [Config].Revise can change it between
+// copies. The transport checks both before it writes a queued copy, and resets the connections that
+// may hold one when the leader is lost. No replica forwards another's entry.
+//
 // [Log.Pipeline] leaves the retries to its caller, which can then overlap commands and resend them
 // in order. The machine must enforce that order.
 //
@@ -221,6 +225,8 @@
 //
 // For progress:
 //
+//   - forward.go: A proposal is an EncodedEntry with a header of one byte. If that changes, followers
+//     forward nothing. Checked by every test with several replicas.
 //   - succession.go: TimeoutNow is ignored while any committed entry is not applied, and may be
 //     repeated. Without this code, transfers under load fail after pausing writes for an election
 //     timeout. Checked by timeout-now-once.

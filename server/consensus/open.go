@@ -41,6 +41,7 @@ func Open(cfg Config, m Machine) (*Log, error) {
 	// Request a barrier so that the log becomes ready even if no caller does.
 	l.running.Go(l.barrier.run)
 	l.running.Go(func() { l.submitter.packer.Run(l.ctx, l.submitter.proposePack) })
+	l.running.Go(l.discardForwarded)
 	l.running.Go(l.campaignAfterReplay)
 	l.running.Go(l.roster.run)
 	l.running.Go(l.roster.awaitEnd)
@@ -182,7 +183,7 @@ func (l *Log) open() error {
 		Dial: l.cfg.Dial, Answer: l.answer, Level: l.dir.level.Load, Admit: l.admit, Meet: l.guard.meet, SpaceFor: l.cfg.spaceForSnapshot, DurableIndex: l.durable.CommitLimit,
 		DurableTerm: l.durable.Term, Backlogged: l.backlogged, Leadership: &l.succession,
 		AwaitDurable: l.durable.Await, Reads: &l.reads, ReadIndex: l.answerRead, TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
-		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat,
+		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat, MayForward: l.submitter.mayForward,
 		Log: l.cfg.Log, Metrics: l.stats.set,
 	}
 	if l.founders == 1 {

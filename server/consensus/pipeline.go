@@ -83,6 +83,10 @@ func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
 }
 
 func (s *submission) Send() {
+	from, cmd, _ := splitEntry(s.entry)
+	if revised := s.revise(cmd); revised != nil {
+		s.entry = appendEntry(s.entry[:0], from, revised)
+	}
 	first := s.sentIn == nil
 	if first || s.pipelined { // the machine may have skipped a pipelined copy that was applied
 		s.applied = s.submissions.await(s.seq)

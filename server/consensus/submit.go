@@ -30,6 +30,13 @@ func (s *submissions) await(seq uint64) <-chan struct{} {
 	return s.waiting[seq]
 }
 
+// awaited reports whether a submission is open and waits for a copy to be applied.
+func (s *submissions) awaited(seq uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.waiting[seq] != nil
+}
+
 func (s *submissions) remove(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +71,10 @@ func (s *submitter) submit(ctx context.Context, cmd []byte) error {
 		return err
 	}
 	defer sub.Close()
-	for err = ctx.Err(); err == nil && !sub.done; err = sub.Wait(ctx) {
+	for ; err == nil && !sub.done; err = sub.Wait(ctx) {
+		if err := ctx.Err(); err != nil { // Wait may prefer a new leader to ctx
+			return err
+		}
 		sub.Send()
 	}
 	return err

@@ -20,6 +20,8 @@ type Call struct {
 	Keyed wire.Kind  // if nonzero, the [wire.Idempotency.Wrapper] that Body is wrapped in
 	Trace wire.Trace // that the call belongs to; zero: none
 
+	Revocable bool // if the write is abandoned, an empty transaction is resent in its place
+
 	// of no concern to the session
 	Done     chan struct{} // one signal, when the call has ended
 	Renewals int           // how many sessions had ended when it was submitted
@@ -86,7 +88,7 @@ func (cl *Call) Sendings() int { return cl.sendings }
 // Again resets a rejected write for another [Session.Submit], which assigns it a new number.
 func (cl *Call) Again() {
 	*cl = Call{
-		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Done: cl.Done,
+		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, Done: cl.Done,
 		Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // queue holds a session's calls: those in flight, in send (and therefore reply) order, and those
@@ -45,6 +46,13 @@ func (q *queue) push(cl *Call) {
 	cl.place = inFlight
 	q.bytes += cl.Size()
 	q.inFlight = append(q.inFlight, cl)
+}
+
+// revoke turns a numbered write into an empty transaction, which still consumes its number.
+func (q *queue) revoke(cl *Call) {
+	q.bytes -= cl.Size()
+	cl.Kind, cl.Keyed, cl.Body = wire.Multi, 0, wire.AppendRequestBody(nil, &wire.Request{Kind: wire.Multi})
+	q.bytes += cl.Size()
 }
 
 func (q *queue) head() *Call {

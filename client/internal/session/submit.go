@@ -31,6 +31,9 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 	case inFlight:
 		// A numbered write must still be sent. A sent read stays queued to keep replies in order.
 		cl.abandoned, cl.Watch = true, nil
+		if cl.seq != 0 && cl.Revocable {
+			s.queue.revoke(cl)
+		}
 		if cl.seq == 0 && (!s.link.up || !cl.sent) {
 			s.queue.remove(func(r *Call) bool { return r == cl })
 			s.disarm(cl)

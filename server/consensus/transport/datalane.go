@@ -19,6 +19,7 @@ type dataLane struct {
 	conn     net.Conn            // lane's connection, or nil
 	queue    raftpb.MessageBatch // not yet written
 	proposed int                 // bytes of forwarded proposals in queue
+	forwards bool                // proposals have been written to conn
 	window   window
 	probed   time.Time // when congested last returned false for a closed window
 }
@@ -75,6 +76,7 @@ func (d *dataLane) congested() bool {
 func (d *dataLane) setConn(conn net.Conn, _ error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.forwards = false
 	if d.conn = conn; conn == nil {
 		d.window = window{}
 	}
@@ -86,8 +88,40 @@ func (d *dataLane) interrupt() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.conn != nil {
-		socketOf(d.conn).Close()
+		abort(d.conn)
 	}
+}
+
+// discardProposals resets the connection if it may hold unsent proposals.
+func (d *dataLane) discardProposals() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.conn != nil && d.forwards {
+		abort(d.conn)
+	}
+}
+
+// dropUnwanted removes the proposals that must no longer be sent. It runs right before each write,
+// because connecting and earlier writes can take seconds.
+func (d *dataLane) dropUnwanted(messages []raftpb.Message) []raftpb.Message {
+	if !slices.ContainsFunc(messages, func(m raftpb.Message) bool { return m.Type == raftpb.Propose }) {
+		return messages
+	}
+	d.mu.Lock()
+	d.forwards = true
+	d.mu.Unlock()
+	var wanted []raftpb.Message
+	for _, m := range messages {
+		if m.Type == raftpb.Propose {
+			m.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e raftpb.Entry) bool {
+				return !d.lane.t.cfg.MayForward(m.To, &e)
+			})
+		}
+		if m.Type != raftpb.Propose || len(m.Entries) > 0 {
+			wanted = append(wanted, m)
+		}
+	}
+	return wanted
 }
 
 // run writes the queue until the lane's context is cancelled.

@@ -56,19 +56,19 @@ func (s *EntrySender) Send(id, term uint64, name string, entry []byte, limit tim
 }
 
 // SendPipelined is like Send for an entry of any size that must not overtake earlier ones. It
-// blocks while the connection is congested, until abort is closed or Lost is called.
-func (s *EntrySender) SendPipelined(id, term uint64, name string, entry []byte, abort <-chan struct{}) bool {
+// blocks while the connection is congested, until cancel is closed or Lost is called.
+func (s *EntrySender) SendPipelined(id, term uint64, name string, entry []byte, cancel <-chan struct{}) bool {
 	return s.send(id, term, name, framePipelined, entry, func(l *link, frame []byte) error {
 		written := make(chan struct{})
 		defer close(written)
 		defer time.AfterFunc(abortAfter, func() {
 			select {
-			case <-abort:
+			case <-cancel:
 			case <-s.lost:
 			case <-written:
 				return
 			}
-			socketOf(l.conn).Close()
+			abort(l.conn)
 		}).Stop()
 		return l.write(frame)
 	})
@@ -110,6 +110,18 @@ func (s *EntrySender) Lost(id uint64) {
 	defer s.mu.Unlock()
 	if p := s.links.peers[id]; p != nil && p.link != nil {
 		s.links.failed(id)
+	}
+}
+
+// Discard drops the entries and Raft proposals that have not reached a former leader yet.
+func (s *EntrySender) Discard(id uint64) {
+	if p := s.links.t.peerOf(id); p != nil {
+		p.data.discardProposals()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.links.peers[id]; p != nil && p.link != nil {
+		p.close()
 	}
 }
 

@@ -19,6 +19,8 @@ type lane struct {
 	bulk   bool   // see link.allowStalls
 	// changed is called with the new connection, or with nil and the reason why there is none.
 	changed func(net.Conn, error)
+	// filter returns the messages to write to an open connection. It may be nil.
+	filter func([]raftpb.Message) []raftpb.Message
 
 	link  *link         // nil while disconnected
 	addr  string        // that link was dialled at
@@ -64,7 +66,11 @@ func (l *lane) send(batch raftpb.MessageBatch) (sent bool) {
 }
 
 func (l *lane) write(batch *raftpb.MessageBatch) bool {
+	if l.link != nil && l.filter != nil {
+		batch.Requests = l.filter(batch.Requests)
+	}
 	if l.link != nil && l.link.send(frameMessages, batch.SizeUpperLimit(), batch) != nil {
+		abort(l.link.conn)
 		l.disconnect()
 	}
 	return l.link != nil

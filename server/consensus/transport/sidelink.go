@@ -64,6 +64,7 @@ func (p *sidePeer) fail() {
 }
 
 func (p *sidePeer) close() {
+	abort(p.link.conn)
 	p.link.close()
 	p.link = nil
 }

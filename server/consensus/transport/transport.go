@@ -21,6 +21,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 	"github.com/coxswain-io/coxswain/server/consensus/readindex"
+	"github.com/lni/dragonboat/v4/raftpb"
 )
 
 // Config configures a [Transport].
@@ -85,6 +86,10 @@ type Config struct {
 	TakeEntry func(from uint64, entry []byte) bool
 	// TakePipelined is the same for [EntrySender.SendPipelined]. Nil: TakeEntry is used.
 	TakePipelined func(from uint64, entry []byte) bool
+
+	// MayForward reports whether a proposal that Raft has queued for a leader should still be sent.
+	// Nil: always.
+	MayForward func(leader uint64, e *raftpb.Entry) bool
 
 	// HeartbeatOverdue is how long Raft may produce no heartbeat or heartbeat response before the
 	// transport repeats the last one. Zero: never.
@@ -155,6 +160,9 @@ func New(cfg Config) *Transport {
 	}
 	if cfg.TakeEntry == nil {
 		cfg.TakeEntry = func(uint64, []byte) bool { return true }
+	}
+	if cfg.MayForward == nil {
+		cfg.MayForward = func(uint64, *raftpb.Entry) bool { return true }
 	}
 	if cfg.TakePipelined == nil {
 		cfg.TakePipelined = cfg.TakeEntry

@@ -23,6 +23,15 @@ func resetUserTimeout(conn net.Conn, limit time.Duration) {
 	}
 }
 
+// abort closes conn and discards its unsent data, which the kernel would otherwise keep sending.
+func abort(conn net.Conn) {
+	socket := socketOf(conn)
+	if tcp, ok := socket.(interface{ SetLinger(int) error }); ok {
+		_ = tcp.SetLinger(0) // fails only if it is closed
+	}
+	socket.Close()
+}
+
 // socketOf returns the connection below TLS, if any.
 func socketOf(conn net.Conn) net.Conn {
 	if secured, ok := conn.(*tls.Conn); ok {

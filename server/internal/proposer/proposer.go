@@ -205,6 +205,22 @@ func (p *Proposer[W]) Claim(number uint64) (waiters []W, sealedAt time.Duration)
 	return r.waiters, r.sealedAt
 }
 
+// Select returns the indexes of the commands in an entry in flight whose waiters match. match runs
+// under the proposer's lock.
+func (p *Proposer[W]) Select(number uint64, match func(W) bool) (indexes []int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if number <= p.claimed || number > p.claimed+uint64(len(p.unclaimed)) {
+		return nil
+	}
+	for i, w := range p.unclaimed[number-p.claimed-1].waiters {
+		if match(w) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
 // SnapshotInstalled holds back new entries until those in flight are claimed. The snapshot may
 // contain some of them, and later entries would then take effect without their waiters.
 func (p *Proposer[W]) SnapshotInstalled() {

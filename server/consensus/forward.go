@@ -1,0 +1,45 @@
+package consensus
+
+import "github.com/lni/dragonboat/v4/raftpb"
+
+// encodingBytes is the size of the header that Dragonboat puts before an uncompressed entry.
+const encodingBytes = 1
+
+// mayForward implements [transport.Config].MayForward. A queued copy of an entry must not outlive
+// its submission or its content. Entries of other replicas and packs, which reach Raft when a leader
+// steps down, are never forwarded: only their origin knows whether they are still wanted.
+func (s *submitter) mayForward(to uint64, e *raftpb.Entry) bool {
+	if to != s.leadership.view().leader {
+		return false
+	}
+	if e.Type != raftpb.EncodedEntry { // a membership change
+		return true
+	}
+	from, cmd, ok := splitEntry(e.Cmd[encodingBytes:])
+	return ok && from.replica == s.cfg.ReplicaID && s.submissions.awaited(from.seq) && s.revise(cmd) == nil
+}
+
+// revise calls [Config].Revise, if it is set.
+func (s *submitter) revise(cmd []byte) []byte {
+	if s.cfg.Revise == nil {
+		return nil
+	}
+	return s.cfg.Revise(cmd)
+}
+
+// discardForwarded drops what is still in transit to a leader whenever this replica loses it. The
+// kernel would otherwise deliver those entries when a partition heals.
+func (l *Log) discardForwarded() {
+	for v := l.leadership.view(); ; {
+		select {
+		case <-v.changed:
+		case <-l.closing:
+			return
+		}
+		next := l.leadership.view()
+		if v.leader != 0 && v.leader != l.cfg.ReplicaID {
+			l.submitter.entries.Discard(v.leader)
+		}
+		v = next
+	}
+}
