@@ -136,7 +136,7 @@ func TestViewRefusesPathsThatAreTooLongBehindItsRoot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		long := strings.Repeat("/123456789abcdef", znode.MaxPathBytes/16)
+		long := strings.Repeat("/123456789abcdef", znode.MaxLongPathBytes/16)
 		for name, call := range map[string]func() error{
 			"get":         func() error { _, err := view.Get(ctx, long); return err },
 			"exists":      func() error { _, _, err := view.Exists(ctx, long); return err },

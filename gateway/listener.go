@@ -17,13 +17,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Times and sizes of the HTTP server. Bodies and answers have their own.
 const (
-	headerTimeout  = 5 * time.Second
-	keepAlive      = 2 * time.Minute
-	headerBytesMax = 16 << 10
+	headerTimeout = 5 * time.Second
+	keepAlive     = 2 * time.Minute
+
+	// headerBytesMax fits the longest path with every byte escaped. Unusually long heads count
+	// against longHeadsBytesMax, because they are outside the memory budget.
+	headerBytesMax    = 3*znode.MaxLongPathBytes + usualHeadBytes
+	usualHeadBytes    = 16 << 10
+	longHeadsBytesMax = 32 << 20
 )
 
 // FilesPerConnection is how many files a connection to the port takes: itself, and a client of the server.
@@ -41,6 +47,7 @@ type Listener struct {
 
 	multiplexed streamCount  // HTTP/2 requests in progress, by client address
 	rejections  atomic.Int64 // HTTP/2 requests beyond that limit whose response is being sent
+	longHeads   atomic.Int64 // bytes, of the requests in progress
 }
 
 // Listen opens an HTTP port, or an HTTPS port if config is not nil. Port 0 picks a free port.
@@ -99,6 +106,11 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		defer release()
 		defer flush(w) // net/http would otherwise wait for the client after the release
 	}
+	tooLong := false
+	if bytes := headBytes(r); bytes > usualHeadBytes {
+		tooLong = l.longHeads.Add(bytes) > longHeadsBytesMax
+		defer l.longHeads.Add(-bytes)
+	}
 	var p *problem
 	switch g := l.gateway.Load(); {
 	case g == nil:
@@ -108,6 +120,8 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // also over HTTP/2
 	case !admitted:
 		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", limit)
+	case tooLong:
+		p = g.limits.reject(limitConnections, "limit for concurrent requests with long URLs or headers (%d MiB) reached", longHeadsBytesMax>>20)
 	default:
 		g.ServeHTTP(w, r)
 		return
@@ -115,6 +129,17 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	limitBodyTime(w, r)
 	p.disconnect = true
 	p.write(w, r)
+}
+
+// headBytes returns the size of r's URL and headers.
+func headBytes(r *http.Request) int64 {
+	bytes := len(r.RequestURI)
+	for name, values := range r.Header {
+		for _, value := range values {
+			bytes += len(name) + len(value)
+		}
+	}
+	return int64(bytes)
 }
 
 // countingWriter counts an answer, before anybody can have it.

@@ -97,14 +97,14 @@ func TestElectionUnderFaults(t *testing.T) {
 // back is told who leads, and that it may have missed something, unless that is certainly not so.
 func TestObserverComesBackTooLate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SnapshotEntries = 50 })
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SnapshotEntries, c.HistorySize = 50, 1<<20 })
 		c := cluster.Client(t)
 		e := recipes.NewElection(c, "/e")
-		forget := func() { // a server that starts with a snapshot has no history from before it
+		forget := func() { // write more than the history holds
 			for i := range 200 {
 				_, _, err := c.Create(within(t), "/other", fmt.Appendf(nil, "%d", i), client.IfAbsent())
 				must(t, err)
-				_, err = c.Set(within(t), "/other", fmt.Appendf(nil, "%d", i))
+				_, err = c.Set(within(t), "/other", make([]byte, 8<<10))
 				must(t, err)
 			}
 			cluster.Kill(0)

@@ -86,7 +86,7 @@ func TestOnceTellsKeysApart(t *testing.T) {
 			}
 		}
 	}
-	if _, _, err := once.Do(within(t), strings.Repeat("k", 5000), nil); !errors.Is(err, client.ErrTooLarge) {
+	if _, _, err := once.Do(within(t), strings.Repeat("k", 33_000), nil); !errors.Is(err, client.ErrTooLarge) {
 		t.Error(err)
 	}
 	for _, remember := range []time.Duration{0, 100 * 365 * 24 * time.Hour} {

@@ -28,6 +28,8 @@ type applyTargets struct {
 	audit     *auditor
 	meter     *meter
 	scheduler *tenant.Scheduler
+
+	diskLow func() bool
 }
 
 // waiter is the connection that awaits the result of a command, or zero.
@@ -79,8 +81,8 @@ func (r *replica) applyEntry(entry []byte) {
 		detached, accessVersion := r.st.Sessions().Detached(), r.st.AccessVersion()
 		zxid, epoch := r.st.Zxid(), r.st.Epoch()
 		effects := r.st.Step()
-		if w.etcd != nil && len(effects) == 0 { // it was withdrawn
-			w.etcd.finish(nil, &znode.Error{Code: znode.Code(wire.CodeForgotten)})
+		if w.etcd != nil {
+			w.etcd.reached(zxid, len(effects) == 0)
 		}
 		if r.st.Epoch() != epoch {
 			r.watches.etcd.Skip(max(zxid, kv.FirstRevision), r.st.Epoch())

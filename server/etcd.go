@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -46,6 +47,9 @@ type etcdServer struct {
 	server  *Server
 	clients atomic.Uint32 // made so far
 	writes  atomic.Uint64 // proposed in this boot
+
+	arrivals atomic.Uint64 // see [etcdStream.Start]
+	recent   recentWrites
 }
 
 func (e *etcdServer) Serve(handle func(etcd.Conn)) {
@@ -77,7 +81,7 @@ func (e *etcdServer) Status() etcd.Status {
 	leader, term, _ := s.raft.Leader()
 	return etcd.Status{
 		Cluster: binary.BigEndian.Uint64(id[8:]), Member: uint64(s.me), Leader: leader, Term: term,
-		Revision: max(s.replica.zxid(), kv.FirstRevision), Err: cmp.Or(s.checkEtcd(), s.checkCutOff()),
+		Err: cmp.Or(s.checkEtcd(), s.checkCutOff()),
 	}
 }
 
@@ -191,6 +195,8 @@ func (c *etcdConn) OffersHTTP1() bool {
 	return ok && socket.OffersHTTP1()
 }
 
+func (c *etcdConn) Certificate() *x509.Certificate { return certificateOf(c.Conn) }
+
 func (c *etcdConn) Established(copies int) error {
 	c.copies = copies
 	if isPlaintext(c.Conn) && !c.backend.config.ClientPlaintext {
@@ -199,13 +205,13 @@ func (c *etcdConn) Established(copies int) error {
 	return c.SetReadDeadline(time.Time{})
 }
 
-func (c *etcdConn) Authenticate(user, password string) (string, error) {
+func (c *etcdConn) Authenticate(user, password string) (token string, revision znode.Zxid, _ error) {
 	b := c.backend
 	if err := b.checkEtcd(); err != nil {
-		return "", err
+		return "", 0, err
 	}
 	if password == "" {
-		return "", etcdError(wire.CodeAuthFailed, "the password is empty")
+		return "", 0, etcdError(wire.CodeAuthFailed, "the password is empty")
 	}
 	attempt := login.Attempt{User: user, Secret: wire.Secret(password), Certificate: certificateOf(c.Conn)}
 	// The Go client logs in for each stream, so its watches and locks depend on logins in an outage.
@@ -213,14 +219,19 @@ func (c *etcdConn) Authenticate(user, password string) (string, error) {
 	if b.checkCutOff() == nil {
 		b.freshness.awaitCurrent()
 	}
-	if _, err := b.logins.logIn(0, c.RemoteAddr(), attempt, forStaleReads); err != nil {
+	who, err := b.logins.logIn(0, c.RemoteAddr(), attempt, forStaleReads)
+	if err != nil {
 		code, detail := state.RefusalOf(err)
 		if code == wire.CodeNoQuorum { // on etcd's "no leader", the Go client abandons its watches
 			code = wire.CodeBusy
 		}
-		return "", etcdError(code, detail)
+		return "", 0, etcdError(code, detail)
 	}
-	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), nil
+	b.replica.read(func(st *store) {
+		v := st.Keyspace(etcdHomeOf(st.Access(), who.Identity).root, nil)
+		revision = v.Header()
+	})
+	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), revision, nil
 }
 
 func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, error) {

@@ -90,6 +90,14 @@ func (c *etcdClient) loginError() error {
 	return etcdError(wire.CodeAuthFailed, "the login was revoked")
 }
 
+func (c *etcdClient) Revision() (revision znode.Zxid) {
+	_ = c.view(c.replica.read, func(_ *store, v *kv.View) *znode.Error { // without a keyspace there is no revision
+		revision = v.Header()
+		return nil
+	})
+	return revision
+}
+
 func (c *etcdClient) Usage() (index uint64, bytes int64, full bool, err error) {
 	err = c.view(c.replica.read, func(st *store, _ *kv.View) *znode.Error {
 		index, bytes, full = st.index, st.Footprint(), st.Sessions().LowDisk()
@@ -136,7 +144,7 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool, quorumWait t
 
 func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline time.Time) (result *kv.Result, r etcd.Reservation, err error) {
 	// A server that lags must not take a revision from another for a future one.
-	op.Each(func(op *kv.Op) { stale = stale && op.Revision <= int64(c.replica.zxid()) })
+	op.Each(func(op *kv.Op) { stale = stale && (op.Revision <= 0 || op.Revision <= int64(c.Revision())) })
 	if !stale {
 		if err := c.awaitCurrent(ctx, deadline); err != nil {
 			return nil, nil, err
@@ -180,6 +188,7 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline t
 // etcdWrite is a write that awaits its result.
 type etcdWrite struct {
 	client    *etcdClient
+	number    uint64 // see [state.Batch.Etcd]
 	bytes     int
 	scheduled bool
 	renews    bool // it is a batch of renewals
@@ -221,7 +230,8 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	propose := func() {
 		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
 			b.Cost += cost
-			b.Commands.Etcd(c.owner.server.writes.Add(1), c.number, c.principal.Identity(), root, body)
+			w.number = c.owner.server.writes.Add(1)
+			b.Commands.Etcd(w.number, c.number, c.principal.Identity(), root, body)
 			b.Await(&c.writer, waiter{etcd: w})
 		}) {
 			w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})
@@ -270,8 +280,14 @@ func outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
 }
 
 // abandoned reports whether the client has stopped waiting for w.
-func (w *etcdWrite) abandoned() bool {
-	return w.timedOut.Load() || w.call.Err() != nil || w.client.owner.closing.Err() != nil
+func (w *etcdWrite) abandoned() bool { return w.timedOut.Load() || w.call.Err() != nil }
+
+// reached runs in Apply, when the log has reached w after transaction zxid.
+func (w *etcdWrite) reached(zxid znode.Zxid, withdrawn bool) {
+	w.client.owner.server.recent.record(w.number, zxid)
+	if withdrawn {
+		w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeForgotten)})
+	}
 }
 
 // applied runs in Apply.

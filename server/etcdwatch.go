@@ -21,7 +21,8 @@ type etcdStream struct {
 	stream kv.Stream
 	space  keyspace.Space // of its watches
 
-	keyBytes map[*kv.Watch]int // the size of each watch's span
+	keyBytes  map[*kv.Watch]int // the size of each watch's span
+	confirmed uint64            // the latest [etcd.Arrival] that a barrier has covered
 }
 
 func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
@@ -47,13 +48,11 @@ func (s *etcdStream) view(read readFunc, f func(*kv.View) *znode.Error) error {
 
 func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error) {
 	c := s.client
-	if start == 0 { // the watch must not report what happened before it was requested
-		if err := c.awaitCurrent(c.owner.closing, time.Now().Add(etcd.RequestTimeout)); err != nil {
-			return nil, 0, err
-		}
+	if start == 0 {
+		return s.Start(span, c.owner.server.Arrive())
 	}
 	priority := budget.Ordinary
-	if start != 0 && c.within(etcdResumeTime, c.owner.accepted) {
+	if c.within(etcdResumeTime, c.owner.accepted) {
 		priority = budget.Restore
 	}
 	w, now, full, err := s.add(span, start, priority)
@@ -90,7 +89,7 @@ func (c *etcdClient) within(d time.Duration, since session.Mono) bool {
 func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priority) (w *kv.Watch, now znode.Zxid, full, err error) {
 	c := s.client
 	err = s.view(c.replica.read, func(v *kv.View) (failed *znode.Error) {
-		now = v.Revision
+		now = v.Header()
 		keyBytes := len(keyspace.Name(span.Key)) + len(keyspace.Name(span.End))
 		full = c.addWatches(watchClass{priority: priority}, func(a watch.Adder[*conn]) error {
 			return a.Admit(&c.watched, keyBytes, c.watchBytes()+etcdWatchBytes+keyBytes)
@@ -165,7 +164,7 @@ func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
 
 func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
 	_ = s.view(s.client.replica.read, func(v *kv.View) *znode.Error { // after an error no watch is current
-		now = v.Revision
+		now = v.Header()
 		for w := range s.keyBytes {
 			if w.Current(v) {
 				visit(w)

@@ -149,6 +149,13 @@ func (h *housekeeper) finishBatch(b *batch) {
 	if b.Periodic&proposer.Beat != 0 {
 		b.Commands.Beat(h.lease.beat(h.now()), h.resources.blocksWrites())
 	}
+	if leader, term, _ := h.raft.Leader(); leader == uint64(h.me) && b.Periodic&(proposer.Advance|proposer.Reap) != 0 {
+		h.replica.read(func(st *store) {
+			if st.AwaitsElected(term) && st.NeedsClock() {
+				b.Commands.Elected(term)
+			}
+		})
+	}
 	if b.Periodic&proposer.Advance != 0 {
 		// If several servers propose a step from the same value, only one takes effect.
 		h.replica.read(func(st *store) {

@@ -77,7 +77,7 @@ func TestTheProtocolPageTellsTheTruth(t *testing.T) {
 			{"a path does not end with a slash", []arr{{33, 1, 0, 0, arr{0, "/a/"}}}, "1 BadArguments /a/"},
 			{"no name is ..", []arr{{33, 1, 0, 0, arr{0, "/../a"}}}, "1 BadArguments /../a"},
 			{"nothing is written at /coxswain", []arr{{1, 1, 1, 0, arr{"/coxswain"}}}, "1 BadArguments /coxswain"},
-			{"a long path is TooLarge", []arr{{33, 1, 0, 0, arr{0, "/" + strings.Repeat("a", znode.MaxPathBytes)}}}, "1 TooLarge"},
+			{"a long path is TooLarge", []arr{{33, 1, 0, 0, arr{0, "/" + strings.Repeat("a", znode.MaxLongPathBytes)}}}, "1 TooLarge"},
 		} {
 			bubble.Step(t, test.says, func(t *testing.T) {
 				p := open(t, s)

@@ -18,10 +18,14 @@ const loadingDetail = "this server is loading a snapshot; try another server"
 type snapshot struct {
 	replica *replica
 	state   *state.Snapshot
+	history *watch.Saver // may be nil
 }
 
 func (s *snapshot) WriteTo(w io.Writer, stop <-chan struct{}) error {
-	return s.state.Consume(w, s.replica.readLocker(), stop)
+	if err := s.state.Consume(w, s.replica.readLocker(), stop); err != nil {
+		return err
+	}
+	return s.replica.writeHistory(w, s.history, stop)
 }
 
 func (s *snapshot) Close() { s.replica.update(s.state.Close) }
@@ -31,7 +35,7 @@ func (r *replica) readLocker() sync.Locker { return r.mu.RLocker() }
 func (r *replica) Snapshot() (consensus.Snapshot, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &snapshot{r, r.st.Snapshot()}, nil
+	return &snapshot{r, r.st.Snapshot(), r.saveHistory()}, nil
 }
 
 // backupSnapshot is like Snapshot, but returns nil while the state is being replaced.
@@ -41,7 +45,7 @@ func (r *replica) backupSnapshot() *snapshot {
 	if r.st.emptied {
 		return nil
 	}
-	return &snapshot{r, r.st.Snapshot()}
+	return &snapshot{r, r.st.Snapshot(), nil}
 }
 
 // snapshotBytes estimates the size of an uncompressed snapshot.
@@ -49,7 +53,11 @@ func (r *replica) snapshotBytes() uint64 {
 	const pathAndStatBytes = 100
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return uint64(r.st.Tree().DataBytes() + r.st.Tree().Len()*pathAndStatBytes)
+	bytes := r.st.Tree().DataBytes() + r.st.Tree().Len()*pathAndStatBytes
+	if r.savesHistory() {
+		bytes += r.st.history.Bytes()
+	}
+	return uint64(bytes)
 }
 
 // Recover replaces the state with a snapshot, at startup or when this replica has fallen behind the
@@ -60,11 +68,15 @@ func (r *replica) Recover(from io.Reader) error {
 	if err != nil {
 		return err
 	}
+	history, err := r.readHistory(from, st)
+	if err != nil {
+		return err
+	}
 	r.update(func() {
 		before := r.st
 		st.Replace(before.State)
 		r.st.State, r.st.emptied, r.st.clockAt = st, false, r.now()
-		r.st.history.Reset(st.Zxid())
+		r.st.history.Load(history)
 		r.watches.etcd.Rewind(before.Zxid())
 		r.reaper.Restored(st)
 		r.closeRevoked()
@@ -85,14 +97,25 @@ func restoreState(from io.Reader) (*state.State, error) {
 // expired or moved.
 func (r *replica) resync(before *store) {
 	quiet := native.NewQuiet(r.st.State, r.st.history)
+	resuming := map[*conn]bool{}
 	deliver := func(c *conn, n watch.Notification) {
-		if e := n.Event; e.Type != wire.EventGap || quiet.Skip(e.Path, true, e.From) < e.Zxid {
+		switch e := n.Event; {
+		case e.Type != wire.EventGap:
+			r.addFired(c, n)
+		case quiet.Skip(e.Path, true, e.From) >= e.Zxid:
+		case r.st.history.Covers(e.Path, e.From):
+			resuming[c] = true
+		default:
 			r.addFired(c, n)
 		}
 	}
 	r.watches.with(func(t *watch.Table[*conn]) {
 		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, deliver)
 	})
+	for c := range resuming { // before any event moves its position past the changes that it missed
+		c.skippedEntries()
+		r.closeConn(c, wire.CodeNoQuorum, "this server has loaded a snapshot; reconnect to resume the watches")
+	}
 	r.deliverSkipped()
 	r.proposer.SnapshotInstalled()
 	r.lease.reconcile(r.st.Sessions(), r.now())

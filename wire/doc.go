@@ -172,7 +172,8 @@
 //	 4 check     [s path, guard]
 //	12 read      [s path]
 //
-// A path is an absolute UTF-8 path of at most 4096 bytes and 256 names. It is either "/" or a
+// A path is an absolute UTF-8 path of at most 32 KiB (4096 bytes below feature level 12) and 256
+// names. It is either "/" or a
 // sequence of names, each preceded by "/", with no trailing slash. A name must not be empty, "." or
 // "..". It must not contain control characters (up to U+001F, U+007F to U+009F), private-use or
 // special code points (U+D800 to U+F8FF, U+FFF0 to U+FFFF) or code points above U+FFFF. /zookeeper

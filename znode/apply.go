@@ -150,7 +150,7 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return Result{}, nil, &Error{Code: CodeBadArguments, Path: clip(op.Path),
 			Detail: "an ephemeral node needs a session that owns it"}
 	}
-	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax()); err != nil {
+	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax(), txn.pathBytesMax()); err != nil {
 		return Result{}, nil, err
 	}
 	if txn.Caller.LacksLogin() {

@@ -47,7 +47,7 @@ func (t *Tree) importNode(txn Txn, r Record) (Change, *Error) {
 
 // foreignNode validates a record from another service and returns it as a childless node.
 func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
-	if err := validateWritePath(r.Path, false, false); err != nil {
+	if err := validateWritePath(r.Path, false, false, txn.pathBytesMax()); err != nil {
 		return nil, err
 	}
 	fail := func(detail string) (*Node, *Error) {

@@ -56,6 +56,9 @@ func (t *Tree) bind(n *Node, id *int64) *Error {
 // Leased returns the nodes that the lease at path owns, in bytewise order of their paths.
 func (t *Tree) Leased(path string) []*Node { return t.leased[path].nodes() }
 
+// HasLeased reports whether the lease at path owns any node.
+func (t *Tree) HasLeased(path string) bool { return t.leased[path] != nil && t.leased[path].len() > 0 }
+
 // EndLeases completes the transaction that made changes: it deletes the nodes whose lease the
 // transaction deleted, and returns all changes. It cannot fail.
 func (t *Tree) EndLeases(zxid Zxid, changes []Change) []Change {

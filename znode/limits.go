@@ -10,8 +10,11 @@ const (
 	// ZooKeeper's default already live with. An etcd key can hold half as much again.
 	MaxDataBytes = nodepath.ValueBytesMax
 
-	// MaxPathBytes is the longest path, in bytes of UTF-8. It is what file
-	// systems allow, and keeps a listing of names far below a frame.
+	// MaxLongPathBytes is the longest path, in bytes of UTF-8. Dubbo's node names
+	// are URLs that list every method of an interface.
+	MaxLongPathBytes = 32 << 10
+
+	// MaxPathBytes replaces MaxLongPathBytes in a transaction without [Txn].LongPaths.
 	MaxPathBytes = 4096
 
 	// MaxDepth is the largest number of components in a path. Creating and
@@ -68,7 +71,7 @@ const (
 	suffixDigits = 10
 
 	// maxSuffixDigits is the width of the largest 64-bit suffix. The prefix of
-	// a sequential create must leave this much room below MaxPathBytes, so that
+	// a sequential create must leave this much room below the limit, so that
 	// whether a prefix is legal does not depend on the parent's counter.
 	maxSuffixDigits = 19
 

@@ -18,20 +18,20 @@ var reserved = [...]string{"/zookeeper", "/coxswain"}
 // length and depth, for reads and as the first step of every write. The error
 // is CodeBadArguments, or CodeTooLarge beyond a limit.
 func ValidatePath(path string) *Error {
-	return validate(path, false)
+	return validate(path, false, MaxLongPathBytes)
 }
 
 // ValidateCreatePath checks the path of a create in the given mode: what
 // [ValidatePath] checks, and that it is not reserved. A sequential path is a
 // prefix: digits follow, so it may end in "/", "." or ".." (rule P-13).
 func ValidateCreatePath(path string, m Mode) *Error {
-	return validateWritePath(path, m.Sequential(), false)
+	return validateWritePath(path, m.Sequential(), false, MaxLongPathBytes)
 }
 
 // validateWritePath checks the path of an operation that writes. If open, digits will be appended
 // to it. An administrator may write some reserved paths.
-func validateWritePath(path string, open, admin bool) *Error {
-	if err := validate(path, open); err != nil {
+func validateWritePath(path string, open, admin bool, room int) *Error {
+	if err := validate(path, open, room); err != nil {
 		return err
 	}
 	return notReserved(path, open, admin)
@@ -42,7 +42,7 @@ func validateLoadedPath(path string) *Error {
 	if path == nodepath.Parent(access.Root) {
 		return nil
 	}
-	return validateWritePath(path, false, true)
+	return validateWritePath(path, false, true, MaxLongPathBytes)
 }
 
 // notReserved refuses paths in the reserved subtrees. If open, digits will be
@@ -60,10 +60,9 @@ func notReserved(path string, open, admin bool) *Error {
 	return nil
 }
 
-// validate checks path; if open, as if a digit were appended to it.
-func validate(path string, open bool) *Error {
+// validate checks a path of up to room bytes; if open, as if a digit were appended to it.
+func validate(path string, open bool, room int) *Error {
 	// The length first: the rest is work that grows with what a client sent.
-	room := MaxPathBytes
 	if open {
 		room -= maxSuffixDigits
 	}

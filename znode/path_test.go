@@ -13,7 +13,7 @@ import (
 // slowValid says the rules P-1 to P-12 again, one by one and each over the whole
 // string, on UTF-16 as they were made.
 func slowValid(path string) bool {
-	if len(path) > 4096 || strings.Count(path, "/") > 256 {
+	if len(path) > 32768 || strings.Count(path, "/") > 256 {
 		return false
 	}
 	if !utf8.ValidString(path) || !strings.HasPrefix(path, "/") {
@@ -44,7 +44,7 @@ func FuzzValidatePath(f *testing.F) {
 	for _, seed := range []string{"", "/", "//", "a", "/a", "/a/", "/a//b", "/.", "/..", "/a/./b", "/a/..", "/...", "/a b",
 		"/\x00", "/\x1f", "/\x7f", "/\u0080", "/\u009f", "/\u00a0", "/\ud7ff", "/\ue000", "/\uf8ff", "/\uf900", "/\uffef",
 		"/\ufff0", "/\ufffd", "/\U0001f600", "/\xff", "/a\xc3", "/\xed\xa0\x80", "/zookeeper", "/zookeeper/x", "/zookeeperx",
-		"/coxswain", "/x/coxswain", "/" + strings.Repeat("a", 4076), "/" + strings.Repeat("a", 4095), "/" + strings.Repeat("a", 4096),
+		"/coxswain", "/x/coxswain", "/" + strings.Repeat("a", 32748), "/" + strings.Repeat("a", 32767), "/" + strings.Repeat("a", 32768),
 		strings.Repeat("/a", 256), strings.Repeat("/a", 257), strings.Repeat("/a", 255) + "/"} {
 		f.Add(seed)
 	}

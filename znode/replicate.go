@@ -136,7 +136,7 @@ func (p *replicator) prune(r *Replication) *Error {
 	listed := map[string]bool{}
 	for i := range r.Deltas {
 		d := &r.Deltas[i]
-		if err := validateWritePath(d.Path, false, false); err != nil {
+		if err := validateWritePath(d.Path, false, false, p.txn.pathBytesMax()); err != nil {
 			return err
 		}
 		if !d.hasHeadroom() {

@@ -112,7 +112,7 @@ func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 		}
 	}
 	for _, p := range from {
-		if err := t.checkCopy(op, p); err != nil {
+		if err := t.checkCopy(op, p, txn.pathBytesMax()); err != nil {
 			return nil, err
 		}
 		data += p.node.data.len()
@@ -166,7 +166,7 @@ func checkFencesStayDistinct(op *Op, from []*place) *Error {
 }
 
 // checkCopy checks one node of a tree to be copied or moved.
-func (t *Tree) checkCopy(op *Op, p *place) *Error {
+func (t *Tree) checkCopy(op *Op, p *place, pathMax int) *Error {
 	if op.Kind == OpCopyTree && p.node.Kind() == Ephemeral {
 		return &Error{Code: CodeBadArguments, Path: p.path,
 			Detail: "it is ephemeral and lives with its own session, so it cannot be copied; copy the trees beside it, or move all"}
@@ -175,7 +175,7 @@ func (t *Tree) checkCopy(op *Op, p *place) *Error {
 		return &Error{Code: CodeBadArguments, Path: p.path, Detail: "it belongs to an etcd lease, so it cannot be moved"}
 	}
 	to := op.copyOf(p)
-	if err := tooLong(to, MaxPathBytes); err != nil {
+	if err := tooLong(to, pathMax); err != nil {
 		return err
 	}
 	if err := tooDeep(to); err != nil {

@@ -44,6 +44,9 @@ type Txn struct {
 	// H-3 and H-4, and etcd keys can exceed [MaxDataBytes].
 	Breaks bool
 
+	// LongPaths raises the path limit to [MaxLongPathBytes], as feature level 12 does.
+	LongPaths bool
+
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
 	// path of each node that is created, deleted, set or given an ACL. A func would make Txn
 	// incomparable.
@@ -65,6 +68,21 @@ func (txn *Txn) storedBytesMax() int {
 		return nodepath.EtcdValueBytesMax
 	}
 	return MaxDataBytes
+}
+
+func (txn *Txn) pathBytesMax() int {
+	if txn.LongPaths {
+		return MaxLongPathBytes
+	}
+	return MaxPathBytes
+}
+
+// ValidatePath is like the function [ValidatePath], with the path limit of txn.
+func (txn *Txn) ValidatePath(path string) *Error { return validate(path, false, txn.pathBytesMax()) }
+
+// Validate is like [Op.Validate], with the path limit of txn.
+func (txn *Txn) Validate(op *Op) *Error {
+	return op.validate(true, nodepath.EtcdValueBytesMax, txn.pathBytesMax())
 }
 
 func (txn *Txn) maxOps() int {

@@ -11,11 +11,13 @@ import (
 // The errors are CodeUnimplemented for an unknown kind or flag; CodeBadArguments
 // for mode, TTL, path, and flags or a guard that contradict themselves; and
 // CodeTooLarge for a path or data beyond their limits.
-func (op *Op) Validate() *Error { return op.validate(true, nodepath.EtcdValueBytesMax) }
+func (op *Op) Validate() *Error {
+	return op.validate(true, nodepath.EtcdValueBytesMax, MaxLongPathBytes)
+}
 
 // validate is like Validate for a caller that may not be an administrator. etcdMax is the data limit
 // of an etcd key.
-func (op *Op) validate(admin bool, etcdMax int) *Error {
+func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 	switch op.Kind {
 	case OpCreate:
 		if err := op.validateMode(); err != nil {
@@ -24,12 +26,12 @@ func (op *Op) validate(admin bool, etcdMax int) *Error {
 		if err := op.validateFlags(); err != nil {
 			return err
 		}
-		if err := validateWritePath(op.Path, op.Mode.Sequential(), admin); err != nil {
+		if err := validateWritePath(op.Path, op.Mode.Sequential(), admin, pathMax); err != nil {
 			return err
 		}
 		return op.validateData(etcdMax)
 	case OpDelete, OpDeleteTree:
-		if err := validateWritePath(op.Path, false, admin); err != nil {
+		if err := validateWritePath(op.Path, false, admin, pathMax); err != nil {
 			return err
 		}
 		if op.Path == "/" {
@@ -37,7 +39,7 @@ func (op *Op) validate(admin bool, etcdMax int) *Error {
 		}
 		return op.Guard.validate(op)
 	case OpSetACL:
-		if err := validateWritePath(op.Path, false, false); err != nil {
+		if err := validateWritePath(op.Path, false, false, pathMax); err != nil {
 			return err
 		}
 		if !op.Guard.VersionOnly() {
@@ -46,7 +48,7 @@ func (op *Op) validate(admin bool, etcdMax int) *Error {
 		}
 		return nil
 	case OpSet:
-		if err := validateWritePath(op.Path, false, admin); err != nil {
+		if err := validateWritePath(op.Path, false, admin, pathMax); err != nil {
 			return err
 		}
 		if err := op.validateData(etcdMax); err != nil {
@@ -60,22 +62,22 @@ func (op *Op) validate(admin bool, etcdMax int) *Error {
 		if err := op.validateFlags(); err != nil {
 			return err
 		}
-		if err := validateWritePath(op.Path, false, false); err != nil { // users, roles and quotas are no numbers
+		if err := validateWritePath(op.Path, false, false, pathMax); err != nil { // users, roles and quotas are no numbers
 			return err
 		}
 		return op.Guard.validate(op)
 	case OpCheck:
-		if err := ValidatePath(op.Path); err != nil {
+		if err := validate(op.Path, false, pathMax); err != nil {
 			return err
 		}
 		return op.Guard.validate(op)
 	case OpCopyTree, OpMoveTree:
-		if err := op.validateCopy(); err != nil {
+		if err := op.validateCopy(pathMax); err != nil {
 			return err
 		}
 		return op.Guard.validate(op)
 	case OpRead:
-		return ValidatePath(op.Path)
+		return validate(op.Path, false, pathMax)
 	}
 	return &Error{Code: CodeUnimplemented, Path: clip(op.Path), Detail: "unknown operation " +
 		strconv.Itoa(int(op.Kind)) + "; upgrade the servers before using it"}
@@ -118,11 +120,11 @@ func (op *Op) validateFlags() *Error {
 
 // validateCopy checks both paths of a copy or move. What is reserved can be neither
 // end, and the root contains every path.
-func (op *Op) validateCopy() *Error {
-	if err := validateWritePath(op.Path, false, false); err != nil {
+func (op *Op) validateCopy(pathMax int) *Error {
+	if err := validateWritePath(op.Path, false, false, pathMax); err != nil {
 		return err
 	}
-	if err := validateWritePath(op.To, false, false); err != nil {
+	if err := validateWritePath(op.To, false, false, pathMax); err != nil {
 		return err
 	}
 	bad := func(path, detail string) *Error { return &Error{Code: CodeBadArguments, Path: path, Detail: detail} }

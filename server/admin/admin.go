@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Times and sizes of the HTTP server.
@@ -22,7 +23,7 @@ const (
 	headerTimeout  = 5 * time.Second
 	requestTimeout = 10 * time.Second
 	idleTimeout    = time.Minute
-	headerBytesMax = 8 << 10
+	headerBytesMax = 3*znode.MaxLongPathBytes + 8<<10 // the console escapes paths in URLs
 	// changeTimeout is for one change of the members or of the leader. It is many times longer than an election.
 	changeTimeout = 30 * time.Second
 )

@@ -53,7 +53,8 @@ func (s *State) Step() []Effect {
 	fields := d.Array(1, wire.FieldsMax)
 	kind, want := commandKind(d.Uint8()), 0
 	if kind > commandRaise && s.level < LevelZooKeeper || kind > commandIdentify && s.level < LevelObservers ||
-		kind > commandObserve && s.level < LevelMigration || kind > commandMigrate && s.level < LevelEtcd {
+		kind > commandObserve && s.level < LevelMigration || kind > commandMigrate && s.level < LevelEtcd ||
+		kind > commandEtcd && s.level < LevelHeads {
 		kind = 0 // unknown, as in earlier releases
 	}
 	switch kind {
@@ -177,6 +178,11 @@ func (s *State) Step() []Effect {
 		if d.Err() == nil {
 			s.writeEtcd(number, client, who, root, request)
 		}
+	case commandElected:
+		want = 2
+		if term := d.Uint(); d.Err() == nil {
+			s.elected(term)
+		}
 	default:
 		want = 1
 	}
@@ -207,7 +213,7 @@ func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.sessions.Clock() + session.MaxStepMS), Owner: uint64(owner),
 		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
-		Breaks: s.level >= LevelBreaks,
+		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths,
 	}
 }
 
@@ -219,6 +225,7 @@ func (s *State) commit(txn znode.Txn, changes []znode.Change) {
 		s.effects = append(s.effects, Effect{Kind: Changed, Zxid: txn.Zxid, Changes: changes})
 		s.follow(changes)
 		s.recordDeletions(changes)
+		s.advanceHeads(changes)
 		s.imported.follow(changes)
 	}
 }
@@ -330,7 +337,7 @@ func (s *State) reap(e znode.Expiry, timed bool) {
 		s.effects = append(s.effects, Effect{Kind: Watched, Detail: e.Path})
 		return
 	}
-	if s.imported.underWay() {
+	if s.imported.underWay() || s.Reprieved(s.tree.Get(e.Path)) {
 		return
 	}
 	txn := s.txn(0)

@@ -64,5 +64,6 @@ func (s *State) zxidAfterBreak(last znode.Zxid) znode.Zxid {
 // breakHistory reports that positions before first mean nothing in the subtree at root (H-2).
 func (s *State) breakHistory(cause EffectKind, root string, first znode.Zxid) {
 	s.forgetDeletions(root)
+	s.breakHeads(root)
 	s.effects = append(s.effects, Effect{Kind: cause, Zxid: first, Detail: root})
 }

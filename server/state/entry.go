@@ -26,6 +26,7 @@ const (
 	commandObserve // since LevelObservers
 	commandMigrate // since LevelMigration
 	commandEtcd    // since LevelEtcd
+	commandElected // since LevelHeads
 )
 
 // Header identifies the server that proposed an entry, and when.

@@ -133,9 +133,9 @@ func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 	}
 	a := s.account(user, heldKeys)
 	if s.exceedsReserveShare(user, a) || s.ledger.users[user][heldKeys] >= a.limit/2 || s.reserveSpent(a) {
-		return resultLimit{smallResultBytes, a}, true
+		return resultLimit{s.smallResult(), a}, true
 	}
-	return resultLimit{max(a.unreserved(), smallResultBytes), a}, false
+	return resultLimit{max(a.unreserved(), s.smallResult()), a}, false
 }
 
 // unreserved returns the bytes left in a key account before its last quarter.

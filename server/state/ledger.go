@@ -194,7 +194,7 @@ func (s *State) replyLimit(id session.ID) resultLimit {
 		return resultLimit{}
 	}
 	if a := s.account(s.UserOf(id), heldReplies); a.used >= a.limit || s.reserveSpent(a) {
-		return resultLimit{smallResultBytes, a}
+		return resultLimit{s.smallResult(), a}
 	}
 	return resultLimit{}
 }
@@ -231,4 +231,16 @@ func (l sessionLedger) Payer(id session.ID, bytes int64) (string, bool) {
 		return "", true
 	}
 	return l.UserOf(id), a.used+bytes <= a.limit
+}
+
+// smallResult returns smallResultBytes for the current write, which may have a long path.
+func (s *State) smallResult() int64 {
+	longest := znode.MaxPathBytes
+	if s.level >= LevelLongPaths {
+		for i := range s.request.Ops {
+			op := &s.request.Ops[i]
+			longest = max(longest, len(op.Path), len(op.To))
+		}
+	}
+	return int64(smallResultBytes + min(longest, znode.MaxLongPathBytes) - znode.MaxPathBytes)
 }

@@ -26,6 +26,7 @@ const (
 	LevelAccounts                     // all replicated memory is charged to a namespace
 	LevelEtcd                         // etcd clients can write: see [Batch.Etcd]
 	LevelBreaks                       // guards and idempotency keys hold across a break in history: see breaks.go
+	LevelHeads                        // each etcd keyspace has its own revision: see etcdheads.go
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -39,7 +40,9 @@ const (
 
 	LevelMirror = LevelAccounts // see [wire.MirrorCommand]
 
-	LevelNewest = LevelBreaks // the newest one that this release knows
+	LevelLongPaths = LevelHeads // see [znode.Txn].LongPaths
+
+	LevelNewest = LevelHeads // the newest one that this release knows
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -72,6 +75,9 @@ var changes = [LevelNewest + 1]string{
 		"standbys keep idempotency keys and queue attempts, and follow large moves within their quota, " +
 		"a forgotten mirror cannot restart, watches of unchanged ranges outlast the history, " +
 		"and etcd clients can write 1.5 MiB values, delete larger ranges and use --etcd-max-txn-ops",
+
+	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, " +
+		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.
@@ -112,6 +118,9 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 	s.level = to
 	if from < LevelBreaks {
 		s.forgetDeletions("/")
+	}
+	if from < LevelHeads && to >= LevelHeads {
+		s.startHeads()
 	}
 	if from < LevelIdentity {
 		s.cluster = cluster

@@ -277,8 +277,9 @@ func (s *State) replicate(txn znode.Txn, r *znode.Replication) (unfinished strin
 // replication validates b and moves its paths to the subtree at root.
 func (s *State) replication(root string, b *wire.MirrorBatch) (*znode.Replication, *znode.Error) {
 	var err *znode.Error
+	limits := s.txn(0)
 	rebase := func(path string) string {
-		if err = cmp.Or(err, znode.ValidatePath(path)); err != nil {
+		if err = cmp.Or(err, limits.ValidatePath(path)); err != nil {
 			return root
 		}
 		return nodepath.Rebase(path, "/", root)
@@ -304,7 +305,7 @@ func (s *State) replication(root string, b *wire.MirrorBatch) (*znode.Replicatio
 			err = cmp.Or(err, checkExposure(d, anonymous, table.NamespaceAt(d.Path) != ""))
 		}
 	}
-	return r, cmp.Or(err, znode.ValidatePath(b.Path))
+	return r, cmp.Or(err, limits.ValidatePath(b.Path))
 }
 
 // checkExposure rejects a node that this cluster would protect less than its source does.

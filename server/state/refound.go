@@ -26,6 +26,7 @@ func (s *State) Refound() error {
 	}
 	s.zxid++
 	s.refounding, s.positions, s.etcd.writes = true, nil, nil
+	s.election.term = 0 // the new log counts its own terms
 	var open []session.ID
 	s.sessions.Each(0, func(i session.Info) bool {
 		open = append(open, i.ID)

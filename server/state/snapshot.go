@@ -47,6 +47,8 @@ type Snapshot struct {
 	inherited  []*keyRecord
 	etcd       etcdState
 	deletions  []deletions.Entry
+	heads      heads
+	election   election
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -59,7 +61,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.positions = slices.Clone(s.positions)
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
 	n.forgotten, n.inherited = slices.Clone(s.forgotten), s.inherited.all()
-	n.deletions = s.deletions.Entries()
+	n.deletions, n.heads, n.election = s.deletions.Entries(), s.heads.clone(), s.election
 	n.etcd = etcdState{epoch: s.etcd.epoch, writes: slices.Clone(s.etcd.writes)}
 	return n
 }
@@ -109,6 +111,8 @@ const (
 	sectionForgotten  = 17 // [17, hash]: the root of a forgotten mirror, oldest first
 	sectionInherited  = 18 // like sectionKey, for a key that a mirror has carried
 	sectionDeletion   = 19 // [19, prefix, newest, previous]: see [deletions.Entry]
+	sectionHead       = 20 // [20, root, revision, changed, [path, …]]: see heads
+	sectionElection   = 21 // [21, term, clock]
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It briefly holds shared for
@@ -202,6 +206,10 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	for _, e := range n.deletions {
 		out.end(e.AppendTo(out.begin(1+deletions.Fields, sectionDeletion)))
+	}
+	n.heads.write(out)
+	if n.election != (election{}) {
+		out.end(n.election.appendTo(out.begin(electionFields, sectionElection)))
 	}
 	nodes := 0
 	for shard := range n.tree.Shards() {
@@ -399,6 +407,11 @@ func (l *restorer) value(d *wire.Decoder) error {
 	case section == sectionDeletion && l.state.level >= LevelBreaks:
 		want = 1 + deletions.Fields
 		l.state.deletions.Put(deletions.DecodeEntry(d))
+	case section == sectionHead && l.state.level >= LevelHeads:
+		want = headFields
+		l.state.heads.decode(d)
+	case section == sectionElection && l.state.level >= LevelHeads:
+		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
 			want++

@@ -31,6 +31,8 @@ type State struct {
 	inherited keyTable      // the keys that mirrors have carried here
 	etcd      etcdState
 	deletions deletions.Record // empty below LevelBreaks
+	heads     heads
+	election  election
 
 	refounding bool // between Refound and the first entry
 
@@ -130,6 +132,9 @@ func (s *State) Digest() uint64 {
 	}
 	if digest := s.deletions.Digest(); digest != 0 {
 		b = wire.AppendUint(b, digest)
+	}
+	if s.level >= LevelHeads {
+		b = s.election.appendTo(wire.AppendUint(b, s.heads.digest()))
 	}
 	if s.refounding {
 		b = wire.AppendBool(b, true)

@@ -202,8 +202,9 @@ func isSetACL(r znode.Result) bool { return r.Kind == znode.OpSetACL }
 func (s *State) choose(id session.ID, req *wire.Request, limit resultLimit) outcome {
 	// An invalid condition is an error regardless of the tree, and must not be mistaken for a false
 	// one.
+	limits := s.txn(id)
 	for i := range req.If {
-		if err := req.If[i].Validate(); err != nil {
+		if err := limits.Validate(&req.If[i]); err != nil {
 			err.Index = i
 			return failure(err)
 		}

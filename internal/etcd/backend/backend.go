@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"crypto/x509"
 	"net"
 	"time"
 
@@ -37,12 +38,19 @@ type Server interface {
 	TxnOpsMax() int
 	// Cluster asks all members for their health.
 	Cluster(context.Context) health.Cluster
+	// Arrive returns the arrival of a request that has just been read.
+	Arrive() Arrival
+}
+
+// Arrival orders a request among the others that a server has received.
+type Arrival struct {
+	Number uint64 // counts arrivals
+	Writes uint64 // proposed before it
 }
 
 // Status is the state of a server.
 type Status struct {
 	Cluster, Member, Leader, Term uint64
-	Revision                      znode.Zxid
 	// Err is why the server cannot keep its watches current, or nil. It is set after a few seconds
 	// without a quorum.
 	Err error
@@ -54,11 +62,14 @@ type Conn interface {
 	// OffersHTTP1 reports whether the client offered HTTP/1.1 in a TLS handshake. It may be called
 	// after a successful Read.
 	OffersHTTP1() bool
+	// Certificate returns the client's verified certificate, or nil.
+	Certificate() *x509.Certificate
 	// Established ends the handshake timeout. It fails if the client lacks the required TLS. copies is
 	// how often the transport holds a response in memory.
 	Established(copies int) error
-	// Authenticate checks a password and returns a token that any server accepts.
-	Authenticate(user, password string) (token string, err error)
+	// Authenticate checks a password and returns a token that any server accepts, and the user's header
+	// revision.
+	Authenticate(user, password string) (token string, revision znode.Zxid, err error)
 	// Client returns the client that a token identifies. Without a token, that is the user of the
 	// certificate, or the anonymous user. priority is that of the call, for a login that is new.
 	Client(token string, priority budget.Priority) (Client, error)
@@ -111,6 +122,8 @@ type Client interface {
 	Admit(ctx context.Context, bytes int) (Admission, error)
 	// Reserve waits until there is memory for a response.
 	Reserve(ctx context.Context, bytes int) (Reservation, error)
+	// Revision returns the header revision of the client's keyspace, or 0 if it may use none.
+	Revision() znode.Zxid
 	// Usage returns the index of the last applied entry, the estimated size of the data, and whether
 	// the cluster rejects more.
 	Usage() (index uint64, bytes int64, full bool, err error)
@@ -139,6 +152,9 @@ type Reservation interface {
 type Stream interface {
 	// Add starts a watch at a revision, or for 0 after the current one, which it returns.
 	Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)
+	// Start is like Add without a revision, for a request that arrived earlier. Requests that have
+	// arrived together share one barrier.
+	Start(span kv.Span, arrival Arrival) (*kv.Watch, znode.Zxid, error)
 	// Resume is like Add, for a watch that may come from a stream that has failed. If the server is
 	// full it fails with [wire.CodeBusy] for a while, so that the client tries another.
 	Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)

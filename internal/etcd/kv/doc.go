@@ -4,7 +4,9 @@
 // An [Op] that writes goes through the log, and every replica runs [View.Write]. One that only reads
 // is served by [View.Read]. Both return immutable nodes, so responses are built without a lock.
 //
-// A revision is a zxid, so revisions have gaps. A lease is a TTL node: renewing it is a set, the
+// A revision is a zxid, so revisions have gaps. Responses name the keyspace's [Head].
+//
+// A lease is a TTL node: renewing it is a set, the
 // reaper expires it, and whatever deletes it deletes its keys in the same transaction.
 //
 // # History

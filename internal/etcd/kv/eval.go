@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -25,9 +26,10 @@ func (v *View) Write(op *Op, extraDeletes int, do func(op znode.Op, following in
 // evaluation is one request in progress.
 type evaluation struct {
 	View
-	apply   func(op znode.Op, following int) *znode.Error
-	budget  int // keys that may still be visited
-	changes int
+	apply    func(op znode.Op, following int) *znode.Error
+	budget   int // keys that may still be visited
+	changes  int
+	advances bool // the changes so far advance the header
 
 	extraDeletes, following int // see [View.Write]
 }
@@ -111,8 +113,8 @@ func (e *evaluation) execute(op *Op, r *Result) (err *znode.Error) {
 	default:
 		err = &znode.Error{Code: znode.CodeUnimplemented, Detail: "unknown operation " + strconv.Itoa(int(op.Kind))}
 	}
-	if r.Revision = e.Revision; e.changes > 0 {
-		r.Revision++
+	if r.Revision = e.Header(); e.advances {
+		r.Revision = e.Revision + 1
 	}
 	return err
 }
@@ -120,6 +122,7 @@ func (e *evaluation) execute(op *Op, r *Result) (err *znode.Error) {
 // do applies one change.
 func (e *evaluation) do(op znode.Op) *znode.Error {
 	e.changes++
+	e.advances = e.advances || e.Head.Revision == 0 || e.Head.Revision > e.Revision || nodepath.Parent(op.Path) == e.Keys
 	if e.changes > znode.MaxTreeNodes+e.extraDeletes {
 		return e.tooManyChanges(op.Path)
 	}
@@ -155,9 +158,9 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 	switch err := e.permitInterval(in); {
 	case err != nil:
 		return nil, err
-	case revision > e.Revision:
+	case revision > e.Header():
 		return nil, &znode.Error{Code: CodeFutureRevision}
-	case revision < e.compacted():
+	case revision < e.CompactedAt():
 		return nil, &znode.Error{Code: CodeCompacted}
 	case e.History == nil:
 		return nil, &znode.Error{Code: znode.CodeUnimplemented, Detail: "a transaction that writes cannot read at a revision"}
@@ -220,9 +223,9 @@ func (e *evaluation) compact(revision int64) *znode.Error {
 	switch err := e.permit(access.Write, e.Compacted()); {
 	case err != nil:
 		return err
-	case revision > int64(e.Revision):
+	case revision > int64(e.Header()):
 		return &znode.Error{Code: CodeFutureRevision}
-	case revision <= int64(e.compacted()):
+	case revision <= int64(e.CompactedAt()):
 		return &znode.Error{Code: CodeCompacted}
 	}
 	return e.store(e.Compacted(), strconv.AppendInt(nil, revision, 10), nil)

@@ -22,6 +22,20 @@ func (e *evaluation) lease(id int64) (*znode.Node, *znode.Error) {
 	return nil, nil
 }
 
+// LeaseDeadline returns the cluster time until which the TTL node n lives. If n is a lease, an election
+// at electedMS has restarted its TTL. Repeated elections must not keep a dead client's locks, so together
+// they add at most one TTL. n may be nil.
+func LeaseDeadline(n *znode.Node, electedMS int64) (deadlineMS int64, restarted bool) {
+	if n == nil || n.Kind() != znode.TTL {
+		return 0, false
+	}
+	r := n.Record()
+	if electedMS <= r.TouchMS || !keyspace.IsLease(r.Path) {
+		return r.TouchMS + r.TTLMS, false
+	}
+	return min(electedMS, r.TouchMS+r.TTLMS) + r.TTLMS, true
+}
+
 func (e *evaluation) grant(op *Op, r *Result) *znode.Error {
 	r.TTL = min(max(op.TTL, TTLMin), TTLMax)
 	return e.do(znode.Op{
@@ -38,6 +52,7 @@ func (e *evaluation) useLease(op *Op, r *Result) *znode.Error {
 	case n == nil:
 		return err
 	case op.Kind == Revoke:
+		e.advances = e.advances || e.Tree.HasLeased(n.Path())
 		return e.do(znode.Op{Kind: znode.OpDelete, Path: n.Path()})
 	}
 	record := n.Record()
@@ -45,8 +60,9 @@ func (e *evaluation) useLease(op *Op, r *Result) *znode.Error {
 	if op.Kind == Renew {
 		return e.do(znode.Op{Kind: znode.OpSet, Path: n.Path(), Data: n.Data()})
 	}
-	// The touch time is padded by one clock step.
-	r.Remaining = min(max(record.TouchMS-session.MaxStepMS-e.ClockMS+record.TTLMS-1, 0)/1000, r.TTL)
+	// The deadline is padded by one clock step.
+	deadline, _ := LeaseDeadline(n, e.ElectedMS)
+	r.Remaining = min(max(deadline-session.MaxStepMS-e.ClockMS-1, 0)/1000, r.TTL)
 	if !op.Query.CountOnly {
 		r.Nodes = e.Tree.Leased(n.Path())
 	}

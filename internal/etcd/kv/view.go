@@ -22,10 +22,12 @@ type View struct {
 	History   *watch.Ring       // nil in Apply, because it differs between replicas
 	Deletions *deletions.Record // nil below feature level 11
 	Caller    *access.Caller
-	Revision  znode.Zxid
+	Revision  znode.Zxid // of the cluster; clients see [View.Header]
+	Head      Head       // zero below feature level 12
 	Epoch     znode.Zxid // only Deletions knows whether earlier revisions may be another cluster's
 	Floor     znode.Zxid // earlier revisions count as compacted
 	ClockMS   int64      // the cluster clock
+	ElectedMS int64      // see [LeaseDeadline]
 }
 
 // Of returns a numeric field of the key at n, or 0 if n is nil.
@@ -142,9 +144,9 @@ func (v *View) permitNode(n *znode.Node) *znode.Error {
 	return nil
 }
 
-// compacted returns the oldest revision that clients may still ask for. The node that holds it is
+// CompactedAt returns the oldest revision that clients may still ask for. The node that holds it is
 // writable over other protocols, and cannot compact beyond its own change.
-func (v *View) compacted() znode.Zxid {
+func (v *View) CompactedAt() znode.Zxid {
 	n := v.Tree.Get(v.Compacted())
 	if n == nil {
 		return v.Floor
@@ -165,6 +167,9 @@ type past map[string]*znode.Node
 func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool) {
 	const changedKeyCost = 4 // it is hashed and sorted
 	was := past{}
+	if v.quietSince(revision) {
+		return was, true
+	}
 	for _, changes := range v.History.Since(revision) {
 		for c := range changes {
 			if *budget--; *budget < 0 {
@@ -184,6 +189,9 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 // unchanged reports whether the tree proves that no key in an interval changed between a revision
 // and until, which is the current revision or the history's floor. was describes that point in time.
 func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budget *int) bool {
+	if v.quietSince(revision) {
+		return true
+	}
 	old, exists := revision >= v.Floor, false
 	check := func(n *znode.Node) bool {
 		exists, old = true, old && n.Stat().Mzxid <= revision

@@ -53,6 +53,7 @@ type Batch struct {
 type Event struct {
 	Revision znode.Zxid
 	Old, New *znode.Node
+	Bare     bool // the previous version is unknown; Old has only the path of a deleted key
 }
 
 // Bytes estimates the memory of a response with b's events.
@@ -269,12 +270,18 @@ func (s *Stream) Poll(v *View) (batches []Batch) {
 // poll advances w, and adds the work to *scanned.
 func (w *Watch) poll(v *View, scanned *int) Batch {
 	*scanned++
-	b := Batch{Watch: w, Revision: v.Revision}
+	b := Batch{Watch: w, Revision: v.Header()}
 	if b.Err = v.permitInterval(w.interval); b.Err != nil {
 		return b
 	}
-	if w.foreign || w.resumed && w.next < v.compacted() || !w.recover(v, scanned) {
-		return Batch{Watch: w, Revision: max(v.compacted(), v.History.Floor()+1, v.Floor+1, v.Epoch), Err: &znode.Error{Code: CodeCompacted}}
+	compacted := w.foreign || w.resumed && w.next < v.CompactedAt()
+	if !compacted && w.startsAtEvictedHead(v) {
+		if b.Events, b.Err = v.headEvents(w.interval, scanned); b.Err != nil {
+			return Batch{Watch: w, Revision: b.Revision, Err: b.Err}
+		}
+		w.next = v.Revision + 1
+	} else if next := w.next; compacted || !w.recover(v, scanned) {
+		return Batch{Watch: w, Revision: w.resumeAt(v, next), Err: &znode.Error{Code: CodeCompacted}}
 	}
 	w.resumed = false
 	bytes, start := 0, *scanned
@@ -283,7 +290,7 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 			break
 		}
 		if *scanned-start >= pollChangesMax || bytes >= pollBytesMax {
-			w.next, b.Revision = zxid, zxid-1
+			w.next, b.Revision = zxid, min(zxid-1, b.Revision)
 			return b
 		}
 		for c := range changes {
@@ -291,9 +298,9 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 				continue
 			}
 			if err := cmp.Or(v.permitNode(c.Old), v.permitNode(c.New)); err != nil {
-				return Batch{Watch: w, Revision: v.Revision, Err: err}
+				return Batch{Watch: w, Revision: v.Header(), Err: err}
 			}
-			b.Events = append(b.Events, Event{zxid, c.Old, c.New})
+			b.Events = append(b.Events, Event{Revision: zxid, Old: c.Old, New: c.New})
 			bytes += nodeBytes(c.Old) + nodeBytes(c.New)
 		}
 	}

@@ -98,10 +98,17 @@ func loginPriority(op *kv.Op) budget.Priority {
 
 func (p *Port) header(revision znode.Zxid) *pb.ResponseHeader {
 	s := p.server.Status()
-	if revision == 0 {
-		revision = s.Revision
-	}
 	return &pb.ResponseHeader{ClusterId: s.Cluster, MemberId: s.Member, Revision: int64(revision), RaftTerm: s.Term}
+}
+
+// currentHeader returns the header for a response that reads no keys. It has no revision if the caller
+// has no keyspace.
+func (p *Port) currentHeader(ctx context.Context) *pb.ResponseHeader {
+	client, err := clientOf(ctx)
+	if err != nil {
+		return p.header(0)
+	}
+	return p.header(client.Revision())
 }
 
 func (p *Port) interceptUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (response any, err error) {

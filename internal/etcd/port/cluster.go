@@ -26,13 +26,13 @@ type authService struct {
 }
 
 func (s authService) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	token, err := connOf(ctx).Authenticate(r.Name, r.Password)
+	token, revision, err := connOf(ctx).Authenticate(r.Name, r.Password)
 	if failed, ok := err.(*znode.Error); ok && wire.Code(failed.Code) == wire.CodeAuthFailed {
 		return nil, rpctypes.ErrGRPCAuthFailed
 	} else if err != nil {
 		return nil, err
 	}
-	return &pb.AuthenticateResponse{Header: s.header(0), Token: token}, nil
+	return &pb.AuthenticateResponse{Header: s.header(revision), Token: token}, nil
 }
 
 type clusterService struct {
@@ -45,6 +45,9 @@ type clusterService struct {
 func (s clusterService) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	_, _, _, denied := usage(ctx)
 	response := &pb.MemberListResponse{Header: s.header(0)}
+	if denied == nil {
+		response.Header = s.currentHeader(ctx)
+	}
 	for _, server := range s.server.Cluster(context.WithoutCancel(ctx)).Servers { // other callers share the result
 		m := &pb.Member{ID: server.ID, Name: "coxswain-" + strconv.FormatUint(server.ID, 10), IsLearner: server.Role == "joining"}
 		if denied == nil {
@@ -128,7 +131,7 @@ func (s maintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	}
 	status := s.server.Status()
 	response := &pb.StatusResponse{
-		Header: s.header(0), Version: serverVersion, DbSize: bytes, DbSizeInUse: bytes,
+		Header: s.currentHeader(ctx), Version: serverVersion, DbSize: bytes, DbSizeInUse: bytes,
 		Leader: status.Leader, RaftTerm: status.Term, RaftIndex: index, RaftAppliedIndex: index,
 	}
 	if status.Err != nil {
@@ -146,7 +149,7 @@ func (s maintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	response := &pb.AlarmResponse{Header: s.header(0)}
+	response := &pb.AlarmResponse{Header: s.currentHeader(ctx)}
 	if full {
 		response.Alarms = []*pb.AlarmMember{{MemberID: response.Header.MemberId, Alarm: pb.AlarmType_NOSPACE}}
 	}

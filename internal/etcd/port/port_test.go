@@ -100,7 +100,7 @@ func TestLimitsRejectWithoutEffect(t *testing.T) {
 		before := must(e.Put(ctx, "a", strings.Repeat("x", 1<<20))).Header.Revision
 		after := func(op clientv3.Op) error { return errorOf(e.Txn(ctx).Then(clientv3.OpDelete("a"), op).Commit()) }
 		c.wantError(after(clientv3.OpPut("b", strings.Repeat("x", requestBytesMax))), rpctypes.ErrRequestTooLarge)
-		c.wantError(after(clientv3.OpPut(strings.Repeat("k", 5000), "")), rpctypes.ErrRequestTooLarge)
+		c.wantError(after(clientv3.OpPut(strings.Repeat("k", 33_000), "")), rpctypes.ErrRequestTooLarge)
 		c.wantError(after(clientv3.OpGet(strings.Repeat("k", requestBytesMax))), rpctypes.ErrRequestTooLarge)
 		c.wantError(after(clientv3.OpPut("b", strings.Repeat("x", 3<<20))), "larger than max")
 		c.wantError(after(clientv3.OpGet("a", clientv3.WithRev(before))), "cannot read at a revision")

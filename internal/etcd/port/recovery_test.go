@@ -18,7 +18,7 @@ import (
 func TestSnapshotCancelsOnlyWatchesThatMissedEvents(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const entries = 20
-		c := start(t, 3, func(c *server.Config) { c.SnapshotEntries = entries })
+		c := start(t, 3, func(c *server.Config) { c.SnapshotEntries, c.HistorySize = entries, 1<<20 })
 		old := c.Leader() // a follower needs no snapshot so soon, because its leader keeps the log for it
 		others := []int{(old + 1) % 3, (old + 2) % 3}
 		e, lagging, ctx := c.etcd(others...), c.etcd(old), c.ctx
@@ -29,7 +29,7 @@ func TestSnapshotCancelsOnlyWatchesThatMissedEvents(t *testing.T) {
 
 		c.Partition([]int{old}, others)
 		for range 10 * entries {
-			must(e.Put(ctx, "busy", ""))
+			must(e.Put(ctx, "busy", string(make([]byte, 16<<10)))) // more than the history holds
 			must(e.Delete(ctx, "busy"))
 		}
 		c.Heal()

@@ -20,6 +20,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
+	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -59,6 +60,7 @@ type watchStream struct {
 	byWatch        map[*kv.Watch]*watcher
 	nextID         int64
 	progressWanted bool
+	loginFailed    bool
 	resumed        bool // a watch without a revision was requested, which clients do after resuming
 }
 
@@ -79,7 +81,8 @@ func (s watchService) Watch(out pb.Watch_WatchServer) error {
 }
 
 func (w *watchStream) run() (err error) {
-	requests, ctx := receive(w.out.Context(), w.out.Recv, 0)
+	queued := semaphore.NewWeighted(readAheadBytes)
+	requests, ctx := w.receive(queued)
 	check, progress := time.NewTicker(checkEvery), time.NewTicker(progressEvery)
 	defer check.Stop()
 	defer progress.Stop()
@@ -89,7 +92,8 @@ func (w *watchStream) run() (err error) {
 			if !open {
 				requests = nil // the watches outlive the client's last request
 			} else {
-				err = w.handle(r)
+				queued.Release(r.bytes)
+				err = w.handle(r.WatchRequest, r.arrival)
 			}
 		case <-w.wake:
 			err = w.deliver(ctx)
@@ -133,15 +137,15 @@ func (w *watchStream) outlasts(err error) bool {
 	return sleep.For(w.closing, checkEvery) == nil && w.out.Context().Err() == nil
 }
 
-func (w *watchStream) handle(r *pb.WatchRequest) error {
+func (w *watchStream) handle(r *pb.WatchRequest, arrival backend.Arrival) error {
 	switch r := r.RequestUnion.(type) {
 	case *pb.WatchRequest_CreateRequest:
-		return w.create(r.CreateRequest)
+		return w.create(r.CreateRequest, arrival)
 	case *pb.WatchRequest_CancelRequest:
 		if watcher := w.byID[r.CancelRequest.GetWatchId()]; watcher != nil {
 			w.watches.Remove(watcher.watch)
 			w.forget(watcher)
-			return w.out.Send(&pb.WatchResponse{Header: w.header(0), WatchId: watcher.WatchId, Canceled: true})
+			return w.out.Send(&pb.WatchResponse{Header: w.currentHeader(), WatchId: watcher.WatchId, Canceled: true})
 		}
 	case *pb.WatchRequest_ProgressRequest:
 		w.progressWanted = len(w.byID) > 0
@@ -149,9 +153,9 @@ func (w *watchStream) handle(r *pb.WatchRequest) error {
 	return nil
 }
 
-func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
+func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) (err error) {
 	reject := func(reason string) error {
-		return w.out.Send(&pb.WatchResponse{Header: w.header(0), WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason})
+		return w.out.Send(&pb.WatchResponse{Header: w.currentHeader(), WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason})
 	}
 	span := kv.Span{Key: cmp.Or(string(r.Key), "\x00"), End: string(r.RangeEnd)}
 	switch { // with etcd's reasons
@@ -171,16 +175,13 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 		if w.client, err = logIn(w.out.Context(), priority); err == nil {
 			w.watches = w.client.Watch(w.wake)
 		}
+		w.loginFailed = err != nil
 	}
 	w.resumed = w.resumed || r.StartRevision == 0
 	if err == nil {
-		add := w.watches.Resume
-		if w.resumed {
-			add = w.watches.Add
-		}
-		watcher.watch, now, err = add(span, znode.Zxid(r.StartRevision))
+		watcher.watch, now, err = w.add(span, znode.Zxid(r.StartRevision), arrival)
 		for err != nil && w.outlasts(err) {
-			watcher.watch, now, err = add(span, znode.Zxid(r.StartRevision))
+			watcher.watch, now, err = w.add(span, znode.Zxid(r.StartRevision), arrival)
 		}
 	}
 	if err != nil {
@@ -206,6 +207,16 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) (err error) {
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
 }
 
+func (w *watchStream) add(span kv.Span, start znode.Zxid, arrival backend.Arrival) (*kv.Watch, znode.Zxid, error) {
+	switch {
+	case start == 0:
+		return w.watches.Start(span, arrival)
+	case w.resumed:
+		return w.watches.Add(span, start)
+	}
+	return w.watches.Resume(span, start)
+}
+
 // reportLimit follows the cancellation of a watch at a limit, for the clients that mishandle it.
 func (w *watchStream) reportLimit(reason string) error {
 	switch agent := metadataOf(w.out.Context(), "user-agent"); {
@@ -215,12 +226,20 @@ func (w *watchStream) reportLimit(reason string) error {
 	case strings.Contains(agent, "grpc-python"):
 		// python-etcd3 and aetcd ignore cancellations, and drop all watches after a stream's error.
 		// A compaction is the only error that they report for a single watch.
-		header := w.header(0)
+		header := w.currentHeader()
 		return w.out.Send(&pb.WatchResponse{
 			Header: header, WatchId: noWatch, Canceled: true, CancelReason: reason, CompactRevision: max(header.Revision, 1),
 		})
 	}
 	return nil
+}
+
+// currentHeader is like [Port.currentHeader], but does not repeat a failed login.
+func (w *watchStream) currentHeader() *pb.ResponseHeader {
+	if w.loginFailed {
+		return w.header(0)
+	}
+	return w.Port.currentHeader(w.out.Context())
 }
 
 func (w *watchStream) forget(watcher *watcher) {
@@ -238,7 +257,7 @@ func (w *watchStream) deliver(ctx context.Context) error {
 			continue
 		}
 		w.forget(watcher)
-		response := &pb.WatchResponse{Header: w.header(0), WatchId: watcher.WatchId, Canceled: true}
+		response := &pb.WatchResponse{Header: w.currentHeader(), WatchId: watcher.WatchId, Canceled: true}
 		if b.Err.Code == kv.CodeCompacted {
 			response.CompactRevision = int64(b.Revision)
 		} else {
@@ -316,7 +335,7 @@ func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event)
 		} else if before != nil {
 			before[path] = e
 		}
-		if w.PrevKv && event.Kv.CreateRevision != event.Kv.ModRevision {
+		if w.PrevKv && !e.Bare && event.Kv.CreateRevision != event.Kv.ModRevision {
 			event.PrevKv = keyValue(first.Old)
 		}
 		if !slices.Contains(w.Filters, filter) {

@@ -158,7 +158,8 @@ func (r *round) scan(l *lane, keepMax int) {
 	l.cursor, l.behind, l.debt = znode.ExpiryCursor{}, false, 0
 	for at, n := range r.st.Tree().ScanExpired(l.Lane, r.horizon(r.st, l.Lane), from) {
 		if l.behind = r.batch.Bytes() >= r.end; l.behind || keepMax == 0 {
-			if l.behind || l.Kind == znode.Container { // TTL nodes fall due at the start of the lane
+			// TTL nodes fall due at the start of the lane, unless leases wait there after an election.
+			if l.behind || l.Kind == znode.Container || r.st.Reprieved(n) {
 				l.cursor = at
 			}
 			break
@@ -179,7 +180,7 @@ func (r *round) scan(l *lane, keepMax int) {
 func (r *round) reap(l *lane, n *znode.Node) bool {
 	clock := int64(r.st.Sessions().Clock())
 	switch {
-	case l.Kind == znode.Container && !r.isDue(l, n, r.now):
+	case l.Kind == znode.Container && !r.isDue(l, n, r.now), r.st.Reprieved(n):
 		return false
 	case n.ExpiredIfChildless(clock):
 		r.batch.Reap(n.Expiry())

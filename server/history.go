@@ -1,0 +1,74 @@
+package server
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/server/watch"
+)
+
+// Since [state.LevelHeads], the log's snapshots continue after the state with the history of changes,
+// so that a server that loads one can still resume watches. The history is a sequence of blocks, each
+// after its length as a big-endian uint32. The log checksums them. Backups have no history.
+const (
+	historyBlockBytes    = 256 << 10
+	historyBlockBytesMax = 16 << 20 // a block may begin with all breaks, and end with a large change
+)
+
+// savesHistory reports whether a snapshot would include the history. The caller holds the state lock.
+func (r *replica) savesHistory() bool { return r.st.Level() >= state.LevelHeads && !r.diskLow() }
+
+// saveHistory returns the history for a snapshot, or nil. The caller holds the state lock.
+func (r *replica) saveHistory() *watch.Saver {
+	if !r.savesHistory() {
+		return nil
+	}
+	return r.st.history.Save(r.st.Zxid(), int64(r.now()))
+}
+
+func (r *replica) writeHistory(w io.Writer, history *watch.Saver, stop <-chan struct{}) error {
+	block := make([]byte, 4)
+	for more := history != nil; more; {
+		if isClosed(stop) {
+			return state.ErrStopped
+		}
+		r.read(func(*store) { block, more = history.Append(block[:4], historyBlockBytes) })
+		binary.BigEndian.PutUint32(block, uint32(len(block)-4))
+		if _, err := w.Write(block); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readHistory reads the history that may follow st in a snapshot.
+func (r *replica) readHistory(from io.Reader, st *state.State) (*watch.Loader, error) {
+	var capacity int64
+	r.read(func(current *store) { capacity = current.history.MaxBytes() })
+	history := watch.NewLoader(st.Tree(), st.Zxid(), capacity, int64(r.now()))
+	var block []byte
+	for more := st.Level() >= state.LevelHeads; more; {
+		var size uint32
+		err := binary.Read(from, binary.BigEndian, &size)
+		if err == io.EOF && block == nil {
+			break
+		}
+		if err == nil && size > historyBlockBytesMax {
+			err = fmt.Errorf("a block of %d bytes", size)
+		}
+		if err == nil {
+			block = slices.Grow(block[:0], int(size))[:size]
+			_, err = io.ReadFull(from, block)
+		}
+		if err == nil {
+			more, err = history.Add(block)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("reading the history of changes: %w", err)
+		}
+	}
+	return history, nil
+}

@@ -1,0 +1,158 @@
+package state
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// headBytesMax bounds the paths in a [kv.Head]. It is part of feature level 12.
+const headBytesMax = 256 << 10
+
+const headFields = 5 // in a snapshot, including the section
+
+// heads holds the [kv.Head] of each etcd keyspace. It is empty below [LevelHeads].
+type heads struct {
+	byRoot map[string]kv.Head
+	others znode.Zxid // the revision of all keyspaces that are not in byRoot
+}
+
+func (h *heads) of(root string) kv.Head {
+	if head, ok := h.byRoot[root]; ok {
+		return head
+	}
+	return kv.Head{Revision: h.others}
+}
+
+func (h *heads) set(root string, head kv.Head) {
+	if h.byRoot == nil {
+		h.byRoot = map[string]kv.Head{}
+	}
+	h.byRoot[root] = head
+}
+
+func (h *heads) clone() heads { return heads{maps.Clone(h.byRoot), h.others} }
+
+func (h *heads) digest() uint64 {
+	sum := uint64(h.others)
+	for root, head := range h.byRoot {
+		sum += xxhash.Sum64String(root) * (uint64(head.Revision)<<1 + uint64(len(head.Deleted))<<40 + 1)
+	}
+	return sum
+}
+
+// write writes the heads to a snapshot. The empty root stands for the others.
+func (h *heads) write(out *chunkWriter) {
+	if h.others == 0 {
+		return
+	}
+	for _, root := range append([]string{""}, slices.Sorted(maps.Keys(h.byRoot))...) {
+		head := h.of(root)
+		b := wire.AppendString(out.begin(headFields, sectionHead), root)
+		b = wire.AppendBool(wire.AppendUint(b, uint64(head.Revision)), head.Changed)
+		b = wire.AppendArray(b, len(head.Deleted))
+		for _, path := range head.Deleted {
+			b = wire.AppendString(b, path)
+		}
+		out.end(b)
+	}
+}
+
+func (h *heads) decode(d *wire.Decoder) {
+	root, head := d.String(), kv.Head{Revision: znode.Zxid(d.Uint()), Changed: d.Bool()}
+	for range d.Array(0, headBytesMax) {
+		head.Deleted = append(head.Deleted, d.String())
+	}
+	if root == "" {
+		h.others = head.Revision
+	} else {
+		h.set(root, head)
+	}
+}
+
+// rootAround returns the root of the only keyspace that the subtree at path may overlap. It returns ""
+// if there is none, or if path is above the namespaces.
+func rootAround(path string) string {
+	if rest, ok := strings.CutPrefix(path, access.NamespaceParent+"/"); ok {
+		name, below, _ := strings.Cut(rest, "/")
+		if !strings.HasPrefix(below, "etcd") && below != "" {
+			return "" // saves an allocation
+		}
+		return keyspace.Root(name)
+	}
+	if root := keyspace.Root(""); nodepath.Within(path, root) {
+		return root
+	}
+	return ""
+}
+
+// startHeads starts at the current zxid, which clients may have seen in a header.
+func (s *State) startHeads() {
+	s.heads.others = s.zxid + 1
+	if len(s.etcd.writes) > 0 {
+		s.zxid++ // or the next lease renewal would advance the header to that revision
+	}
+}
+
+// breakHeads moves the keyspaces that overlap the subtree at path past a break in history.
+func (s *State) breakHeads(path string) {
+	switch root := rootAround(path); {
+	case s.level < LevelHeads:
+	case nodepath.Within(access.NamespaceParent, path):
+		s.heads = heads{others: s.zxid + 1}
+	case root != "" && nodepath.Overlap(path, keyspace.At(root).Keys):
+		s.heads.set(root, kv.Head{Revision: s.zxid + 1})
+	}
+}
+
+// advanceHeads records the changes of the newest transaction.
+func (s *State) advanceHeads(changes []znode.Change) {
+	if s.level < LevelHeads {
+		return
+	}
+	var root string
+	var space keyspace.Space
+	deletedBytes := 0
+	for i := range changes {
+		c := &changes[i]
+		if root == "" || !nodepath.Within(c.Path, root) {
+			if root = rootAround(c.Path); root == "" {
+				continue
+			}
+			space = keyspace.At(root)
+		}
+		switch head, parent := s.heads.of(root), nodepath.Parent(c.Path); {
+		case parent == space.Keys && keyspace.IsKey(nodepath.Name(c.Path)):
+			if head.Revision <= s.zxid && (head.Revision < s.zxid || !head.Changed) {
+				head = kv.Head{Revision: s.zxid, Changed: true}
+			}
+			if c.New == nil {
+				head.Deleted = append(head.Deleted, c.Path)
+				deletedBytes += len(c.Path)
+			}
+			if !head.Changed || deletedBytes > headBytesMax || c.New != nil && c.New.Stat().Mzxid != s.zxid {
+				head = kv.Head{Revision: s.zxid + 1}
+			}
+			s.heads.set(root, head)
+		case parent == root && nodepath.Name(c.Path) == keyspace.CompactedName:
+			// Only an import or another protocol can compact beyond the header.
+			if v := s.Keyspace(root, nil); v.CompactedAt() > v.Header() {
+				s.heads.set(root, kv.Head{Revision: s.zxid + 1})
+			}
+		case parent == access.NamespaceParent && c.New == nil:
+			if _, known := s.heads.byRoot[root]; known {
+				s.heads.others = s.zxid + 1
+				delete(s.heads.byRoot, root)
+			}
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package watch
+
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// A saved history is a sequence of these values, with the newest change first:
+//
+//	[1, root, first]                 a break, oldest first
+//	[2, zxid, age, pzxid, old, new]  a change; old and new are records, or empty arrays
+//	[3, floor]                       the end
+//
+// A new version lacks its data, which the next old version or the tree has.
+const (
+	savedBreak = iota + 1
+	savedChange
+	savedEnd
+)
+
+// Saver encodes a ring as it was at one zxid, in steps between which the ring may change.
+type Saver struct {
+	ring   *Ring
+	breaks []historyBreak
+	broken uint64 // the ring's
+	next   uint64 // the position after the next change to save
+	zxid   znode.Zxid
+	nowMS  int64
+}
+
+// Save returns a Saver for the current changes. zxid is that of the state.
+func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
+	return &Saver{ring: r, breaks: slices.Clone(r.breaks), broken: r.broken, next: r.end, zxid: zxid, nowMS: nowMS}
+}
+
+// Append appends values to b until it has the given size, and reports whether more follow. It
+// requires the shared state lock.
+func (s *Saver) Append(b []byte, size int) (_ []byte, more bool) {
+	for _, at := range s.breaks {
+		b = wire.AppendUint(wire.AppendArray(b, 3), savedBreak)
+		b = wire.AppendUint(wire.AppendString(b, at.root), uint64(at.first))
+	}
+	s.breaks = nil
+	for s.next > s.ring.first {
+		if len(b) >= size {
+			return b, true
+		}
+		s.next--
+		e := s.ring.at(s.next)
+		b = wire.AppendUint(wire.AppendArray(b, 6), savedChange)
+		b = wire.AppendUint(wire.AppendInt(wire.AppendUint(b, uint64(e.zxid)), s.nowMS-e.atMS), uint64(e.pzxid))
+		b = appendVersion(appendVersion(b, e.old, true), e.new, false)
+	}
+	floor := min(s.ring.floor, s.zxid)
+	if s.ring.broken != s.broken { // the ring may have been replaced
+		floor = s.zxid
+	}
+	return wire.AppendUint(wire.AppendUint(wire.AppendArray(b, 2), savedEnd), uint64(floor)), false
+}
+
+func appendVersion(b []byte, n *znode.Node, withData bool) []byte {
+	if n == nil {
+		return wire.AppendArray(b, 0)
+	}
+	r := n.Record()
+	if !withData {
+		r.Data = nil
+	}
+	return wire.AppendRecord(wire.AppendArray(b, wire.RecordFields(&r)), &r)
+}
+
+// Loader decodes what a [Saver] wrote. It keeps the newest changes that fit.
+type Loader struct {
+	tree     *znode.Tree
+	zxid     znode.Zxid
+	nowMS    int64
+	capacity int64
+
+	breaks  []historyBreak
+	entries []entry                // newest first
+	earlier map[string]*znode.Node // by path: the version before the oldest of entries
+	floor   znode.Zxid
+	done    bool
+}
+
+// NewLoader returns a loader for the history of tree, which is at zxid, of up to maxBytes.
+func NewLoader(tree *znode.Tree, zxid znode.Zxid, maxBytes, nowMS int64) *Loader {
+	return &Loader{tree: tree, zxid: zxid, nowMS: nowMS, capacity: maxBytes, earlier: map[string]*znode.Node{}}
+}
+
+// Add decodes the result of one [Saver.Append], and reports whether more is needed. It does not
+// retain values.
+func (l *Loader) Add(values []byte) (more bool, err error) {
+	d := wire.NewDecoder(values)
+	for !l.done && len(d.Rest()) > 0 && d.Err() == nil {
+		switch fields, kind := d.Array(2, 6), d.Uint8(); {
+		case kind == savedBreak && fields == 3 && len(l.breaks) < breaksMax:
+			l.breaks = append(l.breaks, historyBreak{d.String(), znode.Zxid(d.Uint())})
+		case kind == savedChange && fields == 6:
+			l.change(&d)
+		case kind == savedEnd && fields == 2:
+			l.floor, l.done = znode.Zxid(d.Uint()), d.Err() == nil
+		default:
+			d.Fail("an unknown value in a history")
+		}
+	}
+	return !l.done, d.Err()
+}
+
+func (l *Loader) change(d *wire.Decoder) {
+	e := entry{zxid: znode.Zxid(d.Uint()), atMS: l.nowMS - d.Int(), pzxid: znode.Zxid(d.Uint())}
+	before, after := decodeVersion(d), decodeVersion(d)
+	newer := l.zxid
+	if n := len(l.entries); n > 0 {
+		newer = l.entries[n-1].zxid
+	}
+	if d.Err() == nil && (before == nil && (after == nil || e.aclOnly()) || e.zxid > newer) {
+		d.Fail("an invalid change in a history")
+	}
+	if d.Err() != nil {
+		return
+	}
+	linked := l.link(&e, before, after)
+	if linked {
+		l.capacity -= e.weight()
+	}
+	if !linked || l.capacity < 0 {
+		l.floor, l.done = e.zxid, true
+		return
+	}
+	l.entries, l.earlier[e.path] = append(l.entries, e), e.old
+}
+
+// link sets the nodes of e. It returns false if the later versions do not continue e, as after an
+// import.
+func (l *Loader) link(e *entry, before, after *znode.Record) bool {
+	if after == nil {
+		e.old = l.tree.Detached(*before, nil)
+		e.path = e.old.Path()
+		return true
+	}
+	later, changed := l.earlier[after.Path]
+	if !changed {
+		later = l.tree.Get(after.Path)
+	}
+	if later == nil {
+		return false
+	}
+	e.path = later.Path()
+	if before != nil {
+		e.old = l.tree.Detached(*before, later)
+	}
+	if e.aclOnly() {
+		e.new = e.old
+		return true
+	}
+	after.Data = later.Data()
+	if e.new = l.tree.Detached(*after, later); e.new.Stat() == later.Stat() {
+		e.new = later // the usual case, for which the ring charges no memory
+	}
+	stat := later.Stat()
+	return stat.Mzxid == after.Mzxid && stat.Version == after.Version
+}
+
+func decodeVersion(d *wire.Decoder) *znode.Record {
+	fields := d.Array(0, wire.FieldsMax)
+	if fields == 0 {
+		return nil
+	}
+	return new(d.Record(fields))
+}
+
+// Load is like [Ring.Reset], but then holds the changes that l has decoded. A loader that has not
+// reached the end contributes nothing.
+func (r *Ring) Load(l *Loader) {
+	if !l.done {
+		r.Reset(l.zxid)
+		return
+	}
+	r.Reset(min(l.floor, l.zxid))
+	for _, e := range slices.Backward(l.entries) {
+		if e.zxid > l.floor {
+			r.push(e)
+			r.newest = e.zxid
+		}
+	}
+	r.breaks = l.breaks
+	r.broken++
+}

@@ -1,0 +1,103 @@
+package watch
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// randomHistory is a tree with its ring.
+type randomHistory struct {
+	rng  *rand.Rand
+	tree *znode.Tree
+	ring *Ring
+	zxid znode.Zxid
+}
+
+func newRandomHistory(seed uint64) *randomHistory {
+	h := &randomHistory{rng: rand.New(rand.NewPCG(seed, 0)), tree: znode.NewTree()}
+	h.ring = NewRing(h.rng.Int64N(20_000), 1000)
+	h.write(200)
+	return h
+}
+
+func (h *randomHistory) write(transactions int) {
+	paths := []string{"/a", "/b", "/a/a", "/a/b", "/b/a"}
+	kinds := []znode.OpKind{znode.OpCreate, znode.OpSet, znode.OpDelete, znode.OpMoveTree}
+	for range transactions {
+		var ops []znode.Op
+		for range 1 + h.rng.IntN(2) {
+			ops = append(ops, znode.Op{
+				Kind: kinds[h.rng.IntN(len(kinds))], Path: paths[h.rng.IntN(len(paths))], To: paths[h.rng.IntN(len(paths))],
+				Data: fmt.Append(nil, h.rng.IntN(100)),
+			})
+		}
+		if _, changes, err := h.tree.Apply(znode.Txn{Zxid: h.zxid + 1}, ops, nil, nil); err == nil {
+			h.zxid++
+			h.ring.Append(h.zxid, changes, int64(h.zxid))
+		}
+	}
+}
+
+func describeSince(r *Ring, zxid znode.Zxid) (lines []string) {
+	for at := r.after(zxid); at != r.end; at++ {
+		e := r.at(at)
+		text := fmt.Sprint(e.zxid, e.atMS, e.path, e.pzxid)
+		for _, n := range []*znode.Node{e.old, e.new} {
+			if text += " / "; n != nil {
+				text += line(n)
+			}
+		}
+		lines = append(lines, text)
+	}
+	return lines
+}
+
+// TestSavedHistoryModel saves a ring in small steps while writes evict it. The copy must hold exactly
+// the original's changes after its own floor, which is the original's if nothing limits it.
+func TestSavedHistoryModel(t *testing.T) {
+	for seed := range uint64(200) {
+		h, original := newRandomHistory(seed), newRandomHistory(seed)
+		capacity, busy := []int64{2000, 1 << 20}[seed%2], seed%3 == 0
+		h.ring.Break("/b", h.zxid)
+		saver, loader := h.ring.Save(h.zxid, 5000), NewLoader(original.tree, h.zxid, capacity, 5000)
+		for more := true; more; {
+			block, _ := saver.Append(nil, 200)
+			var err error
+			if more, err = loader.Add(block); err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			if busy {
+				h.write(10)
+			}
+		}
+		loaded := NewRing(capacity, 1000)
+		loaded.Load(loader)
+		floor := loaded.Floor()
+		if floor < original.ring.Floor() || floor > original.ring.Floor() && !busy && capacity > original.ring.Bytes() {
+			t.Fatalf("seed %d: the floor is %v, want %v", seed, floor, original.ring.Floor())
+		}
+		if got, want := describeSince(loaded, 0), describeSince(original.ring, floor); !slices.Equal(got, want) {
+			t.Fatalf("seed %d: loaded\n%q\nwant\n%q", seed, got, want)
+		}
+		if loaded.Bytes() > capacity || loaded.Start("/b") != original.zxid {
+			t.Fatalf("seed %d: %d bytes, and a break at %v", seed, loaded.Bytes(), loaded.Start("/b"))
+		}
+	}
+}
+
+func FuzzLoader(f *testing.F) {
+	h := newRandomHistory(1)
+	saved, _ := h.ring.Save(h.zxid, 0).Append(nil, 1<<20)
+	f.Add(saved)
+	f.Fuzz(func(t *testing.T, values []byte) {
+		loader, ring := NewLoader(h.tree, h.zxid, 1<<20, 0), NewRing(1<<20, 1000)
+		if _, err := loader.Add(values); err == nil {
+			ring.Load(loader)
+			ring.Append(h.zxid+1, nil, 0) // panics if a loaded change is later
+		}
+	})
+}
