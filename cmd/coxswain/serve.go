@@ -19,6 +19,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/tracing"
 	"github.com/coxswain-io/coxswain/internal/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/etcd/port"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
@@ -173,6 +174,9 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 		gateways.serveConsole(o, ports.port, s)
 	}
 	gateways.started(s)
+	if gateways.etcd != nil && ports.port != nil {
+		gateways.etcd.ServeMetrics(port.Metrics{Permit: o.metricsRule(ports.port.Addr()).permit, Write: s.WriteMetrics})
+	}
 	current := &reloader{given: given, server: s, log: log, texts: o.texts}
 	if err := ports.control(s, current.reload, agent.Handler(s)); err != nil {
 		return err

@@ -113,6 +113,10 @@ func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 		err = serveProbe(s, p.checkProbe(r.URL))
 	case r.Header.Get("Origin") != "": // any web page could otherwise write to a loopback port
 		err = status.Error(codes.PermissionDenied, "coxswain: requests from web pages are not accepted")
+	case r.URL.Path == "/metrics":
+		err = p.serveMetrics(s, r)
+	case r.URL.Path == "/v2" || strings.HasPrefix(r.URL.Path, "/v2/"):
+		err = status.Error(codes.NotFound, "coxswain: etcd's v2 API is not supported; use a v3 client")
 	case !known:
 		err = status.Error(codes.NotFound, "Not Found")
 	case r.Method != http.MethodPost:

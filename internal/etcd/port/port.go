@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -52,7 +53,8 @@ type Port struct {
 	serving        sync.WaitGroup
 
 	encoders encoders
-	urls     sync.Map // member ID to its last known client URL
+	metrics  atomic.Pointer[Metrics] // nil: disabled
+	urls     sync.Map                // member ID to its last known client URL
 }
 
 // Serve serves the etcd port of s until Close.

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"crypto/x509"
+	"errors"
+	"net"
+)
+
+// metricsRule applies the admin port's access rules to /metrics on the etcd port.
+type metricsRule struct {
+	adminIP     net.IP // that the admin port listens on
+	certificate bool   // it requires a client certificate
+}
+
+func (o *options) metricsRule(adminAddr string) metricsRule {
+	host, _, _ := net.SplitHostPort(adminAddr)
+	return metricsRule{net.ParseIP(host), o.adminUsesTLS() && o.ClientTLS.CA != ""}
+}
+
+// permit admits the clients that could read the metrics from the admin port.
+func (m metricsRule) permit(local, remote net.Addr, certificate *x509.Certificate) error {
+	reachable := m.adminIP.IsUnspecified() || ipOf(remote).IsLoopback() || !m.adminIP.IsLoopback() && m.adminIP.Equal(ipOf(local))
+	switch {
+	case !reachable:
+		return errors.New("metrics are served only to clients that can reach --admin-addr")
+	case m.certificate && certificate == nil:
+		return errors.New("this path needs a client certificate signed by the server's --tls-client-ca")
+	}
+	return nil
+}
+
+func ipOf(addr net.Addr) net.IP {
+	host, _, _ := net.SplitHostPort(addr.String())
+	return net.ParseIP(host)
+}
