@@ -45,6 +45,7 @@ func RunCatchUp(t *testing.T, cfg Config) *Result {
 		r.etcd.close()
 		r.loseClients()
 		oneOf(r.rng, r.renewWithWrites, r.outlastOutage)()
+		oneOf(r.rng, r.abandonWrites, r.abandonWrites, r.renewLate)()
 		r.converges()
 	})
 }

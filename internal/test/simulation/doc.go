@@ -39,6 +39,8 @@
 //	S7  The outcome of a write without a response can be looked up after its session has expired.
 //	    Until then it is not reported as lost.
 //	S8  A server that has caught up serves neither a killed session nor a revoked login.
+//	S9  An etcd lease lasts for its TTL after an election.
+//	A1  A write that has failed on a partitioned server does not apply when that server returns.
 //	W1  A native connection carries an event before any response that reflects its change.
 //	K1  A write with an idempotency key is applied once while the key is retained.
 //	K2  Its repetitions get the first result.
@@ -48,6 +50,7 @@
 //	E2  Each response to an etcd request is the model's at the revision in its header.
 //	E3  An etcd watch reports exactly the model's events, until it is canceled or compacted.
 //	E4  The oldest contender holds an etcd lock or leads an election.
+//	E5  The revision in etcd's headers is that of the latest change of a key, and never decreases.
 //	B1  A backup is a state of its cluster from no earlier than its request.
 //	B2  A restored cluster has the backup's durable nodes, a new identity and higher zxids.
 //	B3  A cluster that is recovered from one member has every write that this member has synced,

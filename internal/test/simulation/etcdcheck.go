@@ -32,6 +32,9 @@ type etcdChecker struct {
 	unknown     []etcdRequest  // each may have taken effect, once
 	began       int64          // the revision of the first state, which also stands for earlier ones
 	stop        func()
+
+	headers       []headerSpan // oldest first
+	headerIsExact bool         // it is that of a change of keys
 }
 
 // An etcdRequest can take effect only after the revision at which it was sent.
@@ -48,6 +51,7 @@ func newEtcdChecker(s *servers) *etcdChecker {
 		first.store(n.Path(), n)
 	}
 	e := &etcdChecker{servers: s, states: []*etcdState{first}, unexplained: map[int64]bool{}}
+	e.headers = []headerSpan{{e.currentHeader(), e.currentHeader()}}
 	e.began, e.stop = e.revision(), s.truth.observe(e.follow)
 	return e
 }
@@ -77,6 +81,7 @@ func (s *etcdState) store(path string, n *znode.Node) bool {
 }
 
 func (e *etcdChecker) follow(step *step) {
+	e.followHeader(step)
 	if !slices.ContainsFunc(step.changes, func(c znode.Change) bool { return nodepath.Within(c.Path, keyspace.Root("")) }) {
 		return
 	}
@@ -132,12 +137,15 @@ func (e *etcdChecker) serve(request proto.Message, revision int64) (_ proto.Mess
 	s := e.at(revision)
 	if r, ok := request.(*pb.RangeRequest); ok && r.Revision > 0 {
 		switch {
-		case r.Revision > revision:
+		case r.Revision > e.headerAt(revision):
 			return nil, false, rpctypes.ErrGRPCFutureRev
 		case r.Revision < s.compacted || r.Revision <= e.foreign:
 			return nil, false, rpctypes.ErrGRPCCompacted
 		}
 		s = e.at(r.Revision)
+	}
+	if r, ok := request.(*pb.CompactionRequest); ok && r.Revision > e.headerAt(revision) {
+		return nil, false, rpctypes.ErrGRPCFutureRev
 	}
 	response, after, err := s.do(request, revision)
 	return response, after != nil, err
@@ -154,23 +162,31 @@ func (e *etcdChecker) checkResponse(r etcdRequest, response etcdResponse) {
 	e.count("etcd " + string(proto.MessageName(r.Message).Name()))
 	revision := response.GetHeader().GetRevision()
 	dropHeaders(response)
-	if e.unexplained[revision] && proto.Equal(e.explains(r, revision), response) {
-		delete(e.unexplained, revision)
-		return
-	}
-	want, changes, err := e.serve(r.Message, revision)
-	if read, ok := r.Message.(*pb.RangeRequest); !ok || !read.Serializable {
+	from := r.sent
+	if read, ok := r.Message.(*pb.RangeRequest); ok && read.Serializable {
+		from = 0
+	} else {
 		e.checkCurrent(r.sent, revision)
 	}
-	if changes || err != nil || !proto.Equal(want, response) {
-		e.fail("E2: %T{%[1]v} got {%v} at revision %d; it did not make that revision, where the model gives {%v} (changes: %t, error: %v)",
-			r.Message, response, revision, want, changes, err)
+	for _, at := range e.revisionsWith(revision, from) {
+		if e.unexplained[at] && proto.Equal(e.explains(r, at), response) {
+			delete(e.unexplained, at)
+			return
+		}
 	}
+	for _, at := range e.revisionsWith(revision, from) {
+		if want, changes, err := e.serve(r.Message, at); !changes && err == nil && proto.Equal(want, response) {
+			return
+		}
+	}
+	want, changes, err := e.serve(r.Message, max(revision, from))
+	e.fail("E2: %T{%[1]v} got {%v} at revision %d; it did not make that revision, where the model gives {%v} (changes: %t, error: %v)",
+		r.Message, response, revision, want, changes, err)
 }
 
 // checkCurrent checks the revision of a linearizable response.
 func (e *etcdChecker) checkCurrent(sent, revision int64) {
-	if revision < sent || revision > e.revision() {
+	if revision < e.headerAt(sent) || revision > e.revision() {
 		e.fail("P1: an etcd client got revision %d for a request between revisions %d and %d", revision, sent, e.revision())
 	}
 }

@@ -137,15 +137,20 @@ func (e *etcdChecker) checkEvents(w *etcdWatch, got []*mvccpb.Event, through int
 		return cmp.Or(cmp.Compare(a.Kv.ModRevision, b.Kv.ModRevision), bytes.Compare(a.Kv.Key, b.Kv.Key))
 	})
 	want := e.events(w.WatchCreateRequest, w.next, through)
+	for i := range min(len(got), len(want)) {
+		if got[i].PrevKv == nil && want[i].Kv.ModRevision == w.StartRevision { // they may come from the tree
+			want[i].PrevKv = nil
+		}
+	}
 	switch {
 	case w.next <= e.foreign:
 		e.fail("E3: the watch {%v} continues from a revision of another cluster", w.WatchCreateRequest)
 	case w.compacted:
 		e.fail("E3: the watch {%v} continues from a compacted revision", w.WatchCreateRequest)
-	case through < w.next-1 || through > e.revision():
+	case through < e.headerAt(w.next-1) || through > e.revision():
 		e.fail("E3: the watch {%v} goes from revision %d to %d, with the cluster at %d", w.WatchCreateRequest, w.next-1, through, e.revision())
 	case !inOrder || !slices.EqualFunc(got, want, func(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }):
 		e.fail("E3: from revision %d through %d the watch {%v} got %v (in order: %t), want %v", w.next, through, w.WatchCreateRequest, got, inOrder, want)
 	}
-	w.next = through + 1
+	w.next = max(w.next, through+1)
 }

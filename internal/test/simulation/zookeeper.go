@@ -28,14 +28,7 @@ type zooKeeperClient struct {
 func (s *servers) useZooKeeper(ctx context.Context) {
 	host := s.newClientHost()
 	z := &zooKeeperClient{servers: s, path: foreignPrefix + host}
-	dial := func(network, addr string, timeout time.Duration) (net.Conn, error) {
-		z.dials++
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
-		defer cancel()
-		return s.clients.Host(host).Dial(ctx, network, addr)
-	}
-	conn, _, err := zk.Connect(allSlots(s.zooKeeperAddr), sessionTimeout, zk.WithDialer(dial),
-		zk.WithHostProvider(new(roundRobin)), zk.WithLogger(log.New(io.Discard, "", 0)))
+	conn, err := s.dialZooKeeper(host, allSlots(s.zooKeeperAddr), sessionTimeout, func() { z.dials++ })
 	if err != nil {
 		s.fail("ZooKeeper client: %v", err)
 		return
@@ -51,6 +44,18 @@ func (s *servers) useZooKeeper(ctx context.Context) {
 			s.count("ZooKeeper operations")
 		}
 	}
+}
+
+// dialZooKeeper connects in the background, and calls dialing before each attempt.
+func (s *servers) dialZooKeeper(host string, addrs []string, timeout time.Duration, dialing func()) (*zk.Conn, error) {
+	dial := func(network, addr string, timeout time.Duration) (net.Conn, error) {
+		dialing()
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		return s.clients.Host(host).Dial(ctx, network, addr)
+	}
+	conn, _, err := zk.Connect(addrs, timeout, zk.WithDialer(dial), zk.WithHostProvider(new(roundRobin)), zk.WithLogger(log.New(io.Discard, "", 0)))
+	return conn, err
 }
 
 // decided returns the node's version and value in the truth.
