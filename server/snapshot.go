@@ -97,14 +97,14 @@ func restoreState(from io.Reader) (*state.State, error) {
 // expired or moved.
 func (r *replica) resync(before *store) {
 	quiet := native.NewQuiet(r.st.State, r.st.history)
-	resuming := map[*conn]bool{}
+	var resuming []*conn
 	deliver := func(c *conn, n watch.Notification) {
 		switch e := n.Event; {
 		case e.Type != wire.EventGap:
 			r.addFired(c, n)
 		case quiet.Skip(e.Path, true, e.From) >= e.Zxid:
 		case r.st.history.Covers(e.Path, e.From):
-			resuming[c] = true
+			resuming = append(resuming, c)
 		default:
 			r.addFired(c, n)
 		}
@@ -112,7 +112,7 @@ func (r *replica) resync(before *store) {
 	r.watches.with(func(t *watch.Table[*conn]) {
 		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, deliver)
 	})
-	for c := range resuming { // before any event moves its position past the changes that it missed
+	for _, c := range resuming { // before any event moves its position past the changes that it missed
 		c.skippedEntries()
 		r.closeConn(c, wire.CodeNoQuorum, "this server has loaded a snapshot; reconnect to resume the watches")
 	}
