@@ -18,6 +18,7 @@ import (
 //
 //	/jobs/items/500-0000000007        persistent: an item and its data
 //	/jobs/items/500-0000000007/claim  ephemeral: the item is being processed
+//	/jobs/items/NAME/not-due          TTL: the item is not due yet
 //	/jobs/consumers/take-0000000003   a waiting consumer
 //	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
 //
@@ -27,6 +28,7 @@ import (
 // An item added by Put or [Queue.PutOp] remains until acknowledged. No other consumer receives it
 // until the context of its [Delivery] is canceled. If the consumer crashes or releases the item, it
 // is redelivered next, possibly after later items of the same priority were taken.
+// [Queue.PutAfter] and [Delivery.Retry] delay an item without holding up the others.
 //
 // [Delivery.Ack] can commit results to the tree atomically with the acknowledgment, so they are
 // written exactly once. External side effects may occur twice if a consumer crashes, or pauses
@@ -73,11 +75,8 @@ func Priority(p int) PutOption { return func(priority *int) { *priority = p } }
 // PutOp returns an operation that adds an item as part of the caller's transaction. An out-of-range
 // priority fails the transaction with [client.ErrBadArguments].
 func (q *Queue) PutOp(data []byte, options ...PutOption) client.Op {
-	priority := priorityDefault
-	for _, o := range options {
-		o(&priority)
-	}
-	if priority < 0 || priority > priorityMax {
+	priority, err := q.priority(options)
+	if err != nil {
 		return client.CreateOp("", nil) // an invalid path, which the client refuses; Put has a better error
 	}
 	return client.CreateOp(nodepath.Join(q.items(), fmt.Sprintf("%03d-", priority)), data, client.Sequential(), client.ContainerParents())
@@ -87,22 +86,22 @@ func (q *Queue) PutOp(data []byte, options ...PutOption) client.Op {
 // [client.ErrBadArguments] for an out-of-range priority, or another error from
 // [client.Client.Create].
 func (q *Queue) Put(ctx context.Context, data []byte, options ...PutOption) (string, error) {
+	return q.PutAfter(ctx, 0, data, options...)
+}
+
+func (q *Queue) priority(options []PutOption) (int, error) {
 	priority := priorityDefault
 	for _, o := range options {
 		o(&priority)
 	}
 	if priority < 0 || priority > priorityMax {
 		detail := fmt.Sprintf("priority %d is not between 0 and %d", priority, priorityMax)
-		return "", &Error{Op: "put", Path: q.path, Err: client.ErrBadArguments, Detail: detail}
+		return 0, &Error{Op: "put", Path: q.path, Err: client.ErrBadArguments, Detail: detail}
 	}
-	results, err := q.c.Multi(droppable(ctx), q.PutOp(data, options...))
-	if err != nil {
-		return "", failed("put", q.path, err)
-	}
-	return results[0].Path, nil
+	return priority, nil
 }
 
-// Len returns the number of items, including claimed items.
+// Len returns the number of items, including claimed and delayed items.
 func (q *Queue) Len(ctx context.Context) (int64, error) {
 	stat, _, err := q.c.Exists(ctx, q.items())
 	return stat.NumChildren, failed("len", q.path, err)
@@ -204,7 +203,7 @@ func (q *Queue) concerns(e client.Event) bool {
 	switch e.Type {
 	case client.EventCreated: // an item; not a claim, nor a consumer
 		return nodepath.Parent(e.Path) == q.items()
-	case client.EventDeleted: // a claim
+	case client.EventDeleted: // a claim or a delay
 		return nodepath.Parent(nodepath.Parent(e.Path)) == q.items()
 	}
 	return e.Type == client.EventGap
@@ -216,6 +215,7 @@ func (q *Queue) items() string { return nodepath.Join(q.path, itemsName) }
 // the item. [Hold.Release] requeues the item.
 type Delivery struct {
 	*Hold
+	queue   *Queue
 	item    node
 	data    []byte
 	attempt int64
@@ -224,7 +224,13 @@ type Delivery struct {
 // Data returns the item's data. The caller may modify it.
 func (d *Delivery) Data() []byte { return d.data }
 
-// ItemPath returns the item's path, as returned by [Queue.Put].
+// ID returns the path that [Queue.Put] returned for the item.
+func (d *Delivery) ID() string {
+	id, _ := splitRetry(d.item.path)
+	return id
+}
+
+// ItemPath returns the item's path. It equals [Delivery.ID] until the first [Delivery.Retry].
 func (d *Delivery) ItemPath() string { return d.item.path }
 
 // Attempt returns the item's delivery count, starting at 1. A redelivered item may have been partly

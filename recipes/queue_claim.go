@@ -156,7 +156,7 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 		client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))
 	delivery := func(results []client.Result) (*Delivery, []contender) {
 		made, read := results[len(ops)-2], results[len(ops)-1]
-		return &Delivery{item: item, data: read.Data, attempt: attemptOf(read.Stat)}, []contender{newContender(item.path, made)}
+		return &Delivery{queue: q, item: item, data: read.Data, attempt: attemptOf(item.path, read.Stat)}, []contender{newContender(item.path, made)}
 	}
 	if q.commit != nil {
 		results, err := (*q.commit)(ctx, ops...)
@@ -179,6 +179,3 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 		return d, nil
 	}, func(ctx context.Context, d *Delivery) error { return d.Release(ctx) })
 }
-
-// attemptOf counts the claims of a claimed item.
-func attemptOf(item client.Stat) int64 { return (item.Cversion + 1) / 2 }

@@ -12,11 +12,17 @@ import (
 // An Item is a queue item that a session has claimed. It is to a [Delivery] what a [Ticket] is to a
 // [Hold]: it has no goroutine and does not notice a loss. Deleting Claim requeues it.
 type Item struct {
-	Path    string      // as returned by [Queue.Put]
+	Path    string      // see [Delivery.ItemPath]
 	Claim   string      // the path of the ephemeral node
 	Fence   client.Zxid // the transaction that created Claim
 	Data    []byte
 	Attempt int64 // see [Delivery.Attempt]
+}
+
+// ID returns the path that [Queue.Put] returned for the item.
+func (i Item) ID() string {
+	id, _ := splitRetry(i.Path)
+	return id
 }
 
 // TakeFor is like [Queue.Take], or like [Queue.TryTake] if wait is false, but claims the item
@@ -46,7 +52,7 @@ func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
 		path := nodepath.Parent(claim)
 		found, _, err := q.c.MultiRead(ctx, []client.ReadOp{client.ExistsOf(claim), client.GetOf(path)}, local)
 		if err == nil && found[0].Stat.Czxid == fence {
-			item := Item{Path: path, Claim: claim, Fence: fence, Data: found[1].Data, Attempt: attemptOf(found[1].Stat)}
+			item := Item{Path: path, Claim: claim, Fence: fence, Data: found[1].Data, Attempt: attemptOf(path, found[1].Stat)}
 			return item, failed("take", q.path, found[1].Err)
 		}
 		if err == nil && !errors.Is(found[0].Err, client.ErrNoNode) {
@@ -62,9 +68,15 @@ func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
 // AckOp returns the operation that removes the item with the given [Item.Claim]. Its transaction
 // must first check that claim's czxid.
 func (q *Queue) AckOp(claim string) (client.Op, error) {
-	item := nodepath.Parent(claim)
-	if nodepath.Name(claim) != claimName || nodepath.Parent(item) != q.items() {
-		return client.Op{}, failed("ack", q.path, fmt.Errorf("%w: %q is not a claim in this queue", client.ErrBadArguments, claim))
+	if err := q.checkClaim("ack", claim); err != nil {
+		return client.Op{}, err
 	}
-	return client.DeleteTreeOp(item), nil
+	return client.DeleteTreeOp(nodepath.Parent(claim)), nil
+}
+
+func (q *Queue) checkClaim(op, claim string) error {
+	if nodepath.Name(claim) != claimName || nodepath.Parent(nodepath.Parent(claim)) != q.items() {
+		return failed(op, q.path, fmt.Errorf("%w: %q is not a claim in this queue", client.ErrBadArguments, claim))
+	}
+	return nil
 }

@@ -1,0 +1,146 @@
+package recipes
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// A delayed item has a TTL node as its child. Consumers of every release skip an item that has a
+// child and wake when the child is deleted, so only the service's clock decides when it is due.
+//
+// Deliveries are counted from the changes to an item's children, which a delay would distort. So a
+// delayed item is always a new node, with exactly one delay, and its name has the earlier count:
+//
+//	500-0000000000-delayed-06180339887498948482  added with a delay; the number makes it unique
+//	500-0000000007-retry-0000000003              500-0000000007, returned after its third delivery
+const (
+	notDueName   = "not-due"
+	delayedInfix = "-0000000000-delayed-"
+	retryInfix   = "-retry-"
+)
+
+// DelayMax is the longest delay of a queue item, about 34 years.
+const DelayMax = (1<<40 - 1) * time.Millisecond
+
+// PutAfter is like [Queue.Put], but no consumer receives the item before delay has passed. The delay
+// ends as a [client.TTL] does, never early. Items that are due precede the waiting items of their
+// priority, in no particular order. A negative delay, or one above [DelayMax], fails with
+// [client.ErrBadArguments].
+func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, options ...PutOption) (string, error) {
+	ops, err := q.PutAfterOps("", delay, data, options...)
+	if err != nil {
+		return "", err
+	}
+	results, err := q.c.Multi(droppable(ctx), ops...)
+	if err != nil {
+		return "", failed("put", q.path, err)
+	}
+	return results[0].Path, nil
+}
+
+// PutAfterOps returns the operations of [Queue.PutAfter] for the caller's transaction. The result of
+// the first has the item's path.
+//
+// The item's name is derived from key, or random if key is empty. Pass a key that is unique to the
+// item if the transaction must be the same each time, as under [client.WithIdempotencyKey].
+func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, options ...PutOption) ([]client.Op, error) {
+	priority, err := q.priority(options)
+	if err == nil {
+		err = q.checkDelay("put", delay)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if delay == 0 {
+		return []client.Op{q.PutOp(data, options...)}, nil
+	}
+	if key == "" {
+		key = rand.Text()
+	}
+	hash := sha256.Sum256([]byte(key))
+	name := fmt.Sprintf("%03d%s%020d", priority, delayedInfix, binary.BigEndian.Uint64(hash[:]))
+	return delayedItemOps(nodepath.Join(q.items(), name), data, delay), nil
+}
+
+// Retry returns the item to the queue, where no consumer receives it before delay has passed. It
+// then has its old position, and its deliveries are still counted. Its path changes, but its
+// [Delivery.ID] does not. Retry ends the delivery and fails as [Delivery.Ack] does.
+func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
+	ops, err := d.queue.RetryOps(ctx, d.Path(), delay)
+	if err != nil {
+		return err
+	}
+	_, err = d.commitAndEnd(ctx, ops...)
+	return err
+}
+
+// RetryOps returns the operations of [Delivery.Retry] for the item with the given [Item.Claim].
+// Their transaction must first check that claim's czxid. It fails with [ErrLost] if the item is gone.
+func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration) ([]client.Op, error) {
+	if err := errors.Join(q.checkClaim("retry", claim), q.checkDelay("retry", delay)); err != nil {
+		return nil, err
+	}
+	if delay == 0 {
+		return []client.Op{client.DeleteOp(claim)}, nil
+	}
+	path := nodepath.Parent(claim)
+	item, err := q.c.Get(ctx, path, linearizable)
+	if errors.Is(err, client.ErrNoNode) {
+		err = ErrLost
+	}
+	if err != nil {
+		return nil, failed("retry", q.path, err)
+	}
+	id, _ := splitRetry(path)
+	renamed := fmt.Sprintf("%s%s%010d", id, retryInfix, attemptOf(path, item.Stat))
+	remove := client.DeleteTreeOp(path, client.IfMzxid(item.Stat.Mzxid))
+	return append([]client.Op{remove}, delayedItemOps(renamed, item.Data, delay)...), nil
+}
+
+func (q *Queue) checkDelay(op string, delay time.Duration) error {
+	if delay < 0 || delay > DelayMax {
+		detail := fmt.Sprintf("delay %v is not between 0 and 34 years", delay)
+		return &Error{Op: op, Path: q.path, Err: client.ErrBadArguments, Detail: detail}
+	}
+	return nil
+}
+
+func delayedItemOps(path string, data []byte, delay time.Duration) []client.Op {
+	roundedUp := (delay + time.Millisecond - 1).Truncate(time.Millisecond)
+	return []client.Op{
+		client.CreateOp(path, data, client.ContainerParents()),
+		client.CreateOp(nodepath.Join(path, notDueName), nil, client.TTL(roundedUp)),
+	}
+}
+
+// splitRetry returns the path under which an item was added, and its deliveries before its latest
+// delay.
+func splitRetry(path string) (id string, deliveries int64) {
+	digits := sequence(path)
+	id, retried := strings.CutSuffix(path, retryInfix+digits)
+	if !retried {
+		return path, 0
+	}
+	deliveries, _ = strconv.ParseInt(digits, 10, 64)
+	return id, deliveries
+}
+
+// attemptOf counts the claims of a claimed item.
+func attemptOf(path string, item client.Stat) int64 {
+	children := (item.Cversion + 1) / 2 // that were ever created
+	id, earlier := splitRetry(path)
+	if id != path || strings.Contains(nodepath.Name(path), delayedInfix) {
+		children-- // one was the delay
+	}
+	return earlier + children
+}
