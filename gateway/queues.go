@@ -2,26 +2,32 @@ package gateway
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
 const queuePath = "/v1/queues/{name}"
 
+var delayParam = param{"delay", "time for which nobody can take the item, such as 30s", stringSchema}
+
 var queueRoutes = []route{
 	{
-		method: "GET", path: queuePath, summary: "count a queue's items, including claimed ones",
+		method: "GET", path: queuePath, summary: "count a queue's items, including claimed and delayed ones",
 		id: "getQueue", answer: getQueue, params: []param{staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, queueJSON{}}},
 	},
 	{
 		method: "POST", path: queuePath, summary: "add an item", body: "the item's data",
-		params: []param{{"priority", "from 0 (taken first) to 999; the default is 500", integerSchema}},
+		params: []param{{"priority", "from 0 (taken first) to 999; the default is 500", integerSchema}, delayParam},
 		id:     "putItem", answer: postItem, guards: writeGuards,
 		returns: []response{{http.StatusCreated, mediaJSON, pathJSON{}}},
 	},
@@ -38,7 +44,7 @@ var queueRoutes = []route{
 	},
 	{
 		method: "POST", path: queuePath + "/release", summary: "return the claimed item to the queue",
-		id: "releaseItem", answer: postRelease, guards: writeGuards,
+		id: "releaseItem", answer: postRelease, params: []param{delayParam}, guards: writeGuards,
 		returns: []response{noContent},
 	},
 }
@@ -51,6 +57,7 @@ type queueJSON struct {
 // itemJSON is a claimed item.
 type itemJSON struct {
 	Path string `json:"path"`
+	ID   string `json:"id"` // the path under which it was added; a release with a delay changes Path
 	valueJSON
 	Attempt int64  `json:"attempt"` // from 1
 	Hold    string `json:"hold"`    // for holdHeader
@@ -65,23 +72,51 @@ type ackJSON struct {
 type enqueueJSON struct {
 	Queue string `json:"queue" api:"required"`
 	valueJSON
-	Priority *int64 `json:"priority"`
+	Priority *int64  `json:"priority"`
+	Delay    *string `json:"delay"`
 }
 
-// putOp returns the operation that adds an item to the named queue.
-func putOp(name string, data []byte, priority *int64) (client.Op, error) {
+// ops returns the operations that add the item. They are at position in the request's transaction.
+func (e *enqueueJSON) ops(r *request, position string) ([]client.Op, error) {
+	data, err := e.bytes()
+	if err != nil {
+		return nil, err
+	}
+	var delay time.Duration
+	if e.Delay != nil {
+		if delay, err = parseDelay(*e.Delay); err != nil {
+			return nil, badRequest("delay: %v", err)
+		}
+	}
+	return r.putOps(e.Queue, data, e.Priority, delay, position)
+}
+
+func parseDelay(text string) (time.Duration, error) {
+	delay, err := usertext.Duration(text)
+	if delay > recipes.DelayMax {
+		return 0, fmt.Errorf("want at most 34 years, not %q", text)
+	}
+	return delay, err
+}
+
+// putOps returns the operations that add an item to the named queue. The first creates the item.
+func (r *request) putOps(name string, data []byte, priority *int64, delay time.Duration, position string) ([]client.Op, error) {
 	path, err := namedPath("queue", layout.QueuesRoot, name)
 	var options []recipes.PutOption
 	switch {
 	case err != nil:
-		return client.Op{}, err
+		return nil, err
 	case priority == nil:
 	case *priority < 0 || *priority > 999:
-		return client.Op{}, badRequest("priority: want 0 to 999, not %d", *priority)
+		return nil, badRequest("priority: want 0 to 999, not %d", *priority)
 	default:
 		options = append(options, recipes.Priority(int(*priority)))
 	}
-	return recipes.NewQueue(nil, path).PutOp(data, options...), nil
+	key := r.Header.Get(keyHeader)
+	if key != "" && delay > 0 { // a retry must build the same transaction
+		key = fmt.Sprintf("%q %q %s %x", key, r.query.Get(sequenceParam.name), position, sha256.Sum256(data))
+	}
+	return recipes.NewQueue(nil, path).PutAfterOps(key, delay, data, options...)
 }
 
 // queue returns the path of the queue that the URL names.
@@ -106,15 +141,19 @@ func postItem(r *request) error {
 	} else if given {
 		priority = &p
 	}
-	op, err := putOp(r.PathValue("name"), r.body.data, priority)
+	delay, _, err := value(r, delayParam.name, parseDelay)
 	if err != nil {
 		return err
 	}
-	result, err := r.writeOne(op)
+	ops, err := r.putOps(r.PathValue("name"), r.body.data, priority, delay, "")
 	if err != nil {
 		return err
 	}
-	return r.reply(http.StatusCreated, pathJSON{result.Path})
+	done, err := r.write(nil, ops, nil)
+	if err != nil {
+		return err
+	}
+	return r.reply(http.StatusCreated, pathJSON{done.Results[0].Path})
 }
 
 func postTake(r *request) error {
@@ -143,7 +182,7 @@ func postTake(r *request) error {
 	case err != nil:
 		return err
 	}
-	return r.reply(http.StatusOK, itemJSON{item.Path, newValue(item.Data), item.Attempt, hold{item.Claim, item.Fence}.String(), uint64(item.Fence)})
+	return r.reply(http.StatusOK, itemJSON{item.Path, item.ID(), newValue(item.Data), item.Attempt, hold{item.Claim, item.Fence}.String(), uint64(item.Fence)})
 }
 
 // ackOp returns the operation that removes the item that the request holds.
@@ -174,8 +213,39 @@ func postRelease(r *request) error {
 	if _, err := r.ackOp(); err != nil {
 		return err
 	}
-	if _, err := r.writeOne(client.DeleteOp(r.hold.path)); err != nil {
+	delay, _, err := value(r, delayParam.name, parseDelay)
+	if err != nil {
+		return err
+	}
+	if delay > 0 {
+		err = r.retryItem(delay)
+	} else {
+		_, err = r.writeOne(client.DeleteOp(r.hold.path))
+	}
+	if err != nil {
 		return err
 	}
 	return r.replyEmpty(http.StatusNoContent)
+}
+
+// retryItem returns the item that the request holds to its queue, with a delay.
+func (r *request) retryItem(delay time.Duration) error {
+	path, err := r.queue()
+	if err != nil {
+		return err
+	}
+	if err := r.expect(r.shared.peer().ValueBytes(r.absolute(nodepath.Parent(r.hold.path)))); err != nil {
+		return err
+	}
+	_, err = r.once(func(commit recipes.CommitFunc) error {
+		ops, err := recipes.NewQueue(r.client, path).RetryOps(r.ctx, r.hold.path, delay)
+		if err == nil {
+			_, err = commit(r.ctx, ops...)
+		}
+		return err
+	})
+	if errors.Is(err, recipes.ErrLost) || errors.Is(err, errCompleted) {
+		return r.hold.lost()
+	}
+	return err
 }

@@ -1,7 +1,10 @@
 package gateway
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
+	"sort"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/namespace"
@@ -96,21 +99,31 @@ func (g *guardJSON) guards() (guards []client.WriteOption, err error) {
 	return guards, nil
 }
 
-// op returns the operation for the client.
-func (o *operationJSON) op(r *request) (op client.Op, err error) {
+// ops returns the operations for the client. Only a delayed enqueue has more than one.
+func (o *operationJSON) ops(r *request, position string) ([]client.Op, error) {
 	fields := 0
 	for _, set := range []bool{o.Create != nil, o.Set != nil, o.Delete != nil, o.Check != nil, o.Absent != nil, o.Get != nil, o.Incr != nil, o.Enqueue != nil} {
 		if set {
 			fields++
 		}
 	}
+	switch {
+	case o.Put != nil:
+		return nil, badRequest("a transaction has no put: create with if_absent, followed by set, does the same")
+	case fields != 1:
+		return nil, badRequest("an operation is one of create, set, delete, check, absent, get, incr and enqueue")
+	case o.Enqueue != nil:
+		return o.Enqueue.ops(r, position)
+	}
+	op, err := o.nodeOp(r)
+	return []client.Op{op}, err
+}
+
+// nodeOp returns an operation other than enqueue.
+func (o *operationJSON) nodeOp(r *request) (op client.Op, err error) {
 	var guards []client.WriteOption
 	var data []byte
 	switch {
-	case o.Put != nil:
-		return op, badRequest("a transaction has no put: create with if_absent, followed by set, does the same")
-	case fields != 1:
-		return op, badRequest("an operation is one of create, set, delete, check, absent, get, incr and enqueue")
 	case o.Create != nil:
 		options, err := r.kindOptions(o.Create)
 		if err == nil {
@@ -131,11 +144,6 @@ func (o *operationJSON) op(r *request) (op client.Op, err error) {
 	case o.Check != nil:
 		guards, err = o.Check.guards()
 		return client.CheckOp(o.Check.Path, guards...), err
-	case o.Enqueue != nil:
-		if data, err = o.Enqueue.bytes(); err != nil {
-			return op, err
-		}
-		return putOp(o.Enqueue.Queue, data, o.Enqueue.Priority)
 	case o.Absent != nil:
 		return client.AbsentOp(o.Absent.Path), nil
 	case o.Incr != nil:
@@ -173,17 +181,19 @@ func postTransaction(r *request) error {
 // runTransaction applies t, with last after its operations in then, and responds with t's results.
 func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	var parts [3][]client.Op
-	read := 0 // bytes
+	var starts [3][]int // the index in parts of each of the request's operations
+	read := 0           // bytes
 	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
 		for at := range part {
-			op, err := part[at].op(r)
+			ops, err := part[at].ops(r, fmt.Sprint(i, at))
 			if p, ok := err.(*problem); ok {
 				p.Branch, p.Operation = [3]string{"if", "then", "else"}[i], &at
 			}
 			if err != nil {
 				return err
 			}
-			parts[i] = append(parts[i], op)
+			starts[i] = append(starts[i], len(parts[i]))
+			parts[i] = append(parts[i], ops...)
 			if get := part[at].Get; get != nil {
 				read += r.shared.peer().ValueBytes(r.absolute(get.Path))
 			}
@@ -194,13 +204,23 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	}
 	r.parted = true
 	done, err := r.write(parts[0], append(parts[1], last...), parts[2])
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Index > 0 {
+		// Count the request's operations rather than the client's.
+		branch := 1
+		if e.Branch == client.BranchIf {
+			branch = 0
+		} else if e.Branch == client.BranchElse {
+			branch = 2
+		}
+		e.Index = sort.SearchInts(append(starts[branch], len(parts[branch])), e.Index+1) - 1
+	}
 	if err != nil {
 		return err
 	}
 	answer := transactionResultJSON{Held: done.Held, Results: []resultJSON{}}
-	operations := t.Then
+	operations, indexes := t.Then, starts[1]
 	if !done.Held {
-		operations, answer.Failed = t.Else, &done.Failed
+		operations, indexes, answer.Failed = t.Else, starts[2], &done.Failed
 		if check := t.If[done.Failed].Check; check != nil && len(t.Else) == 0 && r.mayOmitNamespace() {
 			if err := namespace.CheckCondition(r.ctx, r.client, check.Path); err != nil {
 				return err
@@ -208,7 +228,7 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 		}
 	}
 	for i, asked := range operations {
-		result := done.Results[i]
+		result := done.Results[indexes[i]]
 		one := resultJSON{nodeJSON: nodeJSON{Path: result.Path}}
 		if asked.Incr != nil {
 			one.Sum = &result.Count
