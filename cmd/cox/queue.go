@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
@@ -16,10 +17,15 @@ import (
 
 var priorityOption = parse.Setting("", "priority", "NUMBER", "put: from 0 (taken first) to 999 (default 500)")
 
+var (
+	delayOption      = parse.Setting("", "delay", "DURATION", "put: let nobody take the item for this long")
+	retryAfterOption = parse.Setting("", "retry-after", "DURATION", "take: if PROGRAM fails, let nobody take the item for this long")
+)
+
 // queueOptions lists the options of each action.
 var queueOptions = map[string][]parse.Option{
-	"put":    {priorityOption, parse.DataFile},
-	"take":   {parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no item"), waitOption, sessionOption},
+	"put":    {priorityOption, delayOption, parse.DataFile},
+	"take":   {parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no item"), waitOption, retryAfterOption, sessionOption},
 	"length": nil,
 }
 
@@ -36,9 +42,13 @@ removed; otherwise, or if cox dies, it returns to the queue. PROGRAM receives CO
 COXSWAIN_ATTEMPT, and the claim in COXSWAIN_LOCK and COXSWAIN_FENCE. See help lock for how it is
 terminated. Without a program, take prints the item and then removes it.
 
-length includes claimed items. A relative NAME is resolved under /queues.
+A delayed item does not hold up the others. --retry-after changes an item's path; COXSWAIN_ITEM is
+always the path that put printed.
+
+length includes claimed and delayed items. A relative NAME is resolved under /queues.
 
   cox queue put thumbnails photo-17.jpg
+  cox queue put reminders order-9 --delay 1h
   while cox queue take thumbnails -- ./resize; do :; done
   queue length thumbnails`,
 		run: runQueue, readOnly: actionIs("length"),
@@ -129,20 +139,43 @@ func (c *call) putItem(path string) error {
 		}
 		options = append(options, recipes.Priority(int(priority)))
 	}
+	delay, err := c.itemDelay(delayOption)
+	if err != nil {
+		return err
+	}
 	cl, err := c.client()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	item, err := recipes.NewQueue(cl, path).Put(ctx, data, options...)
+	item, err := recipes.NewQueue(cl, path).PutAfter(ctx, delay, data, options...)
 	if err != nil {
 		return err
 	}
 	return c.print(&queuedRecord{item})
 }
 
+// itemDelay returns the value of a delay option, or 0 if it is absent.
+func (c *call) itemDelay(option parse.Option) (time.Duration, error) {
+	if !c.Has(option.Long) {
+		return 0, nil
+	}
+	delay, err := usertext.Duration(c.Values[option.Long])
+	if err != nil {
+		return 0, c.Misuse("--%s: %v", option.Long, err)
+	}
+	if delay > recipes.DelayMax {
+		return 0, c.Misuse("--%s: want at most 34 years, not %q", option.Long, c.Values[option.Long])
+	}
+	return delay, nil
+}
+
 func (c *call) takeItem(path string) error {
+	retryAfter, err := c.itemDelay(retryAfterOption)
+	if err != nil {
+		return err
+	}
 	ctx, cancel, err := c.waitContext()
 	if err != nil {
 		return err
@@ -172,7 +205,7 @@ func (c *call) takeItem(path string) error {
 		program.Stdin = bytes.NewReader(item.Data())
 		c.shell.printEvents()
 		exit, runErr := c.session(cl).Hold(item.ItemPath(), item.Hold).Run(c.ctx, program, []string{
-			"COXSWAIN_PATH=" + item.ItemPath(), "COXSWAIN_ATTEMPT=" + strconv.FormatInt(item.Attempt(), 10),
+			"COXSWAIN_PATH=" + item.ItemPath(), "COXSWAIN_ITEM=" + item.ID(), "COXSWAIN_ATTEMPT=" + strconv.FormatInt(item.Attempt(), 10),
 			"COXSWAIN_LOCK=" + item.Path(), "COXSWAIN_FENCE=" + strconv.FormatUint(uint64(item.Fence()), 10),
 		})
 		if err = runErr; err == nil {
@@ -187,6 +220,11 @@ func (c *call) takeItem(path string) error {
 		}
 		c.shell.programRan = false // the exit status must report this
 		err = fmt.Errorf("%s was processed, but may be delivered again: %w", item.ItemPath(), err)
+	} else if retryAfter > 0 && c.ctx.Err() == nil && item.Context().Err() == nil {
+		if retryErr := item.Retry(ctx, retryAfter); retryErr != nil {
+			c.shell.programRan = false
+			err = fmt.Errorf("%s was not processed, and may be delivered again without the delay: %w", item.ItemPath(), retryErr)
+		}
 	}
 	_ = item.Release(ctx) // otherwise the end of the session requeues it
 	return err
