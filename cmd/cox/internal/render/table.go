@@ -1,7 +1,6 @@
 package render
 
 import (
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -16,7 +15,7 @@ func (o *Output) PrintTable(indent string, rows [][]string) {
 	}
 	widths := columnWidths(rows)
 	if width := o.Width(); width > 0 {
-		narrow(widths, width-len(indent))
+		narrow(widths, minimumWidths(rows), width-len(indent))
 	}
 	for _, row := range rows {
 		o.PrintBytes([]byte(tableRow(indent, row, widths)))
@@ -37,8 +36,26 @@ func columnWidths(rows [][]string) []int {
 	return widths
 }
 
-// narrow makes the widest columns narrower until a row fits into room.
-func narrow(widths []int, room int) {
+// minimumWidths returns the width at which each column keeps its words whole, up to wordMax.
+func minimumWidths(rows [][]string) []int {
+	minimums := make([]int, len(rows[0]))
+	for _, row := range rows {
+		for column := range minimums {
+			for word := range strings.SplitSeq(row[column], " ") {
+				length := utf8.RuneCountInString(word)
+				if length > wordMax {
+					length = columnMin
+				}
+				minimums[column] = max(minimums[column], length)
+			}
+		}
+	}
+	return minimums
+}
+
+// narrow makes the widest columns narrower until a row fits into room, but none narrower than its
+// minimum.
+func narrow(widths, minimums []int, room int) {
 	excess := -columnGap - room
 	for _, width := range widths {
 		if width > 0 {
@@ -46,8 +63,13 @@ func narrow(widths []int, room int) {
 		}
 	}
 	for ; excess > 0; excess-- {
-		widest := slices.Index(widths, slices.Max(widths))
-		if widths[widest] <= columnMin {
+		widest := -1
+		for column, width := range widths {
+			if width > minimums[column] && (widest < 0 || width > widths[widest]) {
+				widest = column
+			}
+		}
+		if widest < 0 {
 			return
 		}
 		widths[widest]--

@@ -13,7 +13,7 @@ func TestNarrowTable(t *testing.T) {
 		{"2", "", "", "7"},
 	}
 	widths := columnWidths(rows)
-	narrow(widths, 40)
+	narrow(widths, minimumWidths(rows), 40)
 	var b strings.Builder
 	for _, row := range rows {
 		b.WriteString(tableRow("", row, widths))
@@ -26,5 +26,14 @@ func TestNarrowTable(t *testing.T) {
 `
 	if b.String() != want {
 		t.Errorf("got\n%swant\n%s", b.String(), want)
+	}
+}
+
+func TestNarrowTableKeepsWordsWhole(t *testing.T) {
+	rows := [][]string{{"node", "since"}, {"lock-0000000001", "12:00:00 (3 s ago)"}}
+	widths := columnWidths(rows)
+	narrow(widths, minimumWidths(rows), 28)
+	if row := tableRow("", rows[1], widths); !strings.HasPrefix(row, "lock-0000000001  12:00:00") || widths[1] != 11 {
+		t.Errorf("widths %v give\n%s", widths, row)
 	}
 }
