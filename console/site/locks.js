@@ -27,10 +27,13 @@ export async function readLocks(signal, path = "/") {
 // contended returns the locks and semaphores for which somebody waits, the longest wait first. An election always has candidates that wait.
 export const contended = (explanations) => sorted(explanations).filter((e) => e.waiters.length && e.purpose !== "election");
 
+// A queue item's delay is a TTL node, as a lease is.
+const isQueueDelay = (path) => /\/items\/[^/]+\/not-due$/.test(path);
+
 function sorted(explanations) {
 	const oldest = (claims) => claims.reduce((a, b) => (a && a.since_ms <= b.since_ms ? a : b), undefined);
 	const rank = (e) => (e.waiters.length && e.purpose !== "election" ? e.waiters[0].since_ms : Infinity);
-	return explanations.filter((e) => kinds[e.purpose]).map((e) => {
+	return explanations.filter((e) => kinds[e.purpose] && !isQueueDelay(e.path)).map((e) => {
 		const waiters = e.claims.filter((c) => !c.holds).sort((a, b) => a.since_ms - b.since_ms);
 		return {...e, waiters, holder: oldest(e.claims.filter((c) => c.holds))};
 	}).sort((a, b) => rank(a) - rank(b) || (a.path < b.path ? -1 : 1));
@@ -89,10 +92,10 @@ export function client(claim) {
 export const deadlockTitle = (circle) => "Deadlock: " + count(circle.length, "session waits for itself", "sessions wait for each other");
 
 // deadlockWaits links to the locks, because a holder's node disappears when its session is ended.
-export const deadlockWaits = (circle, action) => circle.map((c) => {
+export const deadlockWaits = (circle, action) => [...circle.map((c) => {
 	const path = lockOf(c);
 	return h("div", null, client(c), " waits for ", h("a", {href: address("locks", path), class: "path"}, user(path)), " ", action?.(c));
-});
+}), h("div", null, "Unless a session does several things at a time: unrelated threads or tasks of one process share its session.")];
 
 const lockOf = (claim) => (claim.permits ? parentOf(parentOf(claim.path)) : parentOf(claim.path)); // semaphores queue one level down
 

@@ -7,12 +7,13 @@ import {locks} from "./locks.js";
 import {namespaceMenu, selectDefault} from "./namespace.js";
 import {nodes} from "./nodes.js";
 import {overview} from "./overview.js";
+import {queues} from "./queues.js";
 import {services} from "./services.js";
 import {sessions} from "./sessions.js";
 import {user} from "./text.js";
 
 // A page is shown in an element until its signal is aborted. It may return a function that goes to another address of the same page.
-const pages = {"": ["Overview", overview], nodes: ["Nodes", nodes], locks: ["Locks", locks], sessions: ["Sessions", sessions], services: ["Services", services], config: ["Config", configs]};
+const pages = {"": ["Overview", overview], nodes: ["Nodes", nodes], locks: ["Locks", locks], queues: ["Queues", queues], sessions: ["Sessions", sessions], services: ["Services", services], config: ["Config", configs]};
 
 const main = document.getElementById("main");
 let shown; // the current page

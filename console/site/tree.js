@@ -64,12 +64,14 @@ export class Tree {
 		this.selected = this.active = path;
 		const names = path.split("/").slice(1).filter(Boolean);
 		let at = this.root;
+		const readings = [at.reading]; // every list above the node moves its row
 		for (const name of names) {
 			if (!at.branches.has(name)) this.#open(at, name);
 			at = at.branches.get(name);
+			readings.push(at.reading);
 		}
 		this.#layout();
-		await Promise.all([this.branch(parentOf(path))?.reading, this.root.reading]);
+		await Promise.all(readings);
 		if (this.selected === path) this.#reveal(path);
 	}
 
