@@ -100,8 +100,9 @@ PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py' 'internal/test
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
+PYTHON_DEPENDENCIES = h2==4.4.1 aiohappyeyeballs==2.7.1
 bin/python/bin/pytest: client/python/pyproject.toml
-	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) $(GEVENT) && touch $@
+	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) $(GEVENT) $(PYTHON_DEPENDENCIES) && touch $@
 client/typescript/node_modules: client/typescript/package.json
 	cd $(@D) && npm install --silent --ignore-scripts --no-audit --no-package-lock && touch node_modules
 bin/_js/installed:

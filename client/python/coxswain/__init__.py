@@ -5,7 +5,7 @@ Both retry, fail over and renew their session by themselves, and apply each writ
 """
 
 from . import aio, op
-from ._blocking import Client, Hold, Item, Lock, Registration, Watch
+from ._blocking import Cache, Client, Hold, Item, Lock, Registration, Watch
 from ._errors import (
     AuthFailed,
     BadRequest,
@@ -24,11 +24,13 @@ from ._errors import (
     WaitTimeout,
 )
 from ._state import State
-from ._values import Config, Event, Instance, Leader, Node, Outcome, Result, Stat
+from ._values import Claim, Config, Event, Instance, Leader, Node, Outcome, Result, Stat
 
 __all__ = [
     "AuthFailed",
     "BadRequest",
+    "Cache",
+    "Claim",
     "Client",
     "Closed",
     "Config",

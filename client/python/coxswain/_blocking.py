@@ -6,21 +6,23 @@ import functools
 import inspect
 import os
 import threading
+import warnings
+import weakref
 from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import ContextDecorator, suppress
 from types import TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack
 
 from . import aio
-from ._blocks import Site, call_site
+from ._blocks import Block, adopt_block, block_exit
+from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
-from ._locks import Entry
 from ._registration import Registering
 from ._runner import Runner
 from ._runtime import uses_gevent
 from ._settings import Options
 from ._state import State, log
-from ._values import Data, _Payload
+from ._values import Claim, Data, Node, _Payload
 from ._writes import enter_block, leave_block
 
 A = TypeVar("A", covariant=True)
@@ -29,12 +31,13 @@ H = TypeVar("H", bound="Hold", covariant=True)
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_open_clients: set["Client"] = set()
+_open_clients: dict[aio.Client, dict[int, Runner]] = {}  # with their runners, by process
 
 
 class _Wrapper(Generic[A]):
-    def __init__(self, runner: Runner, inner: A) -> None:
-        self._runner, self._inner = runner, inner
+    def __init__(self, client: "Client", inner: A) -> None:
+        self._client = client  # which is closed once nothing refers to it
+        self._runner, self._inner = client._runner, inner
 
 
 def _blocking(
@@ -74,6 +77,12 @@ class Watch(_Wrapper[aio.Watch[T]], Generator[T, None, None]):
         with suppress(Closed):
             self._runner.run(self._inner.aclose())
 
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
     def send(self, value: None, /) -> T:
         return self.next_within(None)
 
@@ -86,10 +95,39 @@ def _iterating(
     method: Callable[Concatenate[Any, P], aio.Watch[T]],
 ) -> Callable[Concatenate[Any, P], Watch[T]]:
     @functools.wraps(method)
-    def watch(self: _Wrapper[Any], /, *args: P.args, **kwargs: P.kwargs) -> Watch[T]:
-        return Watch(self._runner, method(self._inner, *args, **kwargs))
+    def watch(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> Watch[T]:
+        return Watch(self, method(self._inner, *args, **kwargs))
 
     return watch
+
+
+class Cache(_Wrapper[aio.Cache]):
+    """A subtree that a watch keeps current. Reads never block. See coxswain.aio.Cache."""
+
+    @property
+    def zxid(self) -> int:
+        """The cache contains every change up to this transaction."""
+        return self._inner.zxid
+
+    def get(self, path: str) -> Node | None:
+        return self._inner.get(path)
+
+    def children(self, path: str) -> list[str]:
+        return self._inner.children(path)
+
+    def nodes(self) -> dict[str, Node]:
+        """Return all nodes by path, as of one transaction."""
+        return self._inner.nodes()
+
+    def close(self) -> None:
+        with suppress(Closed):
+            self._runner.run(self._inner.close())
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
 
 def _completed(result: T) -> T:
@@ -128,7 +166,8 @@ class Hold(_Wrapper[aio.Hold]):
 
     def release(self) -> None:
         """Like the lock's release, for exactly this hold, from any thread."""
-        _exit(self._runner, self._inner, self._inner._remove_entry(self._inner), None)
+        hold, last = self._inner._remove_entry(self._inner)
+        _exit(self._runner, hold, last, None)
 
     sleep = _blocking(aio.Hold.sleep)
     commit = _simple(aio.Hold.commit)
@@ -145,9 +184,11 @@ def _exit(runner: Runner, hold: aio.Hold, last: bool, error: BaseException | Non
 class Item(Hold, _Payload):
     """A claimed queue item. Unless it is acknowledged, it returns to the queue."""
 
-    def __init__(self, runner: Runner, inner: aio.Item) -> None:
-        super().__init__(runner, inner)
+    def __init__(self, client: "Client", inner: aio.Item) -> None:
+        super().__init__(client, inner)
         self.path, self.data = inner.path, inner.data
+        self.id = inner.id
+        """The path that enqueue returned. Unlike path, it stays the same after retry."""
         self.attempt = inner.attempt
         """Counts deliveries, from 1. An earlier one may have been partly processed."""
         self._item = inner
@@ -157,6 +198,7 @@ class Item(Hold, _Payload):
         return self._item.acknowledged
 
     ack = _blocking(aio.Item.ack)
+    retry = _blocking(aio.Item.retry)
 
 
 class Registration(_Wrapper[aio.Registration]):
@@ -181,12 +223,18 @@ class _Registering(_Decorator):
         self._client, self._inner = client, inner
 
     def __enter__(self) -> Registration:
-        runner = self._client._runner
-        return Registration(runner, runner.run(self._inner._enter(call_site())))
+        block, caller, entries = adopt_block(self), Caller(), self._inner._entries
+        with entries.attempt(caller):
+            registration = self._client._runner.run(self._inner._start())
+        entries.add(Entry(caller, registration, True, block))
+        return Registration(self._client, registration)
 
-    def __exit__(self, *_: object) -> None:
+    def _end_block(self, block: Block, _error: BaseException | None) -> None:
+        registration = self._inner._entries.end_block(block).value
         with suppress(Closed):
-            self._client._runner.run(self._inner._exit(call_site()))
+            self._client._runner.run(registration._stop())
+
+    __exit__ = block_exit(_end_block)
 
 
 class Lock(_Decorator, Generic[H]):
@@ -195,7 +243,7 @@ class Lock(_Decorator, Generic[H]):
     It can be reused and shared by threads. Each acquisition waits for its own turn.
     """
 
-    def __init__(self, client: "Client", inner: aio.Lock[Any], wrap: Callable[[Runner, Any], H]) -> None:
+    def __init__(self, client: "Client", inner: aio.Lock[Any], wrap: Callable[["Client", Any], H]) -> None:
         self._client, self._inner, self._wrap = client, inner, wrap
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> H | None:
@@ -204,45 +252,53 @@ class Lock(_Decorator, Generic[H]):
         If blocking is false, return None instead of waiting.
         """
         try:
-            return self._enter(call_site(), self._inner._limit(blocking, timeout), in_block=False)
+            return self._enter(self._inner._limit(blocking, timeout), in_block=False)
         except WaitTimeout:
             if blocking:
                 raise
             return None
 
     def release(self) -> None:
-        """Give up the hold that acquire returned, and raise HoldLost if it had been lost."""
-        entry, last = self._inner._entries.release(threading.current_thread(), call_site())
-        _exit(self._client._runner, entry.hold, last, None)
+        """Give up the caller's latest hold from acquire, or else the oldest. Raise HoldLost if it is lost."""
+        entries = self._inner._entries
+        hold = entries.remove_first(entries.releasable()).value
+        _exit(self._client._runner, hold, self._inner._is_unused(hold), None)
 
     def locked(self) -> bool:
-        """Report whether a valid hold was acquired through this object and not released."""
+        """Report whether this object has a valid hold. To ask about all clients, call contenders."""
         return self._inner.locked()
 
+    def contenders(self) -> list[Claim]:
+        """List the holders and then the waiters, of all clients."""
+        return self._client._runner.run(self._inner.contenders())
+
     def __enter__(self) -> H:
-        hold = self._enter(call_site(), self._inner._timeout, in_block=True)
+        hold = self._enter(self._inner._timeout, in_block=True, block=adopt_block(self))
         enter_block(hold._inner._grant)
         return hold
 
-    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        entry, last = self._inner._entries.end_block(call_site())
-        leave_block(entry.hold._grant)
-        _exit(self._client._runner, entry.hold, last, error)
+    def _end_block(self, block: Block, error: BaseException | None) -> None:
+        hold = self._inner._entries.end_block(block).value
+        leave_block(hold._grant)
+        _exit(self._client._runner, hold, self._inner._is_unused(hold), error)
 
-    def _enter(self, site: Site, timeout: float | None, in_block: bool) -> H:
-        runner, entries, owner = self._client._runner, self._inner._entries, threading.current_thread()
-        entry = entries.begin(owner, site, in_block)
-        if entry:
-            return self._wrap(runner, entry.hold)
-        contender = self._inner._contender()
+    __exit__ = block_exit(_end_block)
+
+    def _enter(self, timeout: float | None, in_block: bool, block: Block | None = None) -> H:
+        caller = Caller()
+        with self._inner._entries.attempt(caller):
+            hold = self._inner._reenter(caller) or self._wait(timeout)
+        self._inner._add(Entry(caller, hold, in_block, block))
+        return self._wrap(self._client, hold)
+
+    def _wait(self, timeout: float | None) -> Any:
+        runner, contender = self._client._runner, self._inner._contender()
         try:
-            hold = self._inner._kind(contender, runner.run(contender.acquire(timeout)))
+            return self._inner._kind(contender, runner.run(contender.acquire(timeout)))
         except BaseException:
             with suppress(Closed):
                 runner.run(contender.release())
             raise
-        entries.add(Entry(owner, site, hold, in_block))
-        return self._wrap(runner, hold)
 
 
 class Client:
@@ -252,7 +308,8 @@ class Client:
         self._inner = aio.Client(servers, **options)
         self._runners: dict[int, Runner] = {}  # by process
         self._start_runner()
-        _open_clients.add(self)
+        _open_clients[self._inner] = self._runners
+        weakref.finalize(self, _close_dropped, self._inner).atexit = False  # type: ignore[misc]
 
     @property
     def _runner(self) -> Runner:
@@ -287,7 +344,7 @@ class Client:
 
     def close(self) -> None:
         """End the session, which releases everything that it holds. Waiting calls raise Closed."""
-        _open_clients.discard(self)
+        _open_clients.pop(self._inner, None)
         with suppress(Closed):
             self._runner.run(self._inner.close())
             self._runner.stop()
@@ -301,6 +358,7 @@ class Client:
     delete = _simple(aio.Client.delete)
     incr = _simple(aio.Client.incr)
     transaction = _simple(aio.Client.transaction)
+    contenders = _blocking(aio.Client.contenders)
     leader = _simple(aio.Client.leader)
     enqueue = _simple(aio.Client.enqueue)
     queue_length = _simple(aio.Client.queue_length)
@@ -311,6 +369,10 @@ class Client:
     watch_leader = _iterating(aio.Client.watch_leader)
     watch_instances = _iterating(aio.Client.watch_instances)
     watch_config = _iterating(aio.Client.watch_config)
+
+    def cache(self, path: str) -> Cache:
+        """Load a subtree, which need not exist, and keep it current in memory until the cache is closed."""
+        return Cache(self, self._runner.run(self._inner.cache(path)))
 
     def lock(
         self,
@@ -370,7 +432,7 @@ class Client:
                 log.warning("campaigning again: %s", e)
 
     def consume(self, queue: str, handle: Callable[[Item], object]) -> None:
-        """Handle items one at a time, forever, acknowledging each unless handle has.
+        """Handle items one at a time, forever, acknowledging each unless handle has called ack or retry.
 
         If an item is lost, the next one is taken. If handle raises, the item returns to the queue and
         the exception propagates.
@@ -404,6 +466,25 @@ class Client:
         return _Registering(self, self._inner.register(service, address, id=id, tags=tags, metadata=metadata))
 
 
+def _close_dropped(client: aio.Client) -> None:
+    """Free the thread and connections of a client that was dropped without close.
+
+    If it still holds something, the program may rely on that, so it runs until the program exits.
+    """
+
+    async def close_if_unused() -> bool:
+        if client._sessions.in_use:
+            return False
+        _open_clients.pop(client, None)
+        await client.close()
+        return True
+
+    runner = _open_clients.get(client, {}).get(os.getpid())
+    if runner:
+        runner.stop_if(close_if_unused)
+        warnings.warn("unclosed coxswain.Client", ResourceWarning, stacklevel=3)
+
+
 @atexit.register
 def _end_sessions() -> None:
     """Free the locks of a program that exits without closing its clients.
@@ -413,8 +494,8 @@ def _end_sessions() -> None:
     others = (t for t in threading.enumerate() if t is not threading.current_thread())
     if uses_gevent() or any(not thread.name.startswith("coxswain") for thread in others):
         return
-    for client in list(_open_clients):
-        if os.getpid() in client._runners:
-            client._inner._sessions.exiting = True  # not closed, because later exit handlers may use it
+    for client, runners in _open_clients.copy().items():
+        if runner := runners.get(os.getpid()):
+            client._sessions.exiting = True  # not closed, because later exit handlers may use it
             with suppress(Closed):
-                client._runner.run(client._inner._sessions.end_current())
+                runner.run(client._sessions.end_current())

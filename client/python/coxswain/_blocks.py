@@ -1,52 +1,56 @@
 """Pairing the end of a with block with its start.
 
-__exit__ gets no token from __enter__. The thread or task does not identify the block either:
-generators interleave on one thread, and FastAPI resumes them on any thread of a pool.
+The thread or task does not identify a block: generators interleave on one thread, and FastAPI resumes
+them on any thread of a pool. But a with statement or ExitStack looks up __exit__ just before it calls
+__enter__, and keeps the result until the block ends. So each lookup returns a method with a Block of
+its own, which the __enter__ that follows adopts.
 """
 
-import sys
-from collections.abc import Sequence
-from types import FrameType
-from typing import NamedTuple, Protocol, TypeVar
+import weakref
+from collections.abc import Callable
+from contextvars import ContextVar
+from types import MethodType
+from typing import Any, TypeVar, cast
 
-DELEGATES = {"__enter__", "__exit__", "__aenter__", "__aexit__", "enter_context", "enter_async_context"}
-
-
-class Site(NamedTuple):
-    """Where a call was made. The blocks of one site end in the reverse order of their starts."""
-
-    frame: FrameType
-    origin: object  # the frame or ExitStack on whose behalf a wrapper has made the call
+R = TypeVar("R")
 
 
-class _Started(Protocol):
-    site: Site
+class Block:
+    def __init__(self, manager: object) -> None:
+        self.manager = manager  # None if __exit__ was looked up on the class
 
 
-S = TypeVar("S", bound=_Started)
+# It is weak, so that a lookup whose result is dropped, as by hasattr, leaves nothing to adopt.
+_unadopted: ContextVar["weakref.ref[Block] | None"] = ContextVar("unadopted", default=None)
 
 
-def call_site() -> Site:
-    """Return the site that has called the calling function."""
-    frame = origin = sys._getframe(2)
-    while origin.f_code.co_name in DELEGATES and origin.f_back:
-        if origin.f_globals.get("__name__") == "contextlib":
-            # Unlike the stack itself, its callbacks keep their identity after pop_all.
-            callbacks = getattr(origin.f_locals.get("self"), "_exit_callbacks", None)
-            if callbacks is not None:
-                return Site(frame, callbacks)
-        origin = origin.f_back
-    return Site(frame, origin)
+def adopt_block(manager: object) -> Block | None:
+    """Return the block that is starting, or None if the program has called __enter__ by hand."""
+    reference = _unadopted.get()
+    _unadopted.set(None)
+    block = reference() if reference else None
+    return block if block and block.manager in (manager, None) else None
 
 
-def started_at(site: Site, candidates: Sequence[S]) -> list[S]:
-    """Return the candidates that were started at site."""
-    direct = [each for each in candidates if each.site.frame is site.frame]
-    return direct or [each for each in candidates if each.site.origin is site.origin]
+class _Exit:
+    def __init__(self, end: Callable[[Any, Block, BaseException | None], object]) -> None:
+        self._end = end
+
+    def __get__(self, manager: object, _class: type | None = None) -> Callable[..., object]:
+        block = Block(manager)
+        _unadopted.set(weakref.ref(block))
+
+        def exit(
+            manager: object, _type: object = None, error: Any = None, _traceback: object = None
+        ) -> object:
+            _unadopted.set(None)
+            return self._end(manager, block, error)
+
+        return exit if manager is None else MethodType(exit, manager)
 
 
-def ambiguous_exit() -> RuntimeError:
-    return RuntimeError(
-        "cannot tell which with block is ending, so nothing was released; call __enter__ and __exit__ "
-        "from one function or ExitStack, or give each block its own object"
-    )
+def block_exit(
+    end: Callable[[Any, Block, BaseException | None], R],
+) -> Callable[[Any, object, BaseException | None, object], R]:
+    """Return an __exit__ or __aexit__ that calls end with the block and its error."""
+    return cast(Any, _Exit(end))  # type: ignore[no-any-return]

@@ -12,6 +12,7 @@ from ._outcomes import Cause
 from ._runtime import Pacer, settle
 
 BUFFER_BYTES = 64 << 10  # of a stream that its reader has not taken yet
+HEADER_BYTES_MAX = 128 << 10  # Location repeats a path, escaped
 CERTIFICATE_ALERT = re.compile(r"ALERT_(\w*CERTIFICATE|UNKNOWN_CA)")  # the server rejected the client's
 LOCAL_ERRORS = {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM}
 
@@ -80,7 +81,7 @@ class Exchange:
         self.lane, self.method, self.target, self.fields, self.body = lane, method, target, fields, body
         self.limit = limit  # of silence
         self.stream = stream  # deliver a successful response as it arrives
-        self.headers: dict[str, str] = {}  # with lowercase names; empty over HTTP/2
+        self.headers: dict[str, str] = {}  # with lowercase names
         self._chunks: list[bytes] = []
 
     @property

@@ -1,16 +1,19 @@
 """What an asyncio program gets while it holds a lock or a queue item."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TypeVar
 
 from ._contender import Contender
 from ._direct import enter_loop
 from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
 from ._outcomes import after_block
 from ._session import Grant
-from ._values import Json, Result, _Payload, data_of
-from ._writes import enclosing, transact
+from ._values import Json, Result, _Payload, data_of, delay_text
+from ._writes import enclosing, guarded, transact, write
 from .op import Op
+
+T = TypeVar("T")
 
 
 class Hold:
@@ -20,7 +23,7 @@ class Hold:
     so write with commit, and pass the fence to other systems.
     """
 
-    _remove_entry: Callable[["Hold"], bool]  # set by its lock
+    _remove_entry: Callable[["Hold"], tuple["Hold", bool]]  # set by its lock
 
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
@@ -58,12 +61,13 @@ class Hold:
         Deleting the hold's node this way ends the hold, and is no loss.
         """
         if any(_deletes(op, self.node) for op in ops):
-            return await self._write_last("/v1/transactions", ops)
-        return await self._write("/v1/transactions", ops)
+            return await self._write_last(lambda: self._transact("/v1/transactions", ops))
+        return await self._write(lambda: self._transact("/v1/transactions", ops))
 
     async def release(self) -> None:
         """Like the lock's release, for exactly this hold, from any task."""
-        await self._exit(self._remove_entry(self), None)
+        hold, last = self._remove_entry(self)
+        await hold._exit(last, None)
 
     async def _exit(self, last: bool, error: BaseException | None) -> None:
         self._grant.valid()  # notices a lapse
@@ -77,22 +81,24 @@ class Hold:
             raise
         self._conclude(error)
 
-    async def _write(self, path: str, ops: Sequence[Op]) -> tuple[Result, ...]:
+    async def _transact(self, path: str, ops: Sequence[Op]) -> tuple[Result, ...]:
+        return (await transact(self._contender.sessions, path, {"then": ops}, self._grant)).results
+
+    async def _write(self, send: Callable[[], Awaitable[T]]) -> T:
         self.check()
         try:
-            outcome = await transact(self._contender.sessions, path, {"then": ops}, self._grant)
+            return await send()
         except HoldLost as e:
             self._grant.lose("its node was deleted")
             e.commits = self._grant.commits
             raise
-        return outcome.results
 
-    async def _write_last(self, path: str, ops: Sequence[Op]) -> tuple[Result, ...]:
+    async def _write_last(self, send: Callable[[], Awaitable[T]]) -> T:
         """Like _write, for a write that deletes the hold's node."""
         await enter_loop()
         self._grant.ending = True
         try:
-            results = await self._write(path, ops)
+            results = await self._write(send)
         finally:
             self._grant.ending = False
         self._ended_by_write = True
@@ -150,6 +156,8 @@ class Item(Hold, _Payload):
         super().__init__(contender, grant)
         state: Json = contender.state
         self.path: str = state["path"]
+        self.id: str = state.get("id", self.path)
+        """The path that enqueue returned. Unlike path, it stays the same after retry."""
         self.data = data_of(state)
         self.attempt: int = state["attempt"]
         """Counts deliveries, from 1. An earlier one may have been partly processed."""
@@ -161,7 +169,14 @@ class Item(Hold, _Payload):
 
     async def ack(self, *ops: Op) -> tuple[Result, ...]:
         """Remove the item and apply ops atomically, so that they take effect exactly once."""
-        results = await self._write_last(self._contender.path + "/ack", ops)
+        results = await self._write_last(lambda: self._transact(self._contender.path + "/ack", ops))
         self._acknowledged = True
         self._contender.state = None
         return results
+
+    async def retry(self, delay: float) -> None:
+        """Return the item to the queue, where nobody can take it for delay seconds. This ends the hold."""
+        request = guarded(self._grant, self._contender.path + "/release")
+        request.query["delay"] = delay_text(delay)
+        await self._write_last(lambda: write(self._grant.session.transport, request, self._grant))
+        self._contender.state = None

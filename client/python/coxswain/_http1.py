@@ -3,14 +3,13 @@
 import asyncio
 from typing import Literal, cast
 
-from ._exchange import BUFFER_BYTES, Exchange, Failure, failure_of
-
-HEADER_BYTES_MAX = 128 << 10  # Location repeats a path, escaped
+from ._exchange import BUFFER_BYTES, HEADER_BYTES_MAX, Exchange, Failure, failure_of
 
 
 class Http1(asyncio.Protocol):
     def __init__(self, authority: str) -> None:
         self.usable = True
+        self.idle_since = 0.0  # set by its pool
         self._authority = authority
         self._transport: asyncio.Transport
         self._exchange: Exchange | None = None

@@ -1,8 +1,9 @@
-"""The connections to one address.
+"""The connections to one URL.
 
 Reads, writes and renewals use HTTP/1.1, which is fastest. So do the first few waits and event
 streams; the rest share an HTTP/2 connection. If the address lacks HTTP/2, they each take a connection
-for as long as the process has descriptors to spare.
+for as long as the process has descriptors to spare. On a distant server, the same happens to the reads
+and writes that exceed their lane.
 """
 
 import asyncio
@@ -13,22 +14,22 @@ import sys
 import time
 from collections import deque
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
-from urllib.parse import urlsplit
+from typing import Any
 
+from ._dialer import Dialer
 from ._direct import Direct
 from ._exchange import ABORTED, Exchange, Failure, Lane, failure_of
 from ._http1 import Http1
-from ._http2 import Http2
+from ._http2 import DEAD_AFTER, SUSPECT_AFTER, Http2
 from ._resolver import Resolver
 from ._settings import Settings
 
-P = TypeVar("P", bound=asyncio.Protocol)
-
 CONNECTIONS = {Lane.URGENT: 2, Lane.SHORT: 16, Lane.LONG: 8}
+DISTANT_CONNECTIONS = 128  # of the short lane, if its requests cannot use HTTP/2
+SHARED_BODY_MAX = 16 << 10  # a larger write would delay the other requests of an HTTP/2 connection
 CONNECT_TIMEOUT = 2.0
 HTTP2_RETRY = 30.0  # after an address has rejected HTTP/2
-HTTP2_SILENCE = 2.0  # after which a request's timeout is blamed on its connection
+IDLE_MAX = 15.0  # firewalls and NAT gateways forget idle connections without telling either end
 
 # When the process runs out of descriptors, waits and streams give up SHED_COUNT connections, at most
 # once per SHED_INTERVAL, and do not take them back for SHED_DURATION.
@@ -43,35 +44,36 @@ TICK = 0.1
 TICK_MAX = 0.3
 
 
-def _spare_descriptors() -> float:
-    """Return how many descriptors waits and streams may take without starving the other lanes."""
+def _descriptor_limit() -> float:
     if sys.platform == "win32":
         return math.inf
     import resource
 
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    return math.inf if limit < 0 else limit - max(limit // 8, 56)
+    return math.inf if limit < 0 else limit
+
+
+def _spare_descriptors() -> float:
+    """Return how many descriptors waits and streams may take without starving the other lanes."""
+    limit = _descriptor_limit()
+    return min(limit * 7 / 8, limit - 56)
 
 
 class Link:
-    def __init__(self, settings: Settings, resolver: Resolver, turn: int, probe: Callable[[], None]) -> None:
-        """turn selects the URL and its first address. probe is called on every tick with requests open."""
-        self.url = settings.urls[turn % len(settings.urls)]
+    def __init__(self, url: str, settings: Settings, resolver: Resolver, probe: Callable[[], None]) -> None:
+        """probe is called on every tick with requests open."""
+        self.url = url
+        self.dialer = Dialer(url, resolver)
+        self.distant = False  # round trips limit the rate, so the short lane overflows
         self.quiet = math.inf  # seconds since the last response that needed a quorum
         self.answered = -math.inf  # when that was
         self.direct: Direct | None = None  # once an address has accepted a connection
-        self._address = ""
-        parts = urlsplit(self.url)
-        self._scheme, self._host = parts.scheme, parts.hostname or ""
-        self._authority = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
-        self._port = parts.port or (443 if parts.scheme == "https" else 80)
-        self._settings, self._resolver, self._probe = settings, resolver, probe
-        self._rotation = turn // len(settings.urls)
+        self._settings, self._probe = settings, probe
         self._loop = asyncio.get_running_loop()
         self._closed = False
         self._exchanges: set[Exchange] = set()
         self._busy = dict.fromkeys(Lane, 0)
-        self._idle: dict[Lane, list[Http1]] = {lane: [] for lane in Lane}
+        self._idle: dict[Lane, deque[Http1]] = {lane: deque() for lane in Lane}  # oldest first
         self._queued: dict[Lane, deque[Exchange]] = {lane: deque() for lane in Lane}
         self._connecting: dict[Exchange | None, asyncio.Task[None]] = {}  # None is for HTTP/2
         self._shared: list[Http2] = []
@@ -79,12 +81,19 @@ class Link:
         self._shed_at = -math.inf
         self._shed_to = 0  # connections that waits and streams kept
         self._timer: asyncio.TimerHandle | None = None
+        self._idle_timer: asyncio.TimerHandle | None = None
         self._ticked = 0.0
+
+    @property
+    def idle(self) -> bool:
+        return not self._exchanges
 
     def start(self, exchange: Exchange) -> None:
         """Send exchange once a connection is available. The caller must call finish."""
         self._exchanges.add(exchange)
         if self._timer is None:
+            if self._idle_timer:
+                self._idle_timer.cancel()
             self._ticked = time.monotonic()
             self._timer = self._loop.call_later(TICK, self._tick)
         self._dispatch(exchange)
@@ -98,13 +107,14 @@ class Link:
         elif exchange in self._connecting:
             self._connecting[exchange].cancel()
         if isinstance(connection, Http1):
-            if connection.usable and not self._closed and len(self._idle[lane]) < CONNECTIONS[lane]:
+            if connection.usable and not self._closed and len(self._idle[lane]) < self._size(lane):
+                connection.idle_since = time.monotonic()
                 self._idle[lane].append(connection)
             else:
                 connection.close()
         if exchange.dedicated:
             self._busy[lane] -= 1
-            while self._queued[lane] and self._busy[lane] < CONNECTIONS[lane]:
+            while self._queued[lane] and self._busy[lane] < self._size(lane):
                 self._dispatch(self._queued[lane].popleft())
 
     def reconnect(self) -> None:
@@ -115,7 +125,7 @@ class Link:
             while idle:
                 idle.pop().close()
         for shared in self._shared[:]:
-            if shared.silence >= HTTP2_SILENCE:
+            if shared.silence >= SUSPECT_AFTER:
                 shared.close(ABORTED)
 
     def close(self) -> list["asyncio.Task[None]"]:
@@ -123,8 +133,9 @@ class Link:
         self._closed = True
         if self.direct:
             self.direct.close()
-        if self._timer:
-            self._timer.cancel()
+        for timer in self._timer, self._idle_timer:
+            if timer:
+                timer.cancel()
         for exchange in self._exchanges:
             exchange.fail(ABORTED)
             if isinstance(exchange.connection, Http1):
@@ -142,14 +153,28 @@ class Link:
             return
         if self._busy[lane] < CONNECTIONS[lane]:
             self._dedicate(exchange)
+        elif self._may_share(exchange):
+            self._multiplex(exchange)
+        elif self._busy[lane] < self._size(lane):
+            self._dedicate(exchange)
         elif lane is not Lane.LONG:
             self._queued[lane].append(exchange)
-        elif time.monotonic() >= self._http2_rejected + HTTP2_RETRY:
-            self._multiplex(exchange)
         elif self._busy[lane] < self._long_max():
             self._dedicate(exchange)
         else:
             exchange.fail(CROWDED)
+
+    def _may_share(self, exchange: Exchange) -> bool:
+        if time.monotonic() < self._http2_rejected + HTTP2_RETRY:
+            return False
+        if exchange.lane is Lane.SHORT:
+            return self.distant and len(exchange.body or b"") <= SHARED_BODY_MAX
+        return exchange.lane is Lane.LONG
+
+    def _size(self, lane: Lane) -> float:
+        if self.distant and lane is Lane.SHORT:
+            return max(CONNECTIONS[lane], min(DISTANT_CONNECTIONS, _descriptor_limit() / 4))
+        return CONNECTIONS[lane]
 
     def _long_max(self) -> float:
         return self._shed_to if time.monotonic() < self._shed_at + SHED_DURATION else _spare_descriptors()
@@ -201,13 +226,14 @@ class Link:
 
     async def _connect_http1(self, exchange: Exchange) -> None:
         try:
-            connection = await self._connect(lambda: Http1(self._authority), self._settings.tls)
+            connection = await self.dialer.connect(lambda: Http1(self.dialer.authority), self._settings.tls)
         except (OSError, RuntimeError) as e:  # RuntimeError: no thread for a lookup
             failure = failure_of(e, "unreachable")
             exchange.fail(failure)
             if failure.cause == "local":
                 self._shed()
             return
+        self.direct = self.direct or Direct(self.dialer.authority, self._connect_blocking)
         if exchange.ended or not connection.usable:
             exchange.fail(Failure("broken", "the connection was closed"))
             connection.close()
@@ -216,11 +242,12 @@ class Link:
             connection.send(exchange)
 
     async def _connect_http2(self) -> None:
-        changed = asyncio.Event()
+        dialer, changed = self.dialer, asyncio.Event()
         try:
-            shared = await self._connect(
-                lambda: Http2(self._scheme, self._authority, changed.set), self._settings.http2_tls
-            )
+            async with asyncio.timeout(DEAD_AFTER):
+                shared = await dialer.connect(
+                    lambda: Http2(dialer.scheme, dialer.authority, changed.set), self._settings.http2_tls
+                )
         except (ssl.SSLError, ConnectionResetError):  # a proxy's response to an unknown protocol
             self._http2_rejected = time.monotonic()
             return
@@ -230,37 +257,26 @@ class Link:
             return
         self._shared = [other for other in self._shared if not other.closed] + [shared]
         await changed.wait()
-        if not shared.usable and shared.silence < HTTP2_SILENCE:
+        if not shared.usable and shared.silence < SUSPECT_AFTER:
             self._http2_rejected = time.monotonic()
             shared.close(ABORTED)
 
-    async def _connect(self, protocol: Callable[[], P], tls: ssl.SSLContext | None) -> P:
-        """Try the host's addresses in turn. After a failure, later connections start at the next."""
-        addresses = await self._resolver.resolve(self._host)
-        options: dict[str, Any] = (
-            {"ssl": tls, "server_hostname": self._host} if self._scheme == "https" else {}
-        )
-        first, last = self._rotation, self._rotation + len(addresses) - 1
-        while True:
-            address = addresses[first % len(addresses)]
-            try:
-                _, connection = await self._loop.create_connection(protocol, address, self._port, **options)
-                break
-            except OSError:
-                if first == last:
-                    raise
-            first += 1
-            self._rotation = first
-        self._address = address
-        self.direct = self.direct or Direct(self._authority, self._connect_blocking)
-        return connection
-
     def _connect_blocking(self) -> socket.socket:
+        dialer, address = self.dialer, self.dialer.address
+        if address is None:
+            raise ConnectionError("no address has been chosen")
         timeout = min(CONNECT_TIMEOUT, self._settings.timeout)
-        sock = socket.create_connection((self._address, self._port), timeout)
+        host = f"{address.ip}%{address.scope}" if address.scope else address.ip
+        sock = socket.create_connection((host, dialer.port), timeout)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        tls = self._settings.tls if self._scheme == "https" else None
-        return tls.wrap_socket(sock, server_hostname=self._host) if tls else sock
+        tls = self._settings.tls if dialer.scheme == "https" else None
+        return tls.wrap_socket(sock, server_hostname=dialer.name) if tls else sock
+
+    def _close_unused(self) -> None:
+        """Close every connection of a link that has had no request for IDLE_MAX."""
+        for shared in self._shared:
+            shared.close(ABORTED)
+        self.reconnect()
 
     def _tick(self) -> None:
         now = time.monotonic()
@@ -269,10 +285,13 @@ class Link:
         self.quiet += passed
         for shared in self._shared:
             shared.count_silence(passed)
+        for idle in self._idle.values():
+            while idle and now >= idle[0].idle_since + IDLE_MAX:
+                idle.popleft().close()
         for exchange in self._exchanges:
             if exchange.buffered:  # its reader is behind
                 continue
-            queued = not (exchange.dedicated or exchange.lane is Lane.LONG)
+            queued = not (exchange.dedicated or exchange.sent or exchange.lane is Lane.LONG)
             if not queued:
                 exchange.silence += passed
             limit = exchange.limit if exchange.sent else CONNECT_TIMEOUT
@@ -283,3 +302,4 @@ class Link:
             self._probe()
         else:
             self._timer = None
+            self._idle_timer = self._loop.call_later(IDLE_MAX, self._close_unused)

@@ -4,10 +4,10 @@ import asyncio
 import json
 from collections.abc import Callable, Sequence
 from contextlib import AsyncContextDecorator
-from dataclasses import dataclass
 
-from ._blocks import Site, ambiguous_exit, call_site, started_at
+from ._blocks import Block, adopt_block, block_exit
 from ._contender import RELEASE_WAIT
+from ._entries import Caller, Entries, Entry
 from ._errors import BadRequest, Closed, Error, NoAuth, NoNode, SessionExpired
 from ._session import Session, Sessions
 from ._state import log
@@ -59,6 +59,7 @@ class Registration:
         except BaseException:
             await self._stop()
             raise
+        self._sessions.registrations.add(self)
         self._keepers = [self._sessions.transport.spawn(k) for k in (self._outlive(session), self._watch())]
 
     async def _register(self, replace: bool) -> Session:
@@ -117,6 +118,7 @@ class Registration:
         transport = self._sessions.transport
         if transport.inherited:
             return
+        self._sessions.registrations.discard(self)
         for keeper in self._keepers:
             keeper.cancel()
         session, self._session = self._session, None
@@ -135,35 +137,25 @@ class Registration:
             done()
 
 
-@dataclass(eq=False)
-class _Block:
-    site: Site
-    registration: Registration
-
-
 class Registering(AsyncContextDecorator):
     """Keeps an instance registered during an async with block. Dropping it does not end the block."""
 
     def __init__(self, create: Callable[[], Registration]) -> None:
         self._create = create
-        self._open: list[_Block] = []
+        self._entries: Entries[Registration] = Entries()
 
     async def __aenter__(self) -> Registration:
-        return await self._enter(call_site())
+        block, caller = adopt_block(self), Caller()
+        with self._entries.attempt(caller):
+            registration = await self._start()
+        return self._entries.add(Entry(caller, registration, True, block)).value
 
-    async def __aexit__(self, *_: object) -> None:
-        await self._exit(call_site())
+    async def _end_block(self, block: Block, _error: BaseException | None) -> None:
+        await self._entries.end_block(block).value._stop()
 
-    async def _enter(self, site: Site) -> Registration:
+    __aexit__ = block_exit(_end_block)
+
+    async def _start(self) -> Registration:
         registration = self._create()
         await registration._start()
-        self._open.append(_Block(site, registration))
         return registration
-
-    async def _exit(self, site: Site) -> None:
-        found = started_at(site, self._open)
-        if not found and len(self._open) != 1:
-            raise ambiguous_exit()
-        block = (found or self._open)[-1]
-        self._open.remove(block)
-        await block.registration._stop()

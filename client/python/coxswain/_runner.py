@@ -6,7 +6,7 @@ import os
 import sys
 import threading
 import types
-from collections.abc import Coroutine, Generator
+from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
 from typing import Any, TypeVar
 
@@ -129,17 +129,29 @@ class Runner:
 
     def stop(self) -> None:
         """Let the calls of a closed client report their own outcomes, and then end the thread."""
+        self.run(self._drain())
 
-        async def drain() -> None:
-            if self._stopped:
-                return
-            self._stopped = True
-            while others := asyncio.all_tasks() - {asyncio.current_task()}:
-                await asyncio.wait(others)
-            await self._loop.shutdown_asyncgens()
-            self._loop.stop()
+    def stop_if(self, decide: Callable[[], Awaitable[bool]]) -> None:
+        """Stop in the background if decide says so. It does not block, so a finalizer may call it."""
 
-        self.run(drain())
+        async def finish() -> None:
+            if await decide():
+                await self._drain()
+
+        def begin() -> None:
+            self._finishing = self._loop.create_task(finish())  # the loop holds tasks weakly
+
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(begin)
+
+    async def _drain(self) -> None:
+        if self._stopped:
+            return
+        self._stopped = True
+        while others := asyncio.all_tasks() - {asyncio.current_task()}:
+            await asyncio.wait(others)
+        await self._loop.shutdown_asyncgens()
+        self._loop.stop()
 
     def _check_usable(self) -> None:
         if os.getpid() != self._pid:

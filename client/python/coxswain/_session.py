@@ -89,6 +89,7 @@ class Session:
         self.transport, self.ttl = transport, ttl
         self.header = {"Coxswain-Session": secret}
         self.grants: set[Grant] = set()
+        self.has_ephemerals = False  # the program has asked for an ephemeral node
         self.ended = asyncio.Event()
         self._renewed = renewed  # when the last confirmed renewal was sent
         self._unwatched: set[Grant] = set()
@@ -226,16 +227,34 @@ class Session:
         self._watch_soon(grants)
 
 
+def _default_name() -> str:
+    process = f"/{os.getpid()}"
+    name = f"{os.path.basename(sys.argv[0])} on {socket.gethostname()}"
+    return _cut(name, NAME_BYTES_MAX - len(process)) + process
+
+
+def _cut(text: str, size: int) -> str:
+    return text.encode(errors="replace")[:size].decode(errors="ignore")
+
+
 class Sessions:
     """Opens a session when one is needed, and another after it has ended."""
 
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
         self.exiting = False  # instances must not be registered again
+        self.registrations: set[object] = set()
         self._current: Session | None = None
         self._opening = asyncio.Lock()
         self._ending = asyncio.Lock()
         self._closing = False
+
+    @property
+    def in_use(self) -> bool:
+        """Whether closing would take a hold, an instance or an ephemeral node from the program."""
+        session = self._current
+        owns = session and not session.ended.is_set() and (session.grants or session.has_ephemerals)
+        return bool(owns or self.registrations)
 
     async def get(self, persistent: bool) -> Session:
         self.transport.check_loop()
@@ -252,9 +271,8 @@ class Sessions:
             if self._closing:
                 raise Closed("the client is closed")
             if self._current is None or self._current.ended.is_set():
-                name = settings.name or f"{os.path.basename(sys.argv[0])} on {socket.gethostname()}"
                 query = {"ttl": f"{round(settings.ttl * 1000)}ms", "renew": "requests"}
-                query["name"] = name.encode(errors="replace")[:NAME_BYTES_MAX].decode(errors="ignore")
+                query["name"] = _cut(settings.name or _default_name(), NAME_BYTES_MAX)
                 opened = await self.transport.call(
                     Request("POST", "/v1/sessions", query, persistent=persistent, lane=Lane.URGENT)
                 )

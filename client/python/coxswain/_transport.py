@@ -18,10 +18,12 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
+from ._concurrency import Concurrency
+from ._dialer import host_of
 from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
 from ._exchange import Exchange, Failure, Lane
-from ._link import CONNECTIONS, Link
+from ._link import Link
 from ._outcomes import after_failure, after_response
 from ._resolver import Resolver
 from ._runtime import Pacer, now
@@ -35,9 +37,6 @@ ATTEMPT_TIMEOUT = 3.0  # doubles with each timeout, for large values on slow lin
 PROBE_INTERVAL = 2.0  # detects a silent server while only streams and waits are open
 RESPONSIVE = 1.0  # a server that has responded this recently is slow rather than silent
 STREAM_SILENCE = 20.0  # a server sends at least a comment every 15 s
-CONCURRENT_REQUESTS = CONNECTIONS[Lane.SHORT]
-CONCURRENT_STARTS = 8  # of watches, which would otherwise queue ahead of other calls
-CONCURRENT_REPLAYS = 4  # of waiters, for the same reason
 START_RETRY_RATE = 200  # per second; many watches that are rejected pause for longer
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
 
@@ -125,9 +124,7 @@ class Transport:
         self._resolver = Resolver()
         self._turn = random.SystemRandom().randrange(1 << 16)  # grows with each failover
         self._link: Link | None = None
-        self._slots = asyncio.Semaphore(CONCURRENT_REQUESTS)
-        self._starts = asyncio.Semaphore(CONCURRENT_STARTS)
-        self._replays = asyncio.Semaphore(CONCURRENT_REPLAYS)
+        self._concurrency = Concurrency()
         self._paused_starts = 0
         self._reached = False  # a server has responded
         self._probed = 0.0  # when a server last responded, or a probe began
@@ -135,11 +132,17 @@ class Transport:
         self._keys: list[tuple[str, int]] = []  # idle idempotency keys and their last sequence numbers
         self._tasks: set[asyncio.Task[Any]] = set()
         self._prober: asyncio.Task[None] | None = None
+        self._recovery: asyncio.Task[None] | None = None
 
     @property
     def inherited(self) -> bool:
         """Whether this process is a fork of the one that owns the connections and the session."""
         return os.getpid() != self._pid
+
+    @property
+    def abandoned(self) -> bool:
+        """Whether this process has connected and not closed."""
+        return self._reached and not self.closed and not self.inherited
 
     def check_owned(self) -> None:
         if self.inherited:
@@ -198,7 +201,7 @@ class Transport:
             if response:
                 return response
             await enter_loop()
-        async with self._slots:  # also bounds the keys that the cluster stores
+        async with self._concurrency.requests:  # also bounds the keys that the cluster stores
             done = self.number(request)
             try:
                 return (await self._open(request, stream=False))[0]
@@ -214,7 +217,7 @@ class Transport:
             await enter_loop()
         if request.method != "GET" or request.starts_watch:
             return (await self._open(request, stream=False))[0]
-        async with self._slots:
+        async with self._concurrency.requests:
             return (await self._open(request, stream=False))[0]
 
     async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json], None]:
@@ -242,7 +245,12 @@ class Transport:
     async def _call_directly(self, request: Request) -> Response | None:
         """Make the first attempt in the calling thread, or return None without having sent anything."""
         link = self._link
-        if link is None or link.direct is None or self.states.current != "connected":
+        if (
+            link is None
+            or link.direct is None
+            or link.dialer.address is None
+            or self.states.current != "connected"
+        ):
             return None
         first = self._new_attempt(link, request, stream=False, timeouts=0)
         exchange = first.exchange
@@ -273,10 +281,12 @@ class Transport:
             )
         failures = timeouts = 0
         is_waiter = request.method == "POST" and request.wait > 0
-        slots = self._starts if request.starts_watch else None
+        slots = None
+        if request.starts_watch:
+            slots = self._concurrency.streams if stream else self._concurrency.snapshots
         while True:
             if request.replays_wait or (is_waiter and failures):  # a replay uses the short lane
-                slots = self._replays
+                slots = self._concurrency.replays
             async with slots or nullcontext():
                 attempt, first = first or await self._attempt(request, stream, timeouts), None
             try:
@@ -325,6 +335,7 @@ class Transport:
         self.check_loop()
         attempt = self._new_attempt(self._current_link(), request, stream, timeouts)
         link, exchange = attempt.link, attempt.exchange
+        link.distant = self._concurrency.distant
         link.start(exchange)
         try:
             await exchange.response()
@@ -334,6 +345,8 @@ class Transport:
             raise
         if not exchange.streaming:
             link.finish(exchange)
+        if exchange.complete and exchange.lane is Lane.SHORT:
+            self._concurrency.note_response(link.url, now() - attempt.sent)
         return attempt
 
     def _note_response(self, link: Link, request: Request) -> bool:
@@ -379,7 +392,7 @@ class Transport:
         if exchange.status == 429 and request.has_fallback:
             raise _final(request, error)
         if verdict.action == "fail" or (verdict.action == "reload" and not self._reload(credentials)):
-            if error.code == "NoNode":
+            if error.code and exchange.status in (404, 409, 412):  # the cluster has judged the request
                 self._after_success(link, request)
             raise _final(request, error)
         self.last_failure = f"{link.url}: {error}"
@@ -407,8 +420,10 @@ class Transport:
 
     def _current_link(self) -> Link:
         if self._link is None:
-            self._resolver.prepare(self.settings.urls)
-            self._link = Link(self.settings, self._resolver, self._turn, self._probe_if_due)
+            urls = self.settings.urls
+            self._resolver.prepare(map(host_of, urls))
+            url = urls[self._turn % len(urls)]
+            self._link = Link(url, self.settings, self._resolver, self._probe_if_due)
         return self._link
 
     def _probe_if_due(self) -> None:
@@ -425,6 +440,24 @@ class Transport:
         finally:
             self._prober = None
 
+    async def _recover(self) -> None:
+        """End the suspended state once a server has a quorum, even if the program makes no request."""
+        try:
+            while True:
+                await asyncio.sleep(PROBE_INTERVAL)
+                if self.states.current != "suspended":
+                    return
+                request = Request("GET", "/v1/nodes/")
+                link, exchange, _, _ = await self._attempt(request, stream=False, timeouts=0)
+                if exchange.complete and exchange.status in (200, 403, 404):  # the root may be unreadable
+                    self._after_success(link, request)
+                elif exchange.status >= 500:
+                    self._fail_over(link, silent=False)
+                elif exchange.failure and link.idle:  # otherwise the other requests judge the server
+                    self._fail_over(link, silent=True)
+        finally:
+            self._recovery = None
+
     def _reload(self, used: object) -> bool:
         """Reread the credentials' files, and report whether they differ from those that were used."""
         try:
@@ -437,6 +470,9 @@ class Transport:
         if link is not self._link:
             return
         self.states.enter("suspended")
+        if self.states.current == "suspended" and self._recovery is None:
+            self._recovery = self.spawn(self._recover())
+        link.dialer.avoid_address()
         if not silent and len(self.settings.urls) == 1:  # behind a load balancer, other requests may be fine
             link.reconnect()
             return

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
@@ -14,6 +15,13 @@ def to_bytes(data: Data) -> bytes:
     if not isinstance(data, bytes | bytearray | memoryview | str):
         raise TypeError(f"want bytes or str, not {type(data).__name__}")
     return data.encode() if isinstance(data, str) else bytes(data)
+
+
+def delay_text(seconds: float) -> str | None:
+    """Format a queue item's delay, rounding up. None stands for no delay, which older servers accept."""
+    if not 0 <= seconds < math.inf:
+        raise ValueError(f"delay must be a finite number of seconds and not negative, not {seconds}")
+    return f"{math.ceil(seconds * 1000)}ms" if seconds else None
 
 
 def data_of(body: Json) -> bytes:
@@ -131,6 +139,37 @@ class Leader(_Payload):
 
 def leader_of(body: Json) -> Leader | None:
     return Leader(body["term"], data_of(body)) if "term" in body else None
+
+
+@dataclass(frozen=True)
+class Claim(_Payload):
+    """A holder of a lock, semaphore or leadership, or a waiter for one."""
+
+    node: str
+    holds: bool
+    shared: bool
+    fence: int
+    data: bytes
+    """A lock's label, or a candidate's value."""
+    since_ms: int
+    """When it joined the queue, in Unix milliseconds."""
+    session: str | None
+    name: str
+    """The session's name, if the caller may see it."""
+
+
+def claim_of(body: Json) -> Claim:
+    text, session = body.get("data", ""), body.get("session", {})
+    return Claim(
+        body["path"],
+        body["holds"],
+        body.get("shared", False),
+        body["fence"],
+        base64.b64decode(text) if body.get("encoding") else text.encode(),
+        body["since_ms"],
+        session.get("id"),
+        session.get("name", ""),
+    )
 
 
 @dataclass(frozen=True)

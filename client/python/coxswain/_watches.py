@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, contextmanager, suppress
 from copy import deepcopy
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import Any, Self, TypeVar
 
 from ._errors import Closed, Error, NoNode, WaitTimeout
 from ._transport import Request, Transport, node_resource
@@ -22,6 +22,12 @@ class Watch(AsyncGenerator[T, None]):
         self._next: asyncio.Task[T] | None = None  # outlives a cancelled wait
         self._waiting = False
         self._closed = False
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
 
     async def __anext__(self) -> T:
         return await self.next_within(None)

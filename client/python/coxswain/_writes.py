@@ -57,16 +57,21 @@ async def write(
     return response
 
 
+def guarded(grant: Grant, path: str, body: bytes | None = None) -> Request:
+    """Return a write that requires the hold. An outage does not fail it while the hold lasts."""
+    timeout = grant.session.ttl * VALID_SHARE + 1
+    return Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token}, timeout_min=timeout)
+
+
 async def transact(
     sessions: Sessions, path: str, branches: Mapping[str, Sequence[Op]], grant: Grant | None = None
 ) -> Outcome:
     body = json.dumps({name: [op.body for op in ops] for name, ops in branches.items()}).encode()
-    request = Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token} if grant else {})
-    if grant:  # an outage must not fail the write while the hold lasts
-        request.timeout_min = grant.session.ttl * VALID_SHARE + 1
+    request = guarded(grant, path, body) if grant else Request("POST", path, body=body)
     session = None
     if any(op.needs_session for ops in branches.values() for op in ops):
         session = grant.session if grant else await sessions.get(persistent=False)
+        session.has_ephemerals = True
         request.headers |= session.header
     commits = 1 if grant and branches["then"] else 0
     try:

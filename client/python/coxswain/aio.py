@@ -2,11 +2,13 @@
 
 import json
 import os
+import warnings
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing
 from typing import Any, Literal, Self, TypeVar, Unpack
 
 from . import _watches, op
+from ._cache import Cache
 from ._contender import Contender
 from ._errors import Error, NoNode
 from ._holds import Hold, Item
@@ -17,6 +19,7 @@ from ._settings import Options, Settings
 from ._state import State, States, log
 from ._transport import Request, Transport, node_resource, recipe_resource, resource
 from ._values import (
+    Claim,
     Config,
     Data,
     Event,
@@ -27,6 +30,7 @@ from ._values import (
     Outcome,
     Result,
     Stat,
+    claim_of,
     instances_of,
     leader_of,
     node_of,
@@ -36,13 +40,17 @@ from ._values import (
 from ._watches import Watch
 from ._writes import transact, write
 
-__all__ = ["Client", "Hold", "Item", "Lock", "Registration", "Watch"]
+__all__ = ["Cache", "Client", "Hold", "Item", "Lock", "Registration", "Watch"]
 
 T = TypeVar("T")
 Library = Literal["kazoo", "curator", "curator-rw", "curator-latch"]
 
 # What a forked child has inherited. Finalizing it would disturb the parent, which shares its sockets.
 _inherited: list[object] = []
+
+
+async def _no_claims() -> list[Claim]:
+    raise TypeError("a queue has no contenders; use queue_length")
 
 
 class Client:
@@ -59,6 +67,11 @@ class Client:
         self._states = States()
         self._own = Sessions(Transport(Settings(servers, options), self._states))
         self._by_process = {os.getpid(): self._own}
+
+    def __del__(self) -> None:
+        own = getattr(self, "_own", None)  # the constructor may have failed
+        if own and own.transport.abandoned:
+            warnings.warn("unclosed coxswain.aio.Client", ResourceWarning, stacklevel=2, source=self)
 
     @property
     def _sessions(self) -> Sessions:
@@ -164,6 +177,10 @@ class Client:
         """
         return self._watch(lambda transport: _watches.changes(transport, path, recursive, since))
 
+    async def cache(self, path: str) -> Cache:
+        """Load a subtree, which need not exist, and keep it current in memory until the cache is closed."""
+        return await Cache(self._transport)._start(path)
+
     # Locks and elections
 
     def lock(
@@ -185,21 +202,27 @@ class Client:
         """
         query = {"shared": shared, "compatible": compatible}
         contender = self._contenders(recipe_resource("locks", name), query, to_bytes(label))
-        return Lock(contender, Hold, timeout, reentrant)
+        return Lock(contender, Hold, timeout, lambda: self._claims("locks", name), reentrant)
+
+    async def contenders(self, name: str) -> list[Claim]:
+        """List a lock's holders and then its waiters. For a semaphore or an election, pass its path."""
+        return await self._claims("locks", name)
 
     def semaphore(
         self, name: str, permits: int | None = None, *, take: int = 1, timeout: float | None = None
     ) -> Lock[Hold]:
         """Like lock, for take of a semaphore's permits. The first user stores their number."""
         query = {"permits": permits, "take": take}
-        return Lock(self._contenders(recipe_resource("semaphores", name), query), Hold, timeout)
+        contender = self._contenders(recipe_resource("semaphores", name), query)
+        return Lock(contender, Hold, timeout, lambda: self._claims("semaphores", name))
 
     def campaign(
         self, name: str, value: Data = b"", *, timeout: float | None = None, compatible: Library | None = None
     ) -> Lock[Hold]:
         """Like lock, for one term of an election. Observers see value."""
         url = recipe_resource("elections", name)
-        return Lock(self._contenders(url, {"compatible": compatible}, to_bytes(value)), Hold, timeout)
+        contender = self._contenders(url, {"compatible": compatible}, to_bytes(value))
+        return Lock(contender, Hold, timeout, lambda: self._claims("elections", name))
 
     async def lead(self, name: str, work: Callable[[Hold], Awaitable[T]], value: Data = b"") -> T:
         """Run work as the leader and return its result. A loss meanwhile cancels it and campaigns again."""
@@ -225,21 +248,21 @@ class Client:
 
     # Queues
 
-    async def enqueue(self, queue: str, data: Data, *, priority: int | None = None) -> str:
+    async def enqueue(self, queue: str, data: Data, *, priority: int | None = None, delay: float = 0) -> str:
         """Add an item and return its path. See op.enqueue."""
-        return (await self._apply(op.enqueue(queue, data, priority=priority))).path
+        return (await self._apply(op.enqueue(queue, data, priority=priority, delay=delay))).path
 
     async def queue_length(self, queue: str) -> int:
-        """Count a queue's items, including claimed ones."""
+        """Count a queue's items, including claimed and delayed ones."""
         return int((await self._read(recipe_resource("queues", queue, nested=False)))["length"])
 
     def take(self, queue: str, *, timeout: float | None = None) -> Lock[Item]:
         """Like lock, for a queue's next item. It returns to the queue unless the block calls ack."""
         url = recipe_resource("queues", queue, nested=False)
-        return Lock(self._contenders(url, {}, takes_item=True), Item, timeout)
+        return Lock(self._contenders(url, {}, takes_item=True), Item, timeout, _no_claims)
 
     async def consume(self, queue: str, handle: Callable[[Item], Awaitable[object]]) -> None:
-        """Handle items one at a time, forever, acknowledging each unless handle has.
+        """Handle items one at a time, forever, acknowledging each unless handle has called ack or retry.
 
         If an item is lost, handle is cancelled and the next one is taken. If handle raises, the item
         returns to the queue and the exception propagates.
@@ -336,6 +359,11 @@ class Client:
         self, url: str, query: dict[str, Any], body: bytes | None = None, takes_item: bool = False
     ) -> Callable[[], Contender]:
         return lambda: Contender(self._sessions, url, query, body, takes_item)
+
+    async def _claims(self, kind: str, name: str) -> list[Claim]:
+        path = name if name.startswith("/") else f"/{kind}/{name}"
+        found = (await self._read(node_resource("explain", path)))["explanations"][0]
+        return sorted(map(claim_of, found["claims"]), key=lambda claim: not claim.holds)
 
     async def _apply(self, one: op.Op) -> Result:
         return (await self.transaction(one)).results[0]

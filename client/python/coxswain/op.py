@@ -7,7 +7,7 @@ that value.
 import base64
 from dataclasses import dataclass
 
-from ._values import Data, Json, to_bytes
+from ._values import Data, Json, delay_text, to_bytes
 
 __all__ = ["Op", "absent", "check", "create", "delete", "enqueue", "get", "incr", "set"]
 
@@ -101,6 +101,9 @@ def incr(path: str, by: int = 1) -> Op:
     return _op("incr", path=path, by=by)
 
 
-def enqueue(queue: str, data: Data, *, priority: int | None = None) -> Op:
-    """Add an item to a queue. Priorities range from 0 (taken first) to 999; the default is 500."""
-    return _op("enqueue", to_bytes(data), queue=queue, priority=priority)
+def enqueue(queue: str, data: Data, *, priority: int | None = None, delay: float = 0) -> Op:
+    """Add an item to a queue, where nobody can take it for delay seconds.
+
+    Priorities range from 0 (taken first) to 999; the default is 500.
+    """
+    return _op("enqueue", to_bytes(data), queue=queue, priority=priority, delay=delay_text(delay))

@@ -1,6 +1,7 @@
 """A TCP relay that lets a test act between any two messages of a client."""
 
 import asyncio
+import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 
@@ -9,8 +10,9 @@ Gate = Callable[[bytes], Awaitable[bool]]
 
 
 @asynccontextmanager
-async def relay(target: str, gate: Gate) -> AsyncIterator[str]:
-    host, port = target.split(":")
+async def relay(
+    target: str, gate: Gate, ip: str = "127.0.0.1", port: int = 0, tls: ssl.SSLContext | None = None
+) -> AsyncIterator[str]:
     tasks: set[asyncio.Task[None]] = set()
     writers: list[asyncio.StreamWriter] = []
 
@@ -21,7 +23,7 @@ async def relay(target: str, gate: Gate) -> AsyncIterator[str]:
         sink.close()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        from_server, to_server = await asyncio.open_connection(host, port)
+        from_server, to_server = await asyncio.open_connection(*target.split(":"))
         writers.append(to_server)
         await asyncio.gather(copy(reader, to_server), copy(from_server, writer))
 
@@ -29,9 +31,10 @@ async def relay(target: str, gate: Gate) -> AsyncIterator[str]:
         writers.append(writer)
         tasks.add(asyncio.create_task(serve(reader, writer)))
 
-    server = await asyncio.start_server(accept, "127.0.0.1", 0)
+    server = await asyncio.start_server(accept, ip, port, ssl=tls)
     try:
-        yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        host = f"[{ip}]" if ":" in ip else ip
+        yield f"{host}:{server.sockets[0].getsockname()[1]}"
     finally:
         for _ in range(3):  # asyncio leaks a socket that it is still accepting when the server closes
             await asyncio.sleep(0)

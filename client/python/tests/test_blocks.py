@@ -1,13 +1,18 @@
 """Blocks that share one Lock or registration object."""
 
+import asyncio
+import contextvars
+import subprocess
+import sys
 from collections.abc import AsyncGenerator, Callable, Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack
+from pathlib import Path
 
 import pytest
 from conftest import Cluster, in_loop
 
-from coxswain import Client, Hold, Lock, Registration, aio
+from coxswain import Client, Hold, Lock, Registration, WaitTimeout, aio
 
 Block = Generator[Hold | None, None, None]
 
@@ -42,7 +47,7 @@ def acquired(lock: Lock[Hold]) -> Block:
     lock.release()
 
 
-@pytest.mark.parametrize("block", [statement, stacked, wrapped, acquired])
+@pytest.mark.parametrize("block", [statement, stacked])
 def test_block_releases_its_own_hold(client: Client, block: Callable[[Lock[Hold]], Block]) -> None:
     for queued in "a", "b", "c":
         client.enqueue("own", queued)
@@ -75,28 +80,80 @@ async def test_async_block_releases_its_own_hold(cluster: Cluster) -> None:
         await second.aclose()
 
 
-def test_ambiguous_exit_releases_nothing(client: Client) -> None:
-    def enter() -> Hold:
-        return permits.__enter__()
+@pytest.mark.parametrize("block", [wrapped, acquired])
+def test_release_ends_the_latest_of_its_context_or_else_the_oldest(
+    client: Client, block: Callable[[Lock[Hold]], Block]
+) -> None:
+    permits = client.semaphore("latest", 3)
+    blocks = [block(permits) for _ in range(3)]
+    holds = [next(each) for each in blocks]
+    list(blocks[2])
+    assert [hold and hold.valid for hold in holds] == [True, True, False]
+    contextvars.Context().run(list, blocks[0])
+    assert [hold and hold.valid for hold in holds] == [False, True, False]
+    list(blocks[1])
 
-    permits = client.semaphore("ambiguous", 2)
-    only = enter()
-    permits.__exit__(None, None, None)
-    holds = [enter(), enter()]
-    with pytest.raises(RuntimeError, match="which with block"):
-        permits.__exit__(None, None, None)
-    assert not only.valid and all(hold.valid for hold in holds)
+
+def test_release_from_elsewhere_does_not_choose_among_items(client: Client) -> None:
+    items = client.take("unclear")
+    for _ in range(2):
+        client.enqueue("unclear", "")
+    holds = [items.acquire(), items.acquire()]
+    with pytest.raises(RuntimeError, match="which item"):
+        contextvars.Context().run(items.release)
+    assert all(hold and hold.valid for hold in holds)
 
 
-def test_second_release_leaves_the_next_holder_alone(client: Client) -> None:
-    lock = client.lock("twice")
-    lock.acquire()
-    lock.release()
-    with ThreadPoolExecutor(1) as pool:
-        hold = pool.submit(lock.acquire).result()
-    with pytest.raises(RuntimeError, match="already released"):
-        lock.release()
-    assert hold and hold.valid
+def test_release_does_not_depend_on_the_history_of_a_thread(client: Client) -> None:
+    lock = client.lock("history")
+    with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
+        for taker, giver in (a, b), (b, a), (a, b):
+            taker.submit(lock.acquire).result()
+            assert giver.submit(lock.acquire, False).result() is None
+            giver.submit(lock.release).result()
+            assert lock.contenders() == []
+
+
+def test_reentrant_lock_tells_requests_on_one_thread_apart(client: Client) -> None:
+    lock = client.lock("requests", reentrant=True, timeout=0)
+    first = statement(lock)
+    contextvars.copy_context().run(next, first)
+    with pytest.raises(WaitTimeout):
+        contextvars.copy_context().run(next, statement(lock))
+    list(first)
+
+
+@in_loop
+async def test_blocking_reentrant_lock_tells_tasks_apart(client: Client) -> None:
+    async def try_lock() -> Hold | None:
+        return lock.acquire(blocking=False)
+
+    lock = client.lock("tasks", reentrant=True)
+    with lock:
+        assert await asyncio.create_task(try_lock()) is None
+
+
+def test_exit_handlers_release(cluster: Cluster, client: Client) -> None:
+    program = """
+import atexit, sys, threading, coxswain
+threading.Thread(target=threading.Event().wait, daemon=True).start()  # or the exit would end the session
+client = coxswain.Client(sys.argv[1], ttl=600)
+for manager in client.register("exiting", "a:80"), client.campaign("exiting"):
+    manager.__enter__()
+    atexit.register(manager.__exit__, None, None, None)
+lock = client.lock("exiting")
+atexit.register(lock.release)
+lock.acquire()
+"""
+    subprocess.run([sys.executable, "-c", program, cluster.addresses[0]], check=True)
+    assert not (client.instances("exiting") or client.leader("exiting") or client.contenders("exiting"))
+
+
+@pytest.mark.parametrize(("seed", "mode"), [(1, "threads"), (2, "gevent")])
+def test_every_way_of_locking_excludes_the_others(cluster: Cluster, seed: int, mode: str) -> None:
+    program = Path(__file__).with_name("exclusion.py").read_text()
+    command = [sys.executable, "-c", program, ",".join(cluster.addresses), str(seed), mode]
+    subprocess.run(command, check=True, timeout=120)
 
 
 def test_block_ends_its_own_registration(client: Client) -> None:

@@ -1,0 +1,89 @@
+"""Opening connections to one URL, whose host may have several addresses."""
+
+import asyncio
+import socket
+import ssl
+from collections.abc import Callable
+from typing import Any, TypeVar
+from urllib.parse import unquote, urlsplit
+
+from aiohappyeyeballs import start_connection
+
+from ._exchange import LOCAL_ERRORS
+from ._resolver import Address, Resolver
+
+P = TypeVar("P", bound=asyncio.Protocol)
+
+RACE_DELAY = 0.25  # before the next address is tried as well; RFC 8305 recommends it
+
+
+def host_of(url: str) -> str:
+    """Return the name or address to look up. An IPv6 zone is escaped in a URL."""
+    host = urlsplit(url).hostname or ""
+    return unquote(host) if "%25" in host else host
+
+
+class Dialer:
+    def __init__(self, url: str, resolver: Resolver) -> None:
+        parts = urlsplit(url)
+        self.scheme = parts.scheme
+        self.port = parts.port or (443 if parts.scheme == "https" else 80)
+        self.address: Address | None = None
+        """The address that connected last. It is tried first, since moving a session costs a write."""
+        self._host, self._resolver = host_of(url), resolver
+        # A zone and the final dot of an absolute name concern only this machine. SNI forbids the dot.
+        name = self._host.partition("%")[0].rstrip(".")
+        self.name = name if name.isascii() else name.encode("idna").decode()
+        self.authority = f"[{self.name}]" if ":" in self.name else self.name
+        if parts.port:
+            self.authority += f":{parts.port}"
+
+    async def connect(self, protocol: Callable[[], P], tls: ssl.SSLContext | None) -> P:
+        """Race the host's addresses. If the winner's TLS handshake fails, race the others."""
+        options: dict[str, Any] = {"ssl": tls, "server_hostname": self.name} if self.scheme == "https" else {}
+        addresses = sorted(await self._resolver.resolve(self._host), key=lambda each: each != self.address)
+        while True:
+            address, sock = await self._race(addresses)
+            self.address = address
+            try:
+                return (await asyncio.get_running_loop().create_connection(protocol, sock=sock, **options))[1]
+            except OSError:
+                addresses.remove(address)
+                if not addresses:
+                    raise
+
+    def avoid_address(self) -> None:
+        """Try the address in use last from now on, because its server has failed."""
+        if self.address:
+            self._resolver.demote(self._host, self.address)
+        self.address = None
+
+    async def _race(self, addresses: list[Address]) -> tuple[Address, socket.socket]:
+        candidates = {address.info(self.port): address for address in addresses}
+        opened: dict[socket.socket, Address] = {}
+        shortages: list[OSError] = []
+
+        def open_socket(info: Any) -> socket.socket:
+            try:
+                sock = socket.socket(*info[:3])
+            except OSError as e:
+                if e.errno in LOCAL_ERRORS:
+                    shortages.append(e)
+                raise
+            opened[sock] = candidates[info]
+            return sock
+
+        try:
+            sock = await start_connection(
+                list(candidates), happy_eyeballs_delay=RACE_DELAY, interleave=0, socket_factory=open_socket
+            )
+        except OSError:
+            if shortages:  # a combined error would blame the server
+                raise shortages[0] from None
+            raise
+        except asyncio.CancelledError:
+            if 1 < len(opened) < len(addresses):  # these were silent, and the rest have had no turn
+                for address in opened.values():
+                    self._resolver.demote(self._host, address)
+            raise
+        return opened[sock], sock

@@ -1,0 +1,133 @@
+"""Which acquisition of a shared object a release ends, and who may reenter it."""
+
+import asyncio
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+from weakref import WeakSet
+
+from ._blocks import Block
+
+T = TypeVar("T")
+
+_made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
+
+
+def _task_or_thread() -> object:
+    task = asyncio.current_task() if asyncio._get_running_loop() else None
+    return task or threading.current_thread()
+
+
+class Caller:
+    """Marks the context in which one acquisition was requested.
+
+    A pool lends its threads to unrelated work, but gives each request or greenlet its own context.
+    Tasks and asyncio.to_thread inherit a copy.
+    """
+
+    def __init__(self) -> None:
+        self.runner: object = _task_or_thread()  # None once the acquisition has failed or ended
+        _made_here.set((*[each for each in _made_here.get() if each.runner], self))
+
+
+@dataclass(eq=False)
+class Entry(Generic[T]):
+    """One acquisition that has not been released."""
+
+    caller: Caller
+    value: T
+    in_block: bool  # only __exit__ ends it
+    block: Block | None = None  # unless __enter__ was called by hand
+    leave: Callable[[], None] | None = None
+    scope: asyncio.Timeout | None = None
+
+
+class Entries(Generic[T]):
+    """The acquisitions of one object. It takes no lock, because signal handlers may use it."""
+
+    def __init__(self, interchangeable: bool = True) -> None:
+        """Entries are interchangeable if each stands for the same thing, unlike queue items."""
+        self._interchangeable = interchangeable
+        self._all: list[Entry[T]] = []
+        self._guessed: WeakSet[T] = WeakSet()  # values that a release chose without evidence
+
+    def values(self) -> list[T]:
+        return [entry.value for entry in self._all[:]]
+
+    def add(self, entry: Entry[T]) -> Entry[T]:
+        self._all.append(entry)
+        return entry
+
+    @contextmanager
+    def attempt(self, caller: Caller) -> Iterator[None]:
+        """Surround an acquisition, so that a release can recognize its failure."""
+        try:
+            yield
+        except BaseException as e:
+            caller.runner = None
+            e.__dict__["_failed_to_acquire"] = id(self)
+            raise
+
+    def reentered_by(self, caller: Caller) -> T | None:
+        """Return what the same task or thread has acquired in this context."""
+        own = [entry for entry in _of_this_context(self._all[:]) if entry.caller.runner is caller.runner]
+        return own[-1].value if own else None
+
+    def end_block(self, block: Block) -> Entry[T]:
+        """Remove the entry of block. An __exit__ that is called by hand chooses as release does."""
+        blocks = [entry for entry in self._all[:] if entry.in_block]
+        paired = [entry for entry in blocks if entry.block is block]
+        by_hand = [entry for entry in blocks if entry.block is None]
+        if not (paired or by_hand) and len({id(entry.value) for entry in blocks}) > 1:
+            raise RuntimeError("cannot tell which with block is ending, so nothing was released")
+        return self.remove_first(paired or self._by_preference(by_hand or blocks))
+
+    def releasable(self) -> list[Entry[T]]:
+        """List the entries that a release may end: this context's from the latest, then the oldest."""
+        return self._by_preference([entry for entry in self._all[:] if not entry.in_block])
+
+    def release_value(self, value: T) -> Entry[T]:
+        """Remove an entry of value. If a release has guessed it, remove the one left over instead."""
+        acquired = [entry for entry in self._all[:] if not entry.in_block]
+        own = [entry for entry in acquired[::-1] if entry.value is value]
+        if not own and value in self._guessed:
+            self._guessed.discard(value)
+            return self.remove_first(acquired)
+        return self.remove_first(own)
+
+    def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:
+        own = _of_this_context(entries)
+        if self._failure_is_pending():  # as in try: lock.acquire(), finally: lock.release()
+            return own[::-1]
+        if not own and len(entries) > 1 and not self._interchangeable:
+            raise RuntimeError("cannot tell which item to release; call the item's release()")
+        return own[::-1] + entries
+
+    def _failure_is_pending(self) -> bool:
+        error = sys.exception()
+        # asyncio.wait_for and asyncio.timeout replace the cancellation with an error of their own.
+        errors = (error, error.__cause__) if error else ()
+        return any(getattr(each, "_failed_to_acquire", None) == id(self) for each in errors)
+
+    def remove_first(self, entries: list[Entry[T]]) -> Entry[T]:
+        for entry in entries:
+            try:
+                self._all.remove(entry)
+            except ValueError:  # another thread has just removed it
+                continue
+            entry.caller.runner = None
+            if not _of_this_context([entry]) and any(other.value is not entry.value for other in entries):
+                self._guessed.add(entry.value)
+            return entry
+        raise RuntimeError(
+            "cannot release what was not acquired, was already released, or belongs to a with block"
+        )
+
+
+def _of_this_context(entries: list[Entry[T]]) -> list[Entry[T]]:
+    callers = set(_made_here.get())
+    return [entry for entry in entries if entry.caller in callers]

@@ -1,0 +1,226 @@
+"""What an HTTP library does unasked: names, address races, TLS names, idle and dead connections."""
+
+import asyncio
+import socket
+import ssl
+import subprocess
+from collections.abc import AsyncIterator, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from conftest import Cluster, in_loop
+from relay import relay
+
+from coxswain import _link, aio
+from coxswain._dialer import Dialer
+from coxswain._resolver import Address, Resolver
+
+few_and_many = pytest.mark.parametrize("watches", [2, 12])  # only the first eight use HTTP/1.1
+
+
+def resolve_to(monkeypatch: pytest.MonkeyPatch, *ips: str) -> None:
+    entries = [Address(ip).info(0) for ip in ips]
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: entries)
+
+
+def port_of(address: str) -> int:
+    return int(address.rpartition(":")[2])
+
+
+@contextmanager
+def silent(ip: str, port: int) -> Iterator[None]:
+    """Ignore connections as a filter does, with a listener whose queue is full."""
+    family = Address(ip).family
+    with socket.create_server((ip, port), family=family, backlog=0), socket.socket(family) as filler:
+        filler.connect((ip, port))
+        yield
+
+
+async def deliver(_: bytes) -> bool:
+    return True
+
+
+@asynccontextmanager
+async def watching(client: aio.Client, path: str, count: int) -> AsyncIterator[None]:
+    """Keep count streams open during the block. Afterwards a lock and every watch must work."""
+    await client.put(path, "first")
+    async with AsyncExitStack() as stack:
+        watches = [await stack.enter_async_context(client.watch(path)) for _ in range(count)]
+        await asyncio.gather(*map(anext, watches))
+        for watch in watches:  # in turn, so that the first eight keep their connections
+            await client.put(path, "open")
+            await anext(watch)
+        yield
+        async with client.lock(path + "-lock"):
+            await client.put(path, "last")
+        for watch in watches:
+            while (await anext(watch)).nodes[0].text != "last":
+                pass
+
+
+@in_loop
+async def test_addresses_keep_the_system_order(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def order() -> list[str]:
+        return [address.ip for address in await resolver.resolve("localhost")]
+
+    resolver = Resolver()
+    resolve_to(monkeypatch, "127.0.0.9", "127.0.0.1", "127.0.0.9", "::1")
+    assert await order() == ["127.0.0.9", "::1", "127.0.0.1"]
+    resolver.demote("localhost", Address("127.0.0.9"))
+    assert await order() == ["127.0.0.1", "::1", "127.0.0.9"]
+
+
+@in_loop
+async def test_link_local_address_keeps_its_zone(monkeypatch: pytest.MonkeyPatch) -> None:
+    def lookup(host: str, *_: Any, **__: Any) -> list[Any]:
+        assert host == "fe80::1%lo"
+        return [Address("fe80::1", 7).info(0)]
+
+    monkeypatch.setattr(socket, "getaddrinfo", lookup)
+    dialer = Dialer("http://[fe80::1%25lo]:7184", Resolver())
+    assert dialer.authority == "[fe80::1]:7184"
+    assert (await dialer._resolver.resolve(dialer._host))[0].info(7184)[4] == ("fe80::1", 7184, 0, 7)
+
+
+@few_and_many
+@pytest.mark.parametrize(("dead", "alive"), [("::1", "127.0.0.1"), ("127.0.0.1", "::1")])
+@in_loop
+async def test_silent_address_is_no_failure(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, watches: int, dead: str, alive: str
+) -> None:
+    states: list[str] = []
+    async with relay(cluster.addresses[0], deliver, alive) as address:
+        with silent(dead, port_of(address)):
+            resolve_to(monkeypatch, dead, alive)
+            async with aio.Client(f"localhost:{port_of(address)}") as client:
+                client.add_listener(states.append)
+                first = client._transport._current_link()
+                async with watching(client, "/silent", watches):
+                    assert states == ["connected"] and client._transport._link is first
+
+
+@few_and_many
+@in_loop
+async def test_ipv6_literal(cluster: Cluster, watches: int) -> None:
+    async with relay(cluster.addresses[0], deliver, "::1") as address, aio.Client(address) as client:  # noqa: SIM117
+        async with watching(client, "/ipv6", watches):
+            pass
+
+
+@in_loop
+async def test_failing_server_yields_to_another_address_of_its_name(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def refuse(_: bytes) -> bool:
+        return False
+
+    async with relay(cluster.addresses[0], refuse) as bad:
+        port = port_of(bad)
+        async with relay(cluster.addresses[0], deliver, "::1", port):
+            resolve_to(monkeypatch, "127.0.0.1", "::1")
+            async with aio.Client(f"localhost:{port}", timeout=10) as client:
+                await client.get("/")
+
+
+@few_and_many
+@in_loop
+async def test_absolute_name_over_tls(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, watches: int
+) -> None:
+    pem, names = tmp_path / "server.pem", set()
+    flags = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost"
+    command = ["openssl", "req", *flags.split(), "-addext", "subjectAltName=DNS:localhost"]
+    await asyncio.to_thread(
+        subprocess.run, [*command, "-keyout", pem, "-out", pem], check=True, capture_output=True
+    )
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(pem)
+    tls.set_alpn_protocols(["h2", "http/1.1"])
+    tls.sni_callback = lambda _socket, name, _context: names.add(name)
+    async with relay(cluster.addresses[0], deliver, tls=tls) as address:
+        port = port_of(address)
+        async with relay(cluster.addresses[0], deliver, "::1", port):  # fails the handshake
+            resolve_to(monkeypatch, "::1", "127.0.0.1")
+            async with aio.Client(f"localhost.:{port}", ca=pem) as client, watching(client, "/dot", watches):
+                assert names == {"localhost"}
+
+
+@in_loop
+async def test_dead_http2_connection_is_replaced(cluster: Cluster) -> None:
+    async def gate(data: bytes) -> bool:
+        if data.startswith(b"PRI * HTTP/2.0"):
+            shared.append(asyncio.current_task())
+        if dead.is_set() and asyncio.current_task() is shared[0]:
+            await asyncio.Event().wait()
+        return True
+
+    shared: list[object] = []
+    dead = asyncio.Event()
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:  # noqa: SIM117
+        async with watching(client, "/dead", 12):
+            assert client._transport._link
+            connection = client._transport._link._shared[0]
+            dead.set()
+            connection.count_silence(2)
+            assert not connection.usable
+            connection.count_silence(2)
+            assert connection.closed
+    assert len(shared) == 2
+
+
+@few_and_many
+@in_loop
+async def test_suspension_ends_without_a_request(cluster: Cluster, watches: int) -> None:
+    async def gate(data: bytes) -> bool:
+        return not (down and data.startswith(b"GET /v1/nodes/"))
+
+    def note(state: str) -> None:
+        nonlocal down
+        down = False
+        states.put_nowait(state)
+        read.cancel()
+
+    states: asyncio.Queue[str] = asyncio.Queue()
+    down = False
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:  # noqa: SIM117
+        async with watching(client, "/suspended", watches):
+            down, read = True, asyncio.create_task(client.get("/"))
+            client.add_listener(note)
+            assert [await states.get(), await states.get()] == ["suspended", "connected"]
+
+
+@pytest.mark.parametrize("http2", [True, False])
+@in_loop
+async def test_burst_to_a_distant_server_exceeds_the_lane(cluster: Cluster, http2: bool) -> None:
+    async def gate(data: bytes) -> bool:
+        nonlocal stalled
+        if data.startswith(b"PUT /v1/nodes/burst-stalled"):
+            stalled += 1
+            if stalled > 64:
+                overflowed.set()
+            await overflowed.wait()
+        elif data.startswith(b"HTTP/1.1"):
+            await asyncio.sleep(0.02)
+        return http2 or not data.startswith(b"PRI * HTTP/2.0")
+
+    stalled, overflowed = 0, asyncio.Event()
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:
+        await asyncio.gather(*(client.get("/") for _ in range(16)))
+        writes = [asyncio.create_task(client.put(f"/burst-stalled-{i}", "")) for i in range(100)]
+        await asyncio.gather(*writes[16:])  # while the lane's own connections are stalled
+        assert stalled == (16 if http2 else 100)
+        overflowed.set()
+        await asyncio.gather(*writes)
+
+
+@in_loop
+async def test_idle_connections_are_closed(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_link, "IDLE_MAX", 0.01)
+    async with aio.Client(cluster.addresses) as client:
+        await client.get("/")
+        assert client._transport._link
+        while any(client._transport._link._idle.values()):  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
+        await client.get("/")
