@@ -1,17 +1,18 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import { AsyncLocalStorage } from "node:async_hooks";
+import { Cache } from "./cache.js";
 import { Contender, type Target } from "./contender.js";
 import { NoNodeError, WaitTimeoutError } from "./errors.js";
 import { Hold, Item, acquire, transact } from "./hold.js";
 import * as op from "./op.js";
+import { Reentry } from "./reentry.js";
 import { type InstanceOptions, Registration } from "./registration.js";
 import { Sessions } from "./session.js";
 import { type Options, Settings } from "./settings.js";
 import type { State } from "./state.js";
 import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
-import { checkOptions, hex, instancesOf, leaderOf, nodeOf, statOf, toBytes } from "./values.js";
-import type { Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
+import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
+import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 import { type Read, Watch, changes, follow, pages, tree } from "./watch.js";
 
 export interface CallOptions {
@@ -62,7 +63,7 @@ type Work<H, T> = (hold: H) => T | Promise<T>;
 export class Client {
   readonly #transport: Transport;
   readonly #sessions: Sessions;
-  readonly #reentered = new AsyncLocalStorage<ReadonlyMap<string, Hold>>();
+  readonly #reentry = new Reentry();
   #closing?: Promise<void>;
 
   constructor(options: Options = {}) {
@@ -155,20 +156,29 @@ export class Client {
     return new Watch((signal) => changes(this.#transport, path, { ...checkOptions(options, "recursive since signal"), signal }), options.signal);
   }
 
+  /** Loads a subtree, which need not exist, and keeps it current in memory until it is closed or `signal` aborts. */
+  async cache(path: string, options: CallOptions = {}): Promise<Cache> {
+    const watch = this.watch(path, { ...checkOptions(options, "signal"), recursive: true });
+    return new Cache(watch, (await watch.next()).value, this.#transport.closed);
+  }
+
   /**
    * Runs work while holding a lock, and returns its result. Locks are granted in request order. If the
    * hold is lost, its signal aborts and the call rejects with a HoldLostError. Work that acquires the
-   * lock again waits for itself, unless both calls set `reentrant`.
+   * lock again waits for itself, unless both calls set `reentrant`. Concurrent calls that reenter take turns.
    */
   async lock<T>(name: string, work: Work<Hold, T>, options: LockOptions & { reentrant?: boolean } = {}): Promise<T> {
     const { reentrant, ...rest } = checkOptions(options, "shared compatible label reentrant timeoutMs signal");
     if (!reentrant) return (await this.acquire(name, rest)).run(work);
     const key = `${Boolean(rest.shared)} ${recipeResource("locks", name)}`;
-    const held = this.#reentered.getStore();
-    const outer = held?.get(key);
-    if (outer && !outer.released) return outer.reenter(work);
-    const hold = await this.acquire(name, rest);
-    return this.#reentered.run(new Map(held).set(key, hold), () => hold.run(work));
+    return this.#reentry.run(key, () => this.acquire(name, rest), work, rest);
+  }
+
+  /** Lists a lock's holders and then its waiters. For a semaphore or an election, pass its path. */
+  async contenders(name: string, { signal }: CallOptions = {}): Promise<Claim[]> {
+    const path = nodeResource("explain", name.startsWith("/") ? name : `/locks/${name}`);
+    const claims: Claim[] = await this.#read(path, { signal, parse: parseClaims });
+    return claims.sort((a, b) => Number(b.holds) - Number(a.holds));
   }
 
   /** Waits for a lock, which the caller must release. */
@@ -239,11 +249,11 @@ export class Client {
   }
 
   /** Adds an item and returns its path. */
-  async enqueue(queue: string, data: Data, { signal, ...options }: CallOptions & { priority?: number } = {}): Promise<string> {
+  async enqueue(queue: string, data: Data, { signal, ...options }: CallOptions & op.EnqueueOptions = {}): Promise<string> {
     return (await this.#apply(op.enqueue(queue, data, options), { signal })).path;
   }
 
-  /** Counts a queue's items, including claimed ones. */
+  /** Counts a queue's items, including claimed and delayed ones. */
   async queueLength(queue: string, { signal }: CallOptions = {}): Promise<number> {
     return (await this.#read(recipeResource("queues", queue, false), { signal })).length;
   }
@@ -255,8 +265,9 @@ export class Client {
   }
 
   /**
-   * Handles items one at a time, forever, acknowledging each unless handle has. If an item is lost,
-   * the next one is taken. If handle throws, the item returns to the queue and the call rejects.
+   * Handles items one at a time, forever, acknowledging each unless handle has called `ack` or `retry`.
+   * If an item is lost, the next one is taken. If handle throws, the item returns to the queue and
+   * the call rejects.
    */
   async consume(queue: string, handle: Work<Item, unknown>, { signal }: CallOptions = {}): Promise<never> {
     for (;;) {

@@ -5,10 +5,15 @@ import type { Op } from "./op.js";
 import { afterBlock } from "./outcomes.js";
 import { type Grant, type Sessions, isExpiry, validShare } from "./session.js";
 import { Scope, sleep } from "./signals.js";
-import { type Outcome, type Payload, type Result, outcomeOf, parseOutcome, payloadOf } from "./values.js";
+import { type Outcome, type Payload, type Result, delayText, outcomeOf, parseOutcome, payloadOf } from "./values.js";
 
 /** The holds whose callbacks contain the current code. */
 const enclosing = new AsyncLocalStorage<readonly Grant[]>();
+
+/** Makes a write require the hold. An outage does not fail it while the hold lasts. */
+function guarded(grant: Grant) {
+  return { headers: { "Coxswain-Hold": grant.token }, timeoutMinMs: grant.session.ttlMs * validShare + 1000 };
+}
 
 /** @internal */
 export async function transact(
@@ -21,10 +26,10 @@ export async function transact(
   const body = JSON.stringify(Object.fromEntries(Object.entries(branches).map(([name, ops]) => [name, ops.map((op) => op.body)])));
   const needsSession = Object.values(branches).some((ops) => ops.some((op) => op.needsSession));
   const session = needsSession ? (grant?.session ?? (await sessions.get(false, signal))) : undefined;
-  const headers = { ...session?.header, ...(grant && { "Coxswain-Hold": grant.token }) };
-  const timeoutMinMs = grant && grant.session.ttlMs * validShare + 1000; // an outage must not fail the write while the hold lasts
+  const guard = grant && guarded(grant);
+  const headers = { ...session?.header, ...guard?.headers };
   try {
-    return outcomeOf((await sessions.transport.write({ method: "POST", path, body, headers, signal, timeoutMinMs, parse: parseOutcome })).body);
+    return outcomeOf((await sessions.transport.write({ method: "POST", path, body, ...guard, headers, signal, parse: parseOutcome })).body);
   } catch (error) {
     if (isExpiry(error)) session?.end("the session has expired");
     throw error;
@@ -83,8 +88,9 @@ export class Hold {
    * Deleting the hold's node this way ends the hold, and is no loss.
    */
   async commit(...ops: Op[]): Promise<Result[]> {
-    if (ops.some((op) => deletes(op, this.node))) return this.writeLast("/v1/transactions", ops);
-    return this.#write("/v1/transactions", ops);
+    const send = (grant: Grant) => transact(this.#contender.sessions, "/v1/transactions", { then: ops }, undefined, grant);
+    const last = ops.some((op) => deletes(op, this.node));
+    return (await (last ? this.writeLast(send, ops) : this.#write(send, ops))).results;
   }
 
   /** Gives up the hold, and rejects with a HoldLostError if it had been lost. It is safe to repeat. */
@@ -144,9 +150,9 @@ export class Hold {
    *
    * @internal
    */
-  protected async writeLast(path: string, ops: Op[]): Promise<Result[]> {
+  protected async writeLast<T>(send: (grant: Grant) => Promise<T>, ops: Op[]): Promise<T> {
     this.#grant.ending = true;
-    const results = await this.#write(path, ops).finally(() => (this.#grant.ending = false));
+    const results = await this.#write(send, ops).finally(() => (this.#grant.ending = false));
     this.endedByWrite = true;
     this.#contender.grant = undefined; // so the release does not expect the node
     this.#grant.loss = undefined; // the cluster has confirmed the hold up to its end
@@ -154,13 +160,13 @@ export class Hold {
     return results;
   }
 
-  async #write(path: string, ops: Op[]): Promise<Result[]> {
+  async #write<T>(send: (grant: Grant) => Promise<T>, ops: Op[]): Promise<T> {
     const grant = this.#grant;
     this.check();
     const involved = new Set([grant, ...this.#outer, ...(enclosing.getStore() ?? [])]);
     for (const each of involved) each.unsettled++;
     try {
-      const { results } = await transact(this.#contender.sessions, path, { then: ops }, undefined, grant);
+      const results = await send(grant);
       for (const each of involved) {
         each.unsettled--;
         if (ops.length > 0) each.commits++;
@@ -219,6 +225,8 @@ function isUnknown(error: unknown, seen = new Set<unknown>()): boolean {
 /** A claimed queue item. Unless it is acknowledged, it returns to the queue. */
 export class Item extends Hold implements Payload {
   readonly path: string;
+  /** The path that `enqueue` returned. Unlike `path`, it stays the same after {@link retry}. */
+  readonly id: string;
   readonly data: Buffer;
   readonly text: string;
   /** Counts deliveries, from 1. An earlier one may have been partly processed. */
@@ -230,7 +238,7 @@ export class Item extends Hold implements Payload {
   constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
     super(contender, grant, signal);
     this.#contender = contender;
-    ({ path: this.path, attempt: this.attempt } = contender.state);
+    ({ path: this.path, id: this.id = contender.state.path, attempt: this.attempt } = contender.state);
     ({ data: this.data, text: this.text } = payloadOf(contender.state));
   }
 
@@ -240,10 +248,19 @@ export class Item extends Hold implements Payload {
 
   /** Removes the item and applies ops atomically, so that they take effect exactly once. */
   async ack(...ops: Op[]): Promise<Result[]> {
-    const results = await this.writeLast(this.#contender.target.path + "/ack", ops);
+    const { sessions, target } = this.#contender;
+    const { results } = await this.writeLast((grant) => transact(sessions, target.path + "/ack", { then: ops }, undefined, grant), ops);
     this.#acknowledged = true;
     this.#contender.state = undefined;
     return results;
+  }
+
+  /** Returns the item to the queue, where nobody can take it for delayMs. This ends the hold. */
+  async retry(delayMs: number): Promise<void> {
+    const { sessions, target } = this.#contender;
+    const request = { method: "POST", path: target.path + "/release", query: { delay: delayText(delayMs) } };
+    await this.writeLast((grant) => sessions.transport.write({ ...request, ...guarded(grant) }), []);
+    this.#contender.state = undefined;
   }
 }
 

@@ -1,3 +1,4 @@
+export type { Cache } from "./cache.js";
 export { Client } from "./client.js";
 export type { CallOptions, CampaignOptions, Library, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./client.js";
 export * from "./errors.js";
@@ -8,5 +9,5 @@ export { Registration } from "./registration.js";
 export type { InstanceOptions } from "./registration.js";
 export type { Options } from "./settings.js";
 export type { State } from "./state.js";
-export type { Config, Data, Instance, Leader, Node, Outcome, Payload, Result, Stat, WatchEvent } from "./values.js";
+export type { Claim, Config, Data, Instance, Leader, Node, Outcome, Payload, Result, Stat, WatchEvent } from "./values.js";
 export type { Watch } from "./watch.js";

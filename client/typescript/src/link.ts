@@ -1,24 +1,36 @@
-// The connections to one address.
+// The connections to one URL.
 //
 // Reads, writes and renewals use HTTP/1.1, which is fastest. So do the first few waits and event
 // streams; the rest share an HTTP/2 connection. If the address lacks HTTP/2, they each take a
-// connection for as long as the process has descriptors to spare.
+// connection for as long as the process has descriptors to spare. On a distant server, the same
+// happens to the reads and writes that exceed their lane.
 
 import { readFileSync } from "node:fs";
 import * as http from "node:http";
 import * as http2 from "node:http2";
 import * as https from "node:https";
-import type { LookupFunction } from "node:net";
+import type { Socket } from "node:net";
+import * as tls from "node:tls";
+import { Dialer, type Handshake } from "./dialer.js";
 import { type Exchange, type Failure, type Lane, failureOf } from "./exchange.js";
-import { type Resolver, hostOf } from "./resolver.js";
+import type { Resolver } from "./resolver.js";
 import type { Settings } from "./settings.js";
+import { Scope } from "./signals.js";
 
 export const connections = { urgent: 2, short: 16, long: 8 };
+const sharedBodyMax = 16 << 10; // a larger write would delay the other requests of an HTTP/2 connection
 const connectTimeout = 2000;
 const http2Retry = 30_000; // after an address has rejected HTTP/2
-const http2Silence = 2000; // after which a request's timeout is blamed on its connection
-const pingAfter = 1000; // of silence, to tell an idle HTTP/2 connection from a dead one
+const idleMax = 15_000; // firewalls and NAT gateways forget idle connections without telling either end
 const headerBytesMax = 128 << 10; // Location repeats a path, escaped
+
+const streamWindow = 1 << 20; // the largest value, so that an event needs few round trips
+const connectionWindow = 1 << 30; // only the streams' windows limit the server
+
+// The silence after which an HTTP/2 connection is pinged, gets no new requests, and is closed.
+const pingAfter = 1000;
+const suspectAfter = 2000;
+const deadAfter = 4000;
 
 // When the process runs out of descriptors, waits and streams give up shedCount connections, at most
 // once per shedInterval, and do not take them back for shedDuration.
@@ -34,15 +46,19 @@ const tickMax = 300;
 
 export const aborted: Failure = { cause: "aborted", message: "another request to this server failed" };
 
-/** How many descriptors waits and streams may take without starving the other lanes. */
-const spareDescriptors = (() => {
+const descriptorLimit = (() => {
   try {
-    const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))![1]);
-    return limit - Math.max(limit / 8, 56);
+    return Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))![1]);
   } catch {
     return Infinity; // Node has no portable way to read the limit
   }
 })();
+
+/** How many descriptors waits and streams may take without starving the other lanes. */
+const spareDescriptors = Math.min((descriptorLimit * 7) / 8, descriptorLimit - 56);
+
+/** The size of a distant server's short lane, for requests that cannot use HTTP/2. */
+const distantConnections = Math.max(connections.short, Math.min(128, Math.floor(descriptorLimit / 4)));
 
 /** An HTTP/2 connection. */
 interface Shared {
@@ -63,53 +79,74 @@ function countSilence(shared: Shared, ms: number): void {
   });
 }
 
+/** The options that a request passes to its agent. */
+interface Dialing extends http.ClientRequestArgs {
+  /** Aborts when the request no longer needs a connection. */
+  dialing: () => AbortSignal;
+}
+
 class Pool {
   busy = 0;
   readonly queued = new Set<Exchange>();
   readonly agent: http.Agent;
 
   constructor(
-    readonly size: number,
-    secure: boolean,
+    readonly size: () => number,
+    dialer: Dialer,
   ) {
-    this.agent = new (secure ? https : http).Agent({ keepAlive: true, maxFreeSockets: size });
+    // The timeout closes only idle sockets.
+    this.agent = new (dialer.secure ? https : http).Agent({ keepAlive: true, maxFreeSockets: size(), timeout: idleMax });
+    const resuming = this.agent.createConnection.bind(this.agent); // it caches TLS sessions
+    this.agent.createConnection = (options: Dialing, done) => {
+      this.agent.maxFreeSockets = size();
+      const handshake: Handshake = (chosen) => resuming({ ...options, ...chosen } as Dialing) as tls.TLSSocket;
+      dialer.connect(handshake, options.dialing()).then(
+        (socket) => done!(null, socket),
+        (error: Error) => done!(error, undefined as never),
+      );
+      return undefined;
+    };
   }
 }
 
 export class Link {
-  readonly url: string;
+  readonly dialer: Dialer;
   /** Milliseconds since the last response that needed a quorum. */
   quiet = Infinity;
-  readonly #address: { host: string; port: string; lookup: LookupFunction };
-  readonly #secure: boolean;
+  /** Round trips limit the rate, so the short lane overflows. */
+  distant = false;
   readonly #pools: Record<Lane, Pool>;
   readonly #exchanges = new Set<Exchange>();
   readonly #shared = new Set<Shared>();
   #http2Rejected = -Infinity;
   #shedAt = -Infinity;
   #shedTo = 0; // connections that waits and streams kept
+  #dialingHttp2?: Scope;
   #timer?: NodeJS.Timeout;
+  #idleTimer?: NodeJS.Timeout;
   #ticked = 0;
 
-  /** turn selects the URL and its first address. probe is called on every tick with requests open. */
+  /** probe is called on every tick with requests open. */
   constructor(
+    readonly url: string,
     readonly settings: Settings,
     resolver: Resolver,
-    turn: number,
     readonly probe: () => void,
   ) {
-    const { urls } = settings;
-    this.url = urls[turn % urls.length]!;
-    this.#secure = this.url.startsWith("https:");
-    this.#address = { host: hostOf(this.url), port: new URL(this.url).port, lookup: resolver.rotated(Math.floor(turn / urls.length)) };
-    const pool = (lane: Lane) => new Pool(connections[lane], this.#secure);
+    this.dialer = new Dialer(url, resolver);
+    const pool = (lane: Lane) => new Pool(() => (this.distant && lane === "short" ? distantConnections : connections[lane]), this.dialer);
     this.#pools = { urgent: pool("urgent"), short: pool("short"), long: pool("long") };
+  }
+
+  get idle(): boolean {
+    return this.#exchanges.size === 0;
   }
 
   /** Sends exchange once a connection is available. The caller must call finish. */
   start(exchange: Exchange): void {
     this.#exchanges.add(exchange);
     if (!this.#timer) {
+      clearTimeout(this.#idleTimer);
       this.#ticked = performance.now();
       this.#timer = setInterval(() => this.#tick(), tick);
     }
@@ -128,7 +165,7 @@ export class Link {
     if (!exchange.dedicated) return;
     pool.busy--;
     for (const next of pool.queued) {
-      if (pool.busy >= pool.size) break;
+      if (pool.busy >= pool.size()) break;
       pool.queued.delete(next);
       this.#dispatch(next);
     }
@@ -140,13 +177,15 @@ export class Link {
       for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
     }
     for (const shared of this.#shared) {
-      if (shared.silence >= http2Silence) this.#drop(shared, aborted);
+      if (shared.silence >= suspectAfter) this.#drop(shared, aborted);
     }
   }
 
   /** Aborts every exchange. */
   close(): void {
     clearInterval(this.#timer);
+    clearTimeout(this.#idleTimer);
+    this.#dialingHttp2?.abort();
     for (const exchange of this.#exchanges) exchange.fail(aborted);
     for (const { agent } of Object.values(this.#pools)) agent.destroy();
     for (const shared of this.#shared) this.#drop(shared, aborted);
@@ -155,11 +194,17 @@ export class Link {
   #dispatch(exchange: Exchange): void {
     const pool = this.#pools[exchange.message.lane];
     if (exchange.ended) return;
-    if (pool.busy < pool.size) this.#dedicate(pool, exchange);
+    if (pool.busy < connections[exchange.message.lane]) this.#dedicate(pool, exchange);
+    else if (this.#mayShare(exchange)) this.#multiplex(exchange);
+    else if (pool.busy < pool.size()) this.#dedicate(pool, exchange);
     else if (exchange.message.lane !== "long") pool.queued.add(exchange);
-    else if (performance.now() >= this.#http2Rejected + http2Retry) this.#multiplex(exchange);
     else if (pool.busy < this.#longMax()) this.#dedicate(pool, exchange);
     else exchange.fail(crowded);
+  }
+
+  #mayShare({ message: { lane, body } }: Exchange): boolean {
+    if (performance.now() < this.#http2Rejected + http2Retry) return false;
+    return lane === "long" || (lane === "short" && this.distant && (body?.length ?? 0) <= sharedBodyMax);
   }
 
   #longMax(): number {
@@ -183,25 +228,31 @@ export class Link {
     pool.busy++;
     exchange.dedicated = true;
     const { method, target, fields, body } = exchange.message;
-    const options = { method, path: target, headers: fields, agent: pool.agent, maxHeaderSize: headerBytesMax };
-    const request = (this.#secure ? https : http).request({ ...this.#address, ...this.settings.credentials.tls, ...options });
+    let dialing: Scope | undefined;
+    const options: Dialing = {
+      method,
+      path: target,
+      headers: { Host: this.dialer.authority, ...fields },
+      agent: pool.agent,
+      maxHeaderSize: headerBytesMax,
+      dialing: () => (dialing = new Scope()).signal,
+    };
+    const request = (this.dialer.secure ? https : http).request({ ...this.settings.credentials.tls, ...options });
     const fail = (error: Error) => {
       const cause = request.reusedSocket ? "stale" : "broken";
       const failure = failureOf(error, exchange.sent ? cause : "unreachable");
       exchange.fail(failure);
       if (failure.cause === "local") this.#shed();
     };
-    const connected = () => {
-      exchange.sent = true;
-      exchange.silence = 0;
-    };
     exchange.sent = request.reusedSocket;
     exchange.detach = () => {
+      dialing?.abort();
       if (exchange.failure || !request.writableFinished) request.destroy();
     };
     request.on("socket", (socket) => {
-      if (socket.connecting) socket.once(this.#secure ? "secureConnect" : "connect", connected);
-      else if (!socket.destroyed) connected();
+      if (socket.destroyed) return;
+      exchange.sent = true;
+      exchange.silence = 0;
     });
     request.on("error", fail);
     request.on("response", (response) => {
@@ -213,15 +264,15 @@ export class Link {
 
   #multiplex(exchange: Exchange): void {
     const open = [...this.#shared].filter(({ session }) => !session.closed && !session.destroyed);
-    const shared = open.find((s) => s.established && s.exchanges.size < s.streamsMax);
+    const shared = open.find((s) => s.established && s.silence < suspectAfter && s.exchanges.size < s.streamsMax);
     if (!shared) {
       this.#pools.long.queued.add(exchange);
-      if (open.every((s) => s.established)) this.#connectHttp2();
+      if (!this.#dialingHttp2 && open.every((s) => s.established)) void this.#connectHttp2();
       return;
     }
     const { method, target, fields, body } = exchange.message;
     const hasBody = body !== undefined && body.length > 0;
-    const stream = shared.session.request({ ":method": method, ":path": target, ...fields }, { endStream: !hasBody });
+    const stream = shared.session.request({ ":authority": this.dialer.authority, ":method": method, ":path": target, ...fields }, { endStream: !hasBody });
     shared.exchanges.add(exchange);
     exchange.sent = true;
     exchange.detach = () => {
@@ -239,37 +290,58 @@ export class Link {
     if (hasBody) stream.end(body);
   }
 
-  #connectHttp2(): void {
-    const options = { lookup: this.#address.lookup, settings: { enablePush: false }, maxSessionMemory: 1024 };
-    const session = http2.connect(this.url, { ...this.settings.credentials.tls, ...options });
+  async #connectHttp2(): Promise<void> {
+    const dialing = (this.#dialingHttp2 = new Scope());
+    const stop = dialing.abortAfter(deadAfter, () => new Error("no response"));
+    const handshake: Handshake = (chosen) => tls.connect({ ...this.settings.credentials.tls, ...chosen, ALPNProtocols: ["h2"] });
+    try {
+      const socket = await this.dialer.connect(handshake, dialing.signal);
+      if (dialing.signal.aborted) socket.destroy();
+      else this.#startHttp2(socket);
+    } catch (thrown) {
+      const error = thrown as NodeJS.ErrnoException;
+      if (dialing.signal.aborted || ["connect", "getaddrinfo"].includes(error.syscall ?? "")) {
+        for (const exchange of this.#pools.long.queued) exchange.fail(failureOf(error, "unreachable"));
+      } else {
+        this.#http2Rejected = performance.now(); // a proxy's response to an unknown protocol
+      }
+    }
+    stop();
+    this.#dialingHttp2 = undefined;
+    this.#dispatchQueued();
+  }
+
+  #startHttp2(socket: Socket): void {
+    const settings = { enablePush: false, initialWindowSize: streamWindow };
+    const session = http2.connect(this.url, { createConnection: () => socket, settings, maxSessionMemory: 1024 });
     session.unref();
     const shared: Shared = { session, established: false, streamsMax: 0, exchanges: new Set(), silence: 0 };
-    const { queued } = this.#pools.long;
-    const dispatchQueued = () => {
-      for (const exchange of [...queued]) {
-        queued.delete(exchange);
-        this.#dispatch(exchange);
-      }
-    };
-    const ended = (error?: NodeJS.ErrnoException) => {
+    const ended = (error?: Error) => {
       if (!this.#shared.has(shared)) return;
       this.#drop(shared, { cause: "stale", message: error?.message ?? "the connection was closed" });
       if (shared.established) return;
-      if (error && (error instanceof AggregateError || ["connect", "getaddrinfo"].includes(error.syscall ?? ""))) {
-        for (const exchange of queued) exchange.fail(failureOf(error, "unreachable"));
-      } else {
-        this.#http2Rejected = performance.now();
-      }
-      dispatchQueued();
+      this.#http2Rejected = performance.now();
+      this.#dispatchQueued();
     };
     this.#shared.add(shared);
     session.on("error", ended);
     session.on("close", ended);
     session.on("remoteSettings", ({ maxConcurrentStreams }) => {
+      if (session.destroyed) return;
+      if (!shared.established) session.setLocalWindowSize(connectionWindow);
       shared.established = true;
+      shared.silence = 0;
       shared.streamsMax = Math.max(maxConcurrentStreams ?? Infinity, 1);
-      dispatchQueued();
+      this.#dispatchQueued();
     });
+  }
+
+  #dispatchQueued(): void {
+    const { queued } = this.#pools.long;
+    for (const exchange of [...queued]) {
+      queued.delete(exchange);
+      this.#dispatch(exchange);
+    }
   }
 
   #drop(shared: Shared, failure: Failure): void {
@@ -283,10 +355,13 @@ export class Link {
     const passed = Math.min(now - this.#ticked, tickMax);
     this.#ticked = now;
     this.quiet += passed;
-    for (const shared of this.#shared) countSilence(shared, passed);
+    for (const shared of this.#shared) {
+      countSilence(shared, passed);
+      if (shared.silence >= deadAfter) this.#drop(shared, { cause: "stale", message: "the connection does not respond to pings" });
+    }
     for (const exchange of this.#exchanges) {
       if (exchange.buffered > 0) continue; // its reader is behind
-      const queued = !exchange.dedicated && exchange.message.lane !== "long";
+      const queued = !exchange.dedicated && !exchange.sent && exchange.message.lane !== "long";
       if (!queued) exchange.silence += passed;
       if (exchange.silence >= (exchange.sent ? exchange.limit : connectTimeout) || now >= exchange.giveUp) {
         exchange.fail({ cause: queued ? "aborted" : "silent", message: "no response" });
@@ -295,5 +370,7 @@ export class Link {
     if (this.#exchanges.size > 0) return this.probe();
     clearInterval(this.#timer);
     this.#timer = undefined;
+    const closeShared = () => this.#shared.forEach((shared) => this.#drop(shared, aborted));
+    this.#idleTimer = setTimeout(closeShared, idleMax).unref();
   }
 }

@@ -1,6 +1,6 @@
 // Operations for Client.transaction, Hold.commit and Item.ack.
 
-import { type Data, checkOptions, hex, toBytes } from "./values.js";
+import { type Data, checkOptions, delayText, hex, toBytes } from "./values.js";
 
 /** One operation, as returned by this module's functions. */
 export interface Op {
@@ -81,7 +81,15 @@ export function incr(path: string, by = 1): Op {
   return { body: { incr: { path, by } } };
 }
 
-/** Adds an item to a queue. Priorities range from 0 (taken first) to 999; the default is 500. */
-export function enqueue(queue: string, data: Data, options: { priority?: number } = {}): Op {
-  return { body: { enqueue: { queue, base64: base64(data), priority: checkOptions(options, "priority").priority } } };
+export interface EnqueueOptions {
+  /** From 0 (taken first) to 999; the default is 500. */
+  priority?: number;
+  /** Nobody can take the item for this long. */
+  delayMs?: number;
+}
+
+/** Adds an item to a queue. */
+export function enqueue(queue: string, data: Data, options: EnqueueOptions = {}): Op {
+  const { priority, delayMs = 0 } = checkOptions(options, "priority delayMs");
+  return { body: { enqueue: { queue, base64: base64(data), priority, delay: delayText(delayMs) } } };
 }

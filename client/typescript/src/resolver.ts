@@ -1,8 +1,7 @@
 // Host name lookups that survive a silent name server.
 
 import { lookup } from "node:dns/promises";
-import type { LookupAddress } from "node:dns";
-import { type LookupFunction, isIP } from "node:net";
+import { isIP } from "node:net";
 import { atMost } from "./signals.js";
 
 const refreshWait = 100; // for a lookup, before the previous addresses are used
@@ -11,9 +10,17 @@ export function hostOf(url: string): string {
   return new URL(url).hostname.replace(/^\[|\]$/g, "");
 }
 
+/** Interleaves IPv6 and IPv4, starting with the first address (RFC 8305, section 4). */
+function alternateFamilies(addresses: string[]): string[] {
+  const preferred = addresses.filter((address) => isIP(address) === isIP(addresses[0]!));
+  const others = addresses.filter((address) => !preferred.includes(address));
+  return addresses.flatMap((_, i) => [preferred[i], others[i]]).filter((address) => address !== undefined);
+}
+
 /** Remembers each host's addresses, and runs at most one lookup per host at a time. */
 export class Resolver {
-  readonly #known = new Map<string, LookupAddress[]>();
+  readonly #known = new Map<string, string[]>(); // in the system's order
+  readonly #demoted = new Map<string, string[]>(); // the latest failure is last
   readonly #lookups = new Map<string, Promise<unknown>>();
 
   /** Looks up unknown hosts in the background, so that a failover does not need the name server. */
@@ -23,24 +30,21 @@ export class Resolver {
     }
   }
 
-  /** Returns a lookup function for a socket, which lists a host's addresses from the one at rotation. */
-  rotated(rotation: number): LookupFunction {
-    return (host, { all }, callback) => {
-      const deliver = (addresses: LookupAddress[]) => {
-        const first = rotation % addresses.length;
-        if (all) callback(null, [...addresses.slice(first), ...addresses.slice(0, first)]);
-        else callback(null, addresses[first]!.address, addresses[first]!.family);
-      };
-      this.#resolve(host).then(deliver, (error: Error) => callback(error, []));
-    };
-  }
-
-  async #resolve(host: string): Promise<LookupAddress[]> {
+  /** Returns the addresses in the order in which to try them. */
+  async resolve(host: string): Promise<string[]> {
+    if (isIP(host)) return [host];
     const failure = this.#lookUp(host);
     await (this.#known.has(host) ? atMost(refreshWait, failure) : failure);
-    const addresses = this.#known.get(host);
-    if (!addresses) throw await failure;
-    return addresses;
+    const known = this.#known.get(host);
+    if (!known) throw await failure;
+    const demoted = (this.#demoted.get(host) ?? []).filter((address) => known.includes(address));
+    this.#demoted.set(host, demoted);
+    return [...alternateFamilies(known.filter((address) => !demoted.includes(address))), ...demoted];
+  }
+
+  /** Lists address last from now on. */
+  demote(host: string, address: string): void {
+    this.#demoted.set(host, [...(this.#demoted.get(host) ?? []).filter((other) => other !== address), address]);
   }
 
   /** Resolves with the error, if there is one. */
@@ -48,7 +52,7 @@ export class Resolver {
     let pending = this.#lookups.get(host);
     if (!pending) {
       pending = lookup(host, { all: true })
-        .then((found) => void this.#known.set(host, found.sort((a, b) => a.address.localeCompare(b.address))))
+        .then((found) => void this.#known.set(host, [...new Set(found.map(({ address }) => address))]))
         .catch((error: unknown) => error)
         .finally(() => this.#lookups.delete(host));
       this.#lookups.set(host, pending);

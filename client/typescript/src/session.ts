@@ -230,9 +230,8 @@ export class Sessions {
   }
 
   async #open(): Promise<Session> {
-    const { ttlMs, name = `${basename(process.argv[1] ?? "node")} on ${hostname()}` } = this.transport.settings;
-    const { read } = new TextEncoder().encodeInto(name, new Uint8Array(nameBytesMax));
-    const query = { ttl: `${Math.round(ttlMs)}ms`, renew: "requests", name: name.slice(0, read) };
+    const { ttlMs, name = defaultName() } = this.transport.settings;
+    const query = { ttl: `${Math.round(ttlMs)}ms`, renew: "requests", name: cut(name, nameBytesMax) };
     const { body, sent } = await this.transport.call({ method: "POST", path: "/v1/sessions", query, lane: "urgent" });
     this.#current = new Session(this.transport, body.session, body.ttl_ms, sent);
     if (this.#closing) this.#current.end("the client was closed");
@@ -257,3 +256,12 @@ export function isExpiry(error: unknown): boolean {
 }
 
 function ignore(): void {}
+
+function defaultName(): string {
+  const pid = `/${process.pid}`;
+  return cut(`${basename(process.argv[1] ?? "node")} on ${hostname()}`, nameBytesMax - pid.length) + pid;
+}
+
+function cut(text: string, bytes: number): string {
+  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytes)).read);
+}

@@ -7,14 +7,15 @@ import { randomInt, randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { StringDecoder } from "node:string_decoder";
 import { isDeepStrictEqual } from "node:util";
+import { Concurrency } from "./concurrency.js";
 import { AuthFailedError, BadRequestError, ClosedError, CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
 import { Exchange, type Failure, type Lane } from "./exchange.js";
-import { Link, aborted, connections } from "./link.js";
+import { Link, aborted } from "./link.js";
 import { afterFailure, afterResponse } from "./outcomes.js";
 import { errorOf, parseProblem } from "./problem.js";
 import { Resolver } from "./resolver.js";
 import type { Credentials, Settings } from "./settings.js";
-import { Instant, Pacer, Scope, Slots, onAbort, sleep } from "./signals.js";
+import { Instant, Pacer, Scope, type Slots, onAbort, sleep } from "./signals.js";
 import { States } from "./state.js";
 import type { Json } from "./values.js";
 
@@ -22,8 +23,6 @@ const attemptTimeout = 3000; // doubles with each timeout, for large values on s
 const probeInterval = 2000; // detects a silent server while only streams and waits are open
 const responsive = 1000; // a server that has responded this recently is slow rather than silent
 const streamSilence = 20_000; // a server sends at least a comment every 15 s
-const concurrentStarts = 8; // of watches, which would otherwise queue ahead of other calls
-const concurrentReplays = 4; // of waiters, for the same reason
 const startRetryRate = 200; // per second; many watches that are rejected pause for longer
 const warningInterval = 30_000; // while persistent requests keep failing
 
@@ -109,15 +108,14 @@ export class Transport {
   readonly #closing = new Scope();
   readonly #resolver = new Resolver();
   readonly #keys: [key: string, sequence: number][] = []; // idle idempotency keys
-  readonly #slots = new Slots(connections.short);
-  readonly #starts = new Slots(concurrentStarts);
-  readonly #replays = new Slots(concurrentReplays);
+  readonly #concurrency = new Concurrency();
   #turn = randomInt(1 << 16); // grows with each failover
   #link?: Link;
   #pausedStarts = 0;
   #reached = false; // a server has responded
   #probed = 0; // when a server last responded, or a probe began
   #probing = false;
+  #recovering = false;
   #warned = -Infinity;
 
   constructor(readonly settings: Settings) {
@@ -149,7 +147,7 @@ export class Transport {
   /** Like call, but applies the request exactly once. The slots also bound the keys that the cluster stores. */
   write(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
-    return this.#slots.run(request.signal, () => {
+    return this.#concurrency.requests.run(request.signal, () => {
       const done = this.number(request);
       return this.#open(call).finally(done);
     });
@@ -159,7 +157,7 @@ export class Transport {
   call(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
     if (request.method !== "GET" || startsWatch(request)) return this.#open(call);
-    return this.#slots.run(request.signal, () => this.#open(call));
+    return this.#concurrency.requests.run(request.signal, () => this.#open(call));
   }
 
   /** Yields the ID and data, either of which may be absent, of each event until the stream breaks. */
@@ -222,10 +220,10 @@ export class Transport {
     }
   }
 
-  #attemptSlots({ request, failures }: Call): Slots | undefined {
-    if (startsWatch(request)) return this.#starts;
+  #attemptSlots({ request, stream, failures }: Call): Slots | undefined {
+    if (startsWatch(request)) return stream ? this.#concurrency.streams : this.#concurrency.snapshots;
     const isWaiter = request.method === "POST" && Boolean(request.waitMs);
-    return request.replaysWait || (isWaiter && failures > 0) ? this.#replays : undefined; // a replay uses the short lane
+    return request.replaysWait || (isWaiter && failures > 0) ? this.#concurrency.replays : undefined; // a replay uses the short lane
   }
 
   async #attempt(call: Call): Promise<Attempt> {
@@ -246,12 +244,14 @@ export class Transport {
     const attempt = { link: this.#currentLink(), exchange, credentials, sent: new Instant() };
     const forget = onAbort(request.signal, () => exchange.fail(aborted));
     try {
+      attempt.link.distant = this.#concurrency.distant;
       attempt.link.start(exchange);
       await exchange.response();
     } finally {
       forget();
       if (!exchange.streaming) attempt.link.finish(exchange);
     }
+    if (!exchange.failure && lane === "short") this.#concurrency.noteResponse(attempt.link.url, attempt.sent.elapsed());
     return attempt;
   }
 
@@ -287,7 +287,8 @@ export class Transport {
     if (uncertain) call.request.onUncertain?.();
     if (exchange.status === 429 && call.request.hasFallback) throw final(call, error);
     if (action === "fail" || (action === "reload" && !this.#reload(credentials))) {
-      if (problem.code === "NoNode") this.#afterSuccess(link, call.request);
+      const judged = problem.code && [404, 409, 412].includes(exchange.status); // by the cluster
+      if (judged) this.#afterSuccess(link, call.request);
       throw final(call, error);
     }
     this.lastFailure = `${link.url}: ${error.message}`;
@@ -328,8 +329,9 @@ export class Transport {
 
   #currentLink(): Link {
     if (!this.#link) {
-      this.#resolver.prepare(this.settings.urls);
-      this.#link = new Link(this.settings, this.#resolver, this.#turn, () => void this.#probeIfDue());
+      const { urls } = this.settings;
+      this.#resolver.prepare(urls);
+      this.#link = new Link(urls[this.#turn % urls.length]!, this.settings, this.#resolver, () => void this.#probeIfDue());
     }
     return this.#link;
   }
@@ -341,6 +343,20 @@ export class Transport {
     const request: Request = { method: "GET", path: "/v1/whoami", lane: "urgent", attemptMs: probeInterval };
     await this.#open(this.#newCall(request, false)).catch(() => {}); // the waiting requests report their own errors
     this.#probing = false;
+  }
+
+  /** Ends the suspended state once a server has a quorum, even if the program makes no request. */
+  async #recover(): Promise<void> {
+    for (;;) {
+      await new Promise((resolve) => setTimeout(resolve, probeInterval).unref());
+      if (this.states.current !== "suspended") return;
+      const request: Request = { method: "GET", path: "/v1/nodes/" };
+      const { link, exchange } = await this.#attempt(this.#newCall(request, false));
+      // The root may be unreadable.
+      if (!exchange.failure && [200, 403, 404].includes(exchange.status)) this.#afterSuccess(link, request);
+      else if (exchange.status >= 500) this.#failOver(link, false);
+      else if (exchange.failure && link.idle) this.#failOver(link, true); // otherwise the other requests judge the server
+    }
   }
 
   /** Rereads the credentials' files, and reports whether they differ from those that were used. */
@@ -356,6 +372,12 @@ export class Transport {
   #failOver(link: Link, silent: boolean): void {
     if (link !== this.#link) return;
     this.states.enter("suspended");
+    if (this.states.current === "suspended" && !this.#recovering) {
+      this.#recovering = true;
+      const ended = () => (this.#recovering = false);
+      this.#recover().then(ended, ended); // it throws when the client is closed
+    }
+    link.dialer.avoidAddress();
     // Behind a load balancer, other requests may be fine.
     if (!silent && this.settings.urls.length === 1) return link.reconnect();
     this.#turn++;

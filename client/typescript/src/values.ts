@@ -63,6 +63,19 @@ export interface Leader extends Payload {
   readonly term: bigint;
 }
 
+/** A holder of a lock, semaphore or leadership, or a waiter for one. Its data is a label or a candidate's value. */
+export interface Claim extends Payload {
+  readonly node: string;
+  readonly holds: boolean;
+  readonly shared: boolean;
+  readonly fence: bigint;
+  /** When it joined the queue, in Unix milliseconds. */
+  readonly sinceMs: number;
+  readonly session?: string;
+  /** The session's name, if the caller may see it. */
+  readonly name: string;
+}
+
 export interface Instance {
   readonly id: string;
   readonly address: string;
@@ -142,6 +155,21 @@ export function fenceOf(hold: string): bigint {
 
 export function leaderOf(body: Json): Leader | undefined {
   return body.hold === undefined ? undefined : { term: fenceOf(body.hold), ...payloadOf(body) };
+}
+
+/** Parses an explanation, with each fence as a string, because JSON numbers lose precision. */
+export function parseClaims(text: string): Claim[] {
+  const [{ claims }] = JSON.parse(text.replace(/(?<=[{,])"fence":(\d+)/g, '"fence":"$1"')).explanations;
+  return claims.map(({ path, holds, shared = false, fence, since_ms, session, data, encoding }: Json): Claim => {
+    const payload = payloadOf(encoding ? { base64: data } : { text: data });
+    return { node: path, holds, shared, fence: BigInt(fence), sinceMs: since_ms, session: session?.id, name: session?.name ?? "", ...payload };
+  });
+}
+
+/** Formats a queue item's delay, rounding up. Undefined stands for no delay, which older servers accept. */
+export function delayText(ms: number): string | undefined {
+  if (!Number.isFinite(ms) || ms < 0) throw new RangeError(`the delay must be a finite number of milliseconds and not negative, not ${ms}`);
+  return ms > 0 ? `${Math.ceil(ms)}ms` : undefined;
 }
 
 export function instancesOf(body: Json): Instance[] {

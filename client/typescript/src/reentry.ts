@@ -1,0 +1,62 @@
+// Reentrant locks.
+//
+// Everything that a callback starts inherits its asynchronous context, including work that runs
+// concurrently, such as the requests of a server. So the calls that reenter from one callback take turns.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { WaitTimeoutError } from "./errors.js";
+import type { Hold } from "./hold.js";
+import { Scope, Slots } from "./signals.js";
+
+/** One callback of a reentrant lock. */
+interface Level {
+  readonly hold: Hold;
+  readonly parent?: Level;
+  readonly turn: Slots;
+  ended: boolean;
+}
+
+type Work<T> = (hold: Hold) => T | Promise<T>;
+type Wait = { timeoutMs?: number; signal?: AbortSignal };
+
+export class Reentry {
+  readonly #levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
+
+  /** Runs work under the enclosing callback's hold of the lock key, or else under a new one. */
+  async run<T>(key: string, acquire: () => Promise<Hold>, work: Work<T>, wait: Wait): Promise<T> {
+    for (let level = this.#levels.getStore()?.get(key); level; level = level.parent) {
+      const done = await this.#takeTurn(key, level, work, wait);
+      if (done) return done.result;
+    }
+    const hold = await acquire();
+    return hold.run(() => this.#enter(key, hold, undefined, work));
+  }
+
+  /** Returns nothing if the callback of level ends before work can start. */
+  async #takeTurn<T>(key: string, level: Level, work: Work<T>, { timeoutMs = Infinity, signal }: Wait): Promise<{ result: T } | undefined> {
+    const over = () => level.ended || level.hold.released;
+    if (over()) return undefined;
+    const waiting = new Scope(signal);
+    const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
+    try {
+      return await level.turn.run(waiting.signal, async () => {
+        if (over()) return undefined;
+        return { result: await level.hold.reenter((hold) => this.#enter(key, hold, level, work)) };
+      });
+    } finally {
+      stop();
+      waiting.detach();
+    }
+  }
+
+  async #enter<T>(key: string, hold: Hold, parent: Level | undefined, work: Work<T>): Promise<T> {
+    const level = { hold, parent, turn: new Slots(1), ended: false };
+    try {
+      return await this.#levels.run(new Map(this.#levels.getStore()).set(key, level), work, hold);
+    } finally {
+      level.ended = true;
+      // A call that was not awaited keeps this turn. The outermost level ends the hold instead.
+      if (parent) await level.turn.run(undefined, async () => {});
+    }
+  }
+}

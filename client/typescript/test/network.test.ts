@@ -1,0 +1,163 @@
+// What an HTTP library does unasked: names, address races, TLS names and dead connections.
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import dns from "node:dns/promises";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { connect as dial, isIP } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { Client, type Options, type State } from "coxswain";
+import { Resolver } from "../dist/resolver.js";
+import { startCluster } from "./cluster.js";
+import { relay } from "./relay.js";
+
+const [server] = [...(await startCluster(1)).keys()] as [string];
+const connect = (servers: string, options: Options = {}) => new Client({ servers, warn() {}, ...options });
+const deliver = () => true;
+const preface = "PRI * HTTP/2.0";
+
+function resolveTo(t: TestContext, ...addresses: string[]): void {
+  t.mock.method(dns, "lookup", async () => addresses.map((address) => ({ address, family: isIP(address) })));
+}
+
+/** Ignores connections as a filter does, with a listener that never accepts and whose queue is full. */
+async function silent(t: TestContext, host: string, port: number): Promise<void> {
+  const block = "fs.writeSync(1, 'ready'); Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000)";
+  const listener = spawn(process.execPath, ["-e", `net.createServer().listen(${JSON.stringify({ host, port, backlog: 1 })}, () => { ${block} })`]);
+  await once(listener.stdout, "data");
+  const fillers = [dial(port, host), dial(port, host)];
+  t.after(() => {
+    for (const filler of fillers) filler.destroy();
+    listener.kill("SIGKILL");
+  });
+  await Promise.all(fillers.map((filler) => once(filler, "connect")));
+}
+
+/** Keeps count streams open during work. Afterwards a lock and every watch must work. */
+async function watching(client: Client, path: string, count: number, work: () => unknown = () => {}): Promise<void> {
+  await client.put(path, "first");
+  const watches = Array.from({ length: count }, () => client.watch(path));
+  await Promise.all(watches.map((watch) => watch.next()));
+  await client.put(path, "open");
+  await Promise.all(watches.map((watch) => watch.next()));
+  await work();
+  await client.lock(path + "-lock", () => client.put(path, "last"));
+  for (const watch of watches) assert.equal((await watch.nextWithin(15_000)).nodes[0]?.text, "last");
+}
+
+test("addresses keep the system's order", async (t) => {
+  resolveTo(t, "127.0.0.9", "127.0.0.1", "127.0.0.9", "::1");
+  const resolver = new Resolver();
+  assert.deepEqual(await resolver.resolve("localhost"), ["127.0.0.9", "::1", "127.0.0.1"]);
+  resolver.demote("localhost", "127.0.0.9");
+  assert.deepEqual(await resolver.resolve("localhost"), ["127.0.0.1", "::1", "127.0.0.9"]);
+});
+
+// Only the first eight watches use HTTP/1.1.
+for (const watches of [2, 12]) {
+  test(`an IPv6 address serves ${watches} watches`, async () => {
+    using link = await relay(server, deliver, { host: "::1" });
+    await using client = connect(link.address);
+    await watching(client, "/ipv6", watches);
+  });
+
+  for (const [dead, alive] of [["::1", "127.0.0.1"], ["127.0.0.1", "::1"]] as const) {
+    test(`a silent ${dead} is no failure for ${watches} watches`, async (t) => {
+      using link = await relay(server, deliver, { host: alive });
+      await silent(t, dead, link.port);
+      resolveTo(t, dead, alive);
+      await using client = connect(`localhost:${link.port}`);
+      const states: State[] = [];
+      client.addListener((state) => states.push(state));
+      await watching(client, "/silent", watches);
+      assert.deepEqual(states, ["connected"]);
+    });
+  }
+
+  test(`an absolute name serves ${watches} watches over TLS`, async (t) => {
+    const dir = mkdtempSync(join(tmpdir(), "coxswain-"));
+    t.after(() => rmSync(dir, { recursive: true }));
+    const ca = join(dir, "server.pem");
+    const flags = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -addext subjectAltName=DNS:localhost";
+    execFileSync("openssl", ["req", ...flags.split(" "), "-keyout", ca, "-out", ca], { stdio: "ignore" });
+    const names = new Set<string>();
+    const SNICallback = (name: string, done: (error: null) => void) => {
+      names.add(name);
+      done(null);
+    };
+    const pem = readFileSync(ca);
+    using link = await relay(server, deliver, { tls: { key: pem, cert: pem, ALPNProtocols: ["h2", "http/1.1"], SNICallback } });
+    using plain = await relay(server, deliver, { host: "::1", port: link.port }); // fails the handshake
+    resolveTo(t, "::1", "127.0.0.1");
+    await using client = connect(`localhost.:${link.port}`, { ca });
+    await watching(client, "/dot", watches);
+    assert.deepEqual([...names], ["localhost"]);
+    assert.ok(plain.connections > 0 && link.connections < 28);
+  });
+}
+
+test("a failing server yields to another address of its name", async (t) => {
+  using bad = await relay(server, () => false);
+  using good = await relay(server, deliver, { host: "::1", port: bad.port });
+  resolveTo(t, "127.0.0.1", "::1");
+  await using client = connect(`localhost:${good.port}`, { timeoutMs: 10_000 });
+  await client.get("/");
+});
+
+test("a dead HTTP/2 connection is replaced", async () => {
+  const shared: unknown[] = [];
+  let dead = false;
+  using link = await relay(server, (data, source) => {
+    if (data.includes(preface)) shared.push(source);
+    return dead && source === shared[0] ? new Promise(() => {}) : true;
+  });
+  await using client = connect(link.address);
+  await watching(client, "/dead", 12, () => {
+    dead = true;
+    return client.lock("dead", () => {}, { timeoutMs: 10_000 });
+  });
+  assert.equal(shared.length, 2);
+});
+
+test("a suspension ends without a request", async () => {
+  let down = false;
+  using link = await relay(server, () => !down);
+  await using client = connect(link.address);
+  await client.get("/");
+  const read = new AbortController();
+  client.addListener(() => read.abort());
+  down = true;
+  await assert.rejects(client.get("/", read));
+  assert.equal(client.state, "suspended");
+  down = false;
+  await new Promise((resolve) => client.addListener(resolve));
+  assert.equal(client.state, "connected");
+});
+
+for (const http2 of [true, false]) {
+  test(`a burst to a distant server exceeds the lane ${http2 ? "with" : "without"} HTTP/2`, async () => {
+    let stalled = 0;
+    let overflow = () => {};
+    const overflowed = new Promise<void>((resolve) => (overflow = resolve));
+    using link = await relay(server, async (data) => {
+      if (data.includes("PUT /v1/nodes/stalled")) {
+        if (++stalled > 64) overflow();
+        await overflowed;
+      } else if (data.includes("HTTP/1.1 200")) {
+        await setTimeout(20);
+      }
+      return http2 || !data.includes(preface);
+    });
+    await using client = connect(link.address);
+    await Promise.all(Array.from({ length: 16 }, () => client.get("/")));
+    const writes = Array.from({ length: 100 }, (_, i) => client.put(`/stalled-${i}`, ""));
+    await Promise.all(writes.slice(16)); // while the lane's own connections are stalled
+    assert.equal(stalled, http2 ? 16 : 100);
+    overflow();
+    await Promise.all(writes);
+  });
+}
