@@ -70,6 +70,8 @@ suite.imports = ./cmd/coxswain -run TestMoveOfAServiceInUse -timeout 60m -args -
 suite.locks = ./recipes -run 'TestLockCheck$$' -timeout 60m -args -locks.cycles $(LOCKS) -locks.waits 1000
 ## run JOBS=10000 jobs on Python, Node and Go workers through kills and freezes
 suite.pool = -tags interop ./internal/test/clients -run TestInteropPool -timeout 60m -args -pool.jobs $(JOBS)
+## run the Python and TypeScript clients FOR=10m under mixed faults, on dual-stack names at 80 ms RTT (root)
+suite.clients = -tags interop ./internal/test/clients -run TestMixedChaos -timeout 0 -args -mixed.for $(FOR) -mixed.seed $(SEED)
 ## check ELECTIONS=200 leader changes of the election recipe under faults
 suite.elections = ./recipes -run 'TestElections$$' -timeout 30m -args -elections $(ELECTIONS)
 ## measure a mirror's lag at 80 ms RTT and 5,000 writes per second for SECONDS=60
@@ -120,8 +122,8 @@ soak: ## run chaos for HOURS=1
 
 .PHONY: test-tooz test-clients-long test-clients-load
 TOOZ = 'tooz[etcd3gw,ipc,memcached,redis]==9.2.0' testtools==2.9.2 fixtures==4.3.2
-bin/_tooz/installed:
-	python3 -m venv $(@D) && $(@D)/bin/pip install --quiet $(TOOZ) && touch $@
+bin/_tooz/installed: client/python/pyproject.toml
+	python3 -m venv $(@D) && $(@D)/bin/pip install --quiet $(TOOZ) $(PYTHON_DEPENDENCIES) && touch $@
 
 test-tooz: binaries bin/_tooz/installed ## run tooz's lock tests on the Python client
 	PYTHONPATH=client/python COXSWAIN_BINARY=bin/coxswain bin/_tooz/bin/python internal/test/clients/testdata/tooz_locks.py
