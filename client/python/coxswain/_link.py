@@ -26,7 +26,7 @@ from ._settings import Settings
 
 CONNECTIONS = {Lane.URGENT: 2, Lane.SHORT: 16, Lane.LONG: 8}
 DISTANT_CONNECTIONS = 128  # of the short lane, if its requests cannot use HTTP/2
-SHARED_BODY_MAX = 16 << 10  # a larger write would delay the other requests of an HTTP/2 connection
+SHARED_BYTES_MAX = 16 << 10  # a larger request would delay the others on an HTTP/2 connection
 CONNECT_TIMEOUT = 2.0
 HTTP2_RETRY = 30.0  # after an address has rejected HTTP/2
 IDLE_MAX = 15.0  # firewalls and NAT gateways forget idle connections without telling either end
@@ -168,7 +168,7 @@ class Link:
         if time.monotonic() < self._http2_rejected + HTTP2_RETRY:
             return False
         if exchange.lane is Lane.SHORT:
-            return self.distant and len(exchange.body or b"") <= SHARED_BODY_MAX
+            return self.distant and len(exchange.target) + len(exchange.body or b"") <= SHARED_BYTES_MAX
         return exchange.lane is Lane.LONG
 
     def _size(self, lane: Lane) -> float:

@@ -18,7 +18,7 @@ import type { Settings } from "./settings.js";
 import { Scope } from "./signals.js";
 
 export const connections = { urgent: 2, short: 16, long: 8 };
-const sharedBodyMax = 16 << 10; // a larger write would delay the other requests of an HTTP/2 connection
+const sharedBytesMax = 16 << 10; // a larger request would delay the others on an HTTP/2 connection
 const connectTimeout = 2000;
 const http2Retry = 30_000; // after an address has rejected HTTP/2
 const idleMax = 15_000; // firewalls and NAT gateways forget idle connections without telling either end
@@ -202,9 +202,9 @@ export class Link {
     else exchange.fail(crowded);
   }
 
-  #mayShare({ message: { lane, body } }: Exchange): boolean {
+  #mayShare({ message: { lane, target, body } }: Exchange): boolean {
     if (performance.now() < this.#http2Rejected + http2Retry) return false;
-    return lane === "long" || (lane === "short" && this.distant && (body?.length ?? 0) <= sharedBodyMax);
+    return lane === "long" || (lane === "short" && this.distant && target.length + (body?.length ?? 0) <= sharedBytesMax);
   }
 
   #longMax(): number {
@@ -312,8 +312,9 @@ export class Link {
   }
 
   #startHttp2(socket: Socket): void {
-    const settings = { enablePush: false, initialWindowSize: streamWindow };
-    const session = http2.connect(this.url, { createConnection: () => socket, settings, maxSessionMemory: 1024 });
+    const settings = { enablePush: false, initialWindowSize: streamWindow, maxHeaderListSize: headerBytesMax };
+    const limits = { maxSessionMemory: 1024, maxSendHeaderBlockLength: headerBytesMax };
+    const session = http2.connect(this.url, { createConnection: () => socket, settings, ...limits });
     session.unref();
     const shared: Shared = { session, established: false, streamsMax: 0, exchanges: new Set(), silence: 0 };
     const ended = (error?: Error) => {
