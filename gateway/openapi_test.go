@@ -69,7 +69,7 @@ func FuzzTransaction(f *testing.F) {
 			return
 		}
 		for _, o := range slices.Concat(transaction.If, transaction.Then, transaction.Else) {
-			if _, err := o.op(new(request)); err == nil && o.Set != nil && o.Set.Text != nil &&
+			if _, err := o.ops(&request{Request: new(http.Request)}, ""); err == nil && o.Set != nil && o.Set.Text != nil &&
 				strings.ContainsRune(*o.Set.Text, '\ufffd') && !strings.Contains(string(body), "\ufffd") && !strings.Contains(strings.ToLower(string(body)), `\ufffd`) {
 				t.Errorf("%q has become %q", body, *o.Set.Text)
 			}
