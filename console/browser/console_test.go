@@ -278,7 +278,7 @@ func TestAccessibility(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.do(chromedp.Reload())
-	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/sessions", "#/sessions/" + id, "#/services", "#/config", "#/config/checked", "#/nodes/none"} {
+	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/queues", "#/sessions", "#/sessions/" + id, "#/services", "#/config", "#/config/checked", "#/nodes/none"} {
 		p.visit(address)
 		p.until(`document.querySelector("h1") && !document.body.innerText.includes("Reading…")`)
 		found, err := chromedp.Run(p.ctx, chromedp.Evaluate[[]string](`if (!window.axe) { `+string(axe)+` }
