@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Callable
 from contextlib import suppress
 
-from ._exchange import ABORTED, LOCAL_ERRORS, Exchange, Failure, failure_of
+from ._exchange import ABORTED, IDLE_MAX, LOCAL_ERRORS, Exchange, Failure, failure_of
 from ._http1 import Http1
 
 CONNECTIONS = 16
@@ -90,6 +90,7 @@ class Direct:
             exchange.fail(failure_of(e, "stale"))
         finally:
             if connection and exchange.complete and connection.http.usable:
+                connection.http.idle_since = time.monotonic()
                 self._idle.append(connection)
             elif connection:
                 connection.abort()
@@ -113,7 +114,7 @@ class Direct:
                 connection = self._idle.pop()
             except IndexError:
                 return _Socket(self._connect(), self._authority)
-            if not connection.closed_by_peer():
+            if time.monotonic() < connection.http.idle_since + IDLE_MAX and not connection.closed_by_peer():
                 return connection
             connection.abort()
 

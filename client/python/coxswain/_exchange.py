@@ -13,6 +13,7 @@ from ._runtime import Pacer, settle
 
 BUFFER_BYTES = 64 << 10  # of a stream that its reader has not taken yet
 HEADER_BYTES_MAX = 128 << 10  # Location repeats a path, escaped
+IDLE_MAX = 15.0  # firewalls and NAT gateways forget idle connections without telling either end
 CERTIFICATE_ALERT = re.compile(r"ALERT_(\w*CERTIFICATE|UNKNOWN_CA)")  # the server rejected the client's
 LOCAL_ERRORS = {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM}
 

@@ -18,18 +18,20 @@ from typing import Any
 
 from ._dialer import Dialer
 from ._direct import Direct
-from ._exchange import ABORTED, Exchange, Failure, Lane, failure_of
+from ._exchange import ABORTED, IDLE_MAX, Exchange, Failure, Lane, failure_of
 from ._http1 import Http1
 from ._http2 import DEAD_AFTER, SUSPECT_AFTER, Http2
 from ._resolver import Resolver
 from ._settings import Settings
+
+if sys.platform != "win32":
+    import resource
 
 CONNECTIONS = {Lane.URGENT: 2, Lane.SHORT: 16, Lane.LONG: 8}
 DISTANT_CONNECTIONS = 128  # of the short lane, if its requests cannot use HTTP/2
 SHARED_BYTES_MAX = 16 << 10  # a larger request would delay the others on an HTTP/2 connection
 CONNECT_TIMEOUT = 2.0
 HTTP2_RETRY = 30.0  # after an address has rejected HTTP/2
-IDLE_MAX = 15.0  # firewalls and NAT gateways forget idle connections without telling either end
 
 # When the process runs out of descriptors, waits and streams give up SHED_COUNT connections, at most
 # once per SHED_INTERVAL, and do not take them back for SHED_DURATION.
@@ -47,8 +49,6 @@ TICK_MAX = 0.3
 def _descriptor_limit() -> float:
     if sys.platform == "win32":
         return math.inf
-    import resource
-
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     return math.inf if limit < 0 else limit
 
@@ -75,6 +75,7 @@ class Link:
         self._busy = dict.fromkeys(Lane, 0)
         self._idle: dict[Lane, deque[Http1]] = {lane: deque() for lane in Lane}  # oldest first
         self._queued: dict[Lane, deque[Exchange]] = {lane: deque() for lane in Lane}
+        self._awaiting_http2: list[Exchange] = []
         self._connecting: dict[Exchange | None, asyncio.Task[None]] = {}  # None is for HTTP/2
         self._shared: list[Http2] = []
         self._http2_rejected = -math.inf
@@ -209,7 +210,7 @@ class Link:
             if shared.usable:
                 shared.send(exchange)
                 return
-        self._queued[Lane.LONG].append(exchange)
+        self._awaiting_http2.append(exchange)
         if None not in self._connecting:
             self._spawn(None, self._connect_http2())
 
@@ -217,7 +218,7 @@ class Link:
         def done(_: object) -> None:
             del self._connecting[key]
             if key is None:
-                queued, self._queued[Lane.LONG] = self._queued[Lane.LONG], deque()
+                queued, self._awaiting_http2 = self._awaiting_http2, []
                 for exchange in queued:
                     self._dispatch(exchange)
 
@@ -252,7 +253,7 @@ class Link:
             self._http2_rejected = time.monotonic()
             return
         except (OSError, RuntimeError) as e:
-            for exchange in self._queued[Lane.LONG]:
+            for exchange in self._awaiting_http2:
                 exchange.fail(failure_of(e, "unreachable"))
             return
         self._shared = [other for other in self._shared if not other.closed] + [shared]

@@ -132,9 +132,7 @@ async def test_absolute_name_over_tls(
     pem, names = tmp_path / "server.pem", set()
     flags = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost"
     command = ["openssl", "req", *flags.split(), "-addext", "subjectAltName=DNS:localhost"]
-    await asyncio.to_thread(
-        subprocess.run, [*command, "-keyout", pem, "-out", pem], check=True, capture_output=True
-    )
+    subprocess.run([*command, "-keyout", pem, "-out", pem], check=True, capture_output=True)  # noqa: ASYNC221
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(pem)
     tls.set_alpn_protocols(["h2", "http/1.1"])
@@ -173,6 +171,8 @@ async def test_dead_http2_connection_is_replaced(cluster: Cluster) -> None:
 @few_and_many
 @in_loop
 async def test_suspension_ends_without_a_request(cluster: Cluster, watches: int) -> None:
+    down = False
+
     async def gate(data: bytes) -> bool:
         return not (down and data.startswith(b"GET /v1/nodes/"))
 
@@ -183,7 +183,6 @@ async def test_suspension_ends_without_a_request(cluster: Cluster, watches: int)
         read.cancel()
 
     states: asyncio.Queue[str] = asyncio.Queue()
-    down = False
     async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:  # noqa: SIM117
         async with watching(client, "/suspended", watches):
             down, read = True, asyncio.create_task(client.get("/"))
@@ -194,6 +193,8 @@ async def test_suspension_ends_without_a_request(cluster: Cluster, watches: int)
 @pytest.mark.parametrize("http2", [True, False])
 @in_loop
 async def test_burst_to_a_distant_server_exceeds_the_lane(cluster: Cluster, http2: bool) -> None:
+    stalled, overflowed = 0, asyncio.Event()
+
     async def gate(data: bytes) -> bool:
         nonlocal stalled
         if data.startswith(b"PUT /v1/nodes/burst-stalled"):
@@ -203,10 +204,14 @@ async def test_burst_to_a_distant_server_exceeds_the_lane(cluster: Cluster, http
             await overflowed.wait()
         elif data.startswith(b"HTTP/1.1"):
             await asyncio.sleep(0.02)
-        return http2 or not data.startswith(b"PRI * HTTP/2.0")
+        elif data.startswith(b"PRI * HTTP/2.0"):
+            await watch.aclose()  # frees another lane's connection while writes wait for this one
+            return http2
+        return True
 
-    stalled, overflowed = 0, asyncio.Event()
     async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:
+        watch = client.watch_leader("burst")
+        await anext(watch)
         await asyncio.gather(*(client.get("/") for _ in range(16)))
         writes = [asyncio.create_task(client.put(f"/burst-stalled-{i}", "")) for i in range(100)]
         await asyncio.gather(*writes[16:])  # while the lane's own connections are stalled

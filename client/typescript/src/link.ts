@@ -118,6 +118,7 @@ export class Link {
   readonly #pools: Record<Lane, Pool>;
   readonly #exchanges = new Set<Exchange>();
   readonly #shared = new Set<Shared>();
+  readonly #awaitingHttp2 = new Set<Exchange>();
   #http2Rejected = -Infinity;
   #shedAt = -Infinity;
   #shedTo = 0; // connections that waits and streams kept
@@ -159,6 +160,7 @@ export class Link {
     if (!this.#exchanges.has(exchange)) return;
     this.#exchanges.delete(exchange);
     pool.queued.delete(exchange);
+    this.#awaitingHttp2.delete(exchange);
     exchange.fail(aborted);
     exchange.detach?.();
     if (this.#exchanges.size === 0) this.#timer?.unref();
@@ -266,7 +268,7 @@ export class Link {
     const open = [...this.#shared].filter(({ session }) => !session.closed && !session.destroyed);
     const shared = open.find((s) => s.established && s.silence < suspectAfter && s.exchanges.size < s.streamsMax);
     if (!shared) {
-      this.#pools.long.queued.add(exchange);
+      this.#awaitingHttp2.add(exchange);
       if (!this.#dialingHttp2 && open.every((s) => s.established)) void this.#connectHttp2();
       return;
     }
@@ -301,7 +303,7 @@ export class Link {
     } catch (thrown) {
       const error = thrown as NodeJS.ErrnoException;
       if (dialing.signal.aborted || ["connect", "getaddrinfo"].includes(error.syscall ?? "")) {
-        for (const exchange of this.#pools.long.queued) exchange.fail(failureOf(error, "unreachable"));
+        for (const exchange of this.#awaitingHttp2) exchange.fail(failureOf(error, "unreachable"));
       } else {
         this.#http2Rejected = performance.now(); // a proxy's response to an unknown protocol
       }
@@ -338,9 +340,8 @@ export class Link {
   }
 
   #dispatchQueued(): void {
-    const { queued } = this.#pools.long;
-    for (const exchange of [...queued]) {
-      queued.delete(exchange);
+    for (const exchange of [...this.#awaitingHttp2]) {
+      this.#awaitingHttp2.delete(exchange);
       this.#dispatch(exchange);
     }
   }

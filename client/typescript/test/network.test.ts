@@ -149,10 +149,15 @@ for (const http2 of [true, false]) {
         await overflowed;
       } else if (data.includes("HTTP/1.1 200")) {
         await setTimeout(20);
+      } else if (data.includes(preface)) {
+        await watch.return(); // frees another lane's connection while writes wait for this one
+        return http2;
       }
-      return http2 || !data.includes(preface);
+      return true;
     });
     await using client = connect(link.address);
+    const watch = client.watchLeader("burst");
+    await watch.next();
     await Promise.all(Array.from({ length: 16 }, () => client.get("/")));
     const writes = Array.from({ length: 100 }, (_, i) => client.put(`/stalled-${i}`, ""));
     await Promise.all(writes.slice(16)); // while the lane's own connections are stalled

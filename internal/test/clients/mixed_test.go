@@ -102,11 +102,12 @@ func TestMixedChaos(t *testing.T) {
 	counts, slowest := map[string]int{}, awaitProgress(t, c)
 	for end := time.Now().Add(*mixedFor); time.Now().Before(end); {
 		fault := faults[chance.IntN(len(faults))]
+		t.Log(fault.name)
 		fault.inject()
 		took := awaitProgress(t, c)
 		counts[fault.name]++
 		slowest = max(slowest, took)
-		t.Logf("%s: all work resumed within %.1f s; terms %d, %d", fault.name, took.Seconds(),
+		t.Logf("all work resumed within %.1f s; terms %d, %d", took.Seconds(),
 			number(t, c, "/terms/python"), number(t, c, "/terms/node"))
 	}
 
