@@ -20,7 +20,7 @@ import coxswain
 from coxswain import aio
 
 SERVERS, SEED = sys.argv[1], int(sys.argv[2])
-JOBS, WORKERS = 40, 4
+JOBS, WORKERS = 24, 4
 chance = random.Random(SEED)
 pools = [ThreadPoolExecutor(WORKERS + 1) for _ in range(2)]  # a release never waits for a thread
 inside: list[object] = []

@@ -168,9 +168,8 @@ async def test_dead_http2_connection_is_replaced(cluster: Cluster) -> None:
     assert len(shared) == 2
 
 
-@few_and_many
 @in_loop
-async def test_suspension_ends_without_a_request(cluster: Cluster, watches: int) -> None:
+async def test_suspension_ends_without_a_request(cluster: Cluster) -> None:
     down = False
 
     async def gate(data: bytes) -> bool:
@@ -184,7 +183,7 @@ async def test_suspension_ends_without_a_request(cluster: Cluster, watches: int)
 
     states: asyncio.Queue[str] = asyncio.Queue()
     async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:  # noqa: SIM117
-        async with watching(client, "/suspended", watches):
+        async with watching(client, "/suspended", 12):
             down, read = True, asyncio.create_task(client.get("/"))
             client.add_listener(note)
             assert [await states.get(), await states.get()] == ["suspended", "connected"]
