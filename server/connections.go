@@ -34,20 +34,17 @@ const (
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable
+	etcdPeers etcdPeers
 
 	mu        sync.Mutex
 	entries   map[endpoint]*connEntry
 	bySession map[session.ID]*conn
 	slots     connlimit.Table[endpoint]
 	byUser    overload.Tally[string]
-	renewers  map[netip.Addr]renewers
 	accepted  uint64
 	starting  string // what the first start is waiting for, if anything
 	draining  bool
 }
-
-// renewers counts the etcd connections from one address that have renewed a lease.
-type renewers struct{ open, justClosed int }
 
 // connEntry is the registry's record of one connection.
 type connEntry struct {
@@ -58,7 +55,7 @@ type connEntry struct {
 }
 
 func newConnections(e *env) *connections {
-	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}, renewers: map[netip.Addr]renewers{}}
+	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}}
 }
 
 // register admits c, holds it as excess, or returns the reason for rejecting it.
@@ -82,7 +79,7 @@ func (cs *connections) register(c endpoint) *rejection {
 	if _, sendsHello := c.(*conn); sendsHello {
 		d = cs.slots.Arrive(&e.slot, cs.slotLimits())
 	} else {
-		d = cs.slots.ArriveAs(&e.slot, cs.classOf(c, cs.renewers[from] != renewers{}), cs.slotLimits())
+		d = cs.slots.ArriveAs(&e.slot, cs.classOf(c, cs.etcdPeers.at(from).renews()), cs.slotLimits())
 	}
 	if r := cs.carryOut(d, e); r != nil {
 		return r
@@ -99,7 +96,7 @@ func (cs *connections) classOf(c endpoint, returning bool) connlimit.Class {
 	if !returning {
 		return connlimit.New
 	}
-	holder := cs.renewers[remoteAddr(c.netConn().RemoteAddr())].justClosed > 0
+	holder := cs.etcdPeers.at(remoteAddr(c.netConn().RemoteAddr())).closedRenewers > 0
 	if c, hasSession := c.(*conn); hasSession {
 		holder = c.returningHolder
 	}
@@ -165,25 +162,6 @@ func (cs *connections) isExcess(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return cs.entries[c].slot.IsExcess()
-}
-
-// countRenewers adds change to the renewers at addr.
-func (cs *connections) countRenewers(addr netip.Addr, change renewers) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	r := cs.renewers[addr]
-	r.open += change.open
-	r.justClosed += change.justClosed
-	cs.renewers[addr] = r
-	if r == (renewers{}) {
-		delete(cs.renewers, addr)
-	}
-}
-
-func (cs *connections) hasRenewer(addr netip.Addr) bool {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	return cs.renewers[addr] != renewers{}
 }
 
 // busy counts and describes a rejection at the named limit.

@@ -175,11 +175,11 @@ func (c *etcdConn) interrupt(code wire.Code, detail string) { c.disconnect(code,
 
 // expectReturn lets c's address exceed the connection limits until etcdResumeTime after c has closed.
 func (c *etcdConn) expectReturn() {
-	conns, addr := c.backend.conns, remoteAddr(c.RemoteAddr())
-	conns.countRenewers(addr, renewers{open: 1})
+	peers, addr := &c.backend.conns.etcdPeers, remoteAddr(c.RemoteAddr())
+	closed := peers.count(addr, etcdPeer{openRenewers: 1})
 	context.AfterFunc(c.closing, func() {
-		conns.countRenewers(addr, renewers{open: -1, justClosed: 1})
-		time.AfterFunc(etcdResumeTime, func() { conns.countRenewers(addr, renewers{justClosed: -1}) })
+		peers.countBriefly(addr, etcdPeer{closedRenewers: 1})
+		closed()
 	})
 }
 

@@ -40,11 +40,15 @@ var etcdCalls = [...]struct {
 	etcd.Release:   {12 << 10, budget.Repair},
 }
 
-// raised returns the priority for a login or call. Renewals and releases from an address that has
-// recently renewed here stand for a returning session, which the protocol lacks.
+func (c *etcdClient) peer() etcdPeer { return c.conns.etcdPeers.at(remoteAddr(c.addr())) }
+
+// raised returns the priority for a login or call, which is higher if c may be returning.
 func (c *etcdClient) raised(priority budget.Priority) budget.Priority {
-	if priority >= budget.Resume && c.conns.hasRenewer(remoteAddr(c.addr())) {
+	switch peer := c.peer(); {
+	case priority >= budget.Resume && peer.renews():
 		return max(priority, c.budget.ReturningHolder())
+	case peer.cutCalls > 0:
+		return max(priority, budget.Restore)
 	}
 	return priority
 }
@@ -54,7 +58,12 @@ func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) 
 	if err := c.chargeOrClose(h, etcdCalls[kind].bytes, c.raised(etcdCalls[kind].priority)); err != nil {
 		return nil, err
 	}
-	return c.owner.bind(h.Close), nil
+	return c.owner.bind(func() {
+		if c.owner.closing.Err() != nil || c.checkCutOff() != nil { // the client did not end the call
+			c.conns.etcdPeers.countBriefly(remoteAddr(c.addr()), etcdPeer{cutCalls: 1})
+		}
+		h.Close()
+	}), nil
 }
 
 func (c *etcdClient) AwaitCall(ctx context.Context, kind etcd.CallKind, slots chan struct{}, requestBytes func() int) (release func(), err error) {
@@ -132,6 +141,12 @@ func (c *etcdClient) Reserve(ctx context.Context, bytes int) (etcd.Reservation, 
 		return nil, ctx.Err()
 	}
 	return transfer{c.owner, h, c.owner.bind(h.Close)}, nil
+}
+
+func (c *etcdClient) Share(response []byte) etcd.Reservation {
+	h := c.newHolder()
+	h.Pin(response)
+	return transfer{c.owner, h, c.owner.bind(h.Close)}
 }
 
 // checkResponse rejects a response that would endanger the memory limit.
