@@ -124,6 +124,8 @@ type Client interface {
 	Reserve(ctx context.Context, bytes int) (Reservation, error)
 	// Revision returns the header revision of the client's keyspace, or 0 if it may use none.
 	Revision() znode.Zxid
+	// Share charges a response that other clients may be sending too. It is paid for once.
+	Share(response []byte) Reservation
 	// Usage returns the index of the last applied entry, the estimated size of the data, and whether
 	// the cluster rejects more.
 	Usage() (index uint64, bytes int64, full bool, err error)

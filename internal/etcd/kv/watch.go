@@ -10,7 +10,7 @@ import (
 )
 
 // One [Stream.Poll] ends at the first transaction boundary after this many changes or bytes.
-const pollChangesMax, pollBytesMax = 4096, 1 << 20
+const pollChangesMax, pollBytesMax = 4096, 128 << 10
 
 // shortScanMax is how many changes a stream may scan without being far behind.
 const shortScanMax = 256

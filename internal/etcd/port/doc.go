@@ -26,6 +26,9 @@
 // is disconnected only when memory is short or it misses a ping; one that keeps sending requests
 // then has 5 s more to read. Requests may use gzip, but responses do not.
 //
+// A stream collects about 128 KiB of events at a time, or one revision, and leaves the rest in the
+// history until those are sent. Watchers with the same request and ID share the encoding of a large batch.
+//
 // # Watches at a limit
 //
 // A new watch that exceeds a limit is canceled. If its stream has no other watch, or belongs to a
@@ -62,6 +65,9 @@
 //	the parts of a message are freed one by one, in order           output.go   slow readers are evicted
 //	a message that races with a reset is never freed                output.go   nothing; it is freed once
 //	a handler's peer has the connection's own LocalAddr value       call.go     every call panics
+//
+// Over net/http, the connection's HTTP/2 window exceeds the 4 MiB that Go documents as the maximum. A
+// test checks that it takes effect, because waiting requests would otherwise block the others.
 //
 // # Minor differences from etcd
 //

@@ -155,11 +155,17 @@ type jsonStream struct {
 	rejected error
 }
 
+type jsonKey struct{}
+
+// isJSON reports whether ctx belongs to a [jsonStream].
+func isJSON(ctx context.Context) bool { return ctx.Value(jsonKey{}) != nil }
+
 func newJSONStream(ctx context.Context, w http.ResponseWriter, body io.Reader, length int64) *jsonStream {
 	s := &jsonStream{w: w, control: http.NewResponseController(w), body: body, size: jsonBytesMax}
 	if length >= 0 {
 		s.size = int(min(length, jsonBytesMax))
 	}
+	ctx = context.WithValue(ctx, jsonKey{}, true)
 	s.ctx, s.decoder = context.WithValue(ctx, admissionKey{}, &s.admission), json.NewDecoder(s)
 	return s
 }
@@ -272,15 +278,31 @@ func (s *jsonStream) SendMsg(m any) error {
 }
 
 func (s *jsonStream) encode(m any) ([]byte, error) {
-	if r, ok := m.(*pb.WatchResponse); ok {
-		release := s.encoders.acquire(len(r.Events))
+	switch m := m.(type) {
+	case encoded:
+		return m, nil
+	case *pb.WatchResponse:
+		release := s.encoders.acquire(len(m.Events))
 		defer release()
 	}
-	spaced, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(messageOf(m))
+	if s.streaming {
+		return marshalLine(messageOf(m))
+	}
+	return marshalJSON(messageOf(m), false)
+}
+
+// marshalLine encodes a message of a stream.
+func marshalLine(m proto.Message) ([]byte, error) {
+	text, err := marshalJSON(m, true)
+	return append(text, '\n'), err
+}
+
+func marshalJSON(m proto.Message, asResult bool) ([]byte, error) {
+	spaced, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
 	if err != nil {
 		return nil, err
 	}
-	if s.streaming {
+	if asResult {
 		spaced = fmt.Appendf(nil, `{"result":%s}`, spaced)
 	}
 	var text bytes.Buffer // protojson adds random spaces
@@ -290,10 +312,8 @@ func (s *jsonStream) encode(m any) ([]byte, error) {
 
 // write sends one message. In a stream that is one line, and one chunk, which some clients rely on.
 func (s *jsonStream) write(text []byte) error {
-	if s.sent = true; s.streaming {
-		text = append(text, '\n')
-	}
-	const bytesPerSecond = 64 << 10
+	s.sent = true
+	const bytesPerSecond = 16 << 10
 	// A client may pause for as long as over gRPC, where it would then miss a ping.
 	_ = s.control.SetWriteDeadline(time.Now().Add(pingAfter + ioTimeout + time.Duration(len(text)/bytesPerSecond)*time.Second))
 	_, err := writeReserved(s.w, text, s.response)
@@ -320,5 +340,8 @@ func (s *jsonStream) fail(failure *status.Status) {
 		s.w.WriteHeader(code)
 	}
 	text, _ := json.Marshal(body) // strings and numbers cannot fail
-	_ = s.write(text)             // the client is gone
+	if s.streaming {
+		text = append(text, '\n')
+	}
+	_ = s.write(text) // the client is gone
 }

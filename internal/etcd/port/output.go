@@ -74,12 +74,16 @@ func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
 
 func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	o := v.(outgoing)
-	encoded, err := proto.Marshal(messageOf(o.message))
+	data, ready := o.message.(encoded)
+	var err error
+	if !ready {
+		data, err = proto.Marshal(messageOf(o.message))
+	}
 	buffers := make(mem.BufferSlice, 0, 2)
 	if r := o.queued.reservation; r == nil {
-		buffers = append(buffers, mem.SliceBuffer(encoded))
+		buffers = append(buffers, mem.SliceBuffer(data))
 	} else {
-		for part := range slices.Chunk(encoded, partBytes) {
+		for part := range slices.Chunk([]byte(data), partBytes) {
 			buffers = append(buffers, mem.NewBuffer(&part, progress{reservation: r}))
 		}
 	}

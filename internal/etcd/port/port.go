@@ -54,7 +54,8 @@ type Port struct {
 
 	encoders encoders
 	metrics  atomic.Pointer[Metrics] // nil: disabled
-	urls     sync.Map                // member ID to its last known client URL
+	bursts   bursts
+	urls     sync.Map // member ID to its last known client URL
 }
 
 // Serve serves the etcd port of s until Close.

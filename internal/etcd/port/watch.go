@@ -3,6 +3,7 @@ package port
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
@@ -44,8 +45,9 @@ type watchService struct {
 // watcher is one watch of a stream.
 type watcher struct {
 	*pb.WatchCreateRequest
-	watch *kv.Watch
-	quiet bool // it has had no events since the last progress interval began
+	digest [sha256.Size]byte // of the request
+	watch  *kv.Watch
+	quiet  bool // it has had no events since the last progress interval began
 }
 
 // watchStream is the state of one Watch call.
@@ -166,7 +168,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 	case r.WatchId != 0 && w.byID[r.WatchId] != nil:
 		return reject("mvcc: duplicate watch ID provided on the WatchStream")
 	}
-	watcher, now := &watcher{WatchCreateRequest: r, quiet: true}, znode.Zxid(0)
+	watcher, now := &watcher{WatchCreateRequest: r, digest: digestOf(r), quiet: true}, znode.Zxid(0)
 	if w.watches == nil {
 		priority := budget.Connect
 		if r.StartRevision != 0 { // it may come from a server that has failed
@@ -268,41 +270,26 @@ func (w *watchStream) deliver(ctx context.Context) error {
 	return err
 }
 
-// sendEvents sends a batch in one response, or in fragments if the client accepts them.
+// sendEvents sends a batch in one response. Only a burst is large enough to need fragments.
 func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Batch) error {
-	reservation, err := w.client.Reserve(ctx, b.Bytes())
+	bytes := b.Bytes()
+	if bytes >= burstBytes {
+		return w.sendBurst(watcher, b)
+	}
+	reservation, err := w.client.Reserve(ctx, bytes)
 	if err != nil {
 		return err
 	}
 	events := watcher.eventsOf(b, w.encoders)
-	if len(events) == 0 && reservation != nil {
+	if len(events) > 0 {
+		watcher.quiet = false
+		err = w.out.SendMsg(withReservation(&pb.WatchResponse{Header: w.header(b.Revision), WatchId: watcher.WatchId, Events: events}, reservation))
+	}
+	if reservation != nil && (len(events) == 0 || err != nil) {
 		reservation.Release()
 	}
-	for len(events) > 0 {
-		n := len(events)
-		if watcher.Fragment {
-			n = fragmentLength(events)
-		}
-		var response any = &pb.WatchResponse{Header: w.header(b.Revision), WatchId: watcher.WatchId, Events: events[:n], Fragment: n < len(events)}
-		if events, watcher.quiet = events[n:], false; len(events) == 0 {
-			response, reservation = withReservation(response, reservation), nil
-		} else if reservation != nil {
-			response = reserved{response, retained{reservation}}
-		}
-		if err := w.out.SendMsg(response); err != nil {
-			if reservation != nil {
-				reservation.Release()
-			}
-			return err
-		}
-	}
-	return nil
+	return err
 }
-
-// retained is a reservation that later fragments still need.
-type retained struct{ backend.Reservation }
-
-func (retained) Release() {}
 
 func fragmentLength(events []*mvccpb.Event) int {
 	bytes := 0

@@ -1,0 +1,150 @@
+package port
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"sync"
+	"weak"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// burstBytes is the [kv.Batch.Bytes] from which watchers share the encoding of their events. A revision
+// must arrive in one response, so each slow watcher would otherwise keep a copy of a large deletion.
+const burstBytes = 32 << 10
+
+// encoded is a message in the format of its stream.
+type encoded []byte
+
+// A burst is the responses for a batch of events.
+type burst struct {
+	ready     chan struct{} // closed when the other fields are set
+	responses []encoded
+	err       error
+}
+
+// burstKey determines the responses of a burst. A watch gets all events in its span or fails, so its
+// permissions do not matter.
+type burstKey struct {
+	request     [sha256.Size]byte // see [digestOf]
+	watchID     int64
+	json        bool
+	firstPath   string // includes the keyspace
+	first, last znode.Zxid
+	events      int
+}
+
+// digestOf identifies the fields of r that select and shape events.
+func digestOf(r *pb.WatchCreateRequest) [sha256.Size]byte {
+	return sha256.Sum256(fmt.Appendf(nil, "%q %q %t %t %d", r.Key, r.RangeEnd, r.PrevKv, r.Fragment, r.Filters))
+}
+
+// bursts finds the bursts that are still being sent. It does not keep them alive, because gRPC may drop
+// a queued message without notice.
+type bursts struct {
+	mu      sync.Mutex
+	byKey   map[burstKey]weak.Pointer[burst]
+	pruneAt int
+}
+
+// get returns the burst for key. If it is new, the caller must make it ready.
+func (all *bursts) get(key burstKey) (_ *burst, isNew bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if b := all.byKey[key].Value(); b != nil {
+		return b, false
+	}
+	if all.byKey == nil {
+		all.byKey = map[burstKey]weak.Pointer[burst]{}
+	}
+	if len(all.byKey) >= all.pruneAt {
+		maps.DeleteFunc(all.byKey, func(_ burstKey, b weak.Pointer[burst]) bool { return b.Value() == nil })
+		all.pruneAt = 2 * len(all.byKey)
+	}
+	b := &burst{ready: make(chan struct{})}
+	all.byKey[key] = weak.Make(b)
+	return b, true
+}
+
+// sharing is the memory of a burst's response. It keeps the burst alive for other watchers.
+type sharing struct {
+	backend.Reservation
+	burst *burst
+}
+
+// sendBurst is like [watchStream.sendEvents], but encodes the events only if no other watcher has.
+func (w *watchStream) sendBurst(watcher *watcher, batch *kv.Batch) error {
+	first, last := batch.Events[0], batch.Events[len(batch.Events)-1]
+	b, isNew := w.bursts.get(burstKey{
+		request: watcher.digest, watchID: watcher.WatchId, json: isJSON(w.out.Context()),
+		firstPath: cmp.Or(first.New, first.Old).Path(), first: first.Revision, last: last.Revision, events: len(batch.Events),
+	})
+	done := func() {}
+	if isNew {
+		done = w.encodeBurst(b, watcher, batch)
+	}
+	batch.Events = nil // a thousand watchers may be waiting for the first
+	<-b.ready
+	shares := make([]backend.Reservation, len(b.responses))
+	for i, response := range b.responses {
+		shares[i] = sharing{w.client.Share(response), b}
+	}
+	done()
+
+	err := b.err
+	for i, response := range b.responses {
+		watcher.quiet = false
+		if err == nil {
+			err = w.out.SendMsg(reserved{response, shares[i]})
+		}
+		if err != nil {
+			shares[i].Release()
+		}
+	}
+	return err
+}
+
+// encodeBurst makes b ready. The memory for the encoding stays reserved until done is called.
+func (w *watchStream) encodeBurst(b *burst, watcher *watcher, batch *kv.Batch) (done func()) {
+	defer close(b.ready)
+	b.err = errBurstFailed // the result after a panic
+	// Other streams depend on the result, so the wait outlasts this one.
+	reservation, err := w.client.Reserve(w.closing, batch.Bytes())
+	if err != nil {
+		return func() {}
+	}
+	header := w.header(batch.Events[len(batch.Events)-1].Revision) // the current one would differ among watchers
+	events := watcher.eventsOf(batch, w.encoders)
+	defer w.encoders.acquire(len(events))()
+	var responses []encoded
+	for len(events) > 0 {
+		n := len(events)
+		if watcher.Fragment {
+			n = fragmentLength(events)
+		}
+		response := &pb.WatchResponse{Header: header, WatchId: watcher.WatchId, Events: events[:n], Fragment: n < len(events)}
+		marshal := proto.Marshal
+		if isJSON(w.out.Context()) {
+			marshal = marshalLine
+		}
+		data, err := marshal(response)
+		if err != nil {
+			return reservation.Release
+		}
+		responses, events = append(responses, data), events[n:]
+	}
+	b.responses, b.err = responses, nil
+	return reservation.Release
+}
+
+// errBurstFailed makes clients resume their watches.
+var errBurstFailed = status.Error(codes.Unavailable, "coxswain: cannot encode the events; resume the watch")
