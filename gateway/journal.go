@@ -13,8 +13,10 @@ import (
 )
 
 // A journal keeps entries for a slow follower until both their number and their size exceed these
-// limits. The lower ones apply while the namespace has used up its memory for output.
+// limits. The highest applies while the namespace has plenty of memory for output, and the lowest
+// while it has used that up.
 const (
+	journalBytesRoomy                      = 64 << 20
 	journalEntries, journalBytes           = 16, 4 << 20
 	journalEntriesTight, journalBytesTight = 2, 1 << 20
 
@@ -96,7 +98,9 @@ func (j *journal) add(e *entry, err error) {
 // trim drops the entries that are no longer needed or exceed the limits. The caller holds mu.
 func (j *journal) trim() {
 	entriesMax, bytesMax := journalEntries, journalBytes
-	if !j.holder.Fits(budget.Output, 0) {
+	if j.holder.Roomy() {
+		bytesMax = journalBytesRoomy
+	} else if !j.holder.Fits(budget.Output, 0) {
 		entriesMax, bytesMax = journalEntriesTight, journalBytesTight
 	}
 	for len(j.entries) > 0 && (j.entries[0].unread == 0 || len(j.entries) > entriesMax && j.bytes+j.events*eventBytes > bytesMax) {

@@ -95,9 +95,9 @@ func TestASlowFollower(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const (
 			writes = 150
-			size   = 96 << 10
+			size   = 128 << 10
 		)
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory)
 		s, c := serve(t, cluster, 0), cluster.Client(t)
 		if _, _, err := c.Create(t.Context(), "/n", nil); err != nil {
 			t.Fatal(err)
@@ -131,6 +131,28 @@ func TestASlowFollower(t *testing.T) {
 				break
 			} else if e.data == "" || taken == writes {
 				t.Fatalf("after %d events: %+v, want a gap", taken, e)
+			}
+		}
+	})
+}
+
+func TestSlowFollowerGetsNoGapWhileMemoryIsPlentiful(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const writes = 100
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		s, c := serve(t, cluster, 0), cluster.Client(t)
+		if _, _, err := c.Create(t.Context(), "/n", nil); err != nil {
+			t.Fatal(err)
+		}
+		slow := s.follow(t, "/v1/watch/n?data=true")
+		for range writes {
+			if _, err := c.Set(t.Context(), "/n", bytes.Repeat([]byte("x"), 128<<10)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for n := range writes {
+			if e := slow.next(); !strings.Contains(e.data, "DataChanged") {
+				t.Fatalf("event %d: %.100s", n, e.data)
 			}
 		}
 	})
