@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"net/http"
+	"sync"
 )
 
 // HTTP/2 lets a client keep hundreds of event streams and lock waits on one connection. They use no
@@ -22,8 +24,15 @@ const (
 	// rejectionsMax limits the rejected requests that wait for their client to read the response.
 	rejectionsMax = 500
 
-	// receiveWindowBytes bounds the request bodies that a connection buffers outside the memory budget.
+	// receiveWindowBytes bounds the part of a request body that is buffered outside the memory budget.
 	receiveWindowBytes = 64 << 10
+
+	// connectionWindowBytes keeps requests that wait with an unread body from blocking the others. It
+	// exceeds the 4 MiB that Go documents as the maximum, so a test checks that it takes effect.
+	connectionWindowBytes = connectionRequestsMax * receiveWindowBytes
+
+	// unreadBytesMax bounds what such requests may buffer on a port, not counting small bodies.
+	unreadBytesMax = 2 * connectionWindowBytes
 
 	// frameBytesMax is the smallest frame size limit that the protocol allows.
 	frameBytesMax = 16 << 10
@@ -38,7 +47,7 @@ func enableHTTP2(s *http.Server) {
 	s.HTTP2 = &http.HTTP2Config{
 		MaxConcurrentStreams:          connectionRequestsMax,
 		MaxReadFrameSize:              frameBytesMax,
-		MaxReceiveBufferPerConnection: receiveWindowBytes,
+		MaxReceiveBufferPerConnection: connectionWindowBytes,
 		MaxReceiveBufferPerStream:     receiveWindowBytes,
 		WriteByteTimeout:              writeTimeout,
 	}
@@ -69,10 +78,7 @@ func offerHTTP2(base *tls.Config) *tls.Config {
 // admitMultiplexed counts an HTTP/2 request until release is called, and reports whether it is within
 // its address's limit. If too many rejections are unread, it resets the stream and does not return.
 func (l *Listener) admitMultiplexed(r *http.Request) (limit int, ok bool, release func()) {
-	address, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		address = r.RemoteAddr
-	}
+	address := addressOf(r)
 	limit, ok = l.multiplexed.addStream(address)
 	if ok {
 		return limit, true, func() { l.multiplexed.removeStream(address) }
@@ -83,6 +89,48 @@ func (l *Listener) admitMultiplexed(r *http.Request) (limit int, ok bool, releas
 		panic(http.ErrAbortHandler)
 	}
 	return limit, false, func() { l.rejections.Add(-1) }
+}
+
+// admitBody counts the buffer for a large HTTP/2 request body, until the handler has read that much
+// or release is called. It reports whether the buffer is within its address's limit.
+func (l *Listener) admitBody(r *http.Request) (ok bool, release func()) {
+	if r.ContentLength >= 0 && r.ContentLength <= smallBodyBytes {
+		return true, func() {}
+	}
+	address, bytes := addressOf(r), receiveWindowBytes
+	if r.ContentLength > 0 {
+		bytes = int(min(r.ContentLength, receiveWindowBytes))
+	}
+	if _, ok := l.unread.add(address, bytes); !ok {
+		return false, func() {}
+	}
+	release = sync.OnceFunc(func() { l.unread.remove(address, bytes) })
+	r.Body = &bufferedBody{r.Body, bytes, release}
+	return true, release
+}
+
+// bufferedBody calls drained when its first bytes have been read, or it has ended.
+type bufferedBody struct {
+	io.ReadCloser
+	bytes   int
+	drained func()
+}
+
+func (b *bufferedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.bytes -= n
+	if b.bytes <= 0 || err != nil {
+		b.drained()
+	}
+	return n, err
+}
+
+func addressOf(r *http.Request) string {
+	address, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return r.RemoteAddr
+	}
+	return address
 }
 
 // flush waits until the response has been sent, or the write timeout has reset its stream.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,8 +18,12 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"github.com/coxswain-io/coxswain/gateway"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/h2window"
+	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -162,5 +167,55 @@ func TestHTTP2OpenBodyOfLengthZeroTimesOut(t *testing.T) {
 		if status := connect("127.0.0.2").status("PUT", "/v1/nodes/a", false); status != "400" {
 			t.Errorf("got %s, want 400", status)
 		}
+	})
+}
+
+func TestHTTP2ConnectionWindowFitsAllStreams(t *testing.T) {
+	t.Parallel()
+	l, err := gateway.Listen("127.0.0.1:0", 8, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close(t.Context())
+	socket, err := net.Dial("tcp", l.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	if connection, stream, err := h2window.Read(socket); err != nil || stream != 64<<10 || connection < 500*stream {
+		t.Errorf("the windows are %d bytes for the connection and %d for a stream: %v", connection, stream, err)
+	}
+}
+
+func TestHTTP2WaitingUploadsBlockNoOtherBody(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s.transport.Protocols = new(http.Protocols)
+		s.transport.Protocols.SetUnencryptedHTTP2(true)
+		s.LimitUnread(8 * 64 << 10) // one address gets seven uploads
+		s.run(t, []step{{"PUT /v1/nodes/small", "1", "", 201, ""}})
+		conn, err := s.server.ConnectAdministrator()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		input := conn.(inprocess.Peer).NewHolder(nil)
+		input.Set(budget.Input, overload.MemoryLimitMin)
+
+		large := strings.Repeat("x", 200<<10)
+		var uploads sync.WaitGroup
+		for i := range 7 {
+			uploads.Go(func() { s.run(t, []step{{fmt.Sprint("PUT /v1/nodes/", i), large, "", 201, ""}}) })
+		}
+		time.Sleep(time.Second) // virtual; they wait for memory
+		began := time.Now()
+		s.run(t, []step{{"PUT /v1/nodes/small", "2", "", 200, ""}})
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("a small write took %v", took)
+		}
+		s.run(t, []step{{"PUT /v1/nodes/more", large, "", 429, "uploads are waiting"}})
+		input.Close()
+		uploads.Wait()
+		s.run(t, []step{{"PUT /v1/nodes/more", large, "", 201, ""}})
 	})
 }

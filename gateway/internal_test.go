@@ -16,6 +16,13 @@ var _ fullServer = (*server.Server)(nil)
 // Serve lets the external tests use an in-memory network.
 var Serve = serve
 
+// LimitUnread lowers the limit on the buffers of waiting HTTP/2 uploads.
+func (l *Listener) LimitUnread(bytes int) {
+	l.unread.mu.Lock()
+	defer l.unread.mu.Unlock()
+	l.unread.max = bytes
+}
+
 // LimitMultiplexed lowers the HTTP/2 request limit.
 func (l *Listener) LimitMultiplexed(requests int) {
 	l.multiplexed.mu.Lock()

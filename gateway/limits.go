@@ -43,7 +43,7 @@ type limits struct {
 	multiplexed streamCount // over HTTP/2
 }
 
-// streamCount shares a limit on streams among their owners: namespaces or client addresses.
+// streamCount shares a limit on streams, or on their buffers, among their owners: namespaces or client addresses.
 type streamCount struct {
 	max int
 
@@ -101,26 +101,29 @@ func (r *request) admitStream() (release func(), err error) {
 	return func() { count.removeStream(namespace) }, nil
 }
 
-// addStream counts a stream unless it exceeds the returned limit. A named owner may use seven
-// eighths of what the others leave.
-func (l *streamCount) addStream(owner string) (limit int, ok bool) {
+func (l *streamCount) addStream(owner string) (limit int, ok bool) { return l.add(owner, 1) }
+func (l *streamCount) removeStream(owner string)                   { l.remove(owner, 1) }
+
+// add counts n more unless that exceeds the returned limit. A named owner may use seven eighths of
+// what the others leave.
+func (l *streamCount) add(owner string, n int) (limit int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	own := l.byOwner[owner]
 	if limit = l.max - (l.streams - own); owner != "" {
 		limit -= limit / 8
 	}
-	if ok = own < limit; ok {
-		l.streams, l.byOwner[owner] = l.streams+1, own+1
+	if ok = own+n <= limit; ok {
+		l.streams, l.byOwner[owner] = l.streams+n, own+n
 	}
 	return limit, ok
 }
 
-func (l *streamCount) removeStream(owner string) {
+func (l *streamCount) remove(owner string, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.streams--
-	l.byOwner[owner]--
+	l.streams -= n
+	l.byOwner[owner] -= n
 	if l.byOwner[owner] == 0 {
 		delete(l.byOwner, owner)
 	}

@@ -48,6 +48,7 @@ type Listener struct {
 	multiplexed streamCount  // HTTP/2 requests in progress, by client address
 	rejections  atomic.Int64 // HTTP/2 requests beyond that limit whose response is being sent
 	longHeads   atomic.Int64 // bytes, of the requests in progress
+	unread      streamCount  // bytes that their bodies may buffer, likewise
 }
 
 // Listen opens an HTTP port, or an HTTPS port if config is not nil. Port 0 picks a free port.
@@ -69,6 +70,7 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 	l.conns.limit, l.conns.open = connections, map[net.Conn]*list.Element{}
 	l.conns.rejected = map[net.Conn]bool{}
 	l.multiplexed.max, l.multiplexed.byOwner = multiplexedMax, map[string]int{}
+	l.unread.max, l.unread.byOwner = unreadBytesMax, map[string]int{}
 	l.http = http.Server{
 		ConnContext: l.conns.admit, ConnState: l.conns.track, DisableGeneralOptionsHandler: true,
 		Handler: l, ReadHeaderTimeout: headerTimeout, IdleTimeout: keepAlive, MaxHeaderBytes: headerBytesMax,
@@ -99,10 +101,12 @@ func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	w := &countingWriter{ResponseWriter: to, listener: l}
 	defer w.count(http.StatusOK) // an event stream, which writes no header of its own
-	limit, admitted := 0, true
+	limit, admitted, buffered := 0, true, true
 	if isMultiplexed(r) {
 		var release func()
 		limit, admitted, release = l.admitMultiplexed(r)
+		defer release()
+		buffered, release = l.admitBody(r)
 		defer release()
 		defer flush(w) // net/http would otherwise wait for the client after the release
 	}
@@ -122,6 +126,8 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", limit)
 	case tooLong:
 		p = g.limits.reject(limitConnections, "limit for concurrent requests with long URLs or headers (%d MiB) reached", longHeadsBytesMax>>20)
+	case !buffered:
+		p = g.limits.reject(limitBodies, "too many HTTP/2 uploads are waiting")
 	default:
 		g.ServeHTTP(w, r)
 		return
