@@ -12,6 +12,13 @@ const (
 	// Further callers block.
 	queueCallsMax = 1 << 16
 
+	// callsBehindEventsMax replaces it while replies wait behind events. A server stops reading at
+	// 4,096 pending requests, and would then miss the pings.
+	callsBehindEventsMax = 4000
+
+	// pingsMax limits the unanswered pings.
+	pingsMax = 8
+
 	// readyKeepMax is the most calls that may end in one step for their list to be used again.
 	readyKeepMax = 1 << 10
 

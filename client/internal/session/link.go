@@ -10,11 +10,13 @@ import (
 
 // link is what belongs to the connection to which the session is attached.
 type link struct {
-	up        bool
-	attempt   session.Attempt // that has attached it
-	out       []byte          // frames that are still to be sent
-	pipelined bool            // more than one request has been in flight since there was none
-	pings     []wire.Xid      // not answered yet, in the order of their sending
+	up           bool
+	attempt      session.Attempt // that has attached it
+	out          []byte          // frames that are still to be sent
+	pipelined    bool            // more than one request has been in flight since there was none
+	pings        []wire.Xid      // not answered yet, in the order of their sending
+	pingedAt     time.Time       // the newest
+	behindEvents bool            // an event has arrived since the newest reply, and calls were in flight
 
 	ageMS int64 // how old the next reply is at most; without a session
 
@@ -24,7 +26,7 @@ type link struct {
 	adding    []*Call  // AddWatches that were not sent again with the rest, in order: a watch is set once on a connection
 
 	quietSince time.Time    // the server has sent nothing since, or nothing was outstanding before
-	stuckSince time.Time    // the server has answered no call since, pings apart, or none was in flight before
+	stuckSince time.Time    // the server has sent only pongs since, or no call was in flight before
 	sentAt     time.Time    // the newest sending
 	reading    session.Mono // of the client's clock at sentAt
 	idle       bool         // nothing is outstanding, and the next tick comes when a ping is due
@@ -124,6 +126,8 @@ func (s *Session) checkServer() (time.Duration, error) {
 		return 0, errSilent // it has not answered a ping either, for at least one tick
 	case len(s.queue.inFlight) > 0 && s.now.Sub(l.stuckSince) >= s.timeout+s.uploadGrace():
 		return 0, errStuck
+	case outstanding && s.renewalOverdue(every):
+		s.ping()
 	}
 	if l.idle = !outstanding && idle >= quiet && idle < every; l.idle {
 		return every - idle, nil
@@ -131,11 +135,27 @@ func (s *Session) checkServer() (time.Duration, error) {
 	return quiet / 2, nil
 }
 
+// renewalOverdue reports whether the session needs a ping although the server is not silent. On a slow
+// link, replies wait behind events and other replies, so only pongs extend the validity in time.
+func (s *Session) renewalOverdue(every time.Duration) bool {
+	until, _ := s.belief.ValidUntil()
+	age := s.timeout - time.Duration(until-s.reading())*time.Millisecond
+	return age >= every+quietLimit(s.timeout) && s.now.Sub(s.link.pingedAt) >= every/2 && len(s.link.pings) < pingsMax
+}
+
+// callsMax returns how many calls may be in flight.
+func (l *link) callsMax() int {
+	if l.behindEvents {
+		return callsBehindEventsMax
+	}
+	return queueCallsMax
+}
+
 // ping asks the server for a sign of life.
 func (s *Session) ping() {
 	s.expectReply(len(s.queue.inFlight) > 0)
 	xid := s.nextXid()
-	s.link.pings = append(s.link.pings, xid)
+	s.link.pings, s.link.pingedAt = append(s.link.pings, xid), s.now
 	s.link.out = wire.AppendRequest(s.link.out, &wire.Request{Kind: wire.Ping, Xid: xid, Ack: s.queue.acked})
 	s.ready.Send = SendQueued
 }

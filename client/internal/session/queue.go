@@ -30,11 +30,11 @@ func (q *queue) prepend(calls []*Call) {
 }
 
 // hasRoom reports whether cl fits within the byte and call limits and, for a write, the window.
-func (q *queue) hasRoom(cl *Call, window int64) bool {
+func (q *queue) hasRoom(cl *Call, window int64, callsMax int) bool {
 	if cl.Kind.Write() && uint64(q.lastSeq-q.acked) >= uint64(window) {
 		return false
 	}
-	return len(q.inFlight) == 0 || len(q.inFlight) < queueCallsMax && q.bytes+cl.Size() <= queueBytesMax
+	return len(q.inFlight) == 0 || len(q.inFlight) < callsMax && q.bytes+cl.Size() <= queueBytesMax
 }
 
 // push puts cl in flight. A write is assigned its number and cannot be withdrawn afterward.

@@ -41,12 +41,11 @@ func (s *Session) notified(e *wire.Event) error {
 		// The connection may break before the rest of this transaction's events arrive.
 		s.saw(e.Zxid, e.Zxid-1)
 	}
+	s.link.stuckSince = s.link.quietSince // the server makes progress: replies follow their events
+	s.link.behindEvents = len(s.queue.inFlight) > 0
 	if e.Watch == 0 {
 		s.watches.fire(&s.ready, e)
 		return nil
-	}
-	if cl := s.queue.head(); len(s.link.adding) > 0 || cl != nil && cl.Kind == wire.AddWatches {
-		s.link.stuckSince = s.link.quietSince // the server makes progress: a long history comes before the reply
 	}
 	s.streams.notify(&s.ready, e)
 	return nil
@@ -122,7 +121,7 @@ func (s *Session) replied(f *wire.ServerFrame) error {
 
 // complete handles the reply to the head of the queue.
 func (s *Session) complete(cl *Call, f *wire.ServerFrame) {
-	s.link.stuckSince = s.link.quietSince
+	s.link.stuckSince, s.link.behindEvents = s.link.quietSince, false
 	s.uploadCut = s.uploadCut && s.queue.bytes-cl.Size() >= uploadBytesMin
 	switch {
 	case cl.Kind == wire.SetWatches:

@@ -10,7 +10,7 @@ import (
 // Submit sends a call, or queues it until there is capacity.
 func (s *Session) Submit(cl *Call, now time.Time) {
 	s.at(now)
-	if len(s.queue.waiting) > 0 || !s.queue.hasRoom(cl, s.limits.Window) {
+	if len(s.queue.waiting) > 0 || !s.queue.hasRoom(cl, s.limits.Window, s.link.callsMax()) {
 		cl.place = waiting
 		s.queue.waiting = append(s.queue.waiting, cl)
 		return
@@ -125,7 +125,7 @@ func (s *Session) sendAll(first bool) {
 // admit puts waiting calls in flight while there is capacity.
 func (s *Session) admit() {
 	n := 0
-	for n < len(s.queue.waiting) && s.queue.hasRoom(s.queue.waiting[n], s.limits.Window) {
+	for n < len(s.queue.waiting) && s.queue.hasRoom(s.queue.waiting[n], s.limits.Window, s.link.callsMax()) {
 		s.launch(s.queue.waiting[n])
 		n++
 	}
