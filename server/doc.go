@@ -4,17 +4,18 @@
 //	client ──▶ reader ──┬── write ──▶ proposer ──▶ log ──▶ Apply, on every replica
 //	  ▲                 └── read ───▶ queue ◀── read barrier    │
 //	  │                                 │ responses             │ write results, events
-//	socket ◀── output buffer ◀──────────┴───────────────────────┘
+//	socket ◀── outbox ◀─────────────────┴───────────────────────┘
 //
 // # Components
 //
 // [Server] wires, starts and stops these components. Each owns its state and its lock.
 //
 //   - replica holds the replicated state and applies the log.
-//   - connections admits and indexes client connections.
+//   - connections indexes client connections, and admits them under the rules of package connlimit.
 //   - caller is one login: its permissions, memory, write scheduling and rejection reports.
 //   - conn orders the requests and responses of one client. Its protocol, native or ZooKeeper,
 //     encodes them.
+//   - turnScheduler lets watchers that are behind read the state, one at a time.
 //   - proposer batches commands into log entries.
 //   - scheduler holds back busy tenants' writes, and tenants accounts for namespace usage.
 //   - authenticator verifies and revokes logins; loginPolicy decides when they need a read barrier.
@@ -24,13 +25,14 @@
 // # Locks
 //
 // The lock order is replica.mu (the state lock), then caller.mu, then the lock of one other
-// component. The lease's lock may also be taken under the proposer's.
+// component. The lease's lock may also be taken under the proposer's, and the watch table's under the
+// backlog's.
 //
 // # Writes
 //
 // The reader decodes a write, checks the limits and adds it to the open batch. Every replica
 // applies the committed entry under the exclusive state lock, and in the same step appends events
-// and responses to the output buffers. An entry that may have been lost is proposed again. Applying
+// and responses to the outboxes. An entry that may have been lost is proposed again. Applying
 // it twice is harmless, because each session numbers its writes (see package session).
 //
 // # Reads
@@ -42,14 +44,23 @@
 //
 // # Ordering
 //
-// Responses and events share one buffer and are appended under the state lock. Events therefore
-// arrive in zxid order, and before any response that reveals their change (W-9). Responses are sent
-// in request order (C-3), except for pings. The server stops reading from a client whose buffer is
-// full and eventually disconnects it, but never drops an event.
+// All output of a connection goes through its outbox (package outbox), under the state lock. Events
+// therefore arrive in zxid order, and before any response that reveals their change (W-9). Responses
+// are sent in request order (C-3), except for pongs, which overtake other output and carry the zxid up
+// to which the connection has all events.
 //
-// After some events, Apply postpones the rest, and any later ones for the same connections. These get
-// them in turns, and their responses wait behind them: see eventWait. Pongs do not wait,
-// and carry the zxid up to which the connection has all events.
+// # Flow control
+//
+// Apply postpones a connection's events once 16 KiB of output are queued for it, and everybody's after
+// a few thousand. They stay in the backlog, once for all watchers of a path, and a connection requests
+// a turn whenever its writer has made room. Its responses wait behind those events.
+//
+// The backlog is charged to the memory budget. Beyond its bound, the connections that are furthest
+// behind get their events regardless, until the limits for output disconnect them. No event is dropped
+// from a connection that stays open.
+//
+// The reader stops, and so misses heartbeats, at 4,096 queued requests. It also stops at a write while
+// 1 MiB of responses are unsent or a watch is being replayed, because Apply cannot wait for either.
 //
 // # Logins
 //
@@ -60,8 +71,8 @@
 //
 // # Memory
 //
-// Large values and the events of many watchers are spliced into output buffers by reference. Each
-// connection reports its watches, queue and output to the memory budget (package budget), which
+// Large values are spliced into the output by reference. Each connection
+// reports its watches, queue and output to the memory budget (package budget), which
 // delays its large requests and responses, rejects its watches or evicts it. The server only
 // classifies work by priority; the rules are in that package.
 //

@@ -53,6 +53,6 @@
 //
 // # Non-goals
 //
-// The server bounds the [Backlog] and its unsent events. The package neither checks permissions
+// The server bounds the [Backlog] and paces its delivery. The package neither checks permissions
 // nor encodes events. If a persistent watch requests the stat or data, it passes the node along.
 package watch
