@@ -82,6 +82,8 @@ suite.dns = ./gateway/nameserver -run 'TestLoad$$' -args -dns.rate 10000 -dns.fo
 suite.disks = ./internal/test/chaos -run 'TestDisk$$' -timeout 2h -args -disk.rounds $(DISKS)
 ## flood a server with connections, watches and garbage; use an idle machine
 suite.storms = ./internal/test/storms -timeout 60m -args -storms.full
+## delete 40,000 keys under 150 watchers of all protocols on slow links, in DELETIONS=1 transactions (root)
+suite.slow-links = -tags interop -exec 'unshare --net' ./internal/test/storms -run TestSlowLinks -args -storms.full -slowlinks.deletions $(or $(DELETIONS),1)
 ## simulate power loss at POINTS=4500 moments, and fail each fsync once
 suite.power = ./server/consensus -run 'TestPowerLoss|TestAFailedSync' -timeout 2h -args -power.points $(POINTS) -sync.failures 200
 ## damage a data file CASES=500 times

@@ -17,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// socketBytes is about what a limited socket and its peer hold: see [budget.LimitSockets].
-const socketBytes = 128 << 10
+// socketBytes is the 80 KiB that the kernel may queue, and 16 KiB in flight: see [budget.LimitSockets].
+const socketBytes = 96 << 10
 
 func withLimitedSockets(c *Config) {
 	network := memnet.New(memnet.Config{Window: socketBytes})
