@@ -9,6 +9,16 @@ type backlog struct {
 	events []Event
 	bytes  int
 	gap    bool // the last event is a gap made here, which may still grow
+
+	bytesMax int // see [WithBacklog]; the default limits apply unless it is positive
+}
+
+// fits reports whether e is within the limits of b.
+func (b *backlog) fits(e *Event) bool {
+	if b.bytesMax > 0 {
+		return b.bytes+e.size() <= b.bytesMax
+	}
+	return len(b.events) < backlogEventsMax && b.bytes+e.size() <= backlogBytesMax
 }
 
 // backlogs are those of all watches of a client. All but sending is guarded by Client.mu.
@@ -46,7 +56,7 @@ func (w *PersistentWatch) mark(e *Event) {
 // keep puts an event into the backlog, or into the gap at its end; the caller holds mu.
 func (w *PersistentWatch) keep(e *Event) {
 	b, all := &w.backlog, &w.client.backlogs.bytes
-	full := len(b.events) >= backlogEventsMax || b.bytes+e.size() > backlogBytesMax || *all+e.size() > backlogsBytesMax
+	full := !b.fits(e) || *all+e.size() > backlogsBytesMax
 	if !b.gap && !full {
 		b.events = append(b.events, *e)
 		b.bytes += e.size()

@@ -20,6 +20,8 @@ type watchOptions struct {
 	bring wire.WatchOptions
 	since bool
 	zxid  Zxid
+
+	backlogBytes int
 }
 
 // Recursive extends the watch to all descendants. It omits [EventChildrenChanged], because each
@@ -37,6 +39,11 @@ func WithNodeStat() WatchOption { return func(o *watchOptions) { o.bring |= wire
 // ReportHidden delivers an [EventGap] when a node changes that the client may not read, provided it
 // may read the node's parent. By default, and on older servers, such changes are omitted.
 func ReportHidden() WatchOption { return func(o *watchOptions) { o.bring |= wire.ReportHidden } }
+
+// WithBacklog lets the watch queue events up to the given size before they are replaced by an [EventGap],
+// however many they are. Use it if one transaction may change more than 4096 watched nodes; an event
+// takes about 200 bytes besides its path and data. The client's total of 64 MiB still applies.
+func WithBacklog(bytes int) WatchOption { return func(o *watchOptions) { o.backlogBytes = bytes } }
 
 // Since starts the watch after transaction z, replaying past changes. Pass a read's zxid to receive
 // every change after that read, or [PersistentWatch.Zxid] to resume another watch. If z predates
@@ -89,7 +96,7 @@ func (c *Client) AddWatch(ctx context.Context, path string, opts ...WatchOption)
 		client: c.core, root: c.root, events: make(chan Event, eventsBuffer), settled: make(chan struct{}),
 		stream: machine.Stream{Path: real, Mode: o.mode, Options: o.bring},
 	}
-	w.stream.User = w
+	w.stream.User, w.backlog.bytesMax = w, o.backlogBytes
 	if o.since {
 		w.stream.Since(o.zxid)
 	}
@@ -120,8 +127,8 @@ func (c *Client) AddWatch(ctx context.Context, path string, opts ...WatchOption)
 const addWatch = "add watch"
 
 // C returns the channel on which events are delivered. Receive promptly: beyond a backlog of 4096
-// events or 4 MiB, events are replaced by an [EventGap]. A backlog does not block other watches or
-// calls. The channel is closed when the watch stops, and [PersistentWatch.Err] reports why.
+// events or 4 MiB (see [WithBacklog]), events are replaced by an [EventGap]. A backlog does not block other
+// watches or calls. The channel is closed when the watch stops, and [PersistentWatch.Err] reports why.
 //
 // An event reaches the channel or its backlog before any read on this client returns the change.
 func (w *PersistentWatch) C() <-chan Event { return w.events }

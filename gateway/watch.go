@@ -32,6 +32,10 @@ type eventJSON struct {
 // watchIdleEvery is how often the position of a watch advances while its nodes do not change.
 const watchIdleEvery = 5 * time.Second
 
+// feedBacklogBytes holds the events that arrive while earlier ones are being encoded. It fits the
+// largest deletion, of 100,000 nodes, unless their paths are long.
+const feedBacklogBytes = 32 << 20
+
 func getWatch(r *request) error {
 	recursive, err := r.flag("recursive")
 	if err != nil {
@@ -63,7 +67,7 @@ func (r *request) followChanges(path string, recursive, data bool) error {
 	return subscribe(r, subscription[*journal]{
 		path: path, kind: fmt.Sprint("watch ", recursive, data), filters: true,
 		open: func(reader *client.Client, holder *budget.Holder) (*journal, error) {
-			options := []client.WatchOption{client.Since(from.zxid)}
+			options := []client.WatchOption{client.Since(from.zxid), client.WithBacklog(feedBacklogBytes)}
 			if recursive {
 				options = append(options, client.Recursive())
 			}

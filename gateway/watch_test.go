@@ -157,3 +157,29 @@ func TestSlowFollowerGetsNoGapWhileMemoryIsPlentiful(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeDeletionCausesNoGap(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const nodes = 12_000 // three times the Go client's default backlog
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		s, c := serve(t, cluster, 0), cluster.Client(t)
+		for first := 0; first < nodes; first += 500 {
+			var ops []client.Op
+			for i := range 500 {
+				ops = append(ops, client.CreateOp(fmt.Sprint("/n/", first+i), nil, client.Parents()))
+			}
+			if _, err := c.Multi(t.Context(), ops...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		changes := s.follow(t, "/v1/watch/n?recursive=true")
+		if _, err := c.DeleteTree(t.Context(), "/n"); err != nil {
+			t.Fatal(err)
+		}
+		for n := range nodes {
+			if e := changes.next(); !strings.Contains(e.data, "Deleted") {
+				t.Fatalf("event %d: %+v", n, e)
+			}
+		}
+	})
+}
