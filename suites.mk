@@ -98,7 +98,7 @@ suite.planted-patch = -tags planted ./internal/test/planted -run TestPatchIsCaug
 suite.etcd = -tags interop ./internal/test/etcdpeer -run 'TestInterop|TestFaults' -timeout 0 -args -etcd.requests $(REQUESTS) -etcd.seed $(SEED)
 ## resume Go, Java and Python watchers after ACQUISITIONS=1000000 locks and a restart (needs Maven and python3)
 suite.etcd-idle-watchers = -tags interop ./internal/test/etcdpeer -run TestIdleWatchers -timeout 60m -args -etcd.acquisitions $(ACQUISITIONS)
-## run Kafka, Solr and HBase through a leader kill and a rolling restart (needs Maven and a KDC)
+## run Kafka, Solr, HBase, Storm and Spring through a leader kill and a rolling restart (needs Maven and a KDC)
 suite.zookeeper-apps = -tags interop -timeout 30m -run TestApp ./internal/test/dropin
 
 SUITE_NAMES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))

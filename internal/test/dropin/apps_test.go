@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestAppKafka uses Kerberos, ACLs, client certificates and Kafka's default TLS settings.
@@ -57,8 +58,23 @@ func TestAppHBase(t *testing.T) {
 	l.runApp("HBase", flags...)
 }
 
-// runApp runs a driver from testdata/apps through a leader kill and a rolling restart. For each
-// input line, a driver creates a topic, collection or table, writes to it, checks the data of all
+func TestAppSpring(t *testing.T) { runSecuredApp(t, "Spring", "") }
+func TestAppStorm(t *testing.T)  { runSecuredApp(t, "Storm", "org.apache.storm.shade.") }
+
+// runSecuredApp requires TLS and a SASL login. shaded is the prefix of the app's ZooKeeper classes.
+func runSecuredApp(t *testing.T, name, shaded string) {
+	l := newLab(t)
+	l.outage = 10 * time.Second
+	l.startServers(3, (&ensemble{lab: l}).writeCredentials()+"sessionRequireClientSASLAuth=true\n")
+	l.runApp(name, "-Dquorum="+strings.Join(l.secure, ","), "-Dport="+strings.TrimPrefix(l.secure[0], "localhost:"),
+		"-Djava.security.auth.login.config="+l.write("client.jaas",
+			"Client { %sorg.apache.zookeeper.server.auth.DigestLoginModule required username=app password=%q; };", shaded, password),
+		"-Dzookeeper.client.secure=true", "-Dzookeeper.clientCnxnSocket="+shaded+"org.apache.zookeeper.ClientCnxnSocketNetty",
+		"-Dzookeeper.ssl.keyStore.location=store.pem", "-Dzookeeper.ssl.trustStore.location=cert.pem")
+}
+
+// runApp runs a driver from testdata/apps through a leader kill, any outage and a rolling restart.
+// For each input line, a driver creates a topic, collection or table, writes to it, checks the data of all
 // rounds, and prints "verified".
 func (l *lab) runApp(name string, flags ...string) {
 	round := l.startApp(name, flags...)
@@ -72,7 +88,16 @@ func (l *lab) runApp(name string, flags ...string) {
 	l.ok(err)
 	l.ok(l.cluster.Kill(leader))
 	round("a leader kill")
+	if l.outage > 0 {
+		other := (leader + 1) % l.cluster.Len()
+		l.ok(l.cluster.Kill(other))
+		time.Sleep(l.outage)
+		l.ok(l.cluster.Run(other))
+	}
 	restart(leader)
+	if l.outage > 0 {
+		round("a lost quorum")
+	}
 	for i := range l.cluster.Len() {
 		l.ok(l.cluster.Stop(i))
 		restart(i)

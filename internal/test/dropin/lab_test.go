@@ -41,7 +41,8 @@ type lab struct {
 	ctx           context.Context
 	dir           string
 	cluster       *process.Cluster
-	plain, secure []string // ZooKeeper addresses
+	plain, secure []string      // ZooKeeper addresses
+	outage        time.Duration // how long runApp leaves the cluster without a quorum
 }
 
 func newLab(t testing.TB) *lab {

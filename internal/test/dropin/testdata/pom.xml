@@ -48,6 +48,26 @@
       </dependencies>
     </profile>
     <profile>
+      <id>spring</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.springframework.integration</groupId>
+          <artifactId>spring-integration-zookeeper</artifactId>
+          <version>6.4.4</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>storm</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.storm</groupId>
+          <artifactId>storm-client</artifactId>
+          <version>2.8.0</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
       <id>zookeeper</id>
       <dependencies>
         <dependency>
