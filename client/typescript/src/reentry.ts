@@ -1,7 +1,8 @@
 // Reentrant locks.
 //
 // Everything that a callback starts inherits its asynchronous context, including work that runs
-// concurrently, such as the requests of a server. So the calls that reenter from one callback take turns.
+// concurrently, such as the requests of a server. So the calls that reenter from one callback take turns,
+// unless they are readers.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { WaitTimeoutError } from "./errors.js";
@@ -17,7 +18,7 @@ interface Level {
 }
 
 type Work<T> = (hold: Hold) => T | Promise<T>;
-type Wait = { timeoutMs?: number; signal?: AbortSignal };
+type Wait = { shared?: boolean; timeoutMs?: number; signal?: AbortSignal };
 
 export class Reentry {
   readonly #levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
@@ -25,6 +26,7 @@ export class Reentry {
   /** Runs work under the enclosing callback's hold of the lock key, or else under a new one. */
   async run<T>(key: string, acquire: () => Promise<Hold>, work: Work<T>, wait: Wait): Promise<T> {
     for (let level = this.#levels.getStore()?.get(key); level; level = level.parent) {
+      if (wait.shared && !level.hold.released) return level.hold.reenter(work);
       const done = await this.#takeTurn(key, level, work, wait);
       if (done) return done.result;
     }

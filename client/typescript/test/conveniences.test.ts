@@ -87,3 +87,11 @@ test("concurrent calls that reenter a lock take turns", async () => {
   assert.equal((await client.get("/turns")).text, "4");
   await locked(() => Promise.all([add(), assert.rejects(locked(add, 0), WaitTimeoutError)]));
 });
+
+test("concurrent readers that reenter a lock run together", async () => {
+  await using client = connect();
+  const reading = <T>(work: () => Promise<T>) => client.lock("readers", work, { shared: true, reentrant: true, timeoutMs: 5000 });
+  let arrive = () => {};
+  const arrived = new Promise<void>((resolve) => (arrive = resolve));
+  await reading(() => Promise.all([reading(() => arrived), reading(async () => arrive())]));
+});
