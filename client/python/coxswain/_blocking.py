@@ -10,13 +10,14 @@ import warnings
 import weakref
 from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import ContextDecorator, suppress
-from types import TracebackType
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack
+from types import MethodType, TracebackType
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack
 
 from . import aio
 from ._blocks import Block, adopt_block, block_exit
 from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
+from ._owners import submittable
 from ._registration import Registering
 from ._runner import Runner
 from ._runtime import uses_gevent
@@ -246,6 +247,14 @@ class Lock(_Decorator, Generic[H]):
     def __init__(self, client: "Client", inner: aio.Lock[Any], wrap: Callable[["Client", Any], H]) -> None:
         self._client, self._inner, self._wrap = client, inner, wrap
 
+    if not TYPE_CHECKING:  # a type checker would accept any attribute
+
+        def __getattribute__(self, name):  # unlike a descriptor, it does not confuse mock's autospec
+            value = super().__getattribute__(name)
+            if name in ("acquire", "release") and isinstance(value, MethodType):
+                return submittable(value)
+            return value
+
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> H | None:
         """Wait for the hold, and raise WaitTimeout after timeout seconds, by default the lock's.
 
@@ -286,8 +295,8 @@ class Lock(_Decorator, Generic[H]):
 
     def _enter(self, timeout: float | None, in_block: bool, block: Block | None = None) -> H:
         caller = Caller()
-        with self._inner._entries.attempt(caller):
-            hold = self._inner._reenter(caller) or self._wait(timeout)
+        with self._inner._entries.attempt(caller, in_block):
+            hold = self._inner._reenter(caller, blocks_thread=True) or self._wait(timeout)
         self._inner._add(Entry(caller, hold, in_block, block))
         return self._wrap(self._client, hold)
 

@@ -9,6 +9,7 @@ its own, which the __enter__ that follows adopts.
 import weakref
 from collections.abc import Callable
 from contextvars import ContextVar
+from dataclasses import dataclass, field
 from types import MethodType
 from typing import Any, TypeVar, cast
 
@@ -32,6 +33,19 @@ def adopt_block(manager: object) -> Block | None:
     return block if block and block.manager in (manager, None) else None
 
 
+@dataclass(frozen=True)
+class _BlockExit:
+    end: Callable[[Any, Block, BaseException | None], object]
+    block: Block = field(compare=False)  # lookups compare equal, as atexit.unregister requires
+    __name__ = "__exit__"
+
+    def __call__(
+        self, manager: object, _type: object = None, error: Any = None, _traceback: object = None
+    ) -> object:
+        _unadopted.set(None)
+        return self.end(manager, self.block, error)
+
+
 class _Exit:
     def __init__(self, end: Callable[[Any, Block, BaseException | None], object]) -> None:
         self._end = end
@@ -39,13 +53,7 @@ class _Exit:
     def __get__(self, manager: object, _class: type | None = None) -> Callable[..., object]:
         block = Block(manager)
         _unadopted.set(weakref.ref(block))
-
-        def exit(
-            manager: object, _type: object = None, error: Any = None, _traceback: object = None
-        ) -> object:
-            _unadopted.set(None)
-            return self._end(manager, block, error)
-
+        exit = _BlockExit(self._end, block)
         return exit if manager is None else MethodType(exit, manager)
 
 

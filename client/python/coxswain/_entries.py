@@ -11,15 +11,12 @@ from typing import Generic, TypeVar
 from weakref import WeakSet
 
 from ._blocks import Block
+from ._owners import Owner, current_owner, task_or_thread
+from ._state import log
 
 T = TypeVar("T")
 
 _made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
-
-
-def _task_or_thread() -> object:
-    task = asyncio.current_task() if asyncio._get_running_loop() else None
-    return task or threading.current_thread()
 
 
 class Caller:
@@ -30,7 +27,9 @@ class Caller:
     """
 
     def __init__(self) -> None:
-        self.runner: object = _task_or_thread()  # None once the acquisition has failed or ended
+        self.owner = current_owner()
+        self.submitted = not self.owner.is_running
+        self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
         _made_here.set((*[each for each in _made_here.get() if each.runner], self))
 
 
@@ -54,28 +53,49 @@ class Entries(Generic[T]):
         self._interchangeable = interchangeable
         self._all: list[Entry[T]] = []
         self._guessed: WeakSet[T] = WeakSet()  # values that a release chose without evidence
+        self._finished: WeakSet[Owner] = WeakSet()  # their last acquire failed, or they have released it
+        self._warned = False
 
     def values(self) -> list[T]:
         return [entry.value for entry in self._all[:]]
 
     def add(self, entry: Entry[T]) -> Entry[T]:
         self._all.append(entry)
+        if not entry.in_block:
+            self._finished.discard(entry.caller.owner)
         return entry
 
     @contextmanager
-    def attempt(self, caller: Caller) -> Iterator[None]:
+    def attempt(self, caller: Caller, in_block: bool = True) -> Iterator[None]:
         """Surround an acquisition, so that a release can recognize its failure."""
         try:
             yield
         except BaseException as e:
             caller.runner = None
+            if not in_block:
+                self._finished.add(caller.owner)
             e.__dict__["_failed_to_acquire"] = id(self)
             raise
 
     def reentered_by(self, caller: Caller) -> T | None:
         """Return what the same task or thread has acquired in this context."""
-        own = [entry for entry in _of_this_context(self._all[:]) if entry.caller.runner is caller.runner]
-        return own[-1].value if own else None
+        for entry in _of_this_context(self._all[::-1]):
+            outer = entry.caller
+            same_submitter = outer.owner is caller.owner or not (outer.submitted or caller.submitted)
+            if outer.runner is caller.runner and same_submitter:
+                return entry.value
+        return None
+
+    def held_around_loop(self) -> T | None:
+        """Return what this thread acquired before it ran the current task, unless a task has reentered it.
+
+        The thread cannot continue until its event loop returns, so one task at a time may act for it.
+        """
+        for entry in _of_this_context(self._all[::-1]):
+            if entry.caller.runner is threading.current_thread() and not entry.caller.submitted:
+                users = [each.caller.runner for each in self._all[:] if each.value is entry.value]
+                return None if any(isinstance(user, asyncio.Task) for user in users) else entry.value
+        return None
 
     def end_block(self, block: Block) -> Entry[T]:
         """Remove the entry of block. An __exit__ that is called by hand chooses as release does."""
@@ -88,23 +108,43 @@ class Entries(Generic[T]):
 
     def releasable(self) -> list[Entry[T]]:
         """List the entries that a release may end: this context's from the latest, then the oldest."""
-        return self._by_preference([entry for entry in self._all[:] if not entry.in_block])
+        acquired, owner = [entry for entry in self._all[:] if not entry.in_block], current_owner()
+        has_own = any(entry.caller.owner is owner for entry in acquired)
+        if acquired and not has_own and owner.is_running and owner in self._finished:
+            raise RuntimeError(
+                "cannot release a lock that this thread or task has already released or failed to acquire; "
+                "to release for another, call the hold's release()"
+            )
+        if has_own:
+            self._finished.add(owner)
+        return self._by_preference(acquired)
 
     def release_value(self, value: T) -> Entry[T]:
         """Remove an entry of value. If a release has guessed it, remove the one left over instead."""
         acquired = [entry for entry in self._all[:] if not entry.in_block]
         own = [entry for entry in acquired[::-1] if entry.value is value]
+        if own and own[0].caller.owner is current_owner():
+            self._finished.add(own[0].caller.owner)
         if not own and value in self._guessed:
             self._guessed.discard(value)
             return self.remove_first(acquired)
         return self.remove_first(own)
 
     def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:
-        own = _of_this_context(entries)
+        owner, inherited = current_owner(), _of_this_context(entries)
+        own = [entry for entry in entries if entry.caller.owner is owner] or inherited
+        own = [entry for entry in own if entry in inherited] or own  # threads may share a bound method
         if self._failure_is_pending():  # as in try: lock.acquire(), finally: lock.release()
             return own[::-1]
         if not own and len(entries) > 1 and not self._interchangeable:
             raise RuntimeError("cannot tell which item to release; call the item's release()")
+        if not self._warned and len({id(entry.value) for entry in own or entries}) > 1:
+            self._warned = True
+            log.warning(
+                "cannot tell which of several holds to release, so ending the %s; "
+                "use a with block or the hold's release() to end a particular one",
+                "latest" if own else "oldest",
+            )
         return own[::-1] + entries
 
     def _failure_is_pending(self) -> bool:
@@ -120,7 +160,8 @@ class Entries(Generic[T]):
             except ValueError:  # another thread has just removed it
                 continue
             entry.caller.runner = None
-            if not _of_this_context([entry]) and any(other.value is not entry.value for other in entries):
+            is_own = entry.caller.owner is current_owner() or _of_this_context([entry])
+            if not is_own and any(other.value is not entry.value for other in entries):
                 self._guessed.add(entry.value)
             return entry
         raise RuntimeError(

@@ -58,7 +58,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
 
     async def __aenter__(self) -> H:
         block, caller = adopt_block(self), Caller()
-        entry = self._add(Entry(caller, await self._obtain(caller, self._timeout), True, block))
+        entry = self._add(Entry(caller, await self._obtain(caller, self._timeout, True), True, block))
         grant = entry.value._grant
         entry.scope = await asyncio.timeout(None).__aenter__()
         entry.leave = grant.on_lost(functools.partial(entry.scope.reschedule, 0))
@@ -82,7 +82,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
 
     async def _acquire(self, caller: Caller, blocking: bool, timeout: float | None) -> H | None:
         try:
-            hold = await self._obtain(caller, self._limit(blocking, timeout))
+            hold = await self._obtain(caller, self._limit(blocking, timeout), in_block=False)
         except WaitTimeout:
             if blocking:
                 raise
@@ -100,8 +100,8 @@ class Lock(AsyncContextDecorator, Generic[H]):
             return 0
         return self._timeout if timeout is None else timeout
 
-    async def _obtain(self, caller: Caller, timeout: float | None) -> H:
-        with self._entries.attempt(caller):
+    async def _obtain(self, caller: Caller, timeout: float | None, in_block: bool) -> H:
+        with self._entries.attempt(caller, in_block):
             if hold := self._reenter(caller):
                 return hold
             contender = self._contender()
@@ -113,9 +113,13 @@ class Lock(AsyncContextDecorator, Generic[H]):
                 await contender.release()
                 raise
 
-    def _reenter(self, caller: Caller) -> H | None:
+    def _reenter(self, caller: Caller, blocks_thread: bool = False) -> H | None:
         """Return the hold that caller already has in this process, if the lock is reentrant."""
-        hold = self._entries.reentered_by(caller) if self._reentrant else None
+        if not self._reentrant:
+            return None
+        hold = self._entries.reentered_by(caller)
+        if hold is None and blocks_thread and isinstance(caller.runner, asyncio.Task):
+            hold = self._entries.held_around_loop()
         if hold is None or hold._grant.session.transport.inherited:
             return None
         hold.check()

@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Callable, Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from conftest import Cluster, in_loop
@@ -107,11 +108,87 @@ def test_release_from_elsewhere_does_not_choose_among_items(client: Client) -> N
 def test_release_does_not_depend_on_the_history_of_a_thread(client: Client) -> None:
     lock = client.lock("history")
     with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
-        for taker, giver in (a, b), (b, a), (a, b):
+        for taker, giver in (a, b), (b, a), (a, a), (b, a), (a, b):
             taker.submit(lock.acquire).result()
             assert giver.submit(lock.acquire, False).result() is None
             giver.submit(lock.release).result()
             assert lock.contenders() == []
+
+
+def test_second_release_leaves_the_next_holder_alone(client: Client) -> None:
+    lock = client.lock("twice")
+    lock.acquire()
+    lock.release()
+    with ThreadPoolExecutor(1) as pool:
+        hold = pool.submit(lambda: lock.acquire()).result()
+    with pytest.raises(RuntimeError, match="already released"):
+        lock.release()
+    assert hold and hold.valid
+
+
+@in_loop
+async def test_release_after_a_failed_acquire_leaves_the_holder_alone(cluster: Cluster) -> None:
+    async def contend() -> None:
+        assert await lock.acquire(blocking=False) is None
+        await lock.release()
+
+    async with aio.Client(cluster.addresses) as client:
+        lock = client.lock("failed")
+        hold = await lock.acquire()
+        with pytest.raises(RuntimeError, match="failed to acquire"):
+            await asyncio.create_task(contend())
+        assert hold and hold.valid
+
+
+def test_unclear_release_warns_once(client: Client, caplog: pytest.LogCaptureFixture) -> None:
+    permits = client.semaphore("warns", 3)
+    for _ in range(3):
+        contextvars.Context().run(lambda: permits.acquire())
+    for _ in range(3):
+        permits.release()
+    assert caplog.text.count("which of several holds") == 1 and not permits.contenders()
+
+
+@in_loop
+async def test_executor_acts_for_the_submitting_task(client: Client) -> None:
+    async def try_lock() -> Hold | None:
+        return await loop.run_in_executor(pool, lock.acquire, False)
+
+    async def use_permit() -> None:
+        hold = await asyncio.to_thread(permits.acquire)
+        await asyncio.to_thread(permits.release)
+        assert hold and not hold.valid
+
+    loop = asyncio.get_running_loop()
+    lock, permits = client.lock("executor", reentrant=True), client.semaphore("executor", 2)
+    with ThreadPoolExecutor(1) as pool:
+        assert await try_lock() and await try_lock()
+        assert await asyncio.create_task(try_lock()) is None
+    older = await asyncio.to_thread(permits.acquire)
+    await asyncio.create_task(use_permit())
+    assert older and older.valid
+
+
+def test_one_task_at_a_time_reenters_a_lock_held_around_its_loop(client: Client) -> None:
+    async def reenter() -> int:
+        with lock as hold:
+            await asyncio.sleep(0)
+            return hold.fence
+
+    async def both() -> list[int | BaseException]:
+        return list(await asyncio.gather(reenter(), reenter(), return_exceptions=True))
+
+    lock = client.lock("around", reentrant=True, timeout=0)
+    with lock as outer:
+        first, second = asyncio.run(both())
+    assert first == outer.fence and isinstance(second, WaitTimeout)
+
+
+def test_lock_methods_work_with_atexit_unregister_and_mock(client: Client) -> None:
+    lock, other = client.lock("equal"), client.lock("equal")
+    assert lock.release == lock.release != other.release
+    assert lock.__exit__ == lock.__exit__ != other.__exit__
+    mock.create_autospec(Lock, instance=True).release()
 
 
 def test_reentrant_lock_tells_requests_on_one_thread_apart(client: Client) -> None:
