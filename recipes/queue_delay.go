@@ -140,7 +140,8 @@ func attemptOf(path string, item client.Stat) int64 {
 	children := (item.Cversion + 1) / 2 // that were ever created
 	id, earlier := splitRetry(path)
 	if id != path || strings.Contains(nodepath.Name(path), delayedInfix) {
-		children-- // one was the delay
+		// One was the delay, unless the item was exported after it became due.
+		children = max(children-1, 1)
 	}
 	return earlier + children
 }

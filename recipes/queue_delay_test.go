@@ -89,6 +89,23 @@ func TestQueueDelayedItemHoldsUpNoOther(t *testing.T) {
 	ack(t, take(t, q, "later"))
 }
 
+func TestQueueImportedDueItemStartsAtFirstAttempt(t *testing.T) {
+	c := view(t, tree(t))
+	q := recipes.NewQueue(c, "/q")
+	ops, err := q.PutAfterOps("", time.Hour, []byte("due"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Multi(within(t), ops[0]); err != nil { // an import creates it without the delay
+		t.Fatal(err)
+	}
+	d := take(t, q, "due")
+	if d.Attempt() != 1 {
+		t.Errorf("attempt %d, want 1", d.Attempt())
+	}
+	ack(t, d)
+}
+
 func TestQueueRetryRejectsLostClaimAndBadDelay(t *testing.T) {
 	c := view(t, tree(t))
 	q := recipes.NewQueue(c, "/q")
