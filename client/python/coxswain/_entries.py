@@ -53,7 +53,8 @@ class Entries(Generic[T]):
         self._interchangeable = interchangeable
         self._all: list[Entry[T]] = []
         self._guessed: WeakSet[T] = WeakSet()  # values that a release chose without evidence
-        self._finished: WeakSet[Owner] = WeakSet()  # their last acquire failed, or they have released it
+        self._failed: WeakSet[Owner] = WeakSet()  # their last acquire has failed
+        self._released: WeakSet[Owner] = WeakSet()  # they have released their last unsubmitted acquire
         self._warned = False
 
     def values(self) -> list[T]:
@@ -62,18 +63,20 @@ class Entries(Generic[T]):
     def add(self, entry: Entry[T]) -> Entry[T]:
         self._all.append(entry)
         if not entry.in_block:
-            self._finished.discard(entry.caller.owner)
+            self._failed.discard(entry.caller.owner)
         return entry
 
     @contextmanager
     def attempt(self, caller: Caller, in_block: bool = True) -> Iterator[None]:
         """Surround an acquisition, so that a release can recognize its failure."""
+        if not (in_block or caller.submitted):
+            self._released.discard(caller.owner)
         try:
             yield
         except BaseException as e:
             caller.runner = None
             if not in_block:
-                self._finished.add(caller.owner)
+                self._failed.add(caller.owner)
             e.__dict__["_failed_to_acquire"] = id(self)
             raise
 
@@ -109,22 +112,23 @@ class Entries(Generic[T]):
     def releasable(self) -> list[Entry[T]]:
         """List the entries that a release may end: this context's from the latest, then the oldest."""
         acquired, owner = [entry for entry in self._all[:] if not entry.in_block], current_owner()
-        has_own = any(entry.caller.owner is owner for entry in acquired)
-        if acquired and not has_own and owner.is_running and owner in self._finished:
+        own = [entry.caller for entry in acquired if entry.caller.owner is owner]
+        is_stray = owner in self._released or (owner in self._failed and not own)
+        if any(not caller.submitted for caller in own):
+            self._released.add(owner)
+        elif acquired and is_stray and owner.is_running:
             raise RuntimeError(
                 "cannot release a lock that this thread or task has already released or failed to acquire; "
                 "to release for another, call the hold's release()"
             )
-        if has_own:
-            self._finished.add(owner)
         return self._by_preference(acquired)
 
     def release_value(self, value: T) -> Entry[T]:
         """Remove an entry of value. If a release has guessed it, remove the one left over instead."""
         acquired = [entry for entry in self._all[:] if not entry.in_block]
         own = [entry for entry in acquired[::-1] if entry.value is value]
-        if own and own[0].caller.owner is current_owner():
-            self._finished.add(own[0].caller.owner)
+        if own and own[0].caller.owner is current_owner() and not own[0].caller.submitted:
+            self._released.add(own[0].caller.owner)
         if not own and value in self._guessed:
             self._guessed.discard(value)
             return self.remove_first(acquired)

@@ -120,7 +120,7 @@ def test_second_release_leaves_the_next_holder_alone(client: Client) -> None:
     lock.acquire()
     lock.release()
     with ThreadPoolExecutor(1) as pool:
-        hold = pool.submit(lambda: lock.acquire()).result()
+        hold = pool.submit(lock.acquire).result()
     with pytest.raises(RuntimeError, match="already released"):
         lock.release()
     assert hold and hold.valid
@@ -138,6 +138,19 @@ async def test_release_after_a_failed_acquire_leaves_the_holder_alone(cluster: C
         with pytest.raises(RuntimeError, match="failed to acquire"):
             await asyncio.create_task(contend())
         assert hold and hold.valid
+
+
+def test_release_follows_an_acquire_that_waited_in_a_pool(client: Client) -> None:
+    lock = client.lock("fallback")
+    with ThreadPoolExecutor(1) as pool:
+        assert lock.acquire(blocking=False)
+        lock.release()
+        with client.lock("fallback"):
+            assert lock.acquire(blocking=False) is None
+        for _ in range(2):
+            pool.submit(lock.acquire).result()
+            lock.release()
+    assert not lock.contenders()
 
 
 def test_unclear_release_warns_once(client: Client, caplog: pytest.LogCaptureFixture) -> None:
