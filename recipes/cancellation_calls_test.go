@@ -193,11 +193,14 @@ var blockingCalls = []subject{
 	{"Partition", func(s *scene) any {
 		return s.keep(<-s.keep(onePartition(s).Join(s.ctx, "me")).(*recipes.Partitions).C(), nil)
 	}, calls{"Release": {}}},
-	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{"Put": {someData}, "Len": {}, "TryTake": {}}},
+	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "TryTake": {}}},
 	{"Queue/claimed", func(s *scene) any { return filledQueue(s) }, calls{
 		"Claimed": {late(func(s *scene) any {
 			return s.keep(recipes.NewQueue(s.c, "/r").Take(s.ctx)).(*recipes.Delivery).Fence()
 		})},
+		"RetryOps": {late(func(s *scene) any {
+			return s.keep(recipes.NewQueue(s.c, "/r").Take(s.ctx)).(*recipes.Delivery).Path()
+		}), time.Hour},
 	}},
 	{"Queue/empty", func(s *scene) any {
 		s.unblock = func() { _, _ = recipes.NewQueue(s.rival, "/r").Put(s.ctx, nil) }
@@ -207,7 +210,7 @@ var blockingCalls = []subject{
 		s.check(s.rival.Create(s.ctx, "/r/tickets", nil, client.Parents()))
 		return filledQueue(s)
 	}, calls{"Take": {}}},
-	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}}},
+	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}, "Retry": {time.Hour}}},
 	{"RateLimiter", func(s *scene) any {
 		s.check(recipes.NewRateLimiter(s.rival, "/r", 20, 1).Wait(s.ctx, 1))
 		return recipes.NewRateLimiter(s.c, "/r", 20, 1)
