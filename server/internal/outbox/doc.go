@@ -1,0 +1,24 @@
+// Package outbox holds the unsent output of one client connection, and keeps it in order.
+//
+//	postponed events ──Turn──┐
+//	Event ───────────────────┼──▶ queue ──Take──▶ socket
+//	Reply ──▶ held ──────────┘
+//
+// # Order
+//
+//   - An event precedes every reply that reflects it (W-9). A reply is held until the postponed
+//     events up to its zxid are queued, and precedes later events.
+//   - Replies keep their order, and so do pongs.
+//   - The zxid that a pong or rejection carries is never ahead of the events before it.
+//   - The goodbye follows every reply.
+//
+// # Heartbeats
+//
+// The queue consists of chunks of about [ChunkBytes], which end between frames. A pong joins the first
+// chunk, so it waits for that and for the one that is being sent, however much output follows.
+//
+// # Concurrency
+//
+// An Outbox does no locking. The connection's lock guards it, but not the [Frames] that were taken.
+// The state must not change during a call that is given its zxid, or during [Outbox.Turn].
+package outbox
