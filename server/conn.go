@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
@@ -102,7 +103,6 @@ type conn struct {
 	withheld        []wire.Event         // hidden events whose one-shot watches must be rearmed
 	stalled         bool                 // queued reads are waiting for resume
 	reserved        bool                 // the first queued read has, or is waiting for, a reservation
-	respondsOnce    bool                 // see [conn.respondAndClose]
 	established     bool                 // the handshake succeeded
 	sawAllWrites    bool                 // each applied write got a response, and none applies after a reattach
 	unrestored      error                // see [connWatches.restore]
@@ -190,6 +190,9 @@ func (c *conn) closeLocked() { c.closeAfter(nil) }
 // closeAfter drops the queue and any held writes, and lets the writer close the socket after the
 // responses so far and the given last frames. The caller holds c.mu and wakes the writer.
 func (c *conn) closeAfter(last []byte) {
+	if !c.out.Closed() && c.unsent() <= outMaxBytes { // not for a client that is closed for being slow
+		budget.LiftLimit(beneathTLS(c.socket))
+	}
 	c.out.Close(last)
 	c.holder.Vacate() // now, because the session's next connection may be waiting for the memory
 	c.done.Store(true)
@@ -230,10 +233,9 @@ func (c *conn) interrupt(code wire.Code, detail string) {
 	_ = c.socket.SetWriteDeadline(time.Now().Add(goodbyeTimeout))
 }
 
-// respondAndClose closes c after its only response, which the client may read at its own pace.
+// respondAndClose closes c after its only response.
 func (c *conn) respondAndClose(response []byte) {
 	c.mu.Lock()
-	c.respondsOnce = !c.out.Closed()
 	c.closeAfter(response)
 	c.mu.Unlock()
 	c.wakeWriter()

@@ -30,3 +30,11 @@ func isPlaintext(socket net.Conn) bool {
 	conn, ok := socket.(*clientport.Conn)
 	return ok && conn.Plaintext()
 }
+
+// beneathTLS returns the socket that carries a client's connection.
+func beneathTLS(socket net.Conn) net.Conn {
+	if conn, ok := socket.(*clientport.Conn); ok {
+		return conn.Conn
+	}
+	return socket
+}

@@ -167,7 +167,7 @@ func (c *conn) writeLoop() {
 		c.mu.Lock()
 		c.settle()
 		frames := c.beginSend()
-		closing := c.out.Closed() && !c.respondsOnce
+		closing := c.out.Closed()
 		c.mu.Unlock()
 		var err error
 		if frames != nil {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
@@ -305,5 +306,32 @@ func TestGoodbyeInTheMiddleOfAFlush(t *testing.T) {
 			t.Errorf("%d bytes and %v behind %d bytes, want a goodbye of %d", len(got), err, much, len(want))
 		}
 		<-c.written
+	}
+}
+
+// The writer gives up on a closing connection after goodbyeTimeout, so the kernel must take the rest.
+func TestClosingConnectionLeavesItsOutputToTheKernel(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := budget.LimitSockets(listener).Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const size = 500 << 10
+	c := newConn(notStarted(), server, newNativeConn)
+	put(c, make([]byte, size))
+	c.closeLocked()
+	c.wakeWriter()
+	c.writeLoop()
+	if n, err := io.Copy(io.Discard, client); n != size {
+		t.Errorf("got %d of %d bytes and %v", n, size, err)
 	}
 }

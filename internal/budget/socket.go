@@ -1,6 +1,9 @@
 package budget
 
-import "net"
+import (
+	"math"
+	"net"
+)
 
 const (
 	// unsentBytes is how much the kernel queues for a client beyond what is in flight. It may add
@@ -23,8 +26,16 @@ type limitedListener struct{ net.Listener }
 // default, do not inherit it.
 func (l limitedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
-	if socket, ok := c.(*net.TCPConn); ok && limitUnsent(socket) != nil {
+	if socket, ok := c.(*net.TCPConn); ok && limitUnsent(socket, unsentBytes) != nil {
 		_ = socket.SetWriteBuffer(fixedBufferBytes) // fails only if the socket is closed
 	}
 	return c, err
+}
+
+// LiftLimit lets the kernel take the last output of a connection that is closing, as far as its usual
+// buffer allows. A slow client then gets it, although the server does not wait.
+func LiftLimit(c net.Conn) {
+	if socket, ok := c.(*net.TCPConn); ok {
+		_ = limitUnsent(socket, math.MaxInt32) // on failure, the client gets less
+	}
 }

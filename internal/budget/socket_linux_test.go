@@ -36,7 +36,7 @@ func TestLimitSocketsBoundsKernelQueue(t *testing.T) {
 			defer server.Close()
 
 			accepted, bound := writeUntilBlocked(t, server.(*net.TCPConn)), 512<<10 // with the client's buffer
-			if multipath.client && limitUnsent(server.(*net.TCPConn)) != nil {
+			if multipath.client && limitUnsent(server.(*net.TCPConn), unsentBytes) != nil {
 				bound += 2 * fixedBufferBytes // Linux doubles it
 			}
 			if accepted > bound {

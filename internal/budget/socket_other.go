@@ -7,4 +7,4 @@ import (
 	"net"
 )
 
-func limitUnsent(*net.TCPConn) error { return errors.ErrUnsupported }
+func limitUnsent(*net.TCPConn, int) error { return errors.ErrUnsupported }
