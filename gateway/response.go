@@ -87,13 +87,22 @@ func write(w http.ResponseWriter, r *http.Request, status int, contentType strin
 	extendWriteDeadline(w)
 	w.WriteHeader(status)
 	if r.Method != http.MethodHead {
-		_ = writeChunks(w, data) // net/http closes the connection after an error
+		_ = writeChunks(w, data, responseTimeout(r)) // net/http closes the connection after an error
 	}
 }
 
-func writeChunks(w http.ResponseWriter, data []byte) error {
+// responseTimeout returns how long a client may take for each chunk of a response. Unlike a stream, a
+// response cannot be resumed, so it may keep a connection for as long as an idle client could.
+func responseTimeout(r *http.Request) time.Duration {
+	if isMultiplexed(r) {
+		return writeTimeout
+	}
+	return keepAlive
+}
+
+func writeChunks(w http.ResponseWriter, data []byte, timeout time.Duration) error {
 	for chunk := range slices.Chunk(data, writeChunk) {
-		extendWriteDeadline(w)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout)) // unsupported without a connection
 		if _, err := w.Write(chunk); err != nil {
 			return err
 		}
