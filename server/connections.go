@@ -79,7 +79,7 @@ func (cs *connections) register(c endpoint) *rejection {
 	if _, sendsHello := c.(*conn); sendsHello {
 		d = cs.slots.Arrive(&e.slot, cs.slotLimits())
 	} else {
-		d = cs.slots.ArriveAs(&e.slot, cs.classOf(c, cs.etcdPeers.at(from).renews()), cs.slotLimits())
+		d = cs.arriveAsEtcd(e, from)
 	}
 	if r := cs.carryOut(d, e); r != nil {
 		return r
@@ -89,6 +89,24 @@ func (cs *connections) register(c endpoint) *rejection {
 	e.number = cs.accepted
 	cs.entries[c] = e
 	return nil
+}
+
+// arriveAsEtcd classifies a connection by its address. New clients may share that with holders, so only
+// as many count as holders as have left.
+func (cs *connections) arriveAsEtcd(e *connEntry, from netip.Addr) connlimit.Decision[endpoint] {
+	peer, class := cs.etcdPeers.at(from), connlimit.New
+	if peer.renews() {
+		class = connlimit.Returning
+	}
+	d := cs.slots.ArriveAs(&e.slot, class, cs.slotLimits())
+	if d.Limit == "" || peer.readmitted >= peer.closedRenewers {
+		return d
+	}
+	d = cs.slots.ArriveAs(&e.slot, connlimit.Holder, cs.slotLimits())
+	if d.Limit == "" {
+		cs.etcdPeers.countBriefly(from, etcdPeer{readmitted: 1})
+	}
+	return d
 }
 
 // classOf classifies c, which is returning or not. The caller holds cs.mu.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -369,5 +370,36 @@ func TestHoldersReturnToAServerThatFilledUp(t *testing.T) {
 				t.Errorf("a new session got %s", w.Code.Name())
 			}
 		})
+	}
+}
+
+// etcdSocket is an etcd connection that only has a socket.
+type etcdSocket struct {
+	endpoint
+	socket net.Conn
+}
+
+func (s *etcdSocket) netConn() net.Conn { return s.socket }
+
+func TestNewEtcdClientsCannotTakeTheSlotsOfHolders(t *testing.T) {
+	const limit, left = 100, 5
+	cs := newConnections(testEnv(Config{ConnectionsMax: limit}))
+	withDescriptors := *cs.limits.Load()
+	withDescriptors.descriptors = 10 * limit
+	cs.limits.Store(&withDescriptors)
+	cs.etcdPeers.count(netip.MustParseAddr("127.0.0.1"), etcdPeer{closedRenewers: left})
+	for range 3 * limit {
+		if c := (&etcdSocket{socket: &idleSocket{ip: "127.0.0.1"}}); cs.register(c) == nil {
+			cs.helloArrived(c)
+		}
+	}
+	if want := connlimit.Returning.Allowance(limit) + left; cs.count() != want {
+		t.Errorf("%d etcd connections were admitted, want %d", cs.count(), want)
+	}
+	for id := range session.ID(limit - left) {
+		c := &conn{socket: &idleSocket{ip: "127.0.0.1"}, returningHolder: true}
+		if cs.register(c) != nil || !cs.helloArrived(c) || cs.checkExcess(c, id+1) != nil || cs.isExcess(c) {
+			t.Fatalf("holder %d was not admitted", id)
+		}
 	}
 }

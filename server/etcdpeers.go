@@ -17,6 +17,7 @@ type etcdPeers struct {
 type etcdPeer struct {
 	openRenewers   int // connections that have renewed a lease
 	closedRenewers int // those that have closed within etcdResumeTime
+	readmitted     int // connections that have taken the place of one of those
 	cutCalls       int // streams and lock waits that a failure has ended within etcdResumeTime
 }
 
@@ -39,6 +40,7 @@ func (ps *etcdPeers) count(addr netip.Addr, n etcdPeer) (undo func()) {
 		p := ps.byAddr[addr]
 		p.openRenewers += sign * n.openRenewers
 		p.closedRenewers += sign * n.closedRenewers
+		p.readmitted += sign * n.readmitted
 		p.cutCalls += sign * n.cutCalls
 		ps.byAddr[addr] = p
 		if p == (etcdPeer{}) {

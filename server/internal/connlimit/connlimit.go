@@ -45,17 +45,17 @@ const (
 	// Returning was last connected to this server.
 	Returning
 	// Holder is Returning, and may hold a lock. New clients can fill the server while all holders are
-	// away, so it may double a limit.
+	// away, so it may exceed what they can take by a whole limit.
 	Holder
 )
 
-// Allowance returns a limit for a client of class c. It is at most twice as high, and 0 stays no limit.
+// Allowance returns a limit for a client of class c. 0 stays no limit.
 func (c Class) Allowance(limit int) int {
 	switch c {
 	case Returning:
 		return limit + min(limit, margin)
 	case Holder:
-		return 2 * limit
+		return limit + Returning.Allowance(limit)
 	}
 	return limit
 }
