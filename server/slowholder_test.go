@@ -42,6 +42,12 @@ func TestHolderOnSlowLinkKeepsItsLock(t *testing.T) {
 			}
 			return err
 		},
+		"resumed, writes": func(ctx context.Context, c *client.Client, n int) (err error) {
+			if n%200 == 0 {
+				_, err = c.Set(ctx, "/", nil)
+			}
+			return err
+		},
 		"reads for each event": func(ctx context.Context, c *client.Client, _ int) error {
 			_, err := c.Get(ctx, "/")
 			return err
@@ -59,9 +65,11 @@ func TestHolderOnSlowLinkKeepsItsLock(t *testing.T) {
 				writer.done(fill)
 			}
 			var dials atomic.Int32
+			var latest atomic.Pointer[slowLink]
 			c, err := client.Dial(ctx, client.Config{Servers: []string{s.ClientAddr()}, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 				dials.Add(1)
 				socket, err := s.config.DialRaft(ctx, network, addr)
+				latest.Store(&slowLink{socket})
 				return slowLink{socket}, err
 			}})
 			if err != nil {
@@ -79,6 +87,11 @@ func TestHolderOnSlowLinkKeepsItsLock(t *testing.T) {
 
 			writer.done(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpDeleteTree, Path: "/jobs"}}})
 			var calls sync.WaitGroup
+			if strings.HasPrefix(name, "resumed") { // the events are replayed, with a write in flight
+				dials.Add(-1)
+				latest.Load().Close()
+				calls.Go(func() { _ = onEvent(ctx, c, 0) })
+			}
 			for n := range nodes {
 				if e := <-changes.C(); e.Type != client.EventDeleted {
 					t.Fatalf("event %d is %v", n, e.Type)

@@ -44,10 +44,12 @@ type Call struct {
 	sentAt    time.Time   // its newest sending
 	sendings  int
 	sent      bool // at least once
+	deferred  bool // not sent on this connection yet: see [Session.send]
 	abandoned bool // no caller waits for it
 
 	// of the session's own requests
 	restores []WatchKey // SetWatches: what it sets again
+	replays  bool       // AddWatches: a watch resumes from an earlier position
 	adds     []*Stream  // AddWatches: what it sets
 	query    *query     // Outcomes: what it asks for. Of a write whose session has ended: the query that it is part of
 }

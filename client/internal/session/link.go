@@ -20,6 +20,9 @@ type link struct {
 
 	ageMS int64 // how old the next reply is at most; without a session
 
+	replays   int  // calls that replay events and are not answered yet
+	deferring bool // the last calls in flight wait for those: see [Session.send]
+
 	restoring int      // SetWatches requests that are not answered yet
 	resends   int      // in a row, without a write being answered
 	resentXid wire.Xid // replies up to this xid are to sendings that were repeated since, but for those of adding

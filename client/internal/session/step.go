@@ -177,10 +177,11 @@ func (s *Session) sendAgain(cl *Call, f *wire.ServerFrame) error {
 	}
 	s.link.resentXid = s.lastXid
 	s.queue.remove(func(cl *Call) bool { // everything but writes was carried out; the others can be repeated
-		if cl.Kind == wire.AddWatches {
+		adding := cl.Kind == wire.AddWatches && !cl.deferred
+		if adding {
 			s.link.adding = append(s.link.adding, cl)
 		}
-		return cl.Kind == wire.AddWatches
+		return adding
 	})
 	s.sendAll(false)
 	return nil

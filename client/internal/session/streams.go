@@ -136,12 +136,14 @@ func (t *streams) addStreams(list []*Stream) *Call {
 	}
 	cl := request(&r)
 	cl.adds = list
+	cl.replays = slices.ContainsFunc(r.WatchList, func(spec wire.WatchSpec) bool { return !spec.FromNow })
 	return cl
 }
 
 // streamsAdded handles the reply to a request that adds watches; any missed events precede it. A
 // rejection ends the watches so that events are never lost silently.
 func (s *Session) streamsAdded(cl *Call, f *wire.ServerFrame) {
+	s.replayed(cl)
 	for _, st := range cl.adds {
 		switch {
 		case st.end != nil:

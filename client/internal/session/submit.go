@@ -84,7 +84,19 @@ func (s *Session) post(pipelined bool) {
 }
 
 // send appends cl to the output; first: it was not sent on this connection before.
+//
+// A server stops reading at a write while it replays missed events, and would miss the pings behind
+// it. Such a write is deferred, with all later calls, until [Session.replayed].
 func (s *Session) send(cl *Call, first bool) {
+	first = first || cl.deferred
+	cl.deferred = s.link.deferring || cl.seq != 0 && s.link.replays > 0
+	if cl.deferred {
+		s.link.deferring = true
+		return
+	}
+	if cl.replays {
+		s.link.replays++
+	}
 	cl.xid, cl.sent, cl.sentAt = s.nextXid(), true, s.now
 	if cl.seq != 0 {
 		s.queue.sentSeq = max(s.queue.sentSeq, cl.seq)
@@ -99,6 +111,24 @@ func (s *Session) send(cl *Call, first bool) {
 		kind = cl.Keyed
 	}
 	s.link.out = wire.AppendTracedRequest(s.link.out, kind, cl.xid, cl.seq, s.queue.acked, cl.Body, cl.Trace)
+}
+
+// replayed handles the reply to an AddWatches, and sends the calls that have waited for it.
+func (s *Session) replayed(cl *Call) {
+	if !cl.replays {
+		return
+	}
+	s.link.replays--
+	if s.link.replays > 0 || !s.link.deferring {
+		return
+	}
+	s.link.deferring = false
+	for _, next := range s.queue.inFlight {
+		if next.deferred {
+			s.send(next, true)
+		}
+	}
+	s.ready.Send = SendQueued
 }
 
 // nextXid assigns the xid for a request being sent. Requests batched into one write share the send
@@ -116,6 +146,7 @@ func (s *Session) nextXid() wire.Xid {
 // sendAll resends all calls in flight, in order and with new xids, either on a new connection
 // (first) or because the server did not apply the head of the queue.
 func (s *Session) sendAll(first bool) {
+	s.link.deferring = false
 	for _, cl := range s.queue.inFlight {
 		s.send(cl, first)
 	}
