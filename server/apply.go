@@ -49,7 +49,8 @@ type batch = proposer.Batch[waiter]
 // under the state lock, so that no client sees a change before its event.
 func (r *replica) Apply(entries []consensus.Entry) {
 	var committed time.Duration
-	backlogWeight, backlogBytes := r.watches.backlog.weight.Load(), r.watches.backlog.bytes.Load()
+	backlogWeight := r.watches.backlog.weight.Load()
+	backlogBytes, overfull := r.watches.backlog.overfull()
 	r.update(func() {
 		r.delivered = 0
 		r.st.appliedAt, committed = r.now(), measure.Now()
@@ -61,7 +62,9 @@ func (r *replica) Apply(entries []consensus.Entry) {
 	r.scheduler.Resume()
 	r.meter.finishApply(committed)
 	r.paceLog(backlogWeight)
-	r.spillBacklog(backlogBytes)
+	if overfull {
+		r.shrinkBacklog(backlogBytes)
+	}
 }
 
 func (r *replica) applyEntry(entry []byte) {

@@ -35,10 +35,12 @@ const (
 	// backlogShare bursts.
 	backlogShare = 16
 
-	// The backlog may take half of the memory for output, but at least backlogBytesMin and at most
-	// backlogBytesMax, which is about 400,000 events without data.
-	backlogBytesMin = 8 << 20
+	// The backlog may take as much memory as a namespace's output, but at most backlogBytesMax, which is
+	// about 400,000 events without data.
 	backlogBytesMax = 128 << 20
+
+	// spillBytesMax bounds the private copies that one Apply makes to relieve the backlog.
+	spillBytesMax = 4 << 20
 )
 
 // backlogAccount pays for the backlog, which all namespaces share. It is not a valid namespace.
@@ -100,25 +102,50 @@ func (r *replica) paceLog(before int64) {
 	}
 }
 
-// spillBacklog follows an Apply that found the backlog at the given size. If that was already too
-// much, the connections that are furthest behind get what Apply added although they have no room.
-// The limits for output then decide which of them are disconnected.
-func (r *replica) spillBacklog(before int64) {
+// overfull returns the size of the backlog, and whether that exceeds its bound.
+func (b *backlog) overfull() (bytes int64, over bool) {
+	bytes = b.bytes.Load()
+	return bytes, bytes > backlogBytesMax || b.holder.Flooded()
+}
+
+// shrinkBacklog follows an Apply that found the backlog overfull at the given size; one burst may have any
+// size. The connections that are furthest behind must give up what Apply added. If that is little, they get
+// it although they have no room, which spares a fast client in the middle of a burst. Otherwise they are
+// disconnected.
+func (r *replica) shrinkBacklog(before int64) {
 	b := r.watches.backlog
-	if before <= backlogBytesMin || before <= backlogBytesMax && b.holder.Fits(budget.Output, 0) {
-		return
-	}
 	for excess := int(b.bytes.Load() - before); excess > 0; excess = int(b.bytes.Load() - before) {
 		var laggards []*conn
 		r.watches.with(func(t *watch.Table[*conn]) { laggards = t.Backlog.Laggards(excess) })
 		for _, c := range laggards {
-			r.read(func(st *store) {
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				c.deliverPostponed(st, excess)
-			})
+			if len(laggards) == 1 || len(laggards)*excess <= spillBytesMax {
+				c.spill(excess)
+			} else {
+				c.dropLaggard()
+			}
 		}
 	}
+}
+
+// spill sends c postponed events although it has no room. The limits for output then apply to them.
+func (c *conn) spill(bytes int) {
+	c.replica.read(func(st *store) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.deliverPostponed(st, bytes)
+	})
+}
+
+// dropLaggard disconnects c, and frees its postponed events at once.
+func (c *conn) dropLaggard() {
+	c.mu.Lock()
+	if !c.out.Closed() {
+		c.counters.Inc(metric.SlowClientsEvicted)
+	}
+	c.abortLocked(wire.CodeSlowConsumer, "this client reads too slowly: the server has no memory for more of its events")
+	c.mu.Unlock()
+	c.wakeWriter()
+	c.watches.drop(c)
 }
 
 // publish must follow each change of t.Backlog, under the table's lock.

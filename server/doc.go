@@ -56,7 +56,7 @@
 // a turn whenever its writer has made room. Its responses wait behind those events.
 //
 // The backlog is charged to the memory budget. Beyond its bound, the connections that are furthest
-// behind get their events regardless, until the limits for output disconnect them. No event is dropped
+// behind must take their events or are disconnected: see replica.shrinkBacklog. No event is dropped
 // from a connection that stays open.
 //
 // The reader stops, and so misses heartbeats, at 4,096 queued requests. It also stops at a write while

@@ -164,7 +164,7 @@ func TestOverfullBacklogCostsOnlyTheSlowestWatcher(t *testing.T) {
 		c, other := s.conns.bound(deaf.welcome.SessionID), s.conns.bound(lagging.welcome.SessionID)
 		for sent := 0; !c.done.Load(); sent++ {
 			writer.done(setTo("/heavy", strings.Repeat("v", 500<<10)))
-			if bytes, limit := s.watches.backlog.bytes.Load(), int64(s.limits.Load().MemoryLimit); bytes > limit/2 || sent > 400 {
+			if bytes, limit := s.watches.backlog.bytes.Load(), int64(s.limits.Load().MemoryLimit); bytes > limit*2/3 || sent > 400 {
 				t.Fatalf("the backlog takes %d MiB after %d large events", bytes>>20, sent)
 			}
 		}
@@ -175,6 +175,29 @@ func TestOverfullBacklogCostsOnlyTheSlowestWatcher(t *testing.T) {
 			if f := lagging.frame(); f.Kind != wire.EventFrame {
 				t.Fatalf("frame %d is %+v", i, f)
 			}
+		}
+	})
+}
+
+func TestOverfullBacklogIsNotCopiedForEveryWatcher(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, withLimitedSockets, withSmallMemory)
+		writer := open(t, s)
+		writer.done(create(longPath))
+		for range 20 {
+			open(t, s).done(watchNow(1, wire.Persistent, longPath, 0))
+		}
+		evicted, free := &s.counters[metric.SlowClientsEvicted], s.budget.Free()
+		var sent int64
+		for ; evicted.Load() == 0; sent += 1000 * int64(len(longPath)) {
+			writer.done(setMany(longPath, 0))
+			synctest.Wait()
+		}
+		if peak := s.budget.TakePeak(); sent < free/2 || peak > free*7/8 {
+			t.Errorf("with %d MiB free, watchers were dropped after %d MiB of events, at a peak of %d MiB", free>>20, sent>>20, peak>>20)
+		}
+		if n := s.watches.backlog.bytes.Load(); n != 0 {
+			t.Errorf("the backlog keeps %d bytes for them", n)
 		}
 	})
 }

@@ -96,6 +96,9 @@ func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.u
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
+// Flooded reports whether h's account holds so much Output that holders are evicted at once.
+func (h *Holder) Flooded() bool { return h.pool.flooded(h.account.Load()) }
+
 // Roomy reports whether h's account could double its Output. Buffers that merely save time should
 // stay small otherwise, because at the limit slow clients are evicted.
 func (h *Holder) Roomy() bool { return h.Fits(Output, int(h.account.Load().held[Output].Load())) }

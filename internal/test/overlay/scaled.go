@@ -13,7 +13,6 @@ const KeyRetention = 6 * time.Second
 func scaled() []Replacement {
 	return []Replacement{
 		scale("server/backlog.go", "backlogWeightMax", 4),
-		scale("server/backlog.go", "backlogBytesMin", 2<<10),
 		scale("server/backlog.go", "backlogBytesMax", 2<<10),
 		scale("server/backlog.go", "eventWindowBytes", 100),
 		scale("server/backlog.go", "eventWindowTightBytes", 50),
