@@ -116,9 +116,14 @@ type stalledClient struct {
 // status sends a request with length 0, and returns the status of the response or "reset".
 func (c *stalledClient) status(method, path string, endStream bool) string {
 	c.t.Helper()
+	return c.statusWithLength(method, path, 0, endStream)
+}
+
+func (c *stalledClient) statusWithLength(method, path string, length int, endStream bool) string {
+	c.t.Helper()
 	var block bytes.Buffer
 	encoder := hpack.NewEncoder(&block)
-	for _, field := range [][2]string{{":method", method}, {":path", path}, {":scheme", "http"}, {":authority", "localhost"}, {"content-length", "0"}} {
+	for _, field := range [][2]string{{":method", method}, {":path", path}, {":scheme", "http"}, {":authority", "localhost"}, {"content-length", fmt.Sprint(length)}} {
 		encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1], Sensitive: true})
 	}
 	c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: c.id, BlockFragment: block.Bytes(), EndHeaders: true, EndStream: endStream})
@@ -217,5 +222,24 @@ func TestHTTP2WaitingUploadsBlockNoOtherBody(t *testing.T) {
 		input.Close()
 		uploads.Wait()
 		s.run(t, []step{{"PUT /v1/nodes/more", large, "", 201, ""}})
+	})
+}
+
+// net/http returns the connection's window for the data that it has discarded.
+func TestHTTP2RejectedUploadIsNotBuffered(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const bodyBytes = 16 << 10
+		s, connect := serveFrames(t)
+		s.LimitUnread(0)
+		c := connect("127.0.0.2")
+		if status := c.statusWithLength("PUT", "/v1/nodes/a", 2*bodyBytes, false); status != "429" {
+			t.Fatalf("got %s, want 429", status)
+		}
+		began := time.Now()
+		c.framer.WriteData(1, false, make([]byte, bodyBytes))
+		frame, err := c.framer.ReadFrame()
+		if update, ok := frame.(*http2.WindowUpdateFrame); !ok || update.Increment != bodyBytes || time.Since(began) > time.Second {
+			t.Errorf("got %v and %v after %v", frame, err, time.Since(began))
+		}
 	})
 }

@@ -108,7 +108,8 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		defer release()
 		buffered, release = l.admitBody(r)
 		defer release()
-		defer flush(w) // net/http would otherwise wait for the client after the release
+		defer flush(w)       // net/http would otherwise wait for the client after the release
+		defer r.Body.Close() // or it would keep buffering the body during that wait
 	}
 	tooLong := false
 	if bytes := headBytes(r); bytes > usualHeadBytes {
