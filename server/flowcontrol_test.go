@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -218,6 +219,31 @@ func TestPostponedEventsRetainNoValuesThatNobodyWatches(t *testing.T) {
 		grown := s.watches.backlog.bytes.Load() - before
 		if grown <= 0 || grown > 1<<20 || s.counters[metric.SlowClientsEvicted].Load() > 0 {
 			t.Errorf("the backlog grew by %d bytes", grown)
+		}
+	})
+}
+
+func TestPostponedChildEventsKeepTheirParentsACL(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startZooKeeper(t, withLimitedSockets)
+		writer, p := open(t, s), open(t, s)
+		writer.done(create(longPath))
+		p.done(watchNow(1, wire.Persistent, longPath, 0))
+		p.done(watchNow(2, wire.Persistent, "/secret", 0))
+		writer.done(setMany(longPath, 0))
+
+		owner, unreadable := openJute(t, s), jute.OpenACL
+		unreadable.Perms &^= 1 // read
+		do(t, owner, jute.Request{Op: jute.OpCreate, Path: "/secret", ACL: []jute.ACL{unreadable}}, jute.CodeOK)
+		do(t, owner, jute.Request{Op: jute.OpCreate, Path: "/secret/child", ACL: openToAll}, jute.CodeOK)
+		for _, path := range []string{"/secret/child", "/secret"} {
+			do(t, owner, jute.Request{Op: jute.OpDelete, Path: path, Version: -1}, jute.CodeOK)
+		}
+		p.ask(get("/", wire.Linearizable, false))
+		for f := p.frame(); f.Kind == wire.EventFrame; f = p.frame() {
+			if f.Event.Watch == 2 {
+				t.Errorf("got %+v", f.Event)
+			}
 		}
 	})
 }

@@ -52,6 +52,8 @@ type queuedEvent struct {
 	change znode.Change
 	next   *queuedEvent
 
+	parent *znode.Node // whose ACL governs a postponed ChildrenChanged
+
 	offset  int // its queue's total before it
 	readers int // cursors that have yet to pass it
 }
@@ -64,6 +66,9 @@ func (e *queuedEvent) trim(wantsNode bool) {
 	switch {
 	case e.kind == wire.EventChildrenChanged:
 		n = nil
+		if c.NewParent != nil { // the tree may have lost it by the time of delivery
+			e.parent = c.NewParent.Outline()
+		}
 	case n != nil && (!wantsNode || c.New == nil):
 		n = n.Outline()
 	}
@@ -91,7 +96,7 @@ func (e *queuedEvent) weight() int { return 1 + e.dataBytes()/notificationBytes 
 func (e *queuedEvent) oneShot() Notification {
 	n := Notification{Event: wire.Event{Zxid: e.zxid, Type: e.kind, Path: e.change.Path}, Change: e.number}
 	if e.kind == wire.EventChildrenChanged {
-		n.Event.Path = nodepath.Parent(e.change.Path)
+		n.Event.Path, n.Subject = nodepath.Parent(e.change.Path), e.parent
 	} else {
 		n.Subject = subject(&e.change)
 	}
@@ -314,6 +319,9 @@ func (t *Table[W]) Take(w W, buffer []Notification) (n int, more bool) {
 		case (!s.removed || e.number <= s.removedAfter) && e.zxid > s.spec.Since:
 			d := delivery[W]{watch: s, event: e.kind}
 			buffer[n] = d.notification(e.zxid, &e.change, e.number)
+			if e.parent != nil {
+				buffer[n].Subject = e.parent
+			}
 			n++
 		}
 		b.advance(h)

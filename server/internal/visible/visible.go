@@ -95,7 +95,8 @@ func Update(caller *access.Caller, tree *znode.Tree, n *watch.Notification) {
 	switch now := tree.Get(e.Path); {
 	case now == nil || now.Stat().Czxid >= e.Zxid:
 		e.Type = wire.EventDeleted
-	case e.Type == wire.EventDataChanged && now.Stat().Mzxid > e.Zxid:
+	case e.Type == wire.EventDataChanged && now.Stat().Mzxid > e.Zxid,
+		e.Type == wire.EventChildrenChanged && now.Stat().Pzxid > e.Zxid:
 		n.Subject = now
 	}
 }
