@@ -67,7 +67,8 @@ type conn struct {
 	backpressured atomic.Bool // the reader is blocked, so heartbeats may be waiting unread
 	batchFull     atomic.Bool // like backpressured, for a write that is blocked in the proposer
 
-	timeoutMS atomic.Int64 // of the session; 0 during the handshake
+	writeBegan atomic.Pointer[time.Time] // nil unless the writer waits for the client
+	timeoutMS  atomic.Int64              // of the session; 0 during the handshake
 
 	// Owned by the reader.
 	frames        *wire.FrameReader

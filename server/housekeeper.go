@@ -85,9 +85,7 @@ func due(last *session.Mono, now session.Mono, interval time.Duration) bool {
 // renewed, it sends all clients to other servers.
 func (h *housekeeper) expireSilent(now session.Mono) {
 	for _, c := range h.conns.allBound() {
-		if c.backpressured.Load() || c.batchFull.Load() {
-			// Heartbeats may be waiting unread. Assuming so only delays expiry, and not for long: a
-			// client that stops reading is disconnected.
+		if c.mayHaveUnreadHeartbeats() { // assuming so only delays expiry, and only while the client reads
 			id, attempt := c.session()
 			h.lease.hear(id, attempt, now)
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -241,16 +240,16 @@ func (c *conn) sendAll(frames *outbox.Frames, closing bool) (err error) {
 }
 
 // writeOpen lets a client read nothing for as long as its session would survive a pause, since its
-// events wait in the backlog. It gives up after writeTimeout if the reader is blocked, which keeps the
-// session from expiring.
+// events wait in the backlog.
 func (c *conn) writeOpen(data net.Buffers) error {
-	var returned atomic.Bool
 	var check func()
 	began := time.Now()
+	c.writeBegan.Store(&began)
+	defer c.writeBegan.Store(nil)
 	check = func() {
 		switch {
-		case returned.Load():
-		case c.backpressured.Load() || c.done.Load() || time.Since(began).Milliseconds() >= c.timeoutMS.Load():
+		case c.writeBegan.Load() != &began: // the write has returned
+		case c.done.Load() || time.Since(began).Milliseconds() >= c.timeoutMS.Load():
 			_ = c.socket.SetWriteDeadline(time.Now())
 		default:
 			time.AfterFunc(time.Second, check)
@@ -258,9 +257,16 @@ func (c *conn) writeOpen(data net.Buffers) error {
 	}
 	timer := time.AfterFunc(writeTimeout, check)
 	_, err := data.WriteTo(c.socket)
-	returned.Store(true)
 	timer.Stop()
 	return err
+}
+
+// mayHaveUnreadHeartbeats reports whether the reader is blocked although the client seems alive.
+func (c *conn) mayHaveUnreadHeartbeats() bool {
+	if began := c.writeBegan.Load(); began != nil && time.Since(*began) >= writeTimeout {
+		return false
+	}
+	return c.backpressured.Load() || c.batchFull.Load()
 }
 
 // writeClosing waits for what is left of goodbyeTimeout.
