@@ -176,10 +176,12 @@ func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection 
 	return cs.carryOut(cs.slots.Decide(&e.slot, cs.classOf(c, returning != 0), cs.slotOf(returning), cs.slotLimits()), e)
 }
 
-func (cs *connections) isExcess(c endpoint) bool {
+// usesSpareDescriptor reports whether c is open beyond the limits.
+func (cs *connections) usesSpareDescriptor(c endpoint) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return cs.entries[c].slot.IsExcess()
+	slot := &cs.entries[c].slot
+	return slot.IsExcess() || slot.State() == connlimit.Evicted
 }
 
 // busy counts and describes a rejection at the named limit.

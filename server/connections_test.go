@@ -398,7 +398,7 @@ func TestNewEtcdClientsCannotTakeTheSlotsOfHolders(t *testing.T) {
 	}
 	for id := range session.ID(limit - left) {
 		c := &conn{socket: &idleSocket{ip: "127.0.0.1"}, returningHolder: true}
-		if cs.register(c) != nil || !cs.helloArrived(c) || cs.checkExcess(c, id+1) != nil || cs.isExcess(c) {
+		if cs.register(c) != nil || !cs.helloArrived(c) || cs.checkExcess(c, id+1) != nil || cs.usesSpareDescriptor(c) {
 			t.Fatalf("holder %d was not admitted", id)
 		}
 	}

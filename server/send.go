@@ -205,7 +205,7 @@ func (c *conn) writeLoop() {
 
 // hangUp closes the socket. A lingering socket is only half-closed, and run closes it.
 func (c *conn) hangUp() {
-	if c.lingers.Load() && c.conns.isExcess(c) {
+	if c.lingers.Load() && c.conns.usesSpareDescriptor(c) {
 		c.lingers.Store(false) // a returning session may need its slot
 	}
 	if socket, ok := c.socket.(interface{ CloseWrite() error }); ok && c.lingers.Load() {
