@@ -138,6 +138,9 @@ func (o *Outbox) encode(f *Frames, encode Encoder) int {
 // last returns the end of the queue, for appending.
 func (o *Outbox) last() *Frames {
 	if n := len(o.queue); n == 0 || o.queue[n-1].Len() >= ChunkBytes {
+		if n > 0 {
+			o.shrink(o.queue[n-1])
+		}
 		o.queue = append(o.queue, o.newFrames())
 	}
 	f := o.queue[len(o.queue)-1]
@@ -147,6 +150,18 @@ func (o *Outbox) last() *Frames {
 		o.footprint += f.footprint()
 	}
 	return f
+}
+
+// shrink moves frames that have to wait out of a page buffer, if they use little of it.
+func (o *Outbox) shrink(f *Frames) {
+	if cap(f.data) != pageBufferBytes || len(f.data) > pageBufferBytes/2 {
+		return
+	}
+	page := f.data
+	o.footprint -= f.footprint()
+	f.data = slices.Clone(page)
+	o.footprint += f.footprint()
+	pageBuffers.Put(&page)
 }
 
 // newFrames returns an empty chunk for the end of the queue.

@@ -87,6 +87,7 @@ func (o *Outbox) follow(zxid, delivered znode.Zxid, encode Encoder) {
 	}
 	f := &Frames{delivered: delivered}
 	o.heldBytes += o.encode(f, encode)
+	o.shrink(f)
 	o.held = append(o.held, held{zxid, f})
 }
 

@@ -238,3 +238,17 @@ func TestPongOvertakesAllButTwoChunks(t *testing.T) {
 		t.Errorf("the pong follows %d of %d bytes", at, len(m.received))
 	}
 }
+
+func TestWaitingListsDoNotKeepPageBuffers(t *testing.T) {
+	for name, zxid := range map[string]znode.Zxid{"queued": 0, "held": 1} {
+		m := behind(new(budget.Pool))
+		for range 50 {
+			m.Reply(zxid, func(out []byte) []byte {
+				return append(GrowForPage(out, LongListEntries), make([]byte, 10_000)...)
+			})
+		}
+		if size := m.Queued() + m.Held(); m.Footprint() > 2*size {
+			t.Errorf("%s: %d bytes take %d", name, size, m.Footprint())
+		}
+	}
+}
