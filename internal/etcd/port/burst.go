@@ -41,6 +41,7 @@ type burstKey struct {
 	firstPath   string // includes the keyspace
 	first, last znode.Zxid
 	events      int
+	bare        bool // see [kv.Event]
 }
 
 // digestOf identifies the fields of r that select and shape events.
@@ -86,7 +87,7 @@ func (w *watchStream) sendBurst(watcher *watcher, batch *kv.Batch) error {
 	first, last := batch.Events[0], batch.Events[len(batch.Events)-1]
 	b, isNew := w.bursts.get(burstKey{
 		request: watcher.digest, watchID: watcher.WatchId, json: isJSON(w.out.Context()),
-		firstPath: cmp.Or(first.New, first.Old).Path(), first: first.Revision, last: last.Revision, events: len(batch.Events),
+		firstPath: cmp.Or(first.New, first.Old).Path(), first: first.Revision, last: last.Revision, events: len(batch.Events), bare: first.Bare,
 	})
 	done := func() {}
 	if isNew {
