@@ -167,8 +167,7 @@ class Hold(_Wrapper[aio.Hold]):
 
     def release(self) -> None:
         """Like the lock's release, for exactly this hold, from any thread."""
-        hold, last = self._inner._remove_entry(self._inner)
-        _exit(self._runner, hold, last, None)
+        _exit(self._runner, self._inner, self._inner._remove_entry(self._inner), None)
 
     sleep = _blocking(aio.Hold.sleep)
     commit = _simple(aio.Hold.commit)
@@ -268,7 +267,7 @@ class Lock(_Decorator, Generic[H]):
             return None
 
     def release(self) -> None:
-        """Give up the caller's latest hold from acquire, or else the oldest. Raise HoldLost if it is lost."""
+        """Give up the caller's hold from acquire, or else the only one. Raise HoldLost if it is lost."""
         entries = self._inner._entries
         hold = entries.remove_first(entries.releasable()).value
         _exit(self._client._runner, hold, self._inner._is_unused(hold), None)

@@ -11,8 +11,8 @@ from typing import Generic, TypeVar
 from weakref import WeakSet
 
 from ._blocks import Block
+from ._callsites import CallSite, call_site
 from ._owners import Owner, current_owner, task_or_thread
-from ._state import log
 
 T = TypeVar("T")
 
@@ -30,7 +30,12 @@ class Caller:
         self.owner = current_owner()
         self.submitted = not self.owner.is_running
         self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
+        self.site = call_site()
         _made_here.set((*[each for each in _made_here.get() if each.runner], self))
+
+    def end(self) -> None:
+        self.runner = None
+        self.site = None  # contexts outlive the acquisition, and must not keep the frame's variables
 
 
 @dataclass(eq=False)
@@ -48,14 +53,10 @@ class Entry(Generic[T]):
 class Entries(Generic[T]):
     """The acquisitions of one object. It takes no lock, because signal handlers may use it."""
 
-    def __init__(self, interchangeable: bool = True) -> None:
-        """Entries are interchangeable if each stands for the same thing, unlike queue items."""
-        self._interchangeable = interchangeable
+    def __init__(self) -> None:
         self._all: list[Entry[T]] = []
-        self._guessed: WeakSet[T] = WeakSet()  # values that a release chose without evidence
         self._failed: WeakSet[Owner] = WeakSet()  # their last acquire has failed
         self._released: WeakSet[Owner] = WeakSet()  # they have released their last unsubmitted acquire
-        self._warned = False
 
     def values(self) -> list[T]:
         return [entry.value for entry in self._all[:]]
@@ -74,7 +75,7 @@ class Entries(Generic[T]):
         try:
             yield
         except BaseException as e:
-            caller.runner = None
+            caller.end()
             if not in_block:
                 self._failed.add(caller.owner)
             e.__dict__["_failed_to_acquire"] = id(self)
@@ -101,55 +102,60 @@ class Entries(Generic[T]):
         return None
 
     def end_block(self, block: Block) -> Entry[T]:
-        """Remove the entry of block. An __exit__ that is called by hand chooses as release does."""
+        """Remove the entry of block, or else the one that a bare __exit__ stands for."""
         blocks = [entry for entry in self._all[:] if entry.in_block]
-        paired = [entry for entry in blocks if entry.block is block]
-        by_hand = [entry for entry in blocks if entry.block is None]
-        if not (paired or by_hand) and len({id(entry.value) for entry in blocks}) > 1:
-            raise RuntimeError("cannot tell which with block is ending, so nothing was released")
-        return self.remove_first(paired or self._by_preference(by_hand or blocks))
+        if paired := [entry for entry in blocks if entry.block is block]:
+            return self.remove_first(paired)
+        candidates = [entry for entry in blocks if entry.block is None] or blocks
+        site = call_site() if _has_several_values(candidates) else None
+        if site is None:
+            return self.remove_first(self._by_preference(candidates))
+        if started := _started_at(site, candidates):
+            return self.remove_first(started[::-1])
+        raise RuntimeError(
+            "cannot tell which with block is ending, so nothing was released; call __enter__ and __exit__ "
+            "from one function or ExitStack, or give each block its own object"
+        )
 
     def releasable(self) -> list[Entry[T]]:
-        """List the entries that a release may end: this context's from the latest, then the oldest."""
+        """List the entries that a release may end, the best first."""
         acquired, owner = [entry for entry in self._all[:] if not entry.in_block], current_owner()
-        own = [entry.caller for entry in acquired if entry.caller.owner is owner]
+        own = [entry for entry in acquired if entry.caller.owner is owner]
         is_stray = owner in self._released or (owner in self._failed and not own)
-        if any(not caller.submitted for caller in own):
+        site = call_site() if _has_several_values(acquired) else None
+        started = _started_at(site, acquired) if site else []
+        if any(not entry.caller.submitted for entry in own):
             self._released.add(owner)
-        elif acquired and is_stray and owner.is_running:
+        elif acquired and is_stray and owner.is_running and not started:
             raise RuntimeError(
                 "cannot release a lock that this thread or task has already released or failed to acquire; "
                 "to release for another, call the hold's release()"
             )
-        return self._by_preference(acquired)
+        return started[::-1] + own[::-1] if started else self._by_preference(acquired)
 
-    def release_value(self, value: T) -> Entry[T]:
-        """Remove an entry of value. If a release has guessed it, remove the one left over instead."""
-        acquired = [entry for entry in self._all[:] if not entry.in_block]
-        own = [entry for entry in acquired[::-1] if entry.value is value]
+    def release_value(self, value: T) -> None:
+        """Remove the latest entry that acquire has made for value."""
+        own = [entry for entry in self._all[::-1] if entry.value is value and not entry.in_block]
         if own and own[0].caller.owner is current_owner() and not own[0].caller.submitted:
             self._released.add(own[0].caller.owner)
-        if not own and value in self._guessed:
-            self._guessed.discard(value)
-            return self.remove_first(acquired)
-        return self.remove_first(own)
+        self.remove_first(own)
 
     def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:
+        """List the caller's entries from the latest, and then the others if there is only one hold."""
         owner, inherited = current_owner(), _of_this_context(entries)
-        own = [entry for entry in entries if entry.caller.owner is owner] or inherited
+        own = [entry for entry in entries if entry.caller.owner is owner]
         own = [entry for entry in own if entry in inherited] or own  # threads may share a bound method
-        if self._failure_is_pending():  # as in try: lock.acquire(), finally: lock.release()
-            return own[::-1]
-        if not own and len(entries) > 1 and not self._interchangeable:
-            raise RuntimeError("cannot tell which item to release; call the item's release()")
-        if not self._warned and len({id(entry.value) for entry in own or entries}) > 1:
-            self._warned = True
-            log.warning(
-                "cannot tell which of several holds to release, so ending the %s; "
-                "use a with block or the hold's release() to end a particular one",
-                "latest" if own else "oldest",
+        failed = self._failure_is_pending()  # as in try: lock.acquire(), finally: lock.release()
+        if not _has_several_values(entries):
+            return (own or inherited)[::-1] + ([] if failed else entries)
+        if not (own or failed):
+            own = [entry for entry in entries if entry.caller.runner is task_or_thread()]
+        if not own:
+            raise RuntimeError(
+                "cannot release one of several holds that other callers have acquired; "
+                "call the hold's release()"
             )
-        return own[::-1] + entries
+        return own[::-1]
 
     def _failure_is_pending(self) -> bool:
         error = sys.exception()
@@ -163,14 +169,21 @@ class Entries(Generic[T]):
                 self._all.remove(entry)
             except ValueError:  # another thread has just removed it
                 continue
-            entry.caller.runner = None
-            is_own = entry.caller.owner is current_owner() or _of_this_context([entry])
-            if not is_own and any(other.value is not entry.value for other in entries):
-                self._guessed.add(entry.value)
+            entry.caller.end()
             return entry
         raise RuntimeError(
             "cannot release what was not acquired, was already released, or belongs to a with block"
         )
+
+
+def _has_several_values(entries: list[Entry[T]]) -> bool:
+    return any(entry.value is not entries[0].value for entry in entries)
+
+
+def _started_at(site: CallSite, entries: list[Entry[T]]) -> list[Entry[T]]:
+    sites = [(entry, start) for entry in entries if (start := entry.caller.site)]
+    direct = [entry for entry, start in sites if start.frame is site.frame]
+    return direct or [entry for entry, start in sites if start.origin is site.origin]
 
 
 def _of_this_context(entries: list[Entry[T]]) -> list[Entry[T]]:

@@ -23,7 +23,7 @@ class Hold:
     so write with commit, and pass the fence to other systems.
     """
 
-    _remove_entry: Callable[["Hold"], tuple["Hold", bool]]  # set by its lock
+    _remove_entry: Callable[["Hold"], bool]  # set by its lock
 
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
@@ -66,8 +66,7 @@ class Hold:
 
     async def release(self) -> None:
         """Like the lock's release, for exactly this hold, from any task."""
-        hold, last = self._remove_entry(self)
-        await hold._exit(last, None)
+        await self._exit(self._remove_entry(self), None)
 
     async def _exit(self, last: bool, error: BaseException | None) -> None:
         self._grant.valid()  # notices a lapse

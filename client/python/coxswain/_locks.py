@@ -10,7 +10,7 @@ from ._blocks import Block, adopt_block, block_exit
 from ._contender import Contender
 from ._entries import Caller, Entries, Entry
 from ._errors import WaitTimeout
-from ._holds import Hold, Item
+from ._holds import Hold
 from ._session import Grant
 from ._values import Claim
 from ._writes import enter_block, leave_block
@@ -34,7 +34,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
     ) -> None:
         self._contender, self._kind, self._timeout = contender, kind, timeout
         self._claims, self._reentrant = claims, reentrant
-        self._entries: Entries[H] = Entries(interchangeable=kind is not Item)
+        self._entries: Entries[H] = Entries()
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> Coroutine[Any, Any, H | None]:
         """Wait for the hold, and raise WaitTimeout after timeout seconds, by default the lock's.
@@ -45,7 +45,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
         return self._acquire(Caller(), blocking, timeout)  # another task may await it, as in wait_for
 
     def release(self) -> Coroutine[Any, Any, None]:
-        """Give up the caller's latest hold from acquire, or else the oldest. Raise HoldLost if it is lost."""
+        """Give up the caller's hold from acquire, or else the only one. Raise HoldLost if it is lost."""
         return self._release(self._entries.releasable())  # another task may await it, as in shield
 
     def locked(self) -> bool:
@@ -129,10 +129,10 @@ class Lock(AsyncContextDecorator, Generic[H]):
         entry.value._remove_entry = self._remove_entry
         return self._entries.add(entry)
 
-    def _remove_entry(self, hold: Any) -> tuple[Hold, bool]:
-        """Remove one acquisition for hold. Return the hold that it had, and whether it was the last."""
-        released = self._entries.release_value(hold).value
-        return released, self._is_unused(released)
+    def _remove_entry(self, hold: Any) -> bool:
+        """Remove one acquisition of hold, and report whether it was the last."""
+        self._entries.release_value(hold)
+        return self._is_unused(hold)
 
     def _is_unused(self, hold: Hold) -> bool:
         return not self._reentrant or hold not in self._entries.values()

@@ -48,7 +48,7 @@ def acquired(lock: Lock[Hold]) -> Block:
     lock.release()
 
 
-@pytest.mark.parametrize("block", [statement, stacked])
+@pytest.mark.parametrize("block", [statement, stacked, wrapped, acquired])
 def test_block_releases_its_own_hold(client: Client, block: Callable[[Lock[Hold]], Block]) -> None:
     for queued in "a", "b", "c":
         client.enqueue("own", queued)
@@ -81,28 +81,62 @@ async def test_async_block_releases_its_own_hold(cluster: Cluster) -> None:
         await second.aclose()
 
 
+def test_ambiguous_exit_releases_nothing(client: Client) -> None:
+    def enter() -> Hold:
+        return permits.__enter__()
+
+    permits = client.semaphore("ambiguous", 2)
+    only = enter()
+    permits.__exit__(None, None, None)
+    holds = [enter(), enter()]
+    with pytest.raises(RuntimeError, match="which with block"):
+        permits.__exit__(None, None, None)
+    assert not only.valid and all(hold.valid for hold in holds)
+
+
 @pytest.mark.parametrize("block", [wrapped, acquired])
-def test_release_ends_the_latest_of_its_context_or_else_the_oldest(
+def test_dependency_releases_its_own_hold_in_a_new_context(
     client: Client, block: Callable[[Lock[Hold]], Block]
 ) -> None:
-    permits = client.semaphore("latest", 3)
+    permits = client.semaphore("dependency", 3)
     blocks = [block(permits) for _ in range(3)]
-    holds = [next(each) for each in blocks]
-    list(blocks[2])
-    assert [hold and hold.valid for hold in holds] == [True, True, False]
-    contextvars.Context().run(list, blocks[0])
-    assert [hold and hold.valid for hold in holds] == [False, True, False]
-    list(blocks[1])
+    holds = [contextvars.Context().run(next, each) for each in blocks]
+    contextvars.Context().run(list, blocks[1])
+    assert [hold and hold.valid for hold in holds] == [True, False, True]
+    assert holds[1]
+    with pytest.raises(RuntimeError, match="already released"):
+        holds[1].release()
+    assert len(permits.contenders()) == 2
 
 
-def test_release_from_elsewhere_does_not_choose_among_items(client: Client) -> None:
-    items = client.take("unclear")
+@in_loop
+async def test_async_release_ends_its_own_hold_or_none(cluster: Cluster) -> None:
+    async def block() -> AsyncGenerator[aio.Hold | None, None]:
+        yield await permits.acquire()
+        await permits.release()
+
+    async def stray() -> None:
+        await permits.release()
+
+    async with aio.Client(cluster.addresses) as client:
+        permits = client.semaphore("own-async-release", 2)
+        first, second = block(), block()
+        holds = [await anext(first), await anext(second)]
+        with pytest.raises(RuntimeError, match="several holds"):
+            await asyncio.create_task(stray())
+        await anext(first, None)
+        assert [hold and hold.valid for hold in holds] == [False, True]
+        await anext(second, None)
+
+
+def test_release_from_elsewhere_does_not_choose_among_holds(client: Client) -> None:
     for _ in range(2):
         client.enqueue("unclear", "")
-    holds = [items.acquire(), items.acquire()]
-    with pytest.raises(RuntimeError, match="which item"):
-        contextvars.Context().run(items.release)
-    assert all(hold and hold.valid for hold in holds)
+    for lock in client.semaphore("unclear", 2), client.lock("unclear", shared=True), client.take("unclear"):
+        holds = [lock.acquire(), lock.acquire()]
+        with ThreadPoolExecutor(1) as pool, pytest.raises(RuntimeError, match="several holds"):
+            pool.submit(Lock.release, lock).result()
+        assert all(hold and hold.valid for hold in holds)
 
 
 def test_release_does_not_depend_on_the_history_of_a_thread(client: Client) -> None:
@@ -151,15 +185,6 @@ def test_release_follows_an_acquire_that_waited_in_a_pool(client: Client) -> Non
             pool.submit(lock.acquire).result()
             lock.release()
     assert not lock.contenders()
-
-
-def test_unclear_release_warns_once(client: Client, caplog: pytest.LogCaptureFixture) -> None:
-    permits = client.semaphore("warns", 3)
-    for _ in range(3):
-        contextvars.Context().run(lambda: permits.acquire())
-    for _ in range(3):
-        permits.release()
-    assert caplog.text.count("which of several holds") == 1 and not permits.contenders()
 
 
 @in_loop
@@ -234,9 +259,16 @@ for manager in client.register("exiting", "a:80"), client.campaign("exiting"):
 lock = client.lock("exiting")
 atexit.register(lock.release)
 lock.acquire()
+permits = client.semaphore("exiting", 4)
+for _ in range(2):
+    permits.acquire()
+    atexit.register(permits.release)
+    permits.__enter__()
+    atexit.register(permits.__exit__, None, None, None)
 """
     subprocess.run([sys.executable, "-c", program, cluster.addresses[0]], check=True)
     assert not (client.instances("exiting") or client.leader("exiting") or client.contenders("exiting"))
+    assert not client.semaphore("exiting", 4).contenders()
 
 
 @pytest.mark.parametrize(("seed", "mode"), [(1, "threads"), (2, "gevent")])

@@ -1,0 +1,36 @@
+"""Telling apart the holds of one object by the function that acquired them.
+
+A bare release() or __exit__() names no hold. If there are several, the thread, task and context may all
+mislead: generators interleave on one thread, and FastAPI resumes them in a new context. Their frame stays
+the same. Call sites only choose what a release ends, never who may enter or share a hold.
+"""
+
+import inspect
+from types import FrameType
+from typing import NamedTuple
+
+DELEGATES = {"__enter__", "__exit__", "__aenter__", "__aexit__", "enter_context", "enter_async_context"}
+
+
+class CallSite(NamedTuple):
+    frame: FrameType
+    origin: object  # the frame or ExitStack on whose behalf a wrapper has made the call
+
+
+def call_site() -> CallSite | None:
+    """Return where the program has called this package, or None if no Python code has, as under atexit."""
+    frame = inspect.currentframe()
+    while frame and frame.f_globals.get("__package__") == __package__:
+        frame = frame.f_back
+    return CallSite(frame, _origin(frame)) if frame else None
+
+
+def _origin(frame: FrameType) -> object:
+    while frame.f_code.co_name in DELEGATES and frame.f_back:
+        if frame.f_globals.get("__name__") == "contextlib":
+            # Unlike the stack itself, its callbacks keep their identity after pop_all.
+            callbacks = getattr(frame.f_locals.get("self"), "_exit_callbacks", None)
+            if callbacks is not None:
+                return callbacks
+        frame = frame.f_back
+    return frame
