@@ -20,6 +20,10 @@ const (
 	savedEnd
 )
 
+// savedBytesPerByte bounds a saved history, relative to the ring's size limit. A ring shares paths
+// between versions, but each record repeats its path, which can be a hundred times larger.
+const savedBytesPerByte = 4
+
 // Saver encodes a ring as it was at one zxid, in steps between which the ring may change.
 type Saver struct {
 	ring   *Ring
@@ -28,11 +32,15 @@ type Saver struct {
 	next   uint64 // the position after the next change to save
 	zxid   znode.Zxid
 	nowMS  int64
+	space  int64 // bytes left for changes
 }
 
-// Save returns a Saver for the current changes. zxid is that of the state.
+// Save returns a Saver for the current changes, or the newest that fit. zxid is that of the state.
 func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
-	return &Saver{ring: r, breaks: slices.Clone(r.breaks), broken: r.broken, next: r.end, zxid: zxid, nowMS: nowMS}
+	return &Saver{
+		ring: r, breaks: slices.Clone(r.breaks), broken: r.broken, next: r.end, zxid: zxid, nowMS: nowMS,
+		space: savedBytesPerByte * r.maxBytes,
+	}
 }
 
 // Append appends values to b until it has the given size, and reports whether more follow. It
@@ -43,17 +51,21 @@ func (s *Saver) Append(b []byte, size int) (_ []byte, more bool) {
 		b = wire.AppendUint(wire.AppendString(b, at.root), uint64(at.first))
 	}
 	s.breaks = nil
-	for s.next > s.ring.first {
+	for s.next > s.ring.first && s.space > 0 {
 		if len(b) >= size {
 			return b, true
 		}
 		s.next--
-		e := s.ring.at(s.next)
+		e, start := s.ring.at(s.next), len(b)
 		b = wire.AppendUint(wire.AppendArray(b, 6), savedChange)
 		b = wire.AppendUint(wire.AppendInt(wire.AppendUint(b, uint64(e.zxid)), s.nowMS-e.atMS), uint64(e.pzxid))
 		b = appendVersion(appendVersion(b, e.old, true), e.new, false)
+		s.space -= int64(len(b) - start)
 	}
 	floor := min(s.ring.floor, s.zxid)
+	if s.next > s.ring.first {
+		floor = s.ring.at(s.next - 1).zxid
+	}
 	if s.ring.broken != s.broken { // the ring may have been replaced
 		floor = s.zxid
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/znode"
@@ -86,6 +87,32 @@ func TestSavedHistoryModel(t *testing.T) {
 		if loaded.Bytes() > capacity || loaded.Start("/b") != original.zxid {
 			t.Fatalf("seed %d: %d bytes, and a break at %v", seed, loaded.Bytes(), loaded.Start("/b"))
 		}
+	}
+}
+
+func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
+	const capacity, last = 256 << 10, 1000
+	tree, ring := znode.NewTree(), NewRing(capacity, 1000)
+	op := znode.Op{Kind: znode.OpCreate, Path: "/" + strings.Repeat("p", znode.MaxLongPathBytes-1)}
+	for zxid := znode.Zxid(1); zxid <= last; zxid++ {
+		_, changes, err := tree.Apply(znode.Txn{Zxid: zxid, LongPaths: true}, slices.Repeat([]znode.Op{op}, int(min(zxid, 3))), nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ring.Append(zxid, changes, 0)
+		op.Kind = znode.OpSet
+	}
+	saved, more := ring.Save(last, 0).Append(nil, (savedBytesPerByte+1)*capacity)
+	if more {
+		t.Fatalf("a history of %d bytes needs more than %d in a snapshot", ring.Bytes(), len(saved))
+	}
+	loader, loaded := NewLoader(tree, last, capacity, 0), NewRing(capacity, 1000)
+	if _, err := loader.Add(saved); err != nil {
+		t.Fatal(err)
+	}
+	loaded.Load(loader)
+	if loaded.Len() == 0 || !slices.Equal(describeSince(loaded, 0), describeSince(ring, loaded.Floor())) {
+		t.Errorf("the %d loaded changes are not those after the floor %v", loaded.Len(), loaded.Floor())
 	}
 }
 
