@@ -161,3 +161,29 @@ func (r *Record) MayHold(from, to string, after, until znode.Zxid, budget *int) 
 	})
 	return found
 }
+
+// At returns the paths in [from, to) that were recorded for one transaction, in order. It returns
+// false if the record is too imprecise for that. to and budget are as for [Record.MayHold].
+func (r *Record) At(from, to string, zxid znode.Zxid, budget *int) (paths []string, known bool) {
+	matches := func(e Entry) bool { return e.Previous >= zxid || e.Newest == zxid }
+	for n := range min(len(from), prefixBytesMax+1) {
+		if e, _ := r.entries.Get(from[:n]); matches(e) {
+			return nil, false
+		}
+	}
+	if to == "" {
+		to = from + terminator + terminator
+	}
+	known = true
+	r.entries.Ascend(from, func(prefix string, e Entry) bool {
+		*budget--
+		if prefix < to && matches(e) {
+			path, exact := strings.CutSuffix(prefix, terminator)
+			paths = append(paths, path)
+			known = exact && e.Previous <= zxid
+		}
+		known = known && *budget >= 0
+		return prefix < to && known
+	})
+	return paths, known
+}

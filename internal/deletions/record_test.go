@@ -40,6 +40,18 @@ func TestRecordNeverHidesDeletion(t *testing.T) {
 				}
 			}
 			from, to, after, until := draw(), []string{"", draw()}[rng.IntN(2)], rng.Uint64N(uint64(now)), rng.Uint64N(120)
+			if got, known := r.At(from, to, znode.Zxid(after+1), new(rng.IntN(100))); known {
+				var want []string
+				for _, d := range truth {
+					if (d.path == from && to == "" || from <= d.path && d.path < to) && uint64(d.zxid) == after+1 {
+						want = append(want, d.path)
+					}
+				}
+				slices.Sort(want)
+				if want = slices.Compact(want); !slices.Equal(got, want) {
+					t.Fatalf("seed %d: [%q, %q) at %d has %q, want %q", seed, from, to, after+1, got, want)
+				}
+			}
 			if r.MayHold(from, to, znode.Zxid(after), znode.Zxid(until), new(rng.IntN(100))) {
 				continue
 			}

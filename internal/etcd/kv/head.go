@@ -2,6 +2,8 @@ package kv
 
 import (
 	"cmp"
+	"math"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -44,7 +46,7 @@ func (w *Watch) startsAtEvictedHead(v *View) bool {
 func (v *View) headEvents(in interval, scanned *int) (events []Event, err *znode.Error) {
 	for _, path := range v.Head.Deleted {
 		if in.contains(path) {
-			events = append(events, Event{Revision: v.Head.Revision, Old: v.Tree.Detached(znode.Record{Path: path}, nil), Bare: true})
+			events = append(events, v.bareDeletion(v.Head.Revision, path))
 		}
 	}
 	v.each(in, func(n *znode.Node) bool {
@@ -56,6 +58,51 @@ func (v *View) headEvents(in interval, scanned *int) (events []Event, err *znode
 		return true
 	})
 	return events, err
+}
+
+func (v *View) bareDeletion(revision znode.Zxid, path string) Event {
+	return Event{Revision: revision, Old: v.Tree.Detached(znode.Record{Path: path}, nil), Bare: true}
+}
+
+// recoverStart derives the events of w's start revision, if the history has lost no others for it, and
+// moves w past them. The Go client and jetcd resume a watch that has had no events at the header of its
+// created response, which is a former head and can be far older than the watch.
+func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []Event, ok bool) {
+	in := w.interval
+	if !w.resumed || v.Head.Revision == 0 || start <= max(v.Floor, v.Epoch, v.History.Start(in.dir)) {
+		return nil, false
+	}
+	budget := readScanMax
+	defer func() { *scanned += readScanMax - budget }()
+	was, known := v.rewind(in, start, &budget)
+	if !known {
+		return nil, false
+	}
+	deleted, known := v.Deletions.At(in.from, in.to, start, &budget)
+	nodes, _, err := v.scan(in, was, math.MaxInt, &budget)
+	if !known || err != nil {
+		return nil, false
+	}
+	for _, path := range deleted {
+		_, present := slices.BinarySearchFunc(nodes, path, func(n *znode.Node, path string) int { return cmp.Compare(n.Path(), path) })
+		if present { // the record also lists changes of metadata
+			return nil, false
+		}
+		if in.contains(path) {
+			events = append(events, v.bareDeletion(start, path))
+		}
+	}
+	for _, n := range nodes {
+		if n.Stat().Mzxid == start {
+			events = append(events, Event{Revision: start, New: n, Bare: true})
+		}
+	}
+	hadPrevious := func(e Event) bool { return e.New == nil || e.New.Stat().Czxid != start }
+	if w.NeedsPrevious && slices.ContainsFunc(events, hadPrevious) {
+		return nil, false
+	}
+	w.next = max(start, v.History.Floor()) + 1
+	return events, true
 }
 
 // resumeAt returns the revision that a compacted watch offers instead of next.

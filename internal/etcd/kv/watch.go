@@ -20,6 +20,9 @@ const unknownLast znode.Zxid = math.MaxUint64
 
 // Watch follows a span of keys.
 type Watch struct {
+	// NeedsPrevious is set if the client has asked for previous values. Only the stream's reader uses it.
+	NeedsPrevious bool
+
 	stream   *Stream
 	interval interval
 	slot     int // in its bucket of the index; removing another stream's watch can change it
@@ -281,7 +284,13 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 		}
 		w.next = v.Revision + 1
 	} else if next := w.next; compacted || !w.recover(v, scanned) {
-		return Batch{Watch: w, Revision: w.resumeAt(v, next), Err: &znode.Error{Code: CodeCompacted}}
+		recovered := false
+		if !compacted {
+			b.Events, recovered = w.recoverStart(v, next, scanned)
+		}
+		if !recovered {
+			return Batch{Watch: w, Revision: w.resumeAt(v, next), Err: &znode.Error{Code: CodeCompacted}}
+		}
 	}
 	w.resumed = false
 	bytes, start := 0, *scanned

@@ -110,6 +110,53 @@ func TestWatchFromHeaderOutlastsHistory(t *testing.T) {
 	})
 }
 
+// The Go client resumes a watch without events at the revision of its created response.
+func TestWatchResumesAtFormerHeader(t *testing.T) {
+	put, remove := clientv3.OpPut("/app/a", "2"), clientv3.OpDelete("/app/a")
+	for name, test := range map[string]struct {
+		last, missed []clientv3.Op // before and after the header is read
+		prevKV       bool
+		want         string
+	}{
+		"put":              {last: []clientv3.Op{put}, want: "PUT /app/a=2, PUT /app/a=3, "},
+		"delete":           {last: []clientv3.Op{remove}, want: "DELETE /app/a=, PUT /app/a=3, "},
+		"create, previous": {last: []clientv3.Op{clientv3.OpPut("/app/b", "2")}, prevKV: true, want: "PUT /app/b=2, PUT /app/a=3, "},
+		"put, previous":    {last: []clientv3.Op{put}, prevKV: true, want: "compacted"},
+		"missed put":       {last: []clientv3.Op{remove}, missed: []clientv3.Op{put}, want: "compacted"},
+		"missed delete":    {last: []clientv3.Op{put}, missed: []clientv3.Op{remove}, want: "compacted"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := start(t, 1, func(c *server.Config) { c.HistoryAge = time.Second })
+				e, ctx := c.etcd(0), c.ctx
+				must(e.Grant(ctx, 60)) // keeps the clock running, which trims the history
+				must(e.Put(ctx, "/app/a", "1"))
+				must(e.Txn(ctx).Then(test.last...).Commit())
+				_, created := watch(ctx, e, "/app/")
+				must(e.Txn(ctx).Then(test.missed...).Commit())
+				must(e.Put(ctx, "/other", ""))
+				time.Sleep(5 * time.Second)
+				must(e.Put(ctx, "/app/a", "3"))
+				stream := must(pb.NewWatchClient(e.ActiveConnection()).Watch(ctx))
+				must(0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
+					Key: []byte("/app/"), RangeEnd: []byte("/app0"), StartRevision: created.Header.Revision, PrevKv: test.prevKV,
+				}}}))
+				must(stream.Recv())
+				response, got := must(stream.Recv()), ""
+				if response.CompactRevision != 0 {
+					got = "compacted"
+				}
+				for _, event := range response.Events {
+					got += fmt.Sprintf("%v %s=%s, ", event.Type, event.Kv.Key, event.Kv.Value)
+				}
+				if got != test.want {
+					t.Errorf("got %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
+}
+
 func TestFollowerLoadsHistoryWithSnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 3, func(c *server.Config) { c.SnapshotEntries = 20 })
