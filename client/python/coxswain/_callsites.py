@@ -1,6 +1,6 @@
 """Telling apart the holds of one object by the function that acquired them.
 
-A bare release() or __exit__() names no hold. If there are several, the thread, task and context may all
+A bare release() or __exit__() names no hold. The thread, task and context may all
 mislead: generators interleave on one thread, and FastAPI resumes them in a new context. Their frame stays
 the same. Call sites only choose what a release ends, never who may enter or share a hold.
 """

@@ -122,7 +122,7 @@ class Entries(Generic[T]):
         acquired, owner = [entry for entry in self._all[:] if not entry.in_block], current_owner()
         own = [entry for entry in acquired if entry.caller.owner is owner]
         is_stray = owner in self._released or (owner in self._failed and not own)
-        site = call_site() if _has_several_values(acquired) else None
+        site = call_site()
         started = _started_at(site, acquired) if site else []
         if any(not entry.caller.submitted for entry in own):
             self._released.add(owner)

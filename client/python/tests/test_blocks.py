@@ -4,7 +4,7 @@ import asyncio
 import contextvars
 import subprocess
 import sys
-from collections.abc import AsyncGenerator, Callable, Generator
+from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack
 from pathlib import Path
@@ -172,6 +172,22 @@ async def test_release_after_a_failed_acquire_leaves_the_holder_alone(cluster: C
         with pytest.raises(RuntimeError, match="failed to acquire"):
             await asyncio.create_task(contend())
         assert hold and hold.valid
+
+
+def test_generator_releases_on_a_thread_that_has_released_before(client: Client) -> None:
+    lock = client.lock("resumed")
+
+    def dependency() -> Iterator[None]:
+        lock.acquire()
+        yield
+        lock.release()
+
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(list, dependency()).result()
+        request = dependency()
+        next(request)
+        pool.submit(list, request).result()
+    assert not lock.locked()
 
 
 def test_release_follows_an_acquire_that_waited_in_a_pool(client: Client) -> None:
