@@ -91,8 +91,8 @@ func write(w http.ResponseWriter, r *http.Request, status int, contentType strin
 	}
 }
 
-// responseTimeout returns how long a client may take for each chunk of a response. Unlike a stream, a
-// response cannot be resumed, so it may keep a connection for as long as an idle client could.
+// responseTimeout returns how long a client may take for each chunk of a response. On a connection of
+// its own, it may pause for as long as an idle client may stay.
 func responseTimeout(r *http.Request) time.Duration {
 	if isMultiplexed(r) {
 		return writeTimeout
