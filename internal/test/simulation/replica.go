@@ -110,14 +110,14 @@ func (p *replica) pipeline(ctx context.Context) error {
 	return s.Wait(ctx)
 }
 
-// send proposes a command once, without waiting.
-func (p *replica) send(padding int) {
+// send proposes a command once, without waiting. After abandon, no queued copy is forwarded.
+func (p *replica) send(padding int) (abandon func()) {
 	s, err := p.Pipeline(p.command(padding))
 	if err != nil {
 		panic(err)
 	}
 	s.Send()
-	s.Close()
+	return s.Close
 }
 
 func (p *replica) read(ctx context.Context) error {

@@ -82,8 +82,12 @@ func (r *logRun) load(n *node, every time.Duration, padding int) (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		_ = n.do(func(in *instance) error {
+			var sent []func()
 			for wait(ctx, every) {
-				replicaOf(in).send(padding)
+				sent = append(sent, replicaOf(in).send(padding))
+			}
+			for _, abandon := range sent {
+				abandon()
 			}
 			return nil
 		})
