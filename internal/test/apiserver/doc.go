@@ -2,10 +2,7 @@
 // coxswain binary; see make test-apiserver. It is a separate module to keep Kubernetes out of
 // coxswain's dependencies.
 //
-// Of the 60 tests that k8s.io/apiserver 0.37 exports, two fail:
-//
-//   - Six cases of List predict the next revision, but here a compaction takes one. To the API
-//     server, it looks like a write to another resource.
-//   - The last step of WatchFromZero expects an error from a watch at exactly the compacted
-//     revision. The watch gets its event instead. Older revisions fail as in etcd.
+// Of the 60 tests that k8s.io/apiserver 0.37 exports, one fails. The last step of WatchFromZero
+// expects an error from a watch at exactly the compacted revision. The watch gets its event instead.
+// Older revisions fail as in etcd.
 package apiserver

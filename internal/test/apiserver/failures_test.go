@@ -19,11 +19,6 @@ type expectedFailure struct {
 
 // expectedFailures are explained in doc.go.
 var expectedFailures = map[string]expectedFailure{
-	"List": {
-		reason:   "six cases predict the revision after a compaction, which takes a revision only in coxswain",
-		messages: `resourceVersion in list response want=|expected continue token: |expecting resource version too high error, but get: <nil>`,
-		count:    8,
-	},
 	"WatchFromZero": {
 		reason:   "a watch at exactly the compacted revision gets its event, whose previous value etcd has lost",
 		messages: `incorrect event type:.*\n.*"ERROR",\n.*"MODIFIED"|expected: &v1.Status.*Reason:"Expired".*; got `,
