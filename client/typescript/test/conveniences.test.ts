@@ -85,7 +85,11 @@ test("concurrent calls that reenter a lock take turns", async () => {
   await client.put("/turns", "0");
   await locked(() => Promise.all([add(), locked(() => Promise.all([add(), add()])), add()]));
   assert.equal((await client.get("/turns")).text, "4");
-  await locked(() => Promise.all([add(), assert.rejects(locked(add, 0), WaitTimeoutError)]));
+
+  // The first call keeps its turn until the second has given up.
+  let giveUp = () => {};
+  const gaveUp = new Promise<void>((resolve) => (giveUp = resolve));
+  await locked(() => Promise.all([locked(() => gaveUp), assert.rejects(locked(add, 0), WaitTimeoutError).finally(giveUp)]));
 });
 
 test("concurrent readers that reenter a lock run together", async () => {
