@@ -98,6 +98,9 @@ func (t *Tally[K]) Remove(k K) {
 	}
 }
 
+// Count returns the count of k.
+func (t *Tally[K]) Count(k K) int { return t.by[k] }
+
 // Most returns how many the one has who has most.
 func (t *Tally[K]) Most() (most int) {
 	for _, n := range t.by {

@@ -3,6 +3,8 @@ package connlimit
 import (
 	"container/list"
 	"net/netip"
+
+	"github.com/coxswain-io/coxswain/server/overload"
 )
 
 const (
@@ -111,7 +113,7 @@ type Decision[C any] struct {
 // Table holds the slots of one server. The zero value is empty.
 type Table[C any] struct {
 	slots  [states]list.List // of *Slot, by how long they have been in that state
-	byAddr map[netip.Addr]int
+	byAddr overload.Tally[netip.Addr]
 }
 
 // move is the only function that changes a slot's state or the counts.
@@ -125,17 +127,11 @@ func (t *Table[C]) move(s *Slot[C], to State) {
 	}
 	switch {
 	case !s.countedAddr && s.Addr.IsValid() && (to == Handshaking || to == Admitted):
-		if t.byAddr == nil {
-			t.byAddr = map[netip.Addr]int{}
-		}
 		s.countedAddr = true
-		t.byAddr[s.Addr]++
+		t.byAddr.Add(s.Addr, 0)
 	case s.countedAddr && to == Gone:
 		s.countedAddr = false
-		t.byAddr[s.Addr]--
-		if t.byAddr[s.Addr] == 0 {
-			delete(t.byAddr, s.Addr)
-		}
+		t.byAddr.Remove(s.Addr)
 	}
 }
 
@@ -148,15 +144,10 @@ func (t *Table[C]) Len(states ...State) (n int) {
 }
 
 // From returns the number of connections that count against the limit of addr.
-func (t *Table[C]) From(addr netip.Addr) int { return t.byAddr[addr] }
+func (t *Table[C]) From(addr netip.Addr) int { return t.byAddr.Count(addr) }
 
 // MostPerAddress returns the highest value of From.
-func (t *Table[C]) MostPerAddress() (most int) {
-	for _, n := range t.byAddr {
-		most = max(most, n)
-	}
-	return most
-}
+func (t *Table[C]) MostPerAddress() int { return t.byAddr.Most() }
 
 // hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections that
 // exceed the margin too were admitted under a higher limit.

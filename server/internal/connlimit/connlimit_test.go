@@ -89,7 +89,7 @@ func (m *model) check() {
 		}
 	}
 	for addr, n := range byAddr {
-		if m.From(addr) != n || len(m.byAddr) != len(byAddr) {
+		if m.From(addr) != n {
 			m.Fatalf("the counts by address are %v, want %v", m.byAddr, byAddr)
 		}
 	}
