@@ -79,9 +79,9 @@ func offerHTTP2(base *tls.Config) *tls.Config {
 // its address's limit. If too many rejections are unread, it resets the stream and does not return.
 func (l *Listener) admitMultiplexed(r *http.Request) (limit int, ok bool, release func()) {
 	address := addressOf(r)
-	limit, ok = l.multiplexed.addStream(address)
+	limit, ok = l.multiplexed.add(address, 1)
 	if ok {
-		return limit, true, func() { l.multiplexed.removeStream(address) }
+		return limit, true, func() { l.multiplexed.remove(address, 1) }
 	}
 	rejections := l.rejections.Add(1)
 	if rejections > rejectionsMax {
@@ -135,7 +135,7 @@ func addressOf(r *http.Request) string {
 
 // flush waits until the response has been sent, or the write timeout has reset its stream.
 func flush(w http.ResponseWriter) {
-	extendWriteDeadline(w)
+	extendWriteDeadline(w, writeTimeout)
 	_ = http.NewResponseController(w).Flush() // the request is over either way
 }
 

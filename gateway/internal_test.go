@@ -120,10 +120,10 @@ func TestCheckLimitIsPerNamespace(t *testing.T) {
 
 func TestNamespaceLeavesStreamsForOthers(t *testing.T) {
 	l, n := &newLimits(nil, 80).dedicated, 0
-	for _, ok := l.addStream("greedy"); ok; _, ok = l.addStream("greedy") {
+	for _, ok := l.add("greedy", 1); ok; _, ok = l.add("greedy", 1) {
 		n++
 	}
-	if _, ok := l.addStream("other"); n != 70 || !ok {
+	if _, ok := l.add("other", 1); n != 70 || !ok {
 		t.Errorf("one namespace got %d streams; another got one: %t", n, ok)
 	}
 }

@@ -93,16 +93,13 @@ func (r *request) admitStream() (release func(), err error) {
 	if isMultiplexed(r.Request) {
 		count = &l.multiplexed
 	}
-	if limit, ok := count.addStream(namespace); !ok {
+	if limit, ok := count.add(namespace, 1); !ok {
 		p := l.reject(limitStreams, "HTTP stream and wait limit (%d) reached", limit)
 		p.disconnect = true
 		return nil, p
 	}
-	return func() { count.removeStream(namespace) }, nil
+	return func() { count.remove(namespace, 1) }, nil
 }
-
-func (l *streamCount) addStream(owner string) (limit int, ok bool) { return l.add(owner, 1) }
-func (l *streamCount) removeStream(owner string)                   { l.remove(owner, 1) }
 
 // add counts n more unless that exceeds the returned limit. A named owner may use seven eighths of
 // what the others leave.

@@ -37,7 +37,7 @@ func (r *request) replyText(status int, text string) error {
 // replyEmpty sends a response without a body.
 func (r *request) replyEmpty(status int) error {
 	r.describe()
-	extendWriteDeadline(r.w)
+	extendWriteDeadline(r.w, writeTimeout)
 	r.w.WriteHeader(status)
 	return nil
 }
@@ -84,7 +84,7 @@ func encodeJSON(v any) []byte {
 func write(w http.ResponseWriter, r *http.Request, status int, contentType string, data []byte) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
-	extendWriteDeadline(w)
+	extendWriteDeadline(w, writeTimeout)
 	w.WriteHeader(status)
 	if r.Method != http.MethodHead {
 		_ = writeChunks(w, data, responseTimeout(r)) // net/http closes the connection after an error
@@ -102,7 +102,7 @@ func responseTimeout(r *http.Request) time.Duration {
 
 func writeChunks(w http.ResponseWriter, data []byte, timeout time.Duration) error {
 	for chunk := range slices.Chunk(data, writeChunk) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout)) // unsupported without a connection
+		extendWriteDeadline(w, timeout)
 		if _, err := w.Write(chunk); err != nil {
 			return err
 		}
@@ -110,6 +110,6 @@ func writeChunks(w http.ResponseWriter, data []byte, timeout time.Duration) erro
 	return nil
 }
 
-func extendWriteDeadline(w http.ResponseWriter) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // unsupported without a connection
+func extendWriteDeadline(w http.ResponseWriter, timeout time.Duration) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout)) // unsupported without a connection
 }
