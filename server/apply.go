@@ -241,11 +241,12 @@ func (r *replica) closeRevoked() {
 // fire delivers the events of one transaction. It unlocks the watch table after each change,
 // because there can be 100,000 changes with many watchers each.
 func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
-	for i := range changes {
+	for i, watched := 0, true; i < len(changes) && watched; i++ {
 		r.watches.with(func(t *watch.Table[*conn]) {
 			t.Backlog.Postpone = r.delivered >= promptEventsMax
 			t.Fire(zxid, changes[i:i+1], r.addFired)
 			r.watches.backlog.publish(t)
+			watched = t.Len() > 0 || len(r.firing) > 0 // a withheld event sets its watch again
 		})
 		r.deliverFired()
 	}

@@ -114,9 +114,11 @@ func (cs *connections) classOf(c endpoint, returning bool) connlimit.Class {
 	if !returning {
 		return connlimit.New
 	}
-	holder := cs.etcdPeers.at(remoteAddr(c.netConn().RemoteAddr())).closedRenewers > 0
-	if c, hasSession := c.(*conn); hasSession {
-		holder = c.returningHolder
+	var holder bool
+	if withSession, ok := c.(*conn); ok {
+		holder = withSession.returningHolder
+	} else {
+		holder = cs.etcdPeers.at(remoteAddr(c.netConn().RemoteAddr())).closedRenewers > 0
 	}
 	if holder {
 		return connlimit.Holder

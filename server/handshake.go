@@ -246,7 +246,8 @@ func (c *conn) welcome(w *wire.Welcome) {
 // up on a disconnected client, which may have reattached elsewhere. The caller holds the state lock
 // and c.mu.
 func (c *conn) retryAttach() bool {
-	if c.attachTries++; c.attachTries >= attachTriesMax || c.out.Closed() || c.send.hungUp() {
+	c.attachTries++
+	if c.attachTries >= attachTriesMax || c.out.Closed() || c.send.hungUp() {
 		return false
 	}
 	c.hello.Attempt = c.attacher.nextAttempt(c.replica.locked(), c.hello.SessionID)
