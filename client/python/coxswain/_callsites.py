@@ -1,8 +1,8 @@
 """Telling apart the holds of one object by the function that acquired them.
 
-A bare release() or __exit__() names no hold. The thread, task and context may all
-mislead: generators interleave on one thread, and FastAPI resumes them in a new context. Their frame stays
-the same. Call sites only choose what a release ends, never who may enter or share a hold.
+A bare release() or __exit__() names no hold. If two generators on one thread each hold a permit of
+one semaphore, only the frame shows which of them is releasing, and programs written for 1e8661df
+rely on that. Call sites only choose what such a release ends, never who may enter or share a hold.
 """
 
 import inspect

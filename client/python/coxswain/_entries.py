@@ -143,8 +143,9 @@ class Entries(Generic[T]):
     def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:
         """List the caller's entries from the latest, and then the others if there is only one hold."""
         owner, inherited = current_owner(), _of_this_context(entries)
-        own = [entry for entry in entries if entry.caller.owner is owner]
-        own = [entry for entry in own if entry in inherited] or own  # threads may share a bound method
+        # Threads may share a bound method, so a submitted call prefers the running thread's entries.
+        own = [entry for entry in inherited if entry.caller.owner is owner or entry.caller.owner.is_running]
+        own = own or [entry for entry in entries if entry.caller.owner is owner]
         failed = self._failure_is_pending()  # as in try: lock.acquire(), finally: lock.release()
         if not _has_several_values(entries):
             return (own or inherited)[::-1] + ([] if failed else entries)

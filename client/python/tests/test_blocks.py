@@ -149,6 +149,18 @@ def test_release_does_not_depend_on_the_history_of_a_thread(client: Client) -> N
             assert lock.contenders() == []
 
 
+def test_submitted_release_prefers_the_permit_of_its_thread(client: Client) -> None:
+    permits = client.semaphore("submitted", 2)
+    with ThreadPoolExecutor(1) as pool:
+        workers = pool.submit(lambda: permits.acquire()).result()
+        submitters = permits.acquire()
+        assert workers and submitters
+        pool.submit(permits.release).result()
+        assert submitters.valid and not workers.valid
+        pool.submit(permits.release).result()
+    assert not permits.contenders()
+
+
 def test_second_release_leaves_the_next_holder_alone(client: Client) -> None:
     lock = client.lock("twice")
     lock.acquire()
