@@ -17,7 +17,7 @@ import (
 
 const queuePath = "/v1/queues/{name}"
 
-var delayParam = param{"delay", "time for which nobody can take the item, such as 30s", stringSchema}
+var delayParam = param{"delay", "delay before the item becomes available, such as 30s", stringSchema}
 
 var queueRoutes = []route{
 	{

@@ -18,8 +18,8 @@ import (
 var priorityOption = parse.Setting("", "priority", "NUMBER", "put: from 0 (taken first) to 999 (default 500)")
 
 var (
-	delayOption      = parse.Setting("", "delay", "DURATION", "put: let nobody take the item for this long")
-	retryAfterOption = parse.Setting("", "retry-after", "DURATION", "take: if PROGRAM fails, let nobody take the item for this long")
+	delayOption      = parse.Setting("", "delay", "DURATION", "put: delay before the item becomes available")
+	retryAfterOption = parse.Setting("", "retry-after", "DURATION", "take: delay before redelivery if PROGRAM fails")
 )
 
 // queueOptions lists the options of each action.

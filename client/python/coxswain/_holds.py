@@ -174,7 +174,7 @@ class Item(Hold, _Payload):
         return results
 
     async def retry(self, delay: float) -> None:
-        """Return the item to the queue, where nobody can take it for delay seconds. This ends the hold."""
+        """End the hold, and make the item available again after delay seconds."""
         request = guarded(self._grant, self._contender.path + "/release")
         request.query["delay"] = delay_text(delay)
         await self._write_last(lambda: write(self._grant.session.transport, request, self._grant))

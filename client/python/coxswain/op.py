@@ -102,7 +102,7 @@ def incr(path: str, by: int = 1) -> Op:
 
 
 def enqueue(queue: str, data: Data, *, priority: int | None = None, delay: float = 0) -> Op:
-    """Add an item to a queue, where nobody can take it for delay seconds.
+    """Add an item to a queue. It becomes available after delay seconds.
 
     Priorities range from 0 (taken first) to 999; the default is 500.
     """

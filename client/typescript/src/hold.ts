@@ -255,7 +255,7 @@ export class Item extends Hold implements Payload {
     return results;
   }
 
-  /** Returns the item to the queue, where nobody can take it for delayMs. This ends the hold. */
+  /** Ends the hold, and makes the item available again after delayMs. */
   async retry(delayMs: number): Promise<void> {
     const { sessions, target } = this.#contender;
     const request = { method: "POST", path: target.path + "/release", query: { delay: delayText(delayMs) } };

@@ -84,7 +84,7 @@ export function incr(path: string, by = 1): Op {
 export interface EnqueueOptions {
   /** From 0 (taken first) to 999; the default is 500. */
   priority?: number;
-  /** Nobody can take the item for this long. */
+  /** The item becomes available after this delay. */
   delayMs?: number;
 }
 
