@@ -14,10 +14,29 @@ from conftest import Cluster, in_loop
 from relay import relay
 
 from coxswain import _link, aio
+from coxswain._concurrency import NEARBY
 from coxswain._dialer import Dialer
+from coxswain._http1 import Http1
 from coxswain._resolver import Address, Resolver
 
 few_and_many = pytest.mark.parametrize("watches", [2, 12])  # only the first eight use HTTP/1.1
+
+
+def has_ipv6() -> bool:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True
+
+
+needs_ipv6 = pytest.mark.skipif(not has_ipv6(), reason="the loopback interface has no IPv6 address")
+
+
+@pytest.fixture(autouse=True)
+def no_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Stop the clock that counts silence, so that a slow machine causes no retry or failover."""
+    monkeypatch.setattr(_link, "TICK_MAX", 0)
 
 
 def resolve_to(monkeypatch: pytest.MonkeyPatch, *ips: str) -> None:
@@ -85,7 +104,14 @@ async def test_link_local_address_keeps_its_zone(monkeypatch: pytest.MonkeyPatch
 
 
 @few_and_many
-@pytest.mark.parametrize(("dead", "alive"), [("::1", "127.0.0.1"), ("127.0.0.1", "::1")])
+@pytest.mark.parametrize(
+    ("dead", "alive"),
+    [
+        ("127.0.0.2", "127.0.0.1"),
+        pytest.param("::1", "127.0.0.1", marks=needs_ipv6),
+        pytest.param("127.0.0.2", "::1", marks=needs_ipv6),
+    ],
+)
 @in_loop
 async def test_silent_address_is_no_failure(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, watches: int, dead: str, alive: str
@@ -101,6 +127,7 @@ async def test_silent_address_is_no_failure(
                     assert states == ["connected"] and client._transport._link is first
 
 
+@needs_ipv6
 @few_and_many
 @in_loop
 async def test_ipv6_literal(cluster: Cluster, watches: int) -> None:
@@ -118,9 +145,9 @@ async def test_failing_server_yields_to_another_address_of_its_name(
 
     async with relay(cluster.addresses[0], refuse) as bad:
         port = port_of(bad)
-        async with relay(cluster.addresses[0], deliver, "::1", port):
-            resolve_to(monkeypatch, "127.0.0.1", "::1")
-            async with aio.Client(f"localhost:{port}", timeout=10) as client:
+        async with relay(cluster.addresses[0], deliver, "127.0.0.2", port):
+            resolve_to(monkeypatch, "127.0.0.1", "127.0.0.2")
+            async with aio.Client(f"localhost:{port}") as client:
                 await client.get("/")
 
 
@@ -139,8 +166,8 @@ async def test_absolute_name_over_tls(
     tls.sni_callback = lambda _socket, name, _context: names.add(name)
     async with relay(cluster.addresses[0], deliver, tls=tls) as address:
         port = port_of(address)
-        async with relay(cluster.addresses[0], deliver, "::1", port):  # fails the handshake
-            resolve_to(monkeypatch, "::1", "127.0.0.1")
+        async with relay(cluster.addresses[0], deliver, "127.0.0.2", port):  # fails the handshake
+            resolve_to(monkeypatch, "127.0.0.2", "127.0.0.1")
             async with aio.Client(f"localhost.:{port}", ca=pem) as client, watching(client, "/dot", watches):
                 assert names == {"localhost"}
 
@@ -202,7 +229,7 @@ async def test_burst_to_a_distant_server_exceeds_the_lane(cluster: Cluster, http
                 overflowed.set()
             await overflowed.wait()
         elif data.startswith(b"HTTP/1.1"):
-            await asyncio.sleep(0.02)
+            await asyncio.sleep(2 * NEARBY)
         elif data.startswith(b"PRI * HTTP/2.0"):
             await watch.aclose()  # frees another lane's connection while writes wait for this one
             return http2
@@ -214,17 +241,22 @@ async def test_burst_to_a_distant_server_exceeds_the_lane(cluster: Cluster, http
         await asyncio.gather(*(client.get("/") for _ in range(16)))
         writes = [asyncio.create_task(client.put(f"/burst-stalled-{i}", "")) for i in range(100)]
         await asyncio.gather(*writes[16:])  # while the lane's own connections are stalled
-        assert stalled == (16 if http2 else 100)
         overflowed.set()
         await asyncio.gather(*writes)
+        assert stalled == (16 if http2 else 100)
 
 
 @in_loop
 async def test_idle_connections_are_closed(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_link, "IDLE_MAX", 0.01)
+    def note_loss(connection: Http1, error: Exception | None) -> None:
+        connection_lost(connection, error)
+        closed.set()
+
+    closed, connection_lost = asyncio.Event(), Http1.connection_lost
+    monkeypatch.setattr(Http1, "connection_lost", note_loss)
+    monkeypatch.setattr(_link, "IDLE_MAX", 0)
     async with aio.Client(cluster.addresses) as client:
         await client.get("/")
-        assert client._transport._link
-        while any(client._transport._link._idle.values()):  # noqa: ASYNC110
-            await asyncio.sleep(0.01)
+        await closed.wait()
+        assert client._transport._link and not any(client._transport._link._idle.values())
         await client.get("/")

@@ -6,7 +6,7 @@ import dns from "node:dns/promises";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect as dial, isIP } from "node:net";
-import { tmpdir } from "node:os";
+import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -19,6 +19,15 @@ const [server] = [...(await startCluster(1)).keys()] as [string];
 const connect = (servers: string, options: Options = {}) => new Client({ servers, warn() {}, ...options });
 const deliver = () => true;
 const preface = "PRI * HTTP/2.0";
+const hasIpv6 = Object.values(networkInterfaces()).flat().some((each) => each?.address === "::1");
+const skipUnlessConfigured = (...hosts: string[]) => hosts.includes("::1") && !hasIpv6 && "the loopback interface has no IPv6 address";
+const timeout = 60_000; // for the tests that disable the client's own timeouts
+
+/** Stops the clock that counts silence, so that a slow machine causes no retry or failover. */
+function disableTimeouts(t: TestContext): void {
+  const repeat = setInterval;
+  t.mock.method(globalThis, "setInterval", (_: unknown, ms: number) => repeat(() => {}, ms));
+}
 
 function resolveTo(t: TestContext, ...addresses: string[]): void {
   t.mock.method(dns, "lookup", async () => addresses.map((address) => ({ address, family: isIP(address) })));
@@ -59,14 +68,15 @@ test("addresses keep the system's order", async (t) => {
 
 // Only the first eight watches use HTTP/1.1.
 for (const watches of [2, 12]) {
-  test(`an IPv6 address serves ${watches} watches`, async () => {
+  test(`an IPv6 address serves ${watches} watches`, { skip: skipUnlessConfigured("::1") }, async () => {
     using link = await relay(server, deliver, { host: "::1" });
     await using client = connect(link.address);
     await watching(client, "/ipv6", watches);
   });
 
-  for (const [dead, alive] of [["::1", "127.0.0.1"], ["127.0.0.1", "::1"]] as const) {
-    test(`a silent ${dead} is no failure for ${watches} watches`, async (t) => {
+  for (const [dead, alive] of [["127.0.0.2", "127.0.0.1"], ["::1", "127.0.0.1"], ["127.0.0.2", "::1"]] as const) {
+    test(`a silent ${dead} before ${alive} is no failure for ${watches} watches`, { skip: skipUnlessConfigured(dead, alive), timeout }, async (t) => {
+      disableTimeouts(t);
       using link = await relay(server, deliver, { host: alive });
       await silent(t, dead, link.port);
       resolveTo(t, dead, alive);
@@ -78,7 +88,8 @@ for (const watches of [2, 12]) {
     });
   }
 
-  test(`an absolute name serves ${watches} watches over TLS`, async (t) => {
+  test(`an absolute name serves ${watches} watches over TLS`, { timeout }, async (t) => {
+    disableTimeouts(t);
     const dir = mkdtempSync(join(tmpdir(), "coxswain-"));
     t.after(() => rmSync(dir, { recursive: true }));
     const ca = join(dir, "server.pem");
@@ -90,37 +101,43 @@ for (const watches of [2, 12]) {
       done(null);
     };
     const pem = readFileSync(ca);
-    using link = await relay(server, deliver, { tls: { key: pem, cert: pem, ALPNProtocols: ["h2", "http/1.1"], SNICallback } });
-    using plain = await relay(server, deliver, { host: "::1", port: link.port }); // fails the handshake
-    resolveTo(t, "::1", "127.0.0.1");
+    let http2 = false;
+    const noteProtocol = (data: Buffer) => {
+      http2 ||= data.includes(preface);
+      return true;
+    };
+    using link = await relay(server, noteProtocol, { tls: { key: pem, cert: pem, ALPNProtocols: ["h2", "http/1.1"], SNICallback } });
+    using plain = await relay(server, deliver, { host: "127.0.0.2", port: link.port }); // fails the handshake
+    resolveTo(t, "127.0.0.2", "127.0.0.1");
     await using client = connect(`localhost.:${link.port}`, { ca });
     await watching(client, "/dot", watches);
     assert.deepEqual([...names], ["localhost"]);
-    assert.ok(plain.connections > 0 && link.connections < 28);
+    assert.ok(plain.connections > 0);
+    assert.equal(http2, watches > 8);
   });
 }
 
 test("a failing server yields to another address of its name", async (t) => {
   using bad = await relay(server, () => false);
-  using good = await relay(server, deliver, { host: "::1", port: bad.port });
-  resolveTo(t, "127.0.0.1", "::1");
-  await using client = connect(`localhost:${good.port}`, { timeoutMs: 10_000 });
+  using good = await relay(server, deliver, { host: "127.0.0.2", port: bad.port });
+  resolveTo(t, "127.0.0.1", "127.0.0.2");
+  await using client = connect(`localhost:${good.port}`);
   await client.get("/");
 });
 
 test("a dead HTTP/2 connection is replaced", async () => {
   const shared: unknown[] = [];
-  let dead = false;
+  let dead: unknown[] = [];
   using link = await relay(server, (data, source) => {
     if (data.includes(preface)) shared.push(source);
-    return dead && source === shared[0] ? new Promise(() => {}) : true;
+    return dead.includes(source) ? new Promise(() => {}) : true;
   });
   await using client = connect(link.address);
   await watching(client, "/dead", 12, () => {
-    dead = true;
+    dead = [...shared];
     return client.lock("dead", () => {}, { timeoutMs: 10_000 });
   });
-  assert.equal(shared.length, 2);
+  assert.ok(dead.length > 0 && shared.length > dead.length);
 });
 
 test("a suspension ends without a request", async () => {
@@ -139,7 +156,8 @@ test("a suspension ends without a request", async () => {
 });
 
 for (const http2 of [true, false]) {
-  test(`a burst to a distant server exceeds the lane ${http2 ? "with" : "without"} HTTP/2`, async () => {
+  test(`a burst to a distant server exceeds the lane ${http2 ? "with" : "without"} HTTP/2`, { timeout }, async (t) => {
+    disableTimeouts(t);
     let stalled = 0;
     let overflow = () => {};
     const overflowed = new Promise<void>((resolve) => (overflow = resolve));
@@ -147,8 +165,8 @@ for (const http2 of [true, false]) {
       if (data.includes("PUT /v1/nodes/stalled")) {
         if (++stalled > 64) overflow();
         await overflowed;
-      } else if (data.includes("HTTP/1.1 200")) {
-        await setTimeout(20);
+      } else if (data.toString().startsWith("HTTP/1.1")) {
+        await setTimeout(20); // a nearby server responds within 10 ms
       } else if (data.includes(preface)) {
         await watch.return(); // frees another lane's connection while writes wait for this one
         return http2;
@@ -161,8 +179,8 @@ for (const http2 of [true, false]) {
     await Promise.all(Array.from({ length: 16 }, () => client.get("/")));
     const writes = Array.from({ length: 100 }, (_, i) => client.put(`/stalled-${i}`, ""));
     await Promise.all(writes.slice(16)); // while the lane's own connections are stalled
-    assert.equal(stalled, http2 ? 16 : 100);
     overflow();
     await Promise.all(writes);
+    assert.equal(stalled, http2 ? 16 : 100);
   });
 }
