@@ -11,7 +11,8 @@ import (
 // ReservedRoot is the subtree reserved for the service; see [Reserved].
 const ReservedRoot = "/coxswain"
 
-// Paths of the access control and quota records. Only administrators may read or modify them.
+// Paths of the access control and quota records. Only administrators may read or modify them,
+// except that a cluster without users lets anyone set quotas.
 const (
 	Root     = ReservedRoot + "/access" // its data is "required" or "open"
 	UserRoot = Root + "/users"          // a child for each user: see [ParseUser]
@@ -152,6 +153,11 @@ func (t *Table) Replace(before *Table) { t.version += before.version + 1 }
 // Required reports whether access control is required, in which case anonymous clients are rejected
 // and nodes without an ACL are not open to all.
 func (t *Table) Required() bool { return t.required }
+
+// Unrestricted reports whether the cluster is open, and has neither users nor namespaces.
+func (t *Table) Unrestricted() bool {
+	return !t.required && len(t.users) == 0 && len(t.namespaces) == 0
+}
 
 // User returns the named user.
 func (t *Table) User(name string) (UserRecord, bool) {

@@ -82,6 +82,9 @@ func (c *nativeConn) serve(body []byte) bool {
 		if full := c.shed(req, len(body)); full != "" {
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")
 		}
+		if c.needsSuperUser(req) {
+			return c.rejectQuotaRequest(req)
+		}
 		return c.handleWrite(pending{xid: req.Xid}, body) // even if invalid, it consumes its sequence number
 	case err != nil:
 		code, detail := state.RefusalOf(err)

@@ -76,7 +76,7 @@ func (t *Tree) checkSpace(txn *Txn, aclBytes int64) *Error {
 		grown = aclBytes
 	}
 	for _, s := range t.undo {
-		if access.Reserved(cmp.Or(s.new, s.old).at.path) {
+		if access.Reserved(cmp.Or(s.new, s.old).at.path) && !txn.LimitReserved {
 			continue
 		}
 		grown += txn.weight(s.new) - txn.weight(s.old)

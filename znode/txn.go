@@ -44,6 +44,9 @@ type Txn struct {
 	// H-3 and H-4, and etcd keys can exceed [MaxDataBytes].
 	Breaks bool
 
+	// LimitReserved applies Full and Capacity to reserved nodes too, which are otherwise exempt.
+	LimitReserved bool
+
 	// LongPaths raises the path limit to [MaxLongPathBytes], as feature level 12 does.
 	LongPaths bool
 

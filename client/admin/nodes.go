@@ -77,9 +77,8 @@ func change(ctx context.Context, c *client.Client, root, name string, create boo
 // on concurrent modification. The operations in also are applied in the same transaction.
 func write(ctx context.Context, c *client.Client, path string, f func(data string, exists bool) (string, error), also ...client.Op) error {
 	for {
-		node, err := c.Get(ctx, path)
-		exists := !errors.Is(err, client.ErrNoNode)
-		if err != nil && exists {
+		node, exists, err := get(ctx, c, path)
+		if err != nil {
 			return explain(ctx, c, err)
 		}
 		data, err := f(string(node.Data), exists)
@@ -102,6 +101,25 @@ func write(ctx context.Context, c *client.Client, path string, f func(data strin
 		}
 		return explain(ctx, c, err)
 	}
+}
+
+// get reads the record at path. In a cluster without users, an anonymous client may read a quota
+// record only in a transaction.
+func get(ctx context.Context, c *client.Client, path string) (node client.Node, exists bool, err error) {
+	node, err = c.Get(ctx, path)
+	if errors.Is(err, client.ErrNoAuth) && access.IsQuota(path) {
+		results, txnErr := c.Multi(ctx, client.GetOp(path))
+		if txnErr == nil {
+			return client.Node{Data: results[0].Data, Stat: results[0].Stat}, results[0].Existed, nil
+		}
+		if !errors.Is(txnErr, client.ErrNoAuth) {
+			err = txnErr
+		}
+	}
+	if errors.Is(err, client.ErrNoNode) {
+		return node, false, nil
+	}
+	return node, err == nil, err
 }
 
 // isConflict reports whether a guarded write lost a race.

@@ -30,6 +30,7 @@ func TestQuotaCommands(t *testing.T) {
 	want(exitUsage, "setquota needs a limit: -n, -b, -N or -B", "setquota", "/app")
 	want(exitUsage, "--hard-nodes takes a positive number, not \"0\"; delquota removes a limit", "setquota", "-N", "0", "/app")
 	want(exitFailed, "only administrators may use it", "setquota", "-N", "5", "/app")
+	want(exitUsage, "only administrators may use", "create", "--parents", "/coxswain/quotas/%2Fapp", "nodes 5 hard")
 
 	t.Setenv("COX_USER", "root")
 	t.Setenv("COX_PASSWORD_FILE", password)
@@ -62,4 +63,24 @@ func TestQuotaCommands(t *testing.T) {
 `, "delquota", "-N", "/app")
 	want(exitDone, "No quota applies to /app\n", "delquota", "/app")
 	want(exitDone, "There are no quotas\n", "listquota")
+}
+
+func TestQuotaCommandsWithoutUsers(t *testing.T) {
+	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	for _, step := range []struct {
+		command string
+		status  int
+	}{
+		{"setquota -N 1 /app", exitDone},
+		{"setquota -B 100 /app", exitDone},
+		{"create /app", exitDone},
+		{"create /app/x", exitFailed},
+		{"delquota /app", exitDone},
+		{"create /app/x", exitDone},
+		{"role set app r /app", exitFailed},
+	} {
+		if status, stdout, stderr := cox(cluster, "", strings.Fields(step.command)...); status != step.status {
+			t.Errorf("%s: exit status %d, want %d\n%s%s", step.command, status, step.status, stdout, stderr)
+		}
+	}
 }

@@ -25,7 +25,7 @@ func setQuotaVerb() *verb {
 		details: `Writes that would exceed a hard limit fail; deleting and shrinking nodes is always allowed.
 Exceeding a soft limit is only logged. PATH counts toward its own quota and need not exist yet.
 Quotas on its ancestors also apply. Limits that you omit are unchanged. Requires administrator
-rights.
+rights, unless the cluster is open and has no users and no super user.
 
   setquota -N 10000 -B 64MiB /app
   setquota -n 8000 /app`,

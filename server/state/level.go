@@ -42,6 +42,8 @@ const (
 
 	LevelLongPaths = LevelHeads // see [znode.Txn].LongPaths
 
+	LevelOpenQuotas = LevelHeads // see [OnlyQuotas]
+
 	LevelNewest = LevelHeads // the newest one that this release knows
 )
 
@@ -77,6 +79,7 @@ var changes = [LevelNewest + 1]string{
 		"and etcd clients can write 1.5 MiB values, delete larger ranges and use --etcd-max-txn-ops",
 
 	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, " +
+		"anyone can set quotas in an open cluster that has no users and no super user, " +
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 }
 

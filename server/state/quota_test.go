@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -53,5 +54,40 @@ func TestQuotasAreNodes(t *testing.T) {
 	}
 	if r.s.Digest() != restored.Digest() {
 		t.Error("the replicas differ")
+	}
+}
+
+func TestOpenQuotas(t *testing.T) {
+	quota := made(access.QuotaNode("/app"), "nodes 2 hard")
+	for name, c := range map[string]struct {
+		level    Level
+		before   []znode.Op // written by an administrator
+		capacity int64
+		ops      []znode.Op
+		want     wire.Code
+	}{
+		"no users":       {level: LevelOpenQuotas, ops: []znode.Op{quota}, want: wire.CodeOK},
+		"older level":    {level: LevelOpenQuotas - 1, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"a user":         {level: LevelOpenQuotas, before: []znode.Op{made(access.UserRoot+"/alice", "")}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"a namespace":    {level: LevelOpenQuotas, before: []znode.Op{made(access.NamespaceRoot+"/pay", "")}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"login required": {level: LevelOpenQuotas, before: []znode.Op{made(access.Root, access.Required)}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"other write":    {level: LevelOpenQuotas, ops: []znode.Op{quota, made(access.UserRoot+"/eve", "")}, want: wire.CodeBadArguments},
+		"full":           {level: LevelOpenQuotas, capacity: 1, ops: []znode.Op{quota}, want: wire.CodeNoSpace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReplicaAt(t, c.level)
+			client := r.open(5000)
+			if c.before != nil {
+				r.write(r.openSuper("root"), wire.Multi, 1, c.before...)
+			}
+			told := r.do(func(b *Batch) {
+				b.SetCapacity(c.capacity)
+				b.Write(client, wire.CodeOK, request(wire.Multi, 1, c.ops...))
+			})
+			applied := r.s.Tree().Get(quota.Path) != nil
+			if applied != (c.want == wire.CodeOK) || !applied && !strings.Contains(told[0], c.want.Name()) {
+				t.Errorf("applied: %v, effects: %q; want %s", applied, told, c.want.Name())
+			}
+		})
 	}
 }

@@ -150,6 +150,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	if len(s.mirrors) > 0 {
 		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id)}
 	}
+	s.permitOpenQuotas(id, &txn)
 	if !txn.ZooKeeper { // its results are not retained
 		txn.ResultBytesMax = limit.bytes
 	}

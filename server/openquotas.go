@@ -1,0 +1,34 @@
+package server
+
+import (
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// needsSuperUser reports whether req is an anonymous client's request for quota records, on a server
+// that has a super user to manage them. See [state.OnlyQuotas].
+func (c *nativeConn) needsSuperUser(req *wire.Request) bool {
+	hasSuperUser := c.config.SuperUserFile != "" || len(c.config.ZooKeeper.SuperUsers) > 0
+	if !hasSuperUser || !state.OnlyQuotas(req) {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	who := c.principal.Who()
+	return who.User == "" && !who.Super
+}
+
+// rejectQuotaRequest rejects req with the code that Apply gives other non-administrators.
+func (c *nativeConn) rejectQuotaRequest(req *wire.Request) bool {
+	code := wire.CodeBadArguments
+	if req.Ops[0].Kind == znode.OpRead {
+		code = wire.CodeNoAuth
+	}
+	if c.principal.Audit != nil {
+		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, req), code, 0, nil, &znode.Error{})
+	}
+	return c.rejectWrite(req, code, "only administrators may use "+access.ReservedRoot)
+}

@@ -1,0 +1,34 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// OnlyQuotas reports whether req does nothing but create, read, set and delete quota records.
+//
+// Since [LevelOpenQuotas], an open cluster without users applies such a request from an anonymous
+// native client, because it might have no administrator. The state does not know the servers' super
+// users, so a server that has one must not propose the request.
+func OnlyQuotas(req *wire.Request) bool {
+	isOther := func(op znode.Op) bool {
+		plain := op.Kind == znode.OpCreate || op.Kind == znode.OpRead || op.Kind == znode.OpSet || op.Kind == znode.OpDelete
+		return !plain || !access.Reserved(op.Path) || !access.IsQuota(op.Path)
+	}
+	return len(req.Ops) > 0 && req.Kind != wire.Txn && !slices.ContainsFunc(req.Ops, isOther)
+}
+
+// permitOpenQuotas gives txn the permission to apply the current request, if [OnlyQuotas] allows it.
+func (s *State) permitOpenQuotas(id session.ID, txn *znode.Txn) {
+	if s.level < LevelOpenQuotas || txn.ZooKeeper || !s.callers.table.Unrestricted() || !OnlyQuotas(&s.request) {
+		return
+	}
+	if who := s.IdentityOf(id); who.User == "" && !who.Super {
+		txn.Caller = s.callers.table.StrictCaller(access.Identity{Super: true})
+		txn.LimitReserved = true
+	}
+}
