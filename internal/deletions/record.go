@@ -1,6 +1,7 @@
 package deletions
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -12,10 +13,11 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// These bound a record to 2 MiB.
+// These bound a record to 3 MiB.
 const (
 	entriesMax     = 8192
 	prefixBytesMax = 192
+	longBytesMax   = 1 << 20 // for all longer prefixes together; see [Record.AddWhole]
 )
 
 // terminator makes a path the prefix of no other, because paths cannot contain it.
@@ -43,6 +45,13 @@ func DecodeEntry(d *wire.Decoder) Entry {
 
 func (e Entry) hash() uint64 { return xxhash.Sum64(e.AppendTo(make([]byte, 0, 256))) }
 
+func (e Entry) truncated() Entry {
+	if len(e.Prefix) > prefixBytesMax {
+		e.Prefix = strings.Clone(e.Prefix[:prefixBytesMax])
+	}
+	return e
+}
+
 func (e *Entry) absorb(other Entry) {
 	e.Previous = max(e.Previous, other.Previous)
 	if e.Newest != other.Newest {
@@ -55,6 +64,8 @@ func (e *Entry) absorb(other Entry) {
 type Record struct {
 	entries btree.Map[string, Entry] // by prefix
 	digest  uint64
+
+	longBytes int // of the prefixes that exceed prefixBytesMax
 }
 
 // Digest returns a hash of the entries, which is 0 if there are none.
@@ -68,6 +79,12 @@ func (r *Record) Add(path string, zxid znode.Zxid) {
 	r.add(Entry{Prefix: path + terminator, Newest: zxid})
 }
 
+// AddWhole is like Add, but keeps a long path whole for [Record.At] until newer ones need the space.
+func (r *Record) AddWhole(path string, zxid znode.Zxid) {
+	r.Put(Entry{Prefix: path + terminator, Newest: zxid})
+	r.limit()
+}
+
 // Forget makes the record report a deletion throughout the subtree at root, at each zxid up to now.
 func (r *Record) Forget(root string, now znode.Zxid) {
 	r.add(Entry{root + terminator, now, now})
@@ -76,12 +93,29 @@ func (r *Record) Forget(root string, now znode.Zxid) {
 
 // add is like Put, but keeps the record within its bounds.
 func (r *Record) add(e Entry) {
-	if len(e.Prefix) > prefixBytesMax {
-		e.Prefix = strings.Clone(e.Prefix[:prefixBytesMax])
+	r.Put(e.truncated())
+	r.limit()
+}
+
+func (r *Record) limit() {
+	if r.longBytes > longBytesMax {
+		r.truncateOldest(longBytesMax / 2)
 	}
-	r.Put(e)
 	if r.entries.Len() >= entriesMax {
 		r.shrink(entriesMax / 2)
+	}
+}
+
+// truncateOldest shortens long prefixes until the others take at most the given bytes.
+func (r *Record) truncateOldest(bytes int) {
+	all := r.Entries()
+	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(b.Newest, a.Newest) })
+	*r = Record{}
+	for _, e := range all {
+		if r.longBytes+len(e.Prefix) > bytes {
+			e = e.truncated()
+		}
+		r.Put(e)
 	}
 }
 
@@ -91,6 +125,8 @@ func (r *Record) Put(e Entry) {
 		r.digest -= old.hash()
 		e.absorb(old)
 		r.entries.Set(e.Prefix, e)
+	} else if len(e.Prefix) > prefixBytesMax {
+		r.longBytes += len(e.Prefix)
 	}
 	r.digest += e.hash()
 }
@@ -115,7 +151,7 @@ func (r *Record) putAtMost(limit int, all []Entry) {
 		for _, e := range all {
 			merged.absorb(e)
 		}
-		r.Put(merged)
+		r.Put(merged.truncated())
 		return
 	}
 	// Small branches go first, and leave what they do not need to the others.

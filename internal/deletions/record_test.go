@@ -30,7 +30,14 @@ func TestRecordNeverHidesDeletion(t *testing.T) {
 		var truth []deletion
 		for now := znode.Zxid(1); now < 100; now += znode.Zxid(rng.IntN(2)) {
 			truth = append(truth, deletion{draw(), now})
-			r.Add(truth[len(truth)-1].path, now)
+			add := r.Add
+			if seed%2 == 0 && rng.IntN(4) > 0 {
+				add = r.AddWhole
+			}
+			add(truth[len(truth)-1].path, now)
+			if rng.IntN(20) == 0 {
+				r.truncateOldest(rng.IntN(2000))
+			}
 			if limit := 1 + rng.IntN(200); limit == 200 {
 				r.Forget("/", now)
 			} else {
@@ -92,5 +99,23 @@ func TestRecordKeepsQuietRangeBesideBusyOnes(t *testing.T) {
 	}
 	if r.MayHold("/long/prefix/b/", "/long/prefix/b0", 1, locks-1, new(entriesMax)) {
 		t.Error("the quiet range counts as changed")
+	}
+}
+
+func TestRecordKeepsNewestLongPathsWhole(t *testing.T) {
+	const last = 1000
+	path := func(zxid znode.Zxid) string { return fmt.Sprintf("/%04d/%s", zxid, strings.Repeat("x", 4000)) }
+	var r Record
+	for zxid := znode.Zxid(1); zxid <= last; zxid++ {
+		r.AddWhole(path(zxid), zxid)
+		if r.longBytes > longBytesMax {
+			t.Fatalf("long paths take %d bytes", r.longBytes)
+		}
+	}
+	if got, known := r.At("/", "0", last-100, new(entriesMax)); !known || !slices.Equal(got, []string{path(last - 100)}) {
+		t.Errorf("a recent deletion has %d paths, known = %t", len(got), known)
+	}
+	if _, known := r.At("/", "0", 1, new(entriesMax)); known || !r.MayHold(path(1), "", 0, 1, new(entriesMax)) {
+		t.Error("the oldest deletion is still whole, or hidden")
 	}
 }

@@ -19,7 +19,11 @@ func (s *State) recordDeletions(changes []znode.Change) {
 		return
 	}
 	for i := range changes {
-		if c := &changes[i]; c.New == nil {
+		switch c := &changes[i]; {
+		case c.New != nil:
+		case s.level >= LevelHeads && rootAround(c.Path) != "": // an etcd watch may need the event again
+			s.deletions.AddWhole(c.Path, s.zxid)
+		default:
 			s.deletions.Add(c.Path, s.zxid)
 		}
 	}

@@ -55,7 +55,8 @@ func TestElectionRestartsLeaseSinceItsLevel(t *testing.T) {
 		seconds := 0
 		for n := r.s.Tree().Get(etcdSpace.Lease(1)); n != nil; n = r.s.Tree().Get(n.Path()) {
 			r.advance(1000)
-			if seconds++; seconds == 6 || seconds == 9 { // the second is a duplicate
+			seconds++
+			if seconds == 6 || seconds == 9 { // the second is a duplicate
 				r.do(func(b *Batch) { b.Elected(2) })
 				r.restoreFromSnapshot()
 			}

@@ -6,8 +6,8 @@
 //
 // A revision is a zxid, so revisions have gaps. Responses name the keyspace's [Head].
 //
-// A lease is a TTL node: renewing it is a set, the
-// reaper expires it, and whatever deletes it deletes its keys in the same transaction.
+// A lease is a TTL node: renewing it is a set, the reaper expires it, and whatever deletes it deletes
+// its keys in the same transaction.
 //
 // # History
 //

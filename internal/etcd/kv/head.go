@@ -1,8 +1,6 @@
 package kv
 
 import (
-	"cmp"
-	"math"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/znode"
@@ -35,41 +33,12 @@ func (v *View) quietSince(revision znode.Zxid) bool {
 	return revision >= last || !v.Head.Changed && revision == last-1
 }
 
-// startsAtEvictedHead reports whether w starts at the head, whose events the history has lost.
-// Clients watch from the revision of a read, and reading again would give them the same one.
-func (w *Watch) startsAtEvictedHead(v *View) bool {
-	return w.resumed && v.Head.Changed && w.next == v.Head.Revision && w.next > v.Floor && !v.History.Covers(w.interval.dir, w.next-1)
-}
-
-// headEvents derives the head's events from the tree. As at etcd's compaction revision, they lack
-// the previous values.
-func (v *View) headEvents(in interval, scanned *int) (events []Event, err *znode.Error) {
-	for _, path := range v.Head.Deleted {
-		if in.contains(path) {
-			events = append(events, v.bareDeletion(v.Head.Revision, path))
-		}
-	}
-	v.each(in, func(n *znode.Node) bool {
-		*scanned++
-		if n.Stat().Mzxid == v.Head.Revision {
-			events = append(events, Event{Revision: v.Head.Revision, New: n, Bare: true})
-			err = cmp.Or(err, v.permitNode(n))
-		}
-		return true
-	})
-	return events, err
-}
-
-func (v *View) bareDeletion(revision znode.Zxid, path string) Event {
-	return Event{Revision: revision, Old: v.Tree.Detached(znode.Record{Path: path}, nil), Bare: true}
-}
-
-// recoverStart derives the events of w's start revision, if the history has lost no others for it, and
-// moves w past them. The Go client and jetcd resume a watch that has had no events at the header of its
-// created response, which is a former head and can be far older than the watch.
+// recoverStart derives the events of w's start revision from the tree, if the history has lost no
+// others for it, and moves w past them. Clients watch from the revision of a header, and the Go client
+// and jetcd resume there until the first event, so that revision can be far older than the watch.
 func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []Event, ok bool) {
 	in := w.interval
-	if !w.resumed || v.Head.Revision == 0 || start <= max(v.Floor, v.Epoch, v.History.Start(in.dir)) {
+	if !w.resumed || v.Head.Revision == 0 || start <= v.Floor {
 		return nil, false
 	}
 	budget := readScanMax
@@ -78,31 +47,56 @@ func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []
 	if !known {
 		return nil, false
 	}
-	deleted, known := v.Deletions.At(in.from, in.to, start, &budget)
-	nodes, _, err := v.scan(in, was, math.MaxInt, &budget)
-	if !known || err != nil {
+	deleted, known := v.deletedAt(in, start, was, &budget)
+	if !known {
 		return nil, false
 	}
 	for _, path := range deleted {
-		_, present := slices.BinarySearchFunc(nodes, path, func(n *znode.Node, path string) int { return cmp.Compare(n.Path(), path) })
-		if present { // the record also lists changes of metadata
-			return nil, false
-		}
 		if in.contains(path) {
-			events = append(events, v.bareDeletion(start, path))
+			events = append(events, Event{Revision: start, Old: v.Tree.Detached(znode.Record{Path: path}, nil), Bare: true})
 		}
 	}
-	for _, n := range nodes {
-		if n.Stat().Mzxid == start {
-			events = append(events, Event{Revision: start, New: n, Bare: true})
+	var written []*znode.Node
+	v.each(in, func(n *znode.Node) bool {
+		budget--
+		if _, changed := was[n.Path()]; !changed && n.Stat().Mzxid == start {
+			written = append(written, n)
+		}
+		return true
+	})
+	for _, n := range was {
+		if n != nil && n.Stat().Mzxid == start {
+			written = append(written, n)
 		}
 	}
-	hadPrevious := func(e Event) bool { return e.New == nil || e.New.Stat().Czxid != start }
-	if w.NeedsPrevious && slices.ContainsFunc(events, hadPrevious) {
-		return nil, false
+	slices.SortFunc(written, FieldKey.compare)
+	for _, n := range written {
+		events = append(events, Event{Revision: start, New: n, Bare: true})
 	}
 	w.next = max(start, v.History.Floor()) + 1
+	if len(was) == 0 {
+		w.next = v.Revision + 1
+	}
 	return events, true
+}
+
+// deletedAt returns the paths that a revision has deleted, at least those in an interval. was describes
+// the interval at that revision.
+func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int) (paths []string, known bool) {
+	existed := func(path string) bool {
+		n, changed := was[path]
+		return n != nil || !changed && v.Tree.Get(path) != nil
+	}
+	switch {
+	case revision == v.Head.Revision && v.Head.Changed:
+		return v.Head.Deleted, true
+	case revision <= max(v.Epoch, v.History.Start(in.dir)):
+		return nil, false
+	case in.to == "" && existed(in.from):
+		return nil, true
+	}
+	paths, known = v.Deletions.At(in.from, in.to, revision, budget)
+	return paths, known && !slices.ContainsFunc(paths, existed) // the record also lists changes of metadata
 }
 
 // resumeAt returns the revision that a compacted watch offers instead of next.

@@ -20,9 +20,6 @@ const unknownLast znode.Zxid = math.MaxUint64
 
 // Watch follows a span of keys.
 type Watch struct {
-	// NeedsPrevious is set if the client has asked for previous values. Only the stream's reader uses it.
-	NeedsPrevious bool
-
 	stream   *Stream
 	interval interval
 	slot     int // in its bucket of the index; removing another stream's watch can change it
@@ -277,19 +274,18 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 	if b.Err = v.permitInterval(w.interval); b.Err != nil {
 		return b
 	}
-	compacted := w.foreign || w.resumed && w.next < v.CompactedAt()
-	if !compacted && w.startsAtEvictedHead(v) {
-		if b.Events, b.Err = v.headEvents(w.interval, scanned); b.Err != nil {
-			return Batch{Watch: w, Revision: b.Revision, Err: b.Err}
-		}
-		w.next = v.Revision + 1
-	} else if next := w.next; compacted || !w.recover(v, scanned) {
-		recovered := false
-		if !compacted {
-			b.Events, recovered = w.recoverStart(v, next, scanned)
-		}
-		if !recovered {
-			return Batch{Watch: w, Revision: w.resumeAt(v, next), Err: &znode.Error{Code: CodeCompacted}}
+	next, compacted := w.next, w.foreign || w.resumed && w.next < v.CompactedAt()
+	if !compacted && !w.recover(v, scanned) {
+		var recovered bool
+		b.Events, recovered = w.recoverStart(v, next, scanned)
+		compacted = !recovered
+	}
+	if compacted {
+		return Batch{Watch: w, Revision: w.resumeAt(v, next), Err: &znode.Error{Code: CodeCompacted}}
+	}
+	for _, e := range b.Events {
+		if err := v.permitNode(e.New); err != nil {
+			return Batch{Watch: w, Revision: b.Revision, Err: err}
 		}
 	}
 	w.resumed = false

@@ -113,6 +113,7 @@ func TestWatchFromHeaderOutlastsHistory(t *testing.T) {
 // The Go client resumes a watch without events at the revision of its created response.
 func TestWatchResumesAtFormerHeader(t *testing.T) {
 	put, remove := clientv3.OpPut("/app/a", "2"), clientv3.OpDelete("/app/a")
+	long := "/app/" + strings.Repeat("k", 1000)
 	for name, test := range map[string]struct {
 		last, missed []clientv3.Op // before and after the header is read
 		prevKV       bool
@@ -120,8 +121,11 @@ func TestWatchResumesAtFormerHeader(t *testing.T) {
 	}{
 		"put":              {last: []clientv3.Op{put}, want: "PUT /app/a=2, PUT /app/a=3, "},
 		"delete":           {last: []clientv3.Op{remove}, want: "DELETE /app/a=, PUT /app/a=3, "},
-		"create, previous": {last: []clientv3.Op{clientv3.OpPut("/app/b", "2")}, prevKV: true, want: "PUT /app/b=2, PUT /app/a=3, "},
-		"put, previous":    {last: []clientv3.Op{put}, prevKV: true, want: "compacted"},
+		"create, previous": {last: []clientv3.Op{clientv3.OpPut("/app/b", "2")}, prevKV: true, want: "PUT /app/b=2, PUT /app/a=3 (was 1), "},
+		"put, previous":    {last: []clientv3.Op{put}, prevKV: true, want: "PUT /app/a=2, PUT /app/a=3 (was 2), "},
+		"delete, previous": {last: []clientv3.Op{remove}, prevKV: true, want: "DELETE /app/a=, PUT /app/a=3, "},
+		"delete, long key": {last: []clientv3.Op{clientv3.OpDelete(long + "1")}, want: "DELETE " + long + "1=, PUT /app/a=3, "},
+		"missed long key":  {last: []clientv3.Op{clientv3.OpDelete(long + "1")}, missed: []clientv3.Op{clientv3.OpDelete(long + "2")}, want: "compacted"},
 		"missed put":       {last: []clientv3.Op{remove}, missed: []clientv3.Op{put}, want: "compacted"},
 		"missed delete":    {last: []clientv3.Op{put}, missed: []clientv3.Op{remove}, want: "compacted"},
 	} {
@@ -130,7 +134,9 @@ func TestWatchResumesAtFormerHeader(t *testing.T) {
 				c := start(t, 1, func(c *server.Config) { c.HistoryAge = time.Second })
 				e, ctx := c.etcd(0), c.ctx
 				must(e.Grant(ctx, 60)) // keeps the clock running, which trims the history
-				must(e.Put(ctx, "/app/a", "1"))
+				for _, key := range []string{"/app/a", long + "1", long + "2"} {
+					must(e.Put(ctx, key, "1"))
+				}
 				must(e.Txn(ctx).Then(test.last...).Commit())
 				_, created := watch(ctx, e, "/app/")
 				must(e.Txn(ctx).Then(test.missed...).Commit())
@@ -147,7 +153,11 @@ func TestWatchResumesAtFormerHeader(t *testing.T) {
 					got = "compacted"
 				}
 				for _, event := range response.Events {
-					got += fmt.Sprintf("%v %s=%s, ", event.Type, event.Kv.Key, event.Kv.Value)
+					got += fmt.Sprintf("%v %s=%s", event.Type, event.Kv.Key, event.Kv.Value)
+					if event.PrevKv != nil {
+						got += fmt.Sprintf(" (was %s)", event.PrevKv.Value)
+					}
+					got += ", "
 				}
 				if got != test.want {
 					t.Errorf("got %q, want %q", got, test.want)
@@ -239,7 +249,8 @@ func TestWatchesShareBarrierAndSeeLaterPut(t *testing.T) {
 		context.AfterFunc(ctx, func() { e.Close() })
 		for events := 0; events < watches; {
 			for _, event := range must(stream.Recv()).Events {
-				if events++; string(event.Kv.Value) != "after" {
+				events++
+				if string(event.Kv.Value) != "after" {
 					t.Fatalf("a new watch reports %v", event)
 				}
 			}

@@ -204,7 +204,6 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 		r.WatchId = w.nextID
 		w.nextID++
 	}
-	watcher.watch.NeedsPrevious = r.PrevKv
 	r.Key, r.RangeEnd = nil, nil // only the backend's copy is charged
 	w.byID[r.WatchId], w.byWatch[watcher.watch] = watcher, watcher
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
