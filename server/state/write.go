@@ -34,6 +34,11 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)
 	}
+	if brief && req.Kind == wire.CloseSession && s.level >= LevelHeads {
+		// Earlier writes may have been withdrawn, and only native clients fill such a gap.
+		info, _ := s.sessions.Get(id)
+		req.Seq = min(req.Seq, info.Last+1)
+	}
 	if !s.admit(id, req.Seq, req.Ack, brief) {
 		return
 	}

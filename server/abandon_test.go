@@ -1,0 +1,42 @@
+package server
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/wire/jute"
+)
+
+// hangUpAfter sends requests on a new session with the ephemeral node /e, and hangs up. The log stalls
+// until the given time later.
+func hangUpAfter(t *testing.T, s *Server, log *slowLog, stall time.Duration, requests ...jute.Request) {
+	t.Helper()
+	c := openJute(t, s)
+	do(t, c, jute.Request{Op: jute.OpCreate, Path: "/e", Mode: 1, ACL: openToAll}, jute.CodeOK)
+	log.stall()
+	for i := range requests {
+		if err := c.Send(&requests[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := c.Cut(); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(stall)
+	synctest.Wait()
+	log.resume()
+}
+
+var createA = jute.Request{Op: jute.OpCreate, Path: "/a", ACL: openToAll}
+
+func TestCloseSessionFollowsWithdrawnWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, log := startSlowLog(t, 0, withZooKeeper)
+		hangUpAfter(t, s, log, hangUpGrace*2, createA, jute.Request{Op: jute.OpCloseSession})
+		c := openJute(t, s)
+		do(t, c, jute.Request{Op: jute.OpExists, Path: "/a"}, jute.CodeNoNode)
+		do(t, c, jute.Request{Op: jute.OpExists, Path: "/e"}, jute.CodeNoNode)
+	})
+}
