@@ -1,11 +1,15 @@
 package server
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
@@ -38,5 +42,17 @@ func TestCloseSessionFollowsWithdrawnWrite(t *testing.T) {
 		c := openJute(t, s)
 		do(t, c, jute.Request{Op: jute.OpExists, Path: "/a"}, jute.CodeNoNode)
 		do(t, c, jute.Request{Op: jute.OpExists, Path: "/e"}, jute.CodeNoNode)
+	})
+}
+
+func TestWithdrawnWriteIsAudited(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "audit")
+		s, log := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.AuditLog = file })
+		hangUpAfter(t, s, log, hangUpGrace*2, createA)
+		poll.Eventually(t, "the write has a record", func() bool {
+			text, _ := os.ReadFile(file) // it may not exist yet
+			return strings.Contains(string(text), `"path":"/a","result":"Forgotten"`)
+		})
 	})
 }

@@ -85,7 +85,10 @@ func (r *replica) applyEntry(entry []byte) {
 		zxid, epoch := r.st.Zxid(), r.st.Epoch()
 		effects := r.st.Step()
 		if w.etcd != nil {
-			w.etcd.reached(zxid, len(effects) == 0)
+			w.etcd.reached(zxid)
+		}
+		if len(effects) == 0 {
+			r.withdrawn(w)
 		}
 		if r.st.Epoch() != epoch {
 			r.watches.etcd.Skip(max(zxid, kv.FirstRevision), r.st.Epoch())

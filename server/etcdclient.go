@@ -283,12 +283,7 @@ func outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
 func (w *etcdWrite) abandoned() bool { return w.timedOut.Load() || w.call.Err() != nil }
 
 // reached runs in Apply, when the log has reached w after transaction zxid.
-func (w *etcdWrite) reached(zxid znode.Zxid, withdrawn bool) {
-	w.client.owner.server.recent.record(w.number, zxid)
-	if withdrawn {
-		w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeForgotten)})
-	}
-}
+func (w *etcdWrite) reached(zxid znode.Zxid) { w.client.owner.server.recent.record(w.number, zxid) }
 
 // applied runs in Apply.
 func (w *etcdWrite) applied(e *state.Effect) {
