@@ -273,6 +273,9 @@ func (c *core) abandon(ctx context.Context, cl *machine.Call, op, path string) e
 		<-cl.Done // it has been signalled
 		return nil
 	}
+	if cl.Revocable && cl.Numbered() && c.conn != nil {
+		c.conn.Revoke(c.session.Numbers(cl))
+	}
 	c.deliver()
 	return err
 }

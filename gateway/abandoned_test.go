@@ -11,29 +11,35 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// The gateway's session outlasts the partition, and its client would resend the write.
+// The gateway's connection outlasts a short partition, and its session a long one.
 func TestAbandonedWriteIsNotResent(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
-		alone, other := serve(t, cluster, 0), serve(t, cluster, 1)
-		alone.run(t, []step{{"PUT /v1/nodes/key", "first", "", 201, ""}})
-		cluster.Partition([]int{0}, []int{1, 2})
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		r, err := http.NewRequestWithContext(ctx, "PUT", alone.url+"/v1/nodes/key", strings.NewReader("old"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if response, err := alone.transport.RoundTrip(r); err == nil {
-			t.Fatalf("without a quorum: %s", response.Status)
-		}
-		time.Sleep(3 * time.Second) // until the server's lease has lapsed
-		other.run(t, []step{{"PUT /v1/nodes/key", "new", "", 200, ""}})
-		cluster.Heal()
-		cluster.WaitReady(0)
-		time.Sleep(3 * time.Second) // until the gateway has reconnected
-		alone.run(t, []step{{"PUT /v1/nodes/later", "", "", 201, ""}, {"GET /v1/nodes/key", "", "", 200, "new"}})
-	})
+	for _, partition := range []time.Duration{0, 3 * time.Second} {
+		t.Run(partition.String(), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+				leader := cluster.Leader()
+				follower, third := (leader+1)%3, (leader+2)%3
+				alone, other := serve(t, cluster, follower), serve(t, cluster, leader)
+				alone.run(t, []step{{"PUT /v1/nodes/key", "first", "", 201, ""}})
+				cluster.Partition([]int{follower}, []int{leader, third})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				r, err := http.NewRequestWithContext(ctx, "PUT", alone.url+"/v1/nodes/key", strings.NewReader("old"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if response, err := alone.transport.RoundTrip(r); err == nil {
+					t.Fatalf("without a quorum: %s", response.Status)
+				}
+				time.Sleep(partition)
+				other.run(t, []step{{"PUT /v1/nodes/key", "new", "", 200, ""}})
+				cluster.Heal()
+				cluster.WaitReady(follower)
+				time.Sleep(3 * time.Second) // until the gateway has reconnected
+				alone.run(t, []step{{"PUT /v1/nodes/later", "", "", 201, ""}, {"GET /v1/nodes/key", "", "", 200, "new"}})
+			})
+		})
+	}
 }
 
 func TestLongPath(t *testing.T) {

@@ -1,38 +1,72 @@
 package server
 
 import (
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// hangUpGrace is how long after its arrival a write may be sent although its connection has ended.
+// hangUpGrace is how long the first attempt to send a write may take although its connection has ended.
 // Some programs write asynchronously and exit, and ZooKeeper applies those writes.
 const hangUpGrace = 200 * time.Millisecond
 
-// abandoned reports whether the waiter's command must not be sent any more (rule C-4). A native
-// client that is still interested resends the write on its next connection.
-func (w waiter) abandoned() bool {
+// fate decides whether the waiter's command is still sent (rule C-4). A native client that is still
+// interested resends a withdrawn write on its next connection.
+func (w waiter) fate(resend bool) state.Fate {
 	switch {
-	case w.etcd != nil:
-		return w.etcd.abandoned()
+	case w.etcd != nil && w.etcd.abandoned():
+		return state.Withdrawn
 	case w.conn == nil || w.hello || w.closes:
-		return false
+		return state.Kept
+	case w.conn.local && w.conn.revoked.contains(w.seq):
+		return state.Refused
+	case w.conn.done.Load() && (resend || measure.Now()-w.proposed >= hangUpGrace):
+		return state.Withdrawn
 	}
-	return w.conn.done.Load() && measure.Now()-w.proposed >= hangUpGrace
+	return state.Kept
 }
 
 // withdrawAbandoned implements [consensus.Config].Revise.
-func (s *Server) withdrawAbandoned(entry []byte) []byte {
-	indexes := s.proposer.Select(state.HeaderOf(entry).Number, waiter.abandoned)
-	if len(indexes) == 0 {
-		return nil
+func (s *Server) withdrawAbandoned(entry []byte, resend bool) []byte {
+	var fates []state.Fate
+	waiters := s.proposer.Waiters(state.HeaderOf(entry).Number)
+	for i, w := range waiters {
+		if fate := w.fate(resend); fate != state.Kept {
+			if fates == nil {
+				fates = make([]state.Fate, len(waiters))
+			}
+			fates[i] = fate
+		}
 	}
-	return state.Withdraw(entry, indexes)
+	return state.Revise(entry, fates)
+}
+
+// revokedWrites holds the numbers of the writes that an in-process client has abandoned.
+type revokedWrites struct {
+	mu   sync.Mutex
+	seqs []session.Seq
+}
+
+func (r *revokedWrites) contains(seq session.Seq) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Contains(r.seqs, seq)
+}
+
+// Revoke stops the sending of write seq, although the connection stays open for other HTTP requests.
+// The client has the responses up to acked.
+func (l *localConn) Revoke(seq, acked session.Seq) {
+	r := &l.conn.revoked
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.seqs = append(slices.DeleteFunc(r.seqs, func(s session.Seq) bool { return s <= acked }), seq)
 }
 
 // withdrawn runs in Apply, when w's command has had no effect. Another copy may have applied within a

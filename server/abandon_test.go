@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
@@ -55,4 +58,39 @@ func TestWithdrawnWriteIsAudited(t *testing.T) {
 			return strings.Contains(string(text), `"path":"/a","result":"Forgotten"`)
 		})
 	})
+}
+
+// resendingLog treats the first copy of each entry as lost.
+type resendingLog struct {
+	Log
+	revise func(cmd []byte, resend bool) []byte
+}
+
+func (l resendingLog) Submit(ctx context.Context, cmd []byte) error {
+	if revised := l.revise(cmd, true); revised != nil {
+		cmd = revised
+	}
+	return l.Log.Submit(ctx, cmd)
+}
+
+func TestWriteIsSentOnlyOnceAfterHangUp(t *testing.T) {
+	for resend, want := range map[bool]jute.Code{false: jute.CodeOK, true: jute.CodeNoNode} {
+		withResends := func(c *Config) {
+			open := c.OpenLog
+			c.OpenLog = func(cfg consensus.Config, m consensus.Machine) (Log, error) {
+				l, err := open(cfg, m)
+				if resend {
+					l = resendingLog{l, cfg.Revise}
+				}
+				return l, err
+			}
+		}
+		t.Run(fmt.Sprint("resend=", resend), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s, log := startSlowLog(t, 0, withZooKeeper, withResends)
+				hangUpAfter(t, s, log, hangUpGrace/4, createA)
+				do(t, openJute(t, s), jute.Request{Op: jute.OpExists, Path: "/a"}, want)
+			})
+		})
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -39,6 +40,7 @@ type waiter struct {
 	audit *audit.Write // nil unless the write is audited
 	etcd  *etcdWrite   // instead of the other fields
 
+	seq      session.Seq
 	closes   bool          // the write closes the session
 	proposed time.Duration // by [measure.Now]
 }

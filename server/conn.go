@@ -57,6 +57,7 @@ type conn struct {
 
 	local       bool         // the client is in this process, and has reserved the memory for what it sends and reads
 	minPriority atomic.Int32 // see [localConn.SetPriority]
+	revoked     revokedWrites
 
 	welcomed chan struct{} // closed when the handshake has been applied
 	wake     chan struct{} // capacity 1: the writer has work

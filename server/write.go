@@ -107,7 +107,7 @@ func (c *conn) propose(w *proposal) bool {
 		default:
 			b.Commands.WriteBy(w.session, w.attempt, w.code, w.body)
 		}
-		b.Await(&c.writer, waiter{conn: c, audit: w.audit, closes: w.closes, proposed: measure.Now()})
+		b.Await(&c.writer, waiter{conn: c, audit: w.audit, seq: w.seq, closes: w.closes, proposed: measure.Now()})
 	})
 }
 

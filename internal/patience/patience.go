@@ -3,6 +3,8 @@ package patience
 import (
 	"context"
 	"time"
+
+	"github.com/coxswain-io/coxswain/session"
 )
 
 // Patience is how the calls of a context wait.
@@ -71,4 +73,10 @@ func (p Patience) RetryFor(usual time.Duration) time.Duration {
 		return p.retryFor
 	}
 	return usual
+}
+
+// Revoker is an in-process connection whose server can stop sending a [Patience.Revocable] write.
+type Revoker interface {
+	// Revoke names an abandoned write, and the last one that the client has a response for.
+	Revoke(seq, acked session.Seq)
 }

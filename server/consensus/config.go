@@ -89,8 +89,9 @@ type Config struct {
 	// disables packing.
 	PackLevel uint64
 	// Revise is called before each copy of a submitted command leaves this replica. It returns the
-	// command to send from then on, or nil to keep it. It must not block or retain cmd. Optional.
-	Revise func(cmd []byte) []byte
+	// command to send from then on, or nil to keep it. resend is false until the second attempt. It
+	// must not block or retain cmd. Optional.
+	Revise func(cmd []byte, resend bool) []byte
 	// LeaderRank returns this replica's position among the preferred leaders, from 1, or 0 (the
 	// default), and whether it is fit to take over. It must not block.
 	LeaderRank func() (rank uint, fit bool)

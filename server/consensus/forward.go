@@ -16,15 +16,15 @@ func (s *submitter) mayForward(to uint64, e *raftpb.Entry) bool {
 		return true
 	}
 	from, cmd, ok := splitEntry(e.Cmd[encodingBytes:])
-	return ok && from.replica == s.cfg.ReplicaID && s.submissions.awaited(from.seq) && s.revise(cmd) == nil
+	return ok && from.replica == s.cfg.ReplicaID && s.submissions.awaited(from.seq) && s.revise(from.seq, cmd) == nil
 }
 
 // revise calls [Config].Revise, if it is set.
-func (s *submitter) revise(cmd []byte) []byte {
+func (s *submitter) revise(seq uint64, cmd []byte) []byte {
 	if s.cfg.Revise == nil {
 		return nil
 	}
-	return s.cfg.Revise(cmd)
+	return s.cfg.Revise(cmd, s.submissions.isResent(seq))
 }
 
 // discardForwarded drops what is still in transit to a leader whenever this replica loses it. The

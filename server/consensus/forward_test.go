@@ -7,9 +7,9 @@ import (
 )
 
 func TestOnlyWantedProposalsAreForwarded(t *testing.T) {
-	const self, leader, open, closed = 1, 2, 7, 8
-	l := newLog(Config{ReplicaID: self, Revise: func(cmd []byte) []byte {
-		if string(cmd) == "abandoned" {
+	const self, leader, open, closed, resent = 1, 2, 7, 8, 9
+	l := newLog(Config{ReplicaID: self, Revise: func(cmd []byte, resend bool) []byte {
+		if string(cmd) == "abandoned" || string(cmd) == "once" && resend {
 			return []byte("revised")
 		}
 		return nil
@@ -17,6 +17,8 @@ func TestOnlyWantedProposalsAreForwarded(t *testing.T) {
 	defer l.cancel()
 	l.leadership.set(leader, 1)
 	l.submitter.submissions.await(open)
+	l.submitter.submissions.await(resent)
+	l.submitter.submissions.markResent(resent)
 	for name, c := range map[string]struct {
 		to   uint64
 		from origin
@@ -27,6 +29,8 @@ func TestOnlyWantedProposalsAreForwarded(t *testing.T) {
 		"former leader":      {3, origin{self, 1, open}, "write", false},
 		"failed Submit":      {leader, origin{self, 1, closed}, "write", false},
 		"revised since":      {leader, origin{self, 1, open}, "abandoned", false},
+		"first attempt":      {leader, origin{self, 1, open}, "once", true},
+		"second attempt":     {leader, origin{self, 1, resent}, "once", false},
 		"of another replica": {leader, origin{3, 1, open}, "write", false},
 	} {
 		e := raftpb.Entry{Type: raftpb.EncodedEntry, Cmd: appendEntry(make([]byte, encodingBytes), c.from, []byte(c.cmd))}

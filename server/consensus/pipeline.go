@@ -83,11 +83,14 @@ func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
 }
 
 func (s *submission) Send() {
+	first := s.sentIn == nil
+	if !first {
+		s.submissions.markResent(s.seq)
+	}
 	from, cmd, _ := splitEntry(s.entry)
-	if revised := s.revise(cmd); revised != nil {
+	if revised := s.revise(s.seq, cmd); revised != nil {
 		s.entry = appendEntry(s.entry[:0], from, revised)
 	}
-	first := s.sentIn == nil
 	if first || s.pipelined { // the machine may have skipped a pipelined copy that was applied
 		s.applied = s.submissions.await(s.seq)
 	}

@@ -18,6 +18,7 @@ type submissions struct {
 
 	mu      sync.Mutex
 	waiting map[uint64]chan struct{}
+	resent  map[uint64]bool
 }
 
 // await returns a channel that closes when the next copy of an entry is applied.
@@ -37,9 +38,22 @@ func (s *submissions) awaited(seq uint64) bool {
 	return s.waiting[seq] != nil
 }
 
+func (s *submissions) markResent(seq uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.resent[seq] = true
+}
+
+func (s *submissions) isResent(seq uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.resent[seq]
+}
+
 func (s *submissions) remove(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	delete(s.resent, seq)
 	delete(s.waiting, seq)
 }
 

@@ -82,22 +82,3 @@ func TestLongPathsNeedTheirLevel(t *testing.T) {
 		}
 	}
 }
-
-func TestWithdrawKeepsOtherCommands(t *testing.T) {
-	r := newReplica(t)
-	entry := r.entry(func(b *Batch) {
-		for number := range uint64(3) {
-			b.Beat(1+number, false)
-		}
-	})
-	revised := Withdraw(entry, []int{0, 2})
-	if again := Withdraw(revised, []int{0, 2}); again != nil || HeaderOf(revised) != HeaderOf(entry) {
-		t.Errorf("withdrawing again gives %x, and the header is %+v", again, HeaderOf(revised))
-	}
-	r.s.Begin(revised)
-	for i, want := range []int{0, 1, 0} {
-		if effects := r.s.Step(); len(effects) != want {
-			t.Errorf("command %d has effects %+v", i, effects)
-		}
-	}
-}

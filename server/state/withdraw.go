@@ -2,8 +2,18 @@ package state
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/wire"
+)
+
+// Fate is what [Revise] does to a command.
+type Fate uint8
+
+const (
+	Kept      Fate = iota
+	Withdrawn      // it has no effect
+	Refused        // a [Batch.Write] fails with [wire.CodeForgotten], and consumes its number
 )
 
 // withdrawn is a command of kind 0, which has no effect in any release.
@@ -16,23 +26,20 @@ func HeaderOf(entry []byte) Header {
 	return h
 }
 
-// Withdraw returns a copy of entry in which the commands with the given indexes, in ascending order,
-// have no effect. The others keep their indexes. It returns nil if that changes nothing.
-func Withdraw(entry []byte, indexes []int) []byte {
+// Revise returns a copy of entry whose first commands have the given fates. All commands keep their
+// indexes. It returns nil if that changes nothing.
+func Revise(entry []byte, fates []Fate) []byte {
 	d := wire.NewDecoder(entry)
 	_, count, _, _ := decodeHeader(&d)
 	offset := func() int { return len(entry) - len(d.Rest()) }
 	var revised []byte
 	copied := 0
-	for i := 0; i < count && len(indexes) > 0; i++ {
+	for _, fate := range fates[:min(len(fates), count)] {
 		start := offset()
 		d.Skip()
-		if i != indexes[0] {
-			continue
-		}
-		indexes = indexes[1:]
-		if !bytes.Equal(entry[start:offset()], withdrawn) {
-			revised = append(append(revised, entry[copied:start]...), withdrawn...)
+		command := entry[start:offset()]
+		if replacement := fate.apply(command); !bytes.Equal(replacement, command) {
+			revised = append(append(revised, entry[copied:start]...), replacement...)
 			copied = offset()
 		}
 	}
@@ -40,4 +47,21 @@ func Withdraw(entry []byte, indexes []int) []byte {
 		return nil
 	}
 	return append(revised, entry[copied:]...)
+}
+
+func (f Fate) apply(command []byte) []byte {
+	switch f {
+	case Withdrawn:
+		return withdrawn
+	case Refused:
+		d := wire.NewDecoder(command)
+		d.Array(1, wire.FieldsMax)
+		if commandKind(d.Uint8()) == commandWrite {
+			d.Skip() // the session
+			head := slices.Clone(command[:len(command)-len(d.Rest())])
+			d.Skip() // the refusal
+			return append(wire.AppendInt(head, int64(wire.CodeForgotten)), d.Rest()...)
+		}
+	}
+	return command
 }

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -50,6 +52,13 @@ func (c *Conn) Close(err error) {
 func (c *Conn) Err() error {
 	<-c.done
 	return c.err
+}
+
+// Revoke implements [patience.Revoker]. It does nothing for a server in another process.
+func (c *Conn) Revoke(seq, acked session.Seq) {
+	if server, ok := c.nc.(patience.Revoker); ok {
+		server.Revoke(seq, acked)
+	}
 }
 
 // Wake makes [Conn.Transmit] take what there is to send.

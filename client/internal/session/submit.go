@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -44,6 +45,9 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 	}
 	return true
 }
+
+// Numbers returns the number of a write, and that of the last write with a response.
+func (s *Session) Numbers(cl *Call) (seq, acked session.Seq) { return cl.seq, s.queue.acked }
 
 // WriteOf identifies a numbered write. unknown reports that its session ended and it may have been
 // applied. If another process has taken the session, w is zero because outcomes cannot be queried.

@@ -14,7 +14,7 @@ var programBugs = []Bug{
 	{
 		Name:   "abandoned-write-resent",
 		Breaks: "a failed write stays failed: an etcd put is resent when its server returns",
-		Edits:  []overlay.Replacement{edit("server/abandon.go", "return w.etcd.abandoned()", "return false")},
+		Edits:  []overlay.Replacement{edit("server/abandon.go", "w.etcd.abandoned()", "false")},
 		Suite:  afterCatchUp(`A1: .*/etcd/`),
 	},
 	{

@@ -23,7 +23,7 @@
 //     predecessor is in flight has [state.OrderNext], so the state skips it if it arrives early.
 //   - Waiters are claimed once and in entry order, because connections match replies by position.
 //   - If the oldest entry was lost or skipped, all entries in flight are resent in order.
-//   - A copy of an entry may lack the commands whose waiters have left; see [Proposer.Select]. The
+//   - A copy of an entry may lack the commands whose waiters have left; see [Proposer.Waiters]. The
 //     others keep their positions, so any copy can claim the waiters.
 //   - Only entries that were in flight when a snapshot was installed can take effect without
 //     their waiters. Their resent copies deliver the recorded replies.

@@ -205,20 +205,14 @@ func (p *Proposer[W]) Claim(number uint64) (waiters []W, sealedAt time.Duration)
 	return r.waiters, r.sealedAt
 }
 
-// Select returns the indexes of the commands in an entry in flight whose waiters match. match runs
-// under the proposer's lock.
-func (p *Proposer[W]) Select(number uint64, match func(W) bool) (indexes []int) {
+// Waiters returns the waiters of an entry in flight, or nil. The slice must not be modified.
+func (p *Proposer[W]) Waiters(number uint64) []W {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if number <= p.claimed || number > p.claimed+uint64(len(p.unclaimed)) {
 		return nil
 	}
-	for i, w := range p.unclaimed[number-p.claimed-1].waiters {
-		if match(w) {
-			indexes = append(indexes, i)
-		}
-	}
-	return indexes
+	return p.unclaimed[number-p.claimed-1].waiters
 }
 
 // SnapshotInstalled holds back new entries until those in flight are claimed. The snapshot may
