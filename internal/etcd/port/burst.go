@@ -2,6 +2,7 @@ package port
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -83,7 +84,7 @@ type sharing struct {
 }
 
 // sendBurst is like [watchStream.sendEvents], but encodes the events only if no other watcher has.
-func (w *watchStream) sendBurst(watcher *watcher, batch *kv.Batch) error {
+func (w *watchStream) sendBurst(ctx context.Context, watcher *watcher, batch *kv.Batch) error {
 	first, last := batch.Events[0], batch.Events[len(batch.Events)-1]
 	b, isNew := w.bursts.get(burstKey{
 		request: watcher.digest, watchID: watcher.WatchId, json: isJSON(w.out.Context()),
@@ -94,7 +95,12 @@ func (w *watchStream) sendBurst(watcher *watcher, batch *kv.Batch) error {
 		done = w.encodeBurst(b, watcher, batch)
 	}
 	batch.Events = nil // a thousand watchers may be waiting for the first
-	<-b.ready
+	select {
+	case <-b.ready:
+	case <-ctx.Done():
+		done()
+		return context.Cause(ctx)
+	}
 	shares := make([]backend.Reservation, len(b.responses))
 	for i, response := range b.responses {
 		shares[i] = sharing{w.client.Share(response), b}
@@ -126,6 +132,10 @@ func (w *watchStream) encodeBurst(b *burst, watcher *watcher, batch *kv.Batch) (
 	header := w.header(batch.Events[len(batch.Events)-1].Revision) // the current one would differ among watchers
 	events := watcher.eventsOf(batch, w.encoders)
 	defer w.encoders.acquire(len(events))()
+	marshal := proto.Marshal
+	if isJSON(w.out.Context()) {
+		marshal = marshalLine
+	}
 	var responses []encoded
 	for len(events) > 0 {
 		n := len(events)
@@ -133,10 +143,6 @@ func (w *watchStream) encodeBurst(b *burst, watcher *watcher, batch *kv.Batch) (
 			n = fragmentLength(events)
 		}
 		response := &pb.WatchResponse{Header: header, WatchId: watcher.WatchId, Events: events[:n], Fragment: n < len(events)}
-		marshal := proto.Marshal
-		if isJSON(w.out.Context()) {
-			marshal = marshalLine
-		}
 		data, err := marshal(response)
 		if err != nil {
 			return reservation.Release

@@ -274,7 +274,7 @@ func (w *watchStream) deliver(ctx context.Context) error {
 func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Batch) error {
 	bytes := b.Bytes()
 	if bytes >= burstBytes {
-		return w.sendBurst(watcher, b)
+		return w.sendBurst(ctx, watcher, b)
 	}
 	reservation, err := w.client.Reserve(ctx, bytes)
 	if err != nil {
