@@ -116,7 +116,8 @@ func (l *lab) mavenClasspath(profile string) string {
 
 func (l *lab) startApp(name string, flags ...string) (round func(after string)) {
 	classpath := l.mavenClasspath(strings.ToLower(name))
-	l.run("javac", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none", "-cp", classpath, "-d", ".", l.testdata("apps/"+name+"Driver.java"))
+	l.run("javac", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none", "-cp", classpath, "-d", ".",
+		l.testdata("apps/Driver.java"), l.testdata("apps/"+name+"Driver.java"))
 	app := l.java(append(flags, "-Djava.io.tmpdir="+l.dir, "-cp", ".:"+classpath, name+"Driver")...)
 	return l.drive(name, app)
 }

@@ -11,12 +11,7 @@ import org.apache.hadoop.hbase.client.TableDescriptorBuilder;
 /** Runs an HBase master, a region server and a client. See runApp for the protocol. */
 final class HBaseDriver {
   public static void main(String[] args) {
-    try {
-      run();
-    } catch (Throwable e) {
-      e.printStackTrace();
-    }
-    Runtime.getRuntime().halt(1);
+    Driver.haltAfter(HBaseDriver::run);
   }
 
   private static void run() throws Exception {

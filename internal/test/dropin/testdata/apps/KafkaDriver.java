@@ -25,12 +25,8 @@ final class KafkaDriver {
   private static final AtomicLong streamed = new AtomicLong();
   private static final AtomicLong slowestMs = new AtomicLong();
 
-  private interface Task {
-    void run() throws Exception;
-  }
-
   public static void main(String[] args) {
-    haltAfter(KafkaDriver::run);
+    Driver.haltAfter(KafkaDriver::run);
   }
 
   /** Produces and consumes numbered records, also between rounds. */
@@ -52,15 +48,6 @@ final class KafkaDriver {
     }
   }
 
-  private static void haltAfter(Task task) {
-    try {
-      task.run();
-    } catch (Throwable e) {
-      e.printStackTrace();
-    }
-    Runtime.getRuntime().halt(1);
-  }
-
   private static void run() throws Exception {
     new Thread(() -> kafka.Kafka.main(new String[] {"kafka.properties"})).start();
     var config = Map.<String, Object>of(
@@ -71,7 +58,7 @@ final class KafkaDriver {
     var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
     var rule = new AccessControlEntry("User:app", "*", AclOperation.READ, AclPermissionType.ALLOW);
     admin.createTopics(List.of(new NewTopic("stream", 1, (short) 1))).all().get();
-    new Thread(() -> haltAfter(() -> stream(config))).start();
+    new Thread(() -> Driver.haltAfter(() -> stream(config))).start();
     for (int round = 0; System.in.read() >= 0; round++) {
       String topic = "round" + round;
       admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1))).all().get();

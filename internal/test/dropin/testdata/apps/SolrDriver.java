@@ -8,12 +8,7 @@ import org.apache.solr.embedded.JettySolrRunner;
 /** Runs a SolrCloud node and its client. See runApp for the protocol. */
 final class SolrDriver {
   public static void main(String[] args) {
-    try {
-      run();
-    } catch (Throwable e) {
-      e.printStackTrace();
-    }
-    Runtime.getRuntime().halt(1);
+    Driver.haltAfter(SolrDriver::run);
   }
 
   private static void run() throws Exception {

@@ -9,12 +9,7 @@ import org.springframework.integration.zookeeper.metadata.ZookeeperMetadataStore
 /** Uses Spring Integration's locks, metadata store and election. See runApp for the protocol. */
 final class SpringDriver {
   public static void main(String[] args) {
-    try {
-      run();
-    } catch (Throwable e) {
-      e.printStackTrace();
-    }
-    Runtime.getRuntime().halt(1);
+    Driver.haltAfter(SpringDriver::run);
   }
 
   private static void run() throws Exception {

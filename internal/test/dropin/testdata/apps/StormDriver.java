@@ -9,12 +9,7 @@ import org.apache.storm.utils.Utils;
 /** Uses Storm's cluster state as Nimbus and a worker do. See runApp for the protocol. */
 final class StormDriver {
   public static void main(String[] args) {
-    try {
-      run();
-    } catch (Throwable e) {
-      e.printStackTrace();
-    }
-    Runtime.getRuntime().halt(1);
+    Driver.haltAfter(StormDriver::run);
   }
 
   private static void run() throws Exception {
