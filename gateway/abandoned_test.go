@@ -13,7 +13,7 @@ import (
 
 // The gateway's connection outlasts a short partition, and its session a long one.
 func TestAbandonedWriteIsNotResent(t *testing.T) {
-	for _, partition := range []time.Duration{0, 3 * time.Second} {
+	for _, partition := range []time.Duration{100 * time.Millisecond, 3 * time.Second} {
 		t.Run(partition.String(), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
