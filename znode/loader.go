@@ -16,6 +16,7 @@ type loading struct {
 	tree    *Tree
 	dirs    map[string]*dir // by the parent's path; the children are not sorted yet
 	parents []*Node         // nodes whose records have children
+	leaf    *extra          // of the latest childless node that has one
 }
 
 // NewLoader returns an empty loader.
@@ -35,6 +36,7 @@ func (l *Loader) Add(r Record) *Error {
 	}
 	t := l.tree
 	n := nodeWithACL(&r, t.acls.get(r.ACL))
+	l.shareExtra(n)
 	if !t.index.add(n) {
 		return &Error{Code: CodeNodeExists, Path: r.Path, Detail: "it is in the snapshot twice; restore another one"}
 	}
@@ -55,6 +57,17 @@ func (l *Loader) Add(r Record) *Error {
 		l.gather(n.at)
 	}
 	return nil
+}
+
+// shareExtra saves memory after a break in history, which gives all childless nodes the same counter.
+func (l *Loader) shareExtra(n *Node) {
+	switch {
+	case n.extra == nil || n.children() > 0:
+	case l.leaf != nil && *l.leaf == *n.extra:
+		n.extra = l.leaf
+	default:
+		l.leaf = n.extra
+	}
 }
 
 // gather appends p to its parent's directory. Doing so while p's path is in the CPU cache saves a

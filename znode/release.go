@@ -13,8 +13,8 @@ const (
 )
 
 // Release turns replicated nodes of the subtree at root into ordinary ones, starting at the path
-// from. Their lifetimes restart, and their sequence counters skip gap values. With txn.Breaks they
-// also get txn's zxid, because any of their own may have meant something else in the source.
+// from. Their lifetimes restart, and their counters skip gap values. With txn.Breaks they also get
+// txn's zxid, because any of their own may have meant something else in the source.
 func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	p := replicator{Tree: t, txn: txn}
 	var nodes []*Node
@@ -28,9 +28,7 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	})
 	for _, old := range nodes {
 		n := *old
-		if txn.skipsSequence(old) {
-			n.setChildren(n.pzxid(), min(n.Created()+gap, maxCounter), n.children())
-		}
+		txn.skipCounters(&n, gap)
 		if n.Kind().Expires() {
 			x := *n.extra
 			x.touchMS = txn.ClockMS
@@ -47,14 +45,41 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	return p.finish()
 }
 
-// skipsSequence reports whether a promotion may raise n's child counter. It must not where the
-// counter is data: it makes an unused container expire, and counts a queue item's deliveries.
+// SkipCounters advances the versions and sequence counters of the nodes that selected accepts by gap.
+// It reports no changes, so nothing may be watching the tree.
+func (t *Tree) SkipCounters(gap int64, selected func(path string) bool) {
+	rules := Txn{Breaks: true, SkipsVersions: true}
+	t.rewrite(func(n *Node) bool { return selected(n.at.path) }, func(n *Node) { rules.skipCounters(n, gap) })
+}
+
+// skipCounters passes the numbers that lost writes may have issued (H-4). n must not be in the tree yet.
+func (txn *Txn) skipCounters(n *Node, gap int64) {
+	x := *n.rare()
+	if txn.skipsSequence(n) {
+		x.created = min(x.created+gap, maxCounter)
+	}
+	if txn.SkipsVersions && n.Kind() != Ephemeral {
+		n.version = min(n.version+gap, maxCounter)
+		if x.acl != nil || x.aversion > 0 {
+			x.aversion = min(x.aversion+gap, maxCounter)
+		}
+	}
+	if x != *n.rare() {
+		n.setExtra(x)
+	}
+}
+
+// skipsSequence reports whether a break may raise n's child counter. It must not where the counter
+// is data: it makes an unused container expire, and counts a queue item's deliveries.
 func (txn *Txn) skipsSequence(n *Node) bool {
 	switch n.Kind() {
 	case Ephemeral:
 		return false
 	case Container:
 		return n.Created() > 0
+	}
+	if txn.SkipsVersions {
+		return !isQueueItem(withoutDelay(n.at.path))
 	}
 	return !txn.Breaks || !isQueueItem(n.at.path)
 }
@@ -66,23 +91,35 @@ func isQueueItem(path string) bool {
 		len(priority) == 3 && len(sequence) >= 10 && strings.Trim(priority+sequence, "0123456789") == ""
 }
 
+// withoutDelay removes what recipes.Queue appends to the name of a delayed item.
+func withoutDelay(path string) string {
+	name, _, _ := strings.Cut(nodepath.Name(path), "-delayed-")
+	name, _, _ = strings.Cut(name, "-retry-")
+	return strings.TrimSuffix(path, nodepath.Name(path)) + name
+}
+
 // RenumberTTLNodes gives every TTL node the zxid z, so that guards on its earlier zxids fail. It
 // reports no changes, so nothing may be watching the tree.
 func (t *Tree) RenumberTTLNodes(z Zxid) {
-	var nodes []*Node
+	t.rewrite(func(n *Node) bool { return n.Kind() == TTL }, func(n *Node) { n.renumber(z) })
+}
+
+// rewrite replaces each selected node by a copy that change has modified.
+func (t *Tree) rewrite(selected func(*Node) bool, change func(*Node)) {
+	var places []*place
 	t.Walk("/", "", func(n *Node) bool {
-		if n.Kind() == TTL {
-			nodes = append(nodes, n)
+		if selected(n) {
+			places = append(places, n.at)
 		}
 		return true
 	})
-	for _, old := range nodes {
-		n := *old
-		n.renumber(z)
+	for _, at := range places {
+		n := *at.node
+		change(&n)
 		n.hash = n.contentHash() + n.metaHash()
-		t.do(step{old: old, new: &n})
+		t.do(step{old: at.node, new: &n})
+		t.keep() // at once, so that the tree is not in memory twice
 	}
-	t.keep()
 }
 
 // renumber sets all zxids of n, which must not be in the tree yet.

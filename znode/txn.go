@@ -50,6 +50,10 @@ type Txn struct {
 	// LongPaths raises the path limit to [MaxLongPathBytes], as feature level 12 does.
 	LongPaths bool
 
+	// SkipsVersions makes [Tree.Release] advance versions too, and spare the counters of delayed queue
+	// items, as feature level 12 does.
+	SkipsVersions bool
+
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
 	// path of each node that is created, deleted, set or given an ACL. A func would make Txn
 	// incomparable.

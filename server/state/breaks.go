@@ -48,17 +48,17 @@ func clockZxid(last znode.Zxid, nowMS int64) znode.Zxid {
 // zxidAfterBreak returns the zxid at which the cluster succeeds a copy that is known to have issued
 // last (H-1). It is short unless last is too high, or the data may be in use with long zxids because
 // a cluster below [LevelBreaks] holds it.
-func (s *State) zxidAfterBreak(last znode.Zxid) znode.Zxid {
+func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 	level := s.level
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Phase == wire.MirrorStandby {
 			level = min(level, Level(m.SourceLevel))
 		}
 	}
-	if short := shortZxid(s.header.TimeMS); level >= LevelBreaks && short > last {
+	if short := shortZxid(nowMS); level >= LevelBreaks && short > last {
 		return short
 	}
-	return clockZxid(last, s.header.TimeMS)
+	return clockZxid(last, nowMS)
 }
 
 // breakHistory reports that positions before first mean nothing in the subtree at root (H-2).

@@ -63,7 +63,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	txn := s.txn(by)
 	txn.Zxid = max(txn.Zxid, p.Zxid)
 	if s.level >= LevelStrict && p.Part == 0 { // the source may have moved on, or been imported before
-		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(p.Zxid))
+		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(p.Zxid, s.header.TimeMS))
 	}
 	var failed *znode.Error
 	if s.changes, failed = s.tree.Import(txn, p.Nodes, s.changes); failed != nil {

@@ -44,6 +44,8 @@ const (
 
 	LevelOpenQuotas = LevelHeads // see [OnlyQuotas]
 
+	LevelSkips = LevelHeads // see [znode.Txn].SkipsVersions
+
 	LevelNewest = LevelHeads // the newest one that this release knows
 )
 
@@ -78,7 +80,7 @@ var changes = [LevelNewest + 1]string{
 		"a forgotten mirror cannot restart, watches of unchanged ranges outlast the history, " +
 		"and etcd clients can write 1.5 MiB values, delete larger ranges and use --etcd-max-txn-ops",
 
-	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, " +
+	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, a promotion skips versions, " +
 		"anyone can set quotas in an open cluster that has no users and no super user, " +
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 }

@@ -85,7 +85,7 @@ func (s *State) copyPart(c *migration.Command) error {
 // the ephemeral nodes that ZooKeeper leaked.
 func (s *State) takeOver() {
 	txn := s.txn(0)
-	txn.Zxid = s.zxidAfterBreak(s.zxid | math.MaxUint32)
+	txn.Zxid = s.zxidAfterBreak(s.zxid|math.MaxUint32, s.header.TimeMS)
 	for _, owner := range s.tree.Owners() {
 		if !s.sessions.Used(session.ID(owner)) {
 			s.tree.CloseOwner(txn, owner, nil)

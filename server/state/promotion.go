@@ -48,7 +48,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	case !m.Checkpoint.Complete() && !c.Force:
 		return mirrorError(wire.CodeNotReached, m.Path, "the standby is resynchronizing and matches no state of its source")
 	default:
-		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(m.Fence))
+		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(m.Fence, s.header.TimeMS))
 		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
 			return err
 		}

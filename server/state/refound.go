@@ -2,7 +2,9 @@ package state
 
 import (
 	"errors"
+	"fmt"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -15,6 +17,25 @@ const zxidMax = 1 << 62
 
 // errZxidsUsedUp is returned by [State.Refound] for a zxid that no cluster reaches.
 var errZxidsUsedUp = errors.New("its zxid is too high to be that of a cluster")
+
+// SkipCounters advances versions and sequence counters by gap, before [State.Refound] (H-4). A standby
+// must equal its source, and so skips them at its promotion.
+func (s *State) SkipCounters(gap int64) error {
+	if gap < 0 || gap > SequenceGapMax {
+		return fmt.Errorf("the sequence gap must be between 0 and %d", SequenceGapMax)
+	}
+	if gap > 0 {
+		s.tree.SkipCounters(gap, func(path string) bool { return !access.Reserved(path) && s.standbyAt(path) == nil })
+	}
+	return nil
+}
+
+// RaiseZxid makes a cluster that is refounded from s continue above z.
+func (s *State) RaiseZxid(z znode.Zxid) { s.zxid = max(s.zxid, z) }
+
+// FirstZxid returns the zxid at which a cluster that is refounded from s continues, if it first starts
+// at wall clock time nowMS.
+func (s *State) FirstZxid(nowMS int64) znode.Zxid { return s.zxidAfterBreak(s.zxid, nowMS) }
 
 // Refound turns the state into that of a new cluster: it closes all sessions and revokes all etcd
 // leases in one transaction, and forgets all servers. The result depends only on the state, so
@@ -54,7 +75,7 @@ func (s *State) Refound() error {
 // finishRefounding completes [State.Refound] with the time of the first entry. It needs no feature
 // level, because releases without it reject the snapshot that Refound produces.
 func (s *State) finishRefounding() {
-	s.skipTo(s.zxidAfterBreak(s.zxid))
+	s.skipTo(s.FirstZxid(s.header.TimeMS))
 	if s.level >= LevelBreaks {
 		s.tree.RenumberTTLNodes(s.zxid) // a lost write may have given a lease to someone else (H-3)
 	}

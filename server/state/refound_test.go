@@ -2,8 +2,11 @@ package state
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -120,5 +123,30 @@ func TestFencesNeverRepeat(t *testing.T) {
 			r.s.zxid += znode.Zxid(busyMS * perMS * rng.Int64N(2))
 			highest = r.s.Zxid()
 		}
+	}
+}
+
+func TestSkipCounters(t *testing.T) {
+	const gap = 1000
+	r := newReplica(t)
+	id := r.open(5000)
+	want := map[string]int64{ // sequence counters
+		"/q": 1 + gap, "/q/items": 3 + gap, "/leaf": gap, "/q/items/500-0000000000": 0,
+		"/q/items/500-0000000000-delayed-06180339887498948482": 0, "/q/items/500-0000000007-retry-0000000003": 0,
+	}
+	for i, path := range slices.Sorted(maps.Keys(want)) {
+		r.write(id, wire.Create, session.Seq(i+1), create(path, 0))
+	}
+	if err := errors.Join(r.s.SkipCounters(gap), r.s.Refound()); err != nil {
+		t.Fatal(err)
+	}
+	r.restoreFromSnapshot()
+	for path, created := range want {
+		if n := r.s.Tree().Get(path); n.Created() != created || n.Stat().Version != gap {
+			t.Errorf("%s has counter %d and version %d", path, n.Created(), n.Stat().Version)
+		}
+	}
+	if r.s.SkipCounters(SequenceGapMax+1) == nil {
+		t.Error("a gap beyond ten digits is accepted")
 	}
 }

@@ -14,7 +14,7 @@ var modelBugs = []Bug{
 	{
 		Name:   "promotion-repeats-fences",
 		Breaks: "a promoted standby's fences exceed its source's: it continues after the last one that the mirror saw",
-		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(m.Fence)", "m.Fence+1")},
+		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(m.Fence, s.header.TimeMS)", "m.Fence+1")},
 		Suite:  simulatedStandby(`M4: `),
 	},
 	{
