@@ -17,20 +17,26 @@ import (
 // the same values.
 //
 // Sessions and ephemeral nodes are dropped. Zxids continue above those of every earlier cluster
-// with this data: see [state.State.Refound].
+// with this data: see [state.State.Refound]. Versions and sequence counters stay as they are; to skip
+// those of lost writes, use [RestoreState] after [state.State.SkipCounters].
 func Restore(config Config, from io.Reader) (backup.Header, error) {
-	if err := config.validate(); err != nil {
-		return backup.Header{}, err
-	}
 	header, st, err := backup.ReadState(from)
 	if err != nil {
 		return header, err
 	}
+	return header, RestoreState(config, st)
+}
+
+// RestoreState is like [Restore] for a state from [backup.ReadState], which it modifies.
+func RestoreState(config Config, st *state.State) error {
+	if err := config.validate(); err != nil {
+		return err
+	}
 	beginning, err := refound(st)
 	if err != nil {
-		return header, err
+		return err
 	}
-	return header, consensus.Restore(consensus.Config{
+	return consensus.Restore(consensus.Config{
 		DataDir: config.DataDir, ReplicaID: config.ID, RaftAddr: config.AdvertiseRaftAddr, Members: config.Members, Log: *config.Log,
 		Level: func() uint64 { return uint64(st.Level()) }, Release: config.release(),
 	}, beginning)

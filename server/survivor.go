@@ -52,6 +52,15 @@ func OpenSurvivor(dataDir string, log zerolog.Logger) (*Survivor, error) {
 	return s, nil
 }
 
+// Answering returns the other voters that are running, and whether they form a majority together with
+// this server.
+func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) {
+	return s.directory.Answering(ctx)
+}
+
+// SkipCounters makes Recover pass the versions and sequence numbers that lost writes may have issued.
+func (s *Survivor) SkipCounters(gap int64) error { return s.state.SkipCounters(gap) }
+
 // Recover converts the directory to a new single-server cluster, treating sessions and zxids as
 // [Restore] does. It keeps the old log and returns its path. Call it only once.
 func (s *Survivor) Recover() (oldLog string, err error) {

@@ -9,7 +9,6 @@ import (
 	"os/user"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
@@ -26,6 +25,8 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 		Flags: []cli.Flag{
 			envFlag("data-dir", dataDirDefault, "data `DIR` of the surviving server"),
 			&cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation"},
+			&cli.BoolFlag{Name: "force", Usage: "recover although a majority of the servers is available"},
+			sequenceGapFlag(),
 		},
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
@@ -35,6 +36,10 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			dir, err := dataDir(c.String("data-dir"))
 			if err != nil {
 				return usageError{fmt.Errorf("--data-dir: %w", err)}
+			}
+			gap, err := sequenceGap(c)
+			if err != nil {
+				return err
 			}
 			if err := checkOwner(dir); err != nil {
 				return err
@@ -48,6 +53,14 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 				return fmt.Errorf("nothing was changed: server %d on %s is its cluster's only member and can start without recovery", survivor.ID, dir)
 			}
 			describeSurvivor(os.Stdout, dir, survivor)
+			running, majority := survivor.Answering(c.Context)
+			if majority && !c.Bool("force") {
+				return fmt.Errorf("nothing was changed: the cluster has a majority with this server and the running ones (%s). "+
+					"Start this server, or replace it; --force recovers anyway, which stops the others", idsText(running))
+			}
+			if len(running) > 0 {
+				fmt.Printf("These servers are still running, and may have newer data: %s.\n\n", idsText(running))
+			}
 			if !c.Bool("yes") {
 				if !isatty.IsTerminal(os.Stdin.Fd()) {
 					return errors.New("nothing was changed: add --yes to confirm")
@@ -55,6 +68,9 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 				if !confirmed(os.Stdin, os.Stdout, fmt.Sprintf("Make server %d a cluster of its own (yes or no)? ", survivor.ID)) {
 					return errors.New("nothing was changed")
 				}
+			}
+			if err := survivor.SkipCounters(gap); err != nil {
+				return err
 			}
 			old, err := survivor.Recover()
 			if err != nil {
@@ -70,13 +86,9 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 // checkOwner refuses to work on the data directory of a stopped server as another user than its owner: files that root makes there keep the
 // server from starting.
 func checkOwner(dir string) error {
-	info, err := os.Stat(dir)
-	if err != nil {
-		return nil // the command itself says it better
-	}
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || int(stat.Uid) == os.Geteuid() {
-		return nil
+	stat, err := statOf(dir)
+	if err != nil || int(stat.Uid) == os.Geteuid() {
+		return nil // the command itself explains an error better
 	}
 	name := "#" + strconv.Itoa(int(stat.Uid))
 	if owner, err := user.LookupId(name[1:]); err == nil {
@@ -87,7 +99,6 @@ func checkOwner(dir string) error {
 
 // describeSurvivor says what is there, and what would be lost.
 func describeSurvivor(w io.Writer, dir string, s *server.Survivor) {
-	others := strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Others), "[]"), " ", ", ")
 	fmt.Fprintf(w, "%s has the data of server %d: %s at zxid %v.\n", dir, s.ID, nodesText(s.Nodes), s.Zxid)
 	fmt.Fprintf(w, "The log ends in term %d at entry %d", s.Term, s.Index)
 	if !s.Newest.IsZero() {
@@ -104,7 +115,11 @@ Do it only if a majority of the servers is lost for good. If the data of several
 servers is left, take that with the highest term, and among those with the
 highest entry.
 
-`, others)
+`, idsText(s.Others))
+}
+
+func idsText(ids []uint64) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
 }
 
 // confirmed asks a question and reports whether the answer is yes.

@@ -30,8 +30,8 @@ type operator struct {
 	json   bool
 }
 
-// packagedDataDir is the data directory of a package installation. Tests replace it.
-var packagedDataDir = "/var/lib/coxswain"
+// The files of a package installation. Tests replace them.
+var packagedDataDir, packagedConfig = "/var/lib/coxswain", "/etc/coxswain.yaml"
 
 // askPackaged points a read-only command at the packaged server when no data directory is given and
 // the default does not exist.

@@ -1,22 +1,28 @@
 package main
 
 import (
-	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/internal/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/backup"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func restoreCommand(stderr *logQueue) *cli.Command {
@@ -29,90 +35,161 @@ func restoreCommand(stderr *logQueue) *cli.Command {
    coxswain restore app.backup --data-dir d --id 1 \
        --members 1=a:7182,2=b:7182,3=c:7182
 
-Then start each server with the same --id, --members and Raft address. The
-new cluster can differ from the old one in size and hosts. If FILE is a
---backup-dir, its newest backup is restored, unless it holds backups of
-different clusters.
+Then start each server with the same --id, --members and Raft address, or
+pass the server's --config to both commands. The data directory of the Debian
+package implies its configuration file. The new cluster can differ from the
+old one in size and hosts. If FILE is a --backup-dir, its newest backup is
+restored, unless it holds backups of different clusters.
 
 Sessions and ephemeral nodes are not restored; existing clients must open new
 sessions. Never restart a server from the old cluster.`,
 		Flags: []cli.Flag{
+			envFlag("config", "", "read the next four settings from the server's configuration `FILE`"),
 			envFlag("data-dir", dataDirDefault, "restore into `DIR`, which must be new or empty"),
 			envFlag("id", "1", "server ID in the new cluster, a positive `NUMBER`"),
 			envFlag("members", "", "the new cluster's Raft addresses as `1=HOST:PORT,2=…`, identical on every server; omit for a single-server cluster"),
 			envFlag("raft-addr", "127.0.0.1:7182", "`HOST:PORT` that peers dial; not needed with --members"),
-			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, rename it to DIR.until-TIME first"},
+			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, move it to DIR.until-TIME first, or to DIR/until-TIME if DIR cannot be renamed"},
+			&cli.StringFlag{Name: "zxid-above", Usage: "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"},
+			sequenceGapFlag(),
 		},
 		OnUsageError: wrongUsage,
 		Action:       func(c *cli.Context) error { return restore(c, stderr) },
 	}
 }
 
-func restore(c *cli.Context, stderr *logQueue) error {
+func restore(c *cli.Context, stderr *logQueue) (err error) {
 	if c.NArg() != 1 {
 		return usageError{errors.New("usage: coxswain restore FILE --data-dir DIR [--id NUMBER --members 1=HOST:PORT,2=…]")}
 	}
-	o, err := loadOptions(givenSettings(c))
+	gap, err := sequenceGap(c)
+	if err != nil {
+		return err
+	}
+	floor, err := usertext.Uint(cmp.Or(c.String("zxid-above"), "0"))
+	if err != nil {
+		return usageError{fmt.Errorf("--zxid-above: %w", err)}
+	}
+	config, err := restoreConfig(c)
 	if err != nil {
 		return usageError{err}
 	}
-	log := newLogger(zerolog.WarnLevel, styleText, stderr)
-	config := server.Config{
-		DataDir: o.DataDir, ID: o.ID, Members: o.Members, RaftAddr: o.RaftAddr, Log: &log,
-		Version: buildinfo.Read().Version,
-	}
-	if addr, ok := config.Members[config.ID]; ok && !c.IsSet("raft-addr") {
-		config.RaftAddr = addr
-	}
+	config.Log = new(newLogger(zerolog.WarnLevel, styleText, stderr))
 	name := c.Args().First()
 	if isBackupDir(name) {
 		if name, err = archive.Newest(name); err != nil {
 			return err
 		}
 	}
-	undo := func() error { return nil }
+	if err := consensus.CheckUnused(config.DataDir); err != nil {
+		return err
+	}
+	dir, err := inspectTarget(config.DataDir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.giveToOwner()) }()
+	var replaced znode.Zxid
+	if c.Bool("replace") && dir.hasData && (floor > 0 || !c.IsSet("zxid-above")) {
+		replaced = lastZxid(config.DataDir) // first, so that only one state is in memory at a time
+	}
 	var header backup.Header
+	var st *state.State
 	err = withBackupFile(name, func(file io.Reader) (err error) {
-		// A restore that is killed while it waits for input must leave the data in place.
-		in := bufio.NewReader(file)
-		if _, err := in.Peek(1); err != nil && err != io.EOF {
-			return err
-		}
-		if c.Bool("replace") {
-			moveBack, err := moveDataAside(config.DataDir)
-			if err != nil {
-				return err
-			}
-			undo = moveBack
-		}
-		header, err = server.Restore(config, in)
+		header, st, err = backup.ReadState(file)
 		return err
 	})
 	if err != nil {
-		return errors.Join(err, undo())
+		return err
 	}
-	_, err = fmt.Fprintf(os.Stdout, "%s has the data of %s (%s), for server %d: start it when all servers of the new cluster are restored\n",
+	st.RaiseZxid(znode.Zxid(floor))
+	if err := errors.Join(keepFences(st, replaced, config), st.SkipCounters(gap)); err != nil {
+		return err
+	}
+	if c.Bool("replace") && dir.hasData {
+		if err := dir.moveDataAside(); err != nil {
+			return err
+		}
+	}
+	if err := server.RestoreState(config, st); err != nil {
+		return errors.Join(err, dir.moveDataBack())
+	}
+	return describeRestore(os.Stdout, config, header, dir.aside)
+}
+
+// restoreConfig returns the settings that the restored directory records.
+func restoreConfig(c *cli.Context) (server.Config, error) {
+	given := givenSettings(c)
+	if given["config"] == "" && filepath.Clean(given["data-dir"]) == packagedDataDir && exists(packagedConfig) {
+		given["config"] = packagedConfig
+	}
+	o, err := loadOptions(given)
+	if err != nil {
+		return server.Config{}, err
+	}
+	config := server.Config{DataDir: o.DataDir, ID: o.ID, Members: o.Members, RaftAddr: o.RaftAddr, Version: buildinfo.Read().Version}
+	if filepath.Clean(o.configFile) == packagedConfig && o.DataDir == dataDirDefault && !c.IsSet("data-dir") {
+		config.DataDir = packagedDataDir // the service unit sets it
+	}
+	if !c.IsSet("raft-addr") {
+		config.RaftAddr = cmp.Or(o.Members[o.ID], o.AdvertiseRaftAddr, o.RaftAddr)
+	}
+	if o.Join && len(o.Members) == 0 {
+		return config, fmt.Errorf("%s makes this server join a cluster, and so does not list its members; pass --members", o.configFile)
+	}
+	return config, nil
+}
+
+// lastZxid returns the zxid of the data in dir, or 0 with a warning if that is unreadable.
+func lastZxid(dir string) znode.Zxid {
+	old, err := server.OpenSurvivor(dir, zerolog.Nop())
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "coxswain: cannot compare fences with the data in %s; if they were higher, restore with --zxid-above (%v)\n", dir, err)
+		return 0
+	}
+	defer old.Close()
+	return old.Zxid
+}
+
+// keepFences makes sure that the restored cluster continues above the one that it replaces. Several
+// servers must be restored to the same state, so they need the operator to choose one value.
+func keepFences(st *state.State, replaced znode.Zxid, config server.Config) error {
+	first := st.FirstZxid(time.Now().UnixMilli())
+	switch {
+	case first > replaced:
+	case len(config.Members) > 1:
+		return fmt.Errorf("nothing was changed: the data in %s has reached zxid %d, but this backup would continue at about %d, so fences would fall. "+
+			"Restore every server with the same --zxid-above, such as %[2]d; --zxid-above 0 accepts lower fences", config.DataDir, uint64(replaced), uint64(first))
+	default:
+		st.RaiseZxid(replaced)
+	}
+	return nil
+}
+
+func describeRestore(w io.Writer, config server.Config, header backup.Header, aside string) error {
+	text := fmt.Sprintf("%s has the data of %s (%s), for server %d: start it when all servers of the new cluster are restored\n",
 		config.DataDir, header.Time.Local().Format("2006-01-02 15:04:05"), nodesText(header.Nodes), config.ID)
+	if len(config.Members) > 1 {
+		text += "The members are " + peerquery.FormatMembers(config.Members) + ".\n"
+	} else {
+		text += "It is the only member. For a larger cluster, restore with --members or --config.\n"
+	}
+	if aside != "" {
+		text += "The previous data is in " + aside + ".\n"
+	}
+	_, err := io.WriteString(w, text)
 	return err
 }
 
-// moveDataAside renames dir if a stopped server's data is in it, even damaged. undo deletes whatever
-// has taken its place and renames it back.
-func moveDataAside(dir string) (undo func() error, _ error) {
-	if err := consensus.CheckUnused(dir); err != nil {
-		return nil, err
+func sequenceGapFlag() cli.Flag {
+	return &cli.StringFlag{Name: "sequence-gap", Value: strconv.Itoa(mirror.SequenceGapDefault), DefaultText: strconv.Itoa(mirror.SequenceGapDefault),
+		Usage: "skip this `NUMBER` of versions and sequence numbers in each node, which lost writes may have issued; 0 keeps them"}
+}
+
+func sequenceGap(c *cli.Context) (int64, error) {
+	gap, err := usertext.Int(c.String("sequence-gap"))
+	if err != nil || gap < 0 || gap > state.SequenceGapMax {
+		return 0, usageError{fmt.Errorf("--sequence-gap takes a number from 0 to %d, not %q", state.SequenceGapMax, c.String("sequence-gap"))}
 	}
-	if id, err := consensus.StoredID(dir); id == 0 && !errors.Is(err, consensus.ReasonIdentity) {
-		return func() error { return nil }, err
-	}
-	aside := filepath.Clean(dir) + time.Now().UTC().Format(".until-20060102T150405Z")
-	if err := os.Rename(dir, aside); err != nil {
-		return nil, err
-	}
-	return func() error {
-		if err := os.RemoveAll(dir); err != nil {
-			return err
-		}
-		return os.Rename(aside, dir)
-	}, nil
+	return gap, nil
 }

@@ -2,13 +2,17 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func TestRestoreReplacesStoppedServersData(t *testing.T) {
@@ -61,5 +65,140 @@ func TestRestoreKeepsDataWhileItWaitsForInput(t *testing.T) {
 	_ = restore.cmd.Wait() // killed
 	if id, err := consensus.StoredID(s.dir); id != 1 {
 		t.Errorf("the data directory belongs to server %d: %v", id, err)
+	}
+}
+
+// stoppedWithBackup returns the data directory of a stopped server, and its backup.
+func stoppedWithBackup(t *testing.T) (dir, file string) {
+	t.Helper()
+	s, file := startProcess(t), filepath.Join(t.TempDir(), "app.backup")
+	expectProgram(t, 0, "", "backup", file, "--data-dir", s.dir)
+	s.stop(t)
+	return s.dir, file
+}
+
+func (s *started) stop(t *testing.T) {
+	t.Helper()
+	s.signal(t, syscall.SIGTERM)
+	if err := s.cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectProgram(t *testing.T, want int, message string, args ...string) {
+	t.Helper()
+	if status, text := runProgram(t, args...); status != want || !strings.Contains(text, message) {
+		t.Fatalf("%v: status %d, %s", args, status, text)
+	}
+}
+
+func freeAddrs(t *testing.T, n int) []string {
+	t.Helper()
+	addrs, err := ports.Free(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return addrs
+}
+
+func TestRestoredMembersMustMatchSettings(t *testing.T) {
+	t.Parallel()
+	_, file := stoppedWithBackup(t)
+	raft, dir := freeAddrs(t, 2), filepath.Join(t.TempDir(), "data")
+	members := fmt.Sprintf("1=%s,2=%s", raft[0], raft[1])
+	expectProgram(t, 0, "It is the only member", "restore", file, "--data-dir", dir, "--raft-addr", raft[0])
+	settings := []string{"--data-dir", dir, "--raft-addr", raft[0], "--client-addr", "127.0.0.1:0", "--admin-addr", "off"}
+	for _, command := range []string{"check", "serve"} {
+		expectProgram(t, 1, "would form separate clusters", append([]string{command, "--members", members}, settings...)...)
+		expectProgram(t, 1, "set to join another cluster", append([]string{command, "--join"}, settings...)...)
+	}
+
+	config := filepath.Join(t.TempDir(), "coxswain.yaml")
+	if err := os.WriteFile(config, fmt.Appendf(nil, "id: 2\nmembers: %s\ndata-dir: %s\n", members, dir), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectProgram(t, 0, "The members are "+members, "restore", file, "--replace", "--config", config)
+	if id, err := consensus.StoredID(dir); id != 2 {
+		t.Errorf("the directory belongs to server %d: %v", id, err)
+	}
+}
+
+func TestSoleFoundersDoNotServeAsOneCluster(t *testing.T) {
+	t.Parallel()
+	raft, dirs := freeAddrs(t, 2), []string{t.TempDir(), t.TempDir()}
+	members := fmt.Sprintf("1=%s,2=%s", raft[0], raft[1])
+	serve := func(i int, more ...string) []string {
+		return append([]string{"serve", "--id", fmt.Sprint(i + 1), "--data-dir", dirs[i], "--raft-addr", raft[i],
+			"--client-addr", "127.0.0.1:0", "--admin-addr", "off"}, more...)
+	}
+	for i, dir := range dirs {
+		startCommand(t, dir, serve(i)...).stop(t)
+	}
+	startCommand(t, dirs[0], serve(0, "--members", members)...) // it may be about to add server 2
+	expectProgram(t, 1, "each started as a cluster of one", serve(1, "--members", members)...)
+}
+
+func TestRestoreKeepsLinkAndOtherFiles(t *testing.T) {
+	t.Parallel()
+	dir, file := stoppedWithBackup(t)
+	link, kept := filepath.Join(t.TempDir(), "link"), filepath.Join(dir, "app.backup")
+	if err := errors.Join(os.Symlink(dir, link), os.Rename(file, kept)); err != nil {
+		t.Fatal(err)
+	}
+	expectProgram(t, 1, "", "restore", kept, "--replace", "--data-dir", link, "--id", "3", "--members", "1=127.0.0.1:1,2=127.0.0.1:2")
+	if id, err := consensus.StoredID(dir); id != 1 {
+		t.Fatalf("after a failed restore, the directory belongs to server %d: %v", id, err)
+	}
+	expectProgram(t, 0, "The previous data is in "+link+"/until-", "restore", kept, "--replace", "--data-dir", link, "--id", "2")
+	if id, err := consensus.StoredID(dir); id != 2 || !exists(kept) {
+		t.Errorf("the link's target belongs to server %d (%v), and has the backup: %v", id, err, exists(kept))
+	}
+	old, _ := filepath.Glob(filepath.Join(dir, "until-*"))
+	if len(old) != 1 || !exists(filepath.Join(old[0], "raft")) {
+		t.Errorf("the old data is in %v", old)
+	}
+}
+
+func TestRestoreAsRootKeepsOwner(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	t.Parallel()
+	const owner = 4242
+	dir, file := stoppedWithBackup(t)
+	if err := os.Chown(dir, owner, owner); err != nil {
+		t.Fatal(err)
+	}
+	expectProgram(t, 0, "", "restore", file, "--replace", "--data-dir", dir)
+	err := filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+		stat, statErr := statOf(name)
+		if statErr == nil && stat.Uid != owner {
+			t.Errorf("%s belongs to user %d", name, stat.Uid)
+		}
+		return errors.Join(err, statErr)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRestoreDoesNotLowerFences(t *testing.T) {
+	t.Parallel()
+	const high = 1 << 50
+	dir, file := stoppedWithBackup(t)
+	raft := freeAddrs(t, 1)[0]
+	restore := []string{"restore", file, "--replace", "--data-dir", dir, "--raft-addr", raft}
+	zxidAfterStart := func() znode.Zxid {
+		startCommand(t, dir, "serve", "--data-dir", dir, "--raft-addr", raft).stop(t)
+		return lastZxid(dir)
+	}
+	expectProgram(t, 0, "", append(restore, "--zxid-above", fmt.Sprint(high))...)
+	first := zxidAfterStart()
+	expectProgram(t, 1, fmt.Sprintf("--zxid-above, such as %d", uint64(first)), append(restore, "--members", "1="+raft+",2=127.0.0.1:1")...)
+	expectProgram(t, 0, "", restore...)
+	second := zxidAfterStart()
+	expectProgram(t, 0, "", append(restore, "--zxid-above", "0")...)
+	if accepted := zxidAfterStart(); first <= high || second <= first || accepted >= high {
+		t.Errorf("the zxids are %d, %d and %d", first, second, accepted)
 	}
 }

@@ -28,6 +28,12 @@ const (
 	zookeeperName = "version-2"      // ZooKeeper's data
 )
 
+// DataFiles returns the names of a replica's files in its data directory. If they are moved in this
+// order, an interrupted move leaves a directory that [Open] refuses.
+func DataFiles() []string {
+	return []string{identityName, startingName, bootName, bootCopyName, startsName, pastsName, foundingName, addressesName, "raft", lockName}
+}
+
 // dataDir is a locked data directory.
 //
 //	first start: starting ─ raft/ ─ peers queried ─ identity.json ─ replica runs ─ starting removed

@@ -12,6 +12,7 @@ import (
 // could neither start nor be recovered, so a removal counts only if it is known to have taken effect.
 type loggedMembers struct {
 	current map[uint64]string // Raft addresses by replica
+	voters  map[uint64]bool
 	removed map[uint64]bool
 	changed uint64 // index of the last change that Raft may have accepted
 	commit  uint64 // the saved commit index
@@ -28,6 +29,10 @@ func (l *loggedMembers) restore(m raftpb.Membership) {
 	l.current = map[uint64]string{}
 	maps.Copy(l.current, m.Addresses)
 	maps.Copy(l.current, m.NonVotings)
+	l.voters = map[uint64]bool{}
+	for id := range m.Addresses {
+		l.voters[id] = true
+	}
 	l.removed = map[uint64]bool{}
 	maps.Copy(l.removed, m.Removed)
 	l.changed = m.ConfigChangeId
@@ -43,8 +48,12 @@ func (l *loggedMembers) apply(index uint64, change raftpb.ConfigChange) {
 	switch {
 	case change.Type != raftpb.RemoveNode:
 		l.current[change.ReplicaID] = change.Address
+		if change.Type == raftpb.AddNode {
+			l.voters[change.ReplicaID] = true
+		}
 	case inOrder && index <= l.commit:
 		delete(l.current, change.ReplicaID)
+		delete(l.voters, change.ReplicaID)
 		l.removed[change.ReplicaID] = true
 	}
 }

@@ -114,6 +114,9 @@ func Examine(cfg Config) (servers map[uint64]string, err error) {
 	if err := id.check(cfg, servers); err != nil {
 		return servers, err
 	}
+	if err := dir.checkRestoredMembers(id, cfg); err != nil {
+		return servers, err
+	}
 	if self := servers[id.Replica]; !raftaddr.Same(context.Background(), self, cfg.RaftAddr) {
 		return servers, otherAddressRefusal(id.Replica, self, cfg.RaftAddr)
 	}
@@ -140,6 +143,9 @@ func (l *Log) open() error {
 			return err
 		}
 		if err := id.check(l.cfg, addrsOf(known.Servers)); err != nil {
+			return err
+		}
+		if err := l.dir.checkRestoredMembers(id, l.cfg); err != nil {
 			return err
 		}
 		l.cfg.RaftAddr = id.RaftAddr // the name by which Raft knows it
@@ -226,6 +232,9 @@ func (l *Log) beginStart(id *identity, given string) (err error) {
 func (l *Log) start(id *identity, hostname string) (err error) {
 	defer recoverStart(l.cfg, &err)
 	if l.raft.host.HasNodeInfo(shardID, l.cfg.ReplicaID) {
+		if err := l.checkNotSplit(id); err != nil {
+			return err
+		}
 		if err := l.compareRestored(id); err != nil {
 			return err
 		}

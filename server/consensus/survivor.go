@@ -1,11 +1,15 @@
 package consensus
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
@@ -13,6 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
+	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
 // entriesBytesMax bounds one read of a survivor's log.
@@ -29,7 +34,8 @@ type Survivor struct {
 
 	cfg     Config
 	dir     *dataDir
-	removed map[uint64]bool // replicas that can never be members
+	removed map[uint64]bool   // replicas that can never be members
+	voters  map[uint64]string // the latest known addresses
 }
 
 // OpenSurvivor locks a data directory and applies its whole log to m, which must be empty. This
@@ -72,7 +78,39 @@ func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survi
 		return nil, unreadableLog(s.cfg, err)
 	}
 	s.Others, s.removed = members.without(s.Replica)
+	s.voters = map[uint64]string{}
+	for voter := range members.voters {
+		s.voters[voter] = members.current[voter]
+	}
+	if known, err := dir.readAddresses(id); err == nil { // a damaged file must not prevent a recovery
+		for voter := range s.voters {
+			s.voters[voter] = cmp.Or(known.Servers[voter].Addr, s.voters[voter])
+		}
+	}
 	return s, nil
+}
+
+// Answering returns the other voters that are running, and whether they form a majority together with
+// this replica.
+func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for id, addr := range s.voters {
+		asking.Go(func() {
+			if id != s.Replica && transport.MayRun(ctx, addr, id, s.cfg.Cluster) {
+				mu.Lock()
+				defer mu.Unlock()
+				ids = append(ids, id)
+			}
+		})
+	}
+	asking.Wait()
+	slices.Sort(ids)
+	votes := len(ids)
+	if _, isVoter := s.voters[s.Replica]; isVoter {
+		votes++
+	}
+	return ids, len(ids) > 0 && 2*votes > len(s.voters)
 }
 
 // read replays the snapshot and the log into m and members.

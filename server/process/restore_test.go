@@ -167,13 +167,19 @@ func TestRecoverALostMajority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range cluster.Len() {
+	dir := cluster.DataDir(2)
+	for _, i := range []int{2, 1} {
 		if err := cluster.Kill(i); err != nil {
 			t.Fatal(err)
 		}
+		if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes"); err == nil || !strings.Contains(err.Error(), "has a majority") {
+			t.Fatalf("with %d servers running: %v", i, err)
+		}
+	}
+	if err := cluster.Kill(0); err != nil {
+		t.Fatal(err)
 	}
 
-	dir := cluster.DataDir(2)
 	out, err := coxswain(t, "members", "recover", "--data-dir", dir)
 	if err == nil || !strings.Contains(err.Error(), "nothing was changed: add --yes") || !strings.Contains(out, "Servers 1, 2 can never be used again") {
 		t.Errorf("without --yes: %v\n%s", err, out)
@@ -193,6 +199,9 @@ func TestRecoverALostMajority(t *testing.T) {
 	fresh := dial(t, cluster.Addrs()[2])
 	if n, err := fresh.Get(ctx, "/load"); err != nil || string(n.Data) != "last" || n.Stat.Mzxid != last.Mzxid {
 		t.Errorf("/load has %q of zxid %v, want the last write: %v", n.Data, n.Stat.Mzxid, err)
+	}
+	if _, err := fresh.Set(ctx, "/load", nil, client.IfVersion(last.Version)); !errors.Is(err, client.ErrBadVersion) {
+		t.Errorf("a version from before the recovery: %v", err)
 	}
 	status, err := cluster.Status(ctx, 2)
 	if err != nil || status.Znodes != agreed.Znodes || len(status.Members) != 1 {

@@ -33,6 +33,21 @@ func (t *Transport) ask(ctx context.Context, addr string, q peerquery.Question) 
 	return exchange(c, &frameReader{r: bufio.NewReaderSize(c, queryBytesMax)}, q)
 }
 
+// MayRun reports whether a replica may be running at addr, for a caller that has no credentials. A port
+// that accepts a connection counts, unless it responds as another server or as one that has not started.
+func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	c, err := dialTCP(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	answer, err := exchange(c, &frameReader{r: bufio.NewReaderSize(c, queryBytesMax)}, peerquery.Question{Cluster: cluster})
+	return err != nil || answer.Runs(replica, cluster)
+}
+
 // exchange sends q, followed by a query about replica 0. A release without [peerquery.Info] sends
 // its second response in place of the Info. Without the second query it would send nothing, which
 // is indistinguishable from a broken connection.

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// removedName marks a data directory whose server has learned of its removal.
-	removedName = "removed"
+	// RemovedName marks a data directory whose server has learned of its removal.
+	RemovedName = "removed"
 	// idStep separates the successive IDs of one pod, so that an ID's last digit is the ordinal.
 	idStep = 10
 )
@@ -49,7 +49,7 @@ func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) 
 	config.Fatal = func(err error) {
 		if errors.Is(err, consensus.ReasonRemoved) {
 			// If this fails, the peers report the removal again after the next start.
-			_ = os.WriteFile(filepath.Join(dir, removedName), []byte(err.Error()+"\n"), 0o600)
+			_ = os.WriteFile(filepath.Join(dir, RemovedName), []byte(err.Error()+"\n"), 0o600)
 		}
 	}
 	id, err := consensus.StoredID(dir)
@@ -65,12 +65,12 @@ func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) 
 // moveRemovedData renames the data directory of a removed server. It is kept until the next
 // removal, because after a recovery from quorum loss it may hold writes that the cluster lacks.
 func (p *Pod) moveRemovedData(dir string) (moved bool, _ error) {
-	if _, err := os.Stat(filepath.Join(dir, removedName)); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, RemovedName)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	aside := dir + "." + removedName
+	aside := dir + "." + RemovedName
 	p.set.log.Info().Str("to", aside).Msg("this pod's previous server was removed from the cluster; moving its data")
 	if err := os.RemoveAll(aside); err != nil {
 		return false, err

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/kubernetes"
+	"github.com/coxswain-io/coxswain/server/consensus"
+)
+
+// restoreTarget is the data directory of a restore.
+type restoreTarget struct {
+	path    string
+	hasData bool            // of a stopped server, even if damaged
+	owner   *syscall.Stat_t // of the directory, or else of its nearest ancestor
+
+	aside   string // where the previous data has been moved, if anywhere
+	renamed bool   // as a whole
+}
+
+func inspectTarget(path string) (*restoreTarget, error) {
+	id, err := consensus.StoredID(path)
+	t := &restoreTarget{path: path, hasData: id != 0 || errors.Is(err, consensus.ReasonIdentity)}
+	if err != nil && !t.hasData {
+		return nil, err
+	}
+	for t.owner, err = statOf(path); errors.Is(err, fs.ErrNotExist) && path != filepath.Dir(path); t.owner, err = statOf(path) {
+		path = filepath.Dir(path)
+	}
+	return t, err
+}
+
+func statOf(path string) (*syscall.Stat_t, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	return info.Sys().(*syscall.Stat_t), nil
+}
+
+// moveDataAside renames the directory. A mount point, or one in a parent that is not writable, stays
+// and gets a subdirectory for the server's files. So does a link, which may lead to another disk.
+func (t *restoreTarget) moveDataAside() error {
+	dir, until := filepath.Clean(t.path), time.Now().UTC().Format("until-20060102T150405Z")
+	if _, err := os.Readlink(dir); err != nil && os.Rename(dir, dir+"."+until) == nil {
+		t.aside, t.renamed = dir+"."+until, true
+		return nil
+	}
+	aside := filepath.Join(dir, until)
+	if err := os.Mkdir(aside, 0o700); err != nil {
+		return err
+	}
+	if err := moveServerFiles(dir, aside); err != nil {
+		return errors.Join(err, moveServerFiles(aside, dir), os.Remove(aside))
+	}
+	t.aside = aside
+	return nil
+}
+
+// moveDataBack undoes moveDataAside, if that has moved anything, and deletes what has taken its place.
+func (t *restoreTarget) moveDataBack() error {
+	switch {
+	case t.aside == "":
+		return nil
+	case t.renamed:
+		if err := os.RemoveAll(t.path); err != nil {
+			return err
+		}
+		return os.Rename(t.aside, filepath.Clean(t.path))
+	}
+	for _, name := range serverFiles() {
+		if err := os.RemoveAll(filepath.Join(t.path, name)); err != nil {
+			return err
+		}
+	}
+	if err := moveServerFiles(t.aside, t.path); err != nil {
+		return err
+	}
+	return os.Remove(t.aside)
+}
+
+// serverFiles excludes what else may be in a data directory, such as backups.
+func serverFiles() []string { return append(consensus.DataFiles(), kubernetes.RemovedName) }
+
+func moveServerFiles(from, to string) error {
+	for _, name := range serverFiles() {
+		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// giveToOwner hands the server's files to the directory's owner, if root has written them.
+func (t *restoreTarget) giveToOwner() error {
+	if os.Geteuid() != 0 || t.owner.Uid == 0 {
+		return nil
+	}
+	return errors.Join(t.chown(t.path), t.chown(t.aside))
+}
+
+func (t *restoreTarget) chown(dir string) error {
+	root, err := os.OpenRoot(dir) // so that the owner's links cannot lead elsewhere
+	if dir == "" || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if name != "." && filepath.Dir(name) == "." && !slices.Contains(serverFiles(), name) {
+			if entry.IsDir() {
+				return fs.SkipDir
+			}
+			return nil
+		}
+		return root.Lchown(name, int(t.owner.Uid), int(t.owner.Gid))
+	})
+}
