@@ -36,15 +36,16 @@ run's last event.
 for about ten minutes, after which only the new data is shown.
 
 With a PROGRAM, cox prints nothing and runs it once per event, in order. The program receives the
-data on standard input, and these variables: COXSWAIN_EVENT (Created, Deleted, DataChanged,
-ChildrenChanged, Gap), COXSWAIN_PATH, COXSWAIN_ZXID, COXSWAIN_DATA_LENGTH, COXSWAIN_VERSION,
-COXSWAIN_FROM (for a Gap) and COXSWAIN_SERVERS. Failures are reported and the watch continues. On
-Ctrl-C, cox exits with status 0, or 1 if any run failed. With --initial, the program first runs on
-the current data.
+node's current data on standard input, also after a Gap, and these variables: COXSWAIN_EVENT (Created,
+Deleted, DataChanged, ChildrenChanged, Gap), COXSWAIN_HAS_DATA (false if the node is absent or
+unreadable), COXSWAIN_PATH, COXSWAIN_ZXID, COXSWAIN_DATA_LENGTH, COXSWAIN_VERSION, COXSWAIN_FROM (for
+a Gap) and COXSWAIN_SERVERS. Failures are reported and the watch continues. On Ctrl-C, cox exits with
+status 0, or 1 if any run failed. With --initial, the program first runs on the current data; with -r,
+it does so again after each Gap.
 
   watch -r --values /app
   cox watch --since 0x1f --json -r /app
-  cox watch --initial /app/config -- sh -c 'cat > app.yaml; ./reload.sh'`,
+  cox watch --initial /app -- sh -c '$COXSWAIN_HAS_DATA && cat >app.yaml && ./reload'`,
 		run: runWatch,
 	}
 }
@@ -154,15 +155,62 @@ func (c *call) handleEvents(cl *client.Client, w *client.PersistentWatch, progra
 				return err
 			}
 			count--
+			if e.Type == client.EventGap && program != nil && c.Has(initialOption.Long) && c.Has("recursive") {
+				err := c.persist(func() error {
+					_, err := c.handlePresent(cl, e.Zxid, program, earlier, math.MaxInt)
+					return err
+				})
+				if errors.Is(err, client.ErrCompacted) {
+					c.out.Note("the subtree changed too quickly to be read again after the gap")
+				} else if err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
 }
 
+// runEventProgram runs the program for e. If e has no data although its node may exist, it reads them.
+func (c *call) runEventProgram(cl *client.Client, program *run.EventProgram, e client.Event) error {
+	c.shell.printEvents()
+	if e.Type != client.EventGap && e.Type != client.EventChildrenChanged {
+		return program.Run(c.ctx, e, e.Type != client.EventDeleted)
+	}
+	err := c.persist(func() error {
+		node, err := c.nodeAsOf(cl, e.Path, e.Zxid)
+		e.Data, e.Stat = node.Data, node.Stat
+		if errors.Is(err, client.ErrCompacted) { // the later events follow
+			ctx, cancel := c.requestContext()
+			defer cancel()
+			var now client.Node
+			now, err = cl.Get(ctx, e.Path)
+			e.Data, e.Stat = now.Data, now.Stat
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, client.ErrNoNode) && !errors.Is(err, client.ErrNoAuth) {
+		return err
+	}
+	return program.Run(c.ctx, e, err == nil)
+}
+
+// persist repeats read for as long as an outage or a lost session fails it, as the watch itself outlasts those.
+func (c *call) persist(read func() error) error {
+	for {
+		err := read()
+		if c.ctx.Err() != nil {
+			return c.ctx.Err()
+		}
+		if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrSessionExpired) {
+			return err
+		}
+	}
+}
+
 func (c *call) handleEvent(e client.Event, program *run.EventProgram, earlier *earlierData) error {
 	if program != nil {
-		c.shell.printEvents()
-		return program.Run(c.ctx, e)
+		return c.runEventProgram(earlier.client, program, e)
 	}
 	r := newEventRecord(e, c.Has(valuesOption.Long))
 	r.bare = true

@@ -19,11 +19,11 @@ type EventProgram struct {
 	failed int
 }
 
-// Run runs the program for one event and waits for it. A program that fails is reported on stderr and is no error. When ctx ends, the
-// program gets SIGTERM.
-func (p *EventProgram) Run(ctx context.Context, e client.Event) error {
+// Run runs the program for one event and waits for it. hasData tells whether e has the node's data and stat. A program that fails is
+// reported on stderr and is no error. When ctx ends, the program gets SIGTERM.
+func (p *EventProgram) Run(ctx context.Context, e client.Event, hasData bool) error {
 	cmd := exec.CommandContext(ctx, p.path, p.Args[1:]...)
-	cmd.Env = p.environment(eventVariables(e)...)
+	cmd.Env = p.environment(eventVariables(e, hasData)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(e.Data), p.Out.Stdout, p.Out.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = programEndMax
@@ -39,17 +39,18 @@ func (p *EventProgram) Run(ctx context.Context, e client.Event) error {
 	return nil
 }
 
-func eventVariables(e client.Event) []string {
+func eventVariables(e client.Event, hasData bool) []string {
 	variables := []string{
 		"COXSWAIN_EVENT=" + e.Type.String(),
 		"COXSWAIN_PATH=" + e.Path,
 		"COXSWAIN_ZXID=" + e.Zxid.String(),
 		"COXSWAIN_DATA_LENGTH=" + strconv.Itoa(len(e.Data)),
+		"COXSWAIN_HAS_DATA=" + strconv.FormatBool(hasData),
 	}
-	switch e.Type {
-	case client.EventCreated, client.EventDataChanged:
+	if hasData {
 		variables = append(variables, "COXSWAIN_VERSION="+strconv.FormatInt(e.Stat.Version, 10))
-	case client.EventGap:
+	}
+	if e.Type == client.EventGap {
 		variables = append(variables, "COXSWAIN_FROM="+e.From.String())
 	}
 	return variables

@@ -47,7 +47,7 @@ func eventProgram(t *testing.T, command string) (p *EventProgram, out *strings.B
 func TestEventProgram(t *testing.T) {
 	p, out := eventProgram(t, `echo $COXSWAIN_EVENT $COXSWAIN_PATH $COXSWAIN_ZXID $COXSWAIN_VERSION $COXSWAIN_DATA_LENGTH $COXSWAIN_SERVERS; cat`)
 	e := client.Event{Type: client.EventDataChanged, Path: "/a", Zxid: 0x1f, Data: []byte("data\n"), Stat: client.Stat{Version: 7}}
-	if err := p.Run(t.Context(), e); err != nil || p.Err() != nil {
+	if err := p.Run(t.Context(), e, true); err != nil || p.Err() != nil {
 		t.Errorf("%v, %v", err, p.Err())
 	}
 	if want := "DataChanged /a 0x1f 7 5 a:1,b:1\ndata\n"; out.String() != want {
@@ -59,7 +59,7 @@ func TestEventProgram(t *testing.T) {
 func TestEventProgramFails(t *testing.T) {
 	p, out := eventProgram(t, `test $COXSWAIN_PATH = /good`)
 	for _, path := range []string{"/bad", "/good"} {
-		if err := p.Run(t.Context(), client.Event{Type: client.EventCreated, Path: path}); err != nil {
+		if err := p.Run(t.Context(), client.Event{Type: client.EventCreated, Path: path}, true); err != nil {
 			t.Error(err)
 		}
 	}
@@ -81,7 +81,7 @@ func TestEventProgramIsInterrupted(t *testing.T) {
 		cancel()
 		_, _ = io.Copy(io.Discard, r)
 	}()
-	if err := p.Run(ctx, client.Event{Type: client.EventCreated, Path: "/a"}); !errors.Is(err, context.Canceled) {
+	if err := p.Run(ctx, client.Event{Type: client.EventCreated, Path: "/a"}, true); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 	w.Close()
