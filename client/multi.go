@@ -41,6 +41,14 @@ func IncrOp(path string, delta int64, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpIncr, Path: path, Delta: delta}, opts)
 }
 
+// WithCounters returns a copy of a create or set operation after which the node has at least the given
+// version, and gives its next sequential child at least the given number. It is for programs that copy
+// nodes. Clusters below feature level 12 ignore the counters, which shows in the result's stat.
+func WithCounters(op Op, sequence, version int64) Op {
+	op.op.Counters = &znode.Counters{Sequence: sequence, Version: version}
+	return op
+}
+
 // NullData returns a copy of a create or set operation that stores null data. Only ZooKeeper
 // clients distinguish null from empty.
 func NullData(op Op) Op {

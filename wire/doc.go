@@ -99,9 +99,9 @@
 // may be omitted if all its fields are zero. trace is used by servers that record traces; see
 // Trace.
 //
-//	 1 Create       [s path, b data, u mode, i ttl ms, acl, u flags]
+//	 1 Create       [s path, b data, u mode, i ttl ms, acl, u flags, i sequence, i version]
 //	 2 Delete       [s path, guard]
-//	 3 Set          [s path, b data, guard]
+//	 3 Set          [s path, b data, guard, i sequence, i version]
 //	 5 Multi        [[u op, op body]…]
 //	 6 CloseSession []
 //	 7 DeleteTree   [s path, guard]
@@ -206,6 +206,10 @@
 // one transaction, the operations that create parents or delete, copy or move trees may together
 // create and delete at most 50,000 nodes (TooMany; a move counts each node twice) and create at
 // most 64 MiB of paths and data (TooLarge).
+//
+// If a Create or Set has a sequence and version, the node's counters are raised to at least those values.
+// Raising the sequence of an existing node needs permission to create its children. Clusters below feature
+// level 12 ignore both.
 //
 // Incr adds delta to the decimal integer stored in a node and returns the sum. Empty data counts as
 // 0. Non-numeric data fails with NotNumber, and a sum that does not fit in 64 bits with Overflow.

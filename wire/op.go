@@ -23,21 +23,22 @@ func appendOps(dst []byte, ops []znode.Op) []byte {
 func appendOp(dst []byte, op *znode.Op) []byte {
 	switch op.Kind {
 	case znode.OpCreate:
-		dst = AppendArray(dst, optional(5, 1, op.Flags != 0))
+		hasFlags := op.Flags != 0 || op.Counters != nil
+		dst = AppendArray(dst, optional(optional(5, 1, hasFlags), 2, op.Counters != nil))
 		dst = AppendString(dst, op.Path)
 		dst = appendData(dst, op.Data, op.Null)
 		dst = AppendUint(dst, uint64(op.Mode))
 		dst = AppendInt(dst, op.TTLMS)
 		dst = AppendACL(dst, op.ACL)
-		if op.Flags != 0 {
+		if hasFlags {
 			dst = AppendUint(dst, uint64(op.Flags))
 		}
-		return dst
+		return appendCounters(dst, op.Counters)
 	case znode.OpSet:
-		dst = AppendArray(dst, 3)
+		dst = AppendArray(dst, optional(3, 2, op.Counters != nil))
 		dst = AppendString(dst, op.Path)
 		dst = appendData(dst, op.Data, op.Null)
-		return appendGuard(dst, op.Guard)
+		return appendCounters(appendGuard(dst, op.Guard), op.Counters)
 	case znode.OpDelete, znode.OpCheck, znode.OpDeleteTree:
 		dst = AppendArray(dst, 2)
 		dst = AppendString(dst, op.Path)
@@ -62,6 +63,14 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 		return dst
 	}
 	panic("wire: an operation of unknown kind " + strconv.Itoa(int(op.Kind)))
+}
+
+// appendCounters appends two fields, unless c is nil.
+func appendCounters(dst []byte, c *znode.Counters) []byte {
+	if c == nil {
+		return dst
+	}
+	return AppendInt(AppendInt(dst, c.Sequence), c.Version)
 }
 
 // appendData appends a node's data, or nil if null is set.
@@ -264,6 +273,12 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 		}
 		if op.Kind == znode.OpSetACL && f.Next() {
 			op.ACL = d.ACL()
+		}
+	}
+	if (op.Kind == znode.OpCreate || op.Kind == znode.OpSet) && !r.NoCounters && f.Next() {
+		op.Counters = &znode.Counters{Sequence: d.Int()}
+		if f.Next() {
+			op.Counters.Version = d.Int()
 		}
 	}
 	f.End()

@@ -58,6 +58,9 @@ type Request struct {
 	// NoBreaks makes Decode skip the Level and Keys of a [MirrorBatch]. Reset keeps it.
 	NoBreaks bool
 
+	// NoCounters makes Decode skip the [znode.Counters] of a create or set. Reset keeps it.
+	NoCounters bool
+
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
 	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
@@ -167,6 +170,7 @@ func (r *Request) Reset() {
 		NoNamespaces: r.NoNamespaces,
 		NoMirror:     r.NoMirror,
 		NoBreaks:     r.NoBreaks,
+		NoCounters:   r.NoCounters,
 		ZooKeeper:    r.ZooKeeper,
 		Ops:          emptied(r.Ops),
 		Reads:        emptied(r.Reads),

@@ -190,6 +190,9 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return result, append(changes, t.unlink(txn.Zxid, n)), nil
 	case OpSet:
 		next := n.withData(txn, op)
+		if err := cmp.Or(mayRaise(txn.Caller, op, n), next.raiseCounters(op)); err != nil {
+			return Result{}, nil, err
+		}
 		if err := t.bind(next, op.Lease); err != nil {
 			return Result{}, nil, err
 		}

@@ -174,6 +174,9 @@ type Op struct {
 	// Lease, unless nil, makes an OpCreate or OpSet bind the node to that lease, or to none for 0.
 	// See [Node.Lease]. The native protocol does not carry it.
 	Lease *int64
+
+	// Counters, unless nil, are the least that the node has after an OpCreate or OpSet.
+	Counters *Counters
 }
 
 // Result is the outcome of one operation of a transaction that was applied.

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func exportVerb() *verb {
@@ -22,6 +23,7 @@ func exportVerb() *verb {
 			Name: "export", Args: "[PATH]", ArgsMax: 1, Paths: 1,
 			Options: slices.Concat([]parse.Option{
 				parse.Flag("", "zxids", "include zxids, so that import does not overwrite later changes"),
+				parse.Flag("", "counters", "include versions and sequence counters, so that a copy never repeats them"),
 				parse.Flag("", "skip-unreadable", "omit unreadable nodes; import leaves them untouched"),
 				parse.AsOf,
 			}, parse.Freshness),
@@ -33,9 +35,9 @@ export is a consistent snapshot sorted by path, so two exports can be compared w
 defaults to the root. Without --skip-unreadable, an unreadable node fails the export and import
 rejects the partial file.
 
-Data, kinds, TTLs and ACLs are preserved. Ephemeral nodes are omitted. Importing resets versions,
-timestamps and sequence counters; use cp to preserve the counters. To export users and roles, name
-/coxswain/access explicitly. The last example reverts every change after transaction 0x1e.
+Data, kinds, TTLs and ACLs are preserved. Ephemeral nodes are omitted. Without --counters, import
+resets versions, and continues each sequence after the highest name in the file. To export users and
+roles, name /coxswain/access explicitly. The last example reverts every change after transaction 0x1e.
 
   cox export /app > app.jsonl
   cox export /app | cox -s other:7181 import --to /copy -
@@ -63,6 +65,9 @@ func runExport(c *call) error {
 		}
 		if !c.Has("zxids") {
 			zxid, n.Mzxid = 0, 0
+		}
+		if !c.Has("counters") {
+			n.Counters = znode.Counters{}
 		}
 		if !begun {
 			begun = true
@@ -127,6 +132,7 @@ func (c *call) nodes(root string, unreadable *[]string, with ...client.ReadOptio
 			n := export.Node{
 				Path: nodepath.Relative(e.Path, root),
 				Data: e.Data, Null: e.Null, Kind: e.Stat.Kind, TTLMS: e.Stat.TTLMS, Mzxid: e.Stat.Mzxid, ACL: e.ACL,
+				Counters: countersOf(e.Stat),
 			}
 			if !yield(n, nil) {
 				return errStopped

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // importPlan is what an import will change. It is complete before anything is written. It has the paths of the nodes, but not their data.
@@ -26,12 +27,14 @@ type importPlan struct {
 	bytes                            int // of all steps
 	created, set, deleted, unchanged int64
 
-	kept       map[string]bool // nodes that are never deleted, and all above them: ephemeral ones, and those that the user may not read
-	unreadable map[string]bool // nodes that are there and that the user may not read
-	unknown    string          // the last node of the file that its export could not read
-	conflicts  []string        // why the first nodes that differ must not be changed
-	conflict   int             // how many nodes that are
-	otherKind  int64           // nodes that have another kind or TTL than in the file
+	kept         map[string]bool // nodes that are never deleted, and all above them: ephemeral ones, and those that the user may not read
+	unreadable   map[string]bool // nodes that are there and that the user may not read
+	unknown      string          // the last node of the file that its export could not read
+	conflicts    []string        // why the first nodes that differ must not be changed
+	conflict     int             // how many nodes that are
+	parents      []importParent  // the ancestors of the current node, and itself
+	lostCounters bool            // the cluster is too old to raise them
+	otherKind    int64           // nodes that have another kind or TTL than in the file
 }
 
 // importStep is the change of one node.
@@ -42,6 +45,9 @@ type importStep struct {
 	mzxid  client.Zxid // of the node that is there: if another session changes it meanwhile, the transaction fails
 	bytes  int         // that the operation takes
 	acl    bool        // the node that is there gets the access control list of the file
+
+	counters znode.Counters
+	existing *export.Node // only for raised
 }
 
 type change uint8
@@ -52,6 +58,7 @@ const (
 	set
 	protected // it has the data of the file, and gets its access control list
 	deleted
+	raised // it keeps its data, and gets a higher sequence counter
 )
 
 // make compares the file with the nodes that are there. It fails if some of them must not be changed.
@@ -78,6 +85,9 @@ func (p *importPlan) make() error {
 			step.bytes += len(pair.New.ACL.String())
 		}
 		step.bytes += len(step.path) + importOpBytes
+		if pair.New != nil {
+			p.planCounters(pair, &step)
+		}
 		switch step.change {
 		case unchanged:
 			continue
@@ -93,6 +103,7 @@ func (p *importPlan) make() error {
 			}
 		}
 	}
+	p.finishParents("")
 	slices.Reverse(deletes) // children before their parents
 	p.steps = append(p.steps, deletes...)
 	return p.report()

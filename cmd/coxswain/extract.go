@@ -22,9 +22,17 @@ func extractCommand() *cli.Command {
 		Name: "extract", Usage: "export a subtree from a backup for cox import", ArgsUsage: "FILE PATH",
 		Description: `To recover a subtree that was deleted by mistake:
 
-   coxswain backup extract app.backup /app | cox import -`,
+   coxswain backup extract app.backup /app | cox import -
+
+The export includes versions and sequence counters, which skip the numbers
+that may have been issued since the backup.`,
+		Flags:        []cli.Flag{sequenceGapFlag()},
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
+			gap, err := sequenceGap(c)
+			if err != nil {
+				return err
+			}
 			return withBackup(c, 2, func(in io.Reader) error {
 				_, st, err := backup.ReadState(in)
 				if err != nil {
@@ -34,7 +42,10 @@ func extractCommand() *cli.Command {
 				if st.Tree().Get(path) == nil {
 					return fmt.Errorf("the backup does not contain %s", nodepath.Printable(path))
 				}
-				ephemerals, err := writeExport(os.Stdout, st.Tree(), path)
+				if err := st.SkipCounters(gap); err != nil {
+					return err
+				}
+				ephemerals, err := writeExport(os.Stdout, st.Tree(), path, gap)
 				if ephemerals > 0 {
 					fmt.Fprintf(os.Stderr, "coxswain: ephemeral nodes skipped: %d\n", ephemerals)
 				}
@@ -45,7 +56,8 @@ func extractCommand() *cli.Command {
 }
 
 // writeExport writes a subtree in the form of cox export. It leaves out ephemeral nodes, and returns their number.
-func writeExport(w io.Writer, tree *znode.Tree, root string) (ephemerals int, err error) {
+// Counters that were unused before they skipped gap are left out too.
+func writeExport(w io.Writer, tree *znode.Tree, root string, gap int64) (ephemerals int, err error) {
 	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)
@@ -59,7 +71,14 @@ func writeExport(w io.Writer, tree *znode.Tree, root string) (ephemerals int, er
 			ephemerals++
 			return true
 		}
-		if err = lines.Encode(export.NewLine(&export.Node{Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL()})); err != nil {
+		n := export.Node{Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL()}
+		if node.Created() != gap {
+			n.Counters.Sequence = node.Created()
+		}
+		if stat.Version != gap {
+			n.Counters.Version = stat.Version
+		}
+		if err = lines.Encode(export.NewLine(&n)); err != nil {
 			return false
 		}
 		tree.Children(path, "", func(name string, child *znode.Node) bool {

@@ -24,13 +24,15 @@ func TestExtractWritesASubtreeLikeCoxExport(t *testing.T) {
 	create("/apple", "", znode.ModePersistent)
 
 	var out strings.Builder
-	ephemerals, err := writeExport(&out, tree, "/app")
+	const gap = 100
+	tree.SkipCounters(gap, func(string) bool { return true })
+	ephemerals, err := writeExport(&out, tree, "/app", gap)
 	if err != nil || ephemerals != 1 {
 		t.Errorf("%d ephemeral nodes were left out, want 1: %v", ephemerals, err)
 	}
 	want := `{"coxswain_export":1,"root":"/app"}
-{"path":".","data":"<text>"}
-{"path":"b"}
+{"path":".","sequence":103,"data":"<text>"}
+{"path":"b","sequence":101}
 {"path":"b/c"}
 {"path":"b-c","base64":"/w=="}
 `

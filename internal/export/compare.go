@@ -3,6 +3,8 @@ package export
 import (
 	"cmp"
 	"iter"
+
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Pair is a node in two subtrees. One of the two is nil if only the other subtree has the path.
@@ -37,7 +39,7 @@ func (p Pair) Difference() Difference {
 			return nil
 		}
 		plain := *n
-		plain.Mzxid = 0
+		plain.Mzxid, plain.Counters = 0, znode.Counters{}
 		l := NewLine(&plain)
 		return &l
 	}

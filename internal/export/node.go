@@ -22,6 +22,8 @@ type Node struct {
 	Mzxid znode.Zxid  // 0: unknown
 	ACL   access.List // nil: the node has none
 
+	Counters znode.Counters // zero if the export has none
+
 	// Implied is set if a file has no line for the node, but for one below it. Any existing node will do.
 	Implied bool
 
@@ -71,6 +73,8 @@ type Line struct {
 	Kind       string `json:"kind,omitempty"`
 	TTLMS      int64  `json:"ttl_ms,omitempty"`
 	Mzxid      string `json:"mzxid,omitempty"`
+	Sequence   int64  `json:"sequence,omitempty"`
+	Version    int64  `json:"version,omitempty"`
 	ACL        string `json:"acl,omitempty"` // as [access.ParseList] reads it
 	Data       string `json:"data,omitempty"`
 	Base64     []byte `json:"base64,omitempty"`
@@ -85,6 +89,7 @@ const rootPath = "."
 // NewLine returns the line of a node. It has the mzxid if that is not 0.
 func NewLine(n *Node) Line {
 	l := Line{Path: n.Path, TTLMS: n.TTLMS, ACL: n.ACL.String(), Null: n.Null, Unreadable: n.Unreadable}
+	l.Sequence, l.Version = n.Counters.Sequence, n.Counters.Version
 	if n.Path == "" {
 		l.Path = rootPath
 	}
@@ -105,7 +110,10 @@ func NewLine(n *Node) Line {
 // Node returns the node of a line, or what is wrong with it.
 func (l *Line) Node() (Node, error) {
 	n := Node{Path: l.Path, Data: l.Base64, Null: l.Null, TTLMS: l.TTLMS, Unreadable: l.Unreadable}
+	n.Counters = znode.Counters{Sequence: l.Sequence, Version: l.Version}
 	switch {
+	case l.Sequence < 0 || l.Version < 0:
+		return n, errors.New(`"sequence" and "version" must not be negative`)
 	case l.Incomplete != "":
 		return n, fmt.Errorf("the export failed here, the rest is missing: %s", l.Incomplete)
 	case l.Path == "":

@@ -44,7 +44,7 @@ const (
 
 	LevelOpenQuotas = LevelHeads // see [OnlyQuotas]
 
-	LevelSkips = LevelHeads // see [znode.Txn].SkipsVersions
+	LevelSkips = LevelHeads // see [znode.Txn].SkipsVersions and [znode.Counters]
 
 	LevelNewest = LevelHeads // the newest one that this release knows
 )
@@ -80,7 +80,8 @@ var changes = [LevelNewest + 1]string{
 		"a forgotten mirror cannot restart, watches of unchanged ranges outlast the history, " +
 		"and etcd clients can write 1.5 MiB values, delete larger ranges and use --etcd-max-txn-ops",
 
-	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, a promotion skips versions, " +
+	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, " +
+		"a promotion skips versions, cox import keeps sequence counters, " +
 		"anyone can set quotas in an open cluster that has no users and no super user, " +
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 }

@@ -1,0 +1,48 @@
+package znode
+
+import (
+	"strconv"
+
+	"github.com/coxswain-io/coxswain/access"
+)
+
+// Counters are the numbers that a node issues. A copy that is made with ordinary writes needs them,
+// or it would issue the original's numbers again.
+type Counters struct {
+	Sequence int64 // the suffix of the next sequential child
+	Version  int64
+}
+
+// SequenceOf returns the number that a sequential create may have appended to the name at path. It ignores
+// numbers without a leading zero, which are more likely timestamps.
+func SequenceOf(path string) (sequence int64, ok bool) {
+	path = withoutDelay(path)
+	digits := path[max(len(path)-10, 0):]
+	n, err := strconv.ParseUint(digits, 10, 64)
+	return int64(n), err == nil && digits[0] == '0'
+}
+
+// raiseCounters applies op.Counters to n, which must not be in the tree yet.
+func (n *Node) raiseCounters(op *Op) *Error {
+	c := op.Counters
+	switch {
+	case c == nil:
+		return nil
+	case min(c.Sequence, c.Version) < 0 || max(c.Sequence, c.Version) > maxCounter/2:
+		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "a counter is out of range"}
+	case n.Kind() == Ephemeral:
+		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "the counters of an ephemeral node cannot be raised"}
+	}
+	n.version = max(n.version, c.Version)
+	n.setChildren(n.pzxid(), max(n.Created(), c.Sequence), n.children())
+	n.hash = n.contentHash() + n.metaHash()
+	return nil
+}
+
+// mayRaise checks that caller could use up the sequence numbers that op skips in n.
+func mayRaise(caller *access.Caller, op *Op, n *Node) *Error {
+	if op.Counters == nil || op.Counters.Sequence <= n.Created() {
+		return nil
+	}
+	return permit(caller, access.Create, n)
+}
