@@ -116,7 +116,8 @@ const (
 //
 //	mirror [s path, u phase, b16 source, s source path, [b16 upstream…], u fence, checkpoint,
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
-//	        i resyncs, i sequence gap, i rejected, i rejected at, u source level]
+//	        i resyncs, i sequence gap, i rejected, i rejected at, u source level,
+//	        i promoted at]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -131,6 +132,7 @@ type MirrorState struct {
 	Problem    string     // why the mirror last failed, unless it has recovered
 
 	SourceLevel uint64 // see [MirrorBatch].Level; absent if 0
+	PromotedMS  int64  // when the promotion began; absent if 0
 
 	Unreleased  string // MirrorPromoting: the first node that is still to be promoted
 	SequenceGap int64
@@ -314,7 +316,8 @@ func decodeChanges(d *Decoder, r *Request) {
 
 // AppendMirrorState appends m, as listed by a Mirrors request and stored in snapshots.
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
-	dst = AppendArray(dst, optional(mirrorStateFields, 1, m.SourceLevel != 0))
+	hasLevel := m.SourceLevel != 0 || m.PromotedMS != 0
+	dst = AppendArray(dst, optional(optional(mirrorStateFields, 1, hasLevel), 1, m.PromotedMS != 0))
 	dst = AppendUint(AppendString(dst, m.Path), uint64(m.Phase))
 	dst = appendClusters(AppendString(AppendBytes(dst, m.Source[:]), m.SourcePath), m.Upstream)
 	dst = AppendUint(appendCheckpoint(AppendUint(dst, uint64(m.Fence)), m.Checkpoint), uint64(m.Settled))
@@ -324,8 +327,11 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	for _, n := range [...]int64{m.SyncedMS, m.Resyncs, m.SequenceGap, m.Rejected, m.RejectedMS} {
 		dst = AppendInt(dst, n)
 	}
-	if m.SourceLevel != 0 {
+	if hasLevel {
 		dst = AppendUint(dst, m.SourceLevel)
+	}
+	if m.PromotedMS != 0 {
+		dst = AppendInt(dst, m.PromotedMS)
 	}
 	return dst
 }
@@ -341,6 +347,10 @@ func (d *Decoder) MirrorState() MirrorState {
 	}
 	if fields > mirrorStateFields {
 		m.SourceLevel = d.Uint()
+		fields--
+	}
+	if fields > mirrorStateFields {
+		m.PromotedMS = d.Int()
 		fields--
 	}
 	d.skipFields(fields - mirrorStateFields)

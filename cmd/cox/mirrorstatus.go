@@ -26,6 +26,8 @@ type mirrorRecord struct {
 	Resyncs         int64              `json:"resynchronizations"`
 	Problem         string             `json:"problem,omitempty"`
 	Fence           string             `json:"fence,omitempty"`
+	CurrentAsOfMS   int64              `json:"current_as_of_ms,omitempty"` // at the promotion
+	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
 	DirectWrites    int64              `json:"direct_writes"`
 	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
 
@@ -49,7 +51,10 @@ func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
 			r.LagMS = new(lag.Milliseconds())
 		}
 		if m.Phase != wire.MirrorStandby {
-			r.Fence = m.Fence.String()
+			r.Fence, r.CurrentAsOfMS = m.Fence.String(), m.SyncedMS
+		}
+		if m.PromotedMS != 0 && m.SyncedMS != 0 {
+			r.PromotionLagMS = new(max(m.PromotedMS-m.SyncedMS, 0))
 		}
 		if m.Rejected > 0 {
 			r.LastDirectWrite = &directWriteRecord{m.RejectedPath, m.RejectedUser, m.RejectedMS}
@@ -81,8 +86,21 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
 		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror promote again")
 		line(r.Fence != "", "fences above", "%s", r.Fence)
+		line(r.Fence != "", "last current", "%s", r.lastCurrent())
 		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))
 	}
+}
+
+// lastCurrent says which writes of the source a promoted standby may lack.
+func (r *mirrorRecord) lastCurrent() string {
+	if r.CurrentAsOfMS == 0 {
+		return "never; any write to the source may be lost"
+	}
+	when := time.UnixMilli(r.CurrentAsOfMS).UTC().Format(time.RFC3339)
+	if r.PromotionLagMS != nil {
+		when += fmt.Sprintf(", %v before the promotion", time.Duration(*r.PromotionLagMS)*time.Millisecond)
+	}
+	return when + "; later writes to the source are lost"
 }
 
 // mirrorStatus prints the mirrors that overlap path, and applies --max-lag.

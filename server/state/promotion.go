@@ -54,6 +54,9 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		}
 		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
 		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
+		if s.level >= LevelSkips {
+			m.PromotedMS = txn.TimeMS
+		}
 	}
 	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap)
 	s.commit(txn, nil)
@@ -61,8 +64,21 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
 		m.Phase = wire.MirrorPromoted
 		s.breakHistory(Promoted, m.Path, s.zxid)
+		s.expectRedirects(m.Path)
 	}
 	return nil
+}
+
+// expectRedirects extends a promotion's break beyond root. Clients fail over as a whole, and so also bring
+// the source's positions for other paths (H-2). Those of a namespace use only its paths.
+func (s *State) expectRedirects(root string) {
+	scope := "/"
+	if namespace := s.Access().NamespaceAt(root); namespace != "" {
+		scope = access.NamespacePath(namespace)
+	}
+	if s.level >= LevelSkips && scope != root {
+		s.breakHistory(Redirected, scope, s.zxid)
+	}
 }
 
 // forgetMirror removes the record of a promoted mirror. The hash of its root remains, because a
