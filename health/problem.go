@@ -21,6 +21,7 @@ const (
 	MemberSilent       Code = "member-silent"       // a member does not answer
 	MemberBehind       Code = "member-behind"       // a member answers, but lacks what the leader has had for long
 	CertificateExpires Code = "certificate-expires" // a certificate of the server is near its end, or past it
+	TokenExpires       Code = "token-expires"       // a token that clients use is near its end, or past it
 	AuditLogFailing    Code = "audit-log-failing"   // the audit log cannot be written
 	BackupFailing      Code = "backup-failing"      // the newest periodic backup has failed
 	ConnectionsFull    Code = "connections-full"    // nearly as many clients are connected as the server takes
@@ -52,7 +53,7 @@ const (
 // coxswain_problem.
 var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
-	MemberSilent, MemberBehind, NotReady, CertificateExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
+	MemberSilent, MemberBehind, NotReady, CertificateExpires, TokenExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
 	PromotionUnfinished, MirrorStalled, MirrorIncomplete,
 }
 

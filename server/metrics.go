@@ -26,6 +26,7 @@ func (s *Server) WriteMetrics(w io.Writer) {
 	s.meter.requests.Write(&all)
 	s.tenants.writeMetrics(&all)
 	s.monitor.writeMirrorMetrics(&all)
+	s.monitor.writeTokenMetric(&all)
 	if s.archive != nil {
 		s.archive.WriteMetrics(&all)
 	}

@@ -93,6 +93,7 @@ var constant = map[string]string{
 	"coxswain_log_connections_refused_total":     "needs 256 connections: package transport",
 	"coxswain_backups_failed_total":              "package archive",
 	"coxswain_log_messages_refused_total":        "needs a server of another cluster: package transport",
+	"coxswain_token_not_after_seconds":           "TestTokenInUseWarnsBeforeExpiry",
 	"coxswain_tls_certificate_not_after_seconds": "the certificate stays",
 }
 

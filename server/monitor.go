@@ -25,7 +25,8 @@ type monitor struct {
 	stalls   stallDetector
 	overview overviewCache
 
-	notFollowing map[string]time.Time // since when, by standby root; used only by run
+	notFollowing   map[string]time.Time // since when, by standby root; used only by run
+	expiringTokens map[string]bool      // those that were logged; used only by run
 }
 
 func (m *monitor) run(ctx context.Context) {
@@ -35,6 +36,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkCapacity(now)
 		m.checkMemory(now)
 		m.checkCertificates(now)
+		m.checkTokens(now)
 		m.checkBackups(now)
 		m.refusals.Check(now)
 		m.checkLockMixes(now)

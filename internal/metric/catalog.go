@@ -47,6 +47,7 @@ var (
 	QuotaWarnings                 = counter("coxswain_quota_warnings_total", "Soft quota violations")
 	Logins                        = counterVec("coxswain_logins_total", "Login attempts by result: ok, failed or busy", "result", "ok", "failed", "busy")
 	TLSHandshakesFailed           = counter("coxswain_tls_handshakes_failed_total", "Failed client TLS handshakes")
+	TokenNotAfterSeconds          = declare("gauge", "coxswain_token_not_after_seconds", "Earliest expiry among the tokens in use, as Unix time; 0 if there is none")
 	TLSCertificateNotAfterSeconds = declare("gauge", "coxswain_tls_certificate_not_after_seconds", "Earliest expiry in each port's certificate chain, as Unix time")
 	AuditLogFailing               = declare("gauge", "coxswain_audit_log_failing", "1 while the audit log cannot be written")
 	HandshakesOusted              = counter("coxswain_handshakes_ousted_total", "Connections evicted before completing a handshake")

@@ -32,6 +32,7 @@ type Door struct {
 	now       func() time.Time
 	super     superUser
 	passwords passwords
+	uses      tokenUses
 	closing   context.Context
 	close     context.CancelFunc
 }
@@ -177,6 +178,7 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 }
 
 func (d *Door) checkExpiry(user string, token *access.Token) error {
+	d.uses.note(user, token, d.now())
 	if end := time.UnixMilli(token.EndMS); !d.now().Before(end) {
 		return refused("token %q of user %q expired at %s; an administrator can issue a new token", token.Name, user, end.UTC().Format(time.RFC3339))
 	}
