@@ -75,6 +75,7 @@ type record struct {
 // line is one line of the file.
 type line struct {
 	Time      string `json:"time"`
+	ZxidHex   string `json:"zxid_hex,omitempty"` // as cox prints it
 	User      string `json:"user"`
 	Super     bool   `json:"super,omitempty"`
 	Session   string `json:"session,omitempty"`
@@ -116,6 +117,9 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte, first int) (ne
 		l.Result = err.Error()
 	} else if l.Result = reply.Code.Name(); reply.Code == wire.CodeOK {
 		l.Zxid = uint64(reply.Zxid)
+		if l.Zxid != 0 {
+			l.ZxidHex = reply.Zxid.String()
+		}
 	}
 	ops, paths := w.carriedOut(reply)
 	for i := first; i < len(ops); i++ {
