@@ -58,6 +58,11 @@ type Report struct {
 	ClientBytes int64  `json:"client_bytes,omitempty"`
 	SpareBytes  *int64 `json:"spare_bytes,omitempty"`
 
+	// DataBytes estimates the memory of the nodes. MemoryLimit is 0 if there is none. Both are 0 if its
+	// release does not report them.
+	DataBytes   int64  `json:"data_memory_bytes,omitempty"`
+	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
+
 	// Notices concern one team and not the cluster. They are separate from Problems, because scripts
 	// and older clients treat any problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`

@@ -90,7 +90,8 @@ func (m *monitor) report() *health.Report {
 		Sessions: sessions, Connections: m.conns.count(), Timing: m.raft.timing(), EtcdURL: m.ports.etcdURL(&m.config),
 	}
 	r.ClientBytes = m.budget.Held(budget.Resident)
-	if m.limits.Load().MemoryLimit > 0 {
+	r.DataBytes, r.MemoryLimit = m.replica.published.footprint.Load(), m.limits.Load().MemoryLimit
+	if r.MemoryLimit > 0 {
 		r.SpareBytes = new(m.budget.Usage().RestoreRoom)
 	}
 	for _, p := range m.problems.Current() {

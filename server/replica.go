@@ -59,6 +59,7 @@ type replica struct {
 	published struct {
 		accessVersion                    atomic.Uint64
 		zxid, level                      atomic.Uint64
+		footprint                        atomic.Int64
 		cluster                          atomic.Pointer[wire.Cluster]
 		observer, loginRequired, standby atomic.Bool
 	}
@@ -121,6 +122,7 @@ func (r *replica) update(f func()) {
 	p := &r.published
 	p.zxid.Store(uint64(r.st.Zxid()))
 	p.level.Store(uint64(r.st.Level()))
+	p.footprint.Store(r.st.Tree().Footprint())
 	p.accessVersion.Store(r.st.AccessVersion())
 	if required := r.st.Access().Required(); !p.loginRequired.Swap(required) && required {
 		r.logLoginRequired()

@@ -32,6 +32,11 @@ const (
 	resultOverheadBytes = 96
 )
 
+// NodeFootprint is one node's share of [Tree.Footprint].
+func NodeFootprint(path string, dataBytes int64) int64 {
+	return dataBytes + int64(len(path)) + nodeOverheadBytes
+}
+
 // Footprint estimates the memory that the tree needs when it is loaded from a snapshot, in bytes,
 // without [Tree.ACLFootprint]. It is the same on every replica.
 func (t *Tree) Footprint() int64 { return t.dataBytes + t.pathBytes + t.count*nodeOverheadBytes }

@@ -7,18 +7,22 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func duVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
 			Name: "du", Args: "[PATH]", ArgsMax: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{parse.Flag("s", "summary", "print only the total")}, parse.Freshness),
+			Options: slices.Concat([]parse.Option{
+				parse.Flag("s", "summary", "print only the total"),
+				parse.Flag("m", "memory", "also estimate the memory in each server (default on a terminal)"),
+			}, parse.Freshness),
 		},
 		timeoutPerRequest: true, group: "Trees",
 		summary: "show the node count and data size of each subtree",
-		details: `Sizes exclude per-node overhead in memory and on disk. All counts come from one consistent snapshot,
-and the last line is the total. PATH defaults to the root.
+		details: `The bytes are those of the data; the memory also includes paths and each node's overhead. All counts
+come from one consistent snapshot, and the last line is the total. PATH defaults to the root.
 
   du
   du -s /app`,
@@ -28,38 +32,50 @@ and the last line is the total. PATH defaults to the root.
 
 // usage is what a subtree takes.
 type usage struct {
-	Path  string `json:"path"`
-	Nodes int64  `json:"nodes"`
-	Bytes int64  `json:"bytes"`
+	Path   string `json:"path"`
+	Nodes  int64  `json:"nodes"`
+	Bytes  int64  `json:"bytes"`
+	Memory int64  `json:"memory_bytes,omitempty"`
 }
 
-func (u *usage) add(e client.Entry) {
+func (u *usage) add(e client.Entry, withMemory bool) {
 	u.Nodes++
 	u.Bytes += e.Stat.DataLength
+	if withMemory {
+		u.Memory += znode.NodeFootprint(e.Path, e.Stat.DataLength)
+	}
 }
 
 func runDu(c *call) error {
 	root := cmp.Or(c.Arg(0), "/")
 	object := c.out.NewObject()
+	withMemory := c.Has("memory") || c.out.Terminal && !c.out.JSON
+	printRow := func(nodes, bytes, memory any, path string) {
+		if withMemory {
+			c.out.Printf("%10v  %12v  %12v  %s\n", nodes, bytes, memory, path)
+		} else {
+			c.out.Printf("%10v  %12v  %s\n", nodes, bytes, path)
+		}
+	}
 	print := func(u usage) {
 		switch {
 		case u.Nodes == 0:
 		case c.out.JSON:
 			object.Element(u)
 		default:
-			c.out.Printf("%10d  %12d  %s\n", u.Nodes, u.Bytes, u.Path+etcdNote(c.out, u.Path))
+			printRow(u.Nodes, u.Bytes, u.Memory, u.Path+etcdNote(c.out, u.Path))
 		}
 	}
 	total, child := usage{Path: root}, usage{}
 	z, err := c.subtree(root, func(e client.Entry) error {
-		total.add(e)
+		total.add(e, withMemory)
 		switch {
 		case e.Path == root && c.out.JSON:
 			object.Field("path", root)
 			object.BeginArray("children")
 			return nil
 		case e.Path == root:
-			c.out.Printf("%10s  %12s  %s\n", "nodes", "bytes", "path")
+			printRow("nodes", "bytes", "memory", "path")
 			return nil
 		case c.Has("summary"):
 			return nil
@@ -68,7 +84,7 @@ func runDu(c *call) error {
 			print(child)
 			child = usage{Path: e.Path}
 		}
-		child.add(e)
+		child.add(e, withMemory)
 		return nil
 	}, client.WithStats())
 	if err != nil {
@@ -85,6 +101,9 @@ func runDu(c *call) error {
 	object.EndArray()
 	object.Field("nodes", total.Nodes)
 	object.Field("bytes", total.Bytes)
+	if withMemory {
+		object.Field("memory_bytes", total.Memory)
+	}
 	object.Field("zxid", z.String())
 	return object.End()
 }

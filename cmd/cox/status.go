@@ -18,7 +18,7 @@ import (
 func statusVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{Name: "status", Options: []parse.Option{
-			parse.Flag("", "timing", "show fsync times, round trips and elections (default on a terminal)"),
+			parse.Flag("", "timing", "show memory, fsync times and round trips (default on a terminal)"),
 		}},
 		group:   "Session",
 		summary: "show cluster health and the state of each server",
@@ -102,10 +102,23 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 	}
 	o.Printf("\n")
 	for _, s := range a.Servers {
+		if s.Report != nil && s.Report.DataBytes > 0 {
+			o.PrintSentence("server %d: %s", s.ID, memoryText(s.Report))
+		}
+	}
+	for _, s := range a.Servers {
 		if s.Report != nil && s.Report.Timing != nil {
 			o.PrintSentence("server %d: %s", s.ID, s.Report.Timing.String())
 		}
 	}
+}
+
+func memoryText(r *health.Report) string {
+	limit := "no limit"
+	if r.MemoryLimit > 0 {
+		limit = "limit " + binaryBytes(r.MemoryLimit)
+	}
+	return fmt.Sprintf("memory for nodes %s, for clients %s, %s", binaryBytes(uint64(r.DataBytes)), binaryBytes(uint64(r.ClientBytes)), limit)
 }
 
 func serverState(s *health.Server) string {

@@ -45,7 +45,8 @@ it does so again after each Gap.
 
   watch -r --values /app
   cox watch --since 0x1f --json -r /app
-  cox watch --initial /app -- sh -c '$COXSWAIN_HAS_DATA && cat >app.yaml && ./reload'`,
+  cox watch --initial /app/config -- \
+      sh -c '$COXSWAIN_HAS_DATA && cat > app.yaml && ./reload.sh'`,
 		run: runWatch,
 	}
 }
