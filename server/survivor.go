@@ -26,6 +26,7 @@ type Survivor struct {
 	Newest      time.Time // when the last entry was proposed; zero if none follows the snapshot
 	Nodes       int64
 	Sessions    int
+	Level       state.Level
 
 	directory *consensus.Survivor
 	state     *state.State
@@ -44,7 +45,8 @@ func OpenSurvivor(dataDir string, log zerolog.Logger) (*Survivor, error) {
 	}
 	s := &Survivor{
 		ID: directory.Replica, Others: directory.Others, Term: directory.Term, Index: directory.Index,
-		Zxid: m.state.Zxid(), Nodes: m.state.Tree().Len(), Sessions: m.state.Sessions().Len(), directory: directory, state: m.state,
+		Zxid: m.state.Zxid(), Nodes: m.state.Tree().Len(), Sessions: m.state.Sessions().Len(), Level: m.state.Level(),
+		directory: directory, state: m.state,
 	}
 	if m.newestMS > 0 {
 		s.Newest = time.UnixMilli(m.newestMS)

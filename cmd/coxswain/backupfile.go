@@ -100,8 +100,13 @@ func withBackup(c *cli.Context, operands int, do func(io.Reader) error) error {
 	return withBackupFile(c.Args().First(), do)
 }
 
-// withBackupFile opens a backup for do, and adds the file name to its error.
-func withBackupFile(name string, do func(io.Reader) error) error {
+// withBackupFile opens a backup, or the newest one in a directory, for do, and adds the file name to its error.
+func withBackupFile(name string, do func(io.Reader) error) (err error) {
+	if isBackupDir(name) {
+		if name, err = archive.Newest(name); err != nil {
+			return err
+		}
+	}
 	f, err := openBackup(name)
 	if err != nil {
 		return err

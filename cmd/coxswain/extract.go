@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/export"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -24,15 +25,11 @@ func extractCommand() *cli.Command {
 
    coxswain backup extract app.backup /app | cox import -
 
-The export includes versions and sequence counters, which skip the numbers
-that may have been issued since the backup.`,
+Since feature level 12, the export includes versions and sequence counters,
+which skip the numbers that may have been issued since the backup.`,
 		Flags:        []cli.Flag{sequenceGapFlag()},
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
-			gap, err := sequenceGap(c)
-			if err != nil {
-				return err
-			}
 			return withBackup(c, 2, func(in io.Reader) error {
 				_, st, err := backup.ReadState(in)
 				if err != nil {
@@ -42,10 +39,18 @@ that may have been issued since the backup.`,
 				if st.Tree().Get(path) == nil {
 					return fmt.Errorf("the backup does not contain %s", nodepath.Printable(path))
 				}
-				if err := st.SkipCounters(gap); err != nil {
+				gap, err := sequenceGap(c, st.Level())
+				if err == nil {
+					err = st.SkipCounters(gap)
+				}
+				if err != nil {
 					return err
 				}
-				ephemerals, err := writeExport(os.Stdout, st.Tree(), path, gap)
+				counters := func(*znode.Node) znode.Counters { return znode.Counters{} } // older releases of cox reject them
+				if c.IsSet("sequence-gap") || st.Level() >= state.LevelSkips {
+					counters = func(n *znode.Node) znode.Counters { return usedCounters(n, gap) }
+				}
+				ephemerals, err := writeExport(os.Stdout, st.Tree(), path, counters)
 				if ephemerals > 0 {
 					fmt.Fprintf(os.Stderr, "coxswain: ephemeral nodes skipped: %d\n", ephemerals)
 				}
@@ -55,9 +60,19 @@ that may have been issued since the backup.`,
 	}
 }
 
+// usedCounters returns n's counters, except those that were 0 before they skipped gap.
+func usedCounters(n *znode.Node, gap int64) (c znode.Counters) {
+	if n.Created() != gap {
+		c.Sequence = n.Created()
+	}
+	if version := n.Stat().Version; version != gap {
+		c.Version = version
+	}
+	return c
+}
+
 // writeExport writes a subtree in the form of cox export. It leaves out ephemeral nodes, and returns their number.
-// Counters that were unused before they skipped gap are left out too.
-func writeExport(w io.Writer, tree *znode.Tree, root string, gap int64) (ephemerals int, err error) {
+func writeExport(w io.Writer, tree *znode.Tree, root string, counters func(*znode.Node) znode.Counters) (ephemerals int, err error) {
 	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)
@@ -72,12 +87,7 @@ func writeExport(w io.Writer, tree *znode.Tree, root string, gap int64) (ephemer
 			return true
 		}
 		n := export.Node{Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL()}
-		if node.Created() != gap {
-			n.Counters.Sequence = node.Created()
-		}
-		if stat.Version != gap {
-			n.Counters.Version = stat.Version
-		}
+		n.Counters = counters(node)
 		if err = lines.Encode(export.NewLine(&n)); err != nil {
 			return false
 		}

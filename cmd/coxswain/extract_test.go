@@ -26,7 +26,7 @@ func TestExtractWritesASubtreeLikeCoxExport(t *testing.T) {
 	var out strings.Builder
 	const gap = 100
 	tree.SkipCounters(gap, func(string) bool { return true })
-	ephemerals, err := writeExport(&out, tree, "/app", gap)
+	ephemerals, err := writeExport(&out, tree, "/app", func(n *znode.Node) znode.Counters { return usedCounters(n, gap) })
 	if err != nil || ephemerals != 1 {
 		t.Errorf("%d ephemeral nodes were left out, want 1: %v", ephemerals, err)
 	}

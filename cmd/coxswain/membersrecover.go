@@ -37,10 +37,6 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			if err != nil {
 				return usageError{fmt.Errorf("--data-dir: %w", err)}
 			}
-			gap, err := sequenceGap(c)
-			if err != nil {
-				return err
-			}
 			if err := checkOwner(dir); err != nil {
 				return err
 			}
@@ -51,6 +47,10 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			defer survivor.Close()
 			if len(survivor.Others) == 0 {
 				return fmt.Errorf("nothing was changed: server %d on %s is its cluster's only member and can start without recovery", survivor.ID, dir)
+			}
+			gap, err := sequenceGap(c, survivor.Level)
+			if err != nil {
+				return err
 			}
 			describeSurvivor(os.Stdout, dir, survivor)
 			running, majority := survivor.Answering(c.Context)

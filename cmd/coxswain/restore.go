@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -18,7 +17,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/backup"
-	"github.com/coxswain-io/coxswain/server/backup/archive"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -50,7 +48,7 @@ sessions. Never restart a server from the old cluster.`,
 			envFlag("members", "", "the new cluster's Raft addresses as `1=HOST:PORT,2=…`, identical on every server; omit for a single-server cluster"),
 			envFlag("raft-addr", "127.0.0.1:7182", "`HOST:PORT` that peers dial; not needed with --members"),
 			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, move it to DIR.until-TIME first, or to DIR/until-TIME if DIR cannot be renamed"},
-			&cli.StringFlag{Name: "zxid-above", Usage: "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"},
+			envFlag("zxid-above", "", "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"),
 			sequenceGapFlag(),
 		},
 		OnUsageError: wrongUsage,
@@ -62,10 +60,6 @@ func restore(c *cli.Context, stderr *logQueue) (err error) {
 	if c.NArg() != 1 {
 		return usageError{errors.New("usage: coxswain restore FILE --data-dir DIR [--id NUMBER --members 1=HOST:PORT,2=…]")}
 	}
-	gap, err := sequenceGap(c)
-	if err != nil {
-		return err
-	}
 	floor, err := usertext.Uint(cmp.Or(c.String("zxid-above"), "0"))
 	if err != nil {
 		return usageError{fmt.Errorf("--zxid-above: %w", err)}
@@ -75,12 +69,6 @@ func restore(c *cli.Context, stderr *logQueue) (err error) {
 		return usageError{err}
 	}
 	config.Log = new(newLogger(zerolog.WarnLevel, styleText, stderr))
-	name := c.Args().First()
-	if isBackupDir(name) {
-		if name, err = archive.Newest(name); err != nil {
-			return err
-		}
-	}
 	if err := consensus.CheckUnused(config.DataDir); err != nil {
 		return err
 	}
@@ -95,10 +83,14 @@ func restore(c *cli.Context, stderr *logQueue) (err error) {
 	}
 	var header backup.Header
 	var st *state.State
-	err = withBackupFile(name, func(file io.Reader) (err error) {
+	err = withBackupFile(c.Args().First(), func(file io.Reader) (err error) {
 		header, st, err = backup.ReadState(file)
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	gap, err := sequenceGap(c, st.Level())
 	if err != nil {
 		return err
 	}
@@ -182,11 +174,18 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, as
 }
 
 func sequenceGapFlag() cli.Flag {
-	return &cli.StringFlag{Name: "sequence-gap", Value: strconv.Itoa(mirror.SequenceGapDefault), DefaultText: strconv.Itoa(mirror.SequenceGapDefault),
+	return &cli.StringFlag{Name: "sequence-gap", DefaultText: fmt.Sprintf("%d since feature level %d", mirror.SequenceGapDefault, state.LevelSkips),
 		Usage: "skip this `NUMBER` of versions and sequence numbers in each node, which lost writes may have issued; 0 keeps them"}
 }
 
-func sequenceGap(c *cli.Context) (int64, error) {
+// sequenceGap returns the gap for data at the given level. By default, older data stays as its release restored it.
+func sequenceGap(c *cli.Context, level state.Level) (int64, error) {
+	if !c.IsSet("sequence-gap") {
+		if level < state.LevelSkips {
+			return 0, nil
+		}
+		return mirror.SequenceGapDefault, nil
+	}
 	gap, err := usertext.Int(c.String("sequence-gap"))
 	if err != nil || gap < 0 || gap > state.SequenceGapMax {
 		return 0, usageError{fmt.Errorf("--sequence-gap takes a number from 0 to %d, not %q", state.SequenceGapMax, c.String("sequence-gap"))}

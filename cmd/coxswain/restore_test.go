@@ -23,7 +23,6 @@ func TestRestoreReplacesStoppedServersData(t *testing.T) {
 			t.Fatalf("%v: status %d, %s", args, status, text)
 		}
 	}
-	expect(1, "no scheduled backup", "restore", backups, "--replace")
 	older := filepath.Join(backups, "coxswain-20260101T000000Z-server-9.backup")
 	if err := os.WriteFile(older, []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
@@ -32,11 +31,13 @@ func TestRestoreReplacesStoppedServersData(t *testing.T) {
 	if status, text := runProgram(t, "backup", "inspect", backups); status != 0 || !strings.Contains(text, "server-1.backup  cluster ") {
 		t.Errorf("backup inspect: status %d, %s", status, text)
 	}
+	expectProgram(t, 0, "can be restored", "backup", "verify", backups)
 	expect(1, "another coxswain is running", "restore", backups, "--replace")
 	s.signal(t, syscall.SIGTERM)
 	if err := s.cmd.Wait(); err != nil {
 		t.Fatal(err)
 	}
+	expect(1, "no scheduled backup", "restore", t.TempDir(), "--replace")
 	expect(1, "not a coxswain backup", "restore", older, "--replace")
 	expect(1, "already contains data for server 1", "restore", backups)
 	expect(0, "for server 2", "restore", backups, "--replace", "--id", "2")

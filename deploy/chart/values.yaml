@@ -85,6 +85,8 @@ mirrors: {}
 restore:
   # latest, a file name on the backup volume, or - for standard input.
   file: ""
+  # For restore --zxid-above. Quote it in a file, or YAML rounds it.
+  zxidAbove: ""
   # The number of the pod from which to recover after quorum loss.
   survivor: 0
 

@@ -39,6 +39,9 @@ spec:
         - {name: COXSWAIN_ID, value: "{{ $n }}"}
         - {name: COXSWAIN_DATA_DIR, value: {{ $.Values.storage.dataDir }}}
         - {name: COXSWAIN_MEMBERS, value: "{{ include "coxswain.members" $ }}"}
+        {{- with toString $.Values.restore.zxidAbove }}
+        - {name: COXSWAIN_ZXID_ABOVE, value: {{ quote . }}}
+        {{- end }}
       resources: {{ toJson $.Values.resources }}
       volumeMounts:
         - {name: data, mountPath: /data}
