@@ -46,7 +46,11 @@ func statOf(path string) (*syscall.Stat_t, error) {
 // moveDataAside renames the directory. A mount point, or one in a parent that is not writable, stays
 // and gets a subdirectory for the server's files. So does a link, which may lead to another disk.
 func (t *restoreTarget) moveDataAside() error {
-	dir, until := filepath.Clean(t.path), time.Now().UTC().Format("until-20060102T150405Z")
+	dir := filepath.Clean(t.path)
+	var until string
+	for at := time.Now(); until == "" || exists(dir+"."+until) || exists(filepath.Join(dir, until)); at = at.Add(time.Second) {
+		until = at.UTC().Format("until-20060102T150405Z")
+	}
 	if _, err := os.Readlink(dir); err != nil && os.Rename(dir, dir+"."+until) == nil {
 		t.aside, t.renamed = dir+"."+until, true
 		return nil

@@ -87,12 +87,13 @@ func (s *scenario) pageAndKey() crossing {
 			if isFromZooKeeper(s.T) {
 				return // ZooKeeper has no idempotency keys
 			}
+			before := must(s.operator.Get(s.ctx, s.lock+"/once"))
 			if response, err := c.send(s.ctx, put); err == nil {
 				response.Body.Close()
 			} else if !strings.Contains(err.Error(), "Code:Forgotten") || !strings.Contains(err.Error(), "Outcome:unknown") {
 				s.Errorf("retry: %v", err)
 			}
-			if node, err := s.operator.Get(s.ctx, s.lock+"/once"); err != nil || node.Stat.Version != 0 {
+			if node, err := s.operator.Get(s.ctx, s.lock+"/once"); err != nil || node.Stat != before.Stat {
 				s.Errorf("after the retry the node is %+v, %v", node, err)
 			}
 		}

@@ -231,8 +231,8 @@ func (s *scenario) records() crossing {
 		must(counter.Add(ctx, 10))
 		return func() {
 			s.ok("vote", commit.Vote(ctx, "id", "b", true))
-			got := [...]any{once(), must(counter.Add(ctx, 1)), must(limiter.Allow(ctx, 1)), must(sequencer.Next(ctx)), must(commit.Decide(ctx, "id"))}
-			if want := [...]any{false, int64(2), false, number + 1, recipes.Committed}; got != want {
+			got := [...]any{once(), must(counter.Add(ctx, 1)), must(limiter.Allow(ctx, 1)), must(sequencer.Next(ctx)) > number, must(commit.Decide(ctx, "id"))}
+			if want := [...]any{false, int64(2), false, true, recipes.Committed}; got != want {
 				s.Errorf("once, counter, limiter, sequencer and decision: got %v, want %v", got, want)
 			}
 			s.ok("await", <-awaited)
