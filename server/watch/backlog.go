@@ -39,10 +39,23 @@ type position[W comparable] struct {
 type eventQueue[W comparable] struct {
 	audience  *audience[W]
 	last      *queuedEvent
-	total     int                   // bytes of all events that were added
-	wantsNode bool                  // a watch has asked for the stat or data
-	behind    int                   // watches that have a cursor
+	total     size                  // of all events that were added
+	behind    readers               // watches that have a cursor
+	wantsStat bool                  // one of them has asked for the stat
 	current   []*persistentWatch[W] // the others
+}
+
+// size is the memory of events. Their values are kept only for the watches that want data.
+type size struct{ events, values int }
+
+// readers counts cursors, and those among them that want data.
+type readers struct{ all, data int }
+
+func (r *readers) add(n int, options wire.WatchOptions) {
+	r.all += n
+	if options&wire.WithData != 0 {
+		r.data += n
+	}
 }
 
 type queuedEvent struct {
@@ -54,13 +67,15 @@ type queuedEvent struct {
 
 	parent *znode.Node // whose ACL governs a postponed ChildrenChanged
 
-	offset  int // its queue's total before it
-	readers int // cursors that have yet to pass it
+	stat *znode.Stat // of a node whose value was dropped, for the watches that want only that
+
+	offset  size    // its queue's total before it
+	readers readers // that have yet to pass it
 }
 
-// trim drops the nodes that e's notifications do not need, which could otherwise retain large
+// trim drops the nodes that e's remaining readers do not need, which could otherwise retain large
 // values for as long as a slow watcher takes.
-func (e *queuedEvent) trim(wantsNode bool) {
+func (e *queuedEvent) trim(wantsStat bool) {
 	c := &e.change
 	n := subject(c)
 	switch {
@@ -69,7 +84,10 @@ func (e *queuedEvent) trim(wantsNode bool) {
 		if c.NewParent != nil { // the tree may have lost it by the time of delivery
 			e.parent = c.NewParent.Outline()
 		}
-	case n != nil && (!wantsNode || c.New == nil):
+	case c.New != nil && (e.readers.data > 0 || wantsStat && len(n.Data()) == 0):
+	case c.New != nil && wantsStat:
+		e.stat, n = new(n.Stat()), n.Outline()
+	case n != nil:
 		n = n.Outline()
 	}
 	if c.New == nil {
@@ -79,18 +97,19 @@ func (e *queuedEvent) trim(wantsNode bool) {
 	}
 }
 
-func (e *queuedEvent) dataBytes() int {
+// size estimates the memory that a trimmed event retains.
+func (e *queuedEvent) size() size {
+	s := size{events: postponedBytes + len(e.change.Path)}
 	if n := e.change.New; n != nil {
-		return len(n.Data())
+		s.values = len(n.Data())
 	}
-	return 0
+	return s
 }
 
-// bytes estimates the memory that a trimmed event retains.
-func (e *queuedEvent) bytes() int { return postponedBytes + len(e.change.Path) + e.dataBytes() }
-
-// weight counts an event that retains a large value as several.
-func (e *queuedEvent) weight() int { return 1 + e.dataBytes()/notificationBytes }
+// weight is the work of delivering e to r. A large value counts as several events.
+func (e *queuedEvent) weight(r readers) int {
+	return r.all + r.data*(e.size().values/notificationBytes)
+}
 
 // oneShot returns the notification for a one-shot watch.
 func (e *queuedEvent) oneShot() Notification {
@@ -169,22 +188,24 @@ func (b *Backlog[W]) add(a *audience[W], e *queuedEvent) {
 	for _, s := range q.current {
 		if !s.removed {
 			b.push(s.w, cursor[W]{s, q, e})
-			q.behind++
-			q.wantsNode = q.wantsNode || s.spec.Options != 0
+			q.behind.add(1, s.spec.Options)
+			q.wantsStat = q.wantsStat || s.spec.Options&wire.WithStat != 0
 		}
 	}
-	e.trim(q.wantsNode)
 	e.offset, e.readers = q.total, q.behind
+	e.trim(q.wantsStat)
 	q.last, q.current = e, nil
-	q.total += e.bytes()
-	b.weight += q.behind * e.weight()
-	b.bytes += e.bytes()
+	size := e.size()
+	q.total.events += size.events
+	q.total.values += size.values
+	b.weight += e.weight(e.readers)
+	b.bytes += size.events + size.values
 }
 
 // addOneShot postpones e for a one-shot watch of w.
 func (b *Backlog[W]) addOneShot(w W, e *queuedEvent) {
 	b.push(w, cursor[W]{event: e})
-	b.weight += e.weight()
+	b.weight++
 }
 
 // push adds a cursor at the newest event, which belongs at the end of the heap.
@@ -241,9 +262,14 @@ func (b *Backlog[W]) Resume(w W) {
 
 // join must be called when s is added to a.
 func (b *Backlog[W]) join(a *audience[W], s *persistentWatch[W]) {
-	if q := b.queues[a]; q != nil {
-		q.current = append(q.current, s)
+	q := b.queues[a]
+	if q == nil {
+		return
 	}
+	if len(q.current) >= 2*len(*a) { // watches come and go while a slow watcher keeps the queue
+		q.current = slices.DeleteFunc(q.current, func(s *persistentWatch[W]) bool { return s.removed })
+	}
+	q.current = append(q.current, s)
 }
 
 // Weight returns the number of undelivered events, where 64 bytes of node data count as another one.
@@ -259,8 +285,12 @@ func (b *Backlog[W]) Laggards(n int) (laggards []W) {
 	lags, furthest := make(map[W]int, len(b.cursors)), 0
 	for w, p := range b.cursors {
 		for _, c := range p.cursors {
-			if c.queue != nil {
-				lags[w] += c.queue.total - c.event.offset
+			if c.queue == nil {
+				continue
+			}
+			lags[w] += c.queue.total.events - c.event.offset.events
+			if c.watch.spec.Options&wire.WithData != 0 {
+				lags[w] += c.queue.total.values - c.event.offset.values
 			}
 		}
 		furthest = max(furthest, lags[w])
@@ -319,6 +349,7 @@ func (t *Table[W]) Take(w W, buffer []Notification) (n int, more bool) {
 		case (!s.removed || e.number <= s.removedAfter) && e.zxid > s.spec.Since:
 			d := delivery[W]{watch: s, event: e.kind}
 			buffer[n] = d.notification(e.zxid, &e.change, e.number)
+			buffer[n].stat = e.stat
 			if e.parent != nil {
 				buffer[n].Subject = e.parent
 			}
@@ -332,12 +363,10 @@ func (t *Table[W]) Take(w W, buffer []Notification) (n int, more bool) {
 // advance moves the first cursor of h past its event.
 func (b *Backlog[W]) advance(h *cursors[W]) {
 	c := &(*h)[0]
-	b.weight -= c.event.weight()
-	if c.queue != nil {
-		c.event.readers--
-		if c.event.readers == 0 {
-			b.bytes -= c.event.bytes()
-		}
+	if c.queue == nil {
+		b.weight--
+	} else {
+		b.pass(c)
 	}
 	if c.event.next != nil {
 		c.event = c.event.next
@@ -346,10 +375,25 @@ func (b *Backlog[W]) advance(h *cursors[W]) {
 	}
 	if q := c.queue; q != nil {
 		q.current = append(q.current, c.watch)
-		q.behind--
-		if q.behind == 0 {
+		q.behind.add(-1, c.watch.spec.Options)
+		if q.behind.all == 0 {
 			delete(b.queues, q.audience)
 		}
 	}
 	heap.Pop(h)
+}
+
+// pass frees what the other readers of c's event do not need.
+func (b *Backlog[W]) pass(c *cursor[W]) {
+	e, size := c.event, c.event.size()
+	b.weight -= e.weight(e.readers)
+	e.readers.add(-1, c.watch.spec.Options)
+	b.weight += e.weight(e.readers)
+	switch {
+	case e.readers.all == 0:
+		b.bytes -= size.events + size.values
+	case e.readers.data == 0 && size.values > 0:
+		b.bytes -= size.values
+		e.trim(c.queue.wantsStat)
+	}
 }

@@ -103,3 +103,36 @@ func sortedEvents(all []Notification) (events []string) {
 	slices.Sort(events)
 	return events
 }
+
+func TestBacklogKeepsValuesOnlyForDataWatchers(t *testing.T) {
+	const valueBytes = 1 << 20
+	tree, table := znode.NewTree(), NewTable[wire.WatchOptions]()
+	for _, options := range []wire.WatchOptions{0, wire.WithStat, wire.WithData} {
+		replay, err := table.Begin(options, []wire.WatchSpec{{ID: 1, Mode: 1, Path: "/a", FromNow: true, Options: options}})
+		if err != nil || !table.Step(replay, NewRing(0, 0), 0, 1, nil) {
+			t.Fatalf("cannot add a watch: %v", err)
+		}
+	}
+	_, changes, err := tree.Apply(znode.Txn{Zxid: 1}, []znode.Op{{Kind: znode.OpCreate, Path: "/a", Data: make([]byte, valueBytes)}}, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	table.Backlog.Postpone = true
+	table.Fire(1, changes, nil)
+	if laggards := table.Backlog.Laggards(valueBytes / 2); !slices.Equal(laggards, []wire.WatchOptions{wire.WithData}) {
+		t.Errorf("the value is kept for %v", laggards)
+	}
+	n := make([]Notification, 1)
+	table.Take(wire.WithData, n)
+	if len(n[0].Node.Data()) != valueBytes || table.Backlog.Bytes() > valueBytes/2 {
+		t.Errorf("the event has %d bytes, and the backlog still %d", len(n[0].Node.Data()), table.Backlog.Bytes())
+	}
+	table.Take(wire.WithStat, n)
+	if got := n[0].Stat(); got != tree.Get("/a").Stat() {
+		t.Errorf("the stat is %+v", got)
+	}
+	table.Take(0, n)
+	if b := &table.Backlog; b.Bytes() != 0 || b.Weight() != 0 {
+		t.Errorf("the backlog leaks %+v", b)
+	}
+}

@@ -10,8 +10,10 @@ type Notification struct {
 	Event wire.Event // without Stat and Data; Watch is 0 for one-shot watches
 
 	// Node is the node right after the change, if Options requests its stat or data. It is nil for
-	// Deleted, ChildrenChanged and Gap. It may be retained.
+	// Deleted, ChildrenChanged and Gap. It may be retained. If Options requests no data, it may lack
+	// the data and stat: see [Notification.Stat].
 	Node    *znode.Node
+	stat    *znode.Stat
 	Options wire.WatchOptions
 
 	// Subject is the node version whose ACL governs the event; for a deletion, the last version. If
@@ -22,6 +24,14 @@ type Notification struct {
 	// their notifications share the number. The zxid is not enough, because a transaction can
 	// change a node twice.
 	Change uint64
+}
+
+// Stat returns the stat of Node, which must not be nil.
+func (t *Notification) Stat() znode.Stat {
+	if t.stat != nil {
+		return *t.stat
+	}
+	return t.Node.Stat()
 }
 
 // Bytes estimates the size of the event's frame.

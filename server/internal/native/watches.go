@@ -82,7 +82,7 @@ func (r *Responder) appendEvent(n watch.Notification) {
 func (r *Responder) AppendEvent(out []byte, tree *znode.Tree, caller *access.Caller, n *watch.Notification) []byte {
 	if n.Node != nil {
 		if n.Options&wire.WithStat != 0 {
-			stat := n.Node.Stat()
+			stat := n.Stat()
 			n.Event.Stat = &stat
 		}
 		if n.Options&wire.WithData != 0 {
