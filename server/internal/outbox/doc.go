@@ -15,7 +15,8 @@
 // # Heartbeats
 //
 // The queue consists of chunks of about [ChunkBytes], which end between frames. A pong joins the first
-// chunk, so it waits for that and for the one that is being sent, however much output follows.
+// chunk, so it waits for that and for the one that is being sent, however much output follows. If a
+// large value has made the first chunk much longer, the pong precedes it.
 //
 // # Concurrency
 //

@@ -204,6 +204,7 @@ func (o *Outbox) Take() *Frames {
 		o.taken = o.queue[0]
 		o.queue = slices.Delete(o.queue, 0, 1)
 		o.queuedBytes -= o.taken.Len()
+		o.began, o.takenUpTo = true, o.taken.delivered
 	}
 	o.sending = o.taken != nil
 	return o.taken

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"math"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/znode"
@@ -35,7 +36,9 @@ type Outbox struct {
 	held   []held
 	spares []*Frames // empty, and kept for their buffers
 
-	sending     bool // the caller of Take has not called Done yet
+	sending     bool       // the caller of Take has not called Done yet
+	began       bool       // the first chunk, which has the handshake, was taken
+	takenUpTo   znode.Zxid // what the chunks that were taken have delivered
 	queuedBytes int
 	heldBytes   int
 	footprint   int
@@ -109,8 +112,11 @@ func (o *Outbox) Pong(applied znode.Zxid, encode ZxidEncoder) {
 	if o.closed {
 		return
 	}
-	if len(o.queue) == 0 {
+	switch {
+	case len(o.queue) == 0:
 		o.queue = append(o.queue, o.newFrames())
+	case o.began && o.queue[0].pongs == 0 && o.queue[0].Len() > 2*ChunkBytes: // it has a large value
+		o.queue = slices.Insert(o.queue, 0, &Frames{delivered: o.takenUpTo})
 	}
 	if len(o.queue) == 1 { // it overtakes no queued event
 		o.announce(o.delivered(applied))

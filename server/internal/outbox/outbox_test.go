@@ -27,6 +27,7 @@ type model struct {
 	postponed []frame
 	made      map[string][]frame // what the outbox has accepted, and all events
 	received  []byte
+	large     bool // some frames exceed a chunk several times
 }
 
 func (m *model) Oldest() znode.Zxid {
@@ -55,6 +56,9 @@ func (m *model) next(kind string, zxid znode.Zxid) frame {
 func (m *model) append(out []byte, f frame) []byte {
 	out = fmt.Appendf(out, "%s %d %d ", f.kind, f.number, uint64(f.zxid))
 	padding := bytes.Repeat([]byte("."), 1+m.rng.IntN(6)*m.rng.IntN(1000))
+	if m.large && m.rng.IntN(20) == 0 {
+		padding = bytes.Repeat([]byte("."), 3*ChunkBytes)
+	}
 	if m.rng.IntN(4) == 0 {
 		m.Splice(len(out), padding)
 	} else {
@@ -96,6 +100,7 @@ func (m *model) send() {
 }
 
 func (m *model) step() {
+	m.large = true
 	switch roll := m.rng.IntN(20); {
 	case roll < 4:
 		m.transact()
@@ -235,6 +240,24 @@ func TestPongOvertakesAllButTwoChunks(t *testing.T) {
 	}
 	const frameMax = 6000
 	if at := bytes.Index(m.received, []byte("pong")); at < 0 || at > 2*(ChunkBytes+frameMax) {
+		t.Errorf("the pong follows %d of %d bytes", at, len(m.received))
+	}
+}
+
+func TestPongWaitsForOneLargeValue(t *testing.T) {
+	m, value := behind(new(budget.Pool)), make([]byte, 250_000)
+	m.Turn(1)
+	for range 4 {
+		m.zxid++
+		m.Reply(m.zxid, func(out []byte) []byte { return append(out, value...) })
+	}
+	m.Take()
+	m.Done(1, KeepBytes)
+	m.Pong(m.zxid, m.encoder("pong"))
+	for !m.Empty() {
+		m.send()
+	}
+	if at := bytes.Index(m.received, []byte("pong")); at < 0 || at > len(value)+ChunkBytes {
 		t.Errorf("the pong follows %d of %d bytes", at, len(m.received))
 	}
 }
