@@ -157,7 +157,7 @@ func (t *Table[C]) hasSpareDescriptor(l Limits) bool {
 }
 
 // makeRoom decides whether s fits the limits of its class. At the server's limit it may evict the
-// oldest handshake.
+// oldest handshake, but not if that would leave the server beyond what the class is allowed.
 func (t *Table[C]) makeRoom(s *Slot[C], class Class, l Limits, mayEvict bool) Decision[C] {
 	switch {
 	case l.Overloaded && class == New:
@@ -166,7 +166,7 @@ func (t *Table[C]) makeRoom(s *Slot[C], class Class, l Limits, mayEvict bool) De
 		return Decision[C]{Limit: Address}
 	case t.Len(Handshaking, Admitted) < min(class.Allowance(l.Connections), l.Descriptors+margin):
 		return Decision[C]{}
-	case mayEvict && t.Len(Handshaking) > 0:
+	case mayEvict && t.Len(Handshaking) > 0 && t.Len(Handshaking, Admitted) <= class.Allowance(l.Connections):
 		return Decision[C]{Victim: t.evict(Handshaking, 0)}
 	}
 	return Decision[C]{Limit: Server}
@@ -203,14 +203,15 @@ func (t *Table[C]) Arrive(s *Slot[C], l Limits) Decision[C] {
 	return d
 }
 
-// ArriveAs is like Arrive for a connection whose class is known already.
+// ArriveAs is like Arrive for a connection whose class is known already. A returning client uses
+// its allowance rather than evict a handshake, which may be another returning client's.
 func (t *Table[C]) ArriveAs(s *Slot[C], class Class, l Limits) Decision[C] {
 	spare := t.hasSpareDescriptor(l)
-	d := t.start(s, New, l, spare)
+	d := t.start(s, New, l, spare && class == New)
 	if d.Limit == "" || !spare || t.Len(Excess, Pending) >= ExcessMax {
 		return d
 	}
-	return t.start(s, class, l, true)
+	return t.start(s, class, l, class == Holder)
 }
 
 // start makes s a handshake, if it fits. Handshakes are not charged, so they use free memory.

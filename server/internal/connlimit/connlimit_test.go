@@ -175,3 +175,27 @@ func TestLimitsModel(t *testing.T) {
 		t.Error("no client was displaced")
 	}
 }
+
+func TestReturningHoldersDoNotEvictEachOther(t *testing.T) {
+	const limit = 200
+	var table Table[int]
+	limits := Limits{Connections: limit, Descriptors: 10 * limit, Handshakes: 10 * limit}
+	arrive := func(class Class) *Slot[int] {
+		s := new(Slot[int])
+		table.ArriveAs(s, class, limits)
+		return s
+	}
+	for range limit {
+		table.Hello(arrive(New))
+	}
+	var holders []*Slot[int]
+	for range limit {
+		holders = append(holders, arrive(Holder))
+		arrive(New)
+	}
+	for i, s := range holders {
+		if s.State() != Handshaking {
+			t.Fatalf("holder %d is in state %d before its first call", i, s.State())
+		}
+	}
+}
