@@ -38,14 +38,14 @@ func TestWaiterOutlastsStalledHolder(t *testing.T) {
 		go func() {
 			for range 4 {
 				slow.Block(Output)
-				time.Sleep(StallMax / 2)
+				time.Sleep(ReadStallMax / 2)
 			}
 		}()
 		began := time.Now()
-		if !waiter.Await(nil, Output, mib) || time.Since(began) != StallMax || !stalled.Evicted() || slow.Evicted() {
+		if !waiter.Await(nil, Output, mib) || time.Since(began) != ReadStallMax || !stalled.Evicted() || slow.Evicted() {
 			t.Errorf("after %v: stalled evicted %t, slow evicted %t", time.Since(began), stalled.Evicted(), slow.Evicted())
 		}
-		time.Sleep(2 * StallMax)
+		time.Sleep(2 * ReadStallMax)
 	})
 }
 

@@ -39,7 +39,8 @@
 //	           3 × free                 holders are evicted at once, because events cannot wait
 //
 // While an account is at its Input or Output limit, those of its holders that have been blocked on
-// their client for [StallMax] are evicted, so a client must then send or read 64 KiB per second.
+// their client for [StallMax] or [ReadStallMax] are evicted, so a client must then send 64 KiB per second
+// and read 13 KiB.
 // Holders that share an immutable buffer pin it, and their account pays for it once.
 //
 // Usage below [Quantum] is part of a holder's fixed cost, so small requests neither wait nor take a

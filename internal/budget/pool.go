@@ -31,9 +31,11 @@ const (
 	// RequestCopies is how often a large request is in memory on its way through the log.
 	RequestCopies = 4
 
-	// While its account is at a limit, a client must send or read ProgressBytes within StallMax.
+	// While its account is at a limit, a client must send ProgressBytes within StallMax, and read as many
+	// within ReadStallMax. A steady reader's kernel announces free space only every few seconds.
 	ProgressBytes = 64 << 10
 	StallMax      = time.Second
+	ReadStallMax  = 5 * time.Second
 
 	// generousShare is the multiple of the free memory at which Output is reclaimed.
 	generousShare = 3
@@ -53,6 +55,8 @@ const (
 	// reviewEvery is how often a contended pool looks for stalled holders.
 	reviewEvery = 100 * time.Millisecond
 )
+
+var stallMax = [kinds]time.Duration{Input: StallMax, Output: ReadStallMax}
 
 // Pool is the memory available to the clients of one server. The zero value has no memory limit.
 type Pool struct {
@@ -251,7 +255,7 @@ func (p *Pool) review() {
 				continue
 			}
 			for _, s := range a.suspects(k) {
-				if s.stalled >= StallMax {
+				if s.stalled >= stallMax[k] {
 					s.evict()
 				}
 			}
