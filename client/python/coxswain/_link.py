@@ -28,6 +28,7 @@ if sys.platform != "win32":
     import resource
 
 CONNECTIONS = {Lane.URGENT: 2, Lane.SHORT: 16, Lane.LONG: 8}
+WAIT_CONNECTIONS = 16  # of the long lane; a contended lock is a fifth slower over HTTP/2
 DISTANT_CONNECTIONS = 128  # of the short lane, if its requests cannot use HTTP/2
 SHARED_BYTES_MAX = 16 << 10  # a larger request would delay the others on an HTTP/2 connection
 CONNECT_TIMEOUT = 2.0
@@ -152,7 +153,7 @@ class Link:
         lane = exchange.lane
         if exchange.ended:
             return
-        if self._busy[lane] < CONNECTIONS[lane]:
+        if self._busy[lane] < CONNECTIONS[lane] or self._has_connection_for_wait(exchange):
             self._dedicate(exchange)
         elif self._may_share(exchange):
             self._multiplex(exchange)
@@ -164,6 +165,10 @@ class Link:
             self._dedicate(exchange)
         else:
             exchange.fail(CROWDED)
+
+    def _has_connection_for_wait(self, exchange: Exchange) -> bool:
+        waits = exchange.lane is Lane.LONG and not exchange.stream
+        return waits and self._busy[Lane.LONG] < min(WAIT_CONNECTIONS, self._long_max())
 
     def _may_share(self, exchange: Exchange) -> bool:
         if time.monotonic() < self._http2_rejected + HTTP2_RETRY:

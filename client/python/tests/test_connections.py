@@ -64,7 +64,7 @@ async def test_address_without_http2_gets_more_connections(cluster: Cluster) -> 
         return not data.startswith(b"PRI * HTTP/2.0")
 
     async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:
-        await crowd(client, "unshared", 12)
+        await crowd(client, "unshared", 20)
 
 
 @in_loop
