@@ -169,6 +169,15 @@ func (t *Table) Get(id ID) (Info, bool) {
 	return e.info(), true
 }
 
+// AttemptOf is a faster [Table.Get] for one field.
+func (t *Table) AttemptOf(id ID) (Attempt, bool) {
+	e := t.sessions[id]
+	if e == nil {
+		return 0, false
+	}
+	return e.attempt, true
+}
+
 func (e *entry) info() Info {
 	return Info{
 		ID: e.id, Name: e.name, TimeoutMS: e.timeoutMS, Server: e.server, Boot: e.boot, Attempt: e.attempt, Attached: e.attached,

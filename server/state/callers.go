@@ -171,8 +171,8 @@ func (s *State) MayUse(id session.ID, by access.Identity) bool {
 // original client will resend the write. If a different client attached, the write must not run
 // with that client's permissions.
 func (s *State) overtaken(id session.ID, a session.Attempt) bool {
-	info, ok := s.sessions.Get(id)
-	return s.level >= LevelAccess && ok && a != info.Attempt
+	current, ok := s.sessions.AttemptOf(id)
+	return s.level >= LevelAccess && ok && a != current
 }
 
 // checkAccess rejects operations that would store invalid content in a node covered by

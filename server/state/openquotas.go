@@ -1,8 +1,6 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -15,11 +13,14 @@ import (
 // native client, because it might have no administrator. The state does not know the servers' super
 // users, so a server that has one must not propose the request.
 func OnlyQuotas(req *wire.Request) bool {
-	isOther := func(op znode.Op) bool {
+	for i := range req.Ops {
+		op := &req.Ops[i]
 		plain := op.Kind == znode.OpCreate || op.Kind == znode.OpRead || op.Kind == znode.OpSet || op.Kind == znode.OpDelete
-		return !plain || !access.Reserved(op.Path) || !access.IsQuota(op.Path)
+		if !plain || !access.Reserved(op.Path) || !access.IsQuota(op.Path) {
+			return false
+		}
 	}
-	return len(req.Ops) > 0 && req.Kind != wire.Txn && !slices.ContainsFunc(req.Ops, isOther)
+	return len(req.Ops) > 0 && req.Kind != wire.Txn
 }
 
 // permitOpenQuotas gives txn the permission to apply the current request, if [OnlyQuotas] allows it.
