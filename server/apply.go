@@ -126,6 +126,7 @@ func (r *replica) touch(c *conn) {
 func (r *replica) deliver(e *state.Effect, w waiter) {
 	switch e.Kind {
 	case state.Changed:
+		r.abandonValues(e.Changes)
 		r.lockMixes.observe(r.st.Tree(), e.Changes)
 		r.fire(e.Zxid, e.Changes)
 		r.watches.etcd.Notify(e.Zxid, e.Changes)

@@ -6,7 +6,9 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // What a connection is charged to the memory budget, in bytes.
@@ -125,4 +127,13 @@ func (s frameSource) Read(p []byte) (int, error) {
 		return s.c.reservedFrame.Read(p)
 	}
 	return s.c.socket.Read(p)
+}
+
+// abandonValues charges the values that changes have replaced to the connections that are still sending them.
+func (r *replica) abandonValues(changes []znode.Change) {
+	for i := range changes {
+		if old := changes[i].Old; old != nil && len(old.Data()) >= native.SharedValueBytes {
+			r.budget.Abandon(old.Data())
+		}
+	}
 }

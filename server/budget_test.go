@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
@@ -85,8 +86,23 @@ func TestZooKeeperReadersShareAValue(t *testing.T) {
 				t.Fatalf("read %d differs: %v", i, err)
 			}
 		}
-		if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak != len(value) {
+		if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak >= len(value) {
 			t.Errorf("reading %d bytes took %d", len(value), peak)
+		}
+	})
+}
+
+func TestReplacedValueIsChargedToItsReader(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		writer, reader, value := open(t, s), open(t, s), strings.Repeat("v", 1_000_000)
+		writer.done(setTo("/", value))
+		reader.pipeline(0, slices.Repeat([]wire.Request{get("/", wire.Session, false)}, 20)...) // more than the socket holds
+		time.Sleep(time.Second)                                                                 // virtual
+		before := s.budget.Held(budget.Output)
+		writer.done(set("/"))
+		if after := s.budget.Held(budget.Output); before >= int64(len(value)) || after < int64(len(value)) {
+			t.Errorf("the reader held %d bytes before the write, and %d after it", before, after)
 		}
 	})
 }

@@ -20,7 +20,9 @@ type nativeConn struct {
 }
 
 func newNativeConn(c *conn) protocol {
-	return &nativeConn{conn: c, responder: native.Responder{Watches: connWatches{c}, Tenants: c.tenants, Grow: outbox.GrowForPage, Share: c.out.Splice}}
+	return &nativeConn{conn: c, responder: native.Responder{
+		Watches: connWatches{c}, Tenants: c.tenants, Grow: outbox.GrowForPage, Share: c.out.Splice, ShareCurrent: c.out.SpliceCurrent,
+	}}
 }
 
 func (*nativeConn) traits() traits {

@@ -77,6 +77,7 @@ func (r *replica) Recover(from io.Reader) error {
 		st.Replace(before.State)
 		r.st.State, r.st.emptied, r.st.clockAt = st, false, r.now()
 		r.st.history.Load(history)
+		r.budget.AbandonAll()
 		r.watches.etcd.Rewind(before.Zxid())
 		r.reaper.Restored(st)
 		r.closeRevoked()
@@ -144,6 +145,7 @@ func (r *replica) freeTree() {
 		}
 		r.closeSessions(wire.CodeNoQuorum, loadingDetail)
 		r.st.DropNodes()
+		r.budget.AbandonAll()
 		r.st.history.Reset(r.st.Zxid())
 		r.st.emptied, freed = true, true
 	})

@@ -265,7 +265,7 @@ func (c *zookeeperConn) appendReadResult(out []byte, req *wire.Request, form res
 func (c *zookeeperConn) shareValue(at int, value []byte) bool {
 	large := len(value) >= native.SharedValueBytes
 	if large {
-		c.out.Splice(at, value)
+		c.out.SpliceCurrent(at, value)
 	}
 	return large
 }

@@ -74,6 +74,20 @@ func TestTricklingSenderCannotKeepOthersWaiting(t *testing.T) {
 	}
 }
 
+func TestBorrowedBufferIsChargedOnceAbandoned(t *testing.T) {
+	p, value := newPool(100*mib), make([]byte, mib)
+	h := p.NewHolder("a", nil)
+	for i, step := range []struct {
+		do   func([]byte)
+		want int64
+	}{{h.Borrow, 0}, {h.Borrow, 0}, {h.Borrow, 0}, {h.Unpin, 0}, {p.Abandon, mib}, {h.Unpin, mib}, {h.Unpin, 0}} {
+		step.do(value)
+		if n := p.Held(Output); n != step.want {
+			t.Fatalf("step %d: %d bytes are held, want %d", i, n, step.want)
+		}
+	}
+}
+
 // One namespace does anything. The sums stay exact and bounded, and a modest namespace is never
 // refused, delayed or evicted.
 func TestPoolIsolatesNamespaces(t *testing.T) {
@@ -92,7 +106,7 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 					holders[i] = p.NewHolder("", func() {})
 					_ = holders[i].Move("greedy", Always)
 				}
-				switch h, k := holders[i], Input+Kind(rng.IntN(2)); rng.IntN(9) {
+				switch h, k := holders[i], Input+Kind(rng.IntN(2)); rng.IntN(11) {
 				case 0:
 					_ = h.Charge(rng.IntN(20*mib), Ordinary) // may be refused
 				case 1:
@@ -117,6 +131,10 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 				case 8:
 					h.Close()
 					holders[i] = nil
+				case 9:
+					h.Borrow(values[rng.IntN(len(values))])
+				case 10:
+					p.Abandon(values[rng.IntN(len(values))])
 				}
 				if modest.Charge(mib, Ordinary) != nil || modest.Charge(0, Ordinary) != nil || p.total() > capacity+8*mib {
 					t.Fatalf("seed %d: %d MiB are held, %d of them resident", seed, p.total()/mib, p.Held(Resident)/mib)
@@ -132,7 +150,7 @@ func TestPoolIsolatesNamespaces(t *testing.T) {
 					h.Close()
 				}
 			}
-			if p.total() != 0 || len(p.accounts) != 0 {
+			if p.total() != 0 || len(p.accounts) != 0 || len(p.loans) != 0 {
 				t.Errorf("seed %d: %d bytes and %d accounts remain", seed, p.total(), len(p.accounts))
 			}
 		})

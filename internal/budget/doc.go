@@ -41,7 +41,8 @@
 // While an account is at its Input or Output limit, those of its holders that have been blocked on
 // their client for [StallMax] or [ReadStallMax] are evicted, so a client must then send 64 KiB per second
 // and read 13 KiB.
-// Holders that share an immutable buffer pin it, and their account pays for it once.
+// Holders that share an immutable buffer pin it, and their account pays for it once. A node's value
+// is free for as long as the tree has it: see [Holder.Borrow].
 //
 // Usage below [Quantum] is part of a holder's fixed cost, so small requests neither wait nor take a
 // lock. All methods are safe for concurrent use. The pool's lock is a leaf in any lock order.

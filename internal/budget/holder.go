@@ -28,6 +28,7 @@ type Holder struct {
 	reserved [kinds]reservation
 	pins     [][]byte // oldest first
 	pinned   int64    // their total size
+	loans    map[*loan]struct{}
 }
 
 type reservation struct {
@@ -174,18 +175,20 @@ func (h *Holder) cancel(k Kind) {
 
 // Pin records that h keeps a shared, non-empty buffer alive as Output. Buffers that start at the
 // same address must have the same length.
-func (h *Holder) Pin(buffer []byte) {
-	h.update(func() {
-		h.pins = append(h.pins, buffer)
-		h.pinned += int64(len(buffer))
-		h.pool.pin(h.account.Load(), buffer)
-	})
+func (h *Holder) Pin(buffer []byte) { h.update(func() { h.pin(buffer) }) }
+
+func (h *Holder) pin(buffer []byte) {
+	h.pins = append(h.pins, buffer)
+	h.pinned += int64(len(buffer))
+	h.pool.pin(h.account.Load(), buffer)
 }
 
-// Unpin releases one pin of buffer. It is fastest if pins are released in order.
+// Unpin releases one pin or loan of buffer. It is fastest if pins are released in order.
 func (h *Holder) Unpin(buffer []byte) {
 	h.update(func() {
-		h.unpin(slices.IndexFunc(h.pins, func(pinned []byte) bool { return &pinned[0] == &buffer[0] }))
+		if !h.giveBack(buffer) {
+			h.unpin(slices.IndexFunc(h.pins, func(pinned []byte) bool { return &pinned[0] == &buffer[0] }))
+		}
 	})
 }
 
@@ -325,6 +328,9 @@ func (h *Holder) close() {
 	}
 	for len(h.pins) > 0 {
 		h.unpin(0)
+	}
+	for l := range h.loans {
+		h.endLoan(l)
 	}
 	h.closed = true
 	h.index()

@@ -70,6 +70,7 @@ type Pool struct {
 	shared    bool
 	forced    int64               // by all accounts
 	accounts  map[string]*account // those that have holders
+	loans     map[*byte]*loan     // by the first byte of the buffer
 	holders   uint64              // created so far
 	peak      int64
 	reviewing bool // a review is scheduled

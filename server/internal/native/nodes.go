@@ -27,7 +27,7 @@ func (r *Responder) get(n *znode.Node, req *wire.Request) {
 	default:
 		var at int
 		r.out, at = wire.AppendGetReplyAround(r.out, r.xid, r.zxid, len(data), &stat)
-		r.Share(at, data)
+		r.ShareCurrent(at, data)
 	}
 }
 

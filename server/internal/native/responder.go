@@ -36,6 +36,9 @@ type Responder struct {
 	Grow    func(out []byte, entries int64) []byte // reserves space for a page of a list
 	Share   func(at int, value []byte)             // sends an immutable value at an offset of out
 
+	// ShareCurrent is like Share for a value that the tree still has.
+	ShareCurrent func(at int, value []byte)
+
 	// Valid during Respond.
 	view View
 	out  []byte

@@ -48,8 +48,9 @@ type Frames struct {
 
 // splice is immutable data that is sent at an offset of [Frames].data without being copied into it.
 type splice struct {
-	at   int
-	data []byte
+	at       int
+	data     []byte
+	borrowed bool
 }
 
 // Len returns the number of unsent bytes.
@@ -118,6 +119,11 @@ func (o *Outbox) Splice(at int, value []byte) {
 	o.splices = append(o.splices, splice{at: at, data: value})
 }
 
+// SpliceCurrent is like Splice for a node's current value: see [budget.Holder.Borrow].
+func (o *Outbox) SpliceCurrent(at int, value []byte) {
+	o.splices = append(o.splices, splice{at: at, data: value, borrowed: true})
+}
+
 // encode appends to f, and returns the number of bytes added.
 func (o *Outbox) encode(f *Frames, encode Encoder) int {
 	size, footprint := f.Len(), f.footprint()
@@ -127,7 +133,11 @@ func (o *Outbox) encode(f *Frames, encode Encoder) int {
 		if s.at <= len(f.data) { // otherwise the encoder has taken the frame back
 			f.splices = append(f.splices, s)
 			f.spliced += len(s.data)
-			o.holder.Pin(s.data)
+			if s.borrowed {
+				o.holder.Borrow(s.data)
+			} else {
+				o.holder.Pin(s.data)
+			}
 		}
 	}
 	o.splices = nil

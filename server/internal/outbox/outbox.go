@@ -19,8 +19,8 @@ type Postponed interface {
 	Deliver(bytes int)
 }
 
-// An Encoder appends whole frames to out. Of the outbox's methods, it may call only Splice, Close
-// and those that change nothing. If it panics, the outbox is unchanged.
+// An Encoder appends whole frames to out. Of the outbox's methods, it may call only Splice, SpliceCurrent,
+// Close and those that change nothing. If it panics, the outbox is unchanged.
 type Encoder func(out []byte) []byte
 
 // A ZxidEncoder is an [Encoder] for a frame that says up to which zxid the client has all events.
