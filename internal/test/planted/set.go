@@ -110,7 +110,7 @@ var coreBugs = []Bug{
 		Name:   "late-write-of-zookeeper",
 		Breaks: "when a client of ZooKeeper has connected again, its writes before are decided: one that was still under way is applied",
 		Edits: []overlay.Replacement{edit("server/state/callers.go",
-			"return s.level >= LevelAccess && ok && a != info.Attempt", "return s.level >= LevelAccess && ok && a > info.Attempt")},
+			"return s.level >= LevelAccess && ok && a != current", "return s.level >= LevelAccess && ok && a > current")},
 		Suite: Suite{Package: "./server/state", Run: "^TestABriefWriteFromBeforeAnAttachmentHasNoEffect$", Words: `the write of the old connection`},
 	},
 	{
@@ -154,7 +154,7 @@ var coreBugs = []Bug{
 		Name:   "map-order",
 		Breaks: "replicas are equal: which of several sessions ends first is left to the order of a map",
 		Edits: []overlay.Replacement{
-			edit("session/clock.go", "	for len(a.Expired) < ExpirePerAdvance {\n		e, ok := t.deadlines.Min()",
+			edit("session/clock.go", "	for nodes := 0; len(a.Expired) < ExpirePerAdvance && nodes < ExpireNodes; {\n		e, ok := t.deadlines.Min()",
 				"	for len(a.Expired) < 1 {\n		e, ok := t.deadlines.Min()\n		for _, other := range t.sessions {\n			if !other.attached && other.deadline <= t.clock {\n				e, ok = other, true\n				break\n			}\n		}"),
 		},
 		Suite: simulated(`\bP9\b|state differs`),
