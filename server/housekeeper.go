@@ -90,7 +90,9 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 			h.lease.hear(id, attempt, now)
 		}
 	}
-	expiries, covered := h.lease.tick(now)
+	var expiries []session.Expiry
+	var covered bool
+	h.replica.read(func(st *store) { expiries, covered = h.lease.tick(now, st.EphemeralCount) })
 	for _, e := range expiries {
 		// Stop serving the session before its expiry is proposed.
 		if c := h.conns.bound(e.ID); c != nil {

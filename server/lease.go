@@ -113,10 +113,10 @@ func (l *lease) awaitedRenewal(now session.Mono, grace time.Duration) <-chan str
 }
 
 // tick returns the sessions that have timed out, and whether the lease is valid or not needed.
-func (l *lease) tick(now session.Mono) (expiries []session.Expiry, covered bool) {
+func (l *lease) tick(now session.Mono, count session.NodeCount) (expiries []session.Expiry, covered bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.host.Tick(now), l.host.Len() == 0 || l.host.Covered(now)
+	return l.host.TickWithin(now, count), l.host.Len() == 0 || l.host.Covered(now)
 }
 
 // refresh restarts all session timeouts.

@@ -16,7 +16,7 @@ func TestLeaseOutageExpiresNoSession(t *testing.T) {
 		if now == 0 || now > healed {
 			l.renewed(l.beat(now))
 		}
-		if expiries, _ := l.tick(now); len(expiries) > 0 != (now == healed+timeout) {
+		if expiries, _ := l.tick(now, nil); len(expiries) > 0 != (now == healed+timeout) {
 			t.Fatalf("expiries at %d ms: %v", now, expiries)
 		}
 	}
@@ -35,7 +35,7 @@ func TestRecurringLeaseLapsesDoNotKeepSilentSession(t *testing.T) {
 				l.renewed(l.beat(now))
 				renewal = now + session.LeaseMS + session.Mono(rng.Int64N(3000))
 			}
-			expiries, covered := l.tick(now)
+			expiries, covered := l.tick(now, nil)
 			if len(expiries) > 0 {
 				if served < timeout {
 					t.Errorf("seed %d: expired after only %d ms of service", seed, served)

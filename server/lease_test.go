@@ -13,16 +13,16 @@ func TestSleepBeforeTheFirstTick(t *testing.T) {
 	var l lease
 	l.start(1, 1, 10)
 	l.attached(7, 1, timeout, 20)
-	if ended, _ := l.tick(20 + 2*timeout); len(ended) > 0 {
+	if ended, _ := l.tick(20 + 2*timeout, nil); len(ended) > 0 {
 		t.Errorf("%v ended at the first tick after a sleep", ended)
 	}
-	if ended, _ := l.tick(20 + 2*timeout + 100); len(ended) > 0 {
+	if ended, _ := l.tick(20 + 2*timeout + 100, nil); len(ended) > 0 {
 		t.Errorf("%v ended right behind it", ended)
 	}
 	var ended []session.Expiry
 	for now := session.Mono(20 + 2*timeout + 200); now <= 20+3*timeout+300; now += 100 {
 		l.renewed(l.beat(now)) // silence counts only under a lease
-		more, _ := l.tick(now)
+		more, _ := l.tick(now, nil)
 		ended = append(ended, more...)
 	}
 	if len(ended) != 1 || ended[0].ID != 7 {

@@ -14,7 +14,20 @@ type Advanced struct {
 // monotonic clock since it applied from; underestimating it is always safe. Advance then ends
 // expired leases and detaches those servers' sessions, removes detached sessions that are past
 // their deadline, and drops old tombstones.
-func (t *Table) Advance(from, to Clock) Advanced {
+func (t *Table) Advance(from, to Clock) Advanced { return t.AdvanceWithin(from, to, nil) }
+
+// NodeCount returns the number of a session's ephemeral nodes. A nil NodeCount counts none.
+type NodeCount func(ID) int
+
+func (count NodeCount) of(id ID) int {
+	if count == nil {
+		return 0
+	}
+	return count(id)
+}
+
+// AdvanceWithin is like Advance, but stops removing sessions once they have [ExpireNodes] nodes.
+func (t *Table) AdvanceWithin(from, to Clock, count NodeCount) Advanced {
 	if from != t.clock || to <= from || from >= ClockMax {
 		return Advanced{}
 	}
@@ -30,7 +43,7 @@ func (t *Table) Advance(from, to Clock) Advanced {
 		a.LeasesEnded = append(a.LeasesEnded, h.server)
 	}
 	slices.Sort(a.LeasesEnded)
-	for len(a.Expired) < ExpirePerAdvance {
+	for nodes := 0; len(a.Expired) < ExpirePerAdvance && nodes < ExpireNodes; {
 		e, ok := t.deadlines.Min()
 		if !ok || e.deadline > t.clock {
 			break
@@ -38,6 +51,7 @@ func (t *Table) Advance(from, to Clock) Advanced {
 		t.remove(e)
 		t.keepTombstone(e)
 		a.Expired = append(a.Expired, e.id)
+		nodes += count.of(e.id)
 	}
 	t.dropOldTombstones()
 	return a

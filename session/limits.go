@@ -41,6 +41,10 @@ const (
 	// are deleted under the state lock. Later Advances remove the rest.
 	ExpirePerAdvance = 1_000
 
+	// ExpireNodes is the number of ephemeral nodes after which an Advance or Tick leaves further
+	// sessions to the next. Deleting them takes about 50 ms. It is part of feature level 12.
+	ExpireNodes = 5_000
+
 	// SessionsMax is the maximum number of sessions in a cluster. Each takes 240 bytes plus its
 	// name, and another 512 bytes after its first write.
 	SessionsMax = 1 << 20

@@ -184,3 +184,34 @@ func TestRecordOutOfTurnPanics(t *testing.T) {
 	}()
 	p.table.Record(1, 2, nil)
 }
+
+func TestExpiryIsBoundedByNodes(t *testing.T) {
+	const count = 7
+	table, host := NewTable(), NewHost(1, 1)
+	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
+	for id := ID(1); id <= count; id++ {
+		if code := table.Open(id, Open{TimeoutMS: MinTimeoutMS, Server: 1, Boot: 1, Number: uint64(id)}); code != CodeOK {
+			t.Fatal(code)
+		}
+	}
+	host.Reconcile(table, 0)
+	table.Beat(Beat{Server: 1, Boot: 2, Number: 1})
+	nodes := func(id ID) int {
+		if id == 1 {
+			return 10 * ExpireNodes
+		}
+		return ExpireNodes / 3 * 2
+	}
+	var advances, ticks []int
+	for now := Mono(0); now < 20*MinTimeoutMS; now += 100 {
+		if a := table.AdvanceWithin(table.Clock(), table.Clock()+100, nodes); len(a.Expired) > 0 {
+			advances = append(advances, len(a.Expired))
+		}
+		if expiries := host.TickWithin(now, nodes); len(expiries) > 0 {
+			ticks = append(ticks, len(expiries))
+		}
+	}
+	if got := fmt.Sprint(advances, ticks); got != "[1 2 2 2] [1 2 2 2]" {
+		t.Errorf("sessions expired in portions of %s", got)
+	}
+}

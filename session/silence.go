@@ -14,7 +14,10 @@ type Expiry struct {
 //
 // If more than StallMS has elapsed since the previous Tick, the server was paused and may have
 // unread client requests, so all timeouts restart. That can only delay expiry.
-func (h *Host) Tick(now Mono) []Expiry {
+func (h *Host) Tick(now Mono) []Expiry { return h.TickWithin(now, nil) }
+
+// TickWithin is like Tick, but stops once the sessions have [ExpireNodes] nodes.
+func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
 	if h.ticked && now-h.tickedAt > StallMS {
 		h.Refresh(now)
 	}
@@ -25,7 +28,7 @@ func (h *Host) Tick(now Mono) []Expiry {
 	}
 	h.tickedAt, h.ticked = now, true
 	var silent []Expiry
-	for len(h.silence.queue) > 0 && len(silent) < ExpirePerTick {
+	for nodes := 0; len(h.silence.queue) > 0 && len(silent) < ExpirePerTick && nodes < ExpireNodes; {
 		s := h.silence.queue[0]
 		if s.due > now {
 			break
@@ -49,6 +52,7 @@ func (h *Host) Tick(now Mono) []Expiry {
 		h.silence.remove(s)
 		s.expiring = true
 		silent = append(silent, Expiry{s.id, s.attempt})
+		nodes += count.of(s.id)
 	}
 	return silent
 }

@@ -312,7 +312,11 @@ func (s *State) beat(number uint64, lowDisk bool) {
 // advance moves the cluster clock and expires the sessions whose deadline has passed.
 func (s *State) advance(from, to session.Clock, mark Mark) {
 	mine := s.mark
-	advanced := s.sessions.Advance(from, to)
+	var count session.NodeCount
+	if s.level >= LevelBoundedExpiry {
+		count = s.EphemeralCount
+	}
+	advanced := s.sessions.AdvanceWithin(from, to, count)
 	if !advanced.Applied {
 		return
 	}
@@ -331,6 +335,9 @@ func (s *State) advance(from, to session.Clock, mark Mark) {
 	s.mark = Mark{Clock: s.sessions.Clock(), Digest: s.Digest()}
 	s.effects = append(s.effects, Effect{Kind: Ticked})
 }
+
+// EphemeralCount implements [session.NodeCount].
+func (s *State) EphemeralCount(id session.ID) int { return int(s.tree.EphemeralCount(uint64(id))) }
 
 func (s *State) reap(e znode.Expiry, timed bool) {
 	if e.Created < 0 {

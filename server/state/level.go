@@ -46,6 +46,8 @@ const (
 
 	LevelSkips = LevelHeads // see [znode.Txn].SkipsVersions and [znode.Counters]
 
+	LevelBoundedExpiry = LevelHeads // see [session.ExpireNodes]
+
 	LevelNewest = LevelHeads // the newest one that this release knows
 )
 
@@ -82,6 +84,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, " +
 		"a promotion skips versions, records its lag and ends resumption on all paths, cox import keeps sequence counters, " +
+		"sessions with many nodes expire a few at a time, " +
 		"anyone can set quotas in an open cluster that has no users and no super user, " +
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 }
