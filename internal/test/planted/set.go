@@ -155,7 +155,7 @@ var coreBugs = []Bug{
 		Breaks: "replicas are equal: which of several sessions ends first is left to the order of a map",
 		Edits: []overlay.Replacement{
 			edit("session/clock.go", "	for nodes := 0; len(a.Expired) < ExpirePerAdvance && nodes < ExpireNodes; {\n		e, ok := t.deadlines.Min()",
-				"	for len(a.Expired) < 1 {\n		e, ok := t.deadlines.Min()\n		for _, other := range t.sessions {\n			if !other.attached && other.deadline <= t.clock {\n				e, ok = other, true\n				break\n			}\n		}"),
+				"	for nodes := 0; len(a.Expired) < 1 && nodes < ExpireNodes; {\n		e, ok := t.deadlines.Min()\n		for _, other := range t.sessions {\n			if !other.attached && other.deadline <= t.clock {\n				e, ok = other, true\n				break\n			}\n		}"),
 		},
 		Suite: simulated(`\bP9\b|state differs`),
 	},
