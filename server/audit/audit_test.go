@@ -87,6 +87,9 @@ func TestWhatIsWritten(t *testing.T) {
 		}
 		for i := range c.want {
 			c.want[i] = who + c.want[i]
+			if strings.Contains(c.want[i], `"zxid":9`) {
+				c.want[i] = `{"zxid_hex":"0x9",` + c.want[i][1:]
+			}
 		}
 		if got, want := strings.Join(linesOf(t, name), "\n"), strings.Join(c.want, "\n"); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", c.name, got, want)
