@@ -162,7 +162,8 @@ func TestForgottenMirrorNeedsReset(t *testing.T) {
 	})
 }
 
-// Clients may move to the standby before its promotion, and other subtrees have no break.
+// Clients may move to the standby before its promotion, and live watches on other subtrees continue.
+// One that resumes there may bring a position of the source.
 func TestPromotionInterruptsOnlyWatchesOfItsSubtree(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -192,6 +193,6 @@ func TestPromotionInterruptsOnlyWatchesOfItsSubtree(t *testing.T) {
 		want("above", above, client.EventGap)
 		want("beside", beside, client.EventCreated)
 		want("resumed inside", watch(root, before), client.EventGap)
-		want("resumed beside", watch("/other", before), client.EventCreated)
+		want("resumed beside", watch("/other", before), client.EventGap)
 	})
 }
