@@ -13,10 +13,10 @@ func TestSleepBeforeTheFirstTick(t *testing.T) {
 	var l lease
 	l.start(1, 1, 10)
 	l.attached(7, 1, timeout, 20)
-	if ended, _ := l.tick(20 + 2*timeout, nil); len(ended) > 0 {
+	if ended, _ := l.tick(20+2*timeout, nil); len(ended) > 0 {
 		t.Errorf("%v ended at the first tick after a sleep", ended)
 	}
-	if ended, _ := l.tick(20 + 2*timeout + 100, nil); len(ended) > 0 {
+	if ended, _ := l.tick(20+2*timeout+100, nil); len(ended) > 0 {
 		t.Errorf("%v ended right behind it", ended)
 	}
 	var ended []session.Expiry

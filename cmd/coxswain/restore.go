@@ -112,7 +112,8 @@ func restore(c *cli.Context, stderr *logQueue) (err error) {
 // restoreConfig returns the settings that the restored directory records.
 func restoreConfig(c *cli.Context) (server.Config, error) {
 	given := givenSettings(c)
-	if given["config"] == "" && filepath.Clean(given["data-dir"]) == packagedDataDir && exists(packagedConfig) {
+	hasAddresses := c.IsSet("members") || c.IsSet("raft-addr")
+	if given["config"] == "" && !hasAddresses && filepath.Clean(given["data-dir"]) == packagedDataDir && exists(packagedConfig) {
 		given["config"] = packagedConfig
 	}
 	o, err := loadOptions(given)

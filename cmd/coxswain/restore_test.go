@@ -111,8 +111,8 @@ func TestRestoredMembersMustMatchSettings(t *testing.T) {
 	settings := []string{"--data-dir", dir, "--raft-addr", raft[0], "--client-addr", "127.0.0.1:0", "--admin-addr", "off"}
 	for _, command := range []string{"check", "serve"} {
 		expectProgram(t, 1, "would form separate clusters", append([]string{command, "--members", members}, settings...)...)
-		expectProgram(t, 1, "set to join another cluster", append([]string{command, "--join"}, settings...)...)
 	}
+	startCommand(t, dir, append([]string{"serve", "--join"}, settings...)...).stop(t) // as every pod with data does
 
 	config := filepath.Join(t.TempDir(), "coxswain.yaml")
 	if err := os.WriteFile(config, fmt.Appendf(nil, "id: 2\nmembers: %s\ndata-dir: %s\n", members, dir), 0o600); err != nil {

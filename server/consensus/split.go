@@ -17,16 +17,11 @@ func (d *dataDir) checkRestoredMembers(id *identity, c Config) error {
 	if err != nil || !starting || id.Beginning == 0 {
 		return err
 	}
-	restored := fmt.Sprintf("data directory %s was restored with the members %s", d.path, peerquery.FormatMembers(id.Members))
-	const again = "restore every server again with --replace and the same --members"
-	if c.Join && len(id.Members) == 1 {
-		return &Refusal{Reason: ReasonMembers, Detail: restored + ", but this server is set to join another cluster: " +
-			again + ", or remove --join to run a cluster of one"}
-	}
 	for member := range c.Members {
 		if _, included := id.Members[member]; !included {
-			return &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("%s, but --members is %s, so the servers would form separate clusters: %s, "+
-				"or remove --members to run the cluster as it was restored", restored, peerquery.FormatMembers(c.Members), again)}
+			return &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("data directory %s was restored with the members %s, but --members is %s, "+
+				"so the servers would form separate clusters: restore every server again with --replace and the same --members, "+
+				"or remove --members to run the cluster as it was restored", d.path, peerquery.FormatMembers(id.Members), peerquery.FormatMembers(c.Members))}
 		}
 	}
 	return nil
