@@ -192,7 +192,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			r.counters.Inc(metric.QuotaWarnings)
 			r.log.Warn().Msg("soft quota exceeded: " + e.Detail)
 		}
-	case state.Imported, state.Refounded, state.Demoted, state.Redirected:
+	case state.Imported, state.Refounded, state.Demoted:
 		r.st.history.Break(e.Detail, e.Zxid)
 	case state.Promoted:
 		r.st.history.Break(e.Detail, e.Zxid)

@@ -181,12 +181,15 @@ func (w connWatches) Begin(specs []wire.WatchSpec) error {
 	quiet := native.NewQuiet(st.State, st.history)
 	specs = slices.Clone(specs)
 	for i, s := range specs {
-		if !s.FromNow {
+		if !s.FromNow && s.Since >= st.ResumeFloor(s.Path) {
 			specs[i].Since = quiet.Skip(s.Path, s.Mode == wire.Recursive, s.Since)
 		}
 	}
 	begin := func(a watch.Adder[*conn]) (err error) {
 		w.c.replay, err = a.Begin(w.c, specs)
+		if err == nil {
+			w.c.replay.Floor = func(path string) znode.Zxid { return w.c.replica.locked().ResumeFloor(path) }
+		}
 		return err
 	}
 	if slices.ContainsFunc(specs, func(s wire.WatchSpec) bool { return !s.FromNow }) {

@@ -194,5 +194,9 @@ func TestPromotionInterruptsOnlyWatchesOfItsSubtree(t *testing.T) {
 		want("beside", beside, client.EventCreated)
 		want("resumed inside", watch(root, before), client.EventGap)
 		want("resumed beside", watch("/other", before), client.EventGap)
+		_, err = p.to.ListPage(t.Context(), "/other", "", 1, client.AsOf(before))
+		if !errors.Is(err, client.ErrNoNode) {
+			t.Errorf("the history beside the subtree is lost: %v", err)
+		}
 	})
 }

@@ -62,9 +62,6 @@ const (
 	Demoted
 	// Promoted: a standby became writable. It is a break like Imported, but also concerns live watches.
 	Promoted
-	// Redirected: clients may arrive from another cluster with positions in the subtree at Detail. It is a
-	// break like Imported.
-	Redirected
 )
 
 // Effect is one consequence of a command. Changes and Results are valid until the next

@@ -83,7 +83,7 @@ var changes = [LevelNewest + 1]string{
 		"and etcd clients can write 1.5 MiB values, delete larger ranges and use --etcd-max-txn-ops",
 
 	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, " +
-		"a promotion skips versions, records its lag and ends resumption on all paths, cox import keeps sequence counters, " +
+		"a promotion skips versions, records its lag and gives resumed watches a gap on all paths, cox import keeps sequence counters, " +
 		"sessions with many nodes expire a few at a time, " +
 		"anyone can set quotas in an open cluster that has no users and no super user, " +
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -64,21 +65,23 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
 		m.Phase = wire.MirrorPromoted
 		s.breakHistory(Promoted, m.Path, s.zxid)
-		s.expectRedirects(m.Path)
 	}
 	return nil
 }
 
-// expectRedirects extends a promotion's break beyond root. Clients fail over as a whole, and so also bring
-// the source's positions for other paths (H-2). Those of a namespace use only its paths.
-func (s *State) expectRedirects(root string) {
-	scope := "/"
-	if namespace := s.Access().NamespaceAt(root); namespace != "" {
-		scope = access.NamespacePath(namespace)
+// ResumeFloor returns the position before which a client's position for path may be another cluster's.
+// Clients fail over as a whole, so a promotion concerns all paths, or all of its namespace (H-2).
+func (s *State) ResumeFloor(path string) (floor znode.Zxid) {
+	for i := range s.mirrors {
+		m := &s.mirrors[i]
+		if m.PromotedMS == 0 {
+			continue
+		}
+		if namespace := s.Access().NamespaceAt(m.Path); namespace == "" || nodepath.Overlap(access.NamespacePath(namespace), path) {
+			floor = max(floor, m.Fence)
+		}
 	}
-	if s.level >= LevelSkips && scope != root {
-		s.breakHistory(Redirected, scope, s.zxid)
-	}
+	return floor
 }
 
 // forgetMirror removes the record of a promoted mirror. The hash of its root remains, because a

@@ -15,6 +15,10 @@ var ErrDuplicateID = errors.New("a watch with this id is set on this connection:
 // Replay delivers missed events to persistent watches before they become live. All watches share
 // one scan of the ring; each is added to the index when the scan reaches its Since.
 type Replay[W comparable] struct {
+	// Floor, if set before the first step, returns a position before which a watch on path gets a Gap
+	// although the ring covers it.
+	Floor func(path string) znode.Zxid
+
 	watches []*persistentWatch[W] // ordered by Since
 	left    int                   // watches that have not been removed
 
@@ -141,7 +145,7 @@ func (t *Table[W]) restart(r *Replay[W], ring *Ring, now znode.Zxid) {
 		}
 		from := max(s.spec.Since, r.done)
 		s.spec.Since = from
-		if from < ring.floorAt(s.spec.Path) {
+		if from < ring.floorAt(s.spec.Path) || r.Floor != nil && from < r.Floor(s.spec.Path) {
 			s.spec.Since = now
 			r.deliveries = append(r.deliveries, delivery[W]{watch: s, event: wire.EventGap, from: from})
 		}

@@ -33,7 +33,7 @@ func (e *etcdChecker) followHeader(step *step) {
 
 func breaksHistory(step *step) bool {
 	return slices.ContainsFunc(step.effects, func(e state.Effect) bool {
-		return slices.Contains([]state.EffectKind{state.Imported, state.Refounded, state.Demoted, state.Promoted, state.Redirected}, e.Kind)
+		return slices.Contains([]state.EffectKind{state.Imported, state.Refounded, state.Demoted, state.Promoted}, e.Kind)
 	})
 }
 

@@ -59,7 +59,7 @@ func (c *cluster) apply(b *state.Batch) (code wire.Code) {
 				c.history.Append(e.Zxid, e.Changes, 0)
 			} else if e.Kind == state.Replied {
 				code, _ = e.Rejection()
-			} else if e.Kind == state.Demoted || e.Kind == state.Promoted || e.Kind == state.Redirected {
+			} else if e.Kind == state.Demoted || e.Kind == state.Promoted {
 				c.history.Break(e.Detail, e.Zxid)
 			}
 		}
