@@ -2,9 +2,14 @@ package znode
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
+
+// raisedCounterMax leaves room for all later writes and gaps: see [Record.hasHeadroom].
+const raisedCounterMax = 1 << 48
 
 // Counters are the numbers that a node issues. A copy that is made with ordinary writes needs them,
 // or it would issue the original's numbers again.
@@ -14,12 +19,16 @@ type Counters struct {
 }
 
 // SequenceOf returns the number that a sequential create may have appended to the name at path. It ignores
-// numbers without a leading zero, which are more likely timestamps.
+// numbers without a leading zero, which are more likely timestamps. A name that is only a number needs two.
 func SequenceOf(path string) (sequence int64, ok bool) {
 	path = withoutDelay(path)
 	digits := path[max(len(path)-10, 0):]
 	n, err := strconv.ParseUint(digits, 10, 64)
-	return int64(n), err == nil && digits[0] == '0'
+	zeros := "0"
+	if nodepath.Name(path) == digits {
+		zeros = "00"
+	}
+	return int64(n), err == nil && strings.HasPrefix(digits, zeros)
 }
 
 // raiseCounters applies op.Counters to n, which must not be in the tree yet.
@@ -28,7 +37,7 @@ func (n *Node) raiseCounters(op *Op) *Error {
 	switch {
 	case c == nil:
 		return nil
-	case min(c.Sequence, c.Version) < 0 || max(c.Sequence, c.Version) > maxCounter/2:
+	case min(c.Sequence, c.Version) < 0 || max(c.Sequence, c.Version) > raisedCounterMax:
 		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "a counter is out of range"}
 	case n.Kind() == Ephemeral:
 		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "the counters of an ephemeral node cannot be raised"}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
@@ -13,11 +15,12 @@ func countersOf(s client.Stat) znode.Counters {
 
 // importParent is a node of the file whose children are still being planned.
 type importParent struct {
-	path     string
-	existing *export.Node // nil if it is created
-	step     int          // that writes its data, or -1
-	sequence int64        // the least that it must have after the import
-	creates  int64        // of children, each of which advances the counter
+	path      string
+	step      int // that creates it, or -1
+	container bool
+	has       int64 // its sequence counter, plus one for each child that is created
+	named     int64 // the counter that follows its children's names
+	recorded  int64 // the counter in the file
 }
 
 // planCounters takes note of a node of the file and its step, which is the next one unless it is unchanged.
@@ -27,23 +30,25 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	if n := len(p.parents); n > 0 && p.parents[n-1].path == nodepath.Parent(step.path) {
 		parent := &p.parents[n-1]
 		if sequence, ok := znode.SequenceOf(step.path); ok && p.file.Foreign == "" {
-			parent.sequence = max(parent.sequence, sequence+1)
+			parent.named = max(parent.named, sequence+1)
 		}
 		if step.change == created {
-			parent.creates++
+			parent.has++
 		}
 	}
-	node := importParent{path: step.path, step: -1, sequence: pair.New.Counters.Sequence}
+	node := importParent{path: step.path, step: -1, container: pair.New.Kind == client.KindContainer, recorded: pair.New.Counters.Sequence}
 	if pair.Old != nil {
-		node.existing = new(*pair.Old)
-	}
-	if step.change == created || step.change == set {
+		node.has = pair.Old.Counters.Sequence
+	} else if step.change == created {
 		node.step, step.counters.Version = len(p.steps), pair.New.Counters.Version
 	}
 	p.parents = append(p.parents, node)
 }
 
-// finishParents raises the sequence counters of the parents that do not contain next; "" finishes all.
+// finishParents plans the sequence counters of the parents that do not contain next; "" finishes all.
+//
+// A new node starts with its counter. A container gets it only after its children, or it could expire between
+// two batches. An existing node is written only if its counter would repeat a child's name.
 func (p *importPlan) finishParents(next string) {
 	for len(p.parents) > 0 {
 		parent := p.parents[len(p.parents)-1]
@@ -51,23 +56,48 @@ func (p *importPlan) finishParents(next string) {
 			return
 		}
 		p.parents = p.parents[:len(p.parents)-1]
-		var has int64
-		if parent.existing != nil {
-			has = parent.existing.Counters.Sequence
-		}
-		switch {
-		case has+parent.creates >= parent.sequence:
-		case parent.step >= 0:
-			p.steps[parent.step].counters.Sequence = parent.sequence - parent.creates
-		case parent.existing != nil:
-			step := importStep{
-				change: raised, path: parent.path, existing: parent.existing, counters: znode.Counters{Sequence: parent.sequence},
-				mzxid: parent.existing.Mzxid, bytes: len(parent.path) + len(parent.existing.Data) + importOpBytes,
-			}
-			p.steps = append(p.steps, step)
-			p.bytes += step.bytes
+		switch sequence := max(parent.named, parent.recorded); {
+		case parent.has >= sequence:
+		case parent.step >= 0 && !parent.container:
+			p.steps[parent.step].counters.Sequence = sequence - parent.has
+		case parent.has < parent.named, parent.step >= 0 && parent.has > 0:
+			p.raises = append(p.raises, importStep{path: parent.path, counters: znode.Counters{Sequence: sequence}})
 		}
 	}
+}
+
+// raiseCounters carries out p.raises. The nodes are imported by then, so a refusal is only reported.
+func (p *importPlan) raiseCounters() error {
+	for _, step := range p.raises {
+		err := p.raise(step)
+		if errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrMismatch) {
+			p.call.out.Note("sequential creates may fail until you import again; cannot raise the counter: %v", err)
+		} else if err != nil && !errors.Is(err, client.ErrNoNode) {
+			return err
+		}
+		if p.lostCounters {
+			break
+		}
+	}
+	return nil
+}
+
+// raise writes a node's own data again, with the counters of step.
+func (p *importPlan) raise(step importStep) error {
+	ctx, cancel := p.call.requestContext()
+	defer cancel()
+	page, err := p.call.shell.client.ListPage(ctx, step.path, "", 1, client.WithData(), client.WithStats()) // Get does not report null
+	if err != nil {
+		return err
+	}
+	if len(page.Entries) == 0 || page.Entries[0].Path != step.path {
+		return client.ErrNoAuth
+	}
+	node := page.Entries[0]
+	set := data(&export.Node{Null: node.Null}, client.SetOp(step.path, node.Data, client.IfMzxid(node.Stat.Mzxid)))
+	results, err := p.call.commitBatch([]client.Op{step.withCounters(set)})
+	p.checkCounters([]importStep{step}, results)
+	return err
 }
 
 // withCounters adds the counters of s, if any, to the operation that writes its data.
@@ -78,16 +108,17 @@ func (s *importStep) withCounters(op client.Op) client.Op {
 	return client.WithCounters(op, s.counters.Sequence, s.counters.Version)
 }
 
-// keptCounters reports whether the cluster has applied the counters of steps.
-func keptCounters(steps []importStep, results []client.Result) bool {
+// checkCounters reports once if the cluster has ignored the counters of steps.
+func (p *importPlan) checkCounters(steps []importStep, results []client.Result) {
 	written := map[string]znode.Counters{}
 	for _, r := range results {
 		written[r.Path] = countersOf(r.Stat)
 	}
 	for _, s := range steps {
-		if c, ok := written[s.path]; ok && (c.Sequence < s.counters.Sequence || c.Version < s.counters.Version) {
-			return false
+		c, ok := written[s.path]
+		if ok && !p.lostCounters && (c.Sequence < s.counters.Sequence || c.Version < s.counters.Version) {
+			p.lostCounters = true
+			p.call.out.Note("counters were not imported, so queues and sequential creates may fail; raise the feature level to 12 and import again")
 		}
 	}
-	return true
 }

@@ -33,6 +33,7 @@ type importPlan struct {
 	conflicts    []string        // why the first nodes that differ must not be changed
 	conflict     int             // how many nodes that are
 	parents      []importParent  // the ancestors of the current node, and itself
+	raises       []importStep    // of sequence counters, after the steps
 	lostCounters bool            // the cluster is too old to raise them
 	otherKind    int64           // nodes that have another kind or TTL than in the file
 }
@@ -47,7 +48,6 @@ type importStep struct {
 	acl    bool        // the node that is there gets the access control list of the file
 
 	counters znode.Counters
-	existing *export.Node // only for raised
 }
 
 type change uint8
@@ -58,7 +58,6 @@ const (
 	set
 	protected // it has the data of the file, and gets its access control list
 	deleted
-	raised // it keeps its data, and gets a higher sequence counter
 )
 
 // make compares the file with the nodes that are there. It fails if some of them must not be changed.

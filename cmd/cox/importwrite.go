@@ -34,7 +34,7 @@ func (p *importPlan) carryOut() error {
 	if len(p.steps) > 0 && !p.fitsOne() {
 		p.call.out.ShowProgress("")
 	}
-	return nil
+	return p.raiseCounters()
 }
 
 // fitsOne reports whether one transaction takes all changes.
@@ -66,10 +66,7 @@ func (p *importPlan) write(steps []importStep) error {
 		ops = append(ops, more...)
 	}
 	results, err := p.call.commitBatch(ops)
-	if !p.lostCounters && !keptCounters(steps, results) {
-		p.lostCounters = true
-		p.call.out.Note("counters were not imported, so queues and sequential creates may fail; raise the feature level to 12 and import again")
-	}
+	p.checkCounters(steps, results)
 	rejected, ok := errors.AsType[*client.Error](err)
 	for _, changed := range []error{
 		client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch, client.ErrNotEmpty, client.ErrNoChildrenForEphemerals,
@@ -86,22 +83,17 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	if s.change == deleted {
 		return []client.Op{client.DeleteOp(s.path, client.IfMzxid(s.mzxid))}, nil
 	}
-	overwrite := func(n *export.Node) client.Op {
-		return s.withCounters(data(n, client.SetOp(s.path, n.Data, client.IfMzxid(s.mzxid))))
-	}
-	if s.change == raised {
-		return []client.Op{overwrite(s.existing)}, nil
-	}
 	n, err := p.file.Node(s.node)
+	overwrite := func() client.Op { return data(&n, client.SetOp(s.path, n.Data, client.IfMzxid(s.mzxid))) }
 	switch {
 	case err != nil:
 		return nil, err
 	case s.change == protected:
 		return []client.Op{client.CheckOp(s.path, client.IfMzxid(s.mzxid)), client.SetACLOp(s.path, n.ACL)}, nil
 	case s.acl:
-		return []client.Op{overwrite(&n), client.SetACLOp(s.path, n.ACL)}, nil
+		return []client.Op{overwrite(), client.SetACLOp(s.path, n.ACL)}, nil
 	case s.change == set:
-		return []client.Op{overwrite(&n)}, nil
+		return []client.Op{overwrite()}, nil
 	}
 	options := []client.CreateOption{client.WithACL(n.ACL)}
 	if n.Path == "" {
