@@ -28,13 +28,17 @@ type usedToken struct {
 func (m *monitor) usedTokens(now time.Time) (used []usedToken) {
 	for _, use := range m.replica.auth.door.TokenUses() {
 		m.replica.read(func(st *store) {
+			node := st.Tree().Get(nodepath.Join(access.UserRoot, use.User))
+			if node == nil { // deleted, or a snapshot is being loaded
+				return
+			}
 			record, _ := st.Access().User(use.User)
 			for _, token := range record.Tokens {
 				if token.Hash != use.Hash {
 					continue
 				}
 				// Tokens do not record when they were issued, but that changed their user's node.
-				issued := time.UnixMilli(st.Tree().Get(nodepath.Join(access.UserRoot, use.User)).Stat().MtimeMS)
+				issued := time.UnixMilli(node.Stat().MtimeMS)
 				ends := time.UnixMilli(token.EndMS)
 				period := min(ends.Sub(issued).Abs()/tokenWarningShare, tokenWarningMax)
 				if now.Sub(use.Last) <= period {
