@@ -18,6 +18,7 @@ type importParent struct {
 	path      string
 	step      int // that creates it, or -1
 	container bool
+	grows     bool  // the import creates a child
 	has       int64 // its sequence counter, plus one for each child that is created
 	named     int64 // the counter that follows its children's names
 	recorded  int64 // the counter in the file
@@ -34,6 +35,7 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 		}
 		if step.change == created {
 			parent.has++
+			parent.grows = true
 		}
 	}
 	node := importParent{path: step.path, step: -1, container: pair.New.Kind == client.KindContainer, recorded: pair.New.Counters.Sequence}
@@ -60,6 +62,7 @@ func (p *importPlan) finishParents(next string) {
 		case parent.has >= sequence:
 		case parent.step >= 0 && !parent.container:
 			p.steps[parent.step].counters.Sequence = sequence - parent.has
+		case !parent.grows && parent.has == parent.named-1: // its children are numbered from 1, as a configuration's are
 		case parent.has < parent.named, parent.step >= 0 && parent.has > 0:
 			p.raises = append(p.raises, importStep{path: parent.path, counters: znode.Counters{Sequence: sequence}})
 		}
