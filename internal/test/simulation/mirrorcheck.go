@@ -141,7 +141,17 @@ func (m *mirrorChecker) checkIdentities(was wire.MirrorState, before image) {
 
 // checkPromotion checks a command since the promotion began. before is the standby until then.
 func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
-	if difference := m.copy.difference(before); difference != "" {
+	unskipped := maps.Clone(m.copy)
+	for path, n := range unskipped {
+		if n.Version == before[path].Version+m.record.SequenceGap {
+			n.Version = before[path].Version
+		}
+		if n.Aversion == before[path].Aversion+m.record.SequenceGap {
+			n.Aversion = before[path].Aversion
+		}
+		unskipped[path] = n
+	}
+	if difference := unskipped.difference(before); difference != "" {
 		m.fail("M3: the subtree changes during its promotion: %s", difference)
 	}
 	if was.Phase == wire.MirrorStandby {
@@ -173,6 +183,11 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 func (m *mirrorChecker) checkSequences(since []sourceState) {
 	for path, n := range m.copy {
 		mirrored := since[0].image[path]
+		for _, s := range since {
+			if later := s.image[path]; m.record.PromotedMS != 0 && later.Czxid == mirrored.Czxid && n.Version <= later.Version {
+				m.fail("M4: %s continues at version %d, but the source has reached %d", path, n.Version, later.Version)
+			}
+		}
 		if mirrored.Counter == 0 {
 			continue
 		}
