@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
@@ -33,9 +32,7 @@ func (l *Log) checkNotSplit(id *identity) (err error) {
 	if len(id.Members) != 1 || id.Recovered {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, askPastTicks*l.cfg.Tick)
-	defer cancel()
-	askRunning(ctx, l.transport, l.cfg.question(), l.cfg.Members, func(other uint64, a peerquery.Answer) {
+	askRunning(l.ctx, l.transport, l.cfg.question(), l.cfg.Members, func(other uint64, a peerquery.Answer) {
 		if a.Info != nil && len(a.Info.Founders) == 1 && a.Info.Founders[other] != "" && !a.Info.Recovered {
 			err = &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("--members lists server %d, but it and server %d were each started as a "+
 				"cluster of one, and have separate data: keep one of them and add the other as a new server (coxswain members add), "+
