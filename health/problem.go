@@ -46,6 +46,8 @@ const (
 	MirrorStalled       Code = "mirror-stalled"       // a standby lags, or its mirror has failed or stopped
 	MirrorIncomplete    Code = "mirror-incomplete"    // a standby matches no state of its source
 	PromotionUnfinished Code = "promotion-unfinished" // a standby accepts neither batches nor writes
+	SwitchUnfinished    Code = "switch-unfinished"    // a source is read-only until its switch-over is finished or undone
+	SourceSuperseded    Code = "source-superseded"    // a source is read-only, and not yet a standby of its successor
 )
 
 // Codes are all kinds of problems, the gravest first. It omits the notices [QuotaReached] and
@@ -54,7 +56,7 @@ const (
 var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, TokenExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
-	PromotionUnfinished, MirrorStalled, MirrorIncomplete,
+	SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are

@@ -165,6 +165,10 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			c.reportSessionRefusal(e)
 			r.closeConn(c, e.Code, e.Detail)
 		}
+	case state.Evicted:
+		if c := r.conns.bound(e.Session); c != nil {
+			r.closeConn(c, wire.CodeBusy, e.Detail)
+		}
 	case state.Renewed:
 		if e.Server == r.me && e.Boot == r.boot {
 			r.lease.renewed(e.Number)

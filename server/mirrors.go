@@ -46,6 +46,7 @@ var mirrorProblems = []struct {
 	grace          time.Duration
 	code           health.Code
 	what, do, over string
+	source         bool // the state is that of a source
 }{
 	{
 		state: standby.Stalled, code: health.MirrorStalled, what: "mirroring has stalled or lags",
@@ -58,6 +59,14 @@ var mirrorProblems = []struct {
 	{
 		state: standby.Promoting, grace: standby.StalledAfter, code: health.PromotionUnfinished, what: "an unfinished promotion blocks writes",
 		do: "see cox mirror status, and run cox mirror promote again", over: "no promotion is unfinished",
+	},
+	{
+		state: standby.Switching, code: health.SwitchUnfinished, what: "a switch-over blocks writes", source: true,
+		do: "if cox mirror switch is not running, run it again, or add --undo", over: "no switch-over is under way",
+	},
+	{
+		state: standby.Superseded, code: health.SourceSuperseded, what: "another cluster has taken over the writes", source: true,
+		do: "see cox mirror status; run cox mirror switch again, or cox mirror reset after a failover", over: "no subtree is superseded",
 	},
 }
 
@@ -147,9 +156,13 @@ func (m *monitor) checkMirrors(now time.Time) {
 			m.problems.End(now, p.code, uint64(m.me), p.over)
 			continue
 		}
-		what := p.what + " in a standby"
+		noun := "standby"
+		if p.source {
+			noun = "subtree"
+		}
+		what := fmt.Sprintf("%s in a %s", p.what, noun)
 		if len(overdue) > 1 {
-			what = fmt.Sprintf("%s in %d standbys", p.what, len(overdue))
+			what = fmt.Sprintf("%s in %d %ss", p.what, len(overdue), noun)
 		}
 		m.problems.Begin(health.Problem{Code: p.code, Server: uint64(m.me), Since: now.Add(-slices.Max(overdue)), What: what, Do: p.do})
 	}

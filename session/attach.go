@@ -79,6 +79,12 @@ func (t *Table) Attach(id ID, secret Secret, a Attempt, s Server, b Boot) Code {
 	return CodeOK
 }
 
+// HasSecret reports whether the session exists and has this secret.
+func (t *Table) HasSecret(id ID, secret Secret) bool {
+	e := t.sessions[id]
+	return e != nil && e.secret.Equal(secret)
+}
+
 // Expire removes a timed-out session and reports whether it did. It does nothing unless the session
 // is still attached by attempt a, since the client may have reconnected.
 func (t *Table) Expire(id ID, a Attempt) bool {

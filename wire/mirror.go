@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -19,11 +20,43 @@ const (
 
 	// MirrorUpstreamMax bounds the length of a chain of mirrors.
 	MirrorUpstreamMax = 16
+
+	// addressBytesMax bounds a [Successor].Address, which is only shown.
+	addressBytesMax = 200
 )
 
-// StandbyDetail is the detail of the NoAuth error that rejects a direct write to a standby subtree.
-// It is recorded, and so must not change.
-const StandbyDetail = "this subtree is a read-only standby; write to its source, or run cox mirror promote"
+// The details of the NoAuth errors that reject a write to a read-only subtree. They are recorded, and
+// so must not change.
+const (
+	readOnlyPrefix = "this subtree is a read-only "
+
+	// StandbyDetail is that of a standby, unless it has a [Successor].
+	StandbyDetail = readOnlyPrefix + "standby; write to its source, or run cox mirror promote"
+)
+
+// IsReadOnly reports whether detail is one that [MirrorState.ReadOnlyDetail] returns.
+func IsReadOnly(detail string) bool { return strings.HasPrefix(detail, readOnlyPrefix) }
+
+// ReadOnlyDetail says why the subtree rejects writes, and where they belong.
+func (m *MirrorState) ReadOnlyDetail() string {
+	switch {
+	case m.Successor == Successor{}:
+		return StandbyDetail
+	case m.Phase == MirrorFrozen:
+		return readOnlyPrefix + "source during a switch-over to " + m.Successor.Address
+	}
+	return readOnlyPrefix + "copy; its data has moved to " + m.Successor.Address
+}
+
+// A Successor is the subtree of another cluster that takes the place of a source.
+//
+//	successor [b16 cluster, s path, s address, u zxid]
+type Successor struct {
+	Cluster Cluster
+	Path    string
+	Address string     // for error messages
+	Zxid    znode.Zxid // the latest that is known of Cluster
+}
 
 // A Checkpoint states how much of its source a mirrored subtree holds: all nodes before Next, as of
 // the source's transaction Zxid.
@@ -78,37 +111,58 @@ const (
 	MirrorPromote MirrorAction = 5 // starts or continues a promotion: Force, SequenceGap
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
 	MirrorShrink  MirrorAction = 7 // applies what frees space in Batch's listing, which is then copied again
+
+	// These need feature level 12, and apply to the source of a switch-over.
+	MirrorFreeze    MirrorAction = 8  // makes a writable subtree read-only: Settled, Successor, WaitMS, Force
+	MirrorThaw      MirrorAction = 9  // undoes a freeze: Settled
+	MirrorSupersede MirrorAction = 10 // makes a freeze final, or fails with NotEmpty: Settled, WaitMS, Force
 )
 
 // String returns the action's name in lower case.
 func (a MirrorAction) String() string {
-	if a < MirrorStart || a > MirrorShrink {
+	if a < MirrorStart || a > MirrorSupersede {
 		return fmt.Sprintf("action(%d)", uint8(a))
 	}
-	return [...]string{"start", "reset", "apply", "report", "promote", "forget", "shrink"}[a-MirrorStart]
+	return [...]string{"start", "reset", "apply", "report", "promote", "forget", "shrink", "freeze", "thaw", "supersede"}[a-MirrorStart]
 }
 
 // MirrorCommand is the body of a Mirror request.
 //
-//	[u action, s path, i requested ms, s problem, t force, i sequence gap, batch]
+//	[u action, s path, i requested ms, s problem, t force, i sequence gap, batch,
+//	 u settled, successor, i wait ms]
 type MirrorCommand struct {
 	Action      MirrorAction
 	Path        string // the standby subtree's root
 	RequestedMS int64  // when Batch was requested from the source, in milliseconds since 1970
 	Problem     string
-	Force       bool // promote even an incomplete copy
+
+	// Force promotes even an incomplete copy or a former source, freezes despite holders that outlast
+	// WaitMS, and makes MirrorSupersede disconnect the holders.
+	Force bool
+
 	SequenceGap int64
 	Batch       MirrorBatch
+
+	// These are absent below feature level 12.
+
+	// Settled makes a step of a switch-over fail with Mismatch unless the record has the same. It is 0
+	// for a subtree without a record, and for a reset or promotion that is not such a step.
+	Settled   znode.Zxid
+	Successor Successor
+	WaitMS    int64 // the longest timeout or TTL of a holder that the switch-over waits for
 }
 
 // MirrorPhase is the phase of a mirrored subtree. The values are stored.
 type MirrorPhase uint8
 
-// The phases, in order. The subtree is read-only until it is promoted.
+// The phases, in order. The subtree is writable only while it is promoted. A source without a record
+// starts at MirrorFrozen, and a superseded one becomes a standby again.
 const (
-	MirrorStandby   MirrorPhase = 1
-	MirrorPromoting MirrorPhase = 2 // accepts no more batches
-	MirrorPromoted  MirrorPhase = 3
+	MirrorStandby    MirrorPhase = 1
+	MirrorPromoting  MirrorPhase = 2 // accepts no more batches
+	MirrorPromoted   MirrorPhase = 3
+	MirrorFrozen     MirrorPhase = 4 // a source whose switch-over can still be undone
+	MirrorSuperseded MirrorPhase = 5 // a source whose successor may be writable
 )
 
 // MirrorState is a target cluster's record of a mirrored subtree. Times are in milliseconds since
@@ -117,7 +171,7 @@ const (
 //	mirror [s path, u phase, b16 source, s source path, [b16 upstream…], u fence, checkpoint,
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
 //	        i resyncs, i sequence gap, i rejected, i rejected at, u source level,
-//	        i promoted at]
+//	        i promoted at, successor, t drained]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -126,13 +180,17 @@ type MirrorState struct {
 	Upstream   []Cluster
 	Fence      znode.Zxid // see [MirrorBatch]; after a promotion, the zxid that it advanced to
 	Checkpoint Checkpoint
-	Settled    znode.Zxid // the target's zxid when the checkpoint last became complete
+	Settled    znode.Zxid // the target's zxid when the checkpoint last became complete, or of the freeze
 	SyncedMS   int64      // the subtree holds all source writes before this time; 0 if unknown
 	Resyncs    int64      // how often a complete checkpoint became incomplete
 	Problem    string     // why the mirror last failed, unless it has recovered
 
 	SourceLevel uint64 // see [MirrorBatch].Level; absent if 0
 	PromotedMS  int64  // when the promotion began; absent if 0
+
+	// These are absent if both are zero.
+	Successor Successor // of a frozen or superseded source, and of the standby that it has become
+	Drained   bool      // a switch-over has promoted the subtree, and so no write was lost
 
 	Unreleased  string // MirrorPromoting: the first node that is still to be promoted
 	SequenceGap int64
@@ -141,6 +199,9 @@ type MirrorState struct {
 	Rejected, RejectedMS       int64
 	RejectedPath, RejectedUser string
 }
+
+// Outgoing reports whether the subtree is a frozen or superseded source.
+func (m *MirrorState) Outgoing() bool { return m.Phase == MirrorFrozen || m.Phase == MirrorSuperseded }
 
 func appendCheckpoint(dst []byte, c Checkpoint) []byte {
 	return AppendString(AppendUint(AppendArray(dst, 2), uint64(c.Zxid)), c.Next)
@@ -173,6 +234,19 @@ func decodeClusters(d *Decoder) (all []Cluster) {
 		all = append(all, decodeCluster(d))
 	}
 	return all
+}
+
+func appendSuccessor(dst []byte, s Successor) []byte {
+	dst = AppendBytes(AppendArray(dst, 4), s.Cluster[:])
+	dst = AppendString(AppendString(dst, s.Path), cut(s.Address, addressBytesMax))
+	return AppendUint(dst, uint64(s.Zxid))
+}
+
+func decodeSuccessor(d *Decoder) Successor {
+	fields := d.Array(4, FieldsMax)
+	s := Successor{decodeCluster(d), d.String(), strings.Clone(cut(d.String(), addressBytesMax)), znode.Zxid(d.Uint())}
+	d.skipFields(fields - 4)
+	return s
 }
 
 const (
@@ -283,9 +357,15 @@ func decodeMirrorKeys(d *Decoder) (keys []MirrorKey) {
 }
 
 func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
-	dst = AppendString(AppendUint(AppendArray(dst, mirrorCommandFields), uint64(c.Action)), c.Path)
+	switches := c.Settled != 0 || c.Successor != Successor{} || c.WaitMS != 0
+	dst = AppendArray(dst, optional(mirrorCommandFields, 3, switches))
+	dst = AppendString(AppendUint(dst, uint64(c.Action)), c.Path)
 	dst = AppendString(AppendInt(dst, c.RequestedMS), cut(c.Problem, DetailBytesMax))
-	return AppendMirrorBatch(AppendInt(AppendBool(dst, c.Force), c.SequenceGap), &c.Batch)
+	dst = AppendMirrorBatch(AppendInt(AppendBool(dst, c.Force), c.SequenceGap), &c.Batch)
+	if switches {
+		dst = AppendInt(appendSuccessor(AppendUint(dst, uint64(c.Settled)), c.Successor), c.WaitMS)
+	}
+	return dst
 }
 
 func decodeMirrorCommand(d *Decoder, r *Request) error {
@@ -296,6 +376,10 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 	}
 	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, !r.NoBreaks); refusal != nil {
 		return refusal
+	}
+	if !r.NoSwitch && fields >= mirrorCommandFields+3 {
+		r.Mirror.Settled, r.Mirror.Successor, r.Mirror.WaitMS = znode.Zxid(d.Uint()), decodeSuccessor(d), d.Int()
+		fields -= 3
 	}
 	d.skipFields(fields - mirrorCommandFields)
 	return nil
@@ -316,8 +400,16 @@ func decodeChanges(d *Decoder, r *Request) {
 
 // AppendMirrorState appends m, as listed by a Mirrors request and stored in snapshots.
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
-	hasLevel := m.SourceLevel != 0 || m.PromotedMS != 0
-	dst = AppendArray(dst, optional(optional(mirrorStateFields, 1, hasLevel), 1, m.PromotedMS != 0))
+	extra := 0 // the optional fields, up to the last that is set
+	switch {
+	case m.Successor != Successor{} || m.Drained:
+		extra = 4
+	case m.PromotedMS != 0:
+		extra = 2
+	case m.SourceLevel != 0:
+		extra = 1
+	}
+	dst = AppendArray(dst, mirrorStateFields+extra)
 	dst = AppendUint(AppendString(dst, m.Path), uint64(m.Phase))
 	dst = appendClusters(AppendString(AppendBytes(dst, m.Source[:]), m.SourcePath), m.Upstream)
 	dst = AppendUint(appendCheckpoint(AppendUint(dst, uint64(m.Fence)), m.Checkpoint), uint64(m.Settled))
@@ -327,11 +419,14 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	for _, n := range [...]int64{m.SyncedMS, m.Resyncs, m.SequenceGap, m.Rejected, m.RejectedMS} {
 		dst = AppendInt(dst, n)
 	}
-	if hasLevel {
+	if extra >= 1 {
 		dst = AppendUint(dst, m.SourceLevel)
 	}
-	if m.PromotedMS != 0 {
+	if extra >= 2 {
 		dst = AppendInt(dst, m.PromotedMS)
+	}
+	if extra >= 4 {
+		dst = AppendBool(appendSuccessor(dst, m.Successor), m.Drained)
 	}
 	return dst
 }
@@ -352,6 +447,10 @@ func (d *Decoder) MirrorState() MirrorState {
 	if fields > mirrorStateFields {
 		m.PromotedMS = d.Int()
 		fields--
+	}
+	if fields >= mirrorStateFields+2 {
+		m.Successor, m.Drained = decodeSuccessor(d), d.Bool()
+		fields -= 2
 	}
 	d.skipFields(fields - mirrorStateFields)
 	return m

@@ -61,6 +61,9 @@ type Request struct {
 	// NoCounters makes Decode skip the [znode.Counters] of a create or set. Reset keeps it.
 	NoCounters bool
 
+	// NoSwitch makes Decode skip the Settled, Successor and WaitMS of a [MirrorCommand]. Reset keeps it.
+	NoSwitch bool
+
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
 	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
@@ -171,6 +174,7 @@ func (r *Request) Reset() {
 		NoMirror:     r.NoMirror,
 		NoBreaks:     r.NoBreaks,
 		NoCounters:   r.NoCounters,
+		NoSwitch:     r.NoSwitch,
 		ZooKeeper:    r.ZooKeeper,
 		Ops:          emptied(r.Ops),
 		Reads:        emptied(r.Reads),

@@ -74,7 +74,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 		return results, changes, err
 	}
 	if txn.Veto != nil {
-		if err := veto(txn.Veto.Veto, done[len(results):], what[len(changes):]); err != nil {
+		if err := t.veto(&txn, done[len(results):], what[len(changes):]); err != nil {
 			t.rollBack()
 			return results, changes, err
 		}
@@ -96,7 +96,7 @@ func (t *Tree) Transact(txn Txn, changes []Change, run func(do func(*Op) *Error)
 		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(last, txn.Metadata))
 	}
 	if err == nil && txn.Veto != nil {
-		err = veto(txn.Veto.Veto, nil, done[len(changes):])
+		err = t.veto(&txn, nil, done[len(changes):])
 	}
 	if err != nil {
 		t.rollBack()
@@ -107,8 +107,12 @@ func (t *Tree) Transact(txn Txn, changes []Change, run func(do func(*Op) *Error)
 }
 
 // veto applies [Txn].Veto to the effects of a transaction.
-func veto(check func(path string) *Error, results []Result, changes []Change) *Error {
+func (t *Tree) veto(txn *Txn, results []Result, changes []Change) *Error {
+	check := txn.Veto.Veto
 	for i := range changes {
+		if c := &changes[i]; txn.SparesReleases && c.Type == Deleted && (c.Old.Kind() == Ephemeral || t.HasLeased(c.Path)) {
+			continue
+		}
 		if err := check(changes[i].Path); err != nil {
 			// A tree operation's result names only one of the nodes that it changes.
 			err.Index = max(0, slices.IndexFunc(results, func(r Result) bool {

@@ -54,6 +54,10 @@ type Txn struct {
 	// items, as feature level 12 does.
 	SkipsVersions bool
 
+	// SparesReleases exempts deleting an ephemeral node, or the lease of one, from Veto, as feature
+	// level 12 does.
+	SparesReleases bool
+
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
 	// path of each node that is created, deleted, set or given an ACL. A func would make Txn
 	// incomparable.

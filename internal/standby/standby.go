@@ -20,10 +20,12 @@ const (
 	Resynchronizing State = "resynchronizing"
 	Promoting       State = "promoting"
 	Promoted        State = "promoted"
+	Switching       State = "switching"
+	Superseded      State = "superseded"
 )
 
 // States lists all states.
-var States = []State{Following, Stalled, Resynchronizing, Promoting, Promoted}
+var States = []State{Following, Stalled, Resynchronizing, Promoting, Promoted, Switching, Superseded}
 
 // StateOf returns the state of m at the time now.
 func StateOf(m *wire.MirrorState, now time.Time) State {
@@ -32,6 +34,10 @@ func StateOf(m *wire.MirrorState, now time.Time) State {
 		return Promoted
 	case m.Phase == wire.MirrorPromoting:
 		return Promoting
+	case m.Phase == wire.MirrorFrozen:
+		return Switching
+	case m.Phase == wire.MirrorSuperseded:
+		return Superseded
 	case !m.Checkpoint.Complete():
 		return Resynchronizing
 	case m.Problem != "" || !known || lag > StalledAfter:

@@ -214,6 +214,7 @@ func (s *State) txn(owner session.ID) znode.Txn {
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.sessions.Clock() + session.MaxStepMS), Owner: uint64(owner),
 		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
 		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths, SkipsVersions: s.level >= LevelSkips,
+		SparesReleases: s.level >= LevelSwitch,
 	}
 }
 
@@ -278,6 +279,10 @@ func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, 
 	before, exists := s.sessions.Get(id)
 	if full := s.sessionLimit(who.User, s.UserOf(id)); full != "" && exists && s.MayUse(id, who) { // adopting an anonymous session
 		s.effects = append(s.effects, Effect{Kind: Attached, Code: wire.CodeTooMany, Detail: full, Session: id, Zxid: s.zxid})
+		return
+	}
+	if m := s.evicting(id); m != nil && s.sessions.HasSecret(id, secret) {
+		s.effects = append(s.effects, Effect{Kind: Attached, Code: wire.CodeBusy, Detail: evictedDetail(m), Session: id, Zxid: s.zxid})
 		return
 	}
 	if !s.serves() {

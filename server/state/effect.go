@@ -62,6 +62,8 @@ const (
 	Demoted
 	// Promoted: a standby became writable. It is a break like Imported, but also concerns live watches.
 	Promoted
+	// Evicted: a session's server must close its connection, so that it expires. Session, Detail.
+	Evicted
 )
 
 // Effect is one consequence of a command. Changes and Results are valid until the next

@@ -107,6 +107,8 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		r.reply = s.encodeFailure(wire.CodeAlreadyApplied, &znode.Error{Actual: int64(s.zxid)})
 	case operation || o.code.Retryable():
 		return reply, false
+	case s.level >= LevelSwitch && o.failed != nil && wire.IsReadOnly(o.failed.Detail):
+		return reply, false // the retry belongs where the subtree is writable
 	case scarce && s.zxid == before:
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
 	default:

@@ -27,8 +27,8 @@ func (s *State) findMirror(path string) (int, bool) {
 	return slices.BinarySearchFunc(s.mirrors, path, func(m wire.MirrorState, path string) int { return nodepath.Compare(m.Path, path) })
 }
 
-// standbyAt returns the read-only subtree that contains path, or nil.
-func (s *State) standbyAt(path string) *wire.MirrorState {
+// readOnlyAt returns the read-only subtree that contains path, or nil.
+func (s *State) readOnlyAt(path string) *wire.MirrorState {
 	i, found := s.findMirror(path)
 	if !found {
 		i--
@@ -50,10 +50,10 @@ type directWriter struct {
 	user  string
 }
 
-// Veto rejects and counts writes to standby subtrees; see [znode.Txn].
+// Veto rejects and counts writes to read-only subtrees; see [znode.Txn].
 func (w directWriter) Veto(path string) *znode.Error {
 	s, by := w.state, w.by
-	m := s.standbyAt(path)
+	m := s.readOnlyAt(path)
 	if m == nil {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (w directWriter) Veto(path string) *znode.Error {
 	}
 	m.Rejected++
 	m.RejectedPath, m.RejectedUser, m.RejectedMS = path, w.user, s.header.TimeMS
-	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: wire.StandbyDetail}
+	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: m.ReadOnlyDetail()}
 }
 
 func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
@@ -103,6 +103,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	i, found := s.findMirror(c.Path)
 	follows := c.Action == wire.MirrorApply || c.Action == wire.MirrorReport || c.Action == wire.MirrorShrink && s.level >= LevelBreaks
 	switch {
+	case s.level >= LevelSwitch && (c.Settled != 0 || c.Action >= wire.MirrorFreeze && c.Action <= wire.MirrorSupersede):
+		return s.switchOver(txn, c)
 	case !found && (follows || c.Action == wire.MirrorStart) && s.wasForgotten(c.Path):
 		return mirrorError(wire.CodeMismatch, c.Path, "the standby was promoted")
 	case c.Action == wire.MirrorStart || c.Action == wire.MirrorReset:
@@ -113,6 +115,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	switch m := &s.mirrors[i]; {
 	case c.Action == wire.MirrorPromote:
 		return s.promote(txn, m, c)
+	case c.Action == wire.MirrorForget && m.Outgoing():
+		return mirrorError(wire.CodeBadArguments, c.Path, "forgetting this record would let two clusters accept writes; see cox mirror status")
 	case c.Action == wire.MirrorForget && m.Phase != wire.MirrorPromoted:
 		return mirrorError(wire.CodeBadArguments, c.Path, "promote the standby first")
 	case c.Action == wire.MirrorForget:
@@ -131,24 +135,32 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	return nil
 }
 
-// startMirror records a new mirror, provided that its first batch applies.
-func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
-	i, found := s.findMirror(c.Path)
-	namespace, siblings, limit := s.Access().NamespaceAt(c.Path), 0, mirrorsMax
+// checkRoom checks that a record may be added at root. With replace, one may exist there.
+func (s *State) checkRoom(root string, replace bool) *znode.Error {
+	namespace, siblings, limit := s.Access().NamespaceAt(root), 0, mirrorsMax
 	if namespace != "" {
 		limit = namespaceMirrorsMax
 	}
 	for j := range s.mirrors {
 		switch path := s.mirrors[j].Path; {
-		case path == c.Path && c.Action == wire.MirrorReset:
-		case nodepath.Overlap(path, c.Path):
-			return mirrorError(wire.CodeNodeExists, c.Path, "it overlaps the mirror at %s", path)
+		case path == root && replace:
+		case nodepath.Overlap(path, root):
+			return mirrorError(wire.CodeNodeExists, root, "it overlaps the mirror at %s", path)
 		case s.Access().NamespaceAt(path) == namespace:
 			siblings++
 		}
 	}
 	if siblings >= limit {
-		return mirrorError(wire.CodeTooMany, c.Path, "mirror limit (%d) reached; mirror a common ancestor, or run cox mirror forget", limit)
+		return mirrorError(wire.CodeTooMany, root, "mirror limit (%d) reached; mirror a common ancestor, or run cox mirror forget", limit)
+	}
+	return nil
+}
+
+// startMirror records a new mirror, provided that its first batch applies.
+func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
+	i, found := s.findMirror(c.Path)
+	if err := s.checkRoom(c.Path, c.Action == wire.MirrorReset); err != nil {
+		return err
 	}
 	if err := cmp.Or(s.checkLoop(c), s.checkReplaceable(txn.Caller, c)); err != nil {
 		return err
@@ -158,6 +170,9 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	}
 	if found {
 		m.Fence = s.mirrors[i].Fence // the previous source's fences may still be in use
+		if next := s.mirrors[i].Successor; next.Cluster == m.Source {
+			m.Successor = next
+		}
 	}
 	// Moving past the source's zxids exposes a client that arrives before the promotion. A short zxid
 	// is enough, because a standby issues no fences, and a position ahead of it is rejected.
@@ -184,7 +199,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 
 // checkReplaceable checks that the caller may make the existing nodes read-only and overwrite them.
 func (s *State) checkReplaceable(caller *access.Caller, c *wire.MirrorCommand) (err *znode.Error) {
-	if c.Action == wire.MirrorReset && caller.AllowedThroughout(access.Admin, c.Path) {
+	if c.Action != wire.MirrorStart && caller.AllowedThroughout(access.Admin, c.Path) {
 		return nil // avoids walking a subtree of any size
 	}
 	s.tree.WalkFrom(c.Path, c.Path, func(n *znode.Node) bool {

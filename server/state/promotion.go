@@ -46,13 +46,24 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	case m.Phase == wire.MirrorPromoting:
 	case c.SequenceGap < 0 || c.SequenceGap > SequenceGapMax:
 		return mirrorError(wire.CodeBadArguments, m.Path, "the sequence gap must be between 0 and %d", SequenceGapMax)
+	case m.Outgoing() && !c.Force:
+		return mirrorError(wire.CodeMismatch, m.Path, "its successor at %s may be accepting writes", m.Successor.Address)
 	case !m.Checkpoint.Complete() && !c.Force:
 		return mirrorError(wire.CodeNotReached, m.Path, "the standby is resynchronizing and matches no state of its source")
 	default:
-		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(m.Fence, s.header.TimeMS))
+		last := m.Fence
+		if m.Outgoing() { // the successor has continued after both clusters
+			last = max(s.zxid, m.Successor.Zxid)
+		}
+		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(last, s.header.TimeMS))
 		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
 			return err
 		}
+		if m.Outgoing() { // it has none of its successor's writes
+			m.Source, m.SourcePath = m.Successor.Cluster, m.Successor.Path
+			m.Checkpoint, m.SyncedMS = wire.Checkpoint{}, 0
+		}
+		m.Successor, m.Drained = wire.Successor{}, c.Settled != 0
 		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
 		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
 		if s.level >= LevelSkips {

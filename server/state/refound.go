@@ -25,7 +25,7 @@ func (s *State) SkipCounters(gap int64) error {
 		return fmt.Errorf("the sequence gap must be between 0 and %d", SequenceGapMax)
 	}
 	if gap > 0 {
-		s.tree.SkipCounters(gap, func(path string) bool { return !access.Reserved(path) && s.standbyAt(path) == nil })
+		s.tree.SkipCounters(gap, func(path string) bool { return !access.Reserved(path) && s.readOnlyAt(path) == nil })
 	}
 	return nil
 }
@@ -59,6 +59,7 @@ func (s *State) Refound() error {
 		s.tree.EndLeases(s.zxid, s.tree.CloseOwner(znode.Txn{Zxid: s.zxid, Owner: uint64(id)}, uint64(id), nil))
 	}
 	s.revokeLeases()
+	s.supersedeFrozen()
 	clock, _, _, tombstones := s.sessions.Snapshot()
 	var err error
 	if s.sessions, err = session.Restore(clock, nil, nil, tombstones); err != nil {

@@ -31,6 +31,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req.NoMirror = brief || s.level < LevelMirror
 	req.NoBreaks = s.level < LevelBreaks
 	req.NoCounters = s.level < LevelSkips
+	req.NoSwitch = s.level < LevelSwitch
 	var detail string
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)

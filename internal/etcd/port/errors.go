@@ -52,7 +52,7 @@ func statusOf(err error) *status.Status {
 	code := wire.Code(failed.Code)
 	if failed == backend.ErrNoLogin {
 		return status.Convert(rpctypes.ErrGRPCUserEmpty)
-	} else if known := etcdErrors[code]; known != nil && failed.Detail != wire.StandbyDetail {
+	} else if known := etcdErrors[code]; known != nil && !wire.IsReadOnly(failed.Detail) {
 		return status.Convert(known)
 	}
 	text := failed.Detail

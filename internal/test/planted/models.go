@@ -14,7 +14,7 @@ var modelBugs = []Bug{
 	{
 		Name:   "promotion-repeats-fences",
 		Breaks: "a promoted standby's fences exceed its source's: it continues after the last one that the mirror saw",
-		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(m.Fence, s.header.TimeMS)", "m.Fence+1")},
+		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(last, s.header.TimeMS)", "m.Fence+1")},
 		Suite:  simulatedStandby(`M4: `),
 	},
 	{
@@ -40,6 +40,18 @@ var modelBugs = []Bug{
 		Breaks: "a superseded holder cannot write: a node that a mirror overwrites keeps its czxid",
 		Edits:  []overlay.Replacement{edit("znode/release.go", "n.czxid, n.mzxid = z, z", "n.mzxid = z")},
 		Suite:  simulatedStandby(`M7: `),
+	},
+	{
+		Name:   "switch-over-skips-drain",
+		Breaks: "a switch-over loses no write: the standby is promoted at any complete checkpoint",
+		Edits:  []overlay.Replacement{edit("internal/mirror/switchplan.go", "s.record.Checkpoint.Zxid >= zxid", "true")},
+		Suite:  simulatedStandby(`M10: the promoted standby differs`),
+	},
+	{
+		Name:   "switch-over-ignores-holders",
+		Breaks: "a lock has one holder across a switch-over: the source is superseded while it has some",
+		Edits:  []overlay.Replacement{edit("server/state/switchover.go", "s.expiresWithin(n, m.Path) <= c.WaitMS", "false")},
+		Suite:  simulatedStandby(`M10: `),
 	},
 	{
 		Name:   "missing-key-compares-equal",

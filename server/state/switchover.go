@@ -1,0 +1,143 @@
+package state
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// This file applies the steps of a switch-over, which package internal/mirror describes.
+//
+// A holder is a session or etcd lease that owns an ephemeral node in the source. It may be using a
+// lock, so the source must not be superseded while one exists. A frozen subtree admits no new holders
+// and lets the others release their nodes. Those that remain cannot renew: a lease's renewal is a
+// write, and a session is disconnected and cannot attach again. Both then expire by the usual rules,
+// which already guarantee that their clients have given up.
+
+// switchOver applies a step whose sender has read the record at c.Path. Steps can arrive any time
+// later, so each applies only to that same record.
+func (s *State) switchOver(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
+	i, found := s.findMirror(c.Path)
+	m := &wire.MirrorState{Path: c.Path, Phase: wire.MirrorPromoted}
+	if found {
+		m = &s.mirrors[i]
+	}
+	switch {
+	case m.Settled != c.Settled:
+	case c.Action == wire.MirrorFreeze && m.Phase == wire.MirrorPromoted:
+		err := s.freeze(txn, m, c)
+		if err == nil && !found {
+			s.mirrors = slices.Insert(s.mirrors, i, *m)
+		}
+		return err
+	case c.Action == wire.MirrorThaw && m.Phase == wire.MirrorFrozen:
+		m.Phase, m.Successor = wire.MirrorPromoted, wire.Successor{}
+		if m.Source == (wire.Cluster{}) { // the freeze has added the record
+			s.mirrors = slices.Delete(s.mirrors, i, i+1)
+		}
+		return nil
+	case c.Action == wire.MirrorSupersede && m.Phase == wire.MirrorFrozen:
+		return s.supersede(m, c)
+	case c.Action == wire.MirrorPromote && !m.Outgoing():
+		return s.promote(txn, m, c)
+	case c.Action == wire.MirrorReset && m.Phase == wire.MirrorSuperseded:
+		return s.startMirror(txn, c)
+	}
+	return mirrorError(wire.CodeMismatch, c.Path, "the switch-over has moved on")
+}
+
+// freeze makes a subtree read-only. It is a transaction, so that a checkpoint at its zxid or later
+// includes every write and every idempotency key.
+func (s *State) freeze(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
+	next := c.Successor
+	if next.Cluster == (wire.Cluster{}) || next.Cluster == wire.Cluster(s.cluster) {
+		return mirrorError(wire.CodeBadArguments, c.Path, "the successor must be another cluster")
+	}
+	if err := cmp.Or(txn.ValidatePath(next.Path), s.checkFence(txn.Caller, c.Path, next.Zxid)); err != nil {
+		return err
+	}
+	if err := cmp.Or(s.checkRoom(c.Path, true), s.checkReplaceable(txn.Caller, c)); err != nil {
+		return err
+	}
+	for _, n := range s.tree.Holders(c.Path) {
+		if n.Lease() == 0 && !s.mayEvict(session.ID(txn.Owner), session.ID(n.Stat().Owner)) {
+			return mirrorError(wire.CodeNoAuth, c.Path, "only an administrator may disconnect the session that owns %s", n.Path())
+		}
+		switch ms := s.expiresWithin(n, c.Path); {
+		case ms <= c.WaitMS || c.Force:
+		case ms == math.MaxInt64:
+			return mirrorError(wire.CodeNotEmpty, c.Path, "the lease of %s would not expire, because it is not in the subtree", n.Path())
+		default:
+			return mirrorError(wire.CodeNotEmpty, c.Path, "the owner of %s would take %d s to expire", n.Path(), (ms+999)/1000)
+		}
+	}
+	s.commit(txn, nil)
+	m.Phase, m.Settled, m.Successor = wire.MirrorFrozen, txn.Zxid, next
+	return nil
+}
+
+// mayEvict reports whether session by may disconnect a holder. A holder that is confined to a namespace
+// has nothing to lose that the namespace's administrators could not delete anyway.
+func (s *State) mayEvict(by, holder session.ID) bool {
+	namespace := s.NamespaceOf(holder)
+	return s.mayKill(by, holder) == nil ||
+		namespace != "" && s.caller(by).AllowedThroughout(access.Admin, access.NamespacePath(namespace))
+}
+
+// expiresWithin returns the timeout or TTL of the holder of n, once the subtree at root is frozen.
+func (s *State) expiresWithin(n *znode.Node, root string) (ms int64) {
+	if n.Lease() == 0 {
+		info, _ := s.sessions.Get(session.ID(n.Stat().Owner))
+		return info.TimeoutMS
+	}
+	lease := s.tree.Get(znode.LeasePath(nodepath.Parent(n.Path()), n.Lease()))
+	if lease == nil || lease.Kind() != znode.TTL || !nodepath.Within(lease.Path(), root) {
+		return math.MaxInt64
+	}
+	return lease.Record().TTLMS
+}
+
+// supersede makes a freeze final, once the holders that the sender waits for are gone.
+func (s *State) supersede(m *wire.MirrorState, c *wire.MirrorCommand) (err *znode.Error) {
+	for _, n := range s.tree.Holders(m.Path) {
+		if c.Force && n.Lease() == 0 {
+			s.effects = append(s.effects, Effect{Kind: Evicted, Session: session.ID(n.Stat().Owner), Detail: evictedDetail(m)})
+		}
+		if err == nil && s.expiresWithin(n, m.Path) <= c.WaitMS {
+			err = mirrorError(wire.CodeNotEmpty, c.Path, "the subtree still has ephemeral nodes")
+		}
+	}
+	if err == nil {
+		m.Phase = wire.MirrorSuperseded
+	}
+	return err
+}
+
+// evicting returns the frozen or superseded subtree in which a session is a holder, or nil.
+func (s *State) evicting(id session.ID) *wire.MirrorState {
+	for i := range s.mirrors {
+		if m := &s.mirrors[i]; m.Outgoing() && s.tree.OwnsWithin(uint64(id), m.Path) {
+			return m
+		}
+	}
+	return nil
+}
+
+func evictedDetail(m *wire.MirrorState) string {
+	return "this session must expire, because its ephemeral nodes are in a subtree that is moving to " + m.Successor.Address
+}
+
+// supersedeFrozen is part of [State.Refound]. The switch-over may have finished after the backup.
+func (s *State) supersedeFrozen() {
+	for i := range s.mirrors {
+		if m := &s.mirrors[i]; m.Phase == wire.MirrorFrozen {
+			m.Phase = wire.MirrorSuperseded
+		}
+	}
+}
