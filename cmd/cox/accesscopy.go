@@ -47,7 +47,7 @@ func (c *call) readAccess(cl *client.Client) (*accessState, error) {
 		return nil, err
 	}
 	if !who.Administrator { // a listing omits unreadable nodes, which would look deleted
-		return nil, errors.New("access copy needs an administrator's login")
+		return nil, errors.New("copying users and quotas needs an administrator's login")
 	}
 	s := &accessState{nodes: map[string]client.Entry{}, own: nodepath.Join(access.UserRoot, who.User)}
 	for e, err := range cl.List(ctx, access.ReservedRoot, client.WithData(), client.WithStats()) {
@@ -120,8 +120,7 @@ func (c *call) copyAccess() error {
 	if err != nil {
 		return err
 	}
-	p := accessCopy{call: c, from: from, to: to, Kept: []string{}}
-	p.plan()
+	p := planAccessCopy(from, to, c.Has("delete"))
 	for i, batch := range p.batches {
 		if _, err := c.commitBatch(batch); err != nil {
 			if i > 0 {
@@ -130,7 +129,7 @@ func (c *call) copyAccess() error {
 			return err
 		}
 	}
-	return c.print(&p)
+	return c.print(p)
 }
 
 // accessCopy is the plan and the result of access copy.
@@ -141,16 +140,17 @@ type accessCopy struct {
 	Unchanged int      `json:"unchanged"`
 	Kept      []string `json:"kept"` // the records that still differ from the source
 
-	call     *call
+	deletes  bool // the records that the source lacks
 	from, to *accessState
 	batches  [][]client.Op // one transaction each
 	ops      int           // left in the last batch
 	bytes    int           // likewise
 }
 
-// plan orders the changes so that restrictions come first, and users follow the limits that apply
-// to them. Namespace roots are left to the mirror, whose target must be empty.
-func (p *accessCopy) plan() {
+// planAccessCopy orders the changes so that restrictions come first, and users follow the limits that
+// apply to them. Namespace roots are left to the mirror, whose target must be empty.
+func planAccessCopy(from, to *accessState, deletes bool) *accessCopy {
+	p := &accessCopy{from: from, to: to, deletes: deletes, Kept: []string{}}
 	if p.from.required && !p.to.required {
 		p.put(access.Root)
 	}
@@ -164,6 +164,7 @@ func (p *accessCopy) plan() {
 	for _, root := range []string{access.NamespaceRoot, access.RoleRoot, access.QuotaRoot} {
 		p.prune(root)
 	}
+	return p
 }
 
 func (p *accessCopy) put(path string) {
@@ -187,7 +188,7 @@ func (p *accessCopy) prune(root string) {
 	for _, path := range p.to.under(root) {
 		switch _, shared := p.from.nodes[path]; {
 		case shared:
-		case path == p.to.own || !p.call.Has("delete"):
+		case path == p.to.own || !p.deletes:
 			p.Kept = append(p.Kept, path)
 		default:
 			p.Deleted++

@@ -31,9 +31,13 @@ func (c *call) batchOps() int {
 // commitBatch commits one of a command's transactions. Unless the user has set a timeout, it waits
 // for as long as the write is throttled, because the previous batch may have used up the rate.
 func (c *call) commitBatch(ops []client.Op) ([]client.Result, error) {
+	return c.commitOn(c.shell.client, ops)
+}
+
+func (c *call) commitOn(cl *client.Client, ops []client.Op) ([]client.Result, error) {
 	for {
 		ctx, cancel := c.requestContext()
-		results, err := c.shell.client.Multi(ctx, ops...)
+		results, err := cl.Multi(ctx, ops...)
 		cancel()
 		if !errors.Is(err, client.ErrThrottled) || c.limited || c.ctx.Err() != nil {
 			return results, err

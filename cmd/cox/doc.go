@@ -102,7 +102,8 @@
 //	role                  set {"role", "grants"}; list {"roles"}; delete {"role", "deleted"}
 //	mirror                status, reset, promote {"mirrors": [{"path", "state", "source_cluster", "source_path",
 //	                      "source_zxid", "lag_ms", "resynchronizations", "problem", "fence", "direct_writes",
-//	                      "last_direct_write": {"path", "user", "time_ms"}}]}; run {"event", "message"} for each
+//	                      "last_direct_write": {"path", "user", "time_ms"}, "current_as_of_ms", "promotion_lag_ms",
+//	                      "lossless", "moved_to"}]}; run, switch {"event", "message"} for each
 //	namespace             create, set, delete {"namespace", "path", "deleted"}; list {"namespaces": [{"name", "path",
 //	                      "write_rate", "dns", "nodes", "bytes", "sessions", "watches"}, …]}, the last four {"used", "limit"}
 //	access                {"login_required"}

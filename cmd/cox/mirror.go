@@ -12,17 +12,15 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/mirror"
-	"github.com/coxswain-io/coxswain/internal/usertext"
-	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 func mirrorVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "mirror", Args: "run|status|promote|reset|forget [PATH]", ArgsMin: 1, ArgsMax: 2, Paths: 2,
+			Name: "mirror", Args: "run|status|switch|promote|reset|forget [PATH]", ArgsMin: 1, ArgsMax: 2, Paths: 2,
 			Options: []parse.Option{
-				parse.Setting("", "from", "ADDRESSES", "run, reset: the source cluster's comma-separated HOST:PORT list"),
+				parse.Setting("", "from", "ADDRESSES", "run, switch, promote, reset: the source cluster's comma-separated HOST:PORT list"),
 				parse.Setting("", "from-path", "PATH", "the subtree in the source (default PATH)"),
 				parse.Setting("", "from-namespace", "NAME", "the source's namespace (default --namespace; / for none)"),
 				parse.Setting("", "from-ca", "FILE", "use TLS and verify the source with this PEM CA"),
@@ -34,23 +32,34 @@ func mirrorVerb() *verb {
 				parse.Flag("", "from-insecure-login", "allow sending credentials to the source without TLS"),
 				parse.Setting("", "max-lag", "DURATION", "status: exit with status 1 unless every standby is following within this lag"),
 				parse.Setting("", "sequence-gap", "N", "promote: sequence numbers to skip under each node (default 1000000)"),
-				parse.Flag("", "force", "promote: proceed during a resynchronization; reset: replace the nodes at PATH"),
+				parse.Flag("", "access", "run, switch: keep users, roles, quotas and namespaces equal to the source's"),
+				parse.Flag("", "both-ways", "run: after a switch-over, continue in the other direction"),
+				parse.Setting("", "max-wait", "DURATION", "switch: the longest session timeout or lease TTL to wait for (default 1m)"),
+				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
+				parse.Flag("", "force", "switch: ignore longer timeouts; promote: accept an incomplete or superseded copy; reset: replace the nodes at PATH"),
 			},
 		},
-		timeoutPerRequest: true, actions: []string{"run", "status", "promote", "reset", "forget"}, group: "Trees",
+		timeoutPerRequest: true, actions: []string{"run", "status", "switch", "promote", "reset", "forget"}, group: "Trees",
 		summary: "keep a subtree in step with another cluster",
 		details: `cox connects to the standby cluster as usual, and to the source with the --from options. No
 credentials are shared between the two.
 
 run copies the source to the empty subtree at PATH, then follows it until Ctrl-C or a promotion. The
-subtree is read-only meanwhile. Ephemeral nodes, users, roles and quotas are not copied. status shows
-the lag and any rejected writes. promote stops the mirror for good and makes the subtree writable,
-with fences above the source's; it does not need the source. reset --force turns a subtree that has
-data, was promoted or follows another source into a new standby. forget removes the record of a
-promoted mirror.
+subtree is read-only meanwhile. Ephemeral nodes are not copied. status shows the lag and any rejected
+writes.
 
-  cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181
+switch exchanges the roles without losing a write: it makes the source read-only, waits until its
+locks are released or have expired, promotes the standby, and makes the source a standby. Repeat it
+after an interruption, or add --undo.
+
+promote is for a lost source. It stops the mirror for good and makes the subtree writable, with
+fences above the source's. With --from, it also makes the source read-only. reset --force turns a
+subtree that has data, was promoted or follows another source into a new standby. forget removes the
+record of a promoted mirror.
+
+  cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181 --both-ways
   cox -s standby:7181 mirror status --max-lag 10s
+  cox -s standby:7181 mirror switch /app --from a:7181,b:7181,c:7181
   cox -s standby:7181 mirror promote /app`,
 		run: runMirror, readOnly: actionIs("status"),
 	}
@@ -58,13 +67,15 @@ promoted mirror.
 
 // mirrorOptions lists the actions that take each option. Those of the source count as "from".
 var mirrorOptions = map[string][]string{
-	"from": {"run", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"}, "force": {"promote", "reset"},
+	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
+	"access": {"run", "switch"}, "both-ways": {"run"}, "max-wait": {"switch"}, "undo": {"switch"},
+	"force": {"switch", "promote", "reset"},
 }
 
 func runMirror(c *call) error {
 	action, path := c.Args[0], cmp.Or(c.Arg(1), "/")
 	if !slices.Contains(c.verb.actions, action) {
-		return c.Misuse("mirror subcommand must be run, status, promote, reset or forget, not %q", action)
+		return c.Misuse("mirror subcommand must be run, status, switch, promote, reset or forget, not %q", action)
 	}
 	for _, o := range c.verb.Options {
 		name := o.Long
@@ -72,7 +83,8 @@ func runMirror(c *call) error {
 			name = "from"
 		}
 		if c.Has(o.Long) && !slices.Contains(mirrorOptions[name], action) {
-			return c.Misuse("--%s applies only to mirror %s", o.Long, strings.Join(mirrorOptions[name], " and "))
+			list := strings.Join(mirrorOptions[name], " and ")
+			return c.Misuse("--%s applies only to mirror %s", o.Long, strings.Replace(list, " and ", ", ", len(mirrorOptions[name])-2))
 		}
 	}
 	if action != "status" && c.Arg(1) == "" {
@@ -85,7 +97,7 @@ func runMirror(c *call) error {
 	case "status":
 		return c.mirrorStatus(c.shell.wholePath(path))
 	case "promote":
-		return c.promoteMirror(c.shell.wholePath(path))
+		return c.promoteMirror(path)
 	case "forget":
 		return c.forgetMirror(c.shell.wholePath(path))
 	}
@@ -93,10 +105,14 @@ func runMirror(c *call) error {
 	if err != nil {
 		return err
 	}
-	if action == "run" {
+	switch {
+	case action == "switch":
+		return c.switchMirror(m)
+	case c.Has("both-ways"):
+		return c.explainMirror(m.RunBothWays(c.ctx))
+	case action == "run":
 		return c.explainMirror(m.Run(c.ctx))
-	}
-	if !c.Has("force") {
+	case !c.Has("force"):
 		return c.Misuse("mirror reset discards the nodes at %s in the target; add --force to confirm", parse.Quote(path))
 	}
 	if err := m.Reset(c.ctx); err != nil {
@@ -135,10 +151,18 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 	if err := znode.ValidatePath(from); err != nil {
 		return nil, c.Misuse("--from-path %q: %s", from, err.Detail)
 	}
-	return &mirror.Mirror{
+	m := &mirror.Mirror{
 		Source: source.mirrorSide(from), Target: c.shell.mirrorSide(path), Timeout: c.timeout,
 		Notify: func(e mirror.Event) { _ = c.print(mirrorEventRecord(e)) }, // a lost log must not stop the mirror
-	}, nil
+	}
+	if c.Has("access") {
+		err = c.mirrorAccess(m, source)
+	}
+	return m, err
+}
+
+func (c *call) hasSourceOption() bool {
+	return slices.ContainsFunc(c.verb.Options, func(o parse.Option) bool { return strings.HasPrefix(o.Long, "from") && c.Has(o.Long) })
 }
 
 // mirrorSource returns a shell that is configured by the --from options.
@@ -174,7 +198,7 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 
 // mirrorSide returns the subtree at path in s's cluster. Its sessions are separate from s's.
 func (s *shell) mirrorSide(path string) mirror.Side {
-	return mirror.Side{Path: s.wholePath(path), Dial: func(ctx context.Context) (*client.Client, error) {
+	return mirror.Side{Path: s.wholePath(path), Address: strings.Join(s.servers, ","), Dial: func(ctx context.Context) (*client.Client, error) {
 		cl, err := s.dial(ctx, s.config())
 		if err != nil {
 			return nil, err
@@ -191,36 +215,4 @@ type mirrorEventRecord mirror.Event
 
 func (r mirrorEventRecord) PrintText(o *render.Output) {
 	o.Printf("%s %s: %s\n", time.Now().UTC().Format(time.RFC3339), r.Kind, r.Message)
-}
-
-func (c *call) promoteMirror(path string) error {
-	gap := int64(mirror.SequenceGapDefault)
-	if text, given := c.Values["sequence-gap"]; given {
-		var err error
-		if gap, err = usertext.Int(text); err != nil || gap < 0 {
-			return c.Misuse("--sequence-gap takes a number of at least 0, not %q", text)
-		}
-	}
-	cl, _, err := c.scopedCluster()
-	if err != nil {
-		return err
-	}
-	m, err := mirror.Promote(c.ctx, cl, path, gap, c.Has("force"), c.timeout)
-	if e, ok := errors.AsType[*client.Error](err); ok && errors.Is(e, client.ErrNotReached) {
-		c.shell.hint = "let mirror run finish, or add --force to accept a mix of older and newer nodes"
-		return errors.New(e.Detail)
-	} else if err != nil {
-		return err
-	}
-	return c.print(newMirrorsRecord(m))
-}
-
-func (c *call) forgetMirror(path string) error {
-	cl, _, err := c.scopedCluster()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.requestContext()
-	defer cancel()
-	return cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
 }

@@ -28,6 +28,8 @@ type mirrorRecord struct {
 	Fence           string             `json:"fence,omitempty"`
 	CurrentAsOfMS   int64              `json:"current_as_of_ms,omitempty"` // at the promotion
 	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
+	Lossless        bool               `json:"lossless,omitempty"` // the promotion
+	MovedTo         string             `json:"moved_to,omitempty"`
 	DirectWrites    int64              `json:"direct_writes"`
 	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
 
@@ -50,11 +52,16 @@ func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
 		if lag, known := standby.Lag(&m, now); known {
 			r.LagMS = new(lag.Milliseconds())
 		}
-		if m.Phase != wire.MirrorStandby {
+		switch {
+		case m.Outgoing():
+			r.MovedTo = m.Successor.Address
+		case m.Drained:
+			r.Fence, r.CurrentAsOfMS, r.PromotionLagMS, r.Lossless = m.Fence.String(), m.PromotedMS, new(int64(0)), true
+		case m.Phase != wire.MirrorStandby:
 			r.Fence, r.CurrentAsOfMS = m.Fence.String(), m.SyncedMS
-		}
-		if m.PromotedMS != 0 && m.SyncedMS != 0 {
-			r.PromotionLagMS = new(max(m.PromotedMS-m.SyncedMS, 0))
+			if m.PromotedMS != 0 && m.SyncedMS != 0 {
+				r.PromotionLagMS = new(max(m.PromotedMS-m.SyncedMS, 0))
+			}
 		}
 		if m.Rejected > 0 {
 			r.LastDirectWrite = &directWriteRecord{m.RejectedPath, m.RejectedUser, m.RejectedMS}
@@ -75,8 +82,11 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 				o.Printf("  %-15s%s\n", name, fmt.Sprintf(format, args...))
 			}
 		}
-		line(true, "source", "%s in cluster %s", r.SourcePath, r.SourceCluster)
-		line(true, "source zxid", "%s", r.SourceZxid)
+		line(r.of.Outgoing(), "successor", "%s at %s", r.of.Successor.Path, r.MovedTo)
+		line(r.State == standby.Switching, "problem", "read-only until cox mirror switch finishes; run it again if it was interrupted, or add --undo")
+		line(r.State == standby.Superseded, "problem", "read-only; run cox mirror switch again, or cox mirror reset after a failover")
+		line(!r.of.Outgoing(), "source", "%s in cluster %s", r.SourcePath, r.SourceCluster)
+		line(!r.of.Outgoing(), "source zxid", "%s", r.SourceZxid)
 		line(!r.of.Checkpoint.Complete(), "copied up to", "%s", r.of.Checkpoint.Next)
 		if r.LagMS != nil {
 			line(true, "lag", "%v", time.Duration(*r.LagMS)*time.Millisecond)
@@ -97,6 +107,9 @@ func (r *mirrorRecord) lastCurrent() string {
 		return "never; any write to the source may be lost"
 	}
 	when := time.UnixMilli(r.CurrentAsOfMS).UTC().Format(time.RFC3339)
+	if r.Lossless {
+		return when + ", at the switch-over; no write was lost"
+	}
 	if r.PromotionLagMS != nil {
 		when += fmt.Sprintf(", %v before the promotion", time.Duration(*r.PromotionLagMS)*time.Millisecond)
 	}

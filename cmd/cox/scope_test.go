@@ -87,7 +87,7 @@ var walk = []walkStep{
 var notInWalk = []string{
 	"help", "version", "completion", "history", "redo", "quit", "printwatches",
 	"session create", "session keep", "session end", "login", "user rotate", "sync", "status",
-	"mirror run", "mirror reset", "mirror promote", "mirror forget",
+	"mirror run", "mirror switch", "mirror reset", "mirror promote", "mirror forget",
 }
 
 func TestNamespaceWalkCoversEveryCommand(t *testing.T) {

@@ -26,6 +26,23 @@
 // sequence counter. If old and new nodes do not fit at once, the mirror reports that and first
 // deletes what the source no longer holds. A recursive delete always fits in one batch.
 //
+// # Switch-over
+//
+// [Mirror.Switch] has no state either. It reads both clusters' records and takes the next step:
+//
+//	step       source       target
+//	           writable     standby
+//	freeze     frozen       standby     thaw undoes it
+//	drain      frozen       standby, with a checkpoint past the freeze
+//	supersede  superseded   standby     only once the source has no holders
+//	promote    superseded   writable
+//	reverse    standby      writable
+//
+// Supersede is the commit point. The source decides between it and a thaw, and the target is promoted
+// only afterwards, so both are never writable. Each step names the record for which it was planned,
+// and so has no effect if it arrives late. TestSwitchModel checks that. Undoing a committed switch-over
+// means finishing it and switching back.
+//
 // # Limits
 //
 // Each batch or resynchronization carries at most 16,384 idempotency keys. Deleting the source's

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/standby"
@@ -48,10 +50,13 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	})
 	checked := time.Now()
 	for b := range batches {
-		if err := l.apply(ctx, wire.MirrorApply, b); err != nil {
-			if lacksSpace(err) && !b.To.Complete() {
-				return &crowdedError{err, b.From, b.To}
-			}
+		// Neither must wait for the other: a batch may need a new namespace, and deleting a namespace
+		// needs the batch that empties it.
+		err := l.apply(ctx, wire.MirrorApply, b)
+		if lacksSpace(err) && !b.To.Complete() {
+			err = &crowdedError{err, b.From, b.To}
+		}
+		if err := cmp.Or(err, l.followAccess(ctx)); err != nil {
 			return err
 		}
 		l.announceResync(&b.MirrorBatch)
@@ -101,10 +106,8 @@ func (l *link) fetchAll(ctx context.Context, state wire.MirrorState, out chan<- 
 func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpoint) (b batch, err error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	if l.source == nil {
-		if l.source, err = l.Source.Dial(ctx); err != nil {
-			return b, &SourceError{err}
-		}
+	if err := l.dialSource(ctx); err != nil {
+		return b, err
 	}
 	b.requested = time.Now()
 	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
@@ -118,8 +121,53 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 	return b, nil
 }
 
+func (l *link) dialSource(ctx context.Context) (err error) {
+	if l.source != nil {
+		return nil
+	}
+	if l.source, err = l.Source.Dial(ctx); err != nil {
+		return &SourceError{err}
+	}
+	return nil
+}
+
+func (b *batch) command(action wire.MirrorAction) wire.MirrorCommand {
+	return wire.MirrorCommand{Action: action, RequestedMS: b.requested.UnixMilli(), Batch: b.MirrorBatch}
+}
+
 func (l *link) apply(ctx context.Context, action wire.MirrorAction, b batch) error {
-	return l.send(ctx, wire.MirrorCommand{Action: action, RequestedMS: b.requested.UnixMilli(), Batch: b.MirrorBatch})
+	return l.send(ctx, b.command(action))
+}
+
+// followAccess calls Access.Copy once for each link, and again after the source's records change.
+func (l *link) followAccess(ctx context.Context) (err error) {
+	switch {
+	case l.Access == nil:
+		return nil
+	case l.accessChanges != nil:
+		select {
+		case <-l.accessChanges.C():
+			l.accessChanges.Close() // a new watch skips the remaining events, which the copy covers
+		default:
+			return nil
+		}
+	}
+	watching, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	if l.accessChanges, err = l.source.AddWatch(watching, access.ReservedRoot, client.Recursive()); err != nil {
+		return &SourceError{err}
+	}
+	return l.copyAccess()
+}
+
+func (l *link) copyAccess() error {
+	if l.Access == nil {
+		return nil
+	}
+	if err := l.Access.Copy(l.source, l.target, l.Target.Path); err != nil {
+		return fmt.Errorf("copying users and quotas: %v", err) // not wrapped, so that Run retries every failure
+	}
+	return nil
 }
 
 // announceResync reports the resynchronization that b belongs to, if any.

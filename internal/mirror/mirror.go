@@ -34,8 +34,9 @@ var (
 
 // A Side is a subtree of one cluster.
 type Side struct {
-	Path string
-	Dial func(context.Context) (*client.Client, error) // returns a new client that is not a view
+	Path    string
+	Dial    func(context.Context) (*client.Client, error) // returns a new client that is not a view
+	Address string                                        // what rejected clients are told after their data has moved here
 }
 
 // A Mirror copies Source to Target.
@@ -43,6 +44,7 @@ type Mirror struct {
 	Source, Target Side
 	Timeout        time.Duration // for each dial and request
 	Notify         func(Event)   // called on the goroutine of Run
+	Access         Access        // optional
 
 	started  bool  // the target is known to be a standby
 	last     Event // the latest event about the mirror's state
@@ -52,9 +54,18 @@ type Mirror struct {
 	shrunkAt   wire.Checkpoint // the start of the batch that caused the last complete shrink
 }
 
+// Access mirrors users, roles, quotas and namespaces, which belong to no subtree.
+type Access interface {
+	// Check fails if a target that is not yet a standby has records that Copy would delete.
+	Check(source, target *client.Client) error
+
+	// Copy makes the target's records equal to the source's, if root is still a standby.
+	Copy(source, target *client.Client, root string) error
+}
+
 // An Event is a change in a mirror's state, or a warning.
 type Event struct {
-	Kind    string `json:"event"` // a [standby.State], "problem" or "direct-write"
+	Kind    string `json:"event"` // a [standby.State], or a word such as "problem"
 	Message string `json:"message"`
 }
 
@@ -69,15 +80,62 @@ func (e *SourceError) Unwrap() error { return e.Err }
 // [ErrOtherSource], [ErrNoMirror] and loops. It returns [ErrPromoted] only if the standby had
 // already been promoted.
 func (m *Mirror) Run(ctx context.Context) error {
+	err := m.untilPromoted(ctx)
+	if m.started && errors.Is(err, ErrPromoted) {
+		m.announce(Event{string(standby.Promoted), "the standby was promoted; stopping"})
+		return nil
+	}
+	return err
+}
+
+// RunBothWays is like Run, but outlasts promotions. It follows whichever side is the standby.
+func (m *Mirror) RunBothWays(ctx context.Context) error {
+	err := m.untilPromoted(ctx)
+	for errors.Is(err, ErrPromoted) {
+		m.announce(Event{string(standby.Promoted), "waiting for either cluster to be a standby"})
+		next := m.awaitStandby(ctx)
+		if next == nil {
+			return nil
+		}
+		next.announce(Event{"direction", "mirroring from " + next.Source.Address + " to " + next.Target.Address})
+		m, err = next, next.untilPromoted(ctx)
+	}
+	return err
+}
+
+// awaitStandby returns a mirror in the direction that has a standby, or nil once ctx is done.
+func (m *Mirror) awaitStandby(ctx context.Context) *Mirror {
+	for next := m.Reversed(); ; next = next.Reversed() {
+		err := next.connected(ctx, func(l *link, ctx context.Context) error {
+			record, err := l.record(ctx, l.target, l.Target.Path)
+			l.started = record.Phase == wire.MirrorStandby
+			return err
+		})
+		if next.started {
+			return next
+		}
+		if err != nil && ctx.Err() == nil {
+			m.announce(Event{"problem", next.Target.Address + ": " + err.Error() + "; retrying"})
+		}
+		if sleep.For(ctx, retryPause) != nil {
+			return nil
+		}
+	}
+}
+
+// Reversed returns a new mirror from m's target to its source.
+func (m *Mirror) Reversed() *Mirror {
+	return &Mirror{Source: m.Target, Target: m.Source, Timeout: m.Timeout, Notify: m.Notify, Access: m.Access}
+}
+
+// untilPromoted is like Run, but reports every promotion as [ErrPromoted].
+func (m *Mirror) untilPromoted(ctx context.Context) error {
 	for {
 		err := m.connected(ctx, (*link).run)
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case m.started && errors.Is(err, ErrPromoted):
-			m.announce(Event{string(standby.Promoted), "the standby was promoted; stopping"})
-			return nil
-		case !m.started, errors.Is(err, ErrOtherSource), errors.Is(err, ErrNoMirror), errors.Is(err, client.ErrBadArguments):
+		case !m.started, errors.Is(err, ErrPromoted), errors.Is(err, ErrOtherSource), errors.Is(err, ErrNoMirror), errors.Is(err, client.ErrBadArguments):
 			return err
 		}
 		m.announce(Event{"problem", err.Error() + "; retrying"})
@@ -90,7 +148,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 // Reset makes the target a standby of the source, replacing its nodes and any earlier mirror. It
 // applies the first batch; [Mirror.Run] copies the rest.
 func (m *Mirror) Reset(ctx context.Context) error {
-	return m.connected(ctx, func(l *link, ctx context.Context) error { return l.start(ctx, wire.MirrorReset) })
+	return m.connected(ctx, func(l *link, ctx context.Context) error { return l.start(ctx, wire.MirrorReset, 0) })
 }
 
 // announce reports e unless it repeats the previous event.
@@ -107,6 +165,8 @@ type link struct {
 	*Mirror
 	target *client.Client
 	source *client.Client // nil until the first fetch, so that its absence can be reported
+
+	accessChanges *client.PersistentWatch // on the source; nil until the first copy
 }
 
 func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) error) error {
@@ -131,7 +191,7 @@ func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) e
 func (l *link) run(ctx context.Context) error {
 	state, err := l.standby(ctx)
 	if errors.Is(err, ErrNoMirror) && !l.started {
-		failed := l.start(ctx, wire.MirrorStart)
+		failed := l.start(ctx, wire.MirrorStart, 0)
 		if errors.Is(failed, client.ErrMismatch) {
 			return ErrPromoted // and forgotten
 		}
@@ -159,19 +219,26 @@ func (l *link) run(ctx context.Context) error {
 	return err
 }
 
-// start sends the first batch.
-func (l *link) start(ctx context.Context, action wire.MirrorAction) error {
+// start sends the first batch. For settled, see [wire.MirrorCommand].
+func (l *link) start(ctx context.Context, action wire.MirrorAction, settled client.Zxid) error {
 	b, err := l.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Next: "/"})
 	if err != nil {
 		return err
 	}
+	full := b.command(action)
+	full.Settled = settled
+	empty := full
+	empty.Batch.To, empty.Batch.Listed, empty.Batch.Deltas = wire.Checkpoint{Zxid: b.To.Zxid, Next: "/"}, "", nil
 	switch { // a mistyped path must not empty the target
-	case len(b.Deltas) > 0:
-		err := l.apply(ctx, action, b)
+	case len(b.Deltas) > 0 && action == wire.MirrorStart && l.Access != nil:
+		if err := l.Access.Check(l.source, l.target); err != nil {
+			return err
+		}
+		return l.send(ctx, empty) // the nodes may need namespaces and quotas, which only a standby gets
+	case len(b.Deltas) > 0, settled != 0 && b.To.Complete():
+		err := l.send(ctx, full)
 		if action == wire.MirrorReset && lacksSpace(err) && !b.To.Complete() {
-			// Start without nodes, so that Run can shrink the old ones.
-			b.To, b.Listed, b.Deltas = wire.Checkpoint{Zxid: b.To.Zxid, Next: "/"}, "", nil
-			return l.apply(ctx, action, b)
+			return l.send(ctx, empty) // Run can then shrink the old nodes
 		}
 		return err
 	case b.To.Complete():
@@ -214,6 +281,18 @@ func Find(ctx context.Context, c *client.Client, path string) (wire.MirrorState,
 		return wire.MirrorState{}, fmt.Errorf("%s: %w", path, ErrNoMirror)
 	}
 	return all[0], nil
+}
+
+// record returns the record at path in c's cluster. A subtree without one counts as promoted, because
+// it is writable too.
+func (l *link) record(ctx context.Context, c *client.Client, path string) (wire.MirrorState, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	m, err := Find(ctx, c, path)
+	if errors.Is(err, ErrNoMirror) {
+		return wire.MirrorState{Path: path, Phase: wire.MirrorPromoted}, nil
+	}
+	return m, err
 }
 
 func (l *link) send(ctx context.Context, command wire.MirrorCommand) error {

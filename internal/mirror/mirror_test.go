@@ -37,7 +37,7 @@ func configOf(c *servertest.Cluster) client.Config {
 }
 
 func sideOf(config client.Config) Side {
-	return Side{root, func(ctx context.Context) (*client.Client, error) { return client.Dial(ctx, config) }}
+	return Side{Path: root, Dial: func(ctx context.Context) (*client.Client, error) { return client.Dial(ctx, config) }}
 }
 
 // running is a mirror on a goroutine of its own.
@@ -129,7 +129,7 @@ func TestPromotionWithFrozenMirrorAndSilentSource(t *testing.T) {
 		p := newPair(t)
 		create(t, p.from, root+"/lease", client.TTL(time.Second))
 		var session atomic.Uint64
-		target := Side{root, func(ctx context.Context) (*client.Client, error) {
+		target := Side{Path: root, Dial: func(ctx context.Context) (*client.Client, error) {
 			c, err := client.Dial(ctx, configOf(p.target))
 			if err == nil {
 				session.Store(uint64(c.Session().ID))
@@ -212,7 +212,7 @@ func TestFailedStartIsAProblemOfTheTarget(t *testing.T) {
 				t.Fatal("the mirror has started")
 			}
 		}
-		fail(Side{root, func(context.Context) (*client.Client, error) { return nil, errors.New("unreachable") }})
+		fail(Side{Path: root, Dial: func(context.Context) (*client.Client, error) { return nil, errors.New("unreachable") }})
 		wantProblem("without a source", true)
 		time.Sleep(10 * time.Minute)
 		wantProblem("long after the last attempt", false)
@@ -260,7 +260,7 @@ func TestLagIncludesDelayOfBatchInTarget(t *testing.T) {
 		must(t, m.connected(t.Context(), func(l *link, ctx context.Context) error {
 			p.target.HoldSession(l.target.Session().ID)
 			time.AfterFunc(delay, func() { p.target.ReleaseSession(l.target.Session().ID) })
-			return l.start(ctx, wire.MirrorStart)
+			return l.start(ctx, wire.MirrorStart, 0)
 		}))
 		state, _ := stateOf(t, p.to)
 		if lag, known := standby.Lag(&state, time.Now()); !known || lag < delay {

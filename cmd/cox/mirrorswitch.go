@@ -1,0 +1,93 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+func (c *call) switchMirror(m *mirror.Mirror) (err error) {
+	patience := mirror.Patience{Wait: mirror.WaitDefault, Force: c.Has("force")}
+	if text, given := c.Values["max-wait"]; given {
+		if patience.Wait, err = parse.Duration(text); err != nil {
+			return c.Misuse("--max-wait: %v", err)
+		}
+	}
+	if c.Has("undo") {
+		m = m.Reversed()
+	}
+	err = m.Switch(c.ctx, patience)
+	if _, unfinished := errors.AsType[*mirror.UnfinishedError](err); unfinished {
+		c.shell.hint = "run the command again, or with --undo; if one cluster is lost, run mirror promote --force in the other"
+	} else if errors.Is(err, mirror.ErrHolders) {
+		c.shell.hint = "stop that program, raise --max-wait, or add --force to proceed while it may still hold a lock"
+	}
+	if err != nil {
+		return errors.New(err.Error()) // the usual hints would concern the wrong cluster or command
+	}
+	m.Notify(mirror.Event{Kind: "switched", Message: fmt.Sprintf("point the clients at %s; %s is its standby", m.Target.Address, m.Source.Address)})
+	if !c.Has("undo") {
+		c.out.Note("the new standby needs a mirror: mirror run --both-ways follows a switch-over by itself")
+	}
+	return nil
+}
+
+// promoteMirror promotes the subtree at path, which is relative to the shell's root.
+func (c *call) promoteMirror(path string) (err error) {
+	gap := int64(mirror.SequenceGapDefault)
+	if text, given := c.Values["sequence-gap"]; given {
+		if gap, err = usertext.Int(text); err != nil || gap < 0 {
+			return c.Misuse("--sequence-gap takes a number of at least 0, not %q", text)
+		}
+	}
+	var withSource *mirror.Mirror
+	if c.hasSourceOption() {
+		if withSource, err = c.newMirror(path); err != nil {
+			return err
+		}
+		withSource.Notify = func(mirror.Event) {}
+	}
+	cl, _, err := c.scopedCluster()
+	if err != nil {
+		return err
+	}
+	m, err := mirror.Promote(c.ctx, cl, c.shell.wholePath(path), gap, c.Has("force"), c.timeout)
+	switch e, _ := errors.AsType[*client.Error](err); {
+	case errors.Is(err, client.ErrNotReached):
+		c.shell.hint = "let mirror run finish, or add --force to accept a mix of older and newer nodes"
+		return errors.New(e.Detail)
+	case errors.Is(err, client.ErrMismatch):
+		c.shell.hint = "mirror switch --undo loses no write; add --force only if that cluster is lost"
+		return errors.New(e.Detail)
+	case err != nil:
+		return err
+	}
+	if err := c.print(newMirrorsRecord(m)); err != nil || m.Drained {
+		return err
+	}
+	if withSource == nil {
+		c.out.Note("the source may still accept writes; repeat this command with --from to make it read-only")
+		return nil
+	}
+	if err := withSource.Supersede(c.ctx); err != nil {
+		c.shell.hint = "repeat the command once the source can be reached"
+		return fmt.Errorf("the standby is promoted, but the source may still accept writes: %v", err)
+	}
+	c.out.Note("the source at %s rejects writes", withSource.Source.Address)
+	return nil
+}
+
+func (c *call) forgetMirror(path string) error {
+	cl, _, err := c.scopedCluster()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	return cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
+}
