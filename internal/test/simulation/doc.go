@@ -9,9 +9,9 @@
 // [RunServers] runs servers with Go, ZooKeeper and etcd clients. [RunLog] replaces them with a
 // minimal replica, which leaves more time for Raft. In both, a nemesis overlaps faults while an
 // operator adds, promotes and removes members. [RunStandby] runs two clusters with a mirror between
-// them, a standby of the standby, and a cluster that is restored from a backup. [RunCatchUp] makes
-// followers load snapshots while their clients stay connected, and then cuts off clients until their
-// sessions expire.
+// them, a standby of the standby, a cluster that is restored from a backup, and switch-overs.
+// [RunCatchUp] makes followers load snapshots while their clients stay connected, and then cuts off
+// clients until their sessions expire.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
@@ -65,6 +65,8 @@
 //	M8  No watch or listing continues across a promotion, a restore or the start of a mirror.
 //	M9  A keyed write that a promoted standby holds is not applied again, and one that a fail-back has
 //	    discarded is not acknowledged.
+//	M10 A switch-over loses no write, keeps versions and counters, and can always be finished. At most
+//	    one site is writable, and a lock has at most one holder.
 //
 // After the faults, every member must serve, removed servers must exit, and a member must be able
 // to join and leave. No goroutine may be left. A run of servers ends with a lost quorum and B3. A

@@ -116,6 +116,9 @@ const (
 	shortHistoryAge = 500 * time.Millisecond
 	// mirrorLasts is about how long a standby follows its source under faults.
 	mirrorLasts = 5 * time.Second
+	// One in switchRuns runs has switch-overs under faults for switchesLast.
+	switchRuns   = 2
+	switchesLast = 12 * time.Second
 	// In one of aheadRuns runs, the source's zxids are ahead of the clock.
 	aheadRuns = 5
 	// zooKeeperClients is the most that a run has.

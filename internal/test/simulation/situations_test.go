@@ -47,5 +47,5 @@ var standbySituations = []string{
 	"promotion behind the source", "promotion in steps", "incomplete standby not promoted", "restored",
 	"watch resumed across a break", "keyed retry stopped after a failover", "zxids ahead of the clock",
 	"complete states in a chain", "watch interrupted by a promotion", "mirror forgotten", "restored cluster's joiner rolled back",
-	"past version unreadable",
+	"past version unreadable", "switch-over", "switch-over undone", "switch-over left unfinished", "holder evicted",
 }

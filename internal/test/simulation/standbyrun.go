@@ -17,7 +17,8 @@ import (
 )
 
 // RunStandby mirrors one cluster to another under faults, promotes the standby, and fails back.
-// On the way it restores a backup. See [RunServers] for the requirements.
+// On the way it restores a backup, and some runs end with switch-overs. See [RunServers] for the
+// requirements.
 func RunStandby(t *testing.T, cfg Config) *Result {
 	return simulate(t, cfg, func(_ *testing.T, c *cluster) {
 		a := site{newServers(c, state.New()), "/app"}
@@ -36,6 +37,9 @@ func RunStandby(t *testing.T, cfg Config) *Result {
 		planned, keys := c.oneIn(2), &carriedKeys{world: c.world, sites: []site{a, b}}
 		(&failover{keys: keys, planned: planned}).run(a, b)
 		(&failover{keys: keys, planned: !planned, back: true}).run(b, a)
+		if cfg.Seed%switchRuns == 0 {
+			runSwitches(a, b)
+		}
 		for _, s := range []site{a, b} {
 			s.empties()
 			s.converges()
@@ -185,8 +189,8 @@ func (f *failover) writeToStandby(ctx context.Context) {
 	})
 }
 
-func (f *failover) newMirror(from, to site) *mirror.Mirror {
-	host := f.newClientHost()
+func (w *world) newMirror(from, to site) *mirror.Mirror {
+	host := w.newClientHost()
 	side := func(s site) mirror.Side {
 		return mirror.Side{Path: s.root, Dial: func(ctx context.Context) (*client.Client, error) {
 			return s.dial(ctx, host, client.Config{SessionTimeout: sessionTimeout})
