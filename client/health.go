@@ -23,12 +23,28 @@ var errNoHealth = errors.New("the server is too old to report cluster health; up
 // but no session or quorum. It returns a [*DialError] if no server responds, or [ErrAuthFailed] if
 // the credentials are rejected.
 func Health(ctx context.Context, cfg Config) (*health.Cluster, error) {
+	return askAnyServer[health.Cluster](ctx, cfg, 0)
+}
+
+// Watchers returns the clients that have watches, by server ID. It shows the same clients as
+// [Client.Sessions], and may be a second old. Servers that do not respond or are too old are missing,
+// and all of them are without a quorum. It fails like [Health].
+func Watchers(ctx context.Context, cfg Config) (map[uint64]health.Watchers, error) {
+	report, err := askAnyServer[struct{ Watchers map[uint64]health.Watchers }](ctx, cfg, wire.CanListWatchers)
+	if err != nil {
+		return nil, err
+	}
+	return report.Watchers, nil
+}
+
+// askAnyServer returns the first report that a server sends.
+func askAnyServer[R any](ctx context.Context, cfg Config, which wire.Capabilities) (*R, error) {
 	cfg, err := cfg.validate()
 	if err != nil {
 		return nil, err
 	}
 	asker := &core{cfg: cfg}
-	answers := make(chan healthAnswer, len(cfg.Servers))
+	answers := make(chan healthAnswer[R], len(cfg.Servers))
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	asked, cancel := context.WithCancel(ctx)
@@ -45,11 +61,11 @@ func Health(ctx context.Context, cfg Config) (*health.Cluster, error) {
 			}
 			server := cfg.Servers[order[0]]
 			order = order[1:]
-			asking.Go(func() { answers <- asker.healthFrom(asked, server) })
+			asking.Go(func() { answers <- healthFrom[R](asked, asker, server, which) })
 			next.Reset(healthNext)
 		case a := <-answers:
-			if a.cluster != nil || a.err != nil {
-				return a.cluster, a.err
+			if a.report != nil || a.err != nil {
+				return a.report, a.err
 			}
 			waiting--
 			failures = append(failures, a.failures...)
@@ -63,18 +79,18 @@ func Health(ctx context.Context, cfg Config) (*health.Cluster, error) {
 
 // healthAnswer holds a health report, an error that any server would return, or the reasons a
 // server could not be queried.
-type healthAnswer struct {
-	cluster  *health.Cluster
+type healthAnswer[R any] struct {
+	report   *R
 	err      error
 	failures []conn.Attempt
 }
 
-func (c *core) healthFrom(ctx context.Context, server string) (a healthAnswer) {
+func healthFrom[R any](ctx context.Context, c *core, server string, which wire.Capabilities) (a healthAnswer[R]) {
 	dialer := conn.NewDialer([]string{server}, c.cfg.DialContext)
 	defer dialer.Close()
 	dialer.TLS, dialer.Roots = c.cfg.TLS, c.cfg.roots
 	link, err := dialer.Connect(ctx, func(nc net.Conn, _ string) (link *conn.Conn, final bool, err error) {
-		link, a.cluster, err = c.askHealth(nc)
+		link, a.report, err = askHealth[R](c, nc, which)
 		return link, errors.Is(err, wire.CodeAuthFailed), err
 	})
 	if link != nil {
@@ -85,8 +101,8 @@ func (c *core) healthFrom(ctx context.Context, server string) (a healthAnswer) {
 }
 
 // askHealth asks the server at the other end of a fresh connection.
-func (c *core) askHealth(nc net.Conn) (*conn.Conn, *health.Cluster, error) {
-	hello := &wire.Hello{Version: wire.ProtocolVersion, Name: c.cfg.Name, Health: true}
+func askHealth[R any](c *core, nc net.Conn, which wire.Capabilities) (*conn.Conn, *R, error) {
+	hello := &wire.Hello{Version: wire.ProtocolVersion, Capabilities: which, Name: c.cfg.Name, Health: true}
 	if err := c.logIn(hello, nc); err != nil {
 		return nil, nil, err
 	}
@@ -99,7 +115,7 @@ func (c *core) askHealth(nc net.Conn) (*conn.Conn, *health.Cluster, error) {
 	case welcome.Code != wire.CodeOK:
 		return nil, nil, &machine.Rejection{Code: welcome.Code, Detail: welcome.Detail}
 	}
-	answer := new(health.Cluster)
+	answer := new(R)
 	if err := json.Unmarshal([]byte(welcome.Health), answer); err != nil {
 		return nil, nil, fmt.Errorf("malformed cluster health response: %w", err)
 	}

@@ -44,6 +44,7 @@ type reporter interface {
 	IsReady() bool
 	Status() Status
 	Cluster(context.Context) health.Cluster
+	watchers(context.Context) clusterWatchers
 }
 
 // conn is a client connection, which carries at most one session. The reader goroutine decodes

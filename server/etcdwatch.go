@@ -102,6 +102,7 @@ func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priorit
 				c.releaseWatch(t, keyBytes)
 			} else {
 				s.keyBytes[w] = keyBytes
+				c.watches.etcdWatchers[c] = struct{}{}
 			}
 		})
 		return failed
@@ -116,6 +117,9 @@ func (c *etcdClient) watchBytes() int {
 
 func (c *etcdClient) releaseWatch(t *watch.Table[*conn], keyBytes int) {
 	t.Release(&c.watched, keyBytes)
+	if c.watched.Len() == 0 {
+		delete(c.watches.etcdWatchers, c)
+	}
 	_ = c.holder.Charge(c.fixedBytes+c.watchBytes(), budget.Always) // shrinking always succeeds
 }
 

@@ -124,11 +124,17 @@ func (c *conn) assignAttempt() {
 	c.replica.read(func(st *store) { c.hello.Attempt = c.attacher.nextAttempt(st, c.hello.SessionID) })
 }
 
-// reportHealth sends the cluster's health and closes c. It needs neither a session nor a quorum.
+// reportHealth sends the cluster's health or its watchers, and closes c. It needs no session.
 func (c *conn) reportHealth() {
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
 	defer cancel()
-	text, err := json.Marshal(c.cluster.Cluster(ctx))
+	var report any
+	if c.hello.Capabilities&wire.CanListWatchers != 0 {
+		report = map[string]clusterWatchers{"watchers": c.visibleWatchers(ctx)}
+	} else {
+		report = c.cluster.Cluster(ctx)
+	}
+	text, err := json.Marshal(report)
 	if err != nil {
 		c.disconnect(wire.CodeRuntimeInconsistency, err.Error())
 		return

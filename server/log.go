@@ -43,6 +43,7 @@ type processLog interface {
 	UpdateMember(ctx context.Context, id uint64, raftAddr string) error
 	Candidate(ctx context.Context, raftAddr string) (uint64, error)
 	MemberLevels(ctx context.Context) []consensus.MemberLevel
+	PeerWatchers(context.Context) map[uint64][]byte
 	PrepareLevel(ctx context.Context, level uint64) error
 	Founded() bool
 	Credentials() *tlsfiles.Credentials

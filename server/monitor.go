@@ -23,7 +23,8 @@ type monitor struct {
 	archive *archive.Archive // may be nil
 
 	stalls   stallDetector
-	overview overviewCache
+	overview pollCache[health.Cluster]
+	watchers pollCache[clusterWatchers]
 
 	notFollowing   map[string]time.Time // since when, by standby root; used only by run
 	expiringTokens map[string]bool      // those that were logged; used only by run

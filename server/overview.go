@@ -21,19 +21,19 @@ func (s *Server) Cluster(ctx context.Context) health.Cluster {
 	return s.monitor.overview.get(ctx, s.monitor.pollCluster)
 }
 
-type overviewCache struct {
-	mu      sync.Mutex // held while polling
-	at      time.Time
-	cluster health.Cluster
+type pollCache[T any] struct {
+	mu     sync.Mutex // held while polling
+	at     time.Time
+	result T
 }
 
-func (o *overviewCache) get(ctx context.Context, poll func(context.Context) health.Cluster) health.Cluster {
+func (o *pollCache[T]) get(ctx context.Context, poll func(context.Context) T) T {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if time.Since(o.at) >= overviewAge {
-		o.cluster, o.at = poll(ctx), time.Now()
+		o.result, o.at = poll(ctx), time.Now()
 	}
-	return o.cluster
+	return o.result
 }
 
 func (m *monitor) pollCluster(ctx context.Context) health.Cluster {

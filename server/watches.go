@@ -33,6 +33,8 @@ type watchTable struct {
 	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
 	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
 
+	etcdWatchers map[*etcdClient]struct{} // those that have watches
+
 	backlog   *backlog
 	redirects redirects
 }
@@ -41,7 +43,9 @@ func newWatchTable(l *limits, pool *budget.Pool) *watchTable {
 	table := watch.NewTable[*conn]()
 	table.Max, table.PerWatcher = l.WatchesMax, l.WatchesPerConnectionMax
 	table.Charge = func(c *conn, bytes int) error { return c.holder.Charge(c.fixedBytes+bytes, budget.Always) }
-	return &watchTable{table: table, backlog: newBacklog(pool), leaving: map[*conn]*watch.Leaving[*conn]{}}
+	return &watchTable{
+		table: table, backlog: newBacklog(pool), leaving: map[*conn]*watch.Leaving[*conn]{}, etcdWatchers: map[*etcdClient]struct{}{},
+	}
 }
 
 // with calls f with the table locked. f must take no other lock.

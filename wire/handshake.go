@@ -46,6 +46,10 @@ type Capabilities uint64
 // CanReportHidden means that watches accept the option [ReportHidden].
 const CanReportHidden Capabilities = 1
 
+// CanListWatchers, with [HealthMagic], requests the object {"watchers": {SERVER: health.Watchers}} in
+// place of the health report. Releases without it send that report.
+const CanListWatchers Capabilities = 2
+
 // Cluster is a cluster's random identity, or zero if it has none.
 type Cluster [16]byte
 

@@ -18,8 +18,9 @@ func (c *call) showsUsers() bool { return c.out.Terminal || c.Has(usersOption.Lo
 func sessionsVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name:    "sessions",
-			Options: append(slices.Clip(parse.Freshness), usersOption),
+			Name: "sessions",
+			Options: append(slices.Clip(parse.Freshness), usersOption,
+				parse.Flag("", "watches", "show watches (default on a terminal), and sort by their memory")),
 		},
 		group:   "Session",
 		summary: "list the cluster's sessions",
@@ -28,12 +29,17 @@ detached session expires after the time shown. Names are chosen by clients and a
 --json prints one object per session. When logins are required, you see your own sessions and those
 of your namespaces; administrators see all.
 
-  sessions`,
+--watches also lists the etcd clients that have watches. HTTP streams of the same data share the
+watches of a session named "HTTP event streams". Watches on a server that is unreachable or too old
+are "unknown", or null in JSON.
+
+  sessions
+  sessions --watches`,
 		run: runSessions,
 	}
 }
 
-// runSessions prints the sessions while it reads them, because there may be many.
+// runSessions prints the sessions while it reads them, because there may be many, unless it must sort them.
 func runSessions(c *call) error {
 	cl, options, err := c.read(nil)
 	if err != nil {
@@ -47,51 +53,104 @@ func runSessions(c *call) error {
 		}
 		user = who.User
 	}
-	own, first := cl.Session().ID, true
-	var rows [][]string // of a table on a terminal
+	sorts := c.Has("watches")
+	p := sessionPrinter{call: c, own: cl.Session().ID, watches: sorts || c.out.Terminal && !c.out.JSON && !c.Stale()}
+	usage := new(watchUsage)
+	if p.watches {
+		usage = c.readWatchUsage()
+	}
+	var clients []listedClient
 	for e, err := range cl.Sessions(c.ctx, options...) {
 		if err != nil {
-			_ = c.out.Flush() // of what was listed so far; the command returns err
+			_ = p.print(clients) // what was listed so far; the command returns err
 			return err
 		}
-		if e.ID != own && !c.shell.scope.Lists(e, user) {
-			continue
+		if e.ID == p.own || c.shell.scope.Lists(e, user) {
+			clients = append(clients, usage.of(e))
 		}
-		if first {
-			first = false
-			c.shell.printEvents()
-			if !c.out.JSON && !c.showsUsers() {
-				c.out.Printf("%-18s  %6s  %-20s  %8s  %10s  %8s  %s\n", "id", "server", "state", "timeout", "ephemerals", "writes", "name")
+		if len(clients) == pageLength && !sorts {
+			if err := p.print(clients); err != nil {
+				return err
 			}
-		}
-		if c.showsUsers() && !c.out.JSON {
-			rows = c.addSession(rows, e, own)
-			continue
-		}
-		if err := c.printSession(e, own); err != nil {
-			return err
+			clients = nil
 		}
 	}
-	if len(rows) > 0 {
-		c.out.PrintTable("", rows)
+	for _, l := range usage.sessionless {
+		if c.shell.scope.Lists(l.SessionEntry, user) {
+			clients = append(clients, l)
+		}
 	}
-	return c.out.Flush()
+	if sorts {
+		sortByWatchMemory(clients)
+	}
+	return p.print(clients)
 }
 
-// addSession adds a session to a table. It prints a long table and begins another.
-func (c *call) addSession(rows [][]string, e client.SessionEntry, own client.SessionID) [][]string {
-	if len(rows) > pageLength {
-		c.out.PrintTable("", rows)
-		rows = nil
+// sessionPrinter prints the pages of a session list.
+type sessionPrinter struct {
+	*call
+	own     client.SessionID
+	watches bool // adds their columns
+	begun   bool
+}
+
+func (p *sessionPrinter) print(clients []listedClient) error {
+	if len(clients) == 0 {
+		return nil
 	}
-	if len(rows) == 0 {
-		rows = [][]string{{"id", "server", "state", "timeout", "ephemerals", "writes", "user", "name"}}
+	if !p.begun {
+		p.shell.printEvents()
 	}
-	state, name := describeSession(e, own)
-	return append(rows, []string{
-		e.ID.String(), strconv.FormatUint(e.Server, 10), state, e.Timeout.String(), strconv.FormatInt(e.Ephemerals, 10),
-		strconv.FormatUint(e.Writes, 10), e.User, name,
-	})
+	switch {
+	case p.out.JSON:
+		for _, l := range clients {
+			var line any = nodejson.NewSession(l.SessionEntry)
+			if p.watches {
+				line = l.withWatchesJSON()
+			}
+			if err := p.out.PrintJSON(line); err != nil {
+				return err
+			}
+		}
+	case p.showsUsers() || p.watches:
+		p.printTable(clients)
+	default:
+		p.printFixedColumns(clients)
+	}
+	p.begun = true
+	return p.out.Flush()
+}
+
+func (p *sessionPrinter) printTable(clients []listedClient) {
+	header := []string{"id", "server", "state", "timeout", "ephemerals", "writes"}
+	if p.watches {
+		header = append(header, "watches", "memory")
+	}
+	rows := [][]string{append(header, "user", "name")}
+	for _, l := range clients {
+		state, name := describeSession(l.SessionEntry, p.own)
+		row := []string{
+			l.ID.String(), strconv.FormatUint(l.Server, 10), state, l.Timeout.String(), strconv.FormatInt(l.Ephemerals, 10), strconv.FormatUint(l.Writes, 10),
+		}
+		if l.ID == 0 {
+			row = []string{"-", row[1], "no session", "-", "-", "-"}
+		}
+		if p.watches {
+			row = append(row, l.watchColumns()...)
+		}
+		rows = append(rows, append(row, l.User, name))
+	}
+	p.out.PrintTable("", rows)
+}
+
+func (p *sessionPrinter) printFixedColumns(clients []listedClient) {
+	if !p.begun {
+		p.out.Printf("%-18s  %6s  %-20s  %8s  %10s  %8s  %s\n", "id", "server", "state", "timeout", "ephemerals", "writes", "name")
+	}
+	for _, l := range clients {
+		state, name := describeSession(l.SessionEntry, p.own)
+		p.out.Printf("%-18s  %6d  %-20s  %8s  %10d  %8d  %s\n", l.ID, l.Server, state, l.Timeout, l.Ephemerals, l.Writes, name)
+	}
 }
 
 // describeSession returns the state of a session and the name of its client.
@@ -104,13 +163,4 @@ func describeSession(e client.SessionEntry, own client.SessionID) (state, name s
 		name += " (this session)"
 	}
 	return state, name
-}
-
-func (c *call) printSession(e client.SessionEntry, own client.SessionID) error {
-	if c.out.JSON {
-		return c.out.PrintJSON(nodejson.NewSession(e))
-	}
-	state, name := describeSession(e, own)
-	c.out.Printf("%-18s  %6d  %-20s  %8s  %10d  %8d  %s\n", e.ID, e.Server, state, e.Timeout, e.Ephemerals, e.Writes, name)
-	return nil
 }

@@ -27,7 +27,9 @@ func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 	a.Final = a.FirstStart || ready && a.Role != peerquery.RoleUnknown || l.neverVoted()
 	past := l.history.of(q.Replica)
 	a.Info.Past = &past
-	if q.Replica != 0 { // the other query of an exchange
+	if q.Replica == peerquery.WatchersQuery && l.cfg.Watchers != nil {
+		a.Info.Watchers = l.cfg.Watchers()
+	} else if q.Replica != 0 { // the other query of an exchange
 		a.Info.Report = l.cfg.Report()
 	}
 	a.HasRun = l.transport.HasHeard(q.Replica) || past != peerquery.Past{}

@@ -100,6 +100,8 @@ type Config struct {
 	// Report, if set, returns this server's health report for its peers' [Log.MemberLevels]. It may
 	// be called from any goroutine, even before Open returns.
 	Report func() []byte
+	// Watchers is like Report, for [Log.PeerWatchers].
+	Watchers func() []byte
 	// Dial connects to peers, beneath TLS (default: TCP with keep-alive).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Listen opens the Raft port, beneath TLS (default: net.Listen).

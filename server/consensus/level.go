@@ -57,9 +57,13 @@ type MemberLevel struct {
 // MemberLevels queries all known members, including non-voters, for their highest supported feature
 // level. It takes at most two seconds. The result is sorted by ID.
 func (l *Log) MemberLevels(ctx context.Context) []MemberLevel {
+	return l.askLevels(ctx, l.knownMembers())
+}
+
+func (l *Log) knownMembers() map[uint64]string {
 	members := l.raft.voters()
 	maps.Copy(members, l.roster.learners())
-	return l.askLevels(ctx, members)
+	return members
 }
 
 func (l *Log) askLevels(ctx context.Context, members map[uint64]string) []MemberLevel {

@@ -36,6 +36,29 @@ func askRunning(ctx context.Context, t *transport.Transport, self peerquery.Ques
 	asking.Wait()
 }
 
+// PeerWatchers returns the result of [Config].Watchers on each other member that supports it and responds
+// within two seconds.
+func (l *Log) PeerWatchers(ctx context.Context) map[uint64][]byte {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	all := map[uint64][]byte{}
+	for id, name := range l.knownMembers() {
+		if id == l.cfg.ReplicaID {
+			continue
+		}
+		asking.Go(func() {
+			answer, err := l.transport.AskWatchers(ctx, name)
+			if err == nil && answer.Runs(id, l.cfg.Cluster) && answer.Info != nil && answer.Info.Watchers != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				all[id] = answer.Info.Watchers
+			}
+		})
+	}
+	asking.Wait()
+	return all
+}
+
 // question returns this replica's query about itself.
 func (c *Config) question() peerquery.Question {
 	return peerquery.Question{Replica: c.ReplicaID, Cluster: c.Cluster}

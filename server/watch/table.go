@@ -62,6 +62,14 @@ func (t *Table[W]) Len() int { return t.count }
 // Spread returns the number of watchers and of watched paths. Paths count only live watches.
 func (t *Table[W]) Spread() (watchers, paths int) { return len(t.owned), len(t.index.paths) }
 
+// Usage returns the number of w's watches, and the memory that they are charged for.
+func (t *Table[W]) Usage(w W) (watches, bytes int) {
+	if mine := t.owned[w]; mine != nil {
+		return mine.Len(), mine.memory()
+	}
+	return 0, 0
+}
+
 // ownedBy returns w's watches, creating the entry if needed.
 func (t *Table[W]) ownedBy(w W) *owned[W] {
 	mine := t.owned[w]

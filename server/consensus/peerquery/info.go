@@ -52,6 +52,8 @@ type Info struct {
 	LeaderRank uint `json:"leader_rank,omitempty"`
 	// Report is the server's health report; see package health.
 	Report []byte `json:"report,omitempty"`
+	// Watchers lists the clients that have watches, in response to a [WatchersQuery].
+	Watchers json.RawMessage `json:"watchers,omitempty"`
 }
 
 // Dispute is a server's initial member list that conflicts with another's.

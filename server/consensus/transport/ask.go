@@ -21,6 +21,11 @@ func (t *Transport) AskMember(ctx context.Context, name string) (peerquery.Answe
 	return t.Ask(ctx, t.cfg.Book.Addr(name))
 }
 
+// AskWatchers is like AskMember, and requests the member's watchers.
+func (t *Transport) AskWatchers(ctx context.Context, name string) (peerquery.Answer, error) {
+	return t.ask(ctx, t.cfg.Book.Addr(name), peerquery.Question{Replica: peerquery.WatchersQuery, Cluster: t.self.Cluster})
+}
+
 func (t *Transport) ask(ctx context.Context, addr string, q peerquery.Question) (peerquery.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -42,7 +42,9 @@ func (k frameKind) bytesMax() int {
 		return entryHeadBytes + entryBytesMax
 	case framePipelined:
 		return entryHeadBytes + pipelinedBytesMax
-	case frameInfo, frameServers:
+	case frameInfo:
+		return infoBytesMax + watchersBytesMax
+	case frameServers:
 		return infoBytesMax
 	}
 	return 0

@@ -16,6 +16,9 @@ const (
 	// infoBytesMax bounds a server description: member lists of at most a few dozen addresses.
 	infoBytesMax = 64 << 10
 
+	// watchersBytesMax is added to that for the response to a peerquery.WatchersQuery.
+	watchersBytesMax = 4 << 20
+
 	// entryBytesMax bounds the entry in a frameEntry. The log forwards only smaller ones that way.
 	entryBytesMax = 1 << 20
 

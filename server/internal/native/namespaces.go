@@ -21,8 +21,8 @@ type Tenants interface {
 	Traffic(namespace string) []wire.TrafficSample // of the whole server for ""
 }
 
-func (r *Responder) seesNamespace(name string) bool {
-	return r.view.Caller.Allowed(access.Read, access.NamespacePath(name), nil)
+func seesNamespace(caller *access.Caller, name string) bool {
+	return caller.Allowed(access.Read, access.NamespacePath(name), nil)
 }
 
 // namespaces serves one page of the visible namespaces, or the namespace that contains a path.
@@ -35,7 +35,7 @@ func (r *Responder) namespaces(req *wire.Request) {
 			r.fail(wire.CodeNoNode, &znode.Error{Path: req.Path, Detail: "no such namespace"})
 			return
 		}
-		if !r.seesNamespace(n.Name) {
+		if !seesNamespace(r.view.Caller, n.Name) {
 			r.fail(wire.CodeNoAuth, &znode.Error{Path: req.Path, Detail: "this needs the role " + n.Name + " or " + n.ReaderRole()})
 			return
 		}
@@ -44,7 +44,7 @@ func (r *Responder) namespaces(req *wire.Request) {
 	var entries []wire.NamespaceEntry
 	p := newPage(min(cmp.Or(req.Limit, namespacesPageMax), namespacesPageMax))
 	for n := range candidates {
-		if !r.seesNamespace(n.Name) {
+		if !seesNamespace(r.view.Caller, n.Name) {
 			continue
 		}
 		if p.full(0) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -15,15 +16,19 @@ import (
 // SecretOf returns the hash that the log and the state store in place of a session password.
 func SecretOf(p wire.Password) session.Secret { return sha256.Sum256(p[:]) }
 
-// seesSession reports whether the client may list a session. Outside namespaces, an open cluster
-// shows all sessions.
 func (r *Responder) seesSession(id session.ID) bool {
-	st, caller := r.view.State, r.view.Caller
-	if caller.Administrator() || id == r.view.Session || caller.User != "" && caller.User == st.UserOf(id) {
+	st := r.view.State
+	return id == r.view.Session || SeesClient(st, r.view.Caller, st.UserOf(id), st.NamespaceOf(id))
+}
+
+// SeesClient reports whether caller may list a client of user that is charged to namespace. Outside
+// namespaces, an open cluster shows all clients.
+func SeesClient(st *state.State, caller *access.Caller, user, namespace string) bool {
+	if caller.Administrator() || caller.User != "" && caller.User == user {
 		return true
 	}
-	if namespace := st.NamespaceOf(id); namespace != "" {
-		return r.seesNamespace(namespace)
+	if namespace != "" {
+		return seesNamespace(caller, namespace)
 	}
 	return !st.Access().Required()
 }

@@ -1,0 +1,95 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/server/internal/native"
+	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/session"
+)
+
+// watchersMax bounds the watchers in a response, to a peer or a client. At up to 300 bytes each, they fit
+// into wire.ReplyFrameMax.
+const watchersMax = 12_000
+
+// clusterWatchers holds the watchers of each server that has reported them.
+type clusterWatchers = map[uint64]health.Watchers
+
+func (s *Server) watchers(ctx context.Context) clusterWatchers {
+	return s.monitor.watchers.get(ctx, s.monitor.pollWatchers)
+}
+
+func (m *monitor) pollWatchers(ctx context.Context) clusterWatchers {
+	all := clusterWatchers{uint64(m.me): m.ownWatchers()}
+	if raft := m.raft.process; raft != nil {
+		for id, text := range raft.PeerWatchers(ctx) {
+			var w health.Watchers
+			if json.Unmarshal(text, &w) == nil {
+				all[id] = w
+			}
+		}
+	}
+	return all
+}
+
+func (m *monitor) ownWatchers() (w health.Watchers) {
+	m.conns.mu.Lock()
+	sessions := maps.Clone(m.conns.bySession)
+	m.conns.mu.Unlock()
+	m.watches.with(func(t *watch.Table[*conn]) {
+		for id, c := range sessions {
+			if watches, bytes := t.Usage(c); watches > 0 {
+				w.List = append(w.List, health.Watcher{Session: uint64(id), Watches: watches, Bytes: bytes})
+			}
+		}
+		for c := range m.watches.etcdWatchers {
+			member := c.principal.Membership()
+			w.List = append(w.List, health.Watcher{
+				Watches: c.watched.Len(), Bytes: c.watchBytes(), Addr: c.addr().String(), User: member.User, Namespace: member.Namespace.Name,
+			})
+		}
+	})
+	slices.SortFunc(w.List, func(a, b health.Watcher) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	return largest(w, watchersMax)
+}
+
+func (m *monitor) encodedWatchers() []byte {
+	text, _ := json.Marshal(m.ownWatchers()) // none of the fields can fail
+	return text
+}
+
+func largest(w health.Watchers, n int) health.Watchers {
+	return health.Watchers{List: w.List[:min(n, len(w.List))], Truncated: w.Truncated || len(w.List) > n}
+}
+
+// visibleWatchers returns the watchers that c could list as sessions. Outdated permissions might show
+// too many, so it returns nothing without a quorum.
+func (c *conn) visibleWatchers(ctx context.Context) clusterWatchers {
+	all, visible := c.cluster.watchers(ctx), clusterWatchers{}
+	if !c.freshness.awaitCurrent() {
+		return nil
+	}
+	for server, w := range all {
+		c.replica.read(func(st *store) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if st.emptied {
+				return
+			}
+			w.List = slices.DeleteFunc(slices.Clone(w.List), func(w health.Watcher) bool {
+				if id := session.ID(w.Session); id != 0 {
+					_, live := st.Sessions().Get(id) // or its user is no longer known
+					return !live || !native.SeesClient(st.State, c.access(), st.UserOf(id), st.NamespaceOf(id))
+				}
+				return !native.SeesClient(st.State, c.access(), w.User, w.Namespace)
+			})
+			visible[server] = largest(w, watchersMax/len(all))
+		})
+	}
+	return visible
+}
