@@ -169,7 +169,7 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 	w.c.restoresByReading = false
 	resuming := w.resuming()
 	return w.restore(func(a watch.Adder[*conn]) error {
-		return a.CatchUp(w.c, since, list, w.c.replica.locked().stat, func(_ *conn, n watch.Notification) {
+		return a.CatchUp(w.c, since, list, w.lookupSince(since), func(_ *conn, n watch.Notification) {
 			if resuming {
 				w.c.fired++
 			}
@@ -178,6 +178,22 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 			}
 		})
 	})
+}
+
+// lookupSince makes nodes look changed if since may be a position of another cluster (H-2). Only a new
+// session can bring one, because sessions end at a break.
+func (w connWatches) lookupSince(since znode.Zxid) watch.Lookup {
+	st := w.c.replica.locked()
+	if w.c.hello.SessionID != 0 {
+		return st.stat
+	}
+	return func(path string) (znode.Stat, bool) {
+		stat, exists := st.stat(path)
+		if floor := max(st.ResumeFloor(path), st.history.Start(path)); since < floor {
+			stat.Mzxid, stat.Pzxid = max(stat.Mzxid, floor), max(stat.Pzxid, floor)
+		}
+		return stat, exists
+	}
 }
 
 func (w connWatches) Begin(specs []wire.WatchSpec) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -219,5 +220,36 @@ func TestTheLeaderCountsItsFollowers(t *testing.T) {
 		counts("zk_followers\t2\nzk_synced_followers\t2\n")
 		cluster.Kill((leader + 1) % 3)
 		counts("zk_followers\t1\nzk_synced_followers\t1\n")
+	})
+}
+
+// A client's session ends with its cluster, but it may bring its last zxid into a new one.
+func TestSetWatchesFromBeforeAPromotionFire(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startZooKeeper(t, 1)
+		native := c.Client(t)
+		_, stat, err := native.Create(t.Context(), "/beside", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		batch := wire.MirrorBatch{
+			Source: wire.Cluster{1}, Path: "/app", From: wire.Checkpoint{Next: "/"}, To: wire.Checkpoint{Zxid: 1}, Current: true,
+			Deltas: []znode.Delta{{Op: znode.DeltaPut, Record: znode.Record{Path: "/", Kind: znode.Persistent}}},
+		}
+		for _, command := range []wire.MirrorCommand{{Action: wire.MirrorStart, Batch: batch}, {Action: wire.MirrorPromote}} {
+			command.Path = "/app"
+			if err := native.Mirror(t.Context(), command); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for since, want := range map[znode.Zxid]int{stat.Czxid + 1: 2, native.LastZxid(): 0} {
+			var client juteclient.Client
+			attach(t, c, &client)
+			_, err := client.Do(jute.Request{Op: jute.OpSetWatches, Since: since, DataPaths: []string{"/beside"}, ChildPaths: []string{"/beside"}})
+			if err != nil || len(client.Notified) != want {
+				t.Errorf("since %v: want %d events, got %v, %v", since, want, client.Notified, err)
+			}
+			_ = client.Cut()
+		}
 	})
 }

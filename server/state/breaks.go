@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -65,5 +66,12 @@ func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 func (s *State) breakHistory(cause EffectKind, root string, first znode.Zxid) {
 	s.forgetDeletions(root)
 	s.breakHeads(root)
+	if cause == Promoted && s.level >= LevelSkips { // headers must stay above [State.ResumeFloor] once the mirror is forgotten
+		around := "/"
+		if namespace := s.Access().NamespaceAt(root); namespace != "" {
+			around = access.NamespacePath(namespace)
+		}
+		s.breakHeads(around)
+	}
 	s.effects = append(s.effects, Effect{Kind: cause, Zxid: first, Detail: root})
 }

@@ -68,6 +68,7 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 			v.Floor = m.Fence // clients may bring revisions from the source
 		}
 	}
+	v.Floor = max(v.Floor, s.ResumeFloor(v.Keys))
 	return v
 }
 

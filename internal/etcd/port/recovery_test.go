@@ -94,3 +94,39 @@ func TestPromotedStandbyDropsLeasesAndSourceRevisions(t *testing.T) {
 		wantCompacted()
 	})
 }
+
+// etcd clients fail over with the others, although no mirror has copied their keys.
+func TestPromotionBesideTheKeysDropsSourceRevisions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		source, c := start(t, 1), start(t, 1)
+		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
+		lost := must(source.etcd(0).Put(ctx, "worker", "")).Header.Revision
+		must(source.Client(t).Multi(ctx, client.CreateOp("/app", nil)))
+		mirroring, stop := context.WithCancel(ctx)
+		stopped := make(chan error)
+		go func() {
+			stopped <- (&mirror.Mirror{Source: source.side("/app"), Target: c.side("/app"), Timeout: time.Minute, Notify: func(mirror.Event) {}}).Run(mirroring)
+		}()
+		poll.Eventually(t, "the subtree is mirrored", func() bool { return errorOf(native.Get(ctx, "/app")) == nil })
+		stop()
+		<-stopped
+		live, _ := watch(ctx, e, "worker")
+		must(mirror.Promote(ctx, native, "/app", 0, false, time.Minute))
+
+		resumed, _ := watchFrom(ctx, e, "worker", lost+1)
+		c.wantError(errorOf(e.Get(ctx, "worker", clientv3.WithRev(lost))), "compacted")
+		header := must(e.Get(ctx, "worker")).Header.Revision
+		relisted, _ := watchFrom(ctx, e, "worker", header+1)
+		must(0, native.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/app"}))
+		if after := must(e.Get(ctx, "worker")).Header.Revision; after < header {
+			t.Errorf("the header has fallen from %d to %d", header, after)
+		}
+		must(e.Put(ctx, "worker", ""))
+		if got := must(resumed.Recv()); !got.Canceled || got.CompactRevision <= lost {
+			t.Errorf("a watch from the source's revision got %v", got)
+		}
+		if live, relisted := must(live.Recv()), must(relisted.Recv()); len(live.Events) != 1 || len(relisted.Events) != 1 {
+			t.Errorf("a connected watch got %v, and a new one %v", live, relisted)
+		}
+	})
+}
