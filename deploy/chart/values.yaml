@@ -89,6 +89,8 @@ restore:
   zxidAbove: ""
   # The number of the pod from which to recover after quorum loss.
   survivor: 0
+  # For members recover --force.
+  force: false
 
 # The lists contain NetworkPolicyPeers. Only the servers may reach the Raft port.
 networkPolicy:

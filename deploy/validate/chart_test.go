@@ -300,6 +300,15 @@ func TestArgoCDSkipsRestorePods(t *testing.T) {
 	}
 }
 
+func TestRecoveryCanBeForced(t *testing.T) {
+	for values, want := range map[string]string{"": "members recover --yes", ",restore.force=true": "members recover --yes --force"} {
+		pod := render(t, "stopped=true,restore.survivor=2"+values)["Pod/coxswain-restore-2"].(*corev1.Pod)
+		if got := strings.Join(pod.Spec.Containers[0].Args, " "); got != want {
+			t.Errorf("%q: the pod runs %s", values, got)
+		}
+	}
+}
+
 func TestFullnameOverrideReplacesReleaseName(t *testing.T) {
 	values := everything + "," + restoring + "latest"
 	manifest, stderr, err := helm(t, "template", "shop", "--set", values+",fullnameOverride=coxswain")

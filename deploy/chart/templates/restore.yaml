@@ -27,7 +27,7 @@ spec:
     - name: restore
       {{- include "coxswain.container" $ | nindent 6 }}
       {{- if $survivor }}
-      args: [members, recover, --yes]
+      args: [members, recover, --yes{{ if $.Values.restore.force }}, --force{{ end }}]
       {{- else if $mounted }}
       args: [restore, --replace, {{ eq $file "latest" | ternary "/backups" (print "/backups/" $file) | quote }}]
       {{- else }}
