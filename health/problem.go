@@ -35,6 +35,7 @@ const (
 	CommitsStalled       Code = "commits-stalled"        // the server knows a leader, but its requests do not complete
 	LeaderUnstable       Code = "leader-unstable"        // elections are frequent
 	RemovedMemberRunning Code = "removed-member-running" // a server that was left out of a recovery still runs
+	ClusterSplit         Code = "cluster-split"          // a cluster of one is a member of another cluster, too
 	MigrationLostWrites  Code = "migration-lost-writes"  // a client saw ZooKeeper writes that were not taken over
 	MigrationSplit       Code = "migration-split"        // ZooKeeper serves clients after the take-over
 	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
@@ -54,7 +55,8 @@ const (
 // [ShareLow], and [FailoverAtRisk], which no single server can tell. Those have no series in
 // coxswain_problem.
 var Codes = []Code{
-	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, RemovedMemberRunning, LeaderUnstable, DiskSlow,
+	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit,
+	RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, TokenExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
 	SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete,
 }

@@ -180,7 +180,8 @@ type Config struct {
 	// Test hooks.
 	freeDisk    func(dir string) (uint64, error)
 	openFiles   func() (uint64, error)
-	descriptors int // see [Config.boundConnections]
+	unlisted    bool // Members was empty
+	descriptors int  // see [Config.boundConnections]
 }
 
 func (c *Config) validate() error {
@@ -257,7 +258,7 @@ func (c *Config) validate() error {
 		return err
 	}
 	if len(c.Members) == 0 {
-		c.Members = map[uint64]string{c.ID: c.AdvertiseRaftAddr}
+		c.Members, c.unlisted = map[uint64]string{c.ID: c.AdvertiseRaftAddr}, true
 	}
 	if _, ok := c.Members[c.ID]; !ok && !c.Join {
 		return fmt.Errorf("server %d is not among the members: give every server the same list, including its own id", c.ID)
@@ -291,7 +292,7 @@ func (c *Config) Check() (lowered string, err error) {
 // ofLog returns the log's part of the configuration.
 func (c *Config) ofLog() consensus.Config {
 	return consensus.Config{
-		DataDir: c.DataDir, ReplicaID: c.ID, RaftAddr: c.AdvertiseRaftAddr, ListenAddr: c.RaftAddr, Members: c.Members, Join: c.Join,
+		DataDir: c.DataDir, ReplicaID: c.ID, RaftAddr: c.AdvertiseRaftAddr, ListenAddr: c.RaftAddr, Members: c.Members, Join: c.Join, Unlisted: c.unlisted,
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
 		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
 		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), Release: c.release(),

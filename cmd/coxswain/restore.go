@@ -48,6 +48,7 @@ sessions. Never restart a server from the old cluster.`,
 			envFlag("members", "", "the new cluster's Raft addresses as `1=HOST:PORT,2=…`, identical on every server; omit for a single-server cluster"),
 			envFlag("raft-addr", "127.0.0.1:7182", "`HOST:PORT` that peers dial; not needed with --members"),
 			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, move it to DIR.until-TIME first, or to DIR/until-TIME if DIR cannot be renamed"},
+			&cli.BoolFlag{Name: "force", Usage: "with --replace: restore a cluster of one although a majority of the old cluster is available"},
 			envFlag("zxid-above", "", "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"),
 			sequenceGapFlag(),
 		},
@@ -78,8 +79,13 @@ func restore(c *cli.Context, stderr *logQueue) (err error) {
 	}
 	defer func() { err = errors.Join(err, dir.giveToOwner()) }()
 	var replaced znode.Zxid
-	if c.Bool("replace") && dir.hasData && (floor > 0 || !c.IsSet("zxid-above")) {
-		replaced = lastZxid(config.DataDir) // first, so that only one state is in memory at a time
+	if c.Bool("replace") && dir.hasData {
+		if replaced, err = checkReplaced(c, config); err != nil { // first, so that only one state is in memory at a time
+			return err
+		}
+	}
+	if floor == 0 && c.IsSet("zxid-above") {
+		replaced = 0
 	}
 	var header backup.Header
 	var st *state.State
@@ -133,15 +139,24 @@ func restoreConfig(c *cli.Context) (server.Config, error) {
 	return config, nil
 }
 
-// lastZxid returns the zxid of the data in dir, or 0 with a warning if that is unreadable.
-func lastZxid(dir string) znode.Zxid {
+// checkReplaced returns the zxid of the data that a restore replaces, or 0 with a warning if that is
+// unreadable. It refuses to put a cluster of one beside that data's running cluster. A larger one meets
+// its peers at the first start.
+func checkReplaced(c *cli.Context, config server.Config) (znode.Zxid, error) {
+	dir := config.DataDir
 	old, err := server.OpenSurvivor(dir, zerolog.Nop())
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "coxswain: cannot compare fences with the data in %s; if they were higher, restore with --zxid-above (%v)\n", dir, err)
-		return 0
+		return 0, nil
 	}
 	defer old.Close()
-	return old.Zxid
+	if len(config.Members) <= 1 && !c.Bool("force") {
+		if running, majority := old.Answering(c.Context); majority {
+			return 0, fmt.Errorf("nothing was changed: the data in %s belongs to a cluster that has a majority with this server and the running ones (%s), "+
+				"so there would be two clusters. Stop them first, or replace only this server; --force restores anyway", dir, idsText(running))
+		}
+	}
+	return old.Zxid, nil
 }
 
 // keepFences makes sure that the restored cluster continues above the one that it replaces. Several

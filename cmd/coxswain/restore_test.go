@@ -6,11 +6,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/rs/zerolog"
+	"github.com/urfave/cli/v2"
+
 	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -112,6 +118,8 @@ func TestRestoredMembersMustMatchSettings(t *testing.T) {
 	for _, command := range []string{"check", "serve"} {
 		expectProgram(t, 1, "would form separate clusters", append([]string{command, "--members", members}, settings...)...)
 	}
+	expectProgram(t, 1, "is set to --join", append([]string{"serve", "--join"}, settings...)...)
+	expectProgram(t, 0, "", "restore", file, "--replace", "--data-dir", dir, "--members", "1="+raft[0])
 	startCommand(t, dir, append([]string{"serve", "--join"}, settings...)...).stop(t) // as every pod with data does
 
 	config := filepath.Join(t.TempDir(), "coxswain.yaml")
@@ -137,6 +145,65 @@ func TestSoleFoundersDoNotServeAsOneCluster(t *testing.T) {
 	}
 	startCommand(t, dirs[0], serve(0, "--members", members)...) // it may be about to add server 2
 	expectProgram(t, 1, "each started as a cluster of one", serve(1, "--members", members)...)
+}
+
+func TestOneMemberDoesNotLeaveItsRunningCluster(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	_, file := stoppedWithBackup(t)
+	raft, dirs := freeAddrs(t, 2), []string{t.TempDir(), t.TempDir()}
+	members := fmt.Sprintf("1=%s,2=%s", raft[0], raft[1])
+	place := func(i int) []string {
+		return []string{"--id", fmt.Sprint(i + 1), "--data-dir", dirs[i], "--raft-addr", raft[i]}
+	}
+	serve := func(i int, more ...string) []string {
+		return slices.Concat([]string{"serve", "--client-addr", "127.0.0.1:0", "--admin-addr", "off"}, place(i), more)
+	}
+	restore := func(more ...string) []string {
+		return slices.Concat([]string{"restore", file, "--replace"}, place(1), more)
+	}
+	launch(t, dirs[0], serve(0, "--members", members)...)
+	startCommand(t, dirs[1], serve(1, "--members", members)...).stop(t)
+
+	expectProgram(t, 1, "there would be two clusters", restore()...)
+	expectProgram(t, 0, "", restore("--members", members, "--zxid-above", "0")...)
+	expectProgram(t, 1, "server 2 was restored from a backup, but server 1", serve(1, "--members", members)...)
+	expectProgram(t, 0, "It is the only member", restore("--force")...)
+}
+
+// It is not parallel, because it changes the packaged paths.
+func TestRestoreReadsPackagedConfig(t *testing.T) {
+	defer func(dir, file string) { packagedDataDir, packagedConfig = dir, file }(packagedDataDir, packagedConfig)
+	packagedDataDir, packagedConfig = t.TempDir(), filepath.Join(t.TempDir(), "coxswain.yaml")
+	const listed, packaged = "id: 2\nmembers: 1=127.0.0.1:7001,2=127.0.0.1:7002\n", "server 2 of 2 at 127.0.0.1:7002 in true"
+	for _, c := range []struct {
+		settings string
+		args     []string
+		want     string
+	}{
+		{listed, []string{"--data-dir", packagedDataDir + "/"}, packaged},
+		{listed, []string{"--config", packagedConfig}, packaged},
+		{listed, []string{"--data-dir", t.TempDir()}, "server 1 of 0 at 127.0.0.1:7182 in false"},
+		{listed, []string{"--data-dir", packagedDataDir, "--raft-addr", "127.0.0.1:7003"}, "server 1 of 0 at 127.0.0.1:7003 in true"},
+		{"id: 2\njoin: true\n", []string{"--data-dir", packagedDataDir}, "pass --members"},
+	} {
+		if err := os.WriteFile(packagedConfig, []byte(c.settings), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var got string
+		command := restoreCommand(nil)
+		command.Action = func(c *cli.Context) error {
+			config, err := restoreConfig(c)
+			got = fmt.Sprintf("server %d of %d at %s in %t", config.ID, len(config.Members), config.RaftAddr, filepath.Clean(config.DataDir) == packagedDataDir)
+			return err
+		}
+		if err := (&cli.App{Commands: []*cli.Command{command}}).Run(append([]string{"coxswain", "restore"}, c.args...)); err != nil {
+			got = err.Error()
+		}
+		if !strings.HasSuffix(got, c.want) {
+			t.Errorf("%v: got %s, want %s", c.args, got, c.want)
+		}
+	}
 }
 
 func TestRestoreKeepsLinkAndOtherFiles(t *testing.T) {
@@ -191,7 +258,12 @@ func TestRestoreDoesNotLowerFences(t *testing.T) {
 	restore := []string{"restore", file, "--replace", "--data-dir", dir, "--raft-addr", raft}
 	zxidAfterStart := func() znode.Zxid {
 		startCommand(t, dir, "serve", "--data-dir", dir, "--raft-addr", raft).stop(t)
-		return lastZxid(dir)
+		stopped, err := server.OpenSurvivor(dir, zerolog.Nop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stopped.Close()
+		return stopped.Zxid
 	}
 	expectProgram(t, 0, "", append(restore, "--zxid-above", fmt.Sprint(high))...)
 	first := zxidAfterStart()

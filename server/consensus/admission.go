@@ -79,7 +79,7 @@ func movedRefusal(replica uint64, at, to string) *Refusal {
 // Until it adds a member, any message comes from another cluster. The replica may be a member there
 // that lost its data, and must not vote without its log. The founder itself is added by entry 1 or
 // by the initial state. Servers that a [Survivor] removed are always rejected.
-func (l *Log) refuseOtherClusters() func(from uint64) error {
+func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
 	var grown atomic.Bool
 	return func(from uint64) error {
 		ready := l.ready.Load() // must precede reading the membership
@@ -95,11 +95,15 @@ func (l *Log) refuseOtherClusters() func(from uint64) error {
 			}
 			return nil
 		case !ready:
+			if empty { // it has no log that could name a member
+				l.claim.Store(&claim{from, time.Now()})
+			}
 			return transport.ErrUndecided
 		case l.recovered:
 			l.strays.note(from, time.Now())
 			return strayError(from, self)
 		default:
+			l.claim.Store(&claim{from, time.Now()})
 			return fmt.Errorf("server %d considers server %d a member of its cluster, but server %d has created its own cluster. "+
 				"If it belongs to the other one, its data was lost: stop it, and %s", from, self, self, restoreOrReplace(self, 0))
 		}

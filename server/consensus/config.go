@@ -41,6 +41,8 @@ type Config struct {
 	// Members maps the initial members' IDs, including this replica's, to Raft addresses (default:
 	// this replica alone). It must be identical on all of them, and is used only on first start.
 	Members map[uint64]string
+	// Unlisted says that Members is only the default, so a cluster of one may be a mistake.
+	Unlisted bool
 	// Join makes the first start ignore Members and wait for [Log.AddMember] on an existing member.
 	Join bool
 	// Cluster is the cluster name, up to 255 bytes (default "coxswain"). All members must agree.

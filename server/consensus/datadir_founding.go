@@ -75,6 +75,6 @@ func (d *dataDir) recordBeginning(cfg Config, b Beginning) error {
 	}
 	id := cfg.identity(hostname)
 	id.Beginning = b.Index
-	id.Recovered = len(b.removed) > 0
+	id.Recovered, id.Unlisted = len(b.removed) > 0, cfg.Unlisted
 	return d.writeIdentity(id)
 }

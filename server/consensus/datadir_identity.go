@@ -31,6 +31,7 @@ type identity struct {
 	// Beginning is the index of the initial state (see [Restore]), or 0 if the log began empty.
 	Beginning uint64 `json:"beginning,omitempty"`
 	Recovered bool   `json:"recovered,omitempty"` // that state came from a [Survivor]
+	Unlisted  bool   `json:"unlisted,omitempty"`  // it was restored without a list of members
 	Level     uint64 `json:"level,omitempty"`     // omitted at feature level 1
 	Release   string `json:"release,omitempty"`   // the release that set Level
 }

@@ -134,6 +134,9 @@ func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 		}
 		reached.Store(id, nil)
 		wait, giveUp := checkMemberAnswer(ctx, s.cfg.question(), s.cfg.RaftAddr, id, addr, a)
+		if s.beginning > 0 && errors.Is(giveUp, ReasonAmnesia) {
+			return "", restoredAloneRefusal(f.Replica, id, addr)
+		}
 		if giveUp != nil {
 			return "", giveUp
 		}

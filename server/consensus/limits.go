@@ -123,6 +123,10 @@ const (
 	retainFor = 10 * time.Second
 	// churnWindow is the period over which elections are counted.
 	churnWindow = time.Minute
+	// claimWait is how long a sole founder listens for another cluster. It covers an election there,
+	// and the pause between a peer's connection attempts.
+	claimWait = 2 * time.Second
+
 	// strayReportFor is how long a removed server is reported after it made contact. It spans a
 	// supervisor's restart delay and a monitoring interval.
 	strayReportFor = time.Minute

@@ -42,6 +42,7 @@ type Log struct {
 	snapshotWriter snapshotWriter
 	peers          peers
 	strays         strays
+	claim          atomic.Pointer[claim] // the latest
 	durable        disk.DurableIndex
 	reads          readindex.Record
 

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/health"
+
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
@@ -49,12 +51,43 @@ func TestALostMemberThatIsStartedAloneStaysAlone(t *testing.T) {
 		waitFor(t, "the others' messages to be refused", func() bool {
 			return strings.Contains(lost.lines.String(), "considers server 3 a member of its cluster")
 		})
+		waitFor(t, "the report of a split", func() bool {
+			_, reported := lost.log.cfg.Problems.Has(health.ClusterSplit, 3)
+			return reported
+		})
 		submit(t, nodes[0], "more of theirs")
 		submit(t, lost, "more of its own")
 		if got := lost.machine.list(); !slices.Equal(got, []string{"its own", "more of its own"}) || len(lost.log.Status().Members) != 1 {
 			t.Errorf("server 3 has %q and the members %v", got, lost.log.Status().Members)
 		}
 	})
+}
+
+func TestLostMemberWithoutMembersDoesNotFoundACluster(t *testing.T) {
+	for name, leader := range map[string]uint64{"follower": 1, "leader": 3} {
+		t.Run(name, func(t *testing.T) {
+			virtually(t, func(t *testing.T) {
+				nodes := newCluster(t, 3, nil)
+				submit(t, nodes[0], "theirs")
+				lost := nodes[2]
+				submit(t, lost, "caught up")
+				if err := nodes[0].log.TransferLeadershipTo(t.Context(), leader); err != nil {
+					t.Fatal(err)
+				}
+				lost.stop(t)
+				if err := os.RemoveAll(lost.cfg.DataDir); err != nil {
+					t.Fatal(err)
+				}
+				lost.cfg.Members, lost.cfg.Unlisted = nil, true
+				for range 2 { // a supervisor restarts it
+					refusedFor(t, lost.open(), ReasonAmnesia)
+				}
+				nodes[0].stop(t)
+				nodes[1].stop(t)
+				lost.start(t)
+			})
+		})
+	}
 }
 
 func TestAReplicaThatOnlyVotedIsRememberedToo(t *testing.T) {

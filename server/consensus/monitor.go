@@ -64,6 +64,7 @@ func (l *Log) runMonitor() {
 		m.observe(now, observation{v.leader, v.term, votes, l.book.Addrs(others), l.book.Addrs(observers), l.transport.LastHeard, failure})
 		m.judgeElections(now, l.pacer.recentElections())
 		l.strays.report(now, l.cfg.Problems)
+		l.reportClaim(now)
 		if now.Sub(m.synced) >= syncJudgeEvery {
 			m.judgeDisk(now, l.files.MeanSync(now))
 		}

@@ -193,7 +193,7 @@ func (l *Log) open() error {
 		Log: l.cfg.Log, Metrics: l.stats.set,
 	}
 	if l.founders == 1 {
-		settings.Refuse = l.refuseOtherClusters()
+		settings.Refuse = l.refuseOtherClusters(id == nil)
 	}
 	l.connect(transport.New(settings))
 	if err := l.beginStart(id, given); err != nil {
@@ -266,7 +266,9 @@ func (l *Log) start(id *identity, hostname string) (err error) {
 		}
 	} else {
 		l.founded = true
-		err = l.firstStart.foundCluster(id, recorded)
+		if err = l.checkUnclaimed(); err == nil {
+			err = l.firstStart.foundCluster(id, recorded)
+		}
 	}
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ type Beginning struct {
 
 // Restore creates the data directory for an initial member of a new cluster with the given state,
 // ready for [Open]. The directory must be new or empty. Restore uses only DataDir, ReplicaID,
-// RaftAddr, Members, Cluster, Release and Level.
+// RaftAddr, Members, Unlisted, Cluster, Release and Level.
 func Restore(cfg Config, b Beginning) error {
 	cfg.InsecureRaft, cfg.Join = true, false // no port is opened here
 	cfg, err := cfg.complete()
@@ -75,6 +75,12 @@ func (l *Log) compareRestored(id *identity) error {
 	}
 	l.started.Store(true)
 	return l.dir.endFirstStart()
+}
+
+// restoredAloneRefusal rejects a restored server whose peers have not been restored with it.
+func restoredAloneRefusal(self, id uint64, addr string) error {
+	return &Refusal{Reason: ReasonAmnesia, Detail: fmt.Sprintf("server %d was restored from a backup, but server %d at %s belongs to a cluster in which "+
+		"it has run before. To restore the cluster, stop all servers and restore each one. To repair only this server, %s", self, id, addr, restoreOrReplace(self, 0))}
 }
 
 func otherBackupRefusal(id uint64, addr string) error {

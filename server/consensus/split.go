@@ -2,8 +2,11 @@ package consensus
 
 import (
 	"fmt"
+	"time"
 
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
+	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
 // A data directory's membership overrides the settings. These checks catch the cases in which that would
@@ -15,6 +18,10 @@ func (d *dataDir) checkRestoredMembers(id *identity, c Config) error {
 	starting, err := d.has(startingName)
 	if err != nil || !starting || id.Beginning == 0 {
 		return err
+	}
+	if c.Join && id.Unlisted {
+		return &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("data directory %s was restored without --members, as a cluster of one, but this server "+
+			"is set to --join another: restore every server again with --replace and the same --members, or remove --join to run it alone", d.path)}
 	}
 	for member := range c.Members {
 		if _, included := id.Members[member]; !included {
@@ -40,4 +47,38 @@ func (l *Log) checkNotSplit(id *identity) (err error) {
 		}
 	})
 	return err
+}
+
+// claim is a message that a cluster of one has received from another cluster, which counts it as a member.
+type claim struct {
+	from uint64
+	at   time.Time
+}
+
+// checkUnclaimed refuses to found a cluster of one in the place of a member that has lost its data. Its
+// settings name no peer to ask, so it waits for one to call. A server with the default ID on a loopback
+// address is unlikely to have peers, and starts at once.
+func (l *Log) checkUnclaimed() error {
+	if !l.cfg.Unlisted || l.cfg.ReplicaID == 1 && raftaddr.Loopback(l.cfg.RaftAddr) {
+		return nil
+	}
+	for begun := time.Now(); l.claim.Load() == nil; time.Sleep(askEvery) {
+		if time.Since(begun) > claimWait {
+			return nil
+		}
+	}
+	return &Refusal{Reason: ReasonAmnesia, Detail: fmt.Sprintf("server %d considers server %d a member of its cluster, but data directory %s is empty. "+
+		"To found a separate cluster anyway, pass --members %[2]d=%[4]s. Otherwise %s",
+		l.claim.Load().from, l.cfg.ReplicaID, l.cfg.DataDir, l.cfg.RaftAddr, restoreOrReplace(l.cfg.ReplicaID, 0))}
+}
+
+// reportClaim keeps a problem open while another cluster calls this one.
+func (l *Log) reportClaim(now time.Time) {
+	if c := l.claim.Load(); c != nil {
+		l.cfg.Problems.Set(now, now.Sub(c.at) < strayReportFor, health.Problem{
+			Code: health.ClusterSplit, Server: l.cfg.ReplicaID,
+			What: fmt.Sprintf("server %d runs as a cluster of one, but server %d of another cluster considers it a member", l.cfg.ReplicaID, c.from),
+			Do:   "if it belongs there, it has lost its data: stop it and replace it. Otherwise remove it from the other cluster",
+		}, "the other cluster no longer contacts this server")
+	}
 }
