@@ -1,15 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/sleep"
 )
+
+// persistPause separates the attempts of a read, which fail at once while the session is being replaced.
+const persistPause = 200 * time.Millisecond
 
 var initialOption = parse.Flag("", "initial", "report existing nodes as Created events first")
 
@@ -118,14 +124,22 @@ func (c *call) noteBlindSpots(ctx context.Context, cl *client.Client, path strin
 // handlePresent handles the nodes that were there after transaction z as if that had created them, and returns how many events are left of
 // count.
 func (c *call) handlePresent(cl *client.Client, z client.Zxid, program *run.EventProgram, earlier *earlierData, count int) (int, error) {
-	handle := func(e client.Entry) error {
+	err := c.listPresent(cl, z, func(e client.Entry) error {
 		if count == 0 {
 			return errStopped
 		}
 		count--
-		return c.handleEvent(client.Event{Type: client.EventCreated, Path: e.Path, Zxid: z, Data: e.Data, Stat: e.Stat}, program, earlier)
-	}
-	var err error
+		return c.handleEvent(createdEvent(e, z), program, earlier)
+	})
+	return count, err
+}
+
+func createdEvent(e client.Entry, z client.Zxid) client.Event {
+	return client.Event{Type: client.EventCreated, Path: e.Path, Zxid: z, Data: e.Data, Stat: e.Stat}
+}
+
+// listPresent calls handle for the watched nodes that were there after transaction z.
+func (c *call) listPresent(cl *client.Client, z client.Zxid, handle func(client.Entry) error) (err error) {
 	if c.Has("recursive") {
 		_, err = c.subtree(c.Args[0], handle, client.AsOf(z), client.WithData(), client.WithStats())
 	} else {
@@ -135,9 +149,9 @@ func (c *call) handlePresent(cl *client.Client, z client.Zxid, program *run.Even
 		}
 	}
 	if errors.Is(err, errStopped) || errors.Is(err, client.ErrNoNode) {
-		err = nil
+		return nil
 	}
-	return count, err
+	return err
 }
 
 // handleEvents prints so many events, or runs the program for them. Ctrl-C is the usual end and no error.
@@ -157,10 +171,8 @@ func (c *call) handleEvents(cl *client.Client, w *client.PersistentWatch, progra
 			}
 			count--
 			if e.Type == client.EventGap && program != nil && c.Has(initialOption.Long) && c.Has("recursive") {
-				err := c.persist(func() error {
-					_, err := c.handlePresent(cl, e.Zxid, program, earlier, math.MaxInt)
-					return err
-				})
+				handle := oncePerNode(func(node client.Entry) error { return c.handleEvent(createdEvent(node, e.Zxid), program, earlier) })
+				err := persist(c.ctx, func() error { return c.listPresent(cl, e.Zxid, handle) })
 				if errors.Is(err, client.ErrCompacted) {
 					c.out.Note("the subtree changed too quickly to be read again after the gap")
 				} else if err != nil {
@@ -178,7 +190,7 @@ func (c *call) runEventProgram(cl *client.Client, program *run.EventProgram, e c
 	if e.Type != client.EventGap && e.Type != client.EventChildrenChanged {
 		return program.Run(c.ctx, e, e.Type != client.EventDeleted)
 	}
-	err := c.persist(func() error {
+	err := persist(c.ctx, func() error {
 		node, err := c.nodeAsOf(cl, e.Path, e.Zxid)
 		e.Data, e.Stat = node.Data, node.Stat
 		if errors.Is(err, client.ErrCompacted) { // the later events follow
@@ -197,15 +209,27 @@ func (c *call) runEventProgram(cl *client.Client, program *run.EventProgram, e c
 }
 
 // persist repeats read for as long as an outage or a lost session fails it, as the watch itself outlasts those.
-func (c *call) persist(read func() error) error {
+func persist(ctx context.Context, read func() error) error {
 	for {
 		err := read()
-		if c.ctx.Err() != nil {
-			return c.ctx.Err()
-		}
 		if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrSessionExpired) {
+			return cmp.Or(ctx.Err(), err)
+		}
+		if err := sleep.For(ctx, persistPause); err != nil {
 			return err
 		}
+	}
+}
+
+// oncePerNode lets a listing start again without handling its first nodes twice.
+func oncePerNode(handle func(client.Entry) error) func(client.Entry) error {
+	handled := map[string]bool{}
+	return func(e client.Entry) error {
+		if handled[e.Path] {
+			return nil
+		}
+		handled[e.Path] = true
+		return handle(e)
 	}
 }
 

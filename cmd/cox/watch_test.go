@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -9,9 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -71,6 +74,28 @@ func TestWatchProgramInterrupted(t *testing.T) {
 	if status, rest := p.ended(); status != exitDone || rest != "" || p.stderr.String() != "" {
 		t.Errorf("exit status %d, %q, %q", status, rest, p.stderr.String())
 	}
+}
+
+func TestPersistPausesAndHandlesEachNodeOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var handled string
+		handle := oncePerNode(func(e client.Entry) error {
+			handled += e.Path
+			return nil
+		})
+		paths, failures := []string{"/a", "/b", "/c"}, []error{client.ErrSessionExpired, context.DeadlineExceeded, nil}
+		begun, attempts := time.Now(), 0
+		err := persist(t.Context(), func() error {
+			attempts++
+			for _, path := range paths[:attempts] {
+				_ = handle(client.Entry{Path: path})
+			}
+			return failures[attempts-1]
+		})
+		if paused := time.Since(begun); err != nil || handled != "/a/b/c" || paused != 2*persistPause {
+			t.Errorf("handled %s with pauses of %v: %v", handled, paused, err)
+		}
+	})
 }
 
 // fifo makes a pipe to which nobody writes.
