@@ -87,19 +87,15 @@ func (p *importPlan) raiseCounters() error {
 
 // raise writes a node's own data again, with the counters of step.
 func (p *importPlan) raise(step importStep) error {
-	ctx, cancel := p.call.requestContext()
-	defer cancel()
-	page, err := p.call.shell.client.ListPage(ctx, step.path, "", 1, client.WithData(), client.WithStats()) // Get does not report null
+	node, err := p.call.readEntry(p.call.shell.client, step.path)
 	if err != nil {
 		return err
 	}
-	if len(page.Entries) == 0 || page.Entries[0].Path != step.path {
-		return client.ErrNoAuth
-	}
-	node := page.Entries[0]
 	set := data(&export.Node{Null: node.Null}, client.SetOp(step.path, node.Data, client.IfMzxid(node.Stat.Mzxid)))
 	results, err := p.call.commitBatch([]client.Op{step.withCounters(set)})
-	p.checkCounters([]importStep{step}, results)
+	if err == nil {
+		p.checkCounters([]importStep{step}, results)
+	}
 	return err
 }
 
@@ -111,15 +107,12 @@ func (s *importStep) withCounters(op client.Op) client.Op {
 	return client.WithCounters(op, s.counters.Sequence, s.counters.Version)
 }
 
-// checkCounters reports once if the cluster has ignored the counters of steps.
+// checkCounters reports once if the cluster has ignored the counters of steps, which were committed with these results.
 func (p *importPlan) checkCounters(steps []importStep, results []client.Result) {
-	written := map[string]znode.Counters{}
-	for _, r := range results {
-		written[r.Path] = countersOf(r.Stat)
-	}
 	for _, s := range steps {
-		c, ok := written[s.path]
-		if ok && !p.lostCounters && (c.Sequence < s.counters.Sequence || c.Version < s.counters.Version) {
+		c := countersOf(results[0].Stat)
+		results = results[s.ops():]
+		if !p.lostCounters && (c.Sequence < s.counters.Sequence || c.Version < s.counters.Version) {
 			p.lostCounters = true
 			p.call.out.Note("counters were not imported, so queues and sequential creates may fail; raise the feature level to 12 and import again")
 		}

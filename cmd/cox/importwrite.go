@@ -44,9 +44,7 @@ func (p *importPlan) fitsOne() bool { return p.nextPart(0, importOpsMax) == len(
 func (p *importPlan) nextPart(first, opsMax int) int {
 	n, ops, bytes := 0, 0, 0
 	for _, step := range p.steps[first:] {
-		if ops++; step.acl {
-			ops++
-		}
+		ops += step.ops()
 		if bytes += step.bytes; ops > opsMax || n > 0 && bytes > importBytesMax {
 			break
 		}
@@ -66,7 +64,9 @@ func (p *importPlan) write(steps []importStep) error {
 		ops = append(ops, more...)
 	}
 	results, err := p.call.commitBatch(ops)
-	p.checkCounters(steps, results)
+	if err == nil {
+		p.checkCounters(steps, results)
+	}
 	rejected, ok := errors.AsType[*client.Error](err)
 	for _, changed := range []error{
 		client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch, client.ErrNotEmpty, client.ErrNoChildrenForEphemerals,
@@ -78,7 +78,15 @@ func (p *importPlan) write(steps []importStep) error {
 	return err
 }
 
-// operations returns the operations of a step: two if it changes the access control list of a node that is there, else one.
+// ops returns the number of a step's operations.
+func (s *importStep) ops() int {
+	if s.acl {
+		return 2
+	}
+	return 1
+}
+
+// operations returns the operations of a step.
 func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	if s.change == deleted {
 		return []client.Op{client.DeleteOp(s.path, client.IfMzxid(s.mzxid))}, nil

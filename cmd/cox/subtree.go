@@ -84,9 +84,14 @@ func (c *call) asOf() ([]client.ReadOption, error) {
 
 // nodeAsOf returns a node as it was right after transaction z, with its data and stat.
 func (c *call) nodeAsOf(cl *client.Client, path string, z client.Zxid, options ...client.ReadOption) (client.Entry, error) {
+	return c.readEntry(cl, path, append(options, client.AsOf(z))...)
+}
+
+// readEntry returns a node with its data and stat. Unlike Get, it reports null data and can read the past.
+func (c *call) readEntry(cl *client.Client, path string, options ...client.ReadOption) (client.Entry, error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	page, err := cl.ListPage(ctx, path, "", 1, append(options, client.AsOf(z), client.WithData(), client.WithStats())...)
+	page, err := cl.ListPage(ctx, path, "", 1, append(options, client.WithData(), client.WithStats())...)
 	if err != nil {
 		return client.Entry{}, err
 	}
