@@ -239,7 +239,7 @@ func TestCloseEndsWhoeverWaits(t *testing.T) {
 		waitFor(t, "the submission", func() bool {
 			log.submitter.submissions.mu.Lock()
 			defer log.submitter.submissions.mu.Unlock()
-			return len(log.submitter.submissions.waiting) == 1
+			return len(log.submitter.submissions.open) == 1
 		})
 		nodes[0].stop(t)
 		if err := <-done; !errors.Is(err, ErrClosed) {

@@ -60,7 +60,7 @@ func newLog(cfg Config, m Machine) *Log {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	e, signal := &l.env, func() chan struct{} { return make(chan struct{}, 1) }
 	l.succession = succession{env: e, peers: &l.peers, durable: &l.durable, transfers: make(chan uint64, 1), campaigns: make(chan view, 1), turn: signal()}
-	l.submitter = submitter{env: e, succession: &l.succession, packer: pack.New(), submissions: submissions{waiting: map[uint64]chan struct{}{}, resent: map[uint64]bool{}}}
+	l.submitter = submitter{env: e, succession: &l.succession, packer: pack.New(), submissions: submissions{open: map[uint64]openSubmission{}}}
 	l.submitter.packer.Serial = l.pacer.diskBound
 	l.submitter.packer.Start = l.submitter.startPack
 	l.barrier = barrier{env: e, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}

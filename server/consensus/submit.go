@@ -16,54 +16,59 @@ import (
 type submissions struct {
 	last atomic.Uint64
 
-	mu      sync.Mutex
-	waiting map[uint64]chan struct{}
-	resent  map[uint64]bool
+	mu   sync.Mutex
+	open map[uint64]openSubmission
+}
+
+type openSubmission struct {
+	applied chan struct{} // nil unless a copy is awaited
+	resent  bool
 }
 
 // await returns a channel that closes when the next copy of an entry is applied.
 func (s *submissions) await(seq uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.waiting[seq] == nil {
-		s.waiting[seq] = make(chan struct{})
+	e := s.open[seq]
+	if e.applied == nil {
+		e.applied = make(chan struct{})
+		s.open[seq] = e
 	}
-	return s.waiting[seq]
+	return e.applied
 }
 
 // awaited reports whether a submission is open and waits for a copy to be applied.
 func (s *submissions) awaited(seq uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.waiting[seq] != nil
+	return s.open[seq].applied != nil
 }
 
 func (s *submissions) markResent(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.resent[seq] = true
+	s.open[seq] = openSubmission{applied: s.open[seq].applied, resent: true}
 }
 
 func (s *submissions) isResent(seq uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.resent[seq]
+	return s.open[seq].resent
 }
 
 func (s *submissions) remove(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.resent, seq)
-	delete(s.waiting, seq)
+	delete(s.open, seq)
 }
 
 // applied releases the Submit of an entry, when the first copy of it has been applied.
 func (s *submissions) applied(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c, ok := s.waiting[seq]; ok {
-		close(c)
-		delete(s.waiting, seq)
+	if e := s.open[seq]; e.applied != nil {
+		close(e.applied)
+		s.open[seq] = openSubmission{resent: e.resent}
 	}
 }
 

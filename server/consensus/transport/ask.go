@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
@@ -27,9 +28,13 @@ func (t *Transport) AskWatchers(ctx context.Context, name string) (peerquery.Ans
 }
 
 func (t *Transport) ask(ctx context.Context, addr string, q peerquery.Question) (peerquery.Answer, error) {
+	return askOver(ctx, q, func(ctx context.Context) (net.Conn, error) { return t.dial(ctx, addr) })
+}
+
+func askOver(ctx context.Context, q peerquery.Question, dial func(context.Context) (net.Conn, error)) (peerquery.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	c, err := t.dial(ctx, addr)
+	c, err := dial(ctx)
 	if err != nil {
 		return peerquery.Answer{}, err
 	}
@@ -41,16 +46,13 @@ func (t *Transport) ask(ctx context.Context, addr string, q peerquery.Question) 
 // MayRun reports whether a replica may be running at addr, for a caller that has no credentials. A port
 // that accepts a connection counts, unless it responds as another server or as one that has not started.
 func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	c, err := dialTCP(ctx, "tcp", addr)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	answer, err := exchange(c, &frameReader{r: bufio.NewReaderSize(c, queryBytesMax)}, peerquery.Question{Cluster: cluster})
-	return err != nil || answer.Runs(replica, cluster)
+	var accepted bool
+	answer, err := askOver(ctx, peerquery.Question{Cluster: cluster}, func(ctx context.Context) (net.Conn, error) {
+		c, err := dialTCP(ctx, "tcp", addr)
+		accepted = err == nil
+		return c, err
+	})
+	return accepted && (err != nil || answer.Runs(replica, cluster))
 }
 
 // exchange sends q, followed by a query about replica 0. A release without [peerquery.Info] sends
