@@ -26,11 +26,12 @@ type usedToken struct {
 // usedTokens returns the tokens whose latest use is no older than their warning period. A token that was
 // issued for one job therefore expires quietly.
 func (m *monitor) usedTokens(now time.Time) (used []usedToken) {
-	for _, use := range m.replica.auth.door.TokenUses() {
-		m.replica.read(func(st *store) {
+	uses := m.replica.auth.door.TokenUses()
+	m.replica.read(func(st *store) {
+		for _, use := range uses {
 			node := st.Tree().Get(nodepath.Join(access.UserRoot, use.User))
 			if node == nil { // deleted, or a snapshot is being loaded
-				return
+				continue
 			}
 			record, _ := st.Access().User(use.User)
 			for _, token := range record.Tokens {
@@ -45,8 +46,8 @@ func (m *monitor) usedTokens(now time.Time) (used []usedToken) {
 					used = append(used, usedToken{user: use.User, name: token.Name, ends: ends, warn: ends.Add(-period)})
 				}
 			}
-		})
-	}
+		}
+	})
 	return used
 }
 
