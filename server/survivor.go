@@ -61,7 +61,7 @@ func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) 
 }
 
 // SkipCounters makes Recover pass the versions and sequence numbers that lost writes may have issued.
-func (s *Survivor) SkipCounters(gap int64) error { return s.state.SkipCounters(gap) }
+func (s *Survivor) SkipCounters(gap int64) { s.state.SkipCounters("/", gap) }
 
 // Recover converts the directory to a new single-server cluster, treating sessions and zxids as
 // [Restore] does. It keeps the old log and returns its path. Call it only once.

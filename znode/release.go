@@ -45,11 +45,11 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	return p.finish()
 }
 
-// SkipCounters advances the versions and sequence counters of the nodes that selected accepts by gap.
-// It reports no changes, so nothing may be watching the tree.
-func (t *Tree) SkipCounters(gap int64, selected func(path string) bool) {
+// SkipCounters advances the versions and sequence counters by gap, in the nodes at and below root that
+// selected accepts. It reports no changes, so nothing may be watching the tree.
+func (t *Tree) SkipCounters(root string, gap int64, selected func(path string) bool) {
 	rules := Txn{Breaks: true, SkipsVersions: true}
-	t.rewrite(func(n *Node) bool { return selected(n.at.path) }, func(n *Node) { rules.skipCounters(n, gap) })
+	t.rewrite(root, func(n *Node) bool { return selected(n.at.path) }, func(n *Node) { rules.skipCounters(n, gap) })
 }
 
 // skipCounters passes the numbers that lost writes may have issued (H-4). n must not be in the tree yet.
@@ -101,13 +101,13 @@ func withoutDelay(path string) string {
 // RenumberTTLNodes gives every TTL node the zxid z, so that guards on its earlier zxids fail. It
 // reports no changes, so nothing may be watching the tree.
 func (t *Tree) RenumberTTLNodes(z Zxid) {
-	t.rewrite(func(n *Node) bool { return n.Kind() == TTL }, func(n *Node) { n.renumber(z) })
+	t.rewrite("/", func(n *Node) bool { return n.Kind() == TTL }, func(n *Node) { n.renumber(z) })
 }
 
 // rewrite replaces each selected node by a copy that change has modified.
-func (t *Tree) rewrite(selected func(*Node) bool, change func(*Node)) {
+func (t *Tree) rewrite(root string, selected func(*Node) bool, change func(*Node)) {
 	var places []*place
-	t.Walk("/", "", func(n *Node) bool {
+	t.Walk(root, "", func(n *Node) bool {
 		if selected(n) {
 			places = append(places, n.at)
 		}

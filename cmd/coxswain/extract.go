@@ -40,12 +40,10 @@ which skip the numbers that may have been issued since the backup.`,
 					return fmt.Errorf("the backup does not contain %s", nodepath.Printable(path))
 				}
 				gap, err := sequenceGap(c, st.Level())
-				if err == nil {
-					err = st.SkipCounters(gap)
-				}
 				if err != nil {
 					return err
 				}
+				st.SkipCounters(path, gap)
 				counters := func(*znode.Node) znode.Counters { return znode.Counters{} } // older releases of cox reject them
 				if c.IsSet("sequence-gap") || st.Level() >= state.LevelSkips {
 					counters = func(n *znode.Node) znode.Counters { return usedCounters(n, gap) }

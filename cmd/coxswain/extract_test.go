@@ -25,7 +25,10 @@ func TestExtractWritesASubtreeLikeCoxExport(t *testing.T) {
 
 	var out strings.Builder
 	const gap = 100
-	tree.SkipCounters(gap, func(string) bool { return true })
+	tree.SkipCounters("/app", gap, func(string) bool { return true })
+	if version := tree.Get("/apple").Stat().Version; version != 0 {
+		t.Errorf("a node beside the subtree has version %d", version)
+	}
 	ephemerals, err := writeExport(&out, tree, "/app", func(n *znode.Node) znode.Counters { return usedCounters(n, gap) })
 	if err != nil || ephemerals != 1 {
 		t.Errorf("%d ephemeral nodes were left out, want 1: %v", ephemerals, err)

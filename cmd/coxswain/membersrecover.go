@@ -69,9 +69,7 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 					return errors.New("nothing was changed")
 				}
 			}
-			if err := survivor.SkipCounters(gap); err != nil {
-				return err
-			}
+			survivor.SkipCounters(gap)
 			old, err := survivor.Recover()
 			if err != nil {
 				return err

@@ -101,7 +101,8 @@ func restore(c *cli.Context, stderr *logQueue) (err error) {
 		return err
 	}
 	st.RaiseZxid(znode.Zxid(floor))
-	if err := errors.Join(keepFences(st, replaced, config), st.SkipCounters(gap)); err != nil {
+	st.SkipCounters("/", gap)
+	if err := keepFences(st, replaced, config); err != nil {
 		return err
 	}
 	if c.Bool("replace") && dir.hasData {

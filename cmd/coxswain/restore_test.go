@@ -43,6 +43,7 @@ func TestRestoreReplacesStoppedServersData(t *testing.T) {
 	if err := s.cmd.Wait(); err != nil {
 		t.Fatal(err)
 	}
+	expect(2, "--sequence-gap takes a number", "restore", backups, "--replace", "--sequence-gap", "1000000001")
 	expect(1, "no scheduled backup", "restore", t.TempDir(), "--replace")
 	expect(1, "not a coxswain backup", "restore", older, "--replace")
 	expect(1, "already contains data for server 1", "restore", backups)

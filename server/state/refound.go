@@ -2,7 +2,6 @@ package state
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/session"
@@ -18,16 +17,13 @@ const zxidMax = 1 << 62
 // errZxidsUsedUp is returned by [State.Refound] for a zxid that no cluster reaches.
 var errZxidsUsedUp = errors.New("its zxid is too high to be that of a cluster")
 
-// SkipCounters advances versions and sequence counters by gap, before [State.Refound] (H-4). A standby
-// must equal its source, and so skips them at its promotion.
-func (s *State) SkipCounters(gap int64) error {
-	if gap < 0 || gap > SequenceGapMax {
-		return fmt.Errorf("the sequence gap must be between 0 and %d", SequenceGapMax)
-	}
+// SkipCounters advances versions and sequence counters in the subtree at root by gap, at most
+// [SequenceGapMax], before [State.Refound] (H-4). A standby must equal its source, and so skips them at
+// its promotion.
+func (s *State) SkipCounters(root string, gap int64) {
 	if gap > 0 {
-		s.tree.SkipCounters(gap, func(path string) bool { return !access.Reserved(path) && s.readOnlyAt(path) == nil })
+		s.tree.SkipCounters(root, gap, func(path string) bool { return !access.Reserved(path) && s.readOnlyAt(path) == nil })
 	}
-	return nil
 }
 
 // RaiseZxid makes a cluster that is refounded from s continue above z.

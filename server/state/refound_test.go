@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -137,7 +136,8 @@ func TestSkipCounters(t *testing.T) {
 	for i, path := range slices.Sorted(maps.Keys(want)) {
 		r.write(id, wire.Create, session.Seq(i+1), create(path, 0))
 	}
-	if err := errors.Join(r.s.SkipCounters(gap), r.s.Refound()); err != nil {
+	r.s.SkipCounters("/", gap)
+	if err := r.s.Refound(); err != nil {
 		t.Fatal(err)
 	}
 	r.restoreFromSnapshot()
@@ -145,8 +145,5 @@ func TestSkipCounters(t *testing.T) {
 		if n := r.s.Tree().Get(path); n.Created() != created || n.Stat().Version != gap {
 			t.Errorf("%s has counter %d and version %d", path, n.Created(), n.Stat().Version)
 		}
-	}
-	if r.s.SkipCounters(SequenceGapMax+1) == nil {
-		t.Error("a gap beyond ten digits is accepted")
 	}
 }
