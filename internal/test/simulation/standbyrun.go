@@ -98,7 +98,13 @@ func (f *failover) run(source, standby site) {
 	if !source.heals() || !standby.heals() {
 		return
 	}
-	standby.eventually("the standby cannot be promoted", func(ctx context.Context) bool { return f.promote(ctx, false) })
+	// The scaled limits make a large tree take any number of steps, so only a standstill is a failure.
+	for f.record.Phase != wire.MirrorPromoted && !f.failed() {
+		before := f.record
+		standby.eventually("the standby cannot be promoted", func(ctx context.Context) bool {
+			return f.promote(ctx, false) || f.record.Checkpoint.Next != before.Checkpoint.Next || f.record.Unreleased != before.Unreleased
+		})
+	}
 	if standby.settle() {
 		f.staysPromoted()
 		standby.checkGaps(znode.Zxid(standby.foreign), f.promoted-1)

@@ -40,8 +40,9 @@ func runSwitches(source, standby site) {
 	w.phases = [2]wire.MirrorPhase{wire.MirrorPromoted, wire.MirrorStandby}
 	work := newGroup()
 	defer work.stop()
+	var stopChecks [2]func()
 	for i, s := range w.sites {
-		defer s.truth.observe(func(st *step) { w.follow(i, st) })()
+		stopChecks[i] = s.truth.observe(func(st *step) { w.follow(i, st) })
 		work.run(func(ctx context.Context) { s.disturb(ctx, slices.Concat(machineFaults, serverFaults), false) })
 		work.run(func(ctx context.Context) { s.inSessions(ctx, thinkMean, s.change) })
 		work.run(func(ctx context.Context) { w.holdLocks(ctx, s) })
@@ -53,9 +54,17 @@ func runSwitches(source, standby site) {
 	if !source.heals() || !standby.heals() {
 		return
 	}
-	for _, i := range w.rng.Perm(2) {
+	order := w.rng.Perm(2)
+	for _, i := range order {
 		w.sites[i].eventually("M10: the switch-over does not finish", func(ctx context.Context) bool { return w.switchTo(ctx, i) == nil })
 	}
+	stopChecks[0]()
+	stopChecks[1]()
+	last := w.sites[order[0]]
+	last.setUp(func(ctx context.Context, c *client.Client) error { // or its TTL nodes would never expire
+		_, err := mirror.Promote(ctx, c, last.root, 0, false, healthyWithin)
+		return err
+	})
 }
 
 func (w *switching) switchTo(ctx context.Context, i int) error {
