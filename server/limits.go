@@ -44,6 +44,7 @@ type limits struct {
 	DiskWatermark, MemoryLimit                                      uint64
 	SlowLog                                                         time.Duration
 	leaderRank                                                      uint
+	mayLead                                                         bool
 	descriptors                                                     int // that are available to clients
 }
 
@@ -51,7 +52,7 @@ func (c *Config) limits() *limits {
 	return &limits{
 		c.ConnectionsMax, c.ConnectionsPerAddressMax, c.ConnectionsPerUserMax, c.SessionsPerUserMax, c.WatchesMax,
 		c.WatchesPerConnectionMax, c.RequestsInFlightMax, c.BytesInFlightMax, c.DiskWatermark, c.MemoryLimit, c.SlowLog, c.leaderRank(),
-		c.descriptors,
+		c.mayLead(), c.descriptors,
 	}
 }
 

@@ -58,12 +58,12 @@ func (a *adapter) run() {
 		a.raft.timer.set(uint64(timeout/a.cfg.Tick), offset)
 		a.durable.SaveInBackground(c.SyncInBackground() || a.cfg.backgroundSync)
 
-		rank, _ := a.cfg.LeaderRank()
+		rank, fit := a.cfg.LeaderRank()
 		if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {
 			a.cfg.Log.Warn().Uint64("to", to).Dur("fsync", c.Sync).Msg("transferring leadership: this server's disk is much slower than its followers'")
 			transfer(to, handoff.Failed)
-		} else if to := placement.Successor(now, self, rank, c); to != 0 {
-			a.cfg.Log.Info().Uint64("to", to).Msg("transferring leadership to a preferred leader")
+		} else if to := placement.Successor(now, self, rank, fit && rank == 0, c); to != 0 {
+			a.cfg.Log.Info().Uint64("to", to).Msg("transferring leadership to " + placementReason(c, to))
 			transfer(to, placement.Failed)
 		}
 		select {
@@ -74,6 +74,13 @@ func (a *adapter) run() {
 			return
 		}
 	}
+}
+
+func placementReason(c timing.Conditions, to uint64) string {
+	if slices.ContainsFunc(c.Peers, func(p timing.Peer) bool { return p.ID == to && p.Rank > 0 }) {
+		return "a preferred leader"
+	}
+	return "a server that is nearer to a majority"
 }
 
 // probeTargets returns the members to measure. Observers do not measure each other.

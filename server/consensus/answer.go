@@ -43,8 +43,12 @@ func (l *Log) describe(asker uint64) *peerquery.Info {
 	if l.files != nil {
 		info.Sync = l.files.RecentSyncs(time.Now()).Expected()
 	}
-	if rank, fit := l.cfg.LeaderRank(); fit && l.pacer.conditions.Load().ReachesQuorum() {
+	c := l.pacer.conditions.Load()
+	if rank, fit := l.cfg.LeaderRank(); fit && c.ReachesQuorum() {
 		info.LeaderRank = rank
+		if rank == 0 {
+			info.QuorumRTT = c.QuorumRTT()
+		}
 	}
 	info.KnownAt = l.raft.voters()[asker]
 	if m := l.roster.newest.Load(); info.KnownAt == "" && m != nil {

@@ -95,7 +95,8 @@ type Config struct {
 	// must not block or retain cmd. Optional.
 	Revise func(cmd []byte, resend bool) []byte
 	// LeaderRank returns this replica's position among the preferred leaders, from 1, or 0 (the
-	// default), and whether it is fit to take over. It must not block.
+	// default), and whether it is fit to take over. A replica that is fit without a rank takes part
+	// in placement by distance. It must not block.
 	LeaderRank func() (rank uint, fit bool)
 	// Release is the version reported to peers. It may be empty.
 	Release string

@@ -18,9 +18,10 @@ type peers struct {
 }
 
 type probedPeer struct {
-	stop context.CancelFunc
-	rtt  timing.Median
-	last transport.Sample
+	stop  context.CancelFunc
+	rtt   timing.Median
+	floor timing.Floor
+	last  transport.Sample
 }
 
 // track calls start for each member that is not probed yet, and stops probing former members.
@@ -46,6 +47,10 @@ func (p *peers) record(id uint64, s transport.Sample) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if peer := p.byID[id]; peer != nil {
+		if !s.Connected.Equal(peer.last.Connected) { // the member may have moved
+			peer.floor = timing.Floor{}
+		}
+		peer.floor.Add(s.RTT)
 		peer.rtt.Add(s.RTT)
 		peer.last = s
 	}
@@ -78,7 +83,10 @@ func (p *peers) responding(now time.Time) (all []timing.Peer) {
 	for _, id := range slices.Sorted(maps.Keys(p.byID)) {
 		if peer := p.byID[id]; now.Sub(peer.last.Sent) < sampleValidFor+2*peer.last.RTT {
 			info := peer.last.Answer.Info
-			all = append(all, timing.Peer{ID: id, RTT: peer.rtt.Value(), BaseRTT: peer.rtt.Min(), Sync: info.Sync, Rank: info.LeaderRank})
+			all = append(all, timing.Peer{
+				ID: id, RTT: peer.rtt.Value(), BaseRTT: peer.rtt.Min(), Floor: peer.floor.Value(),
+				Sync: info.Sync, Rank: info.LeaderRank, QuorumRTT: info.QuorumRTT,
+			})
 		}
 	}
 	return all

@@ -50,6 +50,9 @@ type Info struct {
 	// LeaderRank is the server's position among the preferred leaders, from 1. It is zero if the
 	// server is not preferred, or currently not fit to lead.
 	LeaderRank uint `json:"leader_rank,omitempty"`
+	// QuorumRTT is the server's round-trip time to the nearest majority. It is zero if the server
+	// has preferred leaders, or is currently not fit to lead.
+	QuorumRTT time.Duration `json:"quorum_rtt_ns,omitempty"`
 	// Report is the server's health report; see package health.
 	Report []byte `json:"report,omitempty"`
 	// Watchers lists the clients that have watches, in response to a [WatchersQuery].

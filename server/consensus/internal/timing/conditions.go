@@ -20,7 +20,10 @@ type Peer struct {
 	Sync time.Duration // 0 if the peer does not report it
 
 	BaseRTT time.Duration // the shortest recent RTT, which excludes queueing and scheduling
-	Rank    uint          // as a preferred leader, from 1; 0 if it is not preferred or not fit to lead
+	Floor   time.Duration // see [Floor]
+
+	Rank      uint          // as a preferred leader, from 1; 0 if it is not preferred or not fit to lead
+	QuorumRTT time.Duration // its own; 0 if it has preferred leaders, is not fit to lead or is too old to say
 }
 
 // Conditions is what one server has measured.

@@ -24,6 +24,10 @@
 // uses only its own position in its own list of preferred leaders, so lists that differ cause no
 // flapping.
 //
+// Without preferred leaders, the same applies to a server whose RTT to a majority is less than half
+// the leader's, and 5 ms lower. The candidate is judged by its recent RTTs and the leader by the
+// shortest that its connections ever had, so load and noise can only prevent such a transfer.
+//
 // # Limits
 //
 // If two consecutive commits take over 2.6 s in total, a server cannot renew its lease. It then holds

@@ -6,12 +6,14 @@ import (
 )
 
 const (
-	// placeAfter is how long a preferred server must be fit before it is made the leader.
+	// placeAfter is how long a better server must be fit before it is made the leader.
 	placeAfter = 5 * time.Second
 	// The pause between two transfers by one server doubles from placePauseMin to placePauseMax,
 	// so that a preferred server that keeps failing costs few elections.
 	placePauseMin = 10 * time.Second
 	placePauseMax = 10 * time.Minute
+	// floorSamples is ten seconds of probes.
+	floorSamples = 20
 )
 
 // CompareRanks orders leader ranks from most to least preferred: 1, 2, and so on, and 0 last.
@@ -20,8 +22,9 @@ func CompareRanks(a, b uint) int { return cmp.Compare(a-1, b-1) }
 // ReachesQuorum reports whether this server, if it votes, is in contact with a majority.
 func (c Conditions) ReachesQuorum() bool { return len(c.Peers)+1 >= c.quorum() }
 
-// Placement decides when a leader yields to a preferred server. Each server reports only its own
-// rank, so servers with conflicting settings still agree on the order. The zero value is ready.
+// Placement decides when a leader yields to a preferred server, or to one that is much nearer to a
+// majority. Each server reports only its own rank, so servers with conflicting settings still agree
+// on the order. The zero value is ready.
 type Placement struct {
 	candidate uint64
 	since     time.Time // when candidate became the best choice
@@ -31,17 +34,24 @@ type Placement struct {
 // Failed records that the transfer to the latest successor did not happen.
 func (p *Placement) Failed() { p.backoff.fail() }
 
-// Successor returns the peer that self, which has the given rank, should transfer leadership to
-// now, or 0.
-func (p *Placement) Successor(now time.Time, self uint64, rank uint, c Conditions) uint64 {
-	var best uint64
+// Successor returns the peer that self should transfer leadership to now, or 0. rank is its position
+// among the preferred leaders, and byDistance is set if it has none.
+func (p *Placement) Successor(now time.Time, self uint64, rank uint, byDistance bool, c Conditions) uint64 {
+	var preferred, nearest uint64
+	// Leading brings load, which inflates the recent RTTs of whichever server leads.
+	distance := c.nearestMajority(func(p Peer) time.Duration { return p.Floor })
 	for _, peer := range c.Peers {
 		// A server that would hand off because of its disk must not get the leadership back.
 		slow := peer.Sync >= slowFactor*c.Sync && peer.Sync > c.Sync+peer.RTT+handoffGainMin
-		if c.Leader == self && !slow && CompareRanks(peer.Rank, rank) < 0 {
-			best, rank = peer.ID, peer.Rank
+		switch {
+		case c.Leader != self || slow:
+		case CompareRanks(peer.Rank, rank) < 0:
+			preferred, rank = peer.ID, peer.Rank
+		case byDistance && peer.QuorumRTT > 0 && peer.QuorumRTT < min(distance/2, distance-nearRTTMax):
+			nearest, distance = peer.ID, peer.QuorumRTT
 		}
 	}
+	best := cmp.Or(preferred, nearest)
 	if best != p.candidate {
 		p.candidate, p.since = best, now
 	}
@@ -49,4 +59,27 @@ func (p *Placement) Successor(now time.Time, self uint64, rank uint, c Condition
 		return 0
 	}
 	return best
+}
+
+// Floor is the shortest RTT that a connection has ever had, which load and noise do not raise. The
+// zero value is empty.
+type Floor struct {
+	least   time.Duration
+	samples int
+}
+
+// Add records a sample.
+func (f *Floor) Add(rtt time.Duration) {
+	if f.samples == 0 || rtt < f.least {
+		f.least = rtt
+	}
+	f.samples++
+}
+
+// Value returns the shortest RTT, or 0 while there are too few samples to call the peer distant.
+func (f *Floor) Value() time.Duration {
+	if f.samples < floorSamples {
+		return 0
+	}
+	return f.least
 }

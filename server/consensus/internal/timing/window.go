@@ -21,15 +21,19 @@ const (
 	intervalMin = 500 * time.Microsecond
 )
 
-// quorumRTT returns the propagation delay to the nearest majority.
-func (c Conditions) quorumRTT() time.Duration {
+// QuorumRTT returns the propagation delay to the nearest majority.
+func (c Conditions) QuorumRTT() time.Duration {
+	return c.nearestMajority(func(p Peer) time.Duration { return p.BaseRTT })
+}
+
+func (c Conditions) nearestMajority(rtt func(Peer) time.Duration) time.Duration {
 	needed := min(c.quorum()-1, len(c.Peers))
 	if needed == 0 {
 		return 0
 	}
 	rtts := make([]time.Duration, len(c.Peers))
 	for i, p := range c.Peers {
-		rtts[i] = p.BaseRTT
+		rtts[i] = rtt(p)
 	}
 	slices.Sort(rtts)
 	return rtts[needed-1]
@@ -43,12 +47,12 @@ func (c Conditions) SyncInBackground() bool {
 // DiskBound reports whether a leader should commit one group of entries at a time. Raft handles no
 // acknowledgement during a slow sync, so starting another to save less than a round trip would
 // delay the previous entries by more than that.
-func (c Conditions) DiskBound() bool { return c.Sync >= backgroundSyncMax && c.Sync > c.quorumRTT() }
+func (c Conditions) DiskBound() bool { return c.Sync >= backgroundSyncMax && c.Sync > c.QuorumRTT() }
 
 // Window returns how many entries this server may have in flight and the interval between them.
 // near reports whether commits are limited by disks and CPUs rather than by distance.
 func (c Conditions) Window() (entries int, interval time.Duration, near bool) {
-	rtt := c.quorumRTT()
+	rtt := c.QuorumRTT()
 	network := rtt
 	for _, p := range c.Peers {
 		if p.ID == c.Leader {
