@@ -98,6 +98,15 @@ func render(t *testing.T, values string) objects {
 	return decode(t, manifest)
 }
 
+func TestClientServicePrefersItsZone(t *testing.T) {
+	for args, want := range map[string]bool{"--kube-version=1.31.0": true, "--kube-version=1.28.0": false, "--set=service.trafficDistribution=": false} {
+		manifest, stderr, err := helm(t, "template", "coxswain", args)
+		if got := strings.Contains(manifest, "trafficDistribution: PreferClose"); err != nil || got != want {
+			t.Errorf("%s: trafficDistribution set = %t, want %t: %v\n%s", args, got, want, err, stderr)
+		}
+	}
+}
+
 func (all objects) servers() *appsv1.StatefulSet {
 	return all["StatefulSet/coxswain"].(*appsv1.StatefulSet)
 }

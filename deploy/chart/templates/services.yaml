@@ -28,6 +28,9 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- if and .Values.service.trafficDistribution (semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version) }}
+  trafficDistribution: {{ .Values.service.trafficDistribution }}
+  {{- end }}
   selector: {{ include "coxswain.selector" . }}
   ports:
     - {name: clients, port: 7181, targetPort: clients}
