@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -191,6 +193,11 @@ func (s *service) welcome(p *peer, h *wire.Hello) bool {
 	defer s.mu.Unlock()
 	if h.Version == 0 { // a probe, which a running server rejects at once
 		p.out <- wire.AppendWelcome(nil, &wire.Welcome{Version: wire.ProtocolVersion, Code: wire.CodeVersionMismatch})
+		return false
+	}
+	if h.LastZxid == math.MaxInt64 { // a readiness probe
+		cluster := cmp.Or(s.others[p.addr], s.cluster)
+		p.out <- wire.AppendWelcome(nil, &wire.Welcome{Version: wire.ProtocolVersion, Code: wire.CodeZxidAhead, Cluster: cluster})
 		return false
 	}
 	s.hellos = append(s.hellos, *h)

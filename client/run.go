@@ -20,6 +20,7 @@ func (c *core) run(ctx context.Context) {
 	defer c.dialer.Close()
 	for ctx.Err() == nil {
 		link, err := c.dialer.Connect(ctx, c.attach)
+		c.endMove()
 		switch {
 		case errors.Is(err, wire.CodeSessionExpired):
 			c.expire(err)
@@ -29,7 +30,11 @@ func (c *core) run(ctx context.Context) {
 			continue
 		case link != nil:
 			began := time.Now()
-			err := c.serve(link)
+			err := c.serve(ctx, link)
+			if errors.Is(err, machine.ErrLeaving) {
+				c.dialer.Left(link)
+				continue
+			}
 			c.dialer.Lost(link, time.Since(began), err)
 			if errors.Is(err, wire.CodeSessionExpired) {
 				c.dialer.Forgive()
@@ -109,14 +114,51 @@ func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, er
 }
 
 // serve moves frames between the session and its connection until that ends, and returns why.
-func (c *core) serve(link *conn.Conn) error {
-	var transmit sync.WaitGroup
-	transmit.Go(func() {
+func (c *core) serve(ctx context.Context, link *conn.Conn) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var background sync.WaitGroup
+	if c.movable() {
+		background.Go(func() { c.dialer.Seek(ctx, link, c.leave) })
+	}
+	background.Go(func() {
 		c.drop(link, link.Transmit(func(spare []byte) []byte { return c.output(link, spare) }))
 	})
 	c.drop(link, link.Receive(func(f *wire.ServerFrame, at time.Time) error { return c.received(link, f, at) }))
-	transmit.Wait()
+	cancel()
+	background.Wait()
 	return link.Err()
+}
+
+func (c *core) movable() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.session.Movable()
+}
+
+// leave lets the session end its connection in favor of a better server.
+func (c *core) leave() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.session.Leave(time.Now())
+	c.deliver()
+}
+
+// endMove makes the session's state visible again; see [core.state].
+func (c *core) endMove() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.status.moving = false
+	c.deliver()
+}
+
+// state returns the session's state as users see it. Programs take Suspended for an outage, so a
+// move to a better server shows only if its first attempt fails. The caller holds mu.
+func (c *core) state() (State, error) {
+	state, err := c.session.State()
+	if c.status.moving && State(state) == Suspended {
+		return Connected, nil
+	}
+	return State(state), err
 }
 
 // received gives a frame to the session. An error ends the connection.
@@ -128,6 +170,9 @@ func (c *core) received(link *conn.Conn, f *wire.ServerFrame, at time.Time) erro
 	}
 	err := c.session.Step(f, at)
 	c.deliver()
+	if errors.Is(err, machine.ErrLeaving) {
+		c.disconnect(link, err) // before the caller of the last call can send another
+	}
 	return err
 }
 
@@ -171,6 +216,7 @@ func (c *core) disconnect(link *conn.Conn, err error) {
 		return
 	}
 	c.conn = nil
+	c.status.moving = errors.Is(err, machine.ErrLeaving)
 	c.session.Disconnected(fmt.Errorf("connection to %s lost: %w", link.Addr, err), time.Now())
 	c.deliver()
 }
@@ -205,11 +251,11 @@ func (c *core) unreached() {
 // mu is released, so that steps appear atomic.
 func (c *core) deliver() {
 	r := c.session.Ready()
-	state, err := c.session.State()
+	state, err := c.state()
 	if r.Lapsed {
 		c.lease.stop(ErrSuspect)
 	}
-	if now := State(state); now == Renewing || now.Final() {
+	if state == Renewing || state.Final() {
 		c.lease.stop(err) // before its state, watches and calls say so
 	}
 	for i := range r.Events {
@@ -222,8 +268,8 @@ func (c *core) deliver() {
 	for _, w := range r.Watches {
 		w.User.(*Watch).finish()
 	}
-	if State(state) != c.status.state {
-		c.enter(State(state), err)
+	if state != c.status.state {
+		c.enter(state, err)
 	}
 	if r.Send != machine.SendNothing && c.conn != nil {
 		c.send(r.Send == machine.SendAlone)

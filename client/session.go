@@ -30,6 +30,7 @@ type status struct {
 	lostAt    time.Time     // when the newest connection was lost
 	closing   bool          // Close was called
 	exporting bool          // Export was called
+	moving    bool          // the session has left its server for a better one
 }
 
 func (s *status) set(state State) {
@@ -55,7 +56,7 @@ func (c *Client) State() (State, <-chan struct{}) {
 func (c *Client) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, err := c.session.State()
+	_, err := c.state()
 	return err
 }
 

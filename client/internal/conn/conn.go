@@ -20,6 +20,10 @@ type Conn struct {
 	Addr   string // as it was dialed; set by the Attach function before it shares the connection
 	server int    // index in the dialer's list
 
+	cluster wire.Cluster
+	rtt     time.Duration // the shortest round trip to the server, at first that of the handshake
+	better  int           // the server that [Dialer.Seek] has found
+
 	nc     net.Conn
 	frames *wire.FrameReader // owned by Receive
 	direct *direct           // nil: only Transmit can write

@@ -48,6 +48,8 @@ type Dialer struct {
 	falseStarts int         // races since then whose winner overtook an address and then failed
 	backoff     Backoff     // after each round of failures
 	tried       [][]Attempt // per server, the newest failures
+
+	surveyPause time.Duration // see surveyPauseMin; a move keeps it, in case the better server rejects the client
 }
 
 // NewDialer returns a dialer that tries the servers in a random order; dial is nil for plain TCP.
@@ -215,9 +217,9 @@ func (d *Dialer) Patience(usual, most time.Duration) time.Duration {
 // Lost records the end of a connection that lived for that long.
 func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 	d.Demote(c.Addr)
+	d.surveyPause = 0
 	if lived >= steadyAfter {
-		d.failures, d.roundFailed, d.timeouts, d.falseStarts, d.backoff = 0, false, 0, 0, Backoff{}
-		clear(d.tried)
+		d.resetFailures()
 		if d.preferred > 0 && c.server >= d.preferred {
 			d.next = 0 // they may be back
 		}
@@ -225,6 +227,17 @@ func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 		d.countFailures(1)
 	}
 	d.tried[c.server] = []Attempt{{d.servers[c.server], c.Addr, err}}
+}
+
+// Left records that c was closed in favor of the server that [Dialer.Seek] has found.
+func (d *Dialer) Left(c *Conn) {
+	d.resetFailures()
+	d.next = c.better
+}
+
+func (d *Dialer) resetFailures() {
+	d.failures, d.roundFailed, d.timeouts, d.falseStarts, d.backoff = 0, false, 0, 0, Backoff{}
+	clear(d.tried)
 }
 
 // Forgive clears the recorded failures. It is used when the latest failure was due to an ended

@@ -22,6 +22,7 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 		return nil, nil, err
 	}
 	_, byTLS := nc.(secured)
+	sent := time.Now()
 	if _, err := nc.Write(wire.AppendHello(nil, hello)); err != nil && !byTLS { // by TLS a server says why it has closed the connection
 		return nil, nil, fmt.Errorf("sending the hello: %w", err)
 	}
@@ -58,6 +59,7 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 	}
 	frames.SetLimit(wire.ReplyFrameMax)
 	c := newConn(nc, frames)
+	c.cluster, c.rtt = welcome.Cluster, time.Since(sent)
 	input.progress = &c.partial
 	return c, &welcome, nil
 }

@@ -23,6 +23,21 @@ const (
 	// prevents a tight loop against a server that accepts and then drops clients.
 	steadyAfter = time.Second
 
+	// nearMargin is how much nearer a server must be to count as better. The zones of a region
+	// differ by less.
+	nearMargin = 5 * time.Millisecond
+
+	// The mean pause before a survey of the servers quadruples from surveyPauseMin, which spares
+	// short-lived clients, to surveyPauseMax. It starts at no less than surveyPausePerHandshake times
+	// the duration of the handshake.
+	surveyPauseMin          = 4 * time.Second
+	surveyPauseMax          = time.Minute
+	surveyPausePerHandshake = 20
+
+	// A server must be better in surveyRounds rounds in a row, which noise rarely achieves.
+	surveyRounds     = 3
+	surveyRoundPause = 500 * time.Millisecond
+
 	// BufferKeepMax is the size in bytes of the largest buffer kept for reuse, so that one large
 	// value does not pin memory indefinitely.
 	BufferKeepMax = 64 << 10

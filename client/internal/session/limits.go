@@ -16,6 +16,14 @@ const (
 	// 4,096 pending requests, and would then miss the pings.
 	callsBehindEventsMax = 4000
 
+	// leavePatience is how long a move waits for the calls in flight. If no reply allows it for as
+	// long again, the move is dropped.
+	leavePatience = 2 * time.Second
+
+	// leaveTimeoutMin is the shortest timeout of a session that moves. Half of it is enough to find
+	// another server if the better one fails at that moment.
+	leaveTimeoutMin = 4 * time.Second
+
 	// pingsMax limits the unanswered pings.
 	pingsMax = 8
 

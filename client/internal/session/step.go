@@ -116,6 +116,9 @@ func (s *Session) replied(f *wire.ServerFrame) error {
 		}
 	}
 	s.complete(cl, f)
+	if s.mayLeave() {
+		return ErrLeaving
+	}
 	return nil
 }
 

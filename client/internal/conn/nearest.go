@@ -1,0 +1,120 @@
+package conn
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/reach"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// Seek surveys the servers while c is open, and calls leave whenever it finds a better one: a
+// preferred server or, if there are none, a nearer one. It returns when c's server cannot be improved
+// on or ctx is done. No other method may be called meanwhile.
+func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func()) {
+	if len(d.servers) == 1 || c.server < d.preferred {
+		return
+	}
+	// A slow handshake may mean that many clients are connecting, and probes would add to the load.
+	d.surveyPause = max(d.surveyPause, surveyPauseMin, surveyPausePerHandshake*c.rtt)
+	for d.preferred > 0 || c.rtt > nearMargin {
+		pause := min(d.surveyPause, surveyPauseMax)
+		if sleep.For(ctx, pause/2+rand.N(pause)) != nil {
+			return
+		}
+		d.surveyPause = 4 * pause
+		if better, ok := d.survey(ctx, c); ok {
+			c.better = better
+			leave()
+		}
+	}
+}
+
+// A candidate is a server and its shortest round trip.
+type candidate struct {
+	server int
+	rtt    time.Duration
+}
+
+// survey returns a server that is ready and better than that of c in every round. It picks at random
+// among the nearest, which spreads the clients of a region over its servers.
+func (d *Dialer) survey(ctx context.Context, c *Conn) (server int, ok bool) {
+	var candidates []candidate
+	for i := range d.servers {
+		if i != c.server && (d.preferred == 0 || i < d.preferred) {
+			candidates = append(candidates, candidate{i, unreachable})
+		}
+	}
+	for round := range surveyRounds {
+		if round > 0 && sleep.For(ctx, surveyRoundPause) != nil {
+			return 0, false
+		}
+		limit := unreachable
+		if d.preferred == 0 {
+			rtt := d.distance(ctx, reach.Target{Server: d.servers[c.server], Addr: c.Addr})
+			c.rtt = min(c.rtt, rtt)
+			if rtt == unreachable || c.rtt <= nearMargin {
+				return 0, false
+			}
+			limit = c.rtt - nearMargin
+		}
+		var better []candidate
+		for _, other := range candidates {
+			t := reach.Target{Server: d.servers[other.server]}
+			if rtt := d.distance(ctx, t); rtt < limit && d.ready(ctx, t, c.cluster) {
+				better = append(better, candidate{other.server, min(other.rtt, rtt)})
+			}
+		}
+		if candidates = better; len(candidates) == 0 {
+			return 0, false
+		}
+	}
+	nearest := unreachable
+	for _, other := range candidates {
+		nearest = min(nearest, other.rtt)
+	}
+	candidates = slices.DeleteFunc(candidates, func(other candidate) bool { return other.rtt > nearest+nearMargin })
+	return candidates[rand.N(len(candidates))].server, true
+}
+
+// unreachable is the distance of a server that does not respond.
+const unreachable = time.Duration(math.MaxInt64)
+
+// distance times the rejection of a probe. The time to connect would be that of a proxy, if there
+// is one.
+func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
+	welcome, rtt := d.ask(ctx, t, &wire.Hello{})
+	if welcome == nil || welcome.Code != wire.CodeVersionMismatch {
+		return unreachable
+	}
+	return rtt
+}
+
+// ready reports whether t belongs to cluster and is in contact with a quorum. It claims to have seen
+// a future transaction, which a server denies only after a read barrier, but before any login.
+func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) bool {
+	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, LastZxid: math.MaxInt64})
+	return welcome != nil && welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
+}
+
+// ask sends hello on a connection of its own. It returns the response, or nil, and its round trip.
+func (d *Dialer) ask(ctx context.Context, t reach.Target, hello *wire.Hello) (*wire.Welcome, time.Duration) {
+	nc, t := d.Run(ctx, reach.Race{Targets: []reach.Target{t}, HeadStart: reach.HeadStart})
+	if nc == nil {
+		return nil, 0
+	}
+	if d.TLS != nil {
+		nc = d.secure(nc, t.Server)
+	}
+	defer nc.Close()
+	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
+	c, welcome, err := Handshake(nc, hello, dialTimeout)
+	if err != nil {
+		return nil, 0
+	}
+	return welcome, c.rtt
+}

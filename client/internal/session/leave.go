@@ -1,0 +1,46 @@
+package session
+
+import (
+	"errors"
+	"time"
+
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// ErrLeaving closes a connection after [Session.Leave].
+var ErrLeaving = errors.New("moving to a better server")
+
+// Movable reports whether the session may leave a server that works. Attaching a lasting session
+// again could take it from another process.
+func (s *Session) Movable() bool { return !s.lasting() && s.timeout >= leaveTimeoutMin }
+
+// Leave asks [Session.Step] to return [ErrLeaving] at a good moment within the next seconds.
+//
+// That moment is a reply: unlike a pong, it follows the events before it, so the next server has
+// little to replay. The first that leaves no call in flight is best. A client that always has calls
+// in flight resends them, as after any lost connection.
+func (s *Session) Leave(now time.Time) {
+	s.at(now)
+	if !s.link.up {
+		return
+	}
+	s.link.leaveBy = s.now.Add(leavePatience)
+	kind := wire.Sync
+	if s.config.Stale { // it has no events, and may not sync
+		kind = wire.Ping
+	}
+	s.Submit(request(&wire.Request{Kind: kind}), now)
+}
+
+// mayLeave reports whether the connection should end after the reply that has just been handled.
+func (s *Session) mayLeave() bool {
+	if s.link.leaveBy.IsZero() || s.closing != nil || s.exporting {
+		return false
+	}
+	late := s.now.Sub(s.link.leaveBy)
+	if late < 0 && len(s.queue.inFlight) > 0 || late > leavePatience {
+		return false
+	}
+	left, _ := s.ValidFor(s.now)
+	return left >= s.timeout/2
+}
