@@ -90,6 +90,16 @@ class Link:
     def idle(self) -> bool:
         return not self._exchanges
 
+    @property
+    def calling(self) -> bool:
+        """Whether a request other than a wait or a stream is in flight."""
+        return any(exchange.lane is not Lane.LONG for exchange in self._exchanges)
+
+    @property
+    def behind(self) -> bool:
+        """Whether a stream has unread events. Another server might no longer have those that follow."""
+        return any(exchange.buffered for exchange in self._exchanges)
+
     def start(self, exchange: Exchange) -> None:
         """Send exchange once a connection is available. The caller must call finish."""
         self._exchanges.add(exchange)

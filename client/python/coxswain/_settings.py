@@ -32,6 +32,8 @@ class Options(TypedDict, total=False):
     key: File
     password: str
     token: str
+    preferred: str | Sequence[str]
+    """Those of the servers to use whenever one is ready. By default the client uses the nearest."""
     name: str
     """Identifies this process in cox sessions and cox why."""
     ttl: float
@@ -66,8 +68,9 @@ class Settings:
             servers = os.environ.get("COXSWAIN_HTTP_SERVERS") or native
             if root := re.search(r"(?<![:/])/[^,]*", native):  # its namespace applies to either list
                 self._url("COXSWAIN_SERVERS" + root[0].strip(), secure=False)
-        addresses = servers.split(",") if isinstance(servers, str) else servers
-        self.urls = [self._url(address.strip(), bool(ca or cert)) for address in addresses]
+        self.urls = self._urls(servers, bool(ca or cert))
+        preferred = self._urls(options.get("preferred") or (), bool(ca or cert))
+        self.preferred = [url for url in self.urls if url in preferred]
         if not self.urls:
             raise ValueError("the list of servers is empty")
         self.tls: ssl.SSLContext | None = None
@@ -76,6 +79,10 @@ class Settings:
         self._tls_files = ca, cert, key
         self._tls_contents: list[str | None] | None = None
         self.reload()
+
+    def _urls(self, servers: str | Sequence[str], secure: bool) -> list[str]:
+        addresses = servers.split(",") if isinstance(servers, str) else servers
+        return [self._url(address.strip(), secure) for address in addresses]
 
     def _url(self, address: str, secure: bool) -> str:
         parts = urlsplit(address if "://" in address else f"{'https' if secure else 'http'}://{address}")

@@ -2,6 +2,7 @@
 
 All requests go to one server at a time, because moving a session costs a write. When that server
 fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
+It moves to a better server in the same way.
 """
 
 import asyncio
@@ -24,6 +25,7 @@ from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
 from ._exchange import Exchange, Failure, Lane
 from ._link import Link
+from ._nearest import PATIENCE, Survey, rotation
 from ._outcomes import after_failure, after_response
 from ._resolver import Resolver
 from ._runtime import Pacer, now
@@ -122,7 +124,10 @@ class Transport:
         self._pid = os.getpid()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._resolver = Resolver()
-        self._turn = random.SystemRandom().randrange(1 << 16)  # grows with each failover
+        self._urls = rotation(settings)
+        self._turn = 0  # grows with each failover
+        self._survey = Survey(self._urls[0], settings)  # of the server in use
+        self._survey_pause = 0.0  # a move keeps it, in case the better server rejects the client
         self._link: Link | None = None
         self._concurrency = Concurrency()
         self._paused_starts = 0
@@ -250,6 +255,7 @@ class Transport:
             or link.direct is None
             or link.dialer.address is None
             or self.states.current != "connected"
+            or time.monotonic() >= self._survey.due
         ):
             return None
         first = self._new_attempt(link, request, stream=False, timeouts=0)
@@ -333,8 +339,9 @@ class Transport:
         if self.closed:
             raise _final(request, Closed("the client is closed"))
         self.check_loop()
+        self._seek()
         attempt = self._new_attempt(self._current_link(), request, stream, timeouts)
-        link, exchange = attempt.link, attempt.exchange
+        link, exchange, survey = attempt.link, attempt.exchange, self._survey
         link.distant = self._concurrency.distant
         link.start(exchange)
         try:
@@ -347,6 +354,8 @@ class Transport:
             link.finish(exchange)
         if exchange.complete and exchange.lane is Lane.SHORT:
             self._concurrency.note_response(link.url, now() - attempt.sent)
+        if exchange.complete and exchange.status < 300:  # a proxy may be the source of an error
+            survey.rtt = min(survey.rtt, now() - attempt.sent)
         return attempt
 
     def _note_response(self, link: Link, request: Request) -> bool:
@@ -420,11 +429,60 @@ class Transport:
 
     def _current_link(self) -> Link:
         if self._link is None:
-            urls = self.settings.urls
-            self._resolver.prepare(map(host_of, urls))
-            url = urls[self._turn % len(urls)]
+            self._resolver.prepare(map(host_of, self._urls))
+            url = self._urls[self._turn % len(self._urls)]
             self._link = Link(url, self.settings, self._resolver, self._probe_if_due)
+            self._survey = Survey(url, self.settings, self._survey_pause)
         return self._link
+
+    def _seek(self) -> None:
+        """Start a survey of the servers if one is due, or move to the better server that it has found."""
+        link, survey = self._link, self._survey
+        overdue = time.monotonic() - survey.due
+        if overdue < 0 or link is None or not self._reached or self.states.current == "suspended":
+            return
+        if survey.better is None:
+            survey.due = math.inf
+            if not survey.near:
+                self.spawn(self._run_survey(survey))
+        elif not link.behind and (overdue >= PATIENCE or not link.calling):
+            log.info("moving to a better server: %s", survey.better)
+            self._turn, self._link = self._urls.index(survey.better), None
+            self._survey_pause = survey.pause
+            link.close()
+        elif overdue >= PATIENCE:
+            survey.postpone()
+
+    async def _run_survey(self, survey: Survey) -> None:
+        links = {url: Link(url, self.settings, self._resolver, lambda: None) for url in self._urls}
+        try:
+            await survey.run(lambda url, limit: self._measure(links[url], limit))
+        finally:
+            if not self.inherited:
+                for link in links.values():
+                    link.close()
+
+    async def _measure(self, link: Link, limit: float) -> float:
+        """Implement Measure. It times requests, since the time to connect may be that of a proxy."""
+        try:
+            # The first request may include connecting and logging in.
+            rtt = min([await self._time_whoami(link, "stale") for _ in range(2)])
+            if rtt >= limit:
+                return math.inf
+            await self._time_whoami(link, "linearizable")
+        except Failure:
+            return math.inf
+        return rtt
+
+    async def _time_whoami(self, link: Link, level: str) -> float:
+        request = Request("GET", "/v1/whoami", {"level": level}, attempt_timeout=PROBE_INTERVAL)
+        _, exchange, _, sent = self._new_attempt(link, request, stream=False, timeouts=0)
+        link.start(exchange)
+        await exchange.response()
+        link.finish(exchange)
+        if not exchange.complete or exchange.status != 200:
+            raise Failure("unreachable", "the server is not ready")
+        return now() - sent
 
     def _probe_if_due(self) -> None:
         if time.monotonic() >= self._probed + PROBE_INTERVAL and self._reached and self._prober is None:
@@ -477,6 +535,8 @@ class Transport:
             link.reconnect()
             return
         log.info("switching servers: %s", self.last_failure)
+        if link.answered > -math.inf:  # it has worked, so this is no failed move
+            self._survey_pause = 0
         self._turn += 1
         self._link = None
         link.close()

@@ -49,8 +49,7 @@ async def test_cancellation_at_any_moment_leaves_nothing_behind(cluster: Cluster
 @in_loop
 async def test_waiter_and_watch_leave_a_frozen_server(cluster: Cluster) -> None:
     frozen, *others = cluster.addresses
-    async with aio.Client([frozen, *others]) as client, aio.Client(others) as holder:
-        client._transport._turn = 0
+    async with aio.Client([frozen, *others], preferred=frozen) as client, aio.Client(others) as holder:
         granted: list[str] = []
 
         async def wait(who: aio.Client, name: str) -> None:

@@ -143,6 +143,16 @@ export class Link {
     return this.#exchanges.size === 0;
   }
 
+  /** A request other than a wait or a stream is in flight. */
+  get calling(): boolean {
+    return [...this.#exchanges].some(({ message }) => message.lane !== "long");
+  }
+
+  /** A stream has unread events. Another server might no longer have those that follow. */
+  get behind(): boolean {
+    return [...this.#exchanges].some(({ streaming, buffered }) => streaming && buffered > 0);
+  }
+
   /** Sends exchange once a connection is available. The caller must call finish. */
   start(exchange: Exchange): void {
     this.#exchanges.add(exchange);

@@ -16,6 +16,8 @@ export interface Options {
    * this machine. Port 7181, or none, stands for the HTTP port 7184.
    */
   servers?: string | readonly string[];
+  /** Those of the servers to use whenever one is ready. By default the client uses the nearest. */
+  preferred?: string | readonly string[];
   namespace?: string;
   user?: string;
   passwordFile?: string;
@@ -48,6 +50,7 @@ function variable(name: string): string | undefined {
 
 export class Settings {
   readonly urls: string[];
+  readonly preferred: string[];
   readonly name?: string;
   readonly ttlMs: number;
   readonly timeoutMs: number;
@@ -58,7 +61,7 @@ export class Settings {
   readonly #tlsFiles: Credentials["tls"];
 
   constructor(options: Options) {
-    checkOptions(options, "servers namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn");
+    checkOptions(options, "servers preferred namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn");
     for (const [name, value] of Object.entries(options)) {
       if (value === "") throw new RangeError(`${name} is empty; give it a value or omit it`);
     }
@@ -76,7 +79,9 @@ export class Settings {
     const servers = options.servers ?? (process.env.COXSWAIN_HTTP_SERVERS || native);
     const root = options.servers === undefined && /(?<![:/])\/[^,]*/.exec(native);
     if (root) this.#url("COXSWAIN_SERVERS" + root[0].trim()); // its namespace applies to either list
-    this.urls = (typeof servers === "string" ? servers.split(",") : servers).map((address) => this.#url(address.trim()));
+    this.urls = this.#urls(servers);
+    const preferred = this.#urls(options.preferred ?? []);
+    this.preferred = this.urls.filter((url) => preferred.includes(url));
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
     this.reload();
   }
@@ -107,6 +112,10 @@ export class Settings {
     // The error of an invalid header could quote the token.
     if (!/^[!-~]+$/.test(token.trim())) throw new RangeError("the token contains a space, control or non-ASCII character");
     return "Bearer " + token.trim();
+  }
+
+  #urls(servers: string | readonly string[]): string[] {
+    return (typeof servers === "string" ? servers.split(",") : servers).map((address) => this.#url(address.trim()));
   }
 
   #url(address: string): string {

@@ -2,8 +2,9 @@
 //
 // All requests go to one server at a time, because moving a session costs a write. When that server
 // fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
+// It moves to a better server in the same way.
 
-import { randomInt, randomUUID } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { StringDecoder } from "node:string_decoder";
 import { isDeepStrictEqual } from "node:util";
@@ -11,6 +12,7 @@ import { Concurrency } from "./concurrency.js";
 import { AuthFailedError, BadRequestError, ClosedError, CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
 import { Exchange, type Failure, type Lane } from "./exchange.js";
 import { Link, aborted } from "./link.js";
+import { Survey, rotation, timing } from "./nearest.js";
 import { afterFailure, afterResponse } from "./outcomes.js";
 import { errorOf, parseProblem } from "./problem.js";
 import { Resolver } from "./resolver.js";
@@ -109,7 +111,10 @@ export class Transport {
   readonly #resolver = new Resolver();
   readonly #keys: [key: string, sequence: number][] = []; // idle idempotency keys
   readonly #concurrency = new Concurrency();
-  #turn = randomInt(1 << 16); // grows with each failover
+  readonly #urls: string[];
+  #turn = 0; // grows with each failover
+  #survey: Survey; // of the server in use
+  #surveyPause = 0; // a move keeps it, in case the better server rejects the client
   #link?: Link;
   #pausedStarts = 0;
   #reached = false; // a server has responded
@@ -120,6 +125,8 @@ export class Transport {
 
   constructor(readonly settings: Settings) {
     this.states = new States(settings.warn);
+    this.#urls = rotation(settings);
+    this.#survey = new Survey(this.#urls[0]!, settings);
   }
 
   get closed(): AbortSignal {
@@ -226,11 +233,8 @@ export class Transport {
     return request.replaysWait || (isWaiter && failures > 0) ? this.#concurrency.replays : undefined; // a replay uses the short lane
   }
 
-  async #attempt(call: Call): Promise<Attempt> {
+  #newAttempt(link: Link, call: Call): Attempt {
     const { request, stream } = call;
-    for (const signal of [request.signal, this.closed]) {
-      if (signal?.aborted) throw final(call, signal.reason);
-    }
     const { namespace, credentials } = this.settings;
     const waitMs = call.failures === 0 ? (request.waitMs ?? 0) : 0;
     const parameters = Object.entries({ ...request.query, namespace, wait: waitMs > 0 && `${Math.ceil(waitMs)}ms` });
@@ -241,7 +245,18 @@ export class Transport {
     const message = { lane, method: request.method, target: `${request.path}?${query}`, fields, body: request.body, stream };
     const exchange = new Exchange(message, limit, lane === "long" ? this.pacer : undefined);
     if (!this.#endless(request)) exchange.giveUp = Math.max(call.giveUp, performance.now()) + waitMs;
-    const attempt = { link: this.#currentLink(), exchange, credentials, sent: new Instant() };
+    return { link, exchange, credentials, sent: new Instant() };
+  }
+
+  async #attempt(call: Call): Promise<Attempt> {
+    const { request } = call;
+    for (const signal of [request.signal, this.closed]) {
+      if (signal?.aborted) throw final(call, signal.reason);
+    }
+    this.#seek();
+    const attempt = this.#newAttempt(this.#currentLink(), call);
+    const { exchange } = attempt;
+    const survey = this.#survey;
     const forget = onAbort(request.signal, () => exchange.fail(aborted));
     try {
       attempt.link.distant = this.#concurrency.distant;
@@ -251,7 +266,10 @@ export class Transport {
       forget();
       if (!exchange.streaming) attempt.link.finish(exchange);
     }
-    if (!exchange.failure && lane === "short") this.#concurrency.noteResponse(attempt.link.url, attempt.sent.elapsed());
+    if (exchange.failure) return attempt;
+    const elapsed = attempt.sent.elapsed();
+    if (exchange.message.lane === "short") this.#concurrency.noteResponse(attempt.link.url, elapsed);
+    if (exchange.status < 300) survey.rtt = Math.min(survey.rtt, elapsed); // a proxy may be the source of an error
     return attempt;
   }
 
@@ -329,11 +347,59 @@ export class Transport {
 
   #currentLink(): Link {
     if (!this.#link) {
-      const { urls } = this.settings;
-      this.#resolver.prepare(urls);
-      this.#link = new Link(urls[this.#turn % urls.length]!, this.settings, this.#resolver, () => void this.#probeIfDue());
+      this.#resolver.prepare(this.#urls);
+      const url = this.#urls[this.#turn % this.#urls.length]!;
+      this.#link = new Link(url, this.settings, this.#resolver, () => void this.#probeIfDue());
+      this.#survey = new Survey(url, this.settings, this.#surveyPause);
     }
     return this.#link;
+  }
+
+  /** Starts a survey of the servers if one is due, or moves to the better server that it has found. */
+  #seek(): void {
+    const [link, survey] = [this.#link, this.#survey];
+    const overdue = performance.now() - survey.due;
+    if (overdue < 0 || !link || !this.#reached || this.states.current === "suspended") return;
+    if (!survey.better) {
+      survey.due = Infinity;
+      if (!survey.near) void this.#runSurvey(survey);
+    } else if (!link.behind && (overdue >= timing.patience || !link.calling)) {
+      this.#turn = this.#urls.indexOf(survey.better);
+      this.#surveyPause = survey.pause;
+      this.#link = undefined;
+      link.close();
+    } else if (overdue >= timing.patience) {
+      survey.postpone();
+    }
+  }
+
+  async #runSurvey(survey: Survey): Promise<void> {
+    const links = new Map(this.#urls.map((url) => [url, new Link(url, this.settings, this.#resolver, () => {})]));
+    const close = () => links.forEach((link) => link.close());
+    const forget = onAbort(this.closed, close);
+    await survey.run((url, limit) => this.#measure(links.get(url)!, limit).catch(() => Infinity));
+    forget();
+    close();
+  }
+
+  /** Implements Measure. It times requests, since the time to connect may be that of a proxy. */
+  async #measure(link: Link, limit: number): Promise<number> {
+    // The first request may include connecting and logging in.
+    const rtt = Math.min(await this.#timeWhoami(link, "stale"), await this.#timeWhoami(link, "stale"));
+    if (rtt >= limit) return Infinity;
+    await this.#timeWhoami(link, "linearizable");
+    return rtt;
+  }
+
+  async #timeWhoami(link: Link, level: string): Promise<number> {
+    this.closed.throwIfAborted();
+    const request: Request = { method: "GET", path: "/v1/whoami", query: { level }, attemptMs: probeInterval };
+    const { exchange, sent } = this.#newAttempt(link, this.#newCall(request, false));
+    link.start(exchange);
+    await exchange.response();
+    link.finish(exchange);
+    if (exchange.failure || exchange.status !== 200) throw new UnavailableError("the server is not ready");
+    return sent.elapsed();
   }
 
   async #probeIfDue(): Promise<void> {
@@ -380,6 +446,7 @@ export class Transport {
     link.dialer.avoidAddress();
     // Behind a load balancer, other requests may be fine.
     if (!silent && this.settings.urls.length === 1) return link.reconnect();
+    if (link.quiet < Infinity) this.#surveyPause = 0; // it has worked, so this is no failed move
     this.#turn++;
     this.#link = undefined;
     link.close();

@@ -1,0 +1,148 @@
+"""Moving to a nearer or preferred server."""
+
+import asyncio
+import math
+from collections import Counter
+
+import pytest
+from conftest import Cluster, in_loop
+from relay import Gate, relay
+
+import coxswain
+from coxswain import _link, _nearest, aio
+from coxswain._nearest import Survey
+from coxswain._settings import Options, Settings
+
+
+@pytest.fixture(autouse=True)
+def frequent_surveys(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in "PAUSE_MIN", "PAUSE_MAX", "ROUND_PAUSE":
+        monkeypatch.setattr(_nearest, name, 0)
+    monkeypatch.setattr(_link, "TICK_MAX", 0)  # a slow machine causes no failover
+
+
+async def distant(_: bytes) -> bool:
+    await asyncio.sleep(0.04)
+    return True
+
+
+def open_when(event: asyncio.Event) -> Gate:
+    async def gate(_: bytes) -> bool:
+        return event.is_set()
+
+    return gate
+
+
+def uses(client: aio.Client, address: str) -> bool:
+    link = client._transport._link
+    return link is not None and link.url.endswith(address)
+
+
+@pytest.mark.parametrize(
+    ("rtts", "options", "want"),
+    [
+        ([[80] * 3, [1] * 3, [4] * 3, [20] * 3], {}, {"b", "c"}),
+        ([[80] * 3, [76] * 3, [80] * 3, [math.inf] * 3], {}, {None}),
+        ([[30, 30, 3], [1] * 3, [1] * 3, [1] * 3], {}, {None}),  # its own server was only busy
+        ([[80] * 3, [1, 1, math.inf], [1, 90, 1], [20] * 3], {}, {"d"}),
+        ([[math.inf] * 3, [1] * 3, [1] * 3, [1] * 3], {}, {None}),
+        ([[1] * 3, [1] * 3, [80] * 3, [math.inf] * 3], {"preferred": "c, d, unknown"}, {"c"}),
+    ],
+)
+@in_loop
+async def test_survey_choice(rtts: list[list[float]], options: Options, want: set[str | None]) -> None:
+    settings = Settings("a,b,c,d", options)
+    rounds: Counter[str] = Counter()
+
+    async def measure(url: str, _: float) -> float:
+        rounds[url] += 1
+        return rtts[settings.urls.index(url)][rounds[url] - 1] / 1000
+
+    chosen = set()
+    for _ in range(40):
+        rounds.clear()
+        survey = Survey(settings.urls[0], settings)
+        await survey.run(measure)
+        chosen.add(survey.better and survey.better[len("http://")])
+    assert chosen == want
+
+
+@pytest.mark.parametrize(
+    ("servers", "options"), [("a", {}), ("a,b", {"preferred": "a"}), ("a,b", {"ttl": 2})]
+)
+def test_no_survey_is_due(servers: str, options: Options) -> None:
+    settings = Settings(servers, options)
+    assert Survey(settings.urls[0], settings).due == math.inf
+
+
+def test_preferred_servers_come_first() -> None:
+    settings = Settings("a,b,c,d", {"preferred": ["b:7181", "c"]})
+    assert {_nearest.rotation(settings)[0] for _ in range(40)} == set(settings.urls[1:3])
+
+
+@in_loop
+async def test_move_keeps_holds_waiters_events_and_calls(cluster: Cluster) -> None:
+    up = asyncio.Event()
+    async with (
+        relay(cluster.addresses[0], distant) as far,
+        relay(cluster.addresses[1], open_when(up)) as near,
+        aio.Client([far, near], ttl=60) as client,
+        aio.Client(cluster.addresses[2], ttl=60) as other,
+        asyncio.TaskGroup() as tasks,
+    ):
+
+        async def wait() -> None:
+            async with client.lock("awaited"):
+                pass
+
+        count = await client.incr("/moves")
+        async with client.lock("moved") as hold, other.lock("awaited"), client.watch("/moves") as events:
+            await anext(events)
+            tasks.create_task(wait())
+            states: list[str] = []
+            client.add_listener(states.append)
+            while len(await other.children("/locks/awaited")) < 2:
+                pass
+            up.set()
+            while not uses(client, near):
+                count += 1
+                assert await client.incr("/moves") == count
+                assert (await anext(events)).nodes[0].text == str(count)
+            await hold.commit(coxswain.op.set("/moves", "last"))
+            assert (await anext(events)).nodes[0].text == "last"
+            assert states == []
+
+
+@in_loop
+async def test_blocking_client_returns_to_preferred_server(cluster: Cluster) -> None:
+    up = asyncio.Event()
+    async with relay(cluster.addresses[0], open_when(up)) as preferred:
+        client = coxswain.Client([preferred, *cluster.addresses[1:]], preferred=preferred)
+        try:
+            await asyncio.to_thread(client.incr, "/returns")
+            assert not uses(client._inner, preferred)
+            up.set()
+            while not uses(client._inner, preferred):
+                await asyncio.to_thread(client.incr, "/returns")
+        finally:
+            await asyncio.to_thread(client.close)
+
+
+@in_loop
+async def test_client_avoids_server_without_quorum(cluster: Cluster) -> None:
+    checks = 0
+
+    async def no_quorum(data: bytes) -> bool:
+        nonlocal checks
+        checks += b"linearizable" in data
+        return b"sequence=" not in data and b"linearizable" not in data
+
+    async with (
+        relay(cluster.addresses[0], no_quorum) as cut_off,
+        aio.Client([cut_off, cluster.addresses[1]], preferred=cut_off) as client,
+    ):
+        await client.incr("/stays")
+        link = client._transport._link
+        while checks < 10:
+            await client.incr("/stays")
+            assert client._transport._link is link
