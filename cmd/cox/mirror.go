@@ -130,7 +130,7 @@ func (c *call) explainMirror(err error) error {
 	case ofSource:
 		c.shell.hint = "check the --from options"
 	case errors.Is(err, mirror.ErrOtherSource):
-		c.shell.hint = "mirror promote keeps the standby's data; mirror reset --force replaces it with this source's"
+		c.shell.hint = "mirror promote --from keeps the standby's data and makes this source read-only; mirror reset --force replaces it with this source's"
 	case errors.Is(err, mirror.ErrPromoted), errors.Is(err, client.ErrNotEmpty):
 		c.shell.hint = "mirror reset --force replaces the target's data with the source's"
 	default:

@@ -75,7 +75,10 @@ func (c *call) promoteMirror(path string) (err error) {
 		return nil
 	}
 	if err := withSource.Supersede(c.ctx); err != nil {
-		c.shell.hint = "repeat the command once the source can be reached"
+		c.shell.hint = "check the --from options; cox mirror reset --force in the source makes it a standby, and discards its newer writes"
+		if _, unreachable := errors.AsType[*mirror.SourceError](err); unreachable {
+			c.shell.hint = "repeat the command once the source can be reached"
+		}
 		return fmt.Errorf("the standby is promoted, but the source may still accept writes: %v", err)
 	}
 	c.out.Note("the source at %s rejects writes", withSource.Source.Address)

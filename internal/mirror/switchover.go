@@ -52,7 +52,8 @@ func (m *Mirror) Switch(ctx context.Context, p Patience) error {
 	})
 }
 
-// Supersede makes the source of a promoted standby read-only, and disconnects its holders.
+// Supersede makes the source of a promoted standby read-only, and disconnects its holders. The source
+// may have been restored from a backup since.
 func (m *Mirror) Supersede(ctx context.Context) error {
 	return m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, Patience{Force: true})
@@ -63,7 +64,7 @@ func (m *Mirror) Supersede(ctx context.Context) error {
 			switch source, target := s.from, s.to; {
 			case source.is(wire.MirrorStandby) && source.follows(target), source.is(wire.MirrorSuperseded):
 				return nil
-			case !target.follows(source) || !target.is(wire.MirrorPromoted):
+			case !target.is(wire.MirrorPromoted) || !target.record.Source.Related(source.cluster) || target.record.SourcePath != source.Path:
 				return fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
 			case source.follows(target) && source.record.Fence > target.record.Fence:
 				return fmt.Errorf("%s at %s was promoted later, and stays writable", source.Path, source.Address)
