@@ -26,9 +26,9 @@ const (
 	growthCallers = 8
 )
 
-// growth compares the cost of operations in a tree of 1,000 nodes and in a large one. Figures for set, get and create: the CPU time
-// of all servers per operation, set_us_small and set_us_large; the median latency of a single caller, set_alone_ms_small and
-// set_alone_ms_large; the ratios, set_us_ratio and set_alone_ratio. The nodes stay.
+// growth compares the cost of operations in a tree of 1,000 nodes and in a large one. Figures for set, get and create (with a delete):
+// the CPU time of all servers per operation, set_us_small and set_us_large; the median latency of a single caller,
+// set_alone_ms_small and set_alone_ms_large; the ratios, set_us_ratio and set_alone_ratio. The nodes stay.
 var growth = Capacity{
 	Name:      "growth",
 	About:     "cost of operations in a large tree relative to a small one (--nodes, --duration per operation)",

@@ -172,7 +172,7 @@ var loopbackGroups = []group{
 			options: load.Options{Duration: 2 * time.Second}, bars: []bar{
 				under(1.3, named("set, CPU", "set_us_ratio", "×", 1)),
 				under(1.3, named("get, CPU", "get_us_ratio", "×", 1)),
-				under(1.3, named("create, CPU", "create_us_ratio", "×", 1)),
+				under(1.3, named("create + delete, CPU", "create_us_ratio", "×", 1)),
 			}},
 	}},
 }
