@@ -85,6 +85,7 @@ func (r *replica) applyEntry(entry []byte) {
 		}
 		detached, accessVersion := r.st.Sessions().Detached(), r.st.AccessVersion()
 		zxid, epoch := r.st.Zxid(), r.st.Epoch()
+		r.st.ListEtcdKeys(w.etcd != nil && w.etcd.client.principal.Audit != nil)
 		effects := r.st.Step()
 		if w.etcd != nil {
 			w.etcd.reached(zxid)

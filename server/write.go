@@ -124,7 +124,7 @@ func (r *replica) observeLoad(effects []state.Effect) {
 		for i := range req.Ops {
 			size += len(req.Ops[i].Data)
 		}
-		cost := tenant.Cost(max(operations(req), len(effects[0].Changes)), size)
+		cost := tenant.Cost(max(operations(req), int(last.Number), len(effects[0].Changes)), size)
 		r.scheduler.Contention.Observe(time.Duration(r.st.appliedAt)*time.Millisecond, last.Session, cost, func(id session.ID) string {
 			if last.Kind == state.RepliedEtcd {
 				return last.Detail

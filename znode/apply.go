@@ -83,29 +83,6 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 	return done, what, nil
 }
 
-// Transact is like [Tree.Apply] for a transaction that reads the tree between its operations. run
-// passes each to do, and must return the first error. The caller bounds their number.
-func (t *Tree) Transact(txn Txn, changes []Change, run func(do func(*Op) *Error) *Error) ([]Change, *Error) {
-	done, aclBytes, last := changes, t.aclBytes, ""
-	err := run(func(op *Op) (err *Error) {
-		last = op.Path
-		_, done, err = t.apply(txn, op, done)
-		return err
-	})
-	if err == nil {
-		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(last, txn.Metadata))
-	}
-	if err == nil && txn.Veto != nil {
-		err = t.veto(&txn, nil, done[len(changes):])
-	}
-	if err != nil {
-		t.rollBack()
-		return changes, err
-	}
-	t.keep()
-	return done, nil
-}
-
 // veto applies [Txn].Veto to the effects of a transaction.
 func (t *Tree) veto(txn *Txn, results []Result, changes []Change) *Error {
 	check := txn.Veto.Veto
@@ -147,20 +124,31 @@ func (t *Tree) Holds(op *Op) *Error {
 	return op.Guard.holds(&Txn{}, op.Path, t.Get(op.Path))
 }
 
+// admit makes the checks of op that do not depend on the tree.
+func (txn *Txn) admit(op *Op) *Error {
+	if op.Kind == OpCreate && op.Mode.Kind() == Ephemeral && txn.Owner == 0 {
+		return &Error{Code: CodeBadArguments, Path: clip(op.Path), Detail: "an ephemeral node needs a session that owns it"}
+	}
+	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax(), txn.pathBytesMax()); err != nil {
+		return err
+	}
+	if txn.Caller.LacksLogin() {
+		return &Error{Code: CodeNoAuth, Path: op.Path, Detail: "log in first"}
+	}
+	return checkNamespace(txn.Caller, op)
+}
+
+func checkEmpty(n *Node) *Error {
+	if n.children() == 0 {
+		return nil
+	}
+	return &Error{Code: CodeNotEmpty, Path: n.at.path, Detail: "its children come first, it has " + strconv.FormatInt(n.children(), 10)}
+}
+
 // apply runs one operation and appends what it changed to changes. After an error
 // the tree may be changed in part, to be rolled back.
 func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Error) {
-	if op.Kind == OpCreate && op.Mode.Kind() == Ephemeral && txn.Owner == 0 {
-		return Result{}, nil, &Error{Code: CodeBadArguments, Path: clip(op.Path),
-			Detail: "an ephemeral node needs a session that owns it"}
-	}
-	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax(), txn.pathBytesMax()); err != nil {
-		return Result{}, nil, err
-	}
-	if txn.Caller.LacksLogin() {
-		return Result{}, nil, &Error{Code: CodeNoAuth, Path: op.Path, Detail: "log in first"}
-	}
-	if err := checkNamespace(txn.Caller, op); err != nil {
+	if err := txn.admit(op); err != nil {
 		return Result{}, nil, err
 	}
 	if op.Kind == OpCreate {
@@ -187,11 +175,10 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	result := Result{Path: op.Path, Kind: op.Kind}
 	switch op.Kind {
 	case OpDelete:
-		if n.children() > 0 {
-			return Result{}, nil, &Error{Code: CodeNotEmpty, Path: op.Path,
-				Detail: "its children come first, it has " + strconv.FormatInt(n.children(), 10)}
+		if err := checkEmpty(n); err != nil {
+			return Result{}, nil, err
 		}
-		return result, append(changes, t.unlink(txn.Zxid, n)), nil
+		return result, t.unlink(&txn, changes, n.at), nil
 	case OpSet:
 		next := n.withData(txn, op)
 		if err := cmp.Or(mayRaise(txn.Caller, op, n), next.raiseCounters(op)); err != nil {

@@ -143,7 +143,8 @@ func checkUndo(t *testing.T, at string, before map[string]*Node, changes []Chang
 			(c.Type == DataChanged) != (c.OldParent == nil) {
 			t.Fatalf("%s: %+v", at, c)
 		}
-		if c.Type != DataChanged {
+		shared := c.Type == Deleted && c.OldParent == c.NewParent && undone[c.NewParent.Path()] == c.NewParent
+		if c.Type != DataChanged && !shared { // see Txn.SharesParents
 			swap(c.OldParent.Path(), c.NewParent, c.OldParent)
 		}
 		swap(c.Path, c.New, c.Old)

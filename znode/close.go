@@ -4,14 +4,15 @@ package znode
 // order of their paths (rules S-6, S-7, M-7), and appends the changes. It cannot fail,
 // because ephemeral nodes have no children.
 func (t *Tree) CloseOwner(txn Txn, owner uint64, changes []Change) []Change {
-	return t.unlinkOwned(txn.Zxid, t.owners[owner], changes)
+	return t.unlinkOwned(&txn, t.owners[owner], changes)
 }
 
 // unlinkOwned deletes a set of ephemeral nodes, which may be nil.
-func (t *Tree) unlinkOwned(zxid Zxid, set *places, changes []Change) []Change {
-	for _, n := range set.nodes() {
-		changes = append(changes, t.unlink(zxid, n))
-		t.keep()
+func (t *Tree) unlinkOwned(txn *Txn, set *places, changes []Change) []Change {
+	if set == nil {
+		return changes
 	}
+	changes = t.unlink(txn, changes, set.all()...)
+	t.keep()
 	return changes
 }

@@ -57,7 +57,7 @@
 // # Concurrency
 //
 // The package starts no goroutines and takes no locks. The caller has a
-// readers-writer lock. [Tree.Apply], [Tree.Transact], [Tree.CloseOwner], [Tree.EndLeases], [Tree.Reap],
+// readers-writer lock. [Tree.Apply], [Tree.Edit], [Tree.CloseOwner], [Tree.EndLeases], [Tree.Reap],
 // [Tree.Snapshot] and [Snapshot.Close] need it exclusively. All other methods of
 // [Tree], and [Snapshot.Shard], need it shared. The methods of [Node] and the other
 // methods of [Snapshot] need no lock: a reply can be written from a node after the
@@ -85,7 +85,8 @@
 //
 // A tree is copied node by node, with a new version of the parent for each child.
 // For: the list of changes can be undone, and there is one way to change the tree.
-// Against: a version of the parent per node.
+// Against: a version of the parent per node. Deletes, which can be far larger, avoid that
+// with [Txn].SharesParents.
 //
 // The digest is a sum of hashes that each write updates. For: comparing two replicas
 // is comparing two numbers. Against: each write hashes its nodes.

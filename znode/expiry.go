@@ -200,7 +200,7 @@ func (t *Tree) Reap(txn Txn, e Expiry, changes []Change) ([]Change, bool) {
 	if last, mortal := lastMS(n); !mortal || last >= txn.ClockMS {
 		return changes, false
 	}
-	change := t.unlink(txn.Zxid, n)
+	changes = t.unlink(&txn, changes, n.at)
 	t.keep()
-	return append(changes, change), true
+	return changes, true
 }

@@ -65,10 +65,10 @@ func (t *Tree) EndLeases(zxid Zxid, changes []Change) []Change {
 	if len(t.leased) == 0 {
 		return changes
 	}
-	changes = slices.Clip(changes)
+	txn, changes := Txn{Zxid: zxid}, slices.Clip(changes)
 	for i := 0; i < len(changes); i++ {
 		if changes[i].Type == Deleted {
-			changes = t.unlinkOwned(zxid, t.leased[changes[i].Path], changes)
+			changes = t.unlinkOwned(&txn, t.leased[changes[i].Path], changes)
 		}
 	}
 	return changes

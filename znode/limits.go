@@ -32,9 +32,8 @@ const (
 
 	// MaxTreeNodes is the largest number of nodes that the tree operations of one
 	// transaction create or delete, the parents that its creates make included; a
-	// move does both with each node. Readers wait for all of it: copying or
-	// deleting that many takes 40 to 50 ms of processor time, 140 ms at most where
-	// the tree is 200 levels deep.
+	// move does both with each node. Readers wait for all of it: an idle server takes
+	// about 0.1 s to delete that many, and 0.2 s to copy them.
 	MaxTreeNodes = 50_000
 
 	// MaxTreeBytes is the largest sum of the paths and data that one transaction
@@ -54,7 +53,7 @@ const (
 
 	// MaxEphemeralsPerOwner is the largest number of ephemeral nodes of one
 	// session. They are all deleted at once when it dies, in one log entry's
-	// time: at about a microsecond each this bounds the stall to 0.1–0.2 s.
+	// time: at about 2 µs each this bounds the stall to 0.2 s on an idle machine.
 	MaxEphemeralsPerOwner = 100_000
 
 	// MaxTTLMS is the longest lifetime of a TTL node in milliseconds, about

@@ -29,7 +29,7 @@ func (t *Tree) Mirror(txn Txn, nodes []Record) *Error {
 	return nil
 }
 
-func (t *Tree) dropSubtree(n *Node) { t.unlinkAll(0, n.at.tree(n.at.size()), nil) }
+func (t *Tree) dropSubtree(n *Node) { t.unlinkAll(&Txn{}, n.at.tree(n.at.size()), nil) }
 
 func (t *Tree) mirrorNode(txn Txn, r Record) *Error {
 	n, err := t.foreignNode(txn, r)

@@ -221,9 +221,9 @@ func (n *Node) withChild(zxid Zxid) *Node {
 	return n.withChildren(zxid, n.Created()+1, n.children()+1)
 }
 
-// withoutChild returns the version of n after one of its children was deleted.
-func (n *Node) withoutChild(zxid Zxid) *Node {
-	return n.withChildren(zxid, n.Created(), n.children()-1)
+// withoutChildren returns the version of n after some of its children were deleted.
+func (n *Node) withoutChildren(zxid Zxid, deleted int) *Node {
+	return n.withChildren(zxid, n.Created(), n.children()-int64(deleted))
 }
 
 func (n *Node) withChildren(zxid Zxid, created, children int64) *Node {

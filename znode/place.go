@@ -35,9 +35,22 @@ func (d *dir) add(delta int64) {
 // order of their names. Small sets, which is most directories and most owners,
 // are a sorted slice.
 type places struct {
-	few  []*place              // all of them, if many is nil
-	many *btree.BTreeG[*place] // nil while there are at most fewMax
+	few  []*place    // all of them, if many is nil
+	many *manyPlaces // nil while there are at most fewMax
+}
+
+type manyPlaces struct {
+	*btree.BTreeG[*place]
 	gone pinned
+	hint btree.PathHint // of the latest removal; the next is often its neighbor
+}
+
+func newManyPlaces(sorted []*place) *manyPlaces {
+	many := &manyPlaces{BTreeG: btree.NewBTreeGOptions(before, btree.Options{NoLocks: true})}
+	for _, p := range sorted {
+		many.Load(p)
+	}
+	return many
 }
 
 func before(a, b *place) bool { return a.path < b.path }
@@ -49,11 +62,7 @@ func ordered(in []*place) places {
 	if len(in) <= fewMax {
 		return places{few: slices.Clone(in)} // in may have twice the capacity
 	}
-	s := places{many: btree.NewBTreeGOptions(before, btree.Options{NoLocks: true})}
-	for _, p := range in {
-		s.many.Load(p)
-	}
-	return s
+	return places{many: newManyPlaces(in)}
 }
 
 // len returns the number of places.
@@ -62,6 +71,14 @@ func (s *places) len() int {
 		return s.many.Len()
 	}
 	return len(s.few)
+}
+
+// all returns a copy of the places, in order.
+func (s *places) all() []*place {
+	if s.many != nil {
+		return s.many.Items()
+	}
+	return slices.Clone(s.few)
 }
 
 // nodes returns the current nodes of s, which may be nil, in order.
@@ -96,11 +113,7 @@ func (s *places) insert(p *place) {
 		return
 	}
 	if s.many == nil {
-		s.many = btree.NewBTreeGOptions(before, btree.Options{NoLocks: true})
-		for _, q := range s.few {
-			s.many.Load(q)
-		}
-		s.few = nil
+		s.few, s.many = nil, newManyPlaces(s.few)
 	}
 	// Load tries the end first: that is where sequential names go.
 	s.many.Load(p)
@@ -113,12 +126,11 @@ func (s *places) remove(p *place) {
 		s.few = slices.Delete(s.few, i, i+1)
 		return
 	}
-	s.many.Delete(p)
+	s.many.DeleteHint(p, &s.many.hint)
 	if s.many.Len() <= fewMax/2 { // half, so that it does not flip back and forth
-		s.few = s.many.Items()
-		s.many, s.gone = nil, 0
+		s.few, s.many = s.many.Items(), nil
 	} else {
-		unpin(s.many, &s.gone, p.node)
+		unpin(s.many.BTreeG, &s.many.gone, p.node)
 	}
 }
 

@@ -197,7 +197,7 @@ func (p *replicator) drop(path string) (all bool, _ *Error) {
 		if err := permit(p.txn.Caller, access.Delete, p.Get(nodepath.Parent(at.path))); err != nil {
 			return false, err
 		}
-		p.Changes = append(p.Changes, p.unlink(p.txn.Zxid, at.node))
+		p.Changes = p.unlink(&p.txn, p.Changes, at)
 	}
 	return all, nil
 }

@@ -1,6 +1,10 @@
 package znode
 
-import "github.com/coxswain-io/coxswain/internal/nodepath"
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
 
 // step is the smallest change of a tree: one node is created (old is nil),
 // deleted (new is nil) or replaced by its next version. Everything derived from
@@ -161,11 +165,27 @@ func (t *Tree) link(zxid Zxid, parent, n *Node) Change {
 	return Change{Type: Created, Path: n.at.path, New: n, OldParent: parent, NewParent: after}
 }
 
-// unlink deletes n, which is current, has no children and is not the root.
-func (t *Tree) unlink(zxid Zxid, n *Node) Change {
-	parent := t.Get(nodepath.Parent(n.at.path))
-	after := parent.withoutChild(zxid)
-	t.do(step{in: parent.at, old: n})
-	t.do(step{old: parent, new: after})
-	return Change{Type: Deleted, Path: n.at.path, Old: n, OldParent: parent, NewParent: after}
+// unlink deletes the nodes at all in order, and appends the changes. Each must have no children by its
+// turn. Successive siblings take one step for their parent.
+func (t *Tree) unlink(txn *Txn, changes []Change, all ...*place) []Change {
+	changes, t.undo = slices.Grow(changes, len(all)), slices.Grow(t.undo, len(all)+1)
+	for len(all) > 0 {
+		first, siblings := t.Get(nodepath.Parent(all[0].path)), 1
+		for siblings < len(all) && nodepath.Parent(all[siblings].path) == first.at.path {
+			siblings++
+		}
+		parent, last := first, first.withoutChildren(txn.Zxid, siblings)
+		for i, p := range all[:siblings] {
+			after := last
+			if !txn.SharesParents && i < siblings-1 {
+				after = parent.withoutChildren(txn.Zxid, 1)
+			}
+			t.do(step{in: first.at, old: p.node})
+			changes = append(changes, Change{Type: Deleted, Path: p.path, Old: p.node, OldParent: parent, NewParent: after})
+			parent = after
+		}
+		t.do(step{old: first, new: last})
+		all = all[siblings:]
+	}
+	return changes
 }

@@ -51,7 +51,7 @@ func (t *Tree) deleteTree(txn Txn, op *Op, top *Node, changes []Change) (Result,
 	if err := t.mayChangeAll(txn.Caller, op.Kind, all); err != nil {
 		return Result{}, nil, err
 	}
-	changes = t.unlinkAll(txn.Zxid, all, changes)
+	changes = t.unlinkAll(&txn, all, changes)
 	return Result{Path: op.Path, Kind: op.Kind, Count: count}, changes, nil
 }
 
@@ -72,7 +72,7 @@ func (t *Tree) copyTree(txn Txn, op *Op, top *Node, changes []Change) (Result, [
 		changes = append(changes, t.link(txn.Zxid, t.Get(nodepath.Parent(n.at.path)), n))
 	}
 	if op.Kind == OpMoveTree {
-		changes = t.unlinkAll(txn.Zxid, from, changes)
+		changes = t.unlinkAll(&txn, from, changes)
 	}
 	return Result{Path: op.To, Kind: op.Kind, Stat: t.Get(op.To).Stat(), Count: int64(len(from))}, changes, nil
 }
@@ -191,13 +191,10 @@ func (t *Tree) checkCopy(op *Op, p *place, pathMax int) *Error {
 // copyOf returns the path that the node at p, in the tree at op.Path, has in op's copy.
 func (op *Op) copyOf(p *place) string { return op.To + p.path[len(op.Path):] }
 
-// unlinkAll deletes the nodes of a tree as tree returned them, the last first.
-func (t *Tree) unlinkAll(zxid Zxid, all []*place, changes []Change) []Change {
-	changes = slices.Grow(changes, len(all))
-	for _, p := range slices.Backward(all) {
-		changes = append(changes, t.unlink(zxid, p.node))
-	}
-	return changes
+// unlinkAll deletes the nodes of a tree as tree returned them, the last first. It reverses all.
+func (t *Tree) unlinkAll(txn *Txn, all []*place, changes []Change) []Change {
+	slices.Reverse(all)
+	return t.unlink(txn, changes, all...)
 }
 
 // size returns the number of nodes at and below p.

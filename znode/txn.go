@@ -58,6 +58,11 @@ type Txn struct {
 	// level 12 does.
 	SparesReleases bool
 
+	// SharesParents saves a version of the parent per node where one operation deletes successive
+	// siblings. The first [Change] of such a run leads to the version after all of them, which the
+	// others have as both OldParent and NewParent. The tree ends up the same.
+	SharesParents bool
+
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
 	// path of each node that is created, deleted, set or given an ACL. A func would make Txn
 	// incomparable.
@@ -219,7 +224,8 @@ func (c ChangeType) String() string {
 
 // Change is one change of one node. Creating or deleting a node also changes its
 // parent's list of children. The versions are those right before and right after this
-// change, even if later operations of the transaction change the nodes again.
+// change, even if later operations of the transaction change the nodes again; but see
+// [Txn].SharesParents.
 type Change struct {
 	Type ChangeType
 	Path string

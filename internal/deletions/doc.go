@@ -7,6 +7,6 @@
 // more sub-branches than entries is merged into one. A busy prefix therefore loses its own precision
 // first. The record can thus report a deletion that did not happen, but never hides one.
 //
-// The record is replicated, so all of this is part of feature level 11, and [Record.AddWhole] of level
-// 12. The package does no locking.
+// The record is replicated, so all of this is part of feature level 11, and [Record.AddWhole] and
+// [Record.AddMany] of level 12. The package does no locking.
 package deletions

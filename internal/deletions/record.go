@@ -85,6 +85,31 @@ func (r *Record) AddWhole(path string, zxid znode.Zxid) {
 	r.limit()
 }
 
+// AddMany records the deletions among the changes of transaction zxid if there are thousands, and
+// reports whether it did. It merges them first, so they do not displace the other entries.
+func (r *Record) AddMany(changes []znode.Change, zxid znode.Zxid) bool {
+	const many, merged = entriesMax / 4, entriesMax / 16
+	if len(changes) <= many {
+		return false
+	}
+	all := make([]Entry, 0, len(changes))
+	for i := range changes {
+		if changes[i].New == nil {
+			all = append(all, Entry{Prefix: changes[i].Path + terminator, Newest: zxid})
+		}
+	}
+	if len(all) <= many {
+		return false
+	}
+	slices.SortFunc(all, func(a, b Entry) int { return strings.Compare(a.Prefix, b.Prefix) })
+	var summary Record
+	summary.putAtMost(merged, slices.Compact(all))
+	for _, e := range summary.Entries() {
+		r.add(e)
+	}
+	return true
+}
+
 // Forget makes the record report a deletion throughout the subtree at root, at each zxid up to now.
 func (r *Record) Forget(root string, now znode.Zxid) {
 	r.add(Entry{root + terminator, now, now})

@@ -119,3 +119,27 @@ func TestRecordKeepsNewestLongPathsWhole(t *testing.T) {
 		t.Error("the oldest deletion is still whole, or hidden")
 	}
 }
+
+func TestRecordMergesLargeDeletionWithoutHidingAny(t *testing.T) {
+	var r Record
+	r.Add("/big/0/earlier", 1)
+	changes := []znode.Change{{Path: "/lock/1"}, {Path: "/lock/1"}, {Path: "/created", New: new(znode.Node)}}
+	if r.AddMany(changes, 2) {
+		t.Fatal("a small deletion was merged")
+	}
+	rng := rand.New(rand.NewPCG(1, 0))
+	for range entriesMax {
+		changes = append(changes, znode.Change{Path: fmt.Sprintf("/big/%s%x", strings.Repeat("x", prefixBytesMax*rng.IntN(2)), rng.Uint32())})
+	}
+	if !r.AddMany(changes, 2) || r.entries.Len() > entriesMax/8 {
+		t.Fatalf("%d entries", r.entries.Len())
+	}
+	for _, c := range append(changes, znode.Change{Path: "/lock/10", New: new(znode.Node)}) {
+		if got := r.MayHold(c.Path, "", 1, 2, new(entriesMax)); got != (c.New == nil) {
+			t.Fatalf("MayHold(%q) = %t", c.Path, got)
+		}
+	}
+	if got, known := r.At("/big/", "/big0", 1, new(entriesMax)); !known || len(got) != 1 {
+		t.Errorf("the earlier deletion has %q, known = %t", got, known)
+	}
+}

@@ -214,7 +214,7 @@ func (s *State) txn(owner session.ID) znode.Txn {
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.sessions.Clock() + session.MaxStepMS), Owner: uint64(owner),
 		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
 		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths, SkipsVersions: s.level >= LevelSkips,
-		SparesReleases: s.level >= LevelSwitch,
+		SparesReleases: s.level >= LevelSwitch, SharesParents: s.level >= LevelBulkDeletes,
 	}
 }
 

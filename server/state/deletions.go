@@ -18,6 +18,9 @@ func (s *State) recordDeletions(changes []znode.Change) {
 	if s.level < LevelBreaks {
 		return
 	}
+	if s.level >= LevelBulkDeletes && s.deletions.AddMany(changes, s.zxid) {
+		return
+	}
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.New != nil:

@@ -56,7 +56,7 @@ const (
 	// Watched: a [Batch.Watching] was applied. Detail (the path).
 	Watched
 	// RepliedEtcd: a [Batch.Etcd] completed. Session (its client), Zxid, Code, Detail (the client's
-	// namespace), and Etcd or Failed.
+	// namespace), Number (of the operations that it attempted), and Etcd or Failed.
 	RepliedEtcd
 	// Demoted: a subtree became a standby. It is a break like Imported.
 	Demoted

@@ -126,6 +126,10 @@ func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
 	return nil
 }
 
+// ListEtcdKeys sets whether [State.LastWrite] lists an operation for each key of an etcd range or lease
+// that is deleted, as it does by default. That takes a third of the memory for the delete.
+func (s *State) ListEtcdKeys(list bool) { s.omitsKeys = !list }
+
 // writeEtcd applies a [Batch.Etcd]. [State.LastWrite] then has the operations that it attempted.
 func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity, root string, request []byte) {
 	s.request.Reset()
@@ -143,7 +147,9 @@ func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity,
 	case err != nil:
 		e.Failed = &znode.Error{Code: znode.Code(wire.CodeMarshalling), Detail: err.Error()}
 	default:
-		e.Etcd, e.Failed = s.transactEtcd(who, root, &op)
+		editor := recordingEditor{state: s}
+		e.Etcd, e.Failed = s.transactEtcd(&editor, who, root, &op)
+		e.Number = uint64(editor.attempted)
 	}
 	if e.Zxid = s.zxid; e.Failed != nil {
 		e.Code = wire.Code(e.Failed.Code)
@@ -167,7 +173,7 @@ func (s *State) extraDeletes() int {
 	return int(min(max(s.capacity-s.Footprint(), 0)/deleteBytes, unlimited))
 }
 
-func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (result *kv.Result, failed *znode.Error) {
+func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root string, op *kv.Op) (result *kv.Result, failed *znode.Error) {
 	txn := s.txn(0)
 	txn.Caller = s.CallerOf(who)
 	view := s.Keyspace(root, txn.Caller)
@@ -176,11 +182,9 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 	if len(s.mirrors) > 0 {
 		txn.Veto = directWriter{s, txn.Caller, who.User}
 	}
-	s.changes, failed = s.tree.Transact(txn, s.changes, func(do func(*znode.Op) *znode.Error) (err *znode.Error) {
-		result, err = view.Write(op, s.extraDeletes(), func(op znode.Op, following int) *znode.Error {
-			s.request.Ops = append(growOps(s.request.Ops, 1+following), op)
-			return do(&s.request.Ops[len(s.request.Ops)-1])
-		})
+	s.changes, failed = s.tree.Edit(txn, s.changes, func(e *znode.Editor) (err *znode.Error) {
+		editor.tree = e
+		result, err = view.Write(op, s.extraDeletes(), editor)
 		return err
 	})
 	if failed != nil {
@@ -190,12 +194,41 @@ func (s *State) transactEtcd(who access.Identity, root string, op *kv.Op) (resul
 		first := len(s.effects)
 		s.commit(txn, s.changes)
 		leased := s.effects[first].Changes[own:] // the keys of a revoked lease
-		s.request.Ops = growOps(s.request.Ops, len(leased))
-		for _, c := range leased {
-			s.request.Ops = append(s.request.Ops, znode.Op{Kind: znode.OpDelete, Path: c.Path})
-		}
+		editor.recordKeys(len(leased), func(i int) string { return leased[i].Path })
 	}
 	return result, nil
+}
+
+// recordingEditor records the operations that it attempts, for [State.LastWrite].
+type recordingEditor struct {
+	state     *State
+	tree      *znode.Editor
+	attempted int
+}
+
+func (e *recordingEditor) Do(op znode.Op) *znode.Error {
+	request := &e.state.request
+	e.attempted++
+	request.Ops = append(growOps(request.Ops, 1), op)
+	return e.tree.Do(&request.Ops[len(request.Ops)-1])
+}
+
+func (e *recordingEditor) Delete(nodes []*znode.Node) *znode.Error {
+	attempted, err := e.tree.Delete(nodes)
+	e.recordKeys(attempted, func(i int) string { return nodes[i].Path() })
+	return err
+}
+
+func (e *recordingEditor) recordKeys(n int, path func(i int) string) {
+	e.attempted += n
+	if e.state.omitsKeys {
+		return
+	}
+	request := &e.state.request
+	request.Ops = growOps(request.Ops, n)
+	for i := range n {
+		request.Ops = append(request.Ops, znode.Op{Kind: znode.OpDelete, Path: path(i)})
+	}
 }
 
 // growOps makes space for n more operations in one allocation. Appending them would leave four times

@@ -131,15 +131,16 @@ func (s *State) advanceHeads(changes []znode.Change) {
 			space = keyspace.At(root)
 		}
 		switch head, parent := s.heads.of(root), nodepath.Parent(c.Path); {
+		case parent == space.Keys && head.Revision > s.zxid: // it has already given up on this transaction
 		case parent == space.Keys && keyspace.IsKey(nodepath.Name(c.Path)):
-			if head.Revision <= s.zxid && (head.Revision < s.zxid || !head.Changed) {
+			if head.Revision < s.zxid || !head.Changed {
 				head = kv.Head{Revision: s.zxid, Changed: true}
 			}
 			if c.New == nil {
 				head.Deleted = append(head.Deleted, c.Path)
 				deletedBytes += len(c.Path)
 			}
-			if !head.Changed || deletedBytes > headBytesMax || c.New != nil && c.New.Stat().Mzxid != s.zxid {
+			if deletedBytes > headBytesMax || c.New != nil && c.New.Stat().Mzxid != s.zxid {
 				head = kv.Head{Revision: s.zxid + 1}
 			}
 			s.heads.set(root, head)

@@ -73,19 +73,33 @@ func TestEtcdRangeDeleteAllocatesWithinItsAllowance(t *testing.T) {
 	}
 }
 
-func BenchmarkEtcdRangeDelete(b *testing.B) {
-	const keys = 500_000
-	all := kv.Op{Kind: kv.Delete, Span: kv.Span{Key: "0", End: kv.Unbounded}}
-	for b.Loop() {
-		b.StopTimer()
-		r := newReplicaAt(b, LevelBreaks)
+func TestEtcdRangeDeleteIsRecordedInBulkSinceItsLevel(t *testing.T) {
+	const keys = 3000
+	for _, level := range []Level{LevelBreaks, LevelBulkDeletes} {
+		r := newReplicaAt(t, level)
 		for first := 0; first < keys; first += 1000 {
 			r.applyEtcd(r.etcdEntry(putKeys(first, 1000)))
 		}
-		b.StartTimer()
-		if code := r.applyEtcd(r.etcdEntry(all)); code != wire.CodeOK {
-			b.Fatal(code)
+		r.s.Begin(r.etcdEntry(kv.Op{Kind: kv.Delete, Span: kv.Span{Key: "0", End: kv.Unbounded}}))
+		second := r.s.Step()[0].Changes[1]
+		merged, shared := len(r.s.Deletions().Entries()) < keys, second.OldParent == second.NewParent
+		if want := level == LevelBulkDeletes; merged != want || shared != want {
+			t.Errorf("level %d: merged entries = %t, shared parents = %t", level, merged, shared)
 		}
 	}
-	b.ReportMetric(float64(b.Elapsed())/float64(b.N*keys), "ns/key")
+}
+
+func TestEtcdDeleteCountsKeysThatItDoesNotList(t *testing.T) {
+	for list, want := range map[bool]int{true: 10, false: 0} {
+		r := newReplicaAt(t, LevelNewest)
+		r.applyEtcd(r.etcdEntry(putKeys(0, 10)))
+		r.s.ListEtcdKeys(list)
+		r.s.Begin(r.etcdEntry(kv.Op{Kind: kv.Txn, Then: []kv.Op{
+			{Kind: kv.Delete, Span: kv.Span{Key: "0", End: kv.Unbounded}},
+			{Kind: kv.Put, Span: kv.Span{Key: "absent"}, KeepValue: true},
+		}}))
+		if e := r.s.Step()[0]; e.Failed == nil || e.Number != 10 || len(r.s.LastWrite().Ops) != want {
+			t.Errorf("list = %t: %v after %d operations, of which %d are listed", list, e.Failed, e.Number, len(r.s.LastWrite().Ops))
+		}
+	}
 }

@@ -35,6 +35,7 @@ type State struct {
 	election  election
 
 	refounding bool // between Refound and the first entry
+	omitsKeys  bool // see ListEtcdKeys
 
 	// The entry that is being applied, and memory that is reused.
 	header   Header

@@ -16,22 +16,28 @@ func (v *View) Read(op *Op) (*Result, *znode.Error) {
 	return (&evaluation{View: *v, budget: readScanMax}).run(op)
 }
 
-// Write runs op as transaction v.Revision+1, and passes its changes to do, which applies them to
+// Editor applies changes to the tree, like a [znode.Editor].
+type Editor interface {
+	Do(op znode.Op) *znode.Error
+	Delete(nodes []*znode.Node) *znode.Error
+}
+
+// Write runs op as transaction v.Revision+1, and passes its changes to editor, which applies them to
 // v.Tree. After an error the caller must roll them back. op may delete extraDeletes keys in addition
-// to its [znode.MaxTreeNodes] changes. following counts the changes that are known to come next.
-func (v *View) Write(op *Op, extraDeletes int, do func(op znode.Op, following int) *znode.Error) (*Result, *znode.Error) {
-	return (&evaluation{View: *v, budget: writeScanMax, extraDeletes: extraDeletes, apply: do}).run(op)
+// to its [znode.MaxTreeNodes] changes.
+func (v *View) Write(op *Op, extraDeletes int, editor Editor) (*Result, *znode.Error) {
+	return (&evaluation{View: *v, budget: writeScanMax, extraDeletes: extraDeletes, editor: editor}).run(op)
 }
 
 // evaluation is one request in progress.
 type evaluation struct {
 	View
-	apply    func(op znode.Op, following int) *znode.Error
+	editor   Editor
 	budget   int // keys that may still be visited
 	changes  int
 	advances bool // the changes so far advance the header
 
-	extraDeletes, following int // see [View.Write]
+	extraDeletes int // see [View.Write]
 }
 
 func (e *evaluation) run(op *Op) (*Result, *znode.Error) {
@@ -126,7 +132,7 @@ func (e *evaluation) do(op znode.Op) *znode.Error {
 	if e.changes > znode.MaxTreeNodes+e.extraDeletes {
 		return e.tooManyChanges(op.Path)
 	}
-	return e.apply(op, e.following)
+	return e.editor.Do(op)
 }
 
 func (e *evaluation) tooManyChanges(path string) *znode.Error {
@@ -211,11 +217,15 @@ func (e *evaluation) delete(op *Op, r *Result) (err *znode.Error) {
 		e.budget += keys
 	}
 	r.Nodes, r.Count, err = e.scan(in, nil, math.MaxInt, &e.budget)
-	for i := 0; i < len(r.Nodes) && err == nil; i++ {
-		e.following = len(r.Nodes) - 1 - i
-		err = e.do(znode.Op{Kind: znode.OpDelete, Path: r.Nodes[i].Path()})
+	if err != nil || len(r.Nodes) == 0 {
+		return err
 	}
-	return err
+	allowed := min(len(r.Nodes), znode.MaxTreeNodes+e.extraDeletes-e.changes)
+	e.changes, e.advances = e.changes+allowed, true
+	if err := e.editor.Delete(r.Nodes[:allowed]); err != nil || allowed == len(r.Nodes) {
+		return err
+	}
+	return e.tooManyChanges(r.Nodes[allowed].Path())
 }
 
 // compact only records the revision. The history is bounded anyway.

@@ -29,9 +29,18 @@ func newWorld() *world {
 	}}
 }
 
+type editor struct{ *znode.Editor }
+
+func (e editor) Do(op znode.Op) *znode.Error { return e.Editor.Do(&op) }
+
+func (e editor) Delete(nodes []*znode.Node) *znode.Error {
+	_, err := e.Editor.Delete(nodes)
+	return err
+}
+
 // transact commits a transaction, and updates the record from the tree.
-func (w *world) transact(run func(do func(*znode.Op) *znode.Error) *znode.Error) {
-	changes, _ := w.Tree.Transact(znode.Txn{Zxid: w.Revision + 1}, nil, run)
+func (w *world) transact(run func(*znode.Editor) *znode.Error) {
+	changes, _ := w.Tree.Edit(znode.Txn{Zxid: w.Revision + 1}, nil, run)
 	if len(changes) == 0 {
 		return
 	}
@@ -60,19 +69,19 @@ func randomSpan(rng *rand.Rand) Span {
 }
 
 func (w *world) change(rng *rand.Rand) {
-	w.transact(func(do func(*znode.Op) *znode.Error) *znode.Error {
+	w.transact(func(e *znode.Editor) *znode.Error {
 		op := Op{Kind: Put, Span: Span{Key: modelKeys[rng.IntN(len(modelKeys))]}}
 		switch roll := rng.IntN(100); {
 		case roll < 1:
-			return do(&znode.Op{Kind: znode.OpDeleteTree, Path: []string{w.Keys, keyspace.Root("")}[rng.IntN(2)]})
+			return e.Do(&znode.Op{Kind: znode.OpDeleteTree, Path: []string{w.Keys, keyspace.Root("")}[rng.IntN(2)]})
 		case roll < 3: // hidden
-			return do(&znode.Op{Kind: znode.OpCreate, Path: w.Keys + "/a b", Flags: znode.CreateParents})
+			return e.Do(&znode.Op{Kind: znode.OpCreate, Path: w.Keys + "/a b", Flags: znode.CreateParents})
 		case roll < 10:
 			op = Op{Kind: Delete, Span: randomSpan(rng)}
 		case roll < 75: // pushes the keys' changes out of the history
 			op = Op{Kind: Grant, Lease: rng.Int64()}
 		}
-		_, err := w.Write(&op, 0, func(op znode.Op, _ int) *znode.Error { return do(&op) })
+		_, err := w.Write(&op, 0, editor{e})
 		return err
 	})
 }
@@ -179,10 +188,10 @@ func TestPollStopsAfterLastEvent(t *testing.T) {
 	stream := &Stream{Wake: func() {}}
 	added, _ := w.index.Add(&w.View, stream, Span{Key: "a"}, 0)
 	for _, path := range []string{w.Keys + "/a", "/x", "/y", "/z"} {
-		w.transact(func(do func(*znode.Op) *znode.Error) *znode.Error {
-			err := do(&znode.Op{Kind: znode.OpCreate, Path: path, Flags: znode.CreateParents})
+		w.transact(func(e *znode.Editor) *znode.Error {
+			err := e.Do(&znode.Op{Kind: znode.OpCreate, Path: path, Flags: znode.CreateParents})
 			for i := 0; i < pollChangesMax/2 && err == nil; i++ {
-				err = do(&znode.Op{Kind: znode.OpSet, Path: "/"})
+				err = e.Do(&znode.Op{Kind: znode.OpSet, Path: "/"})
 			}
 			return err
 		})
@@ -203,10 +212,10 @@ func TestStreamIsFarBehindByWhatItMustScan(t *testing.T) {
 		return stream
 	}
 	create := func(key string, otherChanges int) {
-		w.transact(func(do func(*znode.Op) *znode.Error) *znode.Error {
-			err := do(&znode.Op{Kind: znode.OpCreate, Path: w.Keys + "/" + key, Flags: znode.CreateParents})
+		w.transact(func(e *znode.Editor) *znode.Error {
+			err := e.Do(&znode.Op{Kind: znode.OpCreate, Path: w.Keys + "/" + key, Flags: znode.CreateParents})
 			for i := 0; i < otherChanges && err == nil; i++ {
-				err = do(&znode.Op{Kind: znode.OpSet, Path: "/"})
+				err = e.Do(&znode.Op{Kind: znode.OpSet, Path: "/"})
 			}
 			return err
 		})
@@ -287,9 +296,9 @@ func TestEarlierEpochIsCompacted(t *testing.T) {
 func TestHistoryScansCountAgainstBudget(t *testing.T) {
 	w := newWorld()
 	w.History.Resize(watch.RingBytes)
-	w.transact(func(do func(*znode.Op) *znode.Error) (err *znode.Error) {
+	w.transact(func(e *znode.Editor) (err *znode.Error) {
 		for i := 0; i < readScanMax/OpsMax+1 && err == nil; i++ {
-			err = do(&znode.Op{Kind: znode.OpCreate, Path: fmt.Sprint("/other-", i)})
+			err = e.Do(&znode.Op{Kind: znode.OpCreate, Path: fmt.Sprint("/other-", i)})
 		}
 		return err
 	})

@@ -160,6 +160,9 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 			}
 		}
 
+		must(e.Put(ctx, "range1", ""))
+		must(e.Delete(ctx, "range", clientv3.WithPrefix()))
+
 		must(0, spaces.Change(ctx, "pay", func(n *admin.NamespaceSpec) { n.WriteRate = 1 }))
 		poll.Eventually(t, "the write rate applies", func() bool { return errorOf(e.Put(ctx, "b", "")) == rpctypes.ErrTooManyRequests })
 		must(e.KeepAliveOnce(ctx, lease))
@@ -167,8 +170,10 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		synctest.Wait()
 		text := string(must(os.ReadFile(log)))
 		for _, operation := range []string{"create", "delete"} {
-			if !strings.Contains(text, `"operation":"`+operation+`","path":"/namespaces/pay/etcd/keys/a","result":"OK"`) {
-				t.Errorf("no %s in the audit log:\n%s", operation, text)
+			for _, key := range []string{"a", "range1"} {
+				if !strings.Contains(text, `"operation":"`+operation+`","path":"/namespaces/pay/etcd/keys/`+key+`","result":"OK"`) {
+					t.Errorf("no %s of %s in the audit log:\n%s", operation, key, text)
+				}
 			}
 		}
 	})

@@ -195,7 +195,7 @@ var coreBugs = []Bug{
 		Name:   "ephemeral-left",
 		Breaks: "ephemeral nodes end with their session: of several one is left behind",
 		Edits: []overlay.Replacement{edit("znode/close.go",
-			"for _, n := range set.nodes() {", "doomed := set.nodes()\nfor _, n := range doomed[:max(min(1, len(doomed)), len(doomed)-1)] {")},
+			"set.all()...", "set.all()[:max(1, set.len()-1)]...")},
 		Suite: simulated(`\bP(1|4)\b`),
 	},
 	{

@@ -1,0 +1,66 @@
+package znode
+
+import (
+	"cmp"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// Editor changes the tree within one [Tree.Edit].
+type Editor struct {
+	tree    *Tree
+	txn     Txn
+	changes []Change
+	last    string // the path of the latest operation
+}
+
+// Edit is like [Tree.Apply] for a transaction that reads the tree between its operations. run must
+// return the first error of the editor. The caller bounds the number of operations.
+func (t *Tree) Edit(txn Txn, changes []Change, run func(*Editor) *Error) ([]Change, *Error) {
+	e, aclBytes := &Editor{tree: t, txn: txn, changes: changes}, t.aclBytes
+	err := run(e)
+	if err == nil {
+		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(e.last, txn.Metadata))
+	}
+	if err == nil && txn.Veto != nil {
+		err = t.veto(&txn, nil, e.changes[len(changes):])
+	}
+	if err != nil {
+		t.rollBack()
+		return changes, err
+	}
+	t.keep()
+	return e.changes, nil
+}
+
+// Transact is like [Tree.Edit], but passes only [Editor.Do] to run.
+func (t *Tree) Transact(txn Txn, changes []Change, run func(do func(*Op) *Error) *Error) ([]Change, *Error) {
+	return t.Edit(txn, changes, func(e *Editor) *Error { return run(e.Do) })
+}
+
+// Do applies one operation.
+func (e *Editor) Do(op *Op) (err *Error) {
+	e.last = op.Path
+	_, e.changes, err = e.tree.apply(e.txn, op, e.changes)
+	return err
+}
+
+// Delete is a faster form of one OpDelete for each of nodes, which must be distinct and in the tree.
+// A node must have no children before the call. attempted includes the operation that failed.
+func (e *Editor) Delete(nodes []*Node) (attempted int, err *Error) {
+	all := make([]*place, len(nodes))
+	op, permitted := Op{Kind: OpDelete}, ""
+	for i, n := range nodes {
+		all[i], op.Path = n.at, n.at.path
+		err = e.txn.admit(&op)
+		if parent := nodepath.Parent(op.Path); err == nil && parent != permitted {
+			permitted, err = parent, e.tree.mayChange(e.txn.Caller, &op, n)
+		}
+		if err = cmp.Or(err, checkEmpty(n.Newest())); err != nil {
+			return i + 1, err
+		}
+		e.last = op.Path
+	}
+	e.changes = e.tree.unlink(&e.txn, e.changes, all...)
+	return len(nodes), nil
+}
