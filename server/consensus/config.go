@@ -63,7 +63,7 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// SnapshotEntries is the number of entries between snapshots (default 20,000, or more for a
 	// large state). A snapshot is also due when the log has grown by 64 MiB or by the previous
-	// snapshot's size, whichever is larger.
+	// snapshot's size, whichever is larger. Further ones are written to shorten a restart.
 	SnapshotEntries uint64
 	// QueueBytes bounds the entries that are held in memory until they are applied (default 256
 	// MiB). It must exceed the largest command.

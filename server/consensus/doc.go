@@ -132,11 +132,16 @@
 // # Snapshots
 //
 // A snapshot is due when the log has grown by the previous snapshot's size, and by at least 64 MiB.
-// Snapshots thus cost no more than the log, and replay is bounded by the state size. [Log]
-// schedules them because Dragonboat counts only entries, which can be a megabyte each. A quarter of
-// the interval is retained for briefly disconnected followers. The disk needs about four times the
-// state size plus 200 MiB. A leader retains up to [retainedIntervals] for connected followers that
-// are catching up.
+// These snapshots thus cost no more than the log. [Log] schedules them because Dragonboat counts only
+// entries, which can be a megabyte each. A quarter of the interval is retained for briefly
+// disconnected followers. The disk needs about four times the state size plus 200 MiB. A leader
+// retains up to [retainedIntervals] for connected followers that are catching up.
+//
+// Bytes do not bound the replay after a restart, because a small command can copy a whole subtree.
+// So an early snapshot is written once Apply has taken two seconds, and four times the working time of
+// the previous snapshot. While the log is quiet, an eighth of that suffices, as does growth by 8 MiB
+// and a quarter of the previous snapshot. An early snapshot neither compacts the log nor postpones
+// the next compaction.
 //
 // To protect client latency, the writer runs a sixth of the time and syncs every few megabytes.
 // Throttling stops while the server is idle. It also stops if the log grows fast or disk space or

@@ -157,7 +157,7 @@ func TestSnapshotDiscardsAConflictingTail(t *testing.T) {
 		}
 		for _, n := range rest {
 			barrierOn(t, n)
-			n.log.snapshotWriter.write(true)
+			n.log.snapshotWriter.write(true, false)
 		}
 		old.start(t)
 		if barrierOn(t, old); old.machine.recoveries() == 0 {
@@ -255,7 +255,7 @@ func TestSnapshotScheduleHoldsEntriesWithinItsBudget(t *testing.T) {
 	const budget = retainedIntervals * 1000
 	s := snapshotSchedule{wake: make(chan struct{}, 1)}
 	for index := uint64(1); index <= entries; index++ {
-		s.apply(index, entryBytes)
+		s.apply(index, entryBytes, 0)
 	}
 	for _, c := range []struct {
 		name      string

@@ -8,9 +8,12 @@ const (
 	// far below what fits into one message to a follower.
 	CommandBytesMax = 16 << 20
 
-	// snapshotBytesMin is the least log growth that triggers a snapshot, unless the disk is nearly
+	// snapshotBytesMin is the least log growth between two compactions, unless the disk is nearly
 	// full. Replaying it takes about two seconds.
 	snapshotBytesMin = 64 << 20
+
+	// quietBytesMax is how much a quiet log may grow within quietFor: about a hundred small writes.
+	quietBytesMax = 16 << 10
 
 	// snapshotGainMin is how much disk space a snapshot must free, by estimate, when the disk is
 	// nearly full.
@@ -35,6 +38,13 @@ const (
 	// snapshotEntriesDefault is the number of log entries between two snapshots of a state that is
 	// not larger than snapshotBytesMin. An entry is a batch of many writes.
 	snapshotEntriesDefault = 20_000
+
+	// replayWorkPerSnapshot is how many times a snapshot's working time a busy server spends in Apply
+	// before it writes an early one.
+	replayWorkPerSnapshot = 4
+
+	// quietShare divides the thresholds for a snapshot while the log is quiet.
+	quietShare = 8
 
 	// lateEntries is how many snapshot intervals' worth of entries may arrive before a snapshot
 	// stops being throttled. Such entries are mostly small: replaying 100,000 takes a second or
@@ -171,6 +181,13 @@ const (
 	snapshotPauseMax = 200 * time.Millisecond
 	// snapshotIdleAfter is the time without writes or linearizable reads after which it stops pausing.
 	snapshotIdleAfter = 50 * time.Millisecond
+	// replayWorkMin is the least time in Apply after which a busy server writes an early snapshot. It
+	// matches snapshotBytesMin, so ordinary writes rarely cause one.
+	replayWorkMin = 2 * time.Second
+	// quietFor is how long the log must be nearly still to count as quiet, and quietWorkMax how much
+	// of that may be spent in Apply.
+	quietFor     = 200 * time.Millisecond
+	quietWorkMax = quietFor / 10
 	// snapshotCheckEvery is how often the disk space is checked.
 	snapshotCheckEvery = time.Second
 	// snapshotRetryMax caps the backoff after a snapshot that fails or frees no space.

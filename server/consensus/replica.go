@@ -50,13 +50,16 @@ func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, 
 		}
 		l.reads.Publish(committed[n-1].Index) // before any effect is visible
 	}
+	l.snapshots.applying.Store(len(committed) > 0)
+	began := time.Now()
 	l.machine.Apply(r.entries)
+	work := time.Since(began)
 	if started {
 		l.history.save(false)
 	}
 	if n := len(committed); n > 0 {
 		l.raiseApplied(committed[n-1].Index)
-		l.snapshots.apply(committed[n-1].Index, bytes)
+		l.snapshots.apply(committed[n-1].Index, bytes, work)
 	}
 	for _, seq := range r.mine {
 		l.submitter.submissions.applied(seq)
@@ -81,8 +84,10 @@ func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapsh
 	snapshot := captured.(Snapshot)
 	defer snapshot.Close()
 	writer := &r.log.snapshotWriter
-	err := snapshot.WriteTo(&pacedWriter{Writer: w, stop: stop, hurry: writer.urgent, activity: writer.activity, worked: time.Now()}, stop)
+	paced := &pacedWriter{Writer: w, stop: stop, hurry: writer.urgent, activity: writer.activity, worked: time.Now()}
+	err := snapshot.WriteTo(paced, stop)
 	if err == nil {
+		r.log.snapshots.measure(paced.total)
 		return nil
 	}
 	select {
@@ -97,8 +102,10 @@ func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapsh
 
 // RecoverFromSnapshot implements IConcurrentStateMachine. A failure is fatal.
 func (r *replica) RecoverFromSnapshot(reader io.Reader, _ []statemachine.SnapshotFile, stop <-chan struct{}) error {
+	began := time.Now()
 	err := r.recover(reader)
 	if err == nil {
+		r.log.snapshots.measure(time.Since(began))
 		return nil
 	}
 	select {

@@ -3,14 +3,18 @@ package consensus
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // snapshotSchedule triggers a snapshot when the log has grown by the previous snapshot's size, so
-// snapshots cost no more than the log. It is safe for concurrent use.
+// snapshots cost no more than the log. Early snapshots in between only shorten the next restart, and
+// leave the log to followers. It is safe for concurrent use.
 type snapshotSchedule struct {
-	wake chan struct{} // a snapshot is due
+	wake chan struct{} // a snapshot is due, or has become worthwhile
 	// every is the configured number of entries between snapshots, or 0 for automatic.
-	every uint64
+	every    uint64
+	applying atomic.Bool // set by the caller before it applies entries
 
 	mu       sync.Mutex // guards all below
 	applied  position
@@ -21,18 +25,25 @@ type snapshotSchedule struct {
 	size     uint64     // of its file
 	state    uint64     // its Config.StateBytes
 	failure  error      // why the snapshot in progress failed
+
+	took      time.Duration // to write or load it, without pauses
+	compacted position      // of the latest snapshot that was not early
+	inherited uint64        // log from before the start that counts as applied since then
 }
 
 type position struct {
 	index uint64
-	bytes uint64 // total size of the entries applied since startup
+	bytes uint64        // total size of the entries applied since startup
+	work  time.Duration // total time that they took
 }
 
-// apply records the last index and total size of newly applied entries.
-func (s *snapshotSchedule) apply(index, bytes uint64) {
+// apply records the last index, total size and duration of newly applied entries.
+func (s *snapshotSchedule) apply(index, bytes uint64, work time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.applied = position{index, s.applied.bytes + bytes}
+	s.applying.Store(false)
+	waited := s.earlyLocked(true)
+	s.applied = position{index, s.applied.bytes + bytes, s.applied.work + work}
 	if last := len(s.recent) - 1; last < 0 || s.applied.bytes-s.recent[last].bytes >= s.bytesBetween()/64 {
 		s.recent = append(s.recent, s.applied)
 	}
@@ -40,7 +51,7 @@ func (s *snapshotSchedule) apply(index, bytes uint64) {
 		s.recent = s.recent[1:]
 		s.trimmed = s.recent[0].index
 	}
-	if s.dueLocked() {
+	if s.dueLocked() || !waited && s.earlyLocked(true) {
 		select {
 		case s.wake <- struct{}{}:
 		default:
@@ -55,16 +66,56 @@ func (s *snapshotSchedule) due() bool {
 }
 
 func (s *snapshotSchedule) dueLocked() bool {
-	return s.applied.index-s.newest.index > s.entriesBetween() || s.applied.bytes-s.newest.bytes >= s.bytesBetween()
+	return s.applied.index-s.compacted.index > s.entriesBetween() || s.grown() >= s.bytesBetween()
+}
+
+// grown returns the bytes that the log has gained since its compaction.
+func (s *snapshotSchedule) grown() uint64 { return s.applied.bytes - s.compacted.bytes + s.inherited }
+
+// inherit counts log files beyond what a compaction leaves. An early snapshot before the start hides
+// that they have grown.
+func (s *snapshotSchedule) inherit(fileBytes uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	const partialFileBytes = 64 << 20
+	s.inherited += fileBytes - min(fileBytes, s.grown()+s.bytesBetween()/4+partialFileBytes)
+}
+
+// early reports whether a snapshot would save enough replay. A quiet server has time to save less.
+func (s *snapshotSchedule) early(quiet bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.earlyLocked(quiet)
+}
+
+func (s *snapshotSchedule) earlyLocked(quiet bool) bool {
+	work, workMax := s.applied.work-s.newest.work, max(replayWorkMin, replayWorkPerSnapshot*s.took)
+	if !quiet {
+		return work >= workMax
+	}
+	return work >= workMax/quietShare || s.applied.bytes-s.newest.bytes >= max(snapshotBytesMin/quietShare, s.size/4)
+}
+
+// watch returns a function that reports whether the log has been nearly still since the call. It is
+// never entirely still, because servers renew their leases.
+func (s *snapshotSchedule) watch() (quiet func() bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.applied
+	return func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return !s.applying.Load() && s.applied.bytes-before.bytes < quietBytesMax && s.applied.work-before.work < quietWorkMax
+	}
 }
 
 // late reports whether the log has grown enough that the snapshot in progress should finish soon.
-// Bytes also count from the last complete snapshot, because a crash may have interrupted a later one.
+// Bytes also count from the last compaction, because a crash may have interrupted a later snapshot.
 func (s *snapshotSchedule) late() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.applied.bytes-s.captured.bytes >= s.bytesBetween()/2 ||
-		s.applied.bytes-s.newest.bytes >= s.bytesBetween()*3/2 ||
+		s.grown() >= s.bytesBetween()*3/2 ||
 		s.applied.index-s.captured.index >= lateEntries*s.entriesBetween()
 }
 
@@ -109,11 +160,21 @@ func (s *snapshotSchedule) capture() {
 	s.captured, s.failure = s.applied, nil
 }
 
+// measure records the working time for writing or loading a snapshot.
+func (s *snapshotSchedule) measure(took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.took = took
+}
+
 // finish records a completed snapshot file of size bytes.
-func (s *snapshotSchedule) finish(size, state uint64) {
+func (s *snapshotSchedule) finish(size, state uint64, early bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.newest, s.size, s.state = s.captured, size, state
+	if !early {
+		s.compacted, s.inherited = s.newest, 0
+	}
 }
 
 // recover records that a snapshot was loaded.
@@ -121,7 +182,8 @@ func (s *snapshotSchedule) recover(index, size, state uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.applied.index = max(s.applied.index, index)
-	s.newest, s.size, s.state = position{index, s.applied.bytes}, size, state
+	s.newest, s.size, s.state = position{index, s.applied.bytes, s.applied.work}, size, state
+	s.compacted, s.inherited = s.newest, 0
 }
 
 // cost estimates a snapshot's size from the previous compression ratio.

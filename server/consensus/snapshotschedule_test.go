@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lni/dragonboat/v4"
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -46,10 +47,109 @@ func TestWhenASnapshotIsDue(t *testing.T) {
 			s := snapshotSchedule{every: c.every, wake: make(chan struct{}, 1)}
 			s.recover(1000, c.size, c.state)
 			for i := range c.entries {
-				s.apply(1001+i, c.bytes)
+				s.apply(1001+i, c.bytes, 0)
 			}
-			if got := s.due(); got != c.due || len(s.wake) > 0 != c.due {
+			if got := s.due(); got != c.due || c.due && len(s.wake) == 0 {
 				t.Errorf("due: %v, want %v", got, c.due)
+			}
+		})
+	}
+}
+
+func TestSnapshotScheduleWeighsReplay(t *testing.T) {
+	const mib = 1 << 20
+	for name, c := range map[string]struct {
+		size, bytes uint64        // of the last snapshot, and of the log since then
+		took, work  time.Duration // likewise
+		busy, quiet bool
+	}{
+		"little":                     {bytes: 7 * mib, work: 200 * time.Millisecond},
+		"a bulk load":                {bytes: 8 * mib, quiet: true},
+		"little for a large state":   {size: 100 * mib, bytes: 24 * mib},
+		"much for a large state":     {size: 100 * mib, bytes: 25 * mib, quiet: true},
+		"some work":                  {work: 250 * time.Millisecond, quiet: true},
+		"much work":                  {work: 2 * time.Second, busy: true, quiet: true},
+		"little for a slow snapshot": {took: 10 * time.Second, work: 4 * time.Second},
+		"some for a slow snapshot":   {took: 10 * time.Second, work: 39 * time.Second, quiet: true},
+		"much for a slow snapshot":   {took: 10 * time.Second, work: 40 * time.Second, busy: true, quiet: true},
+	} {
+		s := snapshotSchedule{wake: make(chan struct{}, 1)}
+		s.apply(1, 0, time.Hour)
+		<-s.wake
+		s.measure(c.took)
+		s.recover(2, c.size, c.size)
+		s.apply(3, c.bytes, c.work)
+		if s.due() || s.early(false) != c.busy || s.early(true) != c.quiet || len(s.wake) > 0 != c.quiet {
+			t.Errorf("%s: due = %t, early = %t while busy and %t while quiet", name, s.due(), s.early(false), s.early(true))
+		}
+	}
+}
+
+func TestSnapshotScheduleRecognizesQuietLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		do    func(*snapshotSchedule)
+		quiet bool
+	}{
+		"a lease renewal":    {func(s *snapshotSchedule) { s.apply(1, 50, time.Millisecond) }, true},
+		"many writes":        {func(s *snapshotSchedule) { s.apply(1, quietBytesMax, 0) }, false},
+		"a copy":             {func(s *snapshotSchedule) { s.apply(1, 50, quietWorkMax) }, false},
+		"an unfinished copy": {func(s *snapshotSchedule) { s.applying.Store(true) }, false},
+	} {
+		var s snapshotSchedule
+		quiet := s.watch()
+		if c.do(&s); quiet() != c.quiet {
+			t.Errorf("%s: quiet = %t", name, !c.quiet)
+		}
+	}
+}
+
+func TestEarlySnapshotDoesNotPostponeCompaction(t *testing.T) {
+	var s snapshotSchedule
+	s.apply(1, snapshotBytesMin-1, 0)
+	s.capture()
+	s.finish(0, 0, true)
+	if s.due() || s.early(true) {
+		t.Error("another snapshot follows at once")
+	}
+	if s.apply(2, 1, 0); !s.due() {
+		t.Error("the log outgrows its interval")
+	}
+
+	var restarted snapshotSchedule
+	restarted.recover(1, 0, 0)
+	restarted.inherit(2 * snapshotBytesMin)
+	if restarted.apply(2, snapshotBytesMin/4, 0); !restarted.due() {
+		t.Error("the log outgrows its interval after a restart")
+	}
+	restarted.capture()
+	if restarted.finish(0, 0, false); restarted.due() {
+		t.Error("the inherited log counts after its compaction")
+	}
+}
+
+func TestEarlySnapshotBoundsReplayAndKeepsLog(t *testing.T) {
+	const copyTime = 100 * time.Millisecond
+	for name, copies := range map[string]time.Duration{"quiet": replayWorkMin/quietShare/copyTime + 1, "busy": 3 * replayWorkMin / copyTime} {
+		runVirtually(t, name, func(t *testing.T) {
+			n := newNode(t, 1, freeAddrs(t, 1))
+			n.startWith(t, func(entries []Entry) {
+				if len(entries) > 0 && string(entries[0].Cmd) == "copy" {
+					time.Sleep(copyTime)
+				}
+			})
+			for range copies {
+				submit(t, n, "copy")
+			}
+			created := n.log.stats.snapshotsCreated
+			if got := created.Get(); got > 0 != (name == "busy") || got > 3 {
+				t.Errorf("%d snapshots during the copies", got)
+			}
+			waitFor(t, "a snapshot", func() bool { return created.Get() > 0 })
+			if !n.log.raft.logSatisfies(func(log dragonboat.ReadonlyLogReader) bool {
+				first, _ := log.GetRange()
+				return first == 1
+			}) {
+				t.Error("the log was compacted")
 			}
 		})
 	}
@@ -60,7 +160,7 @@ func TestLittleOfTheLogStaysBeforeASnapshot(t *testing.T) {
 	for _, c := range []struct{ bytes, least, most uint64 }{{100, 5000, 5000}, {1 << 20, 14, 16}, {16 << 20, 1, 1}} {
 		var s snapshotSchedule
 		for i := range uint64(21_000) {
-			s.apply(i+1, c.bytes)
+			s.apply(i+1, c.bytes, 0)
 		}
 		if got := s.overhead(); got < c.least || got > c.most {
 			t.Errorf("entries of %d bytes: %d stay, want %d to %d", c.bytes, got, c.least, c.most)

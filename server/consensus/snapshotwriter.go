@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"io"
+	"math"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -17,43 +18,63 @@ type snapshotWriter struct {
 	transport *transport.Transport
 }
 
-// run writes one snapshot at a time, when it is due or would free space on a nearly full disk.
+// run writes one snapshot at a time: when it is due, would free space on a nearly full disk, or would
+// shorten a restart.
 func (w *snapshotWriter) run() {
-	ticker := time.NewTicker(snapshotCheckEvery)
-	defer ticker.Stop()
 	var retry backoff
 	reported := false // the lack of disk space
+	replayed := false
 	for {
-		select {
-		case <-w.closing:
+		quiet := w.wait()
+		if w.isClosing() {
 			return
-		case <-w.snapshots.wake:
-		case <-ticker.C:
+		}
+		if !replayed && w.ready.Load() {
+			replayed = true
+			w.snapshots.inherit(w.cfg.closedLogBytes())
 		}
 		due, low := w.snapshots.due(), w.cfg.DiskLow()
-		if !due && !low {
-			retry = backoff{}
+		early := !due && !low
+		if early && !w.snapshots.early(quiet) {
+			if !w.snapshots.early(true) {
+				retry = backoff{}
+			}
 			continue
 		}
 		cost := w.snapshots.cost(w.cfg.StateBytes())
-		if !due && w.cfg.replaceableBytes() < cost+max(cost/4, snapshotGainMin) || !retry.due(cost) {
+		if !due && low && w.cfg.replaceableBytes() < cost+max(cost/4, snapshotGainMin) || !retry.due(cost) {
 			continue
 		}
 		if free, err := disk.Free(w.cfg.DataDir); err == nil && !disk.LeavesSpace(cost, cost, free) {
-			if !reported {
+			if !reported && !early {
 				w.cfg.Log.Error().Uint64("snapshot_bytes", cost).Uint64("free_bytes", free).
 					Msg("no disk space for a snapshot, so the log keeps growing; delete nodes or free disk space")
 			}
-			reported = true
+			reported = reported || !early
 			continue
 		}
 		reported = false
-		if w.write(low) && !low {
+		if w.write(low, early) && !low {
 			retry = backoff{}
 		} else {
 			retry.later(cost)
 		}
 	}
+}
+
+// wait pauses until the next check, and reports whether the log was quiet meanwhile.
+func (w *snapshotWriter) wait() bool {
+	pause, quiet := snapshotCheckEvery, w.snapshots.watch()
+	if w.snapshots.early(true) {
+		pause = quietFor
+	}
+	select {
+	case <-time.After(pause):
+		return quiet()
+	case <-w.snapshots.wake:
+	case <-w.closing:
+	}
+	return false
 }
 
 // urgent reports whether to skip throttling: the log is growing fast, disk space or memory is low,
@@ -83,10 +104,14 @@ func (b *backoff) later(cost uint64) {
 
 // compaction returns how far to compact the log after a snapshot. A leader keeps what followers
 // need to catch up: one whose snapshot is outdated on arrival would otherwise start over for ever.
-// While the disk is nearly full, nothing is kept.
-func (w *snapshotWriter) compaction(low bool) dragonboat.SnapshotOption {
+// While the disk is nearly full, nothing is kept. An early snapshot keeps everything.
+func (w *snapshotWriter) compaction(low, early bool) dragonboat.SnapshotOption {
 	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: 1}
 	if low {
+		return option
+	}
+	if early {
+		option.CompactionOverhead = math.MaxUint64
 		return option
 	}
 	option.CompactionOverhead = w.snapshots.overhead()
@@ -99,8 +124,8 @@ func (w *snapshotWriter) compaction(low bool) dragonboat.SnapshotOption {
 }
 
 // write writes a snapshot and reports whether the newest one is up to date.
-func (w *snapshotWriter) write(low bool) bool {
-	request, err := w.raft.snapshot(w.compaction(low))
+func (w *snapshotWriter) write(low, early bool) bool {
+	request, err := w.raft.snapshot(w.compaction(low, early))
 	if err != nil {
 		w.cfg.Log.Debug().Err(err).Msg("a snapshot is due and cannot be written yet")
 		return false
@@ -113,7 +138,7 @@ func (w *snapshotWriter) write(low bool) bool {
 	}
 	if result.Completed() {
 		w.stats.snapshotsCreated.Inc()
-		w.snapshots.finish(w.cfg.snapshotBytes(), w.cfg.StateBytes())
+		w.snapshots.finish(w.cfg.snapshotBytes(), w.cfg.StateBytes(), early)
 		w.cfg.Log.Debug().Uint64("index", result.SnapshotIndex()).Msg("snapshot written")
 		return true
 	}
@@ -136,9 +161,10 @@ type pacedWriter struct {
 	hurry    func() bool   // the snapshot is needed soon
 	activity func() uint64 // changes while clients are active
 
-	worked time.Time // when work on the next write began
-	seen   uint64    // the latest result of activity
-	active time.Time // when that changed
+	worked time.Time     // when work on the next write began
+	total  time.Duration // of all work so far
+	seen   uint64        // the latest result of activity
+	active time.Time     // when that changed
 }
 
 func (p *pacedWriter) Write(b []byte) (int, error) {
@@ -146,7 +172,9 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	if now := p.activity(); now != p.seen {
 		p.seen, p.active = now, time.Now()
 	}
-	if work := time.Since(p.worked); err == nil && work > 0 && time.Since(p.active) < snapshotIdleAfter && !p.hurry() {
+	work := time.Since(p.worked)
+	p.total += work
+	if err == nil && work > 0 && time.Since(p.active) < snapshotIdleAfter && !p.hurry() {
 		pause := time.NewTimer(min(snapshotPauses*work, snapshotPauseMax))
 		defer pause.Stop()
 		select {

@@ -64,10 +64,10 @@ func TestASnapshotIsNeededSoonWhenTheLogHasGrown(t *testing.T) {
 		"many small entries":  {entries: lateEntries * snapshotEntriesDefault, bytes: 1, late: true},
 	} {
 		var s snapshotSchedule
-		s.apply(1, snapshotBytesMin+c.overdue)
+		s.apply(1, snapshotBytesMin+c.overdue, 0)
 		s.capture()
 		for i := range c.entries {
-			s.apply(2+i, c.bytes)
+			s.apply(2+i, c.bytes, 0)
 		}
 		if s.late() != c.late {
 			t.Errorf("%s: %v", name, !c.late)
@@ -77,9 +77,9 @@ func TestASnapshotIsNeededSoonWhenTheLogHasGrown(t *testing.T) {
 
 func TestSnapshotDueByEntriesIsLateAfterHalfTheBytes(t *testing.T) {
 	var s snapshotSchedule
-	s.apply(snapshotEntriesDefault+1, 1)
+	s.apply(snapshotEntriesDefault+1, 1, 0)
 	s.capture()
-	s.apply(snapshotEntriesDefault+2, snapshotBytesMin/2)
+	s.apply(snapshotEntriesDefault+2, snapshotBytesMin/2, 0)
 	if !s.late() {
 		t.Error("the snapshot is still throttled")
 	}
