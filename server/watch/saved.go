@@ -91,8 +91,9 @@ type Loader struct {
 	capacity int64
 
 	breaks  []historyBreak
-	entries []entry                // newest first
-	earlier map[string]*znode.Node // by path: the version before the oldest of entries
+	chunks  []*[chunkLen]entry     // newest first, each filled from its end
+	free    uint64                 // entries at the start of the last chunk
+	earlier map[string]*znode.Node // by path: the version before the oldest entry, if there is one
 	floor   znode.Zxid
 	done    bool
 }
@@ -123,10 +124,11 @@ func (l *Loader) Add(values []byte) (more bool, err error) {
 
 func (l *Loader) change(d *wire.Decoder) {
 	e := entry{zxid: znode.Zxid(d.Uint()), atMS: l.nowMS - d.Int(), pzxid: znode.Zxid(d.Uint())}
-	before, after := decodeVersion(d), decodeVersion(d)
+	var records [2]znode.Record
+	before, after := decodeVersion(d, &records[0]), decodeVersion(d, &records[1])
 	newer := l.zxid
-	if n := len(l.entries); n > 0 {
-		newer = l.entries[n-1].zxid
+	if n := len(l.chunks); n > 0 {
+		newer = l.chunks[n-1][l.free].zxid
 	}
 	if d.Err() == nil && (before == nil && (after == nil || e.aclOnly()) || e.zxid > newer) {
 		d.Fail("an invalid change in a history")
@@ -142,7 +144,16 @@ func (l *Loader) change(d *wire.Decoder) {
 		l.floor, l.done = e.zxid, true
 		return
 	}
-	l.entries, l.earlier[e.path] = append(l.entries, e), e.old
+	if l.free == 0 {
+		l.chunks, l.free = append(l.chunks, new([chunkLen]entry)), chunkLen
+	}
+	l.free--
+	l.chunks[len(l.chunks)-1][l.free] = e
+	if e.old != nil {
+		l.earlier[e.path] = e.old
+	} else {
+		delete(l.earlier, e.path) // only a delete can precede it, which needs no later version
+	}
 }
 
 // link sets the nodes of e. It returns false if the later versions do not continue e, as after an
@@ -168,20 +179,24 @@ func (l *Loader) link(e *entry, before, after *znode.Record) bool {
 		e.new = e.old
 		return true
 	}
-	after.Data = later.Data()
-	if e.new = l.tree.Detached(*after, later); e.new.Stat() == later.Stat() {
-		e.new = later // the usual case, for which the ring charges no memory
-	}
 	stat := later.Stat()
+	e.new = later // the usual case, for which the ring charges no memory
+	if stat.Czxid != after.Czxid || stat.Pzxid != after.Pzxid || stat.Aversion != after.Aversion ||
+		stat.NumChildren != after.NumChildren || later.Created() != after.Created {
+		after.Data = later.Data()
+		e.new = l.tree.Detached(*after, later)
+	}
 	return stat.Mzxid == after.Mzxid && stat.Version == after.Version
 }
 
-func decodeVersion(d *wire.Decoder) *znode.Record {
+// decodeVersion decodes a record into r and returns r, or nil for an absent version.
+func decodeVersion(d *wire.Decoder, r *znode.Record) *znode.Record {
 	fields := d.Array(0, wire.FieldsMax)
 	if fields == 0 {
 		return nil
 	}
-	return new(d.Record(fields))
+	*r = d.Record(fields)
+	return r
 }
 
 // Load is like [Ring.Reset], but then holds the changes that l has decoded. A loader that has not
@@ -192,10 +207,12 @@ func (r *Ring) Load(l *Loader) {
 		return
 	}
 	r.Reset(min(l.floor, l.zxid))
-	for _, e := range slices.Backward(l.entries) {
-		if e.zxid > l.floor {
-			r.push(e)
-			r.newest = e.zxid
+	for _, chunk := range slices.Backward(l.chunks) {
+		for _, e := range chunk {
+			if e.zxid > l.floor { // which also skips the free entries
+				r.push(e)
+				r.newest = e.zxid
+			}
 		}
 	}
 	r.breaks = l.breaks

@@ -116,6 +116,30 @@ func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
 	}
 }
 
+func TestLoaderDoesNotCopyCurrentNodes(t *testing.T) {
+	const nodes = 3*chunkLen + 10
+	tree, ring := znode.NewTree(), NewRing(RingBytes, 1000)
+	for zxid := znode.Zxid(1); zxid <= nodes; zxid++ {
+		_, changes, _ := tree.Apply(znode.Txn{Zxid: zxid}, []znode.Op{{Kind: znode.OpCreate, Path: fmt.Sprint("/", zxid)}}, nil, nil)
+		ring.Append(zxid, changes, 0)
+	}
+	saved, _ := ring.Save(nodes, 0).Append(nil, RingBytes)
+	loaded := NewRing(RingBytes, 1000)
+	allocations := testing.AllocsPerRun(1, func() {
+		loader := NewLoader(tree, nodes, RingBytes, 0)
+		if _, err := loader.Add(saved); err != nil {
+			t.Fatal(err)
+		}
+		loaded.Load(loader)
+	})
+	if loaded.Len() != nodes || !slices.Equal(describeSince(loaded, 0), describeSince(ring, 0)) {
+		t.Errorf("the %d loaded changes differ from the %d saved ones", loaded.Len(), nodes)
+	}
+	if allocations > 2*nodes {
+		t.Errorf("%v allocations for %d changes, want about one each, for the path", allocations, nodes)
+	}
+}
+
 func FuzzLoader(f *testing.F) {
 	h := newRandomHistory(1)
 	saved, _ := h.ring.Save(h.zxid, 0).Append(nil, 1<<20)
