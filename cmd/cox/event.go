@@ -1,9 +1,14 @@
 package main
 
 import (
+	"time"
+
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
+
+// eventTime is RFC 3339 with milliseconds, for times in UTC.
+const eventTime = "2006-01-02T15:04:05.000Z"
 
 // eventRecord is an event of a watch, or the end of a watch.
 type eventRecord struct {
@@ -12,15 +17,17 @@ type eventRecord struct {
 
 	bare   bool // printed by watch, which prints nothing but events
 	values bool // the data are printed
+	times  bool // the text has a time column
 	event  client.Event
 	before []byte // Event.Before
 }
 
 type eventFields struct {
-	Type string `json:"type"`
-	Path string `json:"path,omitempty"`
-	Zxid string `json:"zxid,omitempty"`
-	From string `json:"from,omitempty"` // of a Gap
+	Type   string `json:"type"`
+	Path   string `json:"path,omitempty"`
+	Zxid   string `json:"zxid,omitempty"`
+	From   string `json:"from,omitempty"`    // of a Gap
+	TimeMS int64  `json:"time_ms,omitempty"` // with --times, if the event has a stat
 	*render.DataJSON
 	Stat   *render.StatJSON `json:"stat,omitempty"`
 	Before *render.DataJSON `json:"before,omitempty"` // the data before the change
@@ -51,6 +58,13 @@ func newWatchEndRecord(w watch) *eventRecord {
 func (r *eventRecord) PrintText(o *render.Output) {
 	e := r.Event
 	e.Path += etcdNote(o, e.Path)
+	if r.times {
+		at := "-"
+		if e.TimeMS != 0 {
+			at = time.UnixMilli(e.TimeMS).UTC().Format(eventTime)
+		}
+		o.Printf("%-*s  ", len(eventTime), at)
+	}
 	switch {
 	case r.Reason != "" && e.Path != "":
 		o.Printf("WATCHER:: the watch of %s has ended: %s\n", e.Path, r.Reason)

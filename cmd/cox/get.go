@@ -30,8 +30,8 @@ Otherwise cox get PATH writes the exact bytes, adding a newline only with -s or 
 -R prints a consistent snapshot of the subtree, one node per line, quoted in the form that set
 accepts. --json prints one object per node.
 
---as-of reads data that has since been overwritten or deleted. Use watch --since 0 to find the
-transaction.
+--as-of reads data that has since been overwritten or deleted. Use watch --since 0 --times to
+find the transaction.
 
   get /app
   get -s /app

@@ -27,6 +27,7 @@ func watchVerb() *verb {
 				parse.Flag("r", "recursive", "watch the whole subtree"),
 				initialOption, sinceOption, valuesOption,
 				parse.Flag("", "before", "include the data before each change"),
+				parse.Flag("", "times", "include the time at which a node was created or set"),
 				parse.Setting("", "count", "NUMBER", "exit after this many events"),
 			},
 		},
@@ -39,7 +40,7 @@ compacted, it prints a Gap and you should reread the data. Use --since to resume
 run's last event.
 
 --before includes the previous data; on a terminal, so does --values. Servers retain previous data
-for about ten minutes, after which only the new data is shown.
+for about ten minutes, after which only the new data is shown. Deletions have no recorded time.
 
 With a PROGRAM, cox prints nothing and runs it once per event, in order. The program receives the
 node's current data on standard input, also after a Gap, and these variables: COXSWAIN_EVENT (Created,
@@ -50,6 +51,7 @@ status 0, or 1 if any run failed. With --initial, the program first runs on the 
 it does so again after each Gap.
 
   watch -r --values /app
+  watch -r --since 0 --times /app     find the zxid for a time
   cox watch --since 0x1f --json -r /app
   cox watch --initial /app/config -- \
       sh -c '$COXSWAIN_HAS_DATA && cat > app.yaml && ./reload.sh'`,
@@ -75,6 +77,9 @@ func runWatch(c *call) error {
 	options, err := c.watchOptions(c.Has("recursive"), c.Has(valuesOption.Long) || c.Has("before") || program != nil)
 	if err != nil {
 		return err
+	}
+	if c.Has("times") {
+		options = append(options, client.WithNodeStat())
 	}
 	cl, err := c.renewingClient()
 	if err != nil {
@@ -239,6 +244,9 @@ func (c *call) handleEvent(e client.Event, program *run.EventProgram, earlier *e
 	}
 	r := newEventRecord(e, c.Has(valuesOption.Long))
 	r.bare = true
+	if c.Has("times") {
+		r.times, r.Event.TimeMS = true, e.Stat.MtimeMS
+	}
 	if c.Has("before") || c.Has(valuesOption.Long) && c.out.Terminal && !c.out.JSON {
 		if data, ok := earlier.before(e); ok {
 			before := render.NewDataJSON(data)

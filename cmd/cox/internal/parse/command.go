@@ -87,6 +87,9 @@ func (c *Command) Zxid(long string) (client.Zxid, bool, error) {
 		return 0, false, nil
 	}
 	n, err := usertext.Uint(text)
+	if err != nil && strings.Contains(text, ":") {
+		return 0, false, c.Misuse("--%s takes a zxid, not a time; cox watch -r --since 0 --times PATH lists recent changes with both", long)
+	}
 	if err != nil {
 		return 0, false, c.Misuse("--%s takes a zxid such as 0x1f, not %q", long, text)
 	}
