@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,27 +17,42 @@ import (
 
 func verifyCommand() *cli.Command {
 	return &cli.Command{
-		Name: "verify", Usage: "read a whole backup and check that it can be restored", ArgsUsage: "FILE", Flags: []cli.Flag{jsonFlag()},
+		Name: "verify", Usage: "read whole backups and check that they can be restored", ArgsUsage: "FILE...", Flags: []cli.Flag{jsonFlag()},
 		OnUsageError: wrongUsage,
-		Action: func(c *cli.Context) error {
-			return withBackup(c, 1, func(in io.Reader) error {
-				count := &countingWriter{w: io.Discard}
-				h, _, err := backup.ReadState(io.TeeReader(in, count))
-				if err != nil {
-					return err
-				}
-				if c.Bool("json") {
-					return printJSON(os.Stdout, backupReport{h, count.n})
-				}
-				cluster := ""
-				if h.Cluster != "" {
-					cluster = ", of cluster " + h.Cluster
-				}
-				_, err = fmt.Printf("%s: can be restored: %s at zxid %v, %s%s\n", c.Args().First(), nodesText(h.Nodes), h.Zxid, sizeText(count.n), cluster)
-				return err
-			})
+		Action: func(c *cli.Context) (err error) {
+			if c.NArg() == 0 {
+				return backupUsage(c)
+			}
+			for _, name := range c.Args().Slice() {
+				err = errors.Join(err, withBackupFile(name, func(in io.Reader) error { return verifyBackup(c, name, in) }))
+			}
+			return err
 		},
 	}
+}
+
+func verifyBackup(c *cli.Context, name string, in io.Reader) error {
+	count := &countingWriter{w: io.Discard}
+	h, _, err := backup.ReadState(io.TeeReader(in, count))
+	if err != nil {
+		return err
+	}
+	if c.Bool("json") {
+		report := struct {
+			File string `json:"file,omitempty"` // if there are several
+			backupReport
+		}{backupReport: backupReport{h, count.n}}
+		if c.NArg() > 1 {
+			report.File = name
+		}
+		return printJSON(os.Stdout, report)
+	}
+	cluster := ""
+	if h.Cluster != "" {
+		cluster = ", of cluster " + h.Cluster
+	}
+	_, err = fmt.Printf("%s: can be restored: %s at zxid %v, %s%s\n", name, nodesText(h.Nodes), h.Zxid, sizeText(count.n), cluster)
+	return err
 }
 
 func inspectCommand() *cli.Command {
@@ -77,9 +93,13 @@ func isBackupDir(name string) bool {
 }
 
 func inspectDir(c *cli.Context) error {
-	all, err := archive.List(c.Args().First())
+	dir := c.Args().First()
+	all, err := archive.List(dir)
 	if err != nil {
 		return err
+	}
+	if err := archive.CheckNewest(dir); err != nil {
+		fmt.Fprintln(os.Stderr, "coxswain: warning:", archive.SuggestIntact(dir, err))
 	}
 	if c.Bool("json") {
 		return printJSON(os.Stdout, all)
@@ -95,17 +115,22 @@ func inspectDir(c *cli.Context) error {
 // withBackup opens the backup that the command line names.
 func withBackup(c *cli.Context, operands int, do func(io.Reader) error) error {
 	if c.NArg() != operands {
-		return usageError{fmt.Errorf("usage: coxswain backup %s %s", c.Command.Name, c.Command.ArgsUsage)}
+		return backupUsage(c)
 	}
 	return withBackupFile(c.Args().First(), do)
 }
 
+func backupUsage(c *cli.Context) error {
+	return usageError{fmt.Errorf("usage: coxswain backup %s %s", c.Command.Name, c.Command.ArgsUsage)}
+}
+
 // withBackupFile opens a backup, or the newest one in a directory, for do, and adds the file name to its error.
 func withBackupFile(name string, do func(io.Reader) error) (err error) {
-	if isBackupDir(name) {
-		if name, err = archive.Newest(name); err != nil {
-			return err
+	if dir := name; isBackupDir(dir) {
+		if name, err = archive.Newest(dir); err == nil {
+			err = withBackupFile(name, do)
 		}
+		return archive.SuggestIntact(dir, err)
 	}
 	f, err := openBackup(name)
 	if err != nil {
