@@ -32,8 +32,9 @@ and reports problems that would affect that server:
 
    coxswain check --config /etc/coxswain.yaml --data-dir /var/lib/coxswain
 
-Run it as the server's user; the server may be running. Exits with status 1
-if it finds a problem and 2 if the settings are invalid.`,
+Run it as the server's user; the server may be running. If it is stopped, its
+log and snapshot are verified too. Exits with status 1 if it finds a problem
+and 2 if the settings are invalid.`,
 		Flags: append(serveFlags(), jsonFlag()), CustomHelpTemplate: groupedHelp(),
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
@@ -92,6 +93,9 @@ func findingsOf(o *options) []preflight.Finding {
 		findings = append(findings, membersOf(config, known, err))
 		if known != nil && err == nil {
 			members = known
+			if err := consensus.CompareMembers(config.DataDir, config.ID, known, config.Members); err != nil && !config.Join {
+				findings = append(findings, preflight.New("settings", preflight.Warning, "%v If it is, update or remove --members", err))
+			}
 		}
 	}
 	if lowered != "" {

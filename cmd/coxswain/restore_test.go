@@ -148,6 +148,28 @@ func TestSoleFoundersDoNotServeAsOneCluster(t *testing.T) {
 	expectProgram(t, 1, "each started as a cluster of one", serve(1, "--members", members)...)
 }
 
+func TestForeignDataDoesNotServeAsMember(t *testing.T) {
+	t.Parallel()
+	servers, raft := startPair(t)
+	foreign := t.TempDir()
+	run := func(command, dir, addr string, more ...string) []string {
+		return append([]string{command, "--id", "2", "--data-dir", dir, "--raft-addr", addr, "--client-addr", "127.0.0.1:0", "--admin-addr", "off"}, more...)
+	}
+	own, members := freeAddrs(t, 1)[0], fmt.Sprintf("--members=1=%s,2=%s", raft[0], raft[1])
+	startCommand(t, foreign, run("serve", foreign, own, "--members=2="+own)...).stop(t)
+	// A stale list may name a server that has since become part of another cluster.
+	startCommand(t, foreign, run("serve", foreign, own, fmt.Sprintf("--members=1=%s,2=%s", raft[0], own))...).stop(t)
+	servers[1].stop(t)
+
+	const question = "is this the right --data-dir?"
+	expectProgram(t, 1, question, run("check", foreign, raft[1], members)...)
+	expectProgram(t, 1, question, run("serve", foreign, raft[1], members)...)
+	expectProgram(t, 0, "", "members", "update", "2", raft[1], "--data-dir", foreign)
+	expectProgram(t, 0, question, run("check", foreign, raft[1], members)...)
+	expectProgram(t, 1, question+" Server 1 is running in another cluster", run("serve", foreign, raft[1], members)...)
+	startCommand(t, servers[1].dir, run("serve", servers[1].dir, raft[1], members)...)
+}
+
 func TestOneMemberDoesNotLeaveItsRunningCluster(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()

@@ -22,6 +22,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/port"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/consensus/loglines"
 )
 
 // drainMax bounds a graceful shutdown. Exceeding it loses no data but may cause an election.
@@ -101,6 +102,11 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	build := buildinfo.Read()
 	log.Info().Str("version", build.Version).Str("commit", build.Commit).Str("commit_date", build.Date).Msg("starting")
 	slog.SetDefault(slog.New(zerolog.NewSlogHandler(log))) // for libraries that use log or slog
+	loglines.ExitOnPanic(func(err error) {
+		log.Error().Err(err).Msg("fatal error; exiting")
+		stderr.close(exitFlushWait)
+		os.Exit(2) // as a panic does; the systemd unit does not restart the server
+	})
 	for _, warning := range o.overridden {
 		log.Warn().Msg(warning)
 	}

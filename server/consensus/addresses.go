@@ -49,7 +49,7 @@ func (l *locator) checkAddress(given string) error {
 		self, _ = l.book.Entry(l.cfg.ReplicaID)
 	}
 	if !raftaddr.Same(l.ctx, self.Addr, given) {
-		return otherAddressRefusal(l.cfg.ReplicaID, self.Addr, given)
+		return l.cfg.otherAddressRefusal(addrsOf(l.book.Entries()), given)
 	}
 	if self.Addr == l.ranAt {
 		return nil
@@ -63,10 +63,15 @@ func (l *locator) checkAddress(given string) error {
 	return l.dir.writeAddresses(&addresses{RanAt: l.ranAt, Servers: l.book.Entries()})
 }
 
-func otherAddressRefusal(id uint64, known, given string) error {
-	return &Refusal{Reason: ReasonRaftAddr, Detail: fmt.Sprintf("server %d is known to the cluster at %s, the configuration says %s. "+
+// otherAddressRefusal rejects the address given for this replica. stored holds the members' addresses.
+func (c Config) otherAddressRefusal(stored map[uint64]string, given string) error {
+	id, doubt := c.ReplicaID, ""
+	if err := CompareMembers(c.DataDir, id, stored, c.Members); err != nil {
+		doubt = err.Error() + " If it is: "
+	}
+	return &Refusal{Reason: ReasonRaftAddr, Detail: doubt + fmt.Sprintf("server %d is known to the cluster at %s, the configuration says %s. "+
 		"If it has moved, run coxswain members update %d %s with the data directory of a running server, or with this one if none runs; "+
-		"otherwise go back to the old address (--raft-addr, or --advertise-raft-addr)", id, known, given, id, given)}
+		"otherwise go back to the old address (--raft-addr, or --advertise-raft-addr)", id, stored[id], given, id, given)}
 }
 
 // askAddresses queries each peer once for all addresses, including this server's.

@@ -89,7 +89,7 @@ func (l *Log) connect(t *transport.Transport) {
 }
 
 // Examine returns the stored Raft addresses, which are empty before the first start, and runs the
-// checks of [Open] that need neither peers nor the log. It is read-only and safe while the replica
+// checks of [Open] that need neither peers nor a replay. It is read-only and safe while the replica
 // runs.
 func Examine(cfg Config) (servers map[uint64]string, err error) {
 	if cfg, err = cfg.complete(); err != nil {
@@ -118,9 +118,9 @@ func Examine(cfg Config) (servers map[uint64]string, err error) {
 		return servers, err
 	}
 	if self := servers[id.Replica]; !raftaddr.Same(context.Background(), self, cfg.RaftAddr) {
-		return servers, otherAddressRefusal(id.Replica, self, cfg.RaftAddr)
+		return servers, cfg.otherAddressRefusal(servers, cfg.RaftAddr)
 	}
-	return servers, nil
+	return servers, cfg.checkStoredLog()
 }
 
 func (l *Log) open() error {

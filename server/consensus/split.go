@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -33,20 +34,55 @@ func (d *dataDir) checkRestoredMembers(id *identity, c Config) error {
 	return nil
 }
 
-// checkNotSplit refuses to start a cluster that one server has founded while another of the configured
-// members runs one of its own. Both listen before they ask, so they cannot miss each other.
+// CompareMembers returns an error if the given members include peers of server self, but none of the
+// members stored in its data directory. Either the directory is another cluster's, or the list is stale.
+func CompareMembers(dataDirectory string, self uint64, stored, given map[uint64]string) error {
+	if len(given) < 2 {
+		return nil
+	}
+	for id, addr := range stored {
+		if id != self && raftaddr.Canonical(addr) == raftaddr.Canonical(given[id]) {
+			return nil
+		}
+	}
+	return fmt.Errorf("data directory %s belongs to a cluster with the members %s, but --members is %s: is this the right --data-dir?",
+		dataDirectory, peerquery.FormatMembers(stored), peerquery.FormatMembers(given))
+}
+
+// checkNotSplit refuses to start in the place of another cluster's member. It also refuses to start a
+// cluster that one server has founded while another of the configured members runs one of its own. Both
+// listen before they ask, so they cannot miss each other.
 func (l *Log) checkNotSplit(id *identity) (err error) {
-	if len(id.Members) != 1 || id.Recovered {
+	sole := len(id.Members) == 1
+	mismatch := CompareMembers(l.cfg.DataDir, id.Replica, addrsOf(l.book.Entries()), l.cfg.Members)
+	if id.Recovered || !sole && mismatch == nil {
 		return nil
 	}
 	askRunning(l.ctx, l.transport, l.cfg.question(), l.cfg.Members, func(other uint64, a peerquery.Answer) {
-		if a.Info != nil && len(a.Info.Founders) == 1 && a.Info.Founders[other] != "" && !a.Info.Recovered {
+		switch {
+		case a.Info == nil:
+		case mismatch != nil && l.expectsOtherData(id, a.Info):
+			err = &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("%v Server %d is running in another cluster, which expects its own server %d "+
+				"at this address. Start with that server's data directory, or give this one another address and remove --members", mismatch, other, id.Replica)}
+		case sole && len(a.Info.Founders) == 1 && a.Info.Founders[other] != "" && !a.Info.Recovered:
 			err = &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("--members lists server %d, but it and server %d were each started as a "+
 				"cluster of one, and have separate data: keep one of them and add the other as a new server (coxswain members add), "+
 				"or remove --members to run both clusters", other, id.Replica)}
 		}
 	})
 	return err
+}
+
+// expectsOtherData reports whether a peer has a member with this replica's ID and address, but with
+// another origin. The initial members and a member's first address never change.
+func (l *Log) expectsOtherData(id *identity, peer *peerquery.Info) bool {
+	same := func(a, b string) bool { return raftaddr.Same(l.ctx, a, b) }
+	expected, ok := peer.Servers[id.Replica]
+	if !ok || !same(expected.Addr, l.cfg.Members[id.Replica]) {
+		return false
+	}
+	bothFounded := len(id.Members) > 0 && len(peer.Founders) > 0
+	return !same(expected.Name, id.RaftAddr) || bothFounded && !maps.EqualFunc(id.Members, peer.Founders, same)
 }
 
 // claim is a message that a cluster of one has received from another cluster, which counts it as a member.

@@ -44,6 +44,20 @@ func (c Config) adoptLog(hostname string) (newestSnapshot string, err error) {
 	return newestSnapshot, nil
 }
 
+// checkStoredLog verifies the checksums of the latest snapshot and the log, unless the replica is running.
+func (c Config) checkStoredLog() error {
+	if CheckUnused(c.DataDir) != nil {
+		return nil
+	}
+	if _, err := checkNewestSnapshot(c.raftDir()); err != nil {
+		return err
+	}
+	if err := disk.CheckLog(c.raftDir()); err != nil {
+		return unreadableLog(c, err)
+	}
+	return nil
+}
+
 // checkNewestSnapshot refuses a start from a damaged snapshot. It returns the snapshot if it is
 // complete, else "". The log store checks an incomplete one if the log needs it.
 func checkNewestSnapshot(raftDir string) (string, error) {

@@ -42,7 +42,7 @@ const (
 )
 
 // checkManifests returns an error if tan would ignore a log file under dir that contains or once
-// contained records; see [segment.mark]. It must follow cutSegments.
+// contained records; see [segment.mark]. Before cutSegments, it may miss the latter.
 func checkManifests(dir string) error {
 	logs := map[string][]uint64{} // numbers of log files with records, by directory
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {

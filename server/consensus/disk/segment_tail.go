@@ -61,10 +61,7 @@ func cutSegment(path string, files FileSystem) error {
 	if err != nil {
 		return err
 	}
-	// tan writes the index when it closes a file. If the process exited before truncating the file,
-	// its size is still a multiple of the page size.
-	_, err = os.Stat(strings.TrimSuffix(path, segmentSuffix) + indexSuffix)
-	if err == nil && info.Size()%pageBytes != 0 {
+	if wasClosed(path, info.Size()) {
 		return nil
 	}
 	start, end, err := lastRecord(file)
@@ -85,6 +82,49 @@ func cutSegment(path string, files FileSystem) error {
 		return err
 	}
 	return file.Sync()
+}
+
+// wasClosed reports whether a log file is known to end with its last record. tan writes the index when
+// it closes a file. If the process exited before truncating the file, its size is still a multiple of
+// the page size.
+func wasClosed(path string, size int64) bool {
+	_, err := os.Stat(strings.TrimSuffix(path, segmentSuffix) + indexSuffix)
+	return err == nil && size%pageBytes != 0
+}
+
+// CheckLog reads the whole log in raftDir, which must not be open, and returns an error if it is
+// corrupt. It accepts what a crash leaves, and changes nothing.
+func CheckLog(raftDir string) error {
+	err := filepath.WalkDir(raftDir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() || !isSegment(path) {
+			return err
+		}
+		return checkSegment(path)
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return checkManifests(raftDir)
+}
+
+func checkSegment(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	_, end, err := lastRecord(file)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if info.Size()-end >= chunkHeaderBytes && wasClosed(path, info.Size()) {
+		return fmt.Errorf("%s: the last log record is damaged", path)
+	}
+	return nil
 }
 
 // tan's log files use the LevelDB format. A file is a sequence of blocks, a block contains chunks,

@@ -2,6 +2,7 @@ package loglines
 
 import (
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -22,9 +23,15 @@ func Attach(log zerolog.Logger) (detach func()) {
 	return process.attach(log)
 }
 
+// ExitOnPanic makes a panic on one of Dragonboat's own goroutines call exit with the cause and the
+// remedy. Nothing can recover such a panic, and its stack trace would bury the remedy. ExitOnPanic must be
+// called before a log is opened.
+func ExitOnPanic(exit func(error)) { process.exit = exit }
+
 // receiver hands lines to the logger that was attached last.
 type receiver struct {
 	install sync.Once
+	exit    func(error) // see ExitOnPanic
 
 	mu       sync.Mutex
 	attached []*zerolog.Logger
@@ -128,9 +135,13 @@ func (l *packageLogger) Panicf(format string, args ...any) {
 		l.write(zerolog.DebugLevel, format, args)
 		return
 	}
-	text := fmt.Sprintf(format, args...)
+	text, stack := fmt.Sprintf(format, args...), string(debug.Stack())
 	if log := l.receiver.current(); log != nil {
-		log.Error().Str("from", "dragonboat/"+l.pkg).Msg("fatal log error, exiting: " + remedy(text) + ": " + text)
+		log.Error().Str("from", "dragonboat/"+l.pkg).Str("stack", stack).Msg("fatal log error, exiting: " + remedy(text) + ": " + text)
+	}
+	if exit := l.receiver.exit; exit != nil && strings.Contains(stack, "\ncreated by github.com/lni/") {
+		cause, _, _ := strings.Cut(text, "\n")
+		exit(fmt.Errorf("the Raft log cannot be used: %s: %s", cause, remedy(text)))
 	}
 	panic(text)
 }

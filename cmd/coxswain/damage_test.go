@@ -1,0 +1,55 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/client"
+)
+
+func TestDamagedLogIsFoundAndExplained(t *testing.T) {
+	t.Parallel()
+	dir, addrs := t.TempDir(), freeAddrs(t, 2)
+	settings := []string{"--data-dir", dir, "--raft-addr", addrs[0], "--client-addr", addrs[1], "--admin-addr", "off"}
+	check, serve := append([]string{"check"}, settings...), append([]string{"serve"}, settings...)
+	s, value := startCommand(t, dir, serve...), []byte("a value in the log")
+	cl, err := client.Dial(t.Context(), client.Config{Servers: addrs[1:]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"/a", "/b"} {
+		if _, _, err := cl.Create(t.Context(), path, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := cl.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.stop(t)
+	expectProgram(t, 0, "server 1 of a cluster of 1", check...)
+
+	logs, _ := filepath.Glob(filepath.Join(dir, "raft/*/*/tandb/*/*.log"))
+	if len(logs) != 1 {
+		t.Fatalf("the log files are %v", logs)
+	}
+	intact, err := os.ReadFile(logs[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range []int{len(intact) - 1, bytes.Index(intact, value)} { // only the replay reads the value
+		damaged := bytes.Clone(intact)
+		damaged[at]++
+		if err := os.WriteFile(logs[0], damaged, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expectProgram(t, 1, logs[0], check...)
+	}
+	status, text := runProgram(t, serve...)
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	if status != 2 || !strings.Contains(lines[len(lines)-1], "remove this server from the cluster") {
+		t.Errorf("serve: status %d, %s", status, text)
+	}
+}
