@@ -116,7 +116,6 @@ metadata:
   labels: {app.kubernetes.io/name: coxswain}
 spec:
   type: ClusterIP
-  trafficDistribution: PreferClose
   selector: {app.kubernetes.io/name: coxswain}
   ports:
     - {name: clients, port: 7181, targetPort: clients}
