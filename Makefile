@@ -32,7 +32,7 @@ TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
 .PHONY: help run demo test build binaries install clean ci ci-full download lint cross lint-scripts test-core test-long
-.PHONY: race race-short race-some upgrade-latest compatible-latest test-interfaces
+.PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-interfaces
 .PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile kubernetes release tag
 
 help:
@@ -84,7 +84,7 @@ download: bin/_js/installed bin/python/bin/pytest client/typescript/node_modules
 	for module in . $(MODULES); do $(GO) -C $$module mod download || exit 1; done
 	$(GO) install -n $(STATICCHECK) 2>bin/download.log || { cat bin/download.log; exit 1; }
 
-TAGS = interop,planted,deterministic,engines
+TAGS = interop,spin,planted,deterministic,engines
 
 lint: ## gofmt, go vet and staticcheck
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "not gofmt-ed"; exit 1; }
@@ -173,6 +173,9 @@ test-core: ## run the full models of the deterministic core, and the other tests
 	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
 	$(TEST) -run TestEveryCallHonoursItsContext ./recipes
 
+test-model: ## check the Spin model of offers, and that it needs each of its rules (needs spin and gcc)
+	$(TEST) -tags spin -timeout 30m -v -run TestModel ./server/consensus/internal/offers
+
 test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
 	$(RACE_TEST) -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
 
@@ -222,8 +225,9 @@ compatible-latest: ## the same against the latest release, which was checked aga
 
 ##@ Releases
 
+# The manifest must also apply to versions of Kubernetes that reject trafficDistribution.
 kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
-	@manifest=$$(helm template coxswain deploy/chart) && \
+	@manifest=$$(helm template coxswain deploy/chart --set service.trafficDistribution=) && \
 		printf '# Generated from deploy/chart by make kubernetes. See docs/install.md#kubernetes.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
 release: ## build archives, Debian packages, the client packages and SHA256SUMS into dist/

@@ -1,0 +1,49 @@
+// Package offers lets a follower commit its clients' writes after one round trip instead of two.
+//
+//	follower                          leader
+//	   │ ── write ───────────────────▶ │ appends entry i, and syncs it
+//	   │ ◀─────────────────── append ─ │
+//	   │ syncs i, and acknowledges it  │
+//	   │ ◀──────────────── offer of i ─ │ "I have synced i"
+//	   │ commits and applies i         │ commits i when the acknowledgement arrives
+//
+// Among two or three voters, the leader and one follower are a majority. The follower therefore needs
+// only to learn what the leader has synced, and can then apply Raft's commit rule itself. Raft is
+// unchanged: the follower passes it the empty append that the leader would have sent a round trip later.
+//
+// # Rules
+//
+// The leader offers an entry ([Leader.Make]):
+//
+//  1. only after syncing it;
+//  2. not past a membership change whose commit it has not synced, so that it alone decides on those;
+//  3. only if it has at most three voters, which it reads after the sync;
+//  4. only to those voters;
+//  5. only if its term is unchanged after that, since the voters could otherwise be a later leader's;
+//  6. and records the offer before it sends it.
+//
+// The follower commits an offered entry ([Follower]):
+//
+//  7. only once it has acknowledged it in the offer's term;
+//  8. and only if the entry is from that term (figure 8 of the Raft paper).
+//
+// A follower can now acknowledge a write that the leader does not know to be committed, so every read
+// must include the leader's latest offer:
+//
+//  9. The leader raises the index in its response to a read query ([Leader.Raise]).
+//  10. It does the same for a ReadIndex from another server.
+//  11. Before a ReadIndex of its own, it waits until the offer is [Offer.Settled].
+//  12. An offered entry may be lost, and its index reused. What a server has learned about a read index
+//     therefore holds only within that term.
+//
+// # Cost
+//
+// A linearizable read waits until the offered entries are committed, and so for a follower's sync. It
+// cannot complete while writes are stalled. Offers may start and stop at any time.
+//
+// # Checks
+//
+// offers.pml is a Spin model with elections, power loss, reads and membership changes. make test-model
+// explores it exhaustively, and finds a counterexample for each rule that is removed. The simulation
+// checks the implementation, and package planted has a bug for each rule.
+package offers

@@ -1,0 +1,43 @@
+package offers
+
+import "sync"
+
+// A Follower matches one leader's offers with the replica's acknowledgements to that leader. Either may
+// come first. The zero value is ready to use, and safe for concurrent use.
+type Follower struct {
+	mu                sync.Mutex
+	offer             Offer
+	ackTerm, ackIndex uint64
+	committed         uint64
+}
+
+// Offered records an offer. It returns the entry of o.Term that is now committed, or 0.
+func (f *Follower) Offered(o Offer) (commit uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.offer = o
+	return f.advance()
+}
+
+// Acknowledged records that the replica has synced the log of term's leader up to index, and accepted it
+// in that term. It returns the entry of term that is now committed, or 0.
+func (f *Follower) Acknowledged(term, index uint64) (commit uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if term > f.ackTerm || term == f.ackTerm && index > f.ackIndex {
+		f.ackTerm, f.ackIndex = term, index
+	}
+	if term != f.ackTerm {
+		return 0
+	}
+	return f.advance()
+}
+
+func (f *Follower) advance() uint64 {
+	index := min(f.offer.Index, f.ackIndex)
+	if f.ackTerm != f.offer.Term || index < f.offer.First || index <= f.committed {
+		return 0
+	}
+	f.committed = index
+	return index
+}

@@ -1,0 +1,72 @@
+package offers
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+)
+
+// VotersMax is the most voters of which the leader and one follower are a majority.
+const VotersMax = 3
+
+// An Offer says that the leader of Term has synced its log up to Index. The entries from First onward
+// are from that term.
+type Offer struct{ Term, First, Index uint64 }
+
+// Settled reports whether Raft's own ReadIndex covers the offer from now on. term is the replica's
+// durable term, and applied the last entry that it has applied.
+func (o Offer) Settled(term, applied uint64) bool { return applied >= o.Index || term > o.Term }
+
+// A Replica gives a [Leader] the current state of its replica.
+type Replica struct {
+	ID          uint64
+	Led         func() (term, first uint64) // the latest term that it has led, and that term's first entry
+	CommitLimit func() uint64               // precedes any membership change whose commit is not synced
+	Voters      func() map[uint64]string    // as applied
+	Term        func() uint64               // on disk
+}
+
+// A Leader makes and remembers a replica's offers. The zero value is ready to use. Only one goroutine may
+// call Make.
+type Leader struct {
+	latest atomic.Pointer[Offer]
+}
+
+// Make returns the offer that follows a sync, and its recipients, if any. index and term identify the
+// last entry of that sync, which must be a command: [Offer.Settled] never sees Raft's own entries applied.
+// The order of the steps is that of the package's rules.
+func (l *Leader) Make(r *Replica, term, index uint64) (_ Offer, to []uint64) {
+	led, first := r.Led()
+	o := Offer{Term: term, First: first, Index: index}
+	if led != term || index <= l.Raise(term, 0) || index > r.CommitLimit() {
+		return Offer{}, nil
+	}
+	voters := r.Voters()
+	if len(voters) > VotersMax || voters[r.ID] == "" {
+		return Offer{}, nil
+	}
+	to = slices.DeleteFunc(slices.Sorted(maps.Keys(voters)), func(id uint64) bool { return id == r.ID })
+	if r.Term() != term {
+		return Offer{}, nil
+	}
+	l.latest.Store(&o)
+	return o, to
+}
+
+// Latest returns the latest offer, or the zero value.
+func (l *Leader) Latest() Offer {
+	if o := l.latest.Load(); o != nil {
+		return *o
+	}
+	return Offer{}
+}
+
+// Raise returns the index that a read must reach, given the commit index of this replica as the leader
+// of term. An offer from a later term follows all that was committed before it. One from an earlier
+// term is either below the commit index or lost.
+func (l *Leader) Raise(term, commit uint64) uint64 {
+	if o := l.Latest(); o.Term >= term {
+		return max(commit, o.Index)
+	}
+	return commit
+}
