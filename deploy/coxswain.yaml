@@ -194,6 +194,10 @@
 # list on all servers
 #preferred-leaders: ""
 
+# as the leader, never let distant followers commit writes after one round trip;
+# reads then wait for no fsync
+#no-offers: false
+
 # log the path, session and stage timings of requests that take at least TIME; 0
 # disables
 #slow-log: 1s

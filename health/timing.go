@@ -19,6 +19,8 @@ type Timing struct {
 	ElectionTimeoutSeconds float64 `json:"election_timeout_seconds"`
 	// RecentElections counts the elections in the last minute.
 	RecentElections int `json:"recent_elections"`
+	// Offers is set on a leader that lets its followers commit after one round trip.
+	Offers bool `json:"offers,omitempty"`
 }
 
 // String formats t on one line.
@@ -31,6 +33,9 @@ func (t *Timing) String() string {
 		separator = ","
 	}
 	fmt.Fprintf(&b, "; election timeout %v; elections in the last minute: %d", rounded(t.ElectionTimeoutSeconds), t.RecentElections)
+	if t.Offers {
+		b.WriteString("; offers in use")
+	}
 	return b.String()
 }
 

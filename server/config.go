@@ -146,6 +146,8 @@ type Config struct {
 	// ElectionTimeout is the minimum election timeout (default and at least: 10 ticks). The timeout
 	// in force grows with the measured round-trip and fsync times.
 	ElectionTimeout time.Duration
+	// NoOffers keeps this server, as the leader, from letting distant followers commit early.
+	NoOffers bool
 	// PreferredLeaders lists the IDs of the servers that should lead, best first. A server uses only
 	// its own position, so set the same list on all of them.
 	PreferredLeaders []uint64
@@ -291,11 +293,15 @@ func (c *Config) Check() (lowered string, err error) {
 
 // ofLog returns the log's part of the configuration.
 func (c *Config) ofLog() consensus.Config {
+	offerLevel := uint64(state.LevelOffers)
+	if c.NoOffers {
+		offerLevel = 0
+	}
 	return consensus.Config{
 		DataDir: c.DataDir, ReplicaID: c.ID, RaftAddr: c.AdvertiseRaftAddr, ListenAddr: c.RaftAddr, Members: c.Members, Join: c.Join, Unlisted: c.unlisted,
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
 		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
-		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), Release: c.release(),
+		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), OfferLevel: offerLevel, Release: c.release(),
 		Interrupt: c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
 	}
 }

@@ -156,6 +156,8 @@ func (o *options) settings() []setting {
 			"minimum `TIME` to wait for an unresponsive leader; increases automatically on slow disks and links"),
 		reloadable("preferred-leaders", &o.PreferredLeaders, serverIDs, "",
 			"`IDS` of the servers that should lead, best first, such as 1,2; set the same list on all servers"),
+		boolean("no-offers", &o.NoOffers,
+			"as the leader, never let distant followers commit writes after one round trip; reads then wait for no fsync"),
 
 		heading("Logging"),
 		reloadable("slow-log", &o.SlowLog, slowLog, "1s",

@@ -23,6 +23,7 @@ type adapter struct {
 	peers      *peers
 	roster     *roster
 	succession *succession
+	offerer    *offerer
 
 	running sync.WaitGroup // probes and transfers
 }
@@ -39,7 +40,7 @@ func (a *adapter) run() {
 	transfer := func(to uint64, failed func()) {
 		a.running.Go(func() {
 			if !a.stepAside(to) {
-				offer(failures, failed)
+				trySend(failures, failed)
 			}
 		})
 	}
@@ -57,6 +58,7 @@ func (a *adapter) run() {
 		}
 		a.raft.timer.set(uint64(timeout/a.cfg.Tick), offset)
 		a.durable.SaveInBackground(c.SyncInBackground() || a.cfg.backgroundSync)
+		a.offerer.adapt(c)
 
 		rank, fit := a.cfg.LeaderRank()
 		if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {
@@ -145,6 +147,7 @@ func (l *Log) Timing() *health.Timing {
 		FsyncSeconds:           l.files.RecentSyncs(now).Expected().Seconds(),
 		ElectionTimeoutSeconds: l.pacer.electionTimeout().Seconds(),
 		RecentElections:        l.pacer.recentElections(),
+		Offers:                 l.offerer.enabled.Load(),
 		PeerRTTSeconds:         map[uint64]float64{},
 	}
 	for _, p := range l.peers.responding(now) {

@@ -85,8 +85,12 @@ func (l *Log) neverVoted() bool {
 
 // answerRead handles a read index query.
 func (l *Log) answerRead() readindex.Answer {
-	return l.reads.Answer(l.durable.Term, func() (uint64, map[uint64]string) {
+	a := l.reads.Answer(l.durable.Term, func() (uint64, map[uint64]string) {
 		applied := l.raft.shardInfo()
 		return applied.ConfigChangeIndex, applied.Replicas
 	})
+	if a.Leads {
+		a.Index = l.offerer.leader.Raise(a.Term, a.Index)
+	}
+	return a
 }

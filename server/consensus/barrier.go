@@ -33,6 +33,7 @@ type Waiter interface {
 type barrier struct {
 	*env
 	peers      *peers
+	offerer    *offerer
 	answerRead func() readindex.Answer // this replica's own response
 
 	mu      sync.Mutex
@@ -44,9 +45,9 @@ type barrier struct {
 	reached chan struct{} // capacity 1: awaited may have been reached
 
 	asker       *transport.ReadAsker
-	overlapping chan round     // begun, and not yet being finished
-	unfinished  sync.WaitGroup // counts the rounds sent to overlapping
-	covered     uint64         // the log was applied up to here when a ReadIndex succeeded; owned by finish
+	overlapping chan round         // begun, and not yet being finished
+	unfinished  sync.WaitGroup     // counts the rounds sent to overlapping
+	covered     readindex.Position // the latest that a ReadIndex has served; owned by finish
 }
 
 // round is one query and the waiters that it serves.
@@ -54,6 +55,7 @@ type round struct {
 	waiters []Waiter
 	began   time.Time
 	answers func() map[uint64]readindex.Answer // nil if no majority could be queried
+	own     readindex.Answer
 }
 
 // add queues w for the next round.
@@ -99,7 +101,10 @@ func (b *barrier) run() {
 			continue
 		}
 		var rtt time.Duration
-		if r.answers, rtt = b.query(); rtt < overlapRTTMin {
+		if r.answers, rtt = b.query(); r.answers != nil {
+			r.own = b.answerRead() // now, because a leader's later offers would take another round trip
+		}
+		if rtt < overlapRTTMin {
 			b.unfinished.Wait()
 			b.finish(r)
 			spare = r.waiters[:0]
@@ -114,19 +119,20 @@ func (b *barrier) run() {
 // finish waits until the local state is current for r, and calls its waiters.
 func (b *barrier) finish(r round) {
 	var err error
-	index, known := b.confirmedIndex(r)
+	at, known := b.confirmedIndex(r)
+	covered := at.Term == b.covered.Term && at.Index <= b.covered.Index
 	if b.isClosing() {
 		err = ErrClosed
-	} else if !known || index > b.covered && !b.awaitIndex(index) {
+	} else if !known || !covered && !b.awaitIndex(at.Index) {
 		// A ReadIndex that starts now also serves all rounds begun so far. Finishing them one by
 		// one could take a ReadIndex each.
 		for range len(b.overlapping) {
 			r.waiters = append(r.waiters, (<-b.overlapping).waiters...)
 			b.unfinished.Done()
-			b.awaited.Store(0) // index is too old for these waiters
+			b.awaited.Store(0) // the index is too old for these waiters
 		}
 		if err = b.raftReadIndex(); err == nil && known {
-			b.covered = max(b.covered, index)
+			b.covered = at
 		}
 	}
 	b.awaited.Store(0)
@@ -190,18 +196,18 @@ func (b *barrier) query() (answers func() map[uint64]readindex.Answer, rtt time.
 
 // confirmedIndex waits for the responses to r's query, and returns the index that the machine must
 // reach. known is false if they do not determine it.
-func (b *barrier) confirmedIndex(r round) (index uint64, known bool) {
+func (b *barrier) confirmedIndex(r round) (at readindex.Position, known bool) {
 	if r.answers == nil {
-		return 0, false
+		return at, false
 	}
 	if answers := r.answers(); answers != nil {
-		answers[b.cfg.ReplicaID] = b.answerRead()
-		index, known = readindex.Index(answers)
+		answers[b.cfg.ReplicaID] = r.own
+		at, known = readindex.Confirmed(answers)
 	}
 	if known {
 		b.stats.barrierQuestions.Inc()
 	}
-	return index, known
+	return at, known
 }
 
 // awaitIndex reports whether the machine reaches an index before a short timeout. It always times
@@ -228,6 +234,9 @@ func (b *barrier) awaitIndex(index uint64) bool {
 // raftReadIndex retries until the local state includes everything committed at some point during
 // the call, or reaches the awaited index. It fails only with ErrClosed.
 func (b *barrier) raftReadIndex() error {
+	if b.offerer.settle(b.ctx) != nil {
+		return ErrClosed
+	}
 	var late lateReads
 	defer late.abandon()
 	limit := b.pacer.ticks(barrierTicks)
@@ -326,7 +335,7 @@ func (r *lateReads) add(outcome <-chan dragonboat.RequestResult) {
 		select {
 		case result := <-outcome:
 			if result.Completed() {
-				offer(completed, struct{}{})
+				trySend(completed, struct{}{})
 			}
 		case <-abandoned:
 		}

@@ -90,6 +90,9 @@ type Config struct {
 	// PackLevel is the lowest feature level that packs several replicas' entries into one. Zero
 	// disables packing.
 	PackLevel uint64
+	// OfferLevel is the lowest feature level at which a leader lets distant followers commit early.
+	// Zero disables that.
+	OfferLevel uint64
 	// Revise is called before each copy of a submitted command leaves this replica. It returns the
 	// command to send from then on, or nil to keep it. resend is false until the second attempt. It
 	// must not block or retain cmd. Optional.

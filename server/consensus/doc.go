@@ -20,6 +20,7 @@
 //	pack         entries of several servers in one entry of the log
 //	peerquery    queries between servers, and the bootstrap rule
 //	readindex    confirming a read in one round trip
+//	offers       committing at a follower in one round trip (in internal)
 //	addressbook  where servers are reached after they have moved
 //	raftaddr     comparison of addresses
 //	loglines     which log lines reach an operator
@@ -170,7 +171,11 @@
 //     data, can confirm no more than it could through Raft.
 //
 // Raft's internal entries, such as a new leader's no-op, never reach the machine. If the log ends
-// with such an entry, one barrier uses ReadIndex and later barriers reuse its result.
+// with such an entry, one barrier uses ReadIndex and later barriers of that term reuse its
+// result.
+//
+// With distant voters, a follower may commit an entry before its leader does, and reads must wait for
+// that entry too. Package internal/offers has the rules.
 //
 // # Slow members
 //
@@ -259,7 +264,8 @@
 // For speed, measured with and without each change in bench/README.md:
 //
 //   - readindex: Votes are sent after the term is synced, and ShardInfo changes atomically with
-//     Raft's membership. Gain: linearizable reads wait for no fsync. Checked by leader-of-the-past.
+//     Raft's membership. Gain: linearizable reads wait for no fsync, unless there are offers.
+//     Checked by leader-of-the-past.
 //   - disk/commitskipping.go, disk/segment.go: An update that changes only the commit index need
 //     not be saved. tan only appends to log files and reads an open file only up to its last
 //     record. Gain: one fsync per write, without metadata. Checked by term-skipped,
@@ -268,6 +274,10 @@
 //     entries were saved, except for the first entry of a term. Every step calls SaveRaftState.
 //     Gain: replication continues during fsyncs of 3 to 50 ms. Checked by background-ack-early,
 //     background-apply-early, background-new-term.
+//   - transport/offers.go, transport/window.go: Raft sends no NoOP with a commit index. A follower
+//     commits up to the end of an empty append that matches its log, and discards an append that
+//     starts before its commit index. Gain: a write at a follower takes one round trip. Checked by
+//     read-index-misses-offer, TestWindowResendsDiscardedAppend.
 //   - transport/window.go: An append remains valid with entries stripped, and an injected
 //     Unreachable stops the leader from reading ahead. Gain: entries cross a narrow link once, so
 //     catch-up runs at its speed. Checked by stripped-append-misplaced.

@@ -35,6 +35,7 @@ type Log struct {
 	succession     succession
 	locator        locator
 	adapter        adapter
+	offerer        offerer
 	firstStart     firstStart
 	guard          rollbackGuard
 	history        peerHistory

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/server/consensus/internal/offers"
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
 	"github.com/coxswain-io/coxswain/server/consensus/pack"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
@@ -48,6 +49,7 @@ func Open(cfg Config, m Machine) (*Log, error) {
 	l.running.Go(l.succession.run)
 	l.running.Go(l.runMonitor)
 	l.running.Go(l.adapter.run)
+	l.running.Go(l.offerer.run)
 	l.running.Go(l.snapshotWriter.run)
 	l.Barrier(make(onceWaiter, 1))
 	return l, nil
@@ -63,9 +65,13 @@ func newLog(cfg Config, m Machine) *Log {
 	l.submitter = submitter{env: e, succession: &l.succession, packer: pack.New(), submissions: submissions{open: map[uint64]openSubmission{}}}
 	l.submitter.packer.Serial = l.pacer.diskBound
 	l.submitter.packer.Start = l.submitter.startPack
-	l.barrier = barrier{env: e, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}
-	l.roster = roster{env: e, machine: m, durable: &l.durable, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
-	l.adapter = adapter{env: e, durable: &l.durable, peers: &l.peers, roster: &l.roster, succession: &l.succession}
+	l.offerer = offerer{env: e, wake: signal(), replica: offers.Replica{
+		ID: cfg.ReplicaID, Led: l.reads.Led, CommitLimit: l.durable.CommitLimit, Voters: l.raft.voters, Term: l.durable.Term,
+	}}
+	l.durable.OnSync(l.offerer.noteSynced)
+	l.barrier = barrier{env: e, offerer: &l.offerer, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}
+	l.roster = roster{env: e, offerer: &l.offerer, machine: m, durable: &l.durable, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
+	l.adapter = adapter{env: e, offerer: &l.offerer, durable: &l.durable, peers: &l.peers, roster: &l.roster, succession: &l.succession}
 	l.locator = locator{env: e}
 	l.firstStart = firstStart{env: e}
 	l.guard = rollbackGuard{env: e, machine: m, durable: &l.durable, stop: l.roster.noteEnd, met: map[uint64]bool{}}
@@ -80,7 +86,7 @@ func newLog(cfg Config, m Machine) *Log {
 // methods.
 func (l *Log) connect(t *transport.Transport) {
 	l.transport, l.adapter.transport, l.locator.transport = t, t, t
-	l.succession.transport, l.snapshotWriter.transport = t, t
+	l.succession.transport, l.snapshotWriter.transport, l.offerer.transport = t, t, t
 	l.barrier.asker, l.submitter.entries = t.NewReadAsker(l.ctx), t.NewEntrySender(l.ctx)
 	l.roster.transport, l.roster.book = t, l.book
 	l.firstStart.transport, l.firstStart.dir = t, l.dir
@@ -188,7 +194,8 @@ func (l *Log) open() error {
 		Replica: l.cfg.ReplicaID, Cluster: l.cfg.Cluster, Members: members, Book: l.book, Joins: l.joins,
 		Dial: l.cfg.Dial, Answer: l.answer, Level: l.dir.level.Load, Admit: l.admit, Meet: l.guard.meet, SpaceFor: l.cfg.spaceForSnapshot, DurableIndex: l.durable.CommitLimit,
 		DurableTerm: l.durable.Term, Backlogged: l.backlogged, Leadership: &l.succession,
-		AwaitDurable: l.durable.Await, Reads: &l.reads, ReadIndex: l.answerRead, TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
+		AwaitDurable: l.durable.Await, Reads: &l.reads, ReadIndex: l.answerRead, Offers: &l.offerer.leader,
+		TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
 		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat, MayForward: l.submitter.mayForward,
 		Log: l.cfg.Log, Metrics: l.stats.set,
 	}

@@ -21,6 +21,7 @@ import (
 // through the leader.
 type roster struct {
 	*env
+	offerer   *offerer
 	machine   Machine
 	durable   *disk.DurableIndex
 	transport *transport.Transport
@@ -134,6 +135,9 @@ var errChangeNotSynced = errors.New("the latest membership change is not synced 
 func (r *roster) query(ctx context.Context) (m *membership, err error) {
 	v, began := r.leadership.view(), time.Now()
 	err = r.withHostFor(ctx, r.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
+		if err := r.offerer.settle(ctx); err != nil { // callers go on to read the machine
+			return err
+		}
 		now, err := host.SyncGetShardMembership(ctx, shardID)
 		if err == nil {
 			m = newMembership(now)

@@ -31,9 +31,9 @@ type succession struct {
 	voters    int                           // owned by Dragonboat's event goroutine
 }
 
-func (s *succession) Transfer(to uint64) { offer(s.transfers, to) }
+func (s *succession) Transfer(to uint64) { trySend(s.transfers, to) }
 func (s *succession) Campaign(leader, term uint64) {
-	offer(s.campaigns, view{leader: leader, term: term})
+	trySend(s.campaigns, view{leader: leader, term: term})
 }
 func (s *succession) OwnRemoval() uint64 { return s.durable.OwnRemoval() }
 
@@ -53,8 +53,8 @@ func (s *succession) AwaitTransfer() {
 	}
 }
 
-// offer sends v unless c is full.
-func offer[T any](c chan<- T, v T) {
+// trySend sends v unless c is full.
+func trySend[T any](c chan<- T, v T) {
 	select {
 	case c <- v:
 	default:

@@ -58,7 +58,7 @@ type failingFile struct {
 }
 
 func (f failingFile) WriteAt(p []byte, at int64) (int, error) {
-	offer(f.host.writing, struct{}{})
+	trySend(f.host.writing, struct{}{})
 	<-f.host.release
 	return f.File.WriteAt(p, at)
 }

@@ -52,6 +52,8 @@ const (
 
 	LevelBulkDeletes = LevelHeads // see [znode.Txn].SharesParents and [deletions.Record.AddMany]
 
+	LevelOffers = LevelHeads // see package consensus/internal/offers
+
 	LevelNewest = LevelHeads // the newest one that this release knows
 )
 
@@ -88,7 +90,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelHeads: "paths can have 32 KiB, snapshots include the history of changes, " +
 		"a promotion skips versions, records its lag and gives resumed watches a gap on all paths, cox import keeps sequence counters, " +
-		"cox mirror switch can make a source read-only, " +
+		"writes at a distant follower take one round trip, cox mirror switch can make a source read-only, " +
 		"sessions with many nodes expire a few at a time, large deletes are faster, " +
 		"anyone can set quotas in an open cluster that has no users and no super user, " +
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",

@@ -122,7 +122,7 @@ var raftBugs = []Bug{
 	{
 		Name:   "late-read-abandoned",
 		Breaks: "a lagging server becomes ready: each ReadIndex is abandoned for a later one",
-		Edits:  inLog("barrier.go", "				offer(completed, struct{}{})\n", "				_ = completed\n"),
+		Edits:  inLog("barrier.go", "				trySend(completed, struct{}{})\n", "				_ = completed\n"),
 		Suite:  simulatedLog(`L5: `),
 	},
 	{

@@ -17,8 +17,8 @@ type Promise struct {
 	// Index is the last entry of Term that it acknowledged, or 0. Entries of earlier terms do not
 	// count, because a leader commits nothing before an entry of its own term.
 	Index uint64 `json:"index,omitempty"`
-	// Committed is the last entry that it declared committed as the leader of Term. A leader sends
-	// no acknowledgements, but counts toward the quorum.
+	// Committed is the last entry that it declared committed or offered as the leader of Term. A leader
+	// sends no acknowledgements, but counts toward the quorum.
 	Committed uint64 `json:"committed,omitempty"`
 }
 

@@ -7,7 +7,7 @@ type Answer struct {
 	// Leads is set if the server believes that it leads Term and has committed an entry in it. The
 	// remaining fields are valid only then.
 	Leads bool
-	// Index is the largest commit index that the server has applied or sent.
+	// Index is the largest commit index that the server has applied or sent, or its latest offer.
 	Index uint64
 	// Voters are the voters in the server's applied membership.
 	Voters []uint64
@@ -17,6 +17,15 @@ type Answer struct {
 // query. answers holds the responses to that query by server, including its own. ok is false if
 // they confirm no leader.
 func Index(answers map[uint64]Answer) (index uint64, ok bool) {
+	p, ok := Confirmed(answers)
+	return p.Index, ok
+}
+
+// A Position is an index in the log of the leader of Term.
+type Position struct{ Term, Index uint64 }
+
+// Confirmed is like [Index], but also returns the leader's term.
+func Confirmed(answers map[uint64]Answer) (p Position, ok bool) {
 	for leader, a := range answers {
 		if !a.Leads {
 			continue
@@ -29,8 +38,8 @@ func Index(answers map[uint64]Answer) (index uint64, ok bool) {
 			}
 		}
 		if among && 2*inTerm > len(a.Voters) {
-			index, ok = max(index, a.Index), true
+			p, ok = Position{max(p.Term, a.Term), max(p.Index, a.Index)}, true
 		}
 	}
-	return index, ok
+	return p, ok
 }

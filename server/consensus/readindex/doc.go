@@ -25,7 +25,8 @@
 // earlier leader, the entry precedes the first entry of every later leader. If it was a later
 // leader, a majority had a newer term on disk before the query was sent, so too few servers respond
 // with the older term. Voters change one at a time, so the majorities of consecutive memberships
-// intersect.
+// intersect. A follower can also commit what the leader has offered, so the caller raises the index to
+// the leader's latest offer.
 //
 // The tests run this protocol on a model of Raft, and verify that omitting any part of it causes a
 // stale read. To run more random schedules:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftpb"
 
+	"github.com/coxswain-io/coxswain/server/consensus/internal/offers"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/readindex"
 )
@@ -27,6 +28,7 @@ type contact struct {
 	replica uint64       // immutable
 	heard   atomic.Int64 // arrival of its latest Raft message
 	met     atomic.Bool  // [Config].Meet has accepted its response
+	offers  offers.Follower
 
 	mu           sync.Mutex
 	promise      peerquery.Promise
@@ -117,7 +119,7 @@ func (c *contacts) promiseIn(self uint64, m *raftpb.Message) peerquery.Promise {
 	switch {
 	case m.Type == raftpb.RequestVote:
 		return peerquery.Promise{Term: m.Term, Vote: m.From}
-	case m.Type == raftpb.Heartbeat:
+	case m.Type == raftpb.Heartbeat, isOffer(m):
 		return peerquery.Promise{Term: m.Term, Committed: m.Commit}
 	case m.Reject:
 	case m.Type == raftpb.RequestVoteResp:

@@ -16,6 +16,7 @@ import (
 type controlLane struct {
 	wake     chan struct{}       // capacity 1: send a keep-alive
 	requests chan raftpb.Message // capacity 1
+	offers   chan raftpb.Message // capacity 1
 	overdue  *time.Timer
 
 	responseDue atomic.Bool   // Raft has sent a heartbeat since the last response
@@ -130,6 +131,8 @@ func (c *controlLane) run() {
 		case <-c.wake:
 			c.sendKeepAlive()
 		case m := <-c.requests:
+			c.sendRequest(m)
+		case m := <-c.offers:
 			c.sendRequest(m)
 		case <-c.overdue.C:
 			c.repeat()

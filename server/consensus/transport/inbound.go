@@ -189,7 +189,7 @@ func (c *inboundConn) messages(payload []byte) error {
 		if t.cfg.Meet != nil && !c.from.met.Load() {
 			withholdCommits(batch.Requests)
 		}
-		batch.Requests = c.divert(batch.Requests)
+		batch.Requests = c.divert(t.takeOffers(c.from, batch.Requests))
 		t.messages(batch)
 	}
 	return nil

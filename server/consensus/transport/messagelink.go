@@ -52,6 +52,7 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 		limitCommit(batch.Requests, l.t.cfg.DurableIndex())
 	}
 	l.t.contacts.sending(batch.Requests)
+	l.t.applyOffers(batch.Requests)
 	if len(batch.Requests) > 0 {
 		l.replica.Store(batch.Requests[0].To)
 	}

@@ -46,7 +46,7 @@ func newPeer(t *Transport, name string) *peer {
 	p.control.lane = lane{t: t, ctx: ctx, target: name, changed: p.controlChanged}
 	p.control.wake, p.control.overdue = make(chan struct{}, 1), time.NewTimer(time.Hour)
 	p.control.overdue.Stop()
-	p.control.requests = make(chan raftpb.Message, 1)
+	p.control.requests, p.control.offers = make(chan raftpb.Message, 1), make(chan raftpb.Message, 1)
 	p.data.lane = lane{t: t, ctx: ctx, target: name, bulk: true, changed: p.data.setConn, filter: p.data.dropUnwanted}
 	p.data.wake = make(chan struct{}, 1)
 	return p

@@ -17,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/consensus/addressbook"
+	"github.com/coxswain-io/coxswain/server/consensus/internal/offers"
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
@@ -78,6 +79,8 @@ type Config struct {
 	AwaitDurable func(index uint64) error
 	// Reads records the leadership and commit indexes in outgoing messages. It may be nil.
 	Reads *readindex.Record
+	// Offers raises the index in outgoing responses to ReadIndex. Nil: this replica makes none.
+	Offers *offers.Leader
 	// ReadIndex handles read index queries. Nil: this replica confirms no reads for its peers.
 	ReadIndex func() readindex.Answer
 

@@ -71,6 +71,11 @@ func (w *window) respond(m *raftpb.Message, now time.Time) (lost bool) {
 		}
 		return lost
 	}
+	if !w.confirmed && len(w.inFlight) > 0 && w.from < m.LogIndex && m.LogIndex < w.inFlight[0].last {
+		// A follower discards an append that starts before its commit index, and acknowledges that index.
+		*w = window{}
+		return true
+	}
 	for len(w.inFlight) > 0 && w.inFlight[0].last <= m.LogIndex {
 		w.inFlight, w.bytes, w.confirmed = w.inFlight[1:], w.bytes-w.inFlight[0].bytes, true
 	}

@@ -113,3 +113,15 @@ func TestWindowModel(t *testing.T) {
 		}
 	}
 }
+
+// A follower that has committed an offer discards an append that starts before its commit index.
+func TestWindowResendsDiscardedAppend(t *testing.T) {
+	var w window
+	now, entries := time.Now(), []raftpb.Entry{{Index: 6, Term: 2}, {Index: 7, Term: 2}, {Index: 8, Term: 2}}
+	w.admit(&raftpb.Message{Term: 2, LogIndex: 5, LogTerm: 2, Entries: entries}, now)
+	w.respond(&raftpb.Message{Term: 2, LogIndex: 6}, now)
+	rest := raftpb.Message{Term: 2, LogIndex: 6, LogTerm: 2, Entries: entries[1:]}
+	if w.admit(&rest, now); len(rest.Entries) != 2 {
+		t.Errorf("%d of the 2 discarded entries are sent again", len(rest.Entries))
+	}
+}

@@ -1,0 +1,20 @@
+package timing
+
+import "time"
+
+// offersRTTMin is the round trip to a majority from which offers pay. Below it they save a write too
+// little for what they cost reads.
+const offersRTTMin = 5 * time.Millisecond
+
+// OffersPay reports whether a leader should make offers. Each saves a write at a follower one round
+// trip, and makes reads wait for a follower's sync. That must not be slower than the leader's by more than
+// the round trip.
+func (c Conditions) OffersPay() (pay bool) {
+	for _, p := range c.Peers {
+		if p.BaseRTT < offersRTTMin {
+			return false
+		}
+		pay = pay || p.Sync <= c.Sync+p.BaseRTT
+	}
+	return pay
+}

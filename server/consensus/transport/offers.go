@@ -1,0 +1,58 @@
+package transport
+
+import (
+	"slices"
+
+	"github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/coxswain-io/coxswain/server/consensus/internal/offers"
+)
+
+// An offer travels as a NoOP with a commit index, which Raft itself never sends.
+func isOffer(m *raftpb.Message) bool { return m.Type == raftpb.NoOP && m.Commit != 0 }
+
+// Offer sends a voter an offer without blocking. It may be lost, or replaced by a later one.
+func (t *Transport) Offer(to uint64, o offers.Offer) {
+	p := t.peerOf(to)
+	if p == nil {
+		return
+	}
+	select {
+	case <-p.control.offers:
+	default:
+	}
+	select {
+	case p.control.offers <- raftpb.Message{Type: raftpb.NoOP, Term: o.Term, LogIndex: o.First, Commit: o.Index}:
+	default:
+	}
+}
+
+// takeOffers handles the offers among a member's messages, and returns the rest.
+func (t *Transport) takeOffers(from *contact, messages []raftpb.Message) []raftpb.Message {
+	for i := range messages {
+		if m := &messages[i]; isOffer(m) && m.From == from.replica {
+			t.commit(m.From, m.Term, from.offers.Offered(offers.Offer{Term: m.Term, First: m.LogIndex, Index: m.Commit}))
+		}
+	}
+	return slices.DeleteFunc(messages, func(m raftpb.Message) bool { return isOffer(&m) })
+}
+
+// applyOffers handles the outgoing messages that offers concern. Acknowledged entries must be on disk.
+func (t *Transport) applyOffers(messages []raftpb.Message) {
+	for i := range messages {
+		switch m := &messages[i]; {
+		case m.Type == raftpb.ReplicateResp && !m.Reject:
+			t.commit(m.To, m.Term, t.contacts.of(m.To).offers.Acknowledged(m.Term, m.LogIndex))
+		case m.Type == raftpb.ReadIndexResp && t.cfg.Offers != nil:
+			m.LogIndex = t.cfg.Offers.Raise(m.Term, m.LogIndex)
+		}
+	}
+}
+
+// commit tells Raft that an entry of the leader's term is committed, unless index is 0. Raft checks this
+// append like any other, and its response repeats an acknowledgement.
+func (t *Transport) commit(leader, term, index uint64) {
+	if index != 0 {
+		t.deliver(raftpb.Message{Type: raftpb.Replicate, From: leader, Term: term, LogIndex: index, LogTerm: term, Commit: index})
+	}
+}
