@@ -23,6 +23,7 @@ func scaled() []Replacement {
 		scale("internal/mirror/mirror.go", "retryPause", int64(200*time.Millisecond)), // it follows each replicateDeletesMax
 		scale("server/consensus/disk/limits.go", "logBufferBytes", 8<<10),
 		scale("server/consensus/disk/limits.go", "segmentZeros", 48<<10),
+		{File: "server/consensus/internal/timing/offers.go", Old: "offersRTTMin = 5 * time.Millisecond", New: "offersRTTMin = time.Millisecond / 2"},
 		scale("server/consensus/transport/limits.go", "growBytes", 4<<10),
 		scale("server/consensus/transport/limits.go", "windowBytes", 48<<10),
 		scale("server/internal/native/changes.go", "batchBytes", 600),

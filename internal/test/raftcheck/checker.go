@@ -14,13 +14,15 @@ type Event string
 
 // The events.
 const (
-	Voted     Event = "vote"      // the replica synced a vote
-	Appended  Event = "append"    // it synced entries
-	Installed Event = "install"   // it synced a snapshot that replaces its log
-	Committed Event = "commit"    // it declared a new entry committed
-	Forwarded Event = "forward"   // it sent a membership change to its leader
-	Proposed  Event = "proposal"  // it synced a membership change
-	Changed   Event = "new roles" // it declared a membership change committed
+	Voted     Event = "vote"         // the replica synced a vote
+	Appended  Event = "append"       // it synced entries
+	Installed Event = "install"      // it synced a snapshot that replaces its log
+	Committed Event = "commit"       // it declared a new entry committed
+	Forwarded Event = "forward"      // it sent a membership change to its leader
+	Proposed  Event = "proposal"     // it synced a membership change
+	Offered   Event = "offer"        // it offered a synced entry to a follower
+	Outran    Event = "early commit" // it committed an offered entry before its leader
+	Changed   Event = "new roles"    // it declared a membership change committed
 )
 
 // A Checker follows all replicas of one cluster.
@@ -54,14 +56,17 @@ type config struct {
 // durable is what one replica has synced.
 type durable struct {
 	raftpb.State
-	terms    []uint64       // by index; entries that arrived in a snapshot are filled in
-	parsed   map[string]int // bytes of each log file
-	applied  uint64         // the change that it has applied last, by index
-	appends  int            // records with entries since then
-	inherits uint64         // the commit index with which it entered its term
-	voted    uint64         // the latest term in which it has sent a vote
-	declared uint64         // the highest commit index that it has applied or sent
-	lost     bool           // its data was deleted or rolled back
+	terms    []uint64           // by index; entries that arrived in a snapshot are filled in
+	parsed   map[string]int     // bytes of each log file
+	applied  uint64             // the change that it has applied last, by index
+	appends  int                // records with entries since then
+	inherits uint64             // the commit index with which it entered its term
+	voted    uint64             // the latest term in which it has sent a vote
+	declared uint64             // the highest commit index that it has applied or sent
+	offer    entryID            // the latest that it has made
+	offered  entryID            // the latest that it was sent
+	reads    map[uint64]entryID // its leader's offer when it sent each ReadIndex
+	lost     bool               // its data was deleted or rolled back
 }
 
 func (d *durable) last() uint64     { return uint64(len(d.terms) - 1) }
@@ -82,7 +87,7 @@ func (c *Checker) fail(format string, args ...any) { c.violated(fmt.Errorf(forma
 
 func (c *Checker) disk(replica uint64) *durable {
 	if c.disks[replica] == nil {
-		c.disks[replica] = &durable{terms: []uint64{0}, parsed: map[string]int{}}
+		c.disks[replica] = &durable{terms: []uint64{0}, parsed: map[string]int{}, reads: map[uint64]entryID{}}
 	}
 	return c.disks[replica]
 }

@@ -39,6 +39,9 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 			c.fail("R4: server %d %s %d, but no majority has synced entry %d and an entry of term %d", replica, claim, index, next, leaderTerm)
 			return
 		}
+		if change != nil && d.holdsOffer(next, term) {
+			c.fail("R9: server %d commits the membership change %d before its leader", replica, next)
+		}
 		c.settledIn = append(c.settledIn, leaderTerm)
 		if c.committed = append(c.committed, term); change != nil && c.reconfigure(next, change) {
 			if c.Removed(replica) {
@@ -46,7 +49,9 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 			}
 			c.observe(Changed, replica)
 		}
-		c.observe(Committed, replica)
+		if c.observe(Committed, replica); d.holdsOffer(next, term) {
+			c.observe(Outran, replica)
+		}
 	}
 }
 
@@ -59,7 +64,7 @@ const unsyncedAppends = 3
 // few syncs later.
 func (c *Checker) onMajority(leader *durable, index, term, leaderTerm uint64) bool {
 	configs := c.configs[max(0, len(c.configs)-2):]
-	if latest := configs[len(configs)-1:]; leader.applied == latest[0].index && leader.appends > unsyncedAppends {
+	if latest := configs[len(configs)-1:]; leader.applied == latest[0].index && leader.appends > unsyncedAppends && !leader.holdsOffer(index, term) {
 		configs = latest
 	}
 	return slices.ContainsFunc(configs, func(cfg config) bool {

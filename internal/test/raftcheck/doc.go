@@ -15,8 +15,11 @@
 //	    committed. A removed replica exits only when one of the remaining voters has, and so never
 //	    commits its own removal.
 //	R7  A response to a read query has the term of every vote that its sender has sent. A leader's
-//	    has an index of its own term that covers all that it has applied or declared committed.
+//	    has an index of its own term that covers all that it has applied, declared committed or
+//	    offered. A response to a ReadIndex covers the offers too.
 //	R8  A leader asks only voters to confirm a ReadIndex, because Dragonboat counts every response.
+//	R9  An offer is of an entry that its sender has synced, and that is committed once its recipient
+//	    has it too. It commits no membership change.
 //
 // A [Checker] is not safe for concurrent use.
 package raftcheck

@@ -59,10 +59,14 @@ type Stream struct {
 	checker *Checker
 	unread  []byte
 	raft    bool
+	entries bool
 }
 
 // CarriesRaft reports whether the connection has had Raft messages, rather than only queries.
 func (s *Stream) CarriesRaft() bool { return s.raft }
+
+// CarriesEntries reports whether the connection has had appends with entries.
+func (s *Stream) CarriesEntries() bool { return s.entries }
 
 // NewStream returns a Stream for a connection that was just dialed.
 func (c *Checker) NewStream() *Stream { return &Stream{checker: c} }
@@ -82,7 +86,9 @@ func (s *Stream) Write(p []byte) {
 			var batch raftpb.MessageBatch
 			raftpb.MustUnmarshal(&batch, p[frameHeaderBytes:end])
 			for i := range batch.Requests {
-				s.checker.sent(&batch.Requests[i])
+				m := &batch.Requests[i]
+				s.entries = s.entries || m.Type == raftpb.Replicate && len(m.Entries) > 0
+				s.checker.sent(m)
 			}
 		}
 		p = p[end:]

@@ -31,6 +31,14 @@ func (c *Checker) sent(m *raftpb.Message) {
 		if current && !m.Reject && m.LogIndex > d.last() {
 			c.fail("R1: server %d acknowledges the unsynced entry %d", m.From, m.LogIndex)
 		}
+	case raftpb.NoOP:
+		if m.Commit != 0 {
+			c.offers(m)
+		}
+	case raftpb.ReadIndex:
+		d.reads[m.Hint] = c.disk(m.To).offer
+	case raftpb.ReadIndexResp:
+		c.confirms(m)
 	case raftpb.Propose:
 		if len(m.Entries) > 0 && m.Entries[0].IsConfigChange() {
 			c.observe(Forwarded, m.From)

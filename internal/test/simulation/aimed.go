@@ -15,6 +15,7 @@ import (
 var criticalEvents = []raftcheck.Event{
 	syncing, syncing, elected, applied, saving, loading,
 	raftcheck.Voted, raftcheck.Appended, raftcheck.Installed, raftcheck.Committed, raftcheck.Proposed, raftcheck.Changed,
+	raftcheck.Offered, raftcheck.Outran,
 }
 
 // timedCrash crashes a node, or all, at or just after a critical moment.

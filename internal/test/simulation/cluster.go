@@ -28,16 +28,18 @@ type cluster struct {
 	syncTime, peerDelay time.Duration
 	snapshotEntries     uint64
 	logFileBytes        int64
+	offers              bool
 
 	peers     *network
 	nodes     []*node // by ID, from 1
 	founders  map[uint64]string
 	leader    *node // of the highest term; it may have stepped down
 	term      uint64
-	inherited int      // commands that were applied before that term's election
-	voters    []uint64 // as last checked
-	disturbed bool     // a nemesis is at work
-	idle      int      // if positive, the log's own workload pauses
+	inherited int       // commands that were applied before that term's election
+	voters    []uint64  // as last checked
+	outranAt  time.Time // when a follower last committed an offer
+	disturbed bool      // a nemesis is at work
+	idle      int       // if positive, the log's own workload pauses
 
 	raft     *raftcheck.Checker
 	ledger   ledger
@@ -62,6 +64,7 @@ func (w *world) newCluster(name string) *cluster {
 		peerDelay:       oneOf(w.rng, 100*time.Microsecond, time.Millisecond, time.Millisecond, 10*time.Millisecond),
 		snapshotEntries: oneOf[uint64](w.rng, 20, 20, 100, 1000),
 		logFileBytes:    oneOf[int64](w.rng, 8<<10, 64<<10, 64<<20),
+		offers:          !w.oneIn(4),
 		founders:        map[uint64]string{},
 		ledger:          ledger{positions: map[uint64]int{}},
 		awaiting:        map[raftcheck.Event][]chan *node{},
@@ -163,8 +166,15 @@ func (c *cluster) signal(e raftcheck.Event, id uint64) {
 	}
 	delete(c.awaiting, e)
 	c.aimReads(e)
-	if e == raftcheck.Changed {
+	switch e {
+	case raftcheck.Outran:
+		c.outranAt = time.Now()
+		c.count("follower commits an offer")
+	case raftcheck.Changed:
 		c.checkVoters()
+		if time.Since(c.outranAt) < faultLasts {
+			c.count("membership change under offers")
+		}
 	}
 }
 

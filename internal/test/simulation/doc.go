@@ -20,7 +20,7 @@
 //
 // # Checks
 //
-// Violations start with the name of a rule. Package raftcheck defines R1 to R8, and package history
+// Violations start with the name of a rule. Package raftcheck defines R1 to R9, and package history
 // most properties that start with P. The truth runs the service's own state machine, so it only
 // tells the following models what was decided, and when:
 //

@@ -17,6 +17,8 @@ var machineFaults = []fault{
 	{"timed stutter", 2, (*nemesis).timedStutter},
 	{"deposed leader", 3, (*nemesis).depose},
 	{"orphaned commit", 2, (*nemesis).orphanCommit},
+	{"outrun leader", 3, func(m *nemesis, _ *node) { m.outrun(m.rng.IntN(outrunWays)) }},
+	{"lost offer", 2, (*nemesis).loseOffer},
 	{"stranded follower", 5, (*nemesis).strand},
 	{"kill", 2, func(m *nemesis, n *node) { n.kill(); m.restart(n) }},
 	{"restart", 2, func(m *nemesis, n *node) { n.shutDown(m.rng.IntN(2) == 0); m.restart(n) }},

@@ -48,6 +48,7 @@ func RunLog(t *testing.T, cfg Config) *Result {
 		if spare != nil && observes {
 			r.deposeWithObserver(spare, false)
 			r.deposeWithObserver(spare, true)
+			r.strainOffers()
 		}
 		if spare != nil && cfg.Seed%trialRuns == 0 { // in turn, so that a short campaign has all
 			r.try(trials[cfg.Seed/trialRuns%uint64(len(trials))], spare)

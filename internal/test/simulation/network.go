@@ -150,9 +150,16 @@ func (c checkedConn) Write(p []byte) (int, error) {
 	c.stream.Write(p)
 	if c.stream.CarriesRaft() {
 		c.from.checkAnswer()
-		for c.from.node.muted != c.to.muted {
-			time.Sleep(pollEvery)
-		}
+	}
+	for c.held() {
+		time.Sleep(pollEvery)
 	}
 	return c.halfCloser.Write(p)
+}
+
+func (c checkedConn) held() bool {
+	if !c.stream.CarriesRaft() {
+		return c.from.node.unheard > 0
+	}
+	return c.from.node.muted != c.to.muted || c.to.starved > 0 && c.stream.CarriesEntries()
 }

@@ -48,6 +48,8 @@ type node struct {
 	commandTime time.Duration // added to it for each command
 	lag         time.Duration // behind the first replica that applies an entry
 	muted       int           // Raft messages pass only between nodes on which this is equal
+	starved     int           // if positive, appends are held back on their way to it
+	unheard     int           // if positive, its read queries and forwarded commands are held back
 	unreachable int           // if positive, its peers cannot connect to it
 	stutters    int           // if positive, its goroutines are preempted often
 }
@@ -151,6 +153,9 @@ func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *conse
 	n, c := in.node, in.node.cluster
 	cfg.Listen, cfg.Dial = in.listenOn(c.peers.Network), c.dialPeer(in)
 	cfg.SnapshotEntries, cfg.Log = c.snapshotEntries, c.logger(n)
+	if !c.offers {
+		cfg.OfferLevel = 0
+	}
 	cfg.LeaderChanged = func(leader, term uint64) {
 		in.leader, in.term = leader, term
 		if leader == n.id && term >= c.term {

@@ -14,6 +14,8 @@ var logSituations = []string{
 	"snapshot loaded", "snapshot written behind the state",
 	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused", "removal repeated",
 	"member moved", "trial: rollback within a boot", "trial: rollback of a leader", "founder loses its data",
+	"follower commits an offer", "read query behind an offer", "ReadIndex behind an offer", "observer's read behind an offer",
+	"offered entry lost", "power loss after an offer", "acknowledgement of an offer lost", "membership change under offers",
 }
 
 var serverSituations = []string{
