@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -25,7 +26,8 @@ type adapter struct {
 	succession *succession
 	offerer    *offerer
 
-	running sync.WaitGroup // probes and transfers
+	running    sync.WaitGroup // probes and transfers
+	chosenTerm atomic.Uint64  // see peerquery.Info
 }
 
 // run returns when the log closes.
@@ -61,10 +63,11 @@ func (a *adapter) run() {
 		a.offerer.adapt(c)
 
 		rank, fit := a.cfg.LeaderRank()
+		byDistance := fit && rank == 0 && a.chosenTerm.Load() != v.term
 		if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {
 			a.cfg.Log.Warn().Uint64("to", to).Dur("fsync", c.Sync).Msg("transferring leadership: this server's disk is much slower than its followers'")
 			transfer(to, handoff.Failed)
-		} else if to := placement.Successor(now, self, rank, fit && rank == 0, c); to != 0 {
+		} else if to := placement.Successor(now, self, rank, byDistance, c); to != 0 {
 			a.cfg.Log.Info().Uint64("to", to).Msg("transferring leadership to " + placementReason(c, to))
 			transfer(to, placement.Failed)
 		}
@@ -75,6 +78,13 @@ func (a *adapter) run() {
 		case <-a.closing:
 			return
 		}
+	}
+}
+
+// noteChosen records that an operator has chosen the leader of a term.
+func (a *adapter) noteChosen(term uint64) {
+	if term == a.leadership.view().term {
+		a.chosenTerm.Store(term)
 	}
 }
 
@@ -100,6 +110,7 @@ func (a *adapter) startProbe(ctx context.Context, id uint64, name string) {
 	a.running.Go(func() {
 		a.transport.Probe(ctx, id, name, func(s transport.Sample) {
 			a.peers.record(id, s)
+			a.noteChosen(s.Answer.Info.ChosenTerm)
 			if s.Answer.Role == peerquery.RoleRemoved || a.supersedes(s.Answer) {
 				a.roster.noteEnd(a.removedBy(s.Answer))
 			}

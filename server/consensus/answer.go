@@ -43,6 +43,7 @@ func (l *Log) describe(asker uint64) *peerquery.Info {
 	if l.files != nil {
 		info.Sync = l.files.RecentSyncs(time.Now()).Expected()
 	}
+	info.ChosenTerm = l.adapter.chosenTerm.Load()
 	c := l.pacer.conditions.Load()
 	if rank, fit := l.cfg.LeaderRank(); fit && c.ReachesQuorum() {
 		info.LeaderRank = rank

@@ -166,7 +166,7 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 		if _, votes := m.voters[id]; votes {
 			running, err := l.roster.runningWithout(ctx, m, id)
 			if err == nil && l.leadership.view().leader == id {
-				err = l.TransferLeadershipTo(ctx, running[0])
+				err = l.transferTo(ctx, running[0])
 			}
 			if err != nil {
 				return err

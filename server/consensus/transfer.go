@@ -27,8 +27,17 @@ func (l *Log) TransferLeadership(ctx context.Context) error {
 
 // TransferLeadershipTo transfers leadership to a voter and waits until this replica sees the
 // change. It returns a [*Refusal] if there is no such voter, and wraps ctx's error on timeout.
-// Pending Submits and barriers continue with the new leader.
+// Pending Submits and barriers continue with the new leader, which does not hand over to a server that
+// is nearer to a majority.
 func (l *Log) TransferLeadershipTo(ctx context.Context, to uint64) error {
+	err := l.transferTo(ctx, to)
+	if v := l.leadership.view(); err == nil && v.leader == to {
+		l.adapter.noteChosen(v.term)
+	}
+	return err
+}
+
+func (l *Log) transferTo(ctx context.Context, to uint64) error {
 	m, err := l.roster.read(ctx)
 	if err != nil {
 		return err

@@ -59,6 +59,19 @@ func TestDistantLeaderYieldsOnce(t *testing.T) {
 	})
 }
 
+func TestDistantLeaderStaysIfChosen(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *servers) {
+		distant := s.leader
+		s.isolateLeader(true)
+		s.eventually("the leadership cannot be transferred", func(ctx context.Context) bool {
+			return s.leader.do(func(in *instance) error { return in.service.TransferLeader(ctx, distant.id) }) == nil
+		})
+		if changes := s.leaderChanges(); changes != 0 || s.leader != distant {
+			s.fail("the leader changed %d times", changes)
+		}
+	})
+}
+
 func TestDistantLeaderStaysWhilePreferredLeaderIsDown(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *servers) {
 		for _, n := range s.nodes {
