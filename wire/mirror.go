@@ -116,14 +116,17 @@ const (
 	MirrorFreeze    MirrorAction = 8  // makes a writable subtree read-only: Settled, Successor, WaitMS, Force
 	MirrorThaw      MirrorAction = 9  // undoes a freeze: Settled
 	MirrorSupersede MirrorAction = 10 // makes a freeze final, or fails with NotEmpty: Settled, WaitMS, Force
+
+	// MirrorClaimAccess sets [MirrorState].Access. It needs feature level 12 and an administrator.
+	MirrorClaimAccess MirrorAction = 11
 )
 
 // String returns the action's name in lower case.
 func (a MirrorAction) String() string {
-	if a < MirrorStart || a > MirrorSupersede {
+	if a < MirrorStart || a > MirrorClaimAccess {
 		return fmt.Sprintf("action(%d)", uint8(a))
 	}
-	return [...]string{"start", "reset", "apply", "report", "promote", "forget", "shrink", "freeze", "thaw", "supersede"}[a-MirrorStart]
+	return [...]string{"start", "reset", "apply", "report", "promote", "forget", "shrink", "freeze", "thaw", "supersede", "claim access"}[a-MirrorStart]
 }
 
 // MirrorCommand is the body of a Mirror request.
@@ -171,7 +174,7 @@ const (
 //	mirror [s path, u phase, b16 source, s source path, [b16 upstream…], u fence, checkpoint,
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
 //	        i resyncs, i sequence gap, i rejected, i rejected at, u source level,
-//	        i promoted at, successor, t drained]
+//	        i promoted at, successor, t drained, t access]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -188,9 +191,10 @@ type MirrorState struct {
 	SourceLevel uint64 // see [MirrorBatch].Level; absent if 0
 	PromotedMS  int64  // when the promotion began; absent if 0
 
-	// These are absent if both are zero.
+	// These are absent if all are zero.
 	Successor Successor // of a frozen or superseded source, and of the standby that it has become
 	Drained   bool      // a switch-over has promoted the subtree, and so no write was lost
+	Access    bool      // this mirror, and no other, copies the cluster's users, roles, quotas and namespaces
 
 	Unreleased  string // MirrorPromoting: the first node that is still to be promoted
 	SequenceGap int64
@@ -402,8 +406,8 @@ func decodeChanges(d *Decoder, r *Request) {
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	extra := 0 // the optional fields, up to the last that is set
 	switch {
-	case m.Successor != Successor{} || m.Drained:
-		extra = 4
+	case m.Successor != Successor{} || m.Drained || m.Access:
+		extra = 5
 	case m.PromotedMS != 0:
 		extra = 2
 	case m.SourceLevel != 0:
@@ -425,8 +429,8 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	if extra >= 2 {
 		dst = AppendInt(dst, m.PromotedMS)
 	}
-	if extra >= 4 {
-		dst = AppendBool(appendSuccessor(dst, m.Successor), m.Drained)
+	if extra >= 5 {
+		dst = AppendBool(AppendBool(appendSuccessor(dst, m.Successor), m.Drained), m.Access)
 	}
 	return dst
 }
@@ -448,9 +452,9 @@ func (d *Decoder) MirrorState() MirrorState {
 		m.PromotedMS = d.Int()
 		fields--
 	}
-	if fields >= mirrorStateFields+2 {
-		m.Successor, m.Drained = decodeSuccessor(d), d.Bool()
-		fields -= 2
+	if fields >= mirrorStateFields+3 {
+		m.Successor, m.Drained, m.Access = decodeSuccessor(d), d.Bool(), d.Bool()
+		fields -= 3
 	}
 	d.skipFields(fields - mirrorStateFields)
 	return m

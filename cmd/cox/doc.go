@@ -103,7 +103,7 @@
 //	mirror                status, reset, promote {"mirrors": [{"path", "state", "source_cluster", "source_path",
 //	                      "source_zxid", "lag_ms", "resynchronizations", "problem", "fence", "direct_writes",
 //	                      "last_direct_write": {"path", "user", "time_ms"}, "current_as_of_ms", "promotion_lag_ms",
-//	                      "lossless", "moved_to"}]}; run, switch {"event", "message"} for each
+//	                      "lossless", "copies_access", "moved_to"}]}; run, switch {"event", "message"} for each
 //	namespace             create, set, delete {"namespace", "path", "deleted"}; list {"namespaces": [{"name", "path",
 //	                      "write_rate", "dns", "nodes", "bytes", "sessions", "watches"}, …]}, the last four {"used", "limit"}
 //	access                {"login_required"}

@@ -32,11 +32,11 @@ func mirrorVerb() *verb {
 				parse.Flag("", "from-insecure-login", "allow sending credentials to the source without TLS"),
 				parse.Setting("", "max-lag", "DURATION", "status: exit with status 1 unless every standby is following within this lag"),
 				parse.Setting("", "sequence-gap", "N", "promote: sequence numbers to skip under each node (default 1000000)"),
-				parse.Flag("", "access", "run, switch: keep users, roles, quotas and namespaces equal to the source's"),
+				parse.Flag("", "access", "run: keep users, roles, quotas and namespaces equal to the source's"),
 				parse.Flag("", "both-ways", "run: after a switch-over, continue in the other direction"),
 				parse.Setting("", "max-wait", "DURATION", "switch: the longest session timeout or lease TTL to wait for (default 1m)"),
 				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
-				parse.Flag("", "force", "switch: ignore longer timeouts; promote: accept an incomplete or superseded copy; reset: replace the nodes at PATH"),
+				parse.Flag("", "force", "switch: ignore longer timeouts; promote: accept an incomplete or outdated copy; reset: replace the nodes at PATH"),
 			},
 		},
 		timeoutPerRequest: true, actions: []string{"run", "status", "switch", "promote", "reset", "forget"}, group: "Trees",
@@ -68,7 +68,7 @@ record of a promoted mirror.
 // mirrorOptions lists the actions that take each option. Those of the source count as "from".
 var mirrorOptions = map[string][]string{
 	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
-	"access": {"run", "switch"}, "both-ways": {"run"}, "max-wait": {"switch"}, "undo": {"switch"},
+	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch"}, "undo": {"switch"},
 	"force": {"switch", "promote", "reset"},
 }
 
@@ -155,10 +155,13 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 		Source: source.mirrorSide(from), Target: c.shell.mirrorSide(path), Timeout: c.timeout,
 		Notify: func(e mirror.Event) { _ = c.print(mirrorEventRecord(e)) }, // a lost log must not stop the mirror
 	}
-	if c.Has("access") {
-		err = c.mirrorAccess(m, source)
+	switch whole := source.root == "" && c.shell.root == ""; {
+	case c.Has("access") && !whole:
+		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
+	case c.Has("access"), c.Args[0] == "switch" && whole: // a switch-over does as the mirror does
+		m.Access = accessMirror{c, m.Notify}
 	}
-	return m, err
+	return m, nil
 }
 
 func (c *call) hasSourceOption() bool {

@@ -29,6 +29,7 @@ type mirrorRecord struct {
 	CurrentAsOfMS   int64              `json:"current_as_of_ms,omitempty"` // at the promotion
 	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
 	Lossless        bool               `json:"lossless,omitempty"` // the promotion
+	CopiesAccess    bool               `json:"copies_access,omitempty"`
 	MovedTo         string             `json:"moved_to,omitempty"`
 	DirectWrites    int64              `json:"direct_writes"`
 	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
@@ -47,7 +48,8 @@ func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
 	for _, m := range mirrors {
 		r := mirrorRecord{
 			Path: m.Path, State: standby.StateOf(&m, now), SourceCluster: m.Source.String(), SourcePath: m.SourcePath,
-			SourceZxid: m.Checkpoint.Zxid.String(), Resyncs: m.Resyncs, Problem: m.Problem, DirectWrites: m.Rejected, of: m,
+			SourceZxid: m.Checkpoint.Zxid.String(), Resyncs: m.Resyncs, Problem: m.Problem, DirectWrites: m.Rejected, CopiesAccess: m.Access,
+			of: m,
 		}
 		if lag, known := standby.Lag(&m, now); known {
 			r.LagMS = new(lag.Milliseconds())
@@ -91,6 +93,7 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		if r.LagMS != nil {
 			line(true, "lag", "%v", time.Duration(*r.LagMS)*time.Millisecond)
 		}
+		line(r.CopiesAccess && r.of.Phase == wire.MirrorStandby, "users", "copied by mirror run --access")
 		line(r.Resyncs > 0, "resyncs", "%d", r.Resyncs)
 		line(r.Problem != "", "problem", "%s", r.Problem)
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")

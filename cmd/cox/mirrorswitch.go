@@ -67,19 +67,23 @@ func (c *call) promoteMirror(path string) (err error) {
 	case err != nil:
 		return err
 	}
-	if err := c.print(newMirrorsRecord(m)); err != nil || m.Drained {
+	if err := c.print(newMirrorsRecord(m)); err != nil {
 		return err
 	}
 	if withSource == nil {
-		c.out.Note("the source may still accept writes; repeat this command with --from to make it read-only")
+		if !m.Drained {
+			c.out.Note("the source may still accept writes; repeat this command with --from to make it read-only")
+		}
 		return nil
 	}
-	if err := withSource.Supersede(c.ctx); err != nil {
+	if err := withSource.Supersede(c.ctx, c.Has("force")); err != nil {
 		c.shell.hint = "check the --from options; cox mirror reset --force in the source makes it a standby, and discards its newer writes"
 		if _, unreachable := errors.AsType[*mirror.SourceError](err); unreachable {
 			c.shell.hint = "repeat the command once the source can be reached"
+		} else if errors.Is(err, mirror.ErrPromotedLater) {
+			c.shell.hint = "add --force to keep this cluster's data"
 		}
-		return fmt.Errorf("the standby is promoted, but the source may still accept writes: %v", err)
+		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", err)
 	}
 	c.out.Note("the source at %s rejects writes", withSource.Source.Address)
 	return nil

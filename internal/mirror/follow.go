@@ -144,7 +144,11 @@ func (l *link) followAccess(ctx context.Context) (err error) {
 	switch {
 	case l.Access == nil:
 		return nil
-	case l.accessChanges != nil:
+	case l.accessChanges == nil:
+		if err := l.claimAccess(ctx); err != nil {
+			return fmt.Errorf("cannot copy users and quotas: %v", err) // not wrapped, so that Run retries every failure
+		}
+	default:
 		select {
 		case <-l.accessChanges.C():
 			l.accessChanges.Close() // a new watch skips the remaining events, which the copy covers
@@ -160,12 +164,21 @@ func (l *link) followAccess(ctx context.Context) (err error) {
 	return l.copyAccess()
 }
 
-func (l *link) copyAccess() error {
-	if l.Access == nil {
-		return nil
+// claimAccess checks the target before its users are first replaced, and records that they are.
+func (l *link) claimAccess(ctx context.Context) error {
+	record, err := l.record(ctx, l.target, l.Target.Path)
+	if err != nil || record.Access {
+		return err
 	}
+	if err := l.Access.Check(l.source, l.target); err != nil {
+		return err
+	}
+	return l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+}
+
+func (l *link) copyAccess() error {
 	if err := l.Access.Copy(l.source, l.target, l.Target.Path); err != nil {
-		return fmt.Errorf("copying users and quotas: %v", err) // not wrapped, so that Run retries every failure
+		return fmt.Errorf("cannot copy users and quotas: %v", err) // not wrapped, so that Run retries every failure
 	}
 	return nil
 }

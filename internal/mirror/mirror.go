@@ -56,7 +56,7 @@ type Mirror struct {
 
 // Access mirrors users, roles, quotas and namespaces, which belong to no subtree.
 type Access interface {
-	// Check fails if a target that is not yet a standby has records that Copy would delete.
+	// Check fails if the first Copy would delete a record of the target, or change the caller's own.
 	Check(source, target *client.Client) error
 
 	// Copy makes the target's records equal to the source's, if root is still a standby.
@@ -108,7 +108,13 @@ func (m *Mirror) awaitStandby(ctx context.Context) *Mirror {
 	for next := m.Reversed(); ; next = next.Reversed() {
 		err := next.connected(ctx, func(l *link, ctx context.Context) error {
 			record, err := l.record(ctx, l.target, l.Target.Path)
-			l.started = record.Phase == wire.MirrorStandby
+			if err != nil || record.Phase != wire.MirrorStandby || record.SourcePath != l.Source.Path {
+				return err
+			}
+			_, err = l.fetch(ctx, record.Source, record.Checkpoint)
+			if l.started = err == nil; errors.Is(err, ErrOtherSource) { // it is the middle of a chain
+				return nil
+			}
 			return err
 		})
 		if next.started {

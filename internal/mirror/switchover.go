@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 const (
@@ -19,6 +20,10 @@ const (
 	// releaseGrace is how long holders may release their nodes before they are disconnected, which
 	// costs a session timeout.
 	releaseGrace = time.Second
+
+	// expiryMargin is added to twice the holders' timeout, which elections can double for a lease, before
+	// a switch-over gives up. It allows for the loss of a server.
+	expiryMargin = 30 * time.Second
 
 	// holdersPoll is the interval between checks for holders. Each is a write to the source.
 	holdersPoll = 100 * time.Millisecond
@@ -52,9 +57,12 @@ func (m *Mirror) Switch(ctx context.Context, p Patience) error {
 	})
 }
 
+// ErrPromotedLater means that the source has been promoted again after its standby.
+var ErrPromotedLater = errors.New("the source was promoted later, and may have the newer data")
+
 // Supersede makes the source of a promoted standby read-only, and disconnects its holders. The source
-// may have been restored from a backup since.
-func (m *Mirror) Supersede(ctx context.Context) error {
+// may have been restored from a backup since. force overrides [ErrPromotedLater].
+func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 	return m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, Patience{Force: true})
 		for err == nil || errors.Is(err, client.ErrMismatch) {
@@ -66,8 +74,8 @@ func (m *Mirror) Supersede(ctx context.Context) error {
 				return nil
 			case !target.is(wire.MirrorPromoted) || !target.record.Source.Related(source.cluster) || target.record.SourcePath != source.Path:
 				return fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
-			case source.follows(target) && source.record.Fence > target.record.Fence:
-				return fmt.Errorf("%s at %s was promoted later, and stays writable", source.Path, source.Address)
+			case source.follows(target) && source.record.Fence > target.record.Fence && !force:
+				return ErrPromotedLater
 			case source.is(wire.MirrorFrozen):
 				err = s.supersede(ctx)
 			case !source.is(wire.MirrorPromoted):
@@ -173,7 +181,7 @@ func (s *switchOver) take(ctx context.Context, next step) error {
 		return s.carry(ctx)
 	case supersede:
 		if s.frozenAt.IsZero() && s.to.is(wire.MirrorStandby) {
-			if err := s.copyAccess(); err != nil {
+			if err := s.syncAccess(); err != nil {
 				return err
 			}
 		}
@@ -185,10 +193,9 @@ func (s *switchOver) take(ctx context.Context, next step) error {
 		}
 		return err
 	case reverse:
-		s.announce(Event{string(standby.Promoted), s.Target.Address + " accepts writes; reversing the direction"})
-		return s.back.start(ctx, wire.MirrorReset, s.from.record.Settled)
+		return s.inReverse(s.reverse(ctx))
 	case copyBack:
-		return s.back.carry(ctx)
+		return s.inReverse(s.back.carry(ctx))
 	default:
 		return s.thaw(ctx)
 	}
@@ -201,7 +208,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.copyAccess(); err != nil {
+	if err := s.syncAccess(); err != nil {
 		return err
 	}
 	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil { // needs the permission to promote
@@ -222,7 +229,66 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err == nil && target.Level < switchLevel {
 		return fmt.Errorf("a switch-over needs feature level %d in both clusters; see coxswain members level", switchLevel)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return s.checkReversible(ctx)
+}
+
+// checkReversible fails if the source would reject the target's nodes because it protects them less.
+// That depends on the clusters' logins and namespaces, so the first nodes stand for all.
+func (s *switchOver) checkReversible(ctx context.Context) error {
+	var listings [2]batch
+	for i, direction := range []*switchOver{s, s.back} {
+		var err error
+		if listings[i], err = direction.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Next: "/"}); err != nil {
+			return err
+		}
+	}
+	originals := map[string]znode.Delta{}
+	for _, d := range listings[0].Deltas {
+		originals[d.Path] = d
+	}
+	for _, d := range listings[1].Deltas {
+		switch original, known := originals[d.Path]; {
+		case !known:
+		case d.Namespaced && !original.Namespaced:
+			return fmt.Errorf("%s could not become the standby, because the subtree is in a namespace only at %s", s.Source.Address, s.Target.Address)
+		case d.Private && !original.Private && d.Aversion == original.Aversion:
+			return fmt.Errorf("%s could not become the standby, because it is open to anonymous clients; run cox access required there", s.Source.Address)
+		}
+	}
+	return nil
+}
+
+// syncAccess brings the target's users up to date, if its mirror copies them.
+func (s *switchOver) syncAccess() error {
+	switch {
+	case !s.to.record.Access:
+		return nil
+	case s.Access == nil:
+		return errors.New("this mirror also copies the users, so its switch-over needs an administrator outside any namespace")
+	}
+	return s.copyAccess()
+}
+
+func (s *switchOver) reverse(ctx context.Context) error {
+	s.announce(Event{string(standby.Promoted), s.Target.Address + " accepts writes; reversing the direction"})
+	if s.to.record.Access {
+		err := s.back.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+		if err != nil && !errors.Is(err, client.ErrNodeExists) { // the source may get its users from elsewhere
+			return err
+		}
+	}
+	return s.back.start(ctx, wire.MirrorReset, s.from.record.Settled)
+}
+
+// inReverse explains a failure after the promotion.
+func (s *switchOver) inReverse(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s accepts writes, but mirroring it to %s fails: %w", s.Target.Address, s.Source.Address, err)
 }
 
 // carry applies one batch to the target.
@@ -269,6 +335,9 @@ func (s *switchOver) awaitHolders(ctx context.Context) error {
 	err := s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorSupersede, Force: evict})
 	if !errors.Is(err, client.ErrNotEmpty) {
 		return err
+	}
+	if time.Since(s.frozenAt) > 2*s.Wait+expiryMargin {
+		return fmt.Errorf("%w: an ephemeral node has outlasted its owner's timeout", ErrHolders)
 	}
 	if evict {
 		s.announce(Event{string(standby.Switching), "waiting for the sessions and leases with ephemeral nodes to expire"})

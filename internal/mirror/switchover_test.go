@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
@@ -196,13 +200,13 @@ func TestSupersededSourceSurvivesRestart(t *testing.T) {
 		create(t, p.from, root+"/lost")
 		holder := p.source.Client(t)
 		create(t, holder, root+"/holder", client.Ephemeral())
-		if err := m.Supersede(ctx); err == nil {
+		if err := m.Supersede(ctx, false); err == nil {
 			t.Fatal("the source of a standby was superseded")
 		}
 		_, err := Promote(ctx, p.to, root, SequenceGapDefault, false, time.Minute)
 		must(t, err)
-		must(t, m.Supersede(ctx))
-		must(t, m.Supersede(ctx))
+		must(t, m.Supersede(ctx, false))
+		must(t, m.Supersede(ctx, false))
 		p.source.Kill(0)
 		p.source.Run(0)
 		wantReadOnly(t, p.from, "its data has moved to west:7181")
@@ -222,9 +226,11 @@ func TestSupersededSourceSurvivesRestart(t *testing.T) {
 		if create(t, p.from, root+"/writable"); p.from.LastZxid() <= p.to.LastZxid() {
 			t.Error("the fences fall")
 		}
-		if err := m.Supersede(ctx); err == nil || !strings.Contains(err.Error(), "promoted later") {
+		if err := m.Supersede(ctx, false); !errors.Is(err, ErrPromotedLater) {
 			t.Errorf("an outdated command supersedes the later promotion: %v", err)
 		}
+		must(t, m.Supersede(ctx, true))
+		wantReadOnly(t, p.from, "its data has moved to west:7181")
 	})
 }
 
@@ -262,5 +268,85 @@ func TestMirrorBothWaysFollowsSwitches(t *testing.T) {
 		}
 		cancel()
 		must(t, <-result)
+	})
+}
+
+// The middle of a chain is a standby, but not of the chain's promoted end.
+func TestMirrorBothWaysWaitsInChain(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.mirror(t)
+		end := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		m := (&pair{source: p.target, target: end}).mirror(t)
+		_, err := Promote(t.Context(), end.Client(t), root, 0, false, time.Minute)
+		must(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		must(t, m.RunBothWays(ctx))
+		if record, _ := stateOf(t, p.to); record.Problem != "" {
+			t.Errorf("the middle has the problem %q", record.Problem)
+		}
+	})
+}
+
+// countingAccess is an [Access] whose check fails while refusal is set.
+type countingAccess struct {
+	refusal atomic.Pointer[error]
+	copies  atomic.Int64
+}
+
+func (a *countingAccess) Check(_, _ *client.Client) error {
+	if refusal := a.refusal.Load(); refusal != nil {
+		return *refusal
+	}
+	return nil
+}
+
+func (a *countingAccess) Copy(_, _ *client.Client, _ string) error {
+	a.copies.Add(1)
+	return nil
+}
+
+func TestAccessIsCheckedOnceAndCopiedByOneMirror(t *testing.T) {
+	superUser := filepath.Join(t.TempDir(), "super-user")
+	must(t, os.WriteFile(superUser, []byte("root:secret"), 0o600))
+	bubble.Test(t, func(t *testing.T) {
+		var sides [2]Side
+		var clients [2]*client.Client
+		for i := range sides {
+			config := configOf(servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = superUser }))
+			config.User, config.Password, config.InsecureLogin = "root", client.NewSecret("secret"), true
+			sides[i], clients[i] = sideOf(config), dial(t, config)
+		}
+		// runFor runs a mirror of path on an existing standby, and returns its problem.
+		runFor := func(path string, a *countingAccess) string {
+			m := &Mirror{Source: sides[0], Target: sides[1], Timeout: time.Minute, Notify: func(Event) {}, Access: a}
+			m.Source.Path, m.Target.Path = path, path
+			if _, err := Find(t.Context(), clients[1], path); err != nil {
+				create(t, clients[0], path)
+				must(t, m.Reset(t.Context()))
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 5*retryPause/2)
+			defer cancel()
+			must(t, m.Run(ctx))
+			record, err := Find(t.Context(), clients[1], path)
+			must(t, err)
+			return record.Problem
+		}
+		var first, second countingAccess
+		refusal := errors.New("the standby has its own users")
+		first.refusal.Store(&refusal)
+		if problem := runFor("/p", &first); !strings.Contains(problem, refusal.Error()) || first.copies.Load() > 0 {
+			t.Errorf("despite a failed check: %d copies, and the problem %q", first.copies.Load(), problem)
+		}
+		first.refusal.Store(nil)
+		runFor("/p", &first)
+		first.refusal.Store(&refusal) // as after a revocation while no mirror was running
+		if problem := runFor("/p", &first); problem != "" || first.copies.Load() != 2 {
+			t.Errorf("after a restart: %d copies, and the problem %q", first.copies.Load(), problem)
+		}
+		if problem := runFor("/q", &second); !strings.Contains(problem, "/p already copies") || second.copies.Load() > 0 {
+			t.Errorf("a second mirror: %d copies, and the problem %q", second.copies.Load(), problem)
+		}
 	})
 }

@@ -115,6 +115,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	switch m := &s.mirrors[i]; {
 	case c.Action == wire.MirrorPromote:
 		return s.promote(txn, m, c)
+	case c.Action == wire.MirrorClaimAccess && s.level >= LevelSwitch:
+		return s.claimAccess(txn.Caller, m)
 	case c.Action == wire.MirrorForget && m.Outgoing():
 		return mirrorError(wire.CodeBadArguments, c.Path, "forgetting this record would let two clusters accept writes; see cox mirror status")
 	case c.Action == wire.MirrorForget && m.Phase != wire.MirrorPromoted:
@@ -132,6 +134,21 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	default:
 		return s.applyBatch(txn, m, c)
 	}
+	return nil
+}
+
+// claimAccess makes m the mirror that copies users. Two could undo each other's revocations, once a
+// switch-over has reversed one of them.
+func (s *State) claimAccess(caller *access.Caller, m *wire.MirrorState) *znode.Error {
+	if !caller.Administrator() {
+		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")
+	}
+	for i := range s.mirrors {
+		if other := &s.mirrors[i]; other != m && other.Access {
+			return mirrorError(wire.CodeNodeExists, m.Path, "the mirror at %s already copies the users; remove --access from this one", other.Path)
+		}
+	}
+	m.Access = true
 	return nil
 }
 
@@ -171,7 +188,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	if found {
 		m.Fence = s.mirrors[i].Fence // the previous source's fences may still be in use
 		if next := s.mirrors[i].Successor; next.Cluster == m.Source {
-			m.Successor = next
+			m.Successor, m.Access = next, s.mirrors[i].Access
 		}
 	}
 	// Moving past the source's zxids exposes a client that arrives before the promotion. A short zxid
