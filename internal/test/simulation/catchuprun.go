@@ -66,18 +66,20 @@ func (r *catchUpRun) round(root string) error {
 		return err
 	}
 	defer closeClient(resident)
-	all, err := r.addWatch(ctx, resident, "/", true)
-	if err != nil {
-		return err
-	}
-	go all.follow()
 	watches, err := setWatches(ctx, resident, root)
 	if err != nil {
 		return err
 	}
-	persistent, err := r.watchEach(ctx, resident, watches, r.truth.st.Zxid())
-	if err != nil {
-		return err
+	var persistent []*checkedWatch
+	if !r.oneIn(3) { // a connection with these usually closes, so that they resume from the snapshot's history
+		all, err := r.addWatch(ctx, resident, "/", true)
+		if err != nil {
+			return err
+		}
+		go all.follow()
+		if persistent, err = r.watchEach(ctx, resident, watches, r.truth.st.Zxid()); err != nil {
+			return err
+		}
 	}
 	streams := newGroup()
 	defer streams.stop()
