@@ -22,6 +22,7 @@ SEEDS ?= 1-50
 CANDIDATE ?=
 FOR ?= 10m
 FSYNC ?= 0
+RTT ?= 0
 HOURS ?= 1
 DISKS ?= 50
 CASES ?= 500
@@ -45,9 +46,9 @@ DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overl
 # Each suite has a description, which make suite prints, and the arguments of go test.
 
 ## run servers in namespaces under random faults, FOR=10m; SEED=n repeats a run (root)
-suite.chaos = ./internal/test/chaos -run 'TestChaos$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
+suite.chaos = ./internal/test/chaos -run 'TestChaos$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC) -chaos.rtt $(RTT)
 ## run chaos on a secured cluster, with every protocol and membership changes
-suite.chaos-mixed = ./internal/test/chaos -run 'TestMixedProtocols$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC)
+suite.chaos-mixed = ./internal/test/chaos -run 'TestMixedProtocols$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC) -chaos.rtt $(RTT)
 ## run chaos on servers at their memory limit, with Java sessions (needs Java and libzookeeper-java)
 suite.chaos-memory = ./internal/test/chaos -run 'AtMemoryLimit$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
 ## compare 10 workloads at the memory limit with an earlier release (needs the git history)

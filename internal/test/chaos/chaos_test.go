@@ -19,6 +19,7 @@ var (
 	servers    = flag.Int("chaos.servers", 3, "how many servers TestChaos hurts")
 	faults     = flag.String("chaos.faults", "all", "kinds of faults, separated by commas")
 	operations = flag.Int("chaos.operations", 800, "operations of each round")
+	rtt        = flag.Duration("chaos.rtt", 0, "round trip between servers for the whole run (root)")
 	calm       = flag.Duration("chaos.calm", 10*time.Second, "how long after the end of the faults the cluster must be whole again")
 )
 
@@ -48,6 +49,7 @@ func TestDisksThatClientsFill(t *testing.T) {
 // conduct runs chaos with the binary that the faults need, and fails at a violation; what was kept of it stays.
 func conduct(t *testing.T, cfg chaos.Config, names string) chaos.Summary {
 	t.Helper()
+	cfg.RTT = *rtt
 	var err error
 	if cfg.Faults, err = chaos.Select(names); err != nil {
 		t.Fatal(err)

@@ -33,6 +33,9 @@ type Config struct {
 	// of the network are left out.
 	Network bool
 
+	// RTT is the round trip between servers without any fault. It needs Network.
+	RTT time.Duration
+
 	// For and Rounds end the run, whichever comes first; 0: not this one.
 	For    time.Duration
 	Rounds int

@@ -18,6 +18,7 @@ type Network struct {
 	wires [][]*wire // from, to; nil on the diagonal
 	stop  chan struct{}
 	wg    sync.WaitGroup
+	rtt   time.Duration // between two servers, in addition to any Link
 }
 
 // host is one end of the network.
@@ -111,7 +112,18 @@ func (n *Network) Prefix(i int) []string {
 }
 
 // Set changes how one direction behaves from now on.
-func (n *Network) Set(from, to int, l Link) { n.wires[from][to].set(l) }
+func (n *Network) Set(from, to int, l Link) {
+	if from != n.Clients() && to != n.Clients() {
+		l.Delay += n.rtt / 2
+	}
+	n.wires[from][to].set(l)
+}
+
+// Separate puts the servers rtt apart for good. It must precede all faults.
+func (n *Network) Separate(rtt time.Duration) {
+	n.rtt = rtt
+	n.Heal()
+}
 
 // Between changes both directions between two hosts.
 func (n *Network) Between(a, b int, l Link) {

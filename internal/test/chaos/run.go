@@ -96,10 +96,14 @@ func (r *run) open(ctx context.Context) error {
 	}
 	s := &site{excused: make([]bool, r.Servers), dial: r.dial}
 	var extra []string
+	if !r.Network && r.RTT > 0 {
+		return errors.New("a round trip between servers needs network namespaces")
+	}
 	if r.Network {
 		if s.network, err = OpenNetwork(r.Servers, r.Seed); err != nil {
 			return fmt.Errorf("network: %w", err)
 		}
+		s.network.Separate(r.RTT)
 		r.undo = append(r.undo, s.network.Close)
 		if r.Cox == "" {
 			extra = append(extra, "--insecure-raft")
