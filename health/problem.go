@@ -49,6 +49,7 @@ const (
 	PromotionUnfinished Code = "promotion-unfinished" // a standby accepts neither batches nor writes
 	SwitchUnfinished    Code = "switch-unfinished"    // a source is read-only until its switch-over is finished or undone
 	SourceSuperseded    Code = "source-superseded"    // a source is read-only, and not yet a standby of its successor
+	MirrorSplit         Code = "mirror-split"         // a promoted standby and its source both accept writes
 )
 
 // Codes are all kinds of problems, the gravest first. It omits the notices [QuotaReached] and
@@ -58,7 +59,7 @@ var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit,
 	RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, TokenExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
-	SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete,
+	MirrorSplit, SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are

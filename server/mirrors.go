@@ -46,7 +46,7 @@ var mirrorProblems = []struct {
 	grace          time.Duration
 	code           health.Code
 	what, do, over string
-	source         bool // the state is that of a source
+	source         bool // the subtree is or may be a source
 }{
 	{
 		state: standby.Stalled, code: health.MirrorStalled, what: "mirroring has stalled or lags",
@@ -67,6 +67,10 @@ var mirrorProblems = []struct {
 	{
 		state: standby.Superseded, code: health.SourceSuperseded, what: "another cluster has taken over the writes", source: true,
 		do: "see cox mirror status; run cox mirror switch again, or cox mirror reset after a failover", over: "no subtree is superseded",
+	},
+	{
+		state: standby.Split, code: health.MirrorSplit, what: "two clusters accept writes", source: true,
+		do: "run cox mirror promote --from in the cluster to keep, or cox mirror reset in the other", over: "no subtree has two writable copies",
 	},
 }
 

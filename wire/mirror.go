@@ -140,7 +140,8 @@ type MirrorCommand struct {
 	Problem     string
 
 	// Force promotes even an incomplete copy or a former source, freezes despite holders that outlast
-	// WaitMS, and makes MirrorSupersede disconnect the holders.
+	// WaitMS, makes MirrorSupersede disconnect the holders, and lets MirrorReport say of a promoted subtree
+	// that its source is writable too.
 	Force bool
 
 	SequenceGap int64

@@ -52,6 +52,9 @@ which skip the numbers that may have been issued since the backup.`,
 				if ephemerals > 0 {
 					fmt.Fprintf(os.Stderr, "coxswain: ephemeral nodes skipped: %d\n", ephemerals)
 				}
+				if path == "/" && st.Tree().Get(access.ReservedRoot) != nil {
+					fmt.Fprintf(os.Stderr, "coxswain: users, roles and quotas skipped; extract %s or %s, or use backup diff\n", access.Root, access.QuotaRoot)
+				}
 				return err
 			})
 		},

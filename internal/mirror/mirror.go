@@ -88,47 +88,6 @@ func (m *Mirror) Run(ctx context.Context) error {
 	return err
 }
 
-// RunBothWays is like Run, but outlasts promotions. It follows whichever side is the standby.
-func (m *Mirror) RunBothWays(ctx context.Context) error {
-	err := m.untilPromoted(ctx)
-	for errors.Is(err, ErrPromoted) {
-		m.announce(Event{string(standby.Promoted), "waiting for either cluster to be a standby"})
-		next := m.awaitStandby(ctx)
-		if next == nil {
-			return nil
-		}
-		next.announce(Event{"direction", "mirroring from " + next.Source.Address + " to " + next.Target.Address})
-		m, err = next, next.untilPromoted(ctx)
-	}
-	return err
-}
-
-// awaitStandby returns a mirror in the direction that has a standby, or nil once ctx is done.
-func (m *Mirror) awaitStandby(ctx context.Context) *Mirror {
-	for next := m.Reversed(); ; next = next.Reversed() {
-		err := next.connected(ctx, func(l *link, ctx context.Context) error {
-			record, err := l.record(ctx, l.target, l.Target.Path)
-			if err != nil || record.Phase != wire.MirrorStandby || record.SourcePath != l.Source.Path {
-				return err
-			}
-			_, err = l.fetch(ctx, record.Source, record.Checkpoint)
-			if l.started = err == nil; errors.Is(err, ErrOtherSource) { // it is the middle of a chain
-				return nil
-			}
-			return err
-		})
-		if next.started {
-			return next
-		}
-		if err != nil && ctx.Err() == nil {
-			m.announce(Event{"problem", next.Target.Address + ": " + err.Error() + "; retrying"})
-		}
-		if sleep.For(ctx, retryPause) != nil {
-			return nil
-		}
-	}
-}
-
 // Reversed returns a new mirror from m's target to its source.
 func (m *Mirror) Reversed() *Mirror {
 	return &Mirror{Source: m.Target, Target: m.Source, Timeout: m.Timeout, Notify: m.Notify, Access: m.Access}

@@ -71,7 +71,7 @@ func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 			}
 			switch source, target := s.from, s.to; {
 			case source.is(wire.MirrorStandby) && source.follows(target), source.is(wire.MirrorSuperseded):
-				return nil
+				return s.reportSplit(ctx, false)
 			case !target.is(wire.MirrorPromoted) || !target.record.Source.Related(source.cluster) || target.record.SourcePath != source.Path:
 				return fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
 			case source.follows(target) && source.record.Fence > target.record.Fence && !force:

@@ -350,3 +350,21 @@ func TestAccessIsCheckedOnceAndCopiedByOneMirror(t *testing.T) {
 		}
 	})
 }
+
+func TestMirrorBothWaysReportsSplit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		m := p.mirror(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		result, follower := make(chan error), *m
+		go func() { result <- follower.RunBothWays(ctx) }()
+		_, err := Promote(ctx, p.to, root, 0, false, time.Minute)
+		must(t, err)
+		awaitState(t, p.to, standby.Split)
+		must(t, m.Reversed().Reset(ctx))
+		awaitState(t, p.to, standby.Promoted)
+		awaitNode(t, p.from, create(t, p.to, root+"/mirrored-back"), true)
+		cancel()
+		must(t, <-result)
+	})
+}

@@ -22,14 +22,17 @@ const (
 	Promoted        State = "promoted"
 	Switching       State = "switching"
 	Superseded      State = "superseded"
+	Split           State = "split" // promoted, but a mirror has found the source writable too
 )
 
 // States lists all states.
-var States = []State{Following, Stalled, Resynchronizing, Promoting, Promoted, Switching, Superseded}
+var States = []State{Following, Stalled, Resynchronizing, Promoting, Promoted, Switching, Superseded, Split}
 
 // StateOf returns the state of m at the time now.
 func StateOf(m *wire.MirrorState, now time.Time) State {
 	switch lag, known := Lag(m, now); {
+	case m.Phase == wire.MirrorPromoted && m.Problem != "":
+		return Split
 	case m.Phase == wire.MirrorPromoted:
 		return Promoted
 	case m.Phase == wire.MirrorPromoting:

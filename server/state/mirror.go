@@ -125,6 +125,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 		s.forgetMirror(i)
 	case !follows:
 		return mirrorError(wire.CodeUnimplemented, c.Path, "unknown mirror action %d", c.Action)
+	case c.Action == wire.MirrorReport && c.Force && m.Phase == wire.MirrorPromoted && s.level >= LevelSwitch:
+		m.Problem = c.Problem
 	case m.Phase != wire.MirrorStandby:
 		return mirrorError(wire.CodeMismatch, c.Path, "the standby was promoted")
 	case c.Action == wire.MirrorReport:

@@ -1,0 +1,91 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/standby"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const splitProblem = "both clusters accept writes; run cox mirror promote --from in the one to keep, or cox mirror reset in the other"
+
+// RunBothWays is like Run, but outlasts promotions. It follows whichever side is the standby, and
+// reports a problem while both are writable.
+func (m *Mirror) RunBothWays(ctx context.Context) error {
+	err := m.untilPromoted(ctx)
+	for errors.Is(err, ErrPromoted) {
+		m.announce(Event{string(standby.Promoted), "waiting for either cluster to be a standby"})
+		if m = m.awaitStandby(ctx); m == nil {
+			return nil
+		}
+		m.announce(Event{"direction", "mirroring from " + m.Source.Address + " to " + m.Target.Address})
+		err = m.untilPromoted(ctx)
+	}
+	return err
+}
+
+// awaitStandby returns a mirror in the direction that has a standby, or nil once ctx is done.
+func (m *Mirror) awaitStandby(ctx context.Context) (next *Mirror) {
+	for {
+		err := m.connected(ctx, func(l *link, ctx context.Context) error {
+			s, err := newSwitchOver(ctx, l, Patience{})
+			for err == nil {
+				if next, err = s.findStandby(ctx); next != nil {
+					return nil
+				} else if err == nil {
+					err = sleep.For(ctx, retryPause)
+				}
+			}
+			return err
+		})
+		if next != nil || ctx.Err() != nil {
+			return next
+		}
+		m.announce(Event{"problem", err.Error() + "; retrying"})
+		if sleep.For(ctx, retryPause) != nil {
+			return nil
+		}
+	}
+}
+
+// findStandby returns a mirror if one side is a standby of the other.
+func (s *switchOver) findStandby(ctx context.Context) (next *Mirror, _ error) {
+	if err := s.read(ctx); err != nil {
+		return nil, err
+	}
+	split := s.from.is(wire.MirrorPromoted) && s.to.is(wire.MirrorPromoted)
+	for _, d := range []*switchOver{s, s.back} {
+		if !d.to.follows(d.from) {
+			continue
+		}
+		if err := d.reportSplit(ctx, split); err != nil {
+			return nil, err
+		}
+		if split {
+			s.announce(Event{string(standby.Split), splitProblem})
+		}
+		if d.to.is(wire.MirrorStandby) {
+			next = d.back.Reversed()
+			next.started = true
+		}
+	}
+	return next, nil
+}
+
+// reportSplit sets or clears the problem in the record of a promoted target.
+func (s *switchOver) reportSplit(ctx context.Context, split bool) error {
+	if !s.to.is(wire.MirrorPromoted) || split == (s.to.record.Problem != "") {
+		return nil
+	}
+	report := wire.MirrorCommand{Action: wire.MirrorReport, Force: true}
+	if split {
+		report.Problem = splitProblem
+	}
+	if err := s.send(ctx, report); !errors.Is(err, client.ErrMismatch) { // below feature level 12
+		return err
+	}
+	return nil
+}
