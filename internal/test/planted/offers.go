@@ -48,7 +48,7 @@ var offerBugs = []Bug{
 		Name:   "offer-outlives-term",
 		Breaks: "a commit is on a synced majority: an acknowledgement of another term meets an offer",
 		Edits:  inLog("internal/offers/follower.go", "f.ackTerm != f.offer.Term || ", ""),
-		Suite:  offerRules(`acknowledged in a`),
+		Suite:  simulatedLog(`R9: .* neither committed nor offered`),
 	},
 	{
 		Name:   "offer-commits-older-term",

@@ -64,7 +64,7 @@ type durable struct {
 	voted    uint64             // the latest term in which it has sent a vote
 	declared uint64             // the highest commit index that it has applied or sent
 	offer    entryID            // the latest that it has made
-	offered  entryID            // the latest that it was sent
+	offered  map[uint64]uint64  // the highest index that it was offered, by term
 	reads    map[uint64]entryID // its leader's offer when it sent each ReadIndex
 	lost     bool               // its data was deleted or rolled back
 }
@@ -87,7 +87,7 @@ func (c *Checker) fail(format string, args ...any) { c.violated(fmt.Errorf(forma
 
 func (c *Checker) disk(replica uint64) *durable {
 	if c.disks[replica] == nil {
-		c.disks[replica] = &durable{terms: []uint64{0}, parsed: map[string]int{}, reads: map[uint64]entryID{}}
+		c.disks[replica] = &durable{terms: []uint64{0}, parsed: map[string]int{}, offered: map[uint64]uint64{}, reads: map[uint64]entryID{}}
 	}
 	return c.disks[replica]
 }

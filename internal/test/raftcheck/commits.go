@@ -17,7 +17,7 @@ func (c *Checker) Applies(replica, index uint64) {
 }
 
 // commit checks a replica's claim that the log is committed up to index. The first claim for an
-// entry always comes from the leader that committed it.
+// entry comes from the leader that committed it, or from a follower with an offer.
 func (c *Checker) commit(replica, index uint64, claim string) {
 	d := c.disk(replica)
 	if index > d.last() {
@@ -38,6 +38,9 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 		if initial := change != nil && change.Initialize; !initial && !c.onMajority(d, next, term, leaderTerm) {
 			c.fail("R4: server %d %s %d, but no majority has synced entry %d and an entry of term %d", replica, claim, index, next, leaderTerm)
 			return
+		}
+		if leader := c.leaders[term]; term == d.Term && leader != 0 && leader != replica && !d.holdsOffer(next, term) {
+			c.fail("R9: server %d %s %d, which its leader has neither committed nor offered", replica, claim, next)
 		}
 		if change != nil && d.holdsOffer(next, term) {
 			c.fail("R9: server %d commits the membership change %d before its leader", replica, next)

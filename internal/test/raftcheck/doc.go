@@ -19,7 +19,7 @@
 //	    offered. A response to a ReadIndex covers the offers too.
 //	R8  A leader asks only voters to confirm a ReadIndex, because Dragonboat counts every response.
 //	R9  An offer is of an entry that its sender has synced, and that is committed once its recipient
-//	    has it too. It commits no membership change.
+//	    has it too. It commits no membership change, and no follower commits first without one.
 //
 // A [Checker] is not safe for concurrent use.
 package raftcheck

@@ -21,14 +21,13 @@ func (c *Checker) offers(m *raftpb.Message) {
 	case !settled && !slices.ContainsFunc(before[max(0, len(before)-2):], suffice):
 		c.fail("R9: server %d offers entry %d to server %d, but the two are no majority", m.From, o.index, m.To)
 	}
-	d.offer, c.disk(m.To).offered = o, o
+	d.offer = o
+	c.disk(m.To).offered[o.term] = max(c.disk(m.To).offered[o.term], o.index)
 	c.observe(Offered, m.From)
 }
 
 // holdsOffer reports whether an offer to d covers an entry.
-func (d *durable) holdsOffer(index, term uint64) bool {
-	return term == d.offered.term && index <= d.offered.index
-}
+func (d *durable) holdsOffer(index, term uint64) bool { return index <= d.offered[term] }
 
 // confirms checks a leader's response to a ReadIndex.
 func (c *Checker) confirms(m *raftpb.Message) {

@@ -30,8 +30,12 @@ func (r *logRun) strainOffers() {
 		m.outrun(way)
 		r.settle()
 	}
+	former := r.leader
 	m.loseOffer(nil)
-	r.settle()
+	if r.settle() && r.transferTo(former) { // the followers still hold its lost offer
+		r.sendBurst(former, 3)
+		r.settle()
+	}
 }
 
 // offeringLeader returns the leader once it makes an offer, and the other members. It returns nil if
@@ -133,7 +137,7 @@ func (m *nemesis) loseOffer(*node) {
 	feed := starve(others...)
 	ctx, cancel := context.WithTimeout(m.ctx, 3*faultLasts)
 	defer cancel()
-	m.offerCommands(ctx, leader, burstCommands/3)
+	m.offerCommands(ctx, leader, burstCommands)
 	m.aimAt(others...)
 	wait(ctx, 2*m.commitTime())
 	leader.kill()
