@@ -93,6 +93,9 @@ type Config struct {
 	// OfferLevel is the lowest feature level at which a leader lets distant followers commit early.
 	// Zero disables that.
 	OfferLevel uint64
+	// EarlySnapshotLevel is the lowest feature level at which a snapshot is written only to shorten a
+	// restart. Below it, the machine may need the replay to rebuild what its snapshots lack.
+	EarlySnapshotLevel uint64
 	// Revise is called before each copy of a submitted command leaves this replica. It returns the
 	// command to send from then on, or nil to keep it. resend is false until the second attempt. It
 	// must not block or retain cmd. Optional.

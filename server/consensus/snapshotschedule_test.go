@@ -155,6 +155,23 @@ func TestEarlySnapshotBoundsReplayAndKeepsLog(t *testing.T) {
 	}
 }
 
+func TestEarlySnapshotWaitsForItsLevel(t *testing.T) {
+	runVirtually(t, "level 1", func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		n.cfg.EarlySnapshotLevel = 2
+		n.startWith(t, func(entries []Entry) {
+			if len(entries) > 0 && string(entries[0].Cmd) == "copy" {
+				time.Sleep(replayWorkMin)
+			}
+		})
+		submit(t, n, "copy")
+		time.Sleep(10 * snapshotCheckEvery) // virtual
+		if got := n.log.stats.snapshotsCreated.Get(); got > 0 {
+			t.Errorf("%d snapshots", got)
+		}
+	})
+}
+
 // What stays in the log for followers that are behind is bounded by bytes, too.
 func TestLittleOfTheLogStaysBeforeASnapshot(t *testing.T) {
 	for _, c := range []struct{ bytes, least, most uint64 }{{100, 5000, 5000}, {1 << 20, 14, 16}, {16 << 20, 1, 1}} {

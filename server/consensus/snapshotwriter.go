@@ -35,7 +35,7 @@ func (w *snapshotWriter) run() {
 		}
 		due, low := w.snapshots.due(), w.cfg.DiskLow()
 		early := !due && !low
-		if early && !w.snapshots.early(quiet) {
+		if early && (w.cfg.Level() < w.cfg.EarlySnapshotLevel || !w.snapshots.early(quiet)) {
 			if !w.snapshots.early(true) {
 				retry = backoff{}
 			}
