@@ -4,10 +4,16 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/lni/dragonboat/v4/raftpb"
+
 	"github.com/coxswain-io/coxswain/server/consensus/internal/offers"
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
+
+// offerBacklogMax bounds the bytes that must still reach a follower before an offer is committed, and so
+// before a read completes. It takes 130 ms on the slowest supported link.
+const offerBacklogMax = 64 << 10
 
 // offerer offers the entries that a leader has synced to the other voters; see package offers.
 type offerer struct {
@@ -30,9 +36,13 @@ func (o *offerer) adapt(c timing.Conditions) {
 }
 
 // noteSynced is called by the log store, and does not block.
-func (o *offerer) noteSynced(term, index uint64) {
-	if o.enabled.Load() {
-		o.synced.Store(&syncedEntry{term, index})
+func (o *offerer) noteSynced(entries []raftpb.Entry) {
+	last := &entries[len(entries)-1]
+	if !o.enabled.Load() || last.IsConfigChange() || len(last.Cmd) == 0 {
+		return
+	}
+	if raftpb.GetEntrySliceSize(entries) <= offerBacklogMax { // Raft may not have sent them yet
+		o.synced.Store(&syncedEntry{last.Term, last.Index})
 		trySend(o.wake, struct{}{})
 	}
 }
@@ -46,11 +56,23 @@ func (o *offerer) run() {
 			return
 		}
 		last := o.synced.Load()
+		if !o.followerKeepsUp() {
+			continue
+		}
 		offer, voters := o.leader.Make(&o.replica, last.term, last.index)
 		for _, id := range voters {
 			o.transport.Offer(id, offer)
 		}
 	}
+}
+
+func (o *offerer) followerKeepsUp() bool {
+	for id := range o.raft.shardInfo().Replicas {
+		if bytes, connected := o.transport.Unacknowledged(id); connected && bytes <= offerBacklogMax {
+			return true
+		}
+	}
+	return false
 }
 
 // settle waits until a ReadIndex of this replica would include what it has offered so far. It polls,

@@ -77,6 +77,7 @@
 //	L3  A slow member outside the quorum delays no write, and its backlog is bounded.
 //	L4  A follower or a new member catches up if its link is faster than the writes.
 //	L5  A server with a steady lag becomes ready.
+//	L6  A read does not wait for the transfer of a large command.
 //
 // # Situations
 //

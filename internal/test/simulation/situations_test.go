@@ -16,6 +16,7 @@ var logSituations = []string{
 	"member moved", "trial: rollback within a boot", "trial: rollback of a leader", "founder loses its data",
 	"follower commits an offer", "read query behind an offer", "ReadIndex behind an offer", "observer's read behind an offer",
 	"offered entry lost", "power loss after an offer", "acknowledgement of an offer lost", "membership change under offers",
+	"read beside bulk data",
 }
 
 var serverSituations = []string{

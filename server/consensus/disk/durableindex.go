@@ -21,12 +21,12 @@ type DurableIndex struct {
 	db       raftio.ILogDB // the store that updates it
 
 	background *backgroundLogDB
-	synced     *func(term, index uint64) // a pointer keeps the type comparable; may be nil
+	synced     *func(entries []raftpb.Entry) // a pointer keeps the type comparable; may be nil
 }
 
-// OnSync makes the log store call f with the last entry of a sync, if that is a command. It must
-// precede the store's creation, and f must not block.
-func (d *DurableIndex) OnSync(f func(term, index uint64)) { d.synced = &f }
+// OnSync makes the log store call f with the entries of each sync. It must precede the store's
+// creation, and f must neither block nor retain them.
+func (d *DurableIndex) OnSync(f func(entries []raftpb.Entry)) { d.synced = &f }
 
 // SaveInBackground sets whether Raft may continue while appended entries are synced. The log store
 // must have been made. The caller must use Await before it acts on an entry.
@@ -83,10 +83,9 @@ func (l durableIndexLogDB) SaveRaftState(updates []raftpb.Update, worker uint64)
 			l.durable.term.Store(u.Term)
 		}
 		if n := len(u.EntriesToSave); n > 0 {
-			last := &u.EntriesToSave[n-1]
-			l.durable.index.Store(last.Index)
-			if synced := l.durable.synced; synced != nil && !last.IsConfigChange() && len(last.Cmd) > 0 {
-				(*synced)(last.Term, last.Index)
+			l.durable.index.Store(u.EntriesToSave[n-1].Index)
+			if synced := l.durable.synced; synced != nil {
+				(*synced)(u.EntriesToSave)
 			}
 		} else if !raftpb.IsEmptySnapshot(u.Snapshot) {
 			l.durable.index.Store(u.Snapshot.Index)

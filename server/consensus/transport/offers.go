@@ -27,6 +27,17 @@ func (t *Transport) Offer(to uint64, o offers.Offer) {
 	}
 }
 
+// Unacknowledged returns the size of the entries that are on their way to a member, if it is connected.
+func (t *Transport) Unacknowledged(replica uint64) (bytes int, connected bool) {
+	p := t.peerOf(replica)
+	if p == nil {
+		return 0, false
+	}
+	p.data.mu.Lock()
+	defer p.data.mu.Unlock()
+	return p.data.window.bytes, p.data.conn != nil
+}
+
 // takeOffers handles the offers among a member's messages, and returns the rest.
 func (t *Transport) takeOffers(from *contact, messages []raftpb.Message) []raftpb.Message {
 	for i := range messages {

@@ -39,7 +39,8 @@
 // # Cost
 //
 // A linearizable read waits until the offered entries are committed, and so for a follower's sync. It
-// cannot complete while writes are stalled. Offers may start and stop at any time.
+// cannot complete while writes are stalled. Offers may start and stop at any time, and the leader makes
+// none behind bulk data, whose transfer would delay every read.
 //
 // # Checks
 //
