@@ -25,20 +25,24 @@ type Config struct {
 	// that is silent delays the next by 250 ms. Names are resolved on each dial, and the previous
 	// result is used while the name servers fail.
 	//
-	// Within about ten seconds, the client moves to the nearest server if that saves more than 5 ms
-	// per round trip. It keeps checking about once a minute, so it returns after an outage. A move
-	// keeps the session, its watches and pending calls, and the state stays [Connected]. Sessions
-	// with a timeout below four seconds do not move.
-	//
 	// If empty, it defaults to the comma-separated COXSWAIN_SERVERS environment variable, which cox
 	// sets for child processes, or else 127.0.0.1:7181. A path suffix in the variable, as in
 	// HOST:PORT/app, applies [Client.Chroot].
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A
-	// client that falls back to another server returns when one of them is ready. It never leaves a
-	// preferred server for a nearer one.
+	// client that falls back to another server stays there until disconnected, unless Relocate is
+	// set.
 	Preferred []string
+
+	// Relocate lets the client leave a working server for a better one: a Preferred server or, if
+	// there are none, the nearest, provided that it saves more than 5 ms per round trip. The client
+	// moves within about ten seconds and keeps checking about once a minute, so it returns after an
+	// outage. A move keeps the session, its watches and pending calls, and the state stays
+	// [Connected]. Sessions with a timeout below four seconds do not move.
+	//
+	// Clients in one place gather on the same servers, whose limits must allow for all of them.
+	Relocate bool
 
 	// SessionTimeout is how long the session survives without contacting the service, which may
 	// grant a different value; see [SessionInfo]. The default is 10 seconds.
@@ -105,8 +109,8 @@ type Config struct {
 
 	// DialContext optionally replaces the TCP dialer, for proxies and tests. It receives the
 	// address as written in Servers and must honor ctx. While a server is slow to respond, it is
-	// called concurrently for others. It is also called to look for a better server while the
-	// client is connected. TLS is layered over the returned connection.
+	// called concurrently for others. With Relocate, it is also called while the client is
+	// connected. TLS is layered over the returned connection.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	root   chroot                // from COXSWAIN_SERVERS

@@ -79,7 +79,7 @@ func TestClientsSpreadOverNearestServers(t *testing.T) {
 			s := newService("near:1", "near:2", "far:3", "far:4")
 			var clients []*Client
 			for range 100 {
-				clients = append(clients, connectOver(t, s, Config{SessionTimeout: time.Minute}, c.rtt))
+				clients = append(clients, connectOver(t, s, Config{Relocate: true, SessionTimeout: time.Minute}, c.rtt))
 			}
 			pass(30 * time.Second)
 			counts := make([]int, 4)
@@ -99,10 +99,10 @@ func TestClientMakesNoNeedlessProbes(t *testing.T) {
 		rtt   time.Duration
 		lives time.Duration
 	}{
-		"near":          {Config{}, time.Millisecond, 10 * time.Minute},
-		"short-lived":   {Config{}, 80 * time.Millisecond, time.Second},
-		"preferred":     {Config{Preferred: []string{"b:1"}}, 80 * time.Millisecond, 10 * time.Minute},
-		"short timeout": {Config{SessionTimeout: 2 * time.Second}, 80 * time.Millisecond, 10 * time.Minute},
+		"near":          {Config{Relocate: true}, time.Millisecond, 10 * time.Minute},
+		"short-lived":   {Config{Relocate: true}, 80 * time.Millisecond, time.Second},
+		"preferred":     {Config{Relocate: true, Preferred: []string{"b:1"}}, 80 * time.Millisecond, 10 * time.Minute},
+		"short timeout": {Config{Relocate: true, SessionTimeout: 2 * time.Second}, 80 * time.Millisecond, 10 * time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newService("a:1", "b:1", "c:1")
@@ -115,11 +115,28 @@ func TestClientMakesNoNeedlessProbes(t *testing.T) {
 	}
 }
 
+// Clients that move gather on one server, whose limits may only allow for its share of them.
+func TestClientStaysWithoutRelocate(t *testing.T) {
+	for _, preferred := range [][]string{nil, {"near:1"}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService("near:1", "far:2")
+			s.refuse("near:1")
+			c := connectOver(t, s, Config{Preferred: preferred}, regionRTT)
+			s.refuse()
+			before := s.dials()
+			pass(10 * time.Minute)
+			if got, probes := c.Session().Server, s.dials()-before; got != 2 || probes != 0 {
+				t.Errorf("preferring %v: at server %d after %d probes, want 2 and 0", preferred, got, probes)
+			}
+		})
+	}
+}
+
 func TestClientReturnsToPreferredServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService("far:1", "near:2", "near:3")
 		s.refuse("far:1")
-		c := connectOver(t, s, Config{Preferred: []string{"far:1"}}, regionRTT)
+		c := connectOver(t, s, Config{Relocate: true, Preferred: []string{"far:1"}}, regionRTT)
 		_, changed := c.State()
 		pass(5 * time.Minute)
 		s.refuse()
@@ -146,7 +163,7 @@ func TestClientRarelyRetriesServerThatRejectsIt(t *testing.T) {
 			rejected++
 			return hangUp
 		}
-		alive := connectOver(t, s, Config{}, regionRTT).SessionContext()
+		alive := connectOver(t, s, Config{Relocate: true}, regionRTT).SessionContext()
 		pass(10 * time.Minute)
 		s.script(func() {
 			if rejected < 2 || rejected > 25 || alive.Err() != nil {
@@ -161,7 +178,7 @@ func TestClientIgnoresNearServerOfOtherCluster(t *testing.T) {
 		s := newService("near:1", "far:2")
 		s.cluster, s.others = wire.Cluster{1}, map[string]wire.Cluster{"near:1": {2}}
 		s.refuse("near:1")
-		connectOver(t, s, Config{}, regionRTT)
+		connectOver(t, s, Config{Relocate: true}, regionRTT)
 		s.refuse()
 		pass(5 * time.Minute)
 		s.script(func() {
@@ -180,7 +197,7 @@ func TestLastingSessionDoesNotMove(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.refuse("near:1")
-		c := connectOver(t, s, Config{Handover: h.Lasting()}, regionRTT)
+		c := connectOver(t, s, Config{Relocate: true, Handover: h.Lasting()}, regionRTT)
 		s.refuse()
 		pass(time.Minute)
 		if got := c.Session().Server; got != 2 {

@@ -117,7 +117,7 @@ func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, er
 func (c *core) serve(ctx context.Context, link *conn.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	if c.movable() {
+	if c.cfg.Relocate && c.movable() {
 		background.Go(func() { c.dialer.Seek(ctx, link, c.leave) })
 	}
 	background.Go(func() {

@@ -34,7 +34,6 @@ var resume = Capacity{
 		workers, err := cox.workers(ctx, 2, o.Size, func(i int, c *client.Config) {
 			if i == 0 {
 				c.DialContext = cable.dial
-				c.Preferred = c.Servers // or the newest connection might be a probe for a nearer server
 			}
 		})
 		if err != nil {

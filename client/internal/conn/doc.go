@@ -5,8 +5,8 @@
 //	  ▲                                            ├─ Transmit ◀── queued frames, in one write
 //	  └────── close reason, connection lifetime ───┘  TryWrite ◀── a lone caller's request
 //
-// The first server is a random one, so connecting waits for no measurement. Dialer.Seek then looks
-// for a better one in the background.
+// The first server is a random one, so connecting waits for no measurement. Dialer.Seek can then
+// look for a better one in the background.
 //
 // It is unaware of sessions: package session decides what to send and interprets what arrives.
 //

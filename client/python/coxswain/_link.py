@@ -100,6 +100,11 @@ class Link:
         """Whether a stream has unread events. Another server might no longer have those that follow."""
         return any(exchange.buffered for exchange in self._exchanges)
 
+    @property
+    def taking(self) -> bool:
+        """Whether a request waits for a queue item. Unlike a lock's waiter, it has no stored place."""
+        return any(e.lane is Lane.LONG and e.target.startswith("/v1/queues/") for e in self._exchanges)
+
     def start(self, exchange: Exchange) -> None:
         """Send exchange once a connection is available. The caller must call finish."""
         self._exchanges.add(exchange)

@@ -41,7 +41,7 @@ class Survey:
         self.pause = max(pause, PAUSE_MIN)
         self._url, self._preferred = url, settings.preferred
         self._others = [other for other in settings.preferred or settings.urls if other != url]
-        if self._others and url not in settings.preferred and settings.ttl >= TTL_MIN:
+        if settings.relocate and self._others and url not in settings.preferred and settings.ttl >= TTL_MIN:
             self.postpone()
 
     @property

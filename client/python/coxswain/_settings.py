@@ -33,7 +33,9 @@ class Options(TypedDict, total=False):
     password: str
     token: str
     preferred: str | Sequence[str]
-    """Those of the servers to use whenever one is ready. By default the client uses the nearest."""
+    """Those of the servers to try first."""
+    relocate: bool
+    """Leave a working server for a preferred one or, if there are none, for the nearest."""
     name: str
     """Identifies this process in cox sessions and cox why."""
     ttl: float
@@ -71,6 +73,7 @@ class Settings:
         self.urls = self._urls(servers, bool(ca or cert))
         preferred = self._urls(options.get("preferred") or (), bool(ca or cert))
         self.preferred = [url for url in self.urls if url in preferred]
+        self.relocate = options.get("relocate", False)
         if not self.urls:
             raise ValueError("the list of servers is empty")
         self.tls: ssl.SSLContext | None = None

@@ -128,6 +128,7 @@ class Transport:
         self._turn = 0  # grows with each failover
         self._survey = Survey(self._urls[0], settings)  # of the server in use
         self._survey_pause = 0.0  # a move keeps it, in case the better server rejects the client
+        self._origin: int | None = None  # the turn before a move, until that is undone or a server fails
         self._link: Link | None = None
         self._concurrency = Concurrency()
         self._paused_starts = 0
@@ -398,6 +399,10 @@ class Transport:
         verdict = after_response(exchange.status, error.code, problem.get("outcome"), request.uncertain)
         request.uncertain = verdict.uncertain
         request.was_uncertain |= request.uncertain
+        if exchange.status == 429 and link is self._link and self._origin is not None:
+            log.info("returning to the previous server: %s: %s", link.url, error)
+            self._move(link, self._origin)
+            self._origin = None
         if exchange.status == 429 and request.has_fallback:
             raise _final(request, error)
         if verdict.action == "fail" or (verdict.action == "reload" and not self._reload(credentials)):
@@ -445,13 +450,16 @@ class Transport:
             survey.due = math.inf
             if not survey.near:
                 self.spawn(self._run_survey(survey))
-        elif not link.behind and (overdue >= PATIENCE or not link.calling):
+        elif not (link.behind or link.taking) and (overdue >= PATIENCE or not link.calling):
             log.info("moving to a better server: %s", survey.better)
-            self._turn, self._link = self._urls.index(survey.better), None
-            self._survey_pause = survey.pause
-            link.close()
+            self._origin = self._turn
+            self._move(link, self._urls.index(survey.better))
         elif overdue >= PATIENCE:
             survey.postpone()
+
+    def _move(self, link: Link, turn: int) -> None:
+        self._turn, self._link, self._survey_pause = turn, None, self._survey.pause
+        link.close()
 
     async def _run_survey(self, survey: Survey) -> None:
         links = {url: Link(url, self.settings, self._resolver, lambda: None) for url in self._urls}
@@ -538,7 +546,7 @@ class Transport:
         if link.answered > -math.inf:  # it has worked, so this is no failed move
             self._survey_pause = 0
         self._turn += 1
-        self._link = None
+        self._link = self._origin = None
         link.close()
 
 

@@ -3,13 +3,14 @@
 import asyncio
 import math
 from collections import Counter
+from contextlib import closing, suppress
 
 import pytest
 from conftest import Cluster, in_loop
 from relay import Gate, relay
 
 import coxswain
-from coxswain import _link, _nearest, aio
+from coxswain import _link, _nearest, _transport, aio
 from coxswain._nearest import Survey
 from coxswain._settings import Options, Settings
 
@@ -68,7 +69,14 @@ async def test_survey_choice(rtts: list[list[float]], options: Options, want: se
 
 
 @pytest.mark.parametrize(
-    ("servers", "options"), [("a", {}), ("a,b", {"preferred": "a"}), ("a,b", {"ttl": 2})]
+    ("servers", "options"),
+    [
+        ("a,b", {}),
+        ("a,b", {"preferred": "b"}),
+        ("a", {"relocate": True}),
+        ("a,b", {"relocate": True, "preferred": "a"}),
+        ("a,b", {"relocate": True, "ttl": 2}),
+    ],
 )
 def test_no_survey_is_due(servers: str, options: Options) -> None:
     settings = Settings(servers, options)
@@ -86,7 +94,7 @@ async def test_move_keeps_holds_waiters_events_and_calls(cluster: Cluster) -> No
     async with (
         relay(cluster.addresses[0], distant) as far,
         relay(cluster.addresses[1], open_when(up)) as near,
-        aio.Client([far, near], ttl=60) as client,
+        aio.Client([far, near], ttl=60, relocate=True) as client,
         aio.Client(cluster.addresses[2], ttl=60) as other,
         asyncio.TaskGroup() as tasks,
     ):
@@ -101,7 +109,7 @@ async def test_move_keeps_holds_waiters_events_and_calls(cluster: Cluster) -> No
             tasks.create_task(wait())
             states: list[str] = []
             client.add_listener(states.append)
-            while len(await other.children("/locks/awaited")) < 2:
+            while len(waiters := await other.children("/locks/awaited")) < 2:
                 pass
             up.set()
             while not uses(client, near):
@@ -111,13 +119,14 @@ async def test_move_keeps_holds_waiters_events_and_calls(cluster: Cluster) -> No
             await hold.commit(coxswain.op.set("/moves", "last"))
             assert (await anext(events)).nodes[0].text == "last"
             assert states == []
+            assert await other.children("/locks/awaited") == waiters
 
 
 @in_loop
 async def test_blocking_client_returns_to_preferred_server(cluster: Cluster) -> None:
     up = asyncio.Event()
     async with relay(cluster.addresses[0], open_when(up)) as preferred:
-        client = coxswain.Client([preferred, *cluster.addresses[1:]], preferred=preferred)
+        client = coxswain.Client([preferred, *cluster.addresses[1:]], preferred=preferred, relocate=True)
         try:
             await asyncio.to_thread(client.incr, "/returns")
             assert not uses(client._inner, preferred)
@@ -139,10 +148,69 @@ async def test_client_avoids_server_without_quorum(cluster: Cluster) -> None:
 
     async with (
         relay(cluster.addresses[0], no_quorum) as cut_off,
-        aio.Client([cut_off, cluster.addresses[1]], preferred=cut_off) as client,
+        aio.Client([cut_off, cluster.addresses[1]], preferred=cut_off, relocate=True) as client,
     ):
         await client.incr("/stays")
         link = client._transport._link
         while checks < 10:
             await client.incr("/stays")
             assert client._transport._link is link
+
+
+@in_loop
+async def test_move_waits_for_take(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_transport, "PATIENCE", 0)
+    waiting = asyncio.Event()
+    checks = 0
+
+    async def note_take(data: bytes) -> bool:
+        if b"/take?" in data and b"wait=" in data:
+            waiting.set()
+        return True
+
+    async def count_checks(data: bytes) -> bool:
+        nonlocal checks
+        checks += waiting.is_set() and b"linearizable" in data
+        return waiting.is_set()
+
+    async with (
+        relay(cluster.addresses[0], note_take) as first,
+        relay(cluster.addresses[1], count_checks) as better,
+        aio.Client([first, better], preferred=better, relocate=True, ttl=60) as client,
+        asyncio.TaskGroup() as tasks,
+    ):
+
+        async def take() -> None:
+            async with client.take("unmoved") as item:
+                await item.ack()
+
+        tasks.create_task(take())
+        while checks <= 2 * _nearest.ROUNDS:
+            await client.incr("/takes")
+            assert uses(client, first)
+        await client.enqueue("unmoved", "")
+        while not uses(client, better):
+            await client.incr("/takes")
+
+
+@in_loop
+async def test_client_returns_from_full_server(cluster: Cluster) -> None:
+    up, rejected = asyncio.Event(), asyncio.Event()
+
+    async def full(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer), suppress(ConnectionError, asyncio.IncompleteReadError):
+            probe = b"/v1/whoami" in await reader.readuntil(b"\r\n\r\n")
+            if not up.is_set():
+                return
+            if not probe:
+                rejected.set()
+            status = 200 if probe else 429
+            writer.write(b"HTTP/1.1 %d \r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}" % status)
+
+    async with await asyncio.start_server(full, "127.0.0.1", 0) as server:
+        address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        async with aio.Client([address, cluster.addresses[0]], preferred=address, relocate=True) as client:
+            await client.incr("/full")
+            up.set()
+            while not rejected.is_set():
+                await client.get("/full")

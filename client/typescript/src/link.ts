@@ -153,6 +153,11 @@ export class Link {
     return [...this.#exchanges].some(({ streaming, buffered }) => streaming && buffered > 0);
   }
 
+  /** A request waits for a queue item. Unlike a lock's waiter, it has no stored place. */
+  get taking(): boolean {
+    return [...this.#exchanges].some(({ message }) => message.lane === "long" && message.target.startsWith("/v1/queues/"));
+  }
+
   /** Sends exchange once a connection is available. The caller must call finish. */
   start(exchange: Exchange): void {
     this.#exchanges.add(exchange);

@@ -43,13 +43,13 @@ export class Survey {
 
   constructor(
     readonly url: string,
-    { urls, preferred, ttlMs }: Settings,
+    { urls, preferred, relocate, ttlMs }: Settings,
     pause = 0,
   ) {
     this.pause = Math.max(pause, timing.pauseMin);
     this.#byDistance = preferred.length === 0;
     this.#others = (this.#byDistance ? urls : preferred).filter((other) => other !== url);
-    if (this.#others.length > 0 && !preferred.includes(url) && ttlMs >= ttlMin) this.postpone();
+    if (relocate && this.#others.length > 0 && !preferred.includes(url) && ttlMs >= ttlMin) this.postpone();
   }
 
   /** No other server can be better. */

@@ -16,8 +16,10 @@ export interface Options {
    * this machine. Port 7181, or none, stands for the HTTP port 7184.
    */
   servers?: string | readonly string[];
-  /** Those of the servers to use whenever one is ready. By default the client uses the nearest. */
+  /** Those of the servers to try first. */
   preferred?: string | readonly string[];
+  /** Leave a working server for a preferred one or, if there are none, for the nearest. */
+  relocate?: boolean;
   namespace?: string;
   user?: string;
   passwordFile?: string;
@@ -51,6 +53,7 @@ function variable(name: string): string | undefined {
 export class Settings {
   readonly urls: string[];
   readonly preferred: string[];
+  readonly relocate: boolean;
   readonly name?: string;
   readonly ttlMs: number;
   readonly timeoutMs: number;
@@ -61,7 +64,7 @@ export class Settings {
   readonly #tlsFiles: Credentials["tls"];
 
   constructor(options: Options) {
-    checkOptions(options, "servers preferred namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn");
+    checkOptions(options, "servers preferred relocate namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn");
     for (const [name, value] of Object.entries(options)) {
       if (value === "") throw new RangeError(`${name} is empty; give it a value or omit it`);
     }
@@ -82,6 +85,7 @@ export class Settings {
     this.urls = this.#urls(servers);
     const preferred = this.#urls(options.preferred ?? []);
     this.preferred = this.urls.filter((url) => preferred.includes(url));
+    this.relocate = options.relocate ?? false;
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
     this.reload();
   }

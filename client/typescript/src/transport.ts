@@ -115,6 +115,7 @@ export class Transport {
   #turn = 0; // grows with each failover
   #survey: Survey; // of the server in use
   #surveyPause = 0; // a move keeps it, in case the better server rejects the client
+  #origin?: number; // the turn before a move, until that is undone or a server fails
   #link?: Link;
   #pausedStarts = 0;
   #reached = false; // a server has responded
@@ -303,6 +304,10 @@ export class Transport {
     const { action, uncertain } = afterResponse(exchange.status, problem.code, problem.outcome, call.uncertain);
     call.uncertain = uncertain;
     if (uncertain) call.request.onUncertain?.();
+    if (exchange.status === 429 && link === this.#link && this.#origin !== undefined) {
+      this.#move(link, this.#origin);
+      this.#origin = undefined;
+    }
     if (exchange.status === 429 && call.request.hasFallback) throw final(call, error);
     if (action === "fail" || (action === "reload" && !this.#reload(credentials))) {
       const judged = problem.code && [404, 409, 412].includes(exchange.status); // by the cluster
@@ -363,14 +368,19 @@ export class Transport {
     if (!survey.better) {
       survey.due = Infinity;
       if (!survey.near) void this.#runSurvey(survey);
-    } else if (!link.behind && (overdue >= timing.patience || !link.calling)) {
-      this.#turn = this.#urls.indexOf(survey.better);
-      this.#surveyPause = survey.pause;
-      this.#link = undefined;
-      link.close();
+    } else if (!link.behind && !link.taking && (overdue >= timing.patience || !link.calling)) {
+      this.#origin = this.#turn;
+      this.#move(link, this.#urls.indexOf(survey.better));
     } else if (overdue >= timing.patience) {
       survey.postpone();
     }
+  }
+
+  #move(link: Link, turn: number): void {
+    this.#turn = turn;
+    this.#surveyPause = this.#survey.pause;
+    this.#link = undefined;
+    link.close();
   }
 
   async #runSurvey(survey: Survey): Promise<void> {
@@ -448,7 +458,7 @@ export class Transport {
     if (!silent && this.settings.urls.length === 1) return link.reconnect();
     if (link.quiet < Infinity) this.#surveyPause = 0; // it has worked, so this is no failed move
     this.#turn++;
-    this.#link = undefined;
+    this.#link = this.#origin = undefined;
     link.close();
   }
 }

@@ -2,6 +2,9 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -49,8 +52,9 @@ test("a survey picks among the nearest servers that are better in every round", 
   }
 });
 
-test("no survey is due with one server, a preferred one or a short TTL", () => {
-  for (const options of [{ servers: "a" }, { preferred: "a" }, { ttlMs: 2000 }]) {
+test("no survey is due by default, with one server, at a preferred one or with a short TTL", () => {
+  const relocating = [{ servers: "a" }, { preferred: "a" }, { ttlMs: 2000 }].map((options) => ({ ...options, relocate: true }));
+  for (const options of [{}, { preferred: "b" }, ...relocating]) {
     const settings = new Settings({ servers: "a,b", ...options });
     assert.equal(new Survey(settings.urls[0]!, settings).due, Infinity);
   }
@@ -64,7 +68,7 @@ test("preferred servers come first", () => {
 test("a move keeps holds, waiters, events and calls", { timeout }, async () => {
   using far = await relay(servers[0], distant);
   using near = await switchable(servers[1]);
-  await using client = new Client({ servers: [far.address, near.address], ttlMs: 60_000 });
+  await using client = new Client({ servers: [far.address, near.address], ttlMs: 60_000, relocate: true });
   await using other = new Client({ servers: servers[2], ttlMs: 60_000 });
   let count = await client.incr("/moves");
   await using hold = await client.acquire("moved");
@@ -73,6 +77,7 @@ test("a move keeps holds, waiters, events and calls", { timeout }, async () => {
   const events = client.watch("/moves");
   await events.next();
   while ((await other.children("/locks/awaited")).length < 2);
+  const waiters = await other.children("/locks/awaited");
   const states: State[] = [];
   client.addListener((state) => states.push(state));
   near.up = true;
@@ -82,6 +87,7 @@ test("a move keeps holds, waiters, events and calls", { timeout }, async () => {
   }
   await hold.commit(op.set("/moves", "last"));
   assert.equal((await events.nextWithin(timeout)).nodes[0]!.text, "last");
+  assert.deepEqual(await other.children("/locks/awaited"), waiters);
   await awaited.release();
   await waiter;
   assert.deepEqual(states, []);
@@ -89,7 +95,7 @@ test("a move keeps holds, waiters, events and calls", { timeout }, async () => {
 
 test("a client returns to its preferred server", { timeout }, async () => {
   using preferred = await switchable(servers[0]);
-  await using client = new Client({ servers: [preferred.address, ...servers.slice(1)], preferred: preferred.address });
+  await using client = new Client({ servers: [preferred.address, ...servers.slice(1)], preferred: preferred.address, relocate: true });
   await client.incr("/returns");
   preferred.up = true;
   while (preferred.increments === 0) await client.incr("/returns");
@@ -102,16 +108,56 @@ test("a client does not move to a server without a quorum", { timeout }, async (
     if (data.includes("linearizable")) checks++;
     return !data.includes("sequence=") && !data.includes("linearizable");
   });
-  await using client = new Client({ servers: [cutOff.address, servers[1]], preferred: cutOff.address });
+  await using client = new Client({ servers: [cutOff.address, servers[1]], preferred: cutOff.address, relocate: true });
   while (checks < 10) await client.incr("/stays");
   assert.ok(calls < 5, `${calls} calls reached it`); // the first, and failovers on a slow machine
+});
+
+test("a move waits for a take", { timeout }, async (t) => {
+  const { patience } = timing;
+  timing.patience = 0;
+  t.after(() => (timing.patience = patience));
+  let [waiting, checks, calls] = [false, 0, 0];
+  using first = await relay(servers[0], (data) => {
+    waiting ||= data.includes("/take?") && data.includes("wait=");
+    return true;
+  });
+  using better = await relay(servers[1], (data) => {
+    if (waiting && data.includes("linearizable")) checks++;
+    if (waiting && data.includes("sequence=")) calls++;
+    return waiting;
+  });
+  await using client = new Client({ servers: [first.address, better.address], preferred: better.address, relocate: true, ttlMs: 60_000 });
+  const taken = client.take("unmoved", (item) => item.ack());
+  while (checks <= 6 && calls === 0) await client.incr("/takes"); // two surveys
+  assert.equal(calls, 0);
+  await client.enqueue("unmoved", "");
+  await taken;
+  while (calls === 0) await client.incr("/takes");
+});
+
+test("a client returns from a full server", { timeout }, async (t) => {
+  let [up, rejected] = [false, false];
+  const full = createServer((request, response) => {
+    if (!up) return void response.destroy();
+    const probe = request.url!.startsWith("/v1/whoami");
+    rejected ||= !probe;
+    response.writeHead(probe ? 200 : 429).end("{}");
+  });
+  t.after(() => full.close().closeAllConnections());
+  await once(full.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${(full.address() as AddressInfo).port}`;
+  await using client = new Client({ servers: [address, servers[0]], preferred: address, relocate: true });
+  await client.incr("/full");
+  up = true;
+  while (!rejected) await client.get("/full");
 });
 
 test("a survey does not keep the process alive", { timeout }, async () => {
   using far = await relay(servers[0], distant);
   const program = `
     Object.assign(require("./dist/nearest.js").timing, { pauseMin: 0, roundPause: 3_600_000 });
-    const client = new (require("coxswain").Client)({ servers: "${far.address},${servers[1]}" });
+    const client = new (require("coxswain").Client)({ servers: "${far.address},${servers[1]}", relocate: true });
     (async () => { for (let i = 0; i < 3; i++) await client.incr("/exits"); })();`;
   await Promise.all(Array.from({ length: 4 }, () => promisify(execFile)(process.execPath, ["-e", program]))); // each starts at a random server
 });
