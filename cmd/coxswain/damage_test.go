@@ -53,3 +53,36 @@ func TestDamagedLogIsFoundAndExplained(t *testing.T) {
 		t.Errorf("serve: status %d, %s", status, text)
 	}
 }
+
+func TestCheckFindsMissingFiles(t *testing.T) {
+	t.Parallel()
+	_, file := stoppedWithBackup(t)
+	dir, addrs := t.TempDir(), freeAddrs(t, 2)
+	settings := []string{"--data-dir", dir, "--raft-addr", addrs[0], "--client-addr", addrs[1], "--admin-addr", "off"}
+	check := append([]string{"check"}, settings...)
+	expectProgram(t, 0, "", "restore", file, "--data-dir", dir, "--raft-addr", addrs[0]) // for a snapshot
+	expectProgram(t, 0, "server 1 of a cluster of 1", check...)
+	startCommand(t, dir, append([]string{"serve"}, settings...)...).stop(t)
+
+	for pattern, want := range map[string]string{
+		"raft":                                   "is gone although this server has run",
+		"raft/*/*/tandb/*/*.log":                 ".log: no such file",
+		"raft/*/*/snapshot-*/*/snapshot-*":       ".gbsnap: no such file",
+		"raft/*/*/snapshot-*/*/snapshot-*/*snap": ".gbsnap: no such file",
+	} {
+		paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+		away := t.TempDir()
+		for _, path := range paths {
+			if err := os.Rename(path, filepath.Join(away, filepath.Base(path))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expectProgram(t, 1, want, check...)
+		for _, path := range paths {
+			if err := os.Rename(filepath.Join(away, filepath.Base(path)), path); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	expectProgram(t, 0, "server 1 of a cluster of 1", check...)
+}

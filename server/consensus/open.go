@@ -126,7 +126,7 @@ func Examine(cfg Config) (servers map[uint64]string, err error) {
 	if self := servers[id.Replica]; !raftaddr.Same(context.Background(), self, cfg.RaftAddr) {
 		return servers, cfg.otherAddressRefusal(servers, cfg.RaftAddr)
 	}
-	return servers, cfg.checkStoredLog()
+	return servers, cfg.checkStoredLog(dir)
 }
 
 func (l *Log) open() error {
@@ -255,11 +255,8 @@ func (l *Log) start(id *identity, hostname string) (err error) {
 		}
 		return l.dir.endFirstStart()
 	}
-	// A missing log is valid only after an interrupted first start.
-	starting, err := l.dir.has(startingName)
-	if err != nil || !starting {
-		return &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("the log in %s is gone although this server has run before: %s",
-			l.cfg.raftDir(), restoreOrReplace(l.cfg.ReplicaID, 0)), Err: err}
+	if err := l.cfg.checkNeverRan(l.dir); err != nil {
+		return err
 	}
 	l.started.Store(false)
 	recorded := id != nil

@@ -44,16 +44,32 @@ func (c Config) adoptLog(hostname string) (newestSnapshot string, err error) {
 	return newestSnapshot, nil
 }
 
-// checkStoredLog verifies the checksums of the latest snapshot and the log, unless the replica is running.
-func (c Config) checkStoredLog() error {
+// checkStoredLog verifies that the latest snapshot and the log are complete and intact, unless the
+// replica is running.
+func (c Config) checkStoredLog(dir *dataDir) error {
 	if CheckUnused(c.DataDir) != nil {
 		return nil
 	}
-	if _, err := checkNewestSnapshot(c.raftDir()); err != nil {
+	newest, err := checkNewestSnapshot(c.raftDir())
+	if err != nil {
 		return err
 	}
-	if err := disk.CheckLog(c.raftDir()); err != nil {
+	exists, err := disk.CheckLog(c.raftDir(), newest)
+	if err != nil {
 		return unreadableLog(c, err)
+	}
+	if !exists {
+		return c.checkNeverRan(dir)
+	}
+	return nil
+}
+
+// checkNeverRan refuses a missing log, which is valid only after an interrupted first start.
+func (c Config) checkNeverRan(dir *dataDir) error {
+	starting, err := dir.has(startingName)
+	if err != nil || !starting {
+		return &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("the log in %s is gone although this server has run before: %s",
+			c.raftDir(), restoreOrReplace(c.ReplicaID, 0)), Err: err}
 	}
 	return nil
 }

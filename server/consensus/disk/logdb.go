@@ -8,6 +8,7 @@ import (
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/plugin/tan"
 	"github.com/lni/dragonboat/v4/raftio"
+	"github.com/lni/dragonboat/v4/raftpb"
 )
 
 // LogDBFactory returns the factory for a replica's log store: tan, wrapped in the layers that the
@@ -59,16 +60,21 @@ func checkKnowsSnapshot(db raftio.ILogDB, newest, home string) error {
 		if err != nil {
 			return err
 		}
-		name := fmt.Sprintf("snapshot-%016X%s", known.Index, snapshotSuffix)
-		if newest != "" && name < filepath.Base(newest) {
-			return fmt.Errorf("a log file is damaged: the log has no record of snapshot %s", movedSnapshot(newest, home))
-		}
-		if known.Index == 0 || known.Filepath == "" || name == filepath.Base(newest) { // the newest one has been checked
-			continue
-		}
-		if err := CheckSnapshot(movedSnapshot(known.Filepath, home)); err != nil {
+		if err := checkRecordedSnapshot(known, newest, home); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkRecordedSnapshot implements [checkKnowsSnapshot] for known, the log's newest snapshot.
+func checkRecordedSnapshot(known raftpb.Snapshot, newest, home string) error {
+	name := fmt.Sprintf("snapshot-%016X%s", known.Index, snapshotSuffix)
+	if newest != "" && name < filepath.Base(newest) {
+		return fmt.Errorf("a log file is damaged: the log has no record of snapshot %s", movedSnapshot(newest, home))
+	}
+	if known.Index == 0 || known.Filepath == "" || name == filepath.Base(newest) { // the newest one has been checked
+		return nil
+	}
+	return CheckSnapshot(movedSnapshot(known.Filepath, home))
 }

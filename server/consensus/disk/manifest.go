@@ -76,23 +76,9 @@ func checkManifests(dir string) error {
 // checkManifest checks one directory's manifest against logs, its non-empty log files. Unlisted
 // files older than the newest listed one are pending deletion.
 func checkManifest(dir string, logs []uint64) error {
-	current, err := os.ReadFile(filepath.Join(dir, currentName))
+	path, listed, err := readManifest(dir)
 	if err != nil {
 		return err
-	}
-	names, whole := recordsOf(current)
-	if len(names) == 0 || !whole {
-		return fmt.Errorf("%s is damaged", filepath.Join(dir, currentName))
-	}
-	path := filepath.Join(dir, filepath.Base(strings.TrimSpace(string(names[0]))))
-	manifest, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	edits, _ := recordsOf(manifest) // a torn end is harmless unless a log file was begun after it
-	listed, err := listedLogs(edits)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
 	}
 	newest := uint64(0)
 	for number := range listed {
@@ -111,6 +97,29 @@ func checkManifest(dir string, logs []uint64) error {
 		}
 	}
 	return nil
+}
+
+// readManifest returns the path of dir's current manifest and the log files that it lists.
+func readManifest(dir string) (path string, listed map[uint64]bool, err error) {
+	current, err := os.ReadFile(filepath.Join(dir, currentName))
+	if err != nil {
+		return "", nil, err
+	}
+	names, whole := recordsOf(current)
+	if len(names) == 0 || !whole {
+		return "", nil, fmt.Errorf("%s is damaged", filepath.Join(dir, currentName))
+	}
+	path = filepath.Join(dir, filepath.Base(strings.TrimSpace(string(names[0]))))
+	manifest, err := os.ReadFile(path)
+	if err != nil {
+		return "", nil, err
+	}
+	edits, _ := recordsOf(manifest) // a torn end is harmless unless a log file was begun after it
+	listed, err = listedLogs(edits)
+	if err != nil {
+		return "", nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return path, listed, nil
 }
 
 // listedLogs returns the log files that are in use after all records of a manifest.

@@ -92,21 +92,6 @@ func wasClosed(path string, size int64) bool {
 	return err == nil && size%pageBytes != 0
 }
 
-// CheckLog reads the whole log in raftDir, which must not be open, and returns an error if it is
-// corrupt. It accepts what a crash leaves, and changes nothing.
-func CheckLog(raftDir string) error {
-	err := filepath.WalkDir(raftDir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || !isSegment(path) {
-			return err
-		}
-		return checkSegment(path)
-	})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return checkManifests(raftDir)
-}
-
 func checkSegment(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
