@@ -105,6 +105,7 @@ func (r *replica) applyEntry(entry []byte) {
 		r.observeLoad(effects)
 		r.st.failedStarts.observe(r.st.LastWrite().Mirror, effects, header.TimeMS)
 		r.reaper.Observe(r.st.State, effects)
+		r.reportExpiries(effects)
 		for j := range effects {
 			r.deliver(&effects[j], w)
 		}

@@ -23,7 +23,7 @@ const (
 )
 
 var errBehind = errors.New("no backup: this server cannot reach a quorum, so it may lack acknowledged writes: " +
-	"try another server or start the stopped servers")
+	"try another server or start the stopped servers. For a safety copy of the nodes that it has, run cox -r export / > FILE")
 
 // Backup writes a consistent backup to w, in the format of package backup. It includes every write
 // acknowledged before the call. Writes continue meanwhile and the server retains the old versions

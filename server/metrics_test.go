@@ -75,6 +75,7 @@ var constant = map[string]string{
 	"coxswain_fsync_seconds":                     "a sync takes no virtual time: TestSlowDisksElectLeader",
 	"coxswain_peer_rtt_seconds":                  "nor does a round trip: TestDistantServersReadAndElectLeader",
 	"coxswain_writes_held_total":                 "needs contention: TestSchedulingSpansServers",
+	"coxswain_sessions_expired_total":            "TestSessionExpiryIsCountedAndLogged",
 	"coxswain_mirrors":                           "TestMirrorFailuresAreReported",
 	"coxswain_mirror_lag_seconds":                "the same",
 	"coxswain_build_info":                        "the release",

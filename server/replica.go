@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/rs/zerolog"
+
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/reaper"
@@ -46,6 +48,7 @@ type replica struct {
 	*env
 	applyTargets
 	lockMixes  mixDetector
+	expiryLog  zerolog.BurstSampler
 	relogins   principal.Relogins
 	reaper     reaper.Reaper
 	turns      turnScheduler
@@ -79,6 +82,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 		st:       store{State: state.New(), history: watch.NewRing(e.config.HistorySize, e.config.HistoryAge.Milliseconds())},
 	}
 	r.turns.read = r.read
+	r.expiryLog.Burst, r.expiryLog.Period = expiryLogBurst, expiryLogPeriod
 	r.reaper.Timing = e.config.containerTiming()
 	r.published.level.Store(uint64(r.st.Level()))
 	r.published.cluster.Store(new(wire.Cluster))

@@ -44,6 +44,7 @@ var (
 	Refused   = counterVec("coxswain_refused_total", "Connections, sessions, watches and writes rejected by a limit",
 		"limit", "connections", "connections_per_address", "connections_per_user", "sessions_per_user", "watches", "requests",
 		"memory", "sessions", "watches_per_connection", "quota", "space", "idempotency_keys", "allowance")
+	SessionsExpired               = counter("coxswain_sessions_expired_total", "Sessions in the cluster that expired or were killed")
 	QuotaWarnings                 = counter("coxswain_quota_warnings_total", "Soft quota violations")
 	Logins                        = counterVec("coxswain_logins_total", "Login attempts by result: ok, failed or busy", "result", "ok", "failed", "busy")
 	TLSHandshakesFailed           = counter("coxswain_tls_handshakes_failed_total", "Failed client TLS handshakes")
