@@ -113,7 +113,8 @@ func (o *operator) saveStopped(out io.Writer, stopped noServerError) (header bac
 	}
 	defer data.Close() // a lock that ends with this process, too
 	if len(data.Others) > 0 {
-		return header, 0, fmt.Errorf("%w. A stopped server cannot be backed up, because its peers may have newer data", stopped)
+		return header, 0, fmt.Errorf("%w. A stopped server cannot be backed up, because its peers may have newer data. %s",
+			stopped, recoverAdvice(o.dir))
 	}
 	file := &countingWriter{w: out}
 	if header, err = data.Backup(o.ctx, file, buildinfo.Read().Version); err != nil && o.ctx.Err() != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/backup"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
+	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // verifyCommand and inspectCommand look at backups. They need no server.
@@ -96,7 +97,7 @@ func inspectDir(c *cli.Context) error {
 	dir := c.Args().First()
 	all, err := archive.List(dir)
 	if err != nil {
-		return err
+		return explainDataDir(dir, err)
 	}
 	if err := archive.CheckNewest(dir); err != nil {
 		fmt.Fprintln(os.Stderr, "coxswain: warning:", archive.SuggestIntact(dir, err))
@@ -127,10 +128,10 @@ func backupUsage(c *cli.Context) error {
 // withBackupFile opens a backup, or the newest one in a directory, for do, and adds the file name to its error.
 func withBackupFile(name string, do func(io.Reader) error) (err error) {
 	if dir := name; isBackupDir(dir) {
-		if name, err = archive.Newest(dir); err == nil {
-			err = withBackupFile(name, do)
+		if name, err = archive.Newest(dir); err != nil {
+			return explainDataDir(dir, archive.SuggestIntact(dir, err))
 		}
-		return archive.SuggestIntact(dir, err)
+		return archive.SuggestIntact(dir, withBackupFile(name, do))
 	}
 	f, err := openBackup(name)
 	if err != nil {
@@ -141,6 +142,18 @@ func withBackupFile(name string, do func(io.Reader) error) (err error) {
 		err = fmt.Errorf("%s: %w", name, err)
 	}
 	return err
+}
+
+// explainDataDir adds advice to err if dir, which yielded no backup, is a data directory.
+func explainDataDir(dir string, err error) error {
+	if id, _ := consensus.StoredID(dir); id == 0 {
+		return err
+	}
+	return fmt.Errorf("%w. It is a server's data directory. %s", err, recoverAdvice(dir))
+}
+
+func recoverAdvice(dir string) string {
+	return fmt.Sprintf("If it is the only data left, coxswain members recover --data-dir %s turns it into a cluster", dir)
 }
 
 // openBackup opens a file; - is standard input.

@@ -36,3 +36,20 @@ func TestDamagedNewestBackupNamesIntactOne(t *testing.T) {
 	write("02", 0)
 	expectProgram(t, 1, "no intact backup", "backup", "verify", dir)
 }
+
+func TestBackupCommandsExplainOtherInput(t *testing.T) {
+	t.Parallel()
+	dir, _ := stoppedWithBackup(t)
+	expectProgram(t, 1, "coxswain members recover --data-dir "+dir, "backup", "extract", dir, "/app")
+	expectProgram(t, 1, "coxswain members recover --data-dir "+dir, "backup", "inspect", dir)
+	expectProgram(t, 1, "contains no scheduled backup\n", "backup", "verify", t.TempDir())
+
+	file := filepath.Join(t.TempDir(), "file")
+	for content, want := range map[string]string{"\x1f\x8b\x08": "gunzip", "Salted__": "compressed or encrypted"} {
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expectProgram(t, 1, want, "backup", "verify", file)
+		expectProgram(t, 1, want, "restore", file, "--data-dir", t.TempDir())
+	}
+}

@@ -181,7 +181,7 @@ func TestABackupOfAStoppedServer(t *testing.T) {
 	pair, _ := startPair(t)
 	pair[0].signal(t, syscall.SIGKILL)
 	_ = pair[0].cmd.Wait() // killed
-	if status, text := runProgram(t, "backup", file, "--data-dir", pair[0].dir); status != 1 || !strings.Contains(text, "may have newer data") {
+	if status, text := runProgram(t, "backup", file, "--data-dir", pair[0].dir); status != 1 || !strings.Contains(text, "may have newer data. If it is the only data left, coxswain members recover") {
 		t.Errorf("one of two: status %d, %s", status, text)
 	}
 }

@@ -28,7 +28,19 @@ func (d *Damaged) Error() string {
 }
 
 // ErrNoBackup is returned for a file that does not begin like a backup.
-var ErrNoBackup = errors.New("not a coxswain backup, or its first bytes are damaged")
+var ErrNoBackup = errors.New("not a coxswain backup, or it is compressed or encrypted, or its first bytes are damaged")
+
+// gzipMagic begins a gzip file; see RFC 1952.
+const gzipMagic = "\x1f\x8b"
+
+// gzipError is [ErrNoBackup] for a gzip file.
+type gzipError struct{}
+
+func (gzipError) Error() string {
+	return "the file is compressed with gzip: pipe it through gunzip and pass - as the file name"
+}
+
+func (gzipError) Unwrap() error { return ErrNoBackup }
 
 // Reader reads a backup. Its Read returns the snapshot of the state. It returns io.EOF only after the whole file has been verified.
 type Reader struct {
@@ -48,6 +60,9 @@ func NewReader(r io.Reader) (*Reader, error) {
 	head := make([]byte, len(magic))
 	if _, err := io.ReadFull(r, head); err != nil && !isShort(err) {
 		return nil, err
+	}
+	if string(head[:len(gzipMagic)]) == gzipMagic {
+		return nil, gzipError{}
 	}
 	if string(head) != magic {
 		return nil, ErrNoBackup
