@@ -1,7 +1,7 @@
 package planted
 
-// offerRules is the unit tests of package offers. They stand in where Raft's own checks, or the need for
-// a pause across two membership changes, keep a bug from having any effect in the simulation.
+// offerRules is the unit tests of package offers. They stand in where Raft's own checks make a bug
+// harmless, or where it needs a sequence of faults that the simulation does not reach.
 func offerRules(words string) Suite {
 	return Suite{Package: "./server/consensus/internal/offers", Run: "^Test(Leader|Follower)", Words: words}
 }
@@ -48,7 +48,7 @@ var offerBugs = []Bug{
 		Name:   "offer-outlives-term",
 		Breaks: "a commit is on a synced majority: an acknowledgement of another term meets an offer",
 		Edits:  inLog("internal/offers/follower.go", "f.ackTerm != f.offer.Term || ", ""),
-		Suite:  simulatedLog(`R9: .* neither committed nor offered`),
+		Suite:  offerRules(`acknowledged in a`),
 	},
 	{
 		Name:   "offer-commits-older-term",
