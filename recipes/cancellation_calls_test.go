@@ -54,7 +54,7 @@ func (s *scene) changeLater() { s.unblock = func() { _, _ = s.rival.Multi(s.ctx,
 // blockingCalls lists every exported call of client and recipes that takes a context.
 var blockingCalls = []subject{
 	{"client", nil, calls{
-		"Dial": {client.Dial, sceneConfig}, "Health": {client.Health, sceneConfig},
+		"Dial": {client.Dial, sceneConfig}, "Health": {client.Health, sceneConfig}, "Watchers": {client.Watchers, sceneConfig},
 		"Until": {client.Until[int], late(func(*scene) any { return make(chan int) })},
 	}},
 	{"Client/reads", func(s *scene) any { return s.c }, calls{
