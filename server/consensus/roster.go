@@ -135,7 +135,7 @@ var errChangeNotSynced = errors.New("the latest membership change is not synced 
 func (r *roster) query(ctx context.Context) (m *membership, err error) {
 	v, began := r.leadership.view(), time.Now()
 	err = r.withHostFor(ctx, r.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
-		if err := r.offerer.settle(ctx); err != nil { // callers go on to read the machine
+		if err := r.offerer.settle(ctx); err != nil { // callers then read the state machine
 			return err
 		}
 		now, err := host.SyncGetShardMembership(ctx, shardID)

@@ -106,7 +106,7 @@ func unhear(nodes ...*node) (undo func()) {
 	return raise(func(n *node) *int { return &n.unheard }, nodes...)
 }
 
-// outrunWays is the number of ways in which outrun can go on.
+// outrunWays is the number of variants of outrun.
 const outrunWays = 6
 
 // outrun lets one follower apply a command whose acknowledgement does not reach the leader. All other
