@@ -27,8 +27,14 @@ func mountDisk(dir string) error {
 	return nil
 }
 
-// unmountDisk removes it with all that is on it.
-func unmountDisk(dir string) error { return syscall.Unmount(dir, syscall.MNT_DETACH) }
+// unmountDisk removes it with all that is on it, and any volume that is mounted over it.
+func unmountDisk(dir string) error {
+	err := syscall.Unmount(dir, syscall.MNT_DETACH)
+	if err == nil {
+		_ = syscall.Unmount(dir, syscall.MNT_DETACH) // fails if there was no volume
+	}
+	return err
+}
 
 // unmountStale removes the file systems of runs that were killed.
 func unmountStale() error {
@@ -59,6 +65,9 @@ func lacking(k Kind) string {
 	}
 	if _, err := exec.LookPath("strace"); err != nil && k.needsStrace() {
 		return "no strace"
+	}
+	if k.needsVolumes() {
+		return noVolumes()
 	}
 	if k.needsNetwork() {
 		return noNetwork()

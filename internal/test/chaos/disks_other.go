@@ -10,6 +10,12 @@ func mountDisk(string) error {
 
 func unmountDisk(string) error { return nil }
 
+type volume struct{}
+
+func mountVolume(string) (*volume, error) { return nil, errors.ErrUnsupported }
+func (*volume) cutPower() error           { return errors.ErrUnsupported }
+func (*volume) close() error              { return nil }
+
 // lacking says what this machine lacks for a kind of fault; "" if nothing.
 func lacking(k Kind) string {
 	if k.needsNetwork() || k.needsStrace() || k.area == disk || k.Name == "overfull" {

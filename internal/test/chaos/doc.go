@@ -8,7 +8,7 @@
 //	             │     ▼  Network: a TUN device per server, each in a namespace of its own; this process carries every packet
 //	             │  coxswain serve × 3 or 5   (process.Cluster)
 //	             │     ▲
-//	  one or two ┘     │  kill -9, SIGSTOP, SIGTERM, transfers, partitions, loss, delay, strace on fsync, a full tmpfs, clock jumps, DNS
+//	  one or two ┘     │  kill -9, SIGSTOP, SIGTERM, transfers, partitions, loss, delay, strace on fsync, full disks, power loss, clocks, DNS
 //	     faults ───────┘
 //	             then: all faults end; within Config.Calm a write succeeds and all servers have the same digest
 //
@@ -36,6 +36,6 @@
 //
 // # What it does not do
 //
-// It does not generate load (internal/test/workload) or check histories (internal/test/history). It does not simulate power loss
+// It does not generate load (internal/test/workload) or check histories (internal/test/history). Its power loss tears no write
 // (the tests of server/consensus do), and it cannot repeat a run exactly (internal/test/simulation can).
 package chaos

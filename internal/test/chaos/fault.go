@@ -46,6 +46,8 @@ func (k Kind) needsNetwork() bool {
 
 func (k Kind) needsNames() bool { return strings.HasPrefix(k.Name, "dns") }
 
+func (k Kind) needsVolumes() bool { return strings.HasPrefix(k.Name, "power") }
+
 func (k Kind) needsStrace() bool {
 	return slices.Contains([]string{"eio", "slowdisk", "throttled", "hung"}, k.Name)
 }
@@ -70,6 +72,9 @@ func Kinds() []Kind {
 		{"slow", "packets take long, by a narrow line or a long one", network, newSlow},
 		{"flap", "one server is cut off and back, several times a second", network, newFlap},
 		{outage, "one server or all of them are cut off from the others, for a minute or more", network, newOutage},
+		{"power", "the leader or another server loses power", disk, newPowerLoss},
+		{"powermost", "a majority loses power at once", disk, newPowerLossMost},
+		{"powerall", "all servers lose power at once", disk, newPowerLossAll},
 		{"eio", "fsync of one server fails", disk, newFailedSync},
 		{"slowdisk", "fsync of one server or of all takes long", disk, newSlowSync},
 		{"full", "the disk of one server is full", disk, newFull},

@@ -120,7 +120,8 @@ func (r *run) open(ctx context.Context) error {
 		r.undo = append(r.undo, s.names.close)
 		r.summary.SilentNames = s.names.counts // complete once the run is closed
 	}
-	if r.has("full") || r.has("overfull") {
+	losesPower := slices.ContainsFunc(r.kinds, Kind.needsVolumes)
+	if r.has("full") || r.has("overfull") || losesPower {
 		extra = append(extra, "--disk-watermark", strconv.Itoa(diskWatermark))
 		for i := range places {
 			dir := filepath.Join(r.Dir, strconv.Itoa(i+1))
@@ -129,6 +130,16 @@ func (r *run) open(ctx context.Context) error {
 			}
 			r.undo = append(r.undo, func() error { return unmountDisk(dir) })
 			s.disks = append(s.disks, dir)
+		}
+	}
+	if losesPower {
+		for _, dir := range s.disks {
+			v, err := mountVolume(dir)
+			if err != nil {
+				return err
+			}
+			r.undo = append(r.undo, v.close)
+			s.volumes = append(s.volumes, v)
 		}
 	}
 	if r.MemoryLimit > 0 {

@@ -19,6 +19,7 @@ type site struct {
 	network *Network   // nil: on loopback
 	names   *names     // nil: servers are known by their IP addresses
 	disks   []string   // mount points of small file systems that hold the data directories; nil: they are on no such thing
+	volumes []*volume  // mounted over the disks; nil: no server can lose power
 	clocks  []string   // files that shift the servers' wall clocks; nil: nothing can
 	excused []bool     // by server: it is down, or may go down, because of a fault
 	found   []string   // what the servers did against the rules while a fault was on
