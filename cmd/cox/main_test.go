@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"os"
@@ -11,11 +12,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/together"
@@ -73,7 +76,7 @@ func TestScripts(t *testing.T) {
 					e.Setenv("GORACE", goRace)
 					return os.WriteFile(filepath.Join(e.WorkDir, "big"), make([]byte, dataMax+1), 0o600)
 				},
-				Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "cmpzxid": cmpzxid},
+				Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "eventually": eventually, "cmpzxid": cmpzxid},
 			})
 		})
 	}
@@ -101,6 +104,16 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if strconv.Itoa(status) != args[0] {
 		ts.Fatalf("exit status %d, want %s", status, args[0])
 	}
+}
+
+// eventually repeats a command until it succeeds: eventually cox exists /a.
+func eventually(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) == 0 {
+		ts.Fatalf("usage: eventually COMMAND…")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	ts.Check(poll.Wait(ctx, func() bool { return ts.Exec(args[0], args[1:]...) == nil }))
 }
 
 // cmpzxid compares the output with a file that has ZXID where the output has numbers of transactions.

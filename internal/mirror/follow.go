@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/standby"
@@ -50,8 +49,9 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	})
 	checked := time.Now()
 	for b := range batches {
-		// Neither must wait for the other: a batch may need a new namespace, and deleting a namespace
-		// needs the batch that empties it.
+		// A batch may need a new namespace, but deleting a namespace needs the batch that empties it.
+		// If the first copy fails, the one after the batch repeats it.
+		_ = l.followAccess(ctx)
 		err := l.apply(ctx, wire.MirrorApply, b)
 		if lacksSpace(err) && !b.To.Complete() {
 			err = &crowdedError{err, b.From, b.To}
@@ -137,50 +137,6 @@ func (b *batch) command(action wire.MirrorAction) wire.MirrorCommand {
 
 func (l *link) apply(ctx context.Context, action wire.MirrorAction, b batch) error {
 	return l.send(ctx, b.command(action))
-}
-
-// followAccess calls Access.Copy once for each link, and again after the source's records change.
-func (l *link) followAccess(ctx context.Context) (err error) {
-	switch {
-	case l.Access == nil:
-		return nil
-	case l.accessChanges == nil:
-		if err := l.claimAccess(ctx); err != nil {
-			return fmt.Errorf("cannot copy users and quotas: %v", err) // not wrapped, so that Run retries every failure
-		}
-	default:
-		select {
-		case <-l.accessChanges.C():
-			l.accessChanges.Close() // a new watch skips the remaining events, which the copy covers
-		default:
-			return nil
-		}
-	}
-	watching, cancel := context.WithTimeout(ctx, l.Timeout)
-	defer cancel()
-	if l.accessChanges, err = l.source.AddWatch(watching, access.ReservedRoot, client.Recursive()); err != nil {
-		return &SourceError{err}
-	}
-	return l.copyAccess()
-}
-
-// claimAccess checks the target before its users are first replaced, and records that they are.
-func (l *link) claimAccess(ctx context.Context) error {
-	record, err := l.record(ctx, l.target, l.Target.Path)
-	if err != nil || record.Access {
-		return err
-	}
-	if err := l.Access.Check(l.source, l.target); err != nil {
-		return err
-	}
-	return l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
-}
-
-func (l *link) copyAccess() error {
-	if err := l.Access.Copy(l.source, l.target, l.Target.Path); err != nil {
-		return fmt.Errorf("cannot copy users and quotas: %v", err) // not wrapped, so that Run retries every failure
-	}
-	return nil
 }
 
 // announceResync reports the resynchronization that b belongs to, if any.

@@ -54,15 +54,6 @@ type Mirror struct {
 	shrunkAt   wire.Checkpoint // the start of the batch that caused the last complete shrink
 }
 
-// Access mirrors users, roles, quotas and namespaces, which belong to no subtree.
-type Access interface {
-	// Check fails if the first Copy would delete a record of the target, or change the caller's own.
-	Check(source, target *client.Client) error
-
-	// Copy makes the target's records equal to the source's, if root is still a standby.
-	Copy(source, target *client.Client, root string) error
-}
-
 // An Event is a change in a mirror's state, or a warning.
 type Event struct {
 	Kind    string `json:"event"` // a [standby.State], or a word such as "problem"
@@ -131,7 +122,7 @@ type link struct {
 	target *client.Client
 	source *client.Client // nil until the first fetch, so that its absence can be reported
 
-	accessChanges *client.PersistentWatch // on the source; nil until the first copy
+	accessChanges *client.PersistentWatch // on the source; nil unless the latest copy succeeded
 }
 
 func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) error) error {

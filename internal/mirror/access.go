@@ -1,0 +1,72 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// Access mirrors users, roles, quotas and namespaces, which belong to no subtree.
+type Access interface {
+	// Check fails if the first Copy would delete a record of the target, or change the caller's own.
+	Check(source, target *client.Client) error
+
+	// Copy makes the target's records equal to the source's, if root is still a standby.
+	Copy(source, target *client.Client, root string) error
+}
+
+// followAccess copies the source's records, unless the link has copied them since they last changed.
+func (l *link) followAccess(ctx context.Context) error {
+	if l.Access == nil {
+		return nil
+	}
+	if l.accessChanges != nil {
+		select {
+		case <-l.accessChanges.C():
+			l.accessChanges.Close() // a new watch skips the remaining events, which the copy covers
+			l.accessChanges = nil
+		default:
+			return nil
+		}
+	}
+	if err := l.claimAccess(ctx); err != nil {
+		return accessError(err)
+	}
+	watching, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	changes, err := l.source.AddWatch(watching, access.ReservedRoot, client.Recursive())
+	if err != nil {
+		return &SourceError{err}
+	}
+	if err := l.copyAccess(); err != nil {
+		changes.Close()
+		return err
+	}
+	l.accessChanges = changes
+	return nil
+}
+
+// claimAccess checks the target before its users are first replaced, and records that they are.
+func (l *link) claimAccess(ctx context.Context) error {
+	record, err := l.record(ctx, l.target, l.Target.Path)
+	if err != nil || record.Access {
+		return err
+	}
+	if err := l.Access.Check(l.source, l.target); err != nil {
+		return err
+	}
+	return l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+}
+
+func (l *link) copyAccess() error {
+	if err := l.Access.Copy(l.source, l.target, l.Target.Path); err != nil {
+		return accessError(err)
+	}
+	return nil
+}
+
+// accessError does not wrap err, so that Run retries every failure.
+func accessError(err error) error { return fmt.Errorf("cannot copy users and quotas: %v", err) }
