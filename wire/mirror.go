@@ -119,14 +119,21 @@ const (
 
 	// MirrorClaimAccess sets [MirrorState].Access. It needs feature level 12 and an administrator.
 	MirrorClaimAccess MirrorAction = 11
+
+	// MirrorReportSplit sets or clears the Problem of a promoted subtree, whose source may be writable
+	// too. It needs feature level 12.
+	MirrorReportSplit MirrorAction = 12
 )
 
 // String returns the action's name in lower case.
 func (a MirrorAction) String() string {
-	if a < MirrorStart || a > MirrorClaimAccess {
+	if a < MirrorStart || a > MirrorReportSplit {
 		return fmt.Sprintf("action(%d)", uint8(a))
 	}
-	return [...]string{"start", "reset", "apply", "report", "promote", "forget", "shrink", "freeze", "thaw", "supersede", "claim access"}[a-MirrorStart]
+	return [...]string{
+		"start", "reset", "apply", "report", "promote", "forget", "shrink",
+		"freeze", "thaw", "supersede", "claim access", "report split",
+	}[a-MirrorStart]
 }
 
 // MirrorCommand is the body of a Mirror request.
@@ -139,9 +146,8 @@ type MirrorCommand struct {
 	RequestedMS int64  // when Batch was requested from the source, in milliseconds since 1970
 	Problem     string
 
-	// Force promotes even an incomplete copy or a former source, freezes despite holders that outlast
-	// WaitMS, makes MirrorSupersede disconnect the holders, and lets MirrorReport say of a promoted subtree
-	// that its source is writable too.
+	// Force promotes even an incomplete copy or a former source. In a switch-over, it freezes despite
+	// holders that outlast WaitMS, and makes MirrorSupersede disconnect the holders.
 	Force bool
 
 	SequenceGap int64

@@ -80,12 +80,13 @@ func (s *switchOver) reportSplit(ctx context.Context, split bool) error {
 	if !s.to.is(wire.MirrorPromoted) || split == (s.to.record.Problem != "") {
 		return nil
 	}
-	report := wire.MirrorCommand{Action: wire.MirrorReport, Force: true}
+	report := wire.MirrorCommand{Action: wire.MirrorReportSplit}
 	if split {
 		report.Problem = splitProblem
 	}
-	if err := s.send(ctx, report); !errors.Is(err, client.ErrMismatch) { // below feature level 12
-		return err
+	err := s.send(ctx, report)
+	if errors.Is(err, client.ErrMismatch) || errors.Is(err, client.ErrUnimplemented) {
+		return nil // the phase has changed, or the feature level is below 12
 	}
-	return nil
+	return err
 }

@@ -7,26 +7,12 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/sleep"
-	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/znode"
 )
 
 const (
 	// WaitDefault covers the session timeouts and lease TTLs that programs usually choose.
 	WaitDefault = time.Minute
-
-	// releaseGrace is how long holders may release their nodes before they are disconnected, which
-	// costs a session timeout.
-	releaseGrace = time.Second
-
-	// expiryMargin is added to twice the holders' timeout, which elections can double for a lease, before
-	// a switch-over gives up. It allows for the loss of a server.
-	expiryMargin = 30 * time.Second
-
-	// holdersPoll is the interval between checks for holders. Each is a write to the source.
-	holdersPoll = 100 * time.Millisecond
 
 	// switchLevel is state.LevelSwitch, whose package is too large to link into cox.
 	switchLevel = 12
@@ -77,7 +63,7 @@ func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 			case source.follows(target) && source.record.Fence > target.record.Fence && !force:
 				return ErrPromotedLater
 			case source.is(wire.MirrorFrozen):
-				err = s.supersede(ctx)
+				err = s.supersede(ctx, true)
 			case !source.is(wire.MirrorPromoted):
 				return fmt.Errorf("%s at %s is itself a standby", source.Path, source.Address)
 			default:
@@ -168,189 +154,6 @@ func (s *switchOver) run(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-func (s *switchOver) take(ctx context.Context, next step) error {
-	switch next {
-	case freeze:
-		if err := s.prepare(ctx); err != nil {
-			return err
-		}
-		return s.freeze(ctx)
-	case drain:
-		return s.carry(ctx)
-	case supersede:
-		if s.frozenAt.IsZero() && s.to.is(wire.MirrorStandby) {
-			if err := s.syncAccess(); err != nil {
-				return err
-			}
-		}
-		return s.awaitHolders(ctx)
-	case promote:
-		err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorPromote, Settled: s.to.record.Settled})
-		if errors.Is(err, client.ErrNotReached) { // a resynchronization has begun since the read
-			return nil
-		}
-		return err
-	case reverse:
-		return s.inReverse(s.reverse(ctx))
-	case copyBack:
-		return s.inReverse(s.back.carry(ctx))
-	default:
-		return s.thaw(ctx)
-	}
-}
-
-// prepare does what it can while the source is still writable. The target catches up, so that draining
-// it takes only a moment.
-func (s *switchOver) prepare(ctx context.Context) error {
-	now, err := s.probe(ctx)
-	if err != nil {
-		return err
-	}
-	if err := s.syncAccess(); err != nil {
-		return err
-	}
-	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil { // needs the permission to promote
-		return err
-	}
-	for s.to.is(wire.MirrorStandby) && !s.to.holds(now.Fence) {
-		if err := s.carry(ctx); err != nil && !errors.Is(err, client.ErrMismatch) {
-			return err
-		}
-		if err := s.back.readSource(ctx); err != nil {
-			return err
-		}
-	}
-	if !s.to.is(wire.MirrorStandby) {
-		return ErrPromoted
-	}
-	target, err := s.back.probe(ctx) // a standby's level is at most its source's
-	if err == nil && target.Level < switchLevel {
-		return fmt.Errorf("a switch-over needs feature level %d in both clusters; see coxswain members level", switchLevel)
-	}
-	if err != nil {
-		return err
-	}
-	return s.checkReversible(ctx)
-}
-
-// checkReversible fails if the source would reject the target's nodes because it protects them less.
-// That depends on the clusters' logins and namespaces, so the first nodes stand for all.
-func (s *switchOver) checkReversible(ctx context.Context) error {
-	var listings [2]batch
-	for i, direction := range []*switchOver{s, s.back} {
-		var err error
-		if listings[i], err = direction.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Next: "/"}); err != nil {
-			return err
-		}
-	}
-	originals := map[string]znode.Delta{}
-	for _, d := range listings[0].Deltas {
-		originals[d.Path] = d
-	}
-	for _, d := range listings[1].Deltas {
-		switch original, known := originals[d.Path]; {
-		case !known:
-		case d.Namespaced && !original.Namespaced:
-			return fmt.Errorf("%s could not become the standby, because the subtree is in a namespace only at %s", s.Source.Address, s.Target.Address)
-		case d.Private && !original.Private && d.Aversion == original.Aversion:
-			return fmt.Errorf("%s could not become the standby, because it is open to anonymous clients; run cox access required there", s.Source.Address)
-		}
-	}
-	return nil
-}
-
-// syncAccess brings the target's users up to date, if its mirror copies them.
-func (s *switchOver) syncAccess() error {
-	switch {
-	case !s.to.record.Access:
-		return nil
-	case s.Access == nil:
-		return errors.New("this mirror also copies the users, so its switch-over needs an administrator outside any namespace")
-	}
-	return s.copyAccess()
-}
-
-func (s *switchOver) reverse(ctx context.Context) error {
-	s.announce(Event{string(standby.Promoted), s.Target.Address + " accepts writes; reversing the direction"})
-	if s.to.record.Access {
-		err := s.back.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
-		if err != nil && !errors.Is(err, client.ErrNodeExists) { // the source may get its users from elsewhere
-			return err
-		}
-	}
-	return s.back.start(ctx, wire.MirrorReset, s.from.record.Settled)
-}
-
-// inReverse explains a failure after the promotion.
-func (s *switchOver) inReverse(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s accepts writes, but mirroring it to %s fails: %w", s.Target.Address, s.Source.Address, err)
-}
-
-// carry applies one batch to the target.
-func (s *switchOver) carry(ctx context.Context) error {
-	b, err := s.fetch(ctx, s.from.cluster, s.to.record.Checkpoint)
-	if err != nil {
-		return err
-	}
-	s.announceResync(&b.MirrorBatch)
-	return s.apply(ctx, wire.MirrorApply, b)
-}
-
-// tellSource sends a step to the source.
-func (s *switchOver) tellSource(ctx context.Context, c wire.MirrorCommand) error {
-	c.Settled, c.WaitMS = s.from.record.Settled, s.Wait.Milliseconds()
-	return s.back.send(ctx, c)
-}
-
-func (s *switchOver) freeze(ctx context.Context) error {
-	next := wire.Successor{Cluster: s.to.cluster, Path: s.Target.Path, Address: s.Target.Address, Zxid: s.target.LastZxid()}
-	err := s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorFreeze, Successor: next, Force: s.Force})
-	switch e, _ := errors.AsType[*client.Error](err); {
-	case errors.Is(err, client.ErrNotEmpty):
-		return fmt.Errorf("%w: %s", ErrHolders, e.Detail)
-	case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrUnimplemented):
-		return fmt.Errorf("%s needs feature level %d to become read-only; see coxswain members level", s.Source.Address, switchLevel)
-	case err == nil:
-		s.announce(Event{string(standby.Switching), s.Source.Address + " is read-only"})
-	}
-	return err
-}
-
-// supersede does not wait for holders.
-func (s *switchOver) supersede(ctx context.Context) error {
-	return s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorSupersede, Force: true})
-}
-
-// awaitHolders supersedes the source, or pauses if it still has holders.
-func (s *switchOver) awaitHolders(ctx context.Context) error {
-	if s.frozenAt.IsZero() {
-		s.frozenAt = time.Now()
-	}
-	evict := time.Since(s.frozenAt) >= releaseGrace
-	err := s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorSupersede, Force: evict})
-	if !errors.Is(err, client.ErrNotEmpty) {
-		return err
-	}
-	if time.Since(s.frozenAt) > 2*s.Wait+expiryMargin {
-		return fmt.Errorf("%w: an ephemeral node has outlasted its owner's timeout", ErrHolders)
-	}
-	if evict {
-		s.announce(Event{string(standby.Switching), "waiting for the sessions and leases with ephemeral nodes to expire"})
-	}
-	return sleep.For(ctx, holdersPoll)
-}
-
-func (s *switchOver) thaw(ctx context.Context) error {
-	err := s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorThaw})
-	if err == nil {
-		s.announce(Event{"undone", s.Source.Address + " accepts writes again"})
-	}
-	return err
 }
 
 // abandon thaws the source after a failure, and adds the outcome to the failure's text. The target may

@@ -117,6 +117,11 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 		return s.promote(txn, m, c)
 	case c.Action == wire.MirrorClaimAccess && s.level >= LevelSwitch:
 		return s.claimAccess(txn.Caller, m)
+	case c.Action == wire.MirrorReportSplit && s.level >= LevelSwitch:
+		if m.Phase != wire.MirrorPromoted {
+			return mirrorError(wire.CodeMismatch, c.Path, "the subtree is read-only")
+		}
+		m.Problem = c.Problem
 	case c.Action == wire.MirrorForget && m.Outgoing():
 		return mirrorError(wire.CodeBadArguments, c.Path, "forgetting this record would let two clusters accept writes; see cox mirror status")
 	case c.Action == wire.MirrorForget && m.Phase != wire.MirrorPromoted:
@@ -125,8 +130,6 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 		s.forgetMirror(i)
 	case !follows:
 		return mirrorError(wire.CodeUnimplemented, c.Path, "unknown mirror action %d", c.Action)
-	case c.Action == wire.MirrorReport && c.Force && m.Phase == wire.MirrorPromoted && s.level >= LevelSwitch:
-		m.Problem = c.Problem
 	case m.Phase != wire.MirrorStandby:
 		return mirrorError(wire.CodeMismatch, c.Path, "the standby was promoted")
 	case c.Action == wire.MirrorReport:

@@ -1,0 +1,139 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/standby"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	// releaseGrace is how long holders may release their nodes before they are disconnected, which
+	// costs a session timeout.
+	releaseGrace = time.Second
+
+	// expiryMargin is added to twice the holders' timeout, which elections can double for a lease, before
+	// a switch-over gives up. It allows for the loss of a server.
+	expiryMargin = 30 * time.Second
+
+	// holdersPoll is the interval between checks for holders. Each is a write to the source.
+	holdersPoll = 100 * time.Millisecond
+)
+
+func (s *switchOver) take(ctx context.Context, next step) error {
+	switch next {
+	case freeze:
+		if err := s.prepare(ctx); err != nil {
+			return err
+		}
+		return s.freeze(ctx)
+	case drain:
+		return s.carry(ctx)
+	case supersede:
+		if s.frozenAt.IsZero() && s.to.is(wire.MirrorStandby) {
+			if err := s.syncAccess(); err != nil {
+				return err
+			}
+		}
+		return s.awaitHolders(ctx)
+	case promote:
+		err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorPromote, Settled: s.to.record.Settled})
+		if errors.Is(err, client.ErrNotReached) { // a resynchronization has begun since the read
+			return nil
+		}
+		return err
+	case reverse:
+		return s.inReverse(s.reverse(ctx))
+	case copyBack:
+		return s.inReverse(s.back.carry(ctx))
+	default:
+		return s.thaw(ctx)
+	}
+}
+
+func (s *switchOver) reverse(ctx context.Context) error {
+	s.announce(Event{string(standby.Promoted), s.Target.Address + " accepts writes; reversing the direction"})
+	if s.to.record.Access {
+		err := s.back.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+		if err != nil && !errors.Is(err, client.ErrNodeExists) { // the source may get its users from elsewhere
+			return err
+		}
+	}
+	return s.back.start(ctx, wire.MirrorReset, s.from.record.Settled)
+}
+
+// inReverse explains a failure after the promotion.
+func (s *switchOver) inReverse(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s accepts writes, but mirroring it to %s fails: %w", s.Target.Address, s.Source.Address, err)
+}
+
+// carry applies one batch to the target.
+func (s *switchOver) carry(ctx context.Context) error {
+	b, err := s.fetch(ctx, s.from.cluster, s.to.record.Checkpoint)
+	if err != nil {
+		return err
+	}
+	s.announceResync(&b.MirrorBatch)
+	return s.apply(ctx, wire.MirrorApply, b)
+}
+
+// tellSource sends a step to the source.
+func (s *switchOver) tellSource(ctx context.Context, c wire.MirrorCommand) error {
+	c.Settled, c.WaitMS = s.from.record.Settled, s.Wait.Milliseconds()
+	return s.back.send(ctx, c)
+}
+
+func (s *switchOver) freeze(ctx context.Context) error {
+	next := wire.Successor{Cluster: s.to.cluster, Path: s.Target.Path, Address: s.Target.Address, Zxid: s.target.LastZxid()}
+	err := s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorFreeze, Successor: next, Force: s.Force})
+	switch e, _ := errors.AsType[*client.Error](err); {
+	case errors.Is(err, client.ErrNotEmpty):
+		return fmt.Errorf("%w: %s", ErrHolders, e.Detail)
+	case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrUnimplemented):
+		return fmt.Errorf("%s needs feature level %d to become read-only; see coxswain members level", s.Source.Address, switchLevel)
+	case err == nil:
+		s.announce(Event{string(standby.Switching), s.Source.Address + " is read-only"})
+	}
+	return err
+}
+
+// supersede fails with [client.ErrNotEmpty] while the source has holders that s waits for. With evict,
+// it disconnects all holders.
+func (s *switchOver) supersede(ctx context.Context, evict bool) error {
+	return s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorSupersede, Force: evict})
+}
+
+// awaitHolders supersedes the source, or pauses if it still has holders.
+func (s *switchOver) awaitHolders(ctx context.Context) error {
+	if s.frozenAt.IsZero() {
+		s.frozenAt = time.Now()
+	}
+	evict := time.Since(s.frozenAt) >= releaseGrace
+	err := s.supersede(ctx, evict)
+	if !errors.Is(err, client.ErrNotEmpty) {
+		return err
+	}
+	if time.Since(s.frozenAt) > 2*s.Wait+expiryMargin {
+		return fmt.Errorf("%w: an ephemeral node has outlasted its owner's timeout", ErrHolders)
+	}
+	if evict {
+		s.announce(Event{string(standby.Switching), "waiting for the sessions and leases with ephemeral nodes to expire"})
+	}
+	return sleep.For(ctx, holdersPoll)
+}
+
+func (s *switchOver) thaw(ctx context.Context) error {
+	err := s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorThaw})
+	if err == nil {
+		s.announce(Event{"undone", s.Source.Address + " accepts writes again"})
+	}
+	return err
+}
