@@ -120,16 +120,24 @@ func (c *call) copyAccess() error {
 	if err != nil {
 		return err
 	}
-	p := planAccessCopy(from, to, c.Has("delete"))
-	for i, batch := range p.batches {
-		if _, err := c.commitBatch(batch); err != nil {
-			if i > 0 {
-				c.out.Note("some changes were applied before the failure; rerun the copy to resume")
-			}
-			return err
+	p := planAccessCopy(from, to, to.own, c.Has("delete"))
+	if done, err := c.commitAccessCopy(cl, p); err != nil {
+		if done > 0 {
+			c.out.Note("some changes were applied before the failure; rerun the copy to resume")
 		}
+		return err
 	}
 	return c.print(p)
+}
+
+// commitAccessCopy returns how many of p's transactions have succeeded.
+func (c *call) commitAccessCopy(cl *client.Client, p *accessCopy) (done int, err error) {
+	for i, batch := range p.batches {
+		if _, err := c.commitOn(cl, batch); err != nil {
+			return i, err
+		}
+	}
+	return len(p.batches), nil
 }
 
 // accessCopy is the plan and the result of access copy.
@@ -140,7 +148,8 @@ type accessCopy struct {
 	Unchanged int      `json:"unchanged"`
 	Kept      []string `json:"kept"` // the records that still differ from the source
 
-	deletes  bool // the records that the source lacks
+	deletes  bool   // the records that the source lacks
+	spared   string // a record that is neither changed nor deleted
 	from, to *accessState
 	batches  [][]client.Op // one transaction each
 	ops      int           // left in the last batch
@@ -149,8 +158,8 @@ type accessCopy struct {
 
 // planAccessCopy orders the changes so that restrictions come first, and users follow the limits that
 // apply to them. Namespace roots are left to the mirror, whose target must be empty.
-func planAccessCopy(from, to *accessState, deletes bool) *accessCopy {
-	p := &accessCopy{from: from, to: to, deletes: deletes, Kept: []string{}}
+func planAccessCopy(from, to *accessState, spared string, deletes bool) *accessCopy {
+	p := &accessCopy{from: from, to: to, spared: spared, deletes: deletes, Kept: []string{}}
 	if p.from.required && !p.to.required {
 		p.put(access.Root)
 	}
@@ -175,7 +184,7 @@ func (p *accessCopy) put(path string) {
 		p.add(client.CreateOp(path, data, client.Parents()), len(path)+len(data))
 	case slices.Equal(old.Data, data):
 		p.Unchanged++
-	case path == p.to.own:
+	case path == p.spared:
 		p.Kept = append(p.Kept, path)
 	default:
 		p.Set++
@@ -188,7 +197,7 @@ func (p *accessCopy) prune(root string) {
 	for _, path := range p.to.under(root) {
 		switch _, shared := p.from.nodes[path]; {
 		case shared:
-		case path == p.to.own || !p.deletes:
+		case path == p.spared || !p.deletes:
 			p.Kept = append(p.Kept, path)
 		default:
 			p.Deleted++
@@ -213,7 +222,7 @@ func (p *accessCopy) PrintText(o *render.Output) {
 	o.Printf("Copied users, roles, quotas and namespaces (%d created, %d set, %d deleted, %d unchanged)\n", p.Created, p.Set, p.Deleted, p.Unchanged)
 	for _, path := range p.Kept {
 		why := "the source lacks it; --delete removes it"
-		if path == p.to.own {
+		if path == p.spared {
 			why = "it is your own user"
 		}
 		o.Printf("Kept %s: %s\n", path, why)

@@ -83,8 +83,7 @@ func runMirror(c *call) error {
 			name = "from"
 		}
 		if c.Has(o.Long) && !slices.Contains(mirrorOptions[name], action) {
-			list := strings.Join(mirrorOptions[name], " and ")
-			return c.Misuse("--%s applies only to mirror %s", o.Long, strings.Replace(list, " and ", ", ", len(mirrorOptions[name])-2))
+			return c.Misuse("--%s applies only to mirror %s", o.Long, enumerate(mirrorOptions[name]))
 		}
 	}
 	if action != "status" && c.Arg(1) == "" {
@@ -119,6 +118,15 @@ func runMirror(c *call) error {
 		return c.explainMirror(err)
 	}
 	return c.mirrorStatus(m.Target.Path)
+}
+
+// enumerate joins words as in "a, b and c".
+func enumerate(words []string) string {
+	last := len(words) - 1
+	if last == 0 {
+		return words[0]
+	}
+	return strings.Join(words[:last], ", ") + " and " + words[last]
 }
 
 // explainMirror adds advice to the error of mirror run or reset.

@@ -21,7 +21,7 @@ func (a accessMirror) Check(source, target *client.Client) error {
 	if err != nil {
 		return err
 	}
-	switch kept := planAccessCopy(from, to, false).Kept; {
+	switch kept := planAccessCopy(from, to, to.own, false).Kept; {
 	case slices.Contains(kept, to.own):
 		return fmt.Errorf("--access would replace %s, as whom it logs in; use a user that access copy has brought from the source", to.own)
 	case len(kept) > 0:
@@ -42,12 +42,9 @@ func (a accessMirror) Copy(source, target *client.Client, root string) error {
 	if m, err := mirror.Find(ctx, target, root); err != nil || m.Phase != wire.MirrorStandby {
 		return err
 	}
-	to.own = ""
-	p := planAccessCopy(from, to, true)
-	for i, batch := range p.batches {
-		if _, err := a.call.commitOn(target, batch); err != nil {
-			return fmt.Errorf("after %d of %d transactions: %w", i, len(p.batches), err)
-		}
+	p := planAccessCopy(from, to, "", true)
+	if done, err := a.call.commitAccessCopy(target, p); err != nil {
+		return fmt.Errorf("after %d of %d transactions: %w", done, len(p.batches), err)
 	}
 	if len(p.batches) > 0 {
 		a.notify(mirror.Event{Kind: "access", Message: fmt.Sprintf("%d records created, %d set and %d deleted", p.Created, p.Set, p.Deleted)})
