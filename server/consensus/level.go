@@ -1,12 +1,12 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
@@ -67,31 +67,26 @@ func (l *Log) knownMembers() map[uint64]string {
 }
 
 func (l *Log) askLevels(ctx context.Context, members map[uint64]string) []MemberLevel {
-	all := make([]MemberLevel, len(members))
-	var asking sync.WaitGroup
-	for i, id := range slices.Sorted(maps.Keys(members)) {
-		m := &all[i]
-		m.ID = id
-		if id == l.cfg.ReplicaID {
-			m.Release, m.Newest, m.Report = l.cfg.Release, l.cfg.newestLevel(), l.cfg.Report()
-			continue
-		}
-		asking.Go(func() {
-			answer, err := l.transport.AskMember(ctx, members[id])
-			switch {
-			case err != nil:
-				m.Err = fmt.Errorf("%s", reachError(err))
-			case answer.Replica != id || answer.Cluster != l.cfg.Cluster:
-				m.Err = fmt.Errorf("server %d of cluster %q is at its address", answer.Replica, answer.Cluster)
-			default:
-				m.Newest = newestLevelOf(answer)
-				if answer.Info != nil {
-					m.Release, m.Report = answer.Info.Release, answer.Info.Report
-				}
-			}
-		})
+	all := make([]MemberLevel, 0, len(members))
+	if _, member := members[l.cfg.ReplicaID]; member {
+		all = append(all, MemberLevel{ID: l.cfg.ReplicaID, Release: l.cfg.Release, Newest: l.cfg.newestLevel(), Report: l.cfg.Report()})
 	}
-	asking.Wait()
+	askPeers(ctx, l.transport.AskMember, l.cfg.ReplicaID, members, func(id uint64, answer peerquery.Answer, err error) {
+		m := MemberLevel{ID: id}
+		switch {
+		case err != nil:
+			m.Err = fmt.Errorf("%s", reachError(err))
+		case answer.Replica != id || answer.Cluster != l.cfg.Cluster:
+			m.Err = fmt.Errorf("server %d of cluster %q is at its address", answer.Replica, answer.Cluster)
+		default:
+			m.Newest = newestLevelOf(answer)
+			if answer.Info != nil {
+				m.Release, m.Report = answer.Info.Release, answer.Info.Report
+			}
+		}
+		all = append(all, m)
+	})
+	slices.SortFunc(all, func(a, b MemberLevel) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 

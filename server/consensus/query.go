@@ -14,48 +14,43 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// askRunning queries the peers concurrently for at most two seconds. It calls heard sequentially
-// for each running member of this cluster.
-func askRunning(ctx context.Context, t *transport.Transport, self peerquery.Question, addrs map[uint64]string, heard func(id uint64, answer peerquery.Answer)) {
+// askPeers queries every server but self concurrently, which takes at most two seconds. It calls
+// heard sequentially with each result.
+func askPeers(ctx context.Context, ask func(context.Context, string) (peerquery.Answer, error), self uint64, addrs map[uint64]string, heard func(id uint64, answer peerquery.Answer, err error)) {
 	var hearing sync.Mutex
 	var asking sync.WaitGroup
 	for id, addr := range addrs {
-		if id == self.Replica {
+		if id == self {
 			continue
 		}
 		asking.Go(func() {
-			answer, err := t.Ask(ctx, addr)
-			if err != nil || !answer.Runs(id, self.Cluster) {
-				return
-			}
+			answer, err := ask(ctx, addr)
 			hearing.Lock()
 			defer hearing.Unlock()
-			heard(id, answer)
+			heard(id, answer, err)
 		})
 	}
 	asking.Wait()
 }
 
+// askRunning is like askPeers, but reports only the running members of this cluster.
+func askRunning(ctx context.Context, t *transport.Transport, self peerquery.Question, addrs map[uint64]string, heard func(id uint64, answer peerquery.Answer)) {
+	askPeers(ctx, t.Ask, self.Replica, addrs, func(id uint64, answer peerquery.Answer, err error) {
+		if err == nil && answer.Runs(id, self.Cluster) {
+			heard(id, answer)
+		}
+	})
+}
+
 // PeerWatchers returns the result of [Config].Watchers on each other member that supports it and responds
 // within two seconds.
 func (l *Log) PeerWatchers(ctx context.Context) map[uint64][]byte {
-	var mu sync.Mutex
-	var asking sync.WaitGroup
 	all := map[uint64][]byte{}
-	for id, name := range l.knownMembers() {
-		if id == l.cfg.ReplicaID {
-			continue
+	askPeers(ctx, l.transport.AskWatchers, l.cfg.ReplicaID, l.knownMembers(), func(id uint64, answer peerquery.Answer, err error) {
+		if err == nil && answer.Runs(id, l.cfg.Cluster) && answer.Info != nil && answer.Info.Watchers != nil {
+			all[id] = answer.Info.Watchers
 		}
-		asking.Go(func() {
-			answer, err := l.transport.AskWatchers(ctx, name)
-			if err == nil && answer.Runs(id, l.cfg.Cluster) && answer.Info != nil && answer.Info.Watchers != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				all[id] = answer.Info.Watchers
-			}
-		})
-	}
-	asking.Wait()
+	})
 	return all
 }
 

@@ -52,10 +52,7 @@ func (s *snapshotSchedule) apply(index, bytes uint64, work time.Duration) {
 		s.trimmed = s.recent[0].index
 	}
 	if s.dueLocked() || !waited && s.earlyLocked(true) {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		trySend(s.wake, struct{}{})
 	}
 }
 
