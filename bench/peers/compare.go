@@ -189,9 +189,17 @@ func (c *comparison) measure(ctx context.Context, cluster load.Cluster, r row) (
 			return capacity.Measure(ctx, cluster, r.options)
 		}
 	}
-	return load.Run(ctx, cluster, load.Plan{
+	plan := load.Plan{
 		Workload: workload, Clients: r.clients, Callers: max(1, r.callers), Size: valueBytes, Duration: c.duration, Warmup: c.warmup,
-	}, nil)
+	}
+	for {
+		result, err := load.Run(ctx, cluster, plan, nil)
+		if err != nil || result.Operations == 0 || result.Operations >= r.samples {
+			return result, err
+		}
+		const margin = 1.2 // for a rate that varies
+		plan.Duration = time.Duration(margin * float64(plan.Duration) * float64(r.samples) / float64(result.Operations))
+	}
 }
 
 // workloadOf is what the clients of a system do.

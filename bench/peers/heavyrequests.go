@@ -129,19 +129,21 @@ func (s *scene) wantChildren(ctx context.Context, want int) error {
 }
 
 // prepareExpiry kills the only server that the sessions know.
-func prepareExpiry(ctx context.Context, s *scene) (func() error, error) {
-	_, err := s.register(ctx)
-	return func() error {
-		if err := s.Kill(s.follower); err != nil {
-			return err
-		}
-		return retry(ctx, time.Second, func() error { return s.wantChildren(ctx, 0) })
-	}, err
+func prepareExpiry(nodesEach int) func(context.Context, *scene) (func() error, error) {
+	return func(ctx context.Context, s *scene) (func() error, error) {
+		_, err := s.register(ctx, nodesEach)
+		return func() error {
+			if err := s.Kill(s.follower); err != nil {
+				return err
+			}
+			return retry(ctx, time.Second, func() error { return s.wantChildren(ctx, 0) })
+		}, err
+	}
 }
 
 // prepareReconnect restarts that server, and waits until each session has used it again.
 func prepareReconnect(ctx context.Context, s *scene) (func() error, error) {
-	clients, err := s.register(ctx)
+	clients, err := s.register(ctx, 1)
 	return func() error {
 		if err := errors.Join(s.Kill(s.follower), s.Run(s.follower)); err != nil {
 			return err
@@ -158,14 +160,14 @@ func prepareReconnect(ctx context.Context, s *scene) (func() error, error) {
 	}, err
 }
 
-// register opens sessions on the follower, each with an ephemeral node.
-func (s *scene) register(ctx context.Context) ([]load.Client, error) {
+// register opens sessions on the follower, each with some ephemeral nodes.
+func (s *scene) register(ctx context.Context, nodesEach int) ([]load.Client, error) {
 	clients, err := s.dial(ctx, s.follower, s.size)
 	if err != nil {
 		return nil, err
 	}
-	return clients, inParallel(s.size, func(i int) error {
-		_, err := clients[i].CreateEphemeral(ctx, bigPath+"/session-", nil)
+	return clients, inParallel(s.size*nodesEach, func(i int) error {
+		_, err := clients[i%s.size].CreateEphemeral(ctx, bigPath+"/session-", nil)
 		return err
 	})
 }

@@ -42,3 +42,6 @@ const (
 	warmEnough = 2
 	warmPasses = 12
 )
+
+// tailSamples is how many requests a round needs for its 99th percentile to be repeatable.
+const tailSamples = 10_000

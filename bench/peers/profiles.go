@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,17 +23,21 @@ const (
 	// Profiles run longer than loopback rows, because they complete far fewer requests.
 	openLoopStretch, closedLoopStretch, warmupStretch = 3, 2, 3
 
+	// followerGoal is the time of a small write at a distant follower, relative to a peer's.
+	followerGoal = 0.6
+
 	// settleTime lets servers that measure their network notice a new profile.
 	settleTime = 3 * time.Second
 )
 
-// floor returns the least time in milliseconds for a request that a leader's majority confirms.
-func (p profile) floor(workload string, at place) float64 {
-	least := p.rtt
-	if workload == "set" {
-		if least += p.fsync; at == onFollower {
-			least += p.rtt
-		}
+// floor returns the least time in milliseconds for a request that a majority confirms.
+func (p profile) floor(workload string) float64 {
+	least := p.rtt + p.fsync
+	switch workload {
+	case "get":
+		least = p.rtt
+	case "lock":
+		least *= 2 // with its release
 	}
 	return least.Seconds() * 1000
 }
@@ -44,6 +49,9 @@ func profileRows() (rows []row) {
 			rows = append(rows, p.openLoop(valueBytes, 50, "set", "get"), p.openLoop(largeBytes, 10, "set"), p.closedLoop(valueBytes))
 			if rtt == farRTT { // on shorter links, forwarding the packets would be the bottleneck
 				rows = append(rows, p.closedLoop(largeBytes))
+			}
+			if rtt != zoneRTT && fsync == time.Millisecond {
+				rows = append(rows, p.atFollower()...)
 			}
 		}
 	}
@@ -70,10 +78,12 @@ func (p profile) openLoop(size int, rate float64, workloads ...string) row {
 		switch {
 		case workload == "set" && p.rtt == zoneRTT:
 			r.bars = append(r.bars, atMost(1.1, median))
+		case workload == "set" && at == onFollower && size != largeBytes:
+			r.bars = append(r.bars, atMost(followerGoal, median), atMost(1.2, tail))
 		case workload == "set":
 			r.bars = append(r.bars, atMost(1.05, median), atMost(1.2, tail))
 		case p.rtt != zoneRTT:
-			r.bars = append(r.bars, under(1.15*p.floor(workload, at), median))
+			r.bars = append(r.bars, under(1.15*p.floor(workload), median))
 		}
 	})
 	return r
@@ -83,6 +93,20 @@ func (p profile) closedLoop(size int) row {
 	r := p.row("closed", size)
 	r.workload, r.clients, r.bars = "set", 64, []bar{atLeast(0.95, throughput)}
 	return r
+}
+
+// atFollower returns the rows of one client at a follower, for each protocol.
+func (p profile) atFollower() (rows []row) {
+	for _, workload := range []string{"set", "lock"} {
+		for _, client := range []string{"", "ZooKeeper", "etcd"} {
+			r := p.row("follower-"+workload+"-"+strings.ToLower(cmp.Or(client, "native")), valueBytes)
+			r.workload, r.clients, r.place, r.client = workload, 1, onFollower, client
+			r.title += ", one " + cmp.Or(client, "native") + " client"
+			r.systems, r.bars = []string{ours, cmp.Or(client, "ZooKeeper")}, []bar{atMost(followerGoal, p50).against(cmp.Or(client, "ZooKeeper"))}
+			rows = append(rows, r)
+		}
+	}
+	return rows
 }
 
 func streamKey(workload string, at place, of figure) string {
@@ -107,6 +131,7 @@ func (c *comparison) measureProfile(ctx context.Context, cluster load.Cluster, r
 	if err != nil {
 		return load.Result{}, err
 	}
+	cluster = withClientOf(r.client, cluster)
 	// run connects the clients to count servers, starting at an offset from the leader.
 	run := func(offset, count int, plan load.Plan) (load.Result, error) {
 		plan.Size, plan.Warmup = r.size, warmupStretch*c.warmup
@@ -116,8 +141,12 @@ func (c *comparison) measureProfile(ctx context.Context, cluster load.Cluster, r
 		}
 		return result, err
 	}
+	closedLoop := load.Plan{Workload: r.workload, Clients: r.clients, Callers: 1, Duration: closedLoopStretch * c.duration}
+	if r.place == onFollower {
+		return run(1, 1, closedLoop)
+	}
 	if r.throughput() {
-		return run(0, cluster.Len(), load.Plan{Workload: r.workload, Clients: r.clients, Callers: 1, Duration: closedLoopStretch * c.duration})
+		return run(0, cluster.Len(), closedLoop)
 	}
 	var mu sync.Mutex
 	var running sync.WaitGroup
@@ -149,12 +178,13 @@ Measured on %[5]s: %[6]s.
 Servers run in network namespaces with delayed IP packets, and keep their data in memory with a delay
 added to each fsync. Clients have no delay to their server. Every server receives Poisson arrivals:
 50 writes and 50 linearizable reads per second of 100 B, or 10 writes of 100 KB. The 64 writers are
-a closed loop, spread over all servers. Open loops are measured for %[1]d × %[2]s and closed loops for
+a closed loop, spread over all servers. A single client is a closed loop on an otherwise idle cluster,
+and is compared with the service whose protocol it uses, or else with ZooKeeper. Open loops are measured for %[1]d × %[2]s and closed loops for
 %d × %[2]s, in %[4]d interleaved rounds after warm-up.
 
 Times are p50 / p99 in ms, as medians of the rounds. The ratio is the median of coxswain's figure
 divided by the better peer's in the same round; for reads it is the p50 divided by the floor. The
-floor counts only round trips and one fsync. ZooKeeper's read is sync + get, which asks no majority.
+floor counts one round trip, and one fsync for a write. ZooKeeper's read is sync + get, which asks no majority.
 
 | RTT | fsync | request | floor | coxswain | ZooKeeper | etcd | ratio |
 |---:|---:|---|---:|---:|---:|---:|---:|
@@ -176,13 +206,14 @@ func profileReport(j *journal) string {
 			fmt.Fprintf(&b, " %s |\n", ratio)
 		}
 		toPeer := func(goal bar) string { return numberOrDash(goal.judge(j.all(r.name, goal.figure)).ratio) }
-		if r.throughput() {
-			beside := (r.clients + 2) / 3 // writers on the leader
-			limit := 1000 * (float64(beside)/r.profile.floor("set", onLeader) + float64(r.clients-beside)/r.profile.floor("set", onFollower))
+		if r.place == onFollower {
+			line(r.workload+" on follower", r.profile.floor(r.workload), toPeer(r.bars[0]), p50)
+		} else if r.throughput() {
+			limit := 1000 * float64(r.clients) / r.profile.floor("set")
 			line(fmt.Sprintf("%d writers, per second", r.clients), limit, toPeer(r.bars[0]), throughput)
 		}
 		r.eachStream(func(workload string, at place, median, tail figure) {
-			floor, ratio := r.profile.floor(workload, at), toPeer(atMost(1, median))+" / "+toPeer(atMost(1, tail))
+			floor, ratio := r.profile.floor(workload), toPeer(atMost(1, median))+" / "+toPeer(atMost(1, tail))
 			if workload == "get" {
 				ratio = numberOrDash(j.all(r.name, median)[ours].median()/floor) + " × floor"
 			}

@@ -18,7 +18,8 @@ its own Go client, %s sessions and %d-byte values. The load generator shares the
 - **Throughput, latency, watches and lists**: all clusters stay up, with one under load at a time. They are warmed first,
   ZooKeeper until its CPU time per operation is stable, since a cold JVM needs two to three times as much. Each row is then
   measured for %s after a %s warm-up, in %d rounds that rotate the order of the systems.
-- **Single clients** are measured on the leader and on a follower. Larger groups connect wherever their library chooses.
+- **Single clients** are measured on the leader and on a follower, for at least 10,000 sets. Larger groups connect wherever
+  their library chooses.
 - **Watches**: one-shot watches are compared with ZooKeeper, and persistent ones with etcd.
 - **Failures, restarts, memory, growth and idle servers** use a fresh cluster with no other running, in one round with several
   kills or starts. Growth is measured in every round.

@@ -15,6 +15,7 @@ type row struct {
 	other    map[string]string // another workload for a system, by the system's name
 	clients  int               // of a workload
 	callers  int               // of each client; 0: 1
+	samples  int64             // of a workload, at least, in each round
 	options  load.Options      // of a capacity
 	takes    time.Duration     // of a capacity, about, for the time that is left
 	rounds   int               // at most; 0: as many as are asked for
@@ -60,7 +61,7 @@ var groups = slices.Concat(loopbackGroups, stallGroups(), []group{
 
 var loopbackGroups = []group{
 	{servers: 3, together: true, rows: slices.Concat(
-		oneClient(row{name: "set-1", title: "set", workload: "set", bars: []bar{atMost(0.8, p50)}}),
+		oneClient(row{name: "set-1", title: "set", workload: "set", samples: tailSamples, bars: []bar{atMost(0.8, p50), atMost(1, p99)}}),
 		[]row{
 			{name: "set-64", title: "set", workload: "set", clients: 64, bars: []bar{atLeast(3, throughput), atMost(1.0/3, cpu)}},
 			{name: "set-256", title: "set", workload: "set", clients: 256, bars: []bar{atLeast(3, throughput), atMost(1/2.5, cpu)}},
