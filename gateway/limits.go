@@ -19,6 +19,10 @@ const (
 	// budgetWaitMax is how long a request waits for memory.
 	budgetWaitMax = 5 * time.Second
 
+	// readWaitMax replaces it for reads, which queue behind slow clients and do no harm if they are
+	// late. It leaves time for the read itself within a proxy's usual timeout of a minute.
+	readWaitMax = 45 * time.Second
+
 	// streamsDefault limits the event streams and lock waits of a gateway without a Listener.
 	streamsDefault = 10_000
 )

@@ -95,6 +95,18 @@ func TestUploadsShareABudget(t *testing.T) {
 	})
 }
 
+func TestLargeReadOutwaitsSlowReaders(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s := sites[0]
+		s.expect(t, 201, "PUT /v1/nodes/large", strings.Repeat("x", 200<<10))
+		for _, read := range []string{"GET /v1/nodes/large", "GET /v1/tree/?data=true"} {
+			time.AfterFunc(30*time.Second, s.useUp(t, "", budget.Output))
+			s.run(t, []step{{read, "", "", 200, "xxx"}})
+		}
+	})
+}
+
 func TestMemoryIsChargedToTheCallersNamespace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")

@@ -22,7 +22,7 @@ type request struct {
 	w       http.ResponseWriter
 	gateway *Gateway
 	route   route
-	began   time.Time // of the first attempt, plus the time spent reading the body
+	began   time.Time // of the first attempt, plus the time spent on the body or waiting for memory
 	query   url.Values
 	body    *body
 	hold    hold  // from holdHeader
@@ -50,6 +50,17 @@ type request struct {
 
 // deadline returns when the request stops waiting for the cluster.
 func (r *request) deadline() time.Time { return r.began.Add(answerMax) }
+
+// excludeFromDeadline postpones the deadline by the time since start.
+func (r *request) excludeFromDeadline(start time.Time) {
+	waited := time.Since(start)
+	r.began = r.began.Add(waited)
+	if deadline, ok := r.ctx.Deadline(); ok {
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(r.ctx), deadline.Add(waited))
+		context.AfterFunc(r.Context(), cancel)
+		r.ctx = ctx
+	}
+}
 
 // run sends the response, or returns an error without having sent anything.
 func (r *request) run() error {
