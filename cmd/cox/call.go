@@ -25,6 +25,8 @@ type call struct {
 	shell *shell
 	out   *render.Output
 
+	mirrorsChecked bool // by warnOfMirroredAccess
+
 	stale    *client.Client // of --level stale; nil until it is needed
 	upToDate time.Time      // when its answer was certainly up to date; zero: unknown
 }
@@ -128,7 +130,10 @@ func (c *call) client() (cl *client.Client, err error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	if !c.Stale() {
-		return c.shell.connect(ctx)
+		if cl, err = c.shell.connect(ctx); err == nil {
+			c.warnOfMirroredAccess(ctx)
+		}
+		return cl, err
 	}
 	if c.stale == nil {
 		config := c.shell.config()

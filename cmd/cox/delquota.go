@@ -19,6 +19,7 @@ func delQuotaVerb() *verb {
 
   delquota /app
   delquota -N /app`,
-		run: func(c *call) error { return c.changeQuota(func(*call, string) (int64, error) { return 0, nil }) },
+		changesAccess: true,
+		run:           func(c *call) error { return c.changeQuota(func(*call, string) (int64, error) { return 0, nil }) },
 	}
 }

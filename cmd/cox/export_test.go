@@ -200,7 +200,7 @@ func planned(t *testing.T, cluster *servertest.Cluster, text string) *importPlan
 		t.Fatal(err)
 	}
 	t.Cleanup(file.Close)
-	p := &importPlan{call: &call{ctx: t.Context(), shell: s, out: s.out, timeout: s.timeout}, file: file, replace: true}
+	p := &importPlan{call: &call{verb: importVerb(), ctx: t.Context(), shell: s, out: s.out, timeout: s.timeout}, file: file, replace: true}
 	if err := p.make(); err != nil {
 		t.Fatal(err)
 	}

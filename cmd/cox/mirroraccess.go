@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -58,4 +59,19 @@ func (a accessMirror) read(source, target *client.Client) (from, to *accessState
 	}
 	to, err = a.call.readAccess(target)
 	return from, to, err
+}
+
+// warnOfMirroredAccess warns once if a mirror would undo the command. It does not reject it, because a
+// revocation may be urgent while the source is down.
+func (c *call) warnOfMirroredAccess(ctx context.Context) {
+	if !c.verb.changesAccess || c.verb.readOnly != nil && c.verb.readOnly(c) || c.mirrorsChecked {
+		return
+	}
+	c.mirrorsChecked = true
+	mirrors, _ := c.shell.cluster.Mirrors(ctx, "/", client.AtLevel(client.Session)) // older servers have none
+	for _, m := range mirrors {
+		if m.Access && m.Phase == wire.MirrorStandby {
+			c.out.Note("warning: the mirror at %s will undo this change; make it in that mirror's source too", m.Path)
+		}
+	}
 }

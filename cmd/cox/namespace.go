@@ -39,7 +39,7 @@ These require administrator rights. list shows the namespaces that you may read,
   namespace create pay --bytes 64MiB --sessions 200
   user add alice pay
   cox --user alice --namespace pay lock deploy -- ./deploy`,
-		run: runNamespace, readOnly: actionIs("list"),
+		run: runNamespace, changesAccess: true, readOnly: actionIs("list"),
 	}
 }
 

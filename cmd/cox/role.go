@@ -25,7 +25,7 @@ changed. A path in the server address applies too; list prints paths outside it 
   role set readers r /app
   role set operators r / cdrw /config cdrw /app/*/config
   role list`,
-		run: runRole, readOnly: actionIs("list"),
+		run: runRole, changesAccess: true, readOnly: actionIs("list"),
 	}
 }
 

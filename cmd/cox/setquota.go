@@ -29,7 +29,8 @@ rights, unless the cluster is open and has no users and no super user.
 
   setquota -N 10000 -B 64MiB /app
   setquota -n 8000 /app`,
-		run: func(c *call) error { return c.changeQuota(newLimit) },
+		changesAccess: true,
+		run:           func(c *call) error { return c.changeQuota(newLimit) },
 	}
 }
 

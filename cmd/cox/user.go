@@ -44,7 +44,7 @@ It extends the token only if you are a member of a namespace.
   user role bob readers operators
   cox user token ci --name builds > ci.token
   cox --token-file ci.token user rotate > new.token && mv new.token ci.token`,
-		run: runUser, readOnly: func(c *call) bool {
+		run: runUser, changesAccess: true, readOnly: func(c *call) bool {
 			return c.Arg(0) == "list" || c.Arg(0) == "role" && len(c.Args) == 2 && !c.Has("no-roles")
 		},
 	}

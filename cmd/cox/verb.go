@@ -24,6 +24,7 @@ type verb struct {
 	run               func(*call) error
 	readOnly          func(*call) bool // whether cox -r applies, for a verb without --level; nil: never
 	timeoutPerRequest bool             // --timeout bounds each request, because the verb makes many or waits for its user; else it bounds the command
+	changesAccess     bool             // unless readOnly, it changes users, roles, quotas or namespaces
 	asks              bool             // status 1 is an answer, such as that there is no such node, so an error has exitNoAnswer
 	operations        bool             // after its options come operations of a transaction; they are in call.words
 }
