@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
@@ -37,6 +38,7 @@ type Gateway struct {
 	checks      checks
 	slots       slots
 	feeds       feeds
+	guests      guests
 	limits      *limits
 	mux         *http.ServeMux
 	origins     *http.CrossOriginProtection
@@ -57,6 +59,8 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g.clients.init(s, g.closing)
 	g.checks.init(g.closing, &g.clients, prober)
 	g.clients.resume = g.checks.resume
+	g.clients.host = sync.OnceFunc(func() { g.clients.work.Go(func() { g.watchLoad(g.closing) }) })
+	g.guests.crowded = make(chan struct{})
 	all := routes()
 	g.description = encodeJSON(describe(all)) // once, because requests without a login are not charged
 	for _, r := range all {

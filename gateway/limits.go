@@ -102,7 +102,15 @@ func (r *request) admitStream() (release func(), err error) {
 		p.disconnect = true
 		return nil, p
 	}
-	return func() { count.remove(namespace, 1) }, nil
+	leave, err := r.gateway.guests.admitStream(r)
+	if err != nil {
+		count.remove(namespace, 1)
+		return nil, err
+	}
+	return func() {
+		leave()
+		count.remove(namespace, 1)
+	}, nil
 }
 
 // add counts n more unless that exceeds the returned limit. A named owner may use seven eighths of

@@ -64,7 +64,7 @@ func (r *request) excludeFromDeadline(start time.Time) {
 
 // run sends the response, or returns an error without having sent anything.
 func (r *request) run() error {
-	if err := cmp.Or(r.readQuery(), r.checkGuards()); err != nil {
+	if err := cmp.Or(r.readQuery(), r.checkGuards(), r.checkGuest()); err != nil {
 		return err
 	}
 	defer func() {

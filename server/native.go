@@ -62,6 +62,10 @@ func (c *nativeConn) readHello(body []byte, err error) bool {
 }
 
 func (c *nativeConn) serve(body []byte) bool {
+	if c.guests.mustLeave(c.conn) {
+		c.interrupt(wire.CodeBusy, crowdedDetail)
+		return false
+	}
 	req := c.request
 	req.NoAccess = !c.replica.hasAccess()
 	req.ShareData = true // a write is proposed as it was encoded
@@ -82,6 +86,10 @@ func (c *nativeConn) serve(body []byte) bool {
 		return false
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
 		if full := c.shed(req, len(body)); full != "" {
+			if c.guest.Load() { // its own server may accept the write
+				c.interrupt(wire.CodeBusy, crowdedDetail)
+				return false
+			}
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")
 		}
 		if c.needsSuperUser(req) {
@@ -144,9 +152,11 @@ func (c *nativeConn) appendGoodbye(out []byte, code wire.Code, detail string) []
 	if c.established {
 		return wire.AppendGoodbye(out, code, detail)
 	}
-	return wire.AppendWelcome(out, &wire.Welcome{
-		Code: code, Version: wire.ProtocolVersion, Server: c.me, Detail: detail, Cluster: c.replica.clusterID(),
-	})
+	w := wire.Welcome{Code: code, Version: wire.ProtocolVersion, Server: c.me, Detail: detail, Cluster: c.replica.clusterID()}
+	if c.guest.Load() {
+		w.Capabilities = wire.AsGuest
+	}
+	return wire.AppendWelcome(out, &w)
 }
 
 func (c *nativeConn) appendPong(out []byte, xid wire.Xid, delivered znode.Zxid) []byte {
@@ -170,6 +180,10 @@ func (c *nativeConn) appendWriteResult(out []byte, p *pending, e *state.Effect) 
 }
 
 func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool) {
+	if c.guests.mustLeave(c.conn) { // the request may have been queued before the server was crowded
+		c.goodbyeLocked(wire.CodeBusy, crowdedDetail)
+		return out, wire.CodeOK, true
+	}
 	st := c.replica.locked()
 	if c.stale {
 		if st.emptied {

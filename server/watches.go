@@ -19,11 +19,15 @@ import (
 type watchClass struct {
 	priority budget.Priority
 	exempt   bool // from --max-watches and the namespace's watch limit
+	guest    bool // see [watch.Terms]
 }
 
 var (
 	newWatch      = watchClass{priority: budget.Ordinary}
 	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
+
+	// guestWatch is never rejected. If it crowds the server, no guest can add another.
+	guestWatch = watchClass{priority: budget.Always, exempt: true, guest: true}
 )
 
 // watchTable holds the watches of all connections.
@@ -92,9 +96,15 @@ func (w connWatches) add(class watchClass, f func(watch.Adder[*conn]) error) err
 	if w.c.local { // it serves DNS, or a stream or wait that the gateway has already admitted
 		class.priority = max(class.priority, budget.Restore)
 	}
+	if w.c.guest.Load() {
+		class = guestWatch
+	}
 	w.c.inWatches = true
 	err := w.c.addWatches(class, f)
 	w.c.inWatches = false
+	if g := w.c.guests; class.guest {
+		g.observe(max(g.watchLoad(w.c.principal.Membership(), 0), g.memoryLoad()))
+	}
 	return err
 }
 
@@ -240,7 +250,7 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) (err error) {
 	c.watches.with(func(t *watch.Table[*conn]) {
 		err = f(t.Under(watch.Terms{
-			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt,
+			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt, Guest: class.guest,
 			Charge: func(bytes int) error { return c.holder.Charge(c.fixedBytes+bytes, class.priority) },
 		}))
 	})

@@ -50,6 +50,11 @@ const CanReportHidden Capabilities = 1
 // place of the health report. Releases without it send that report.
 const CanListWatchers Capabilities = 2
 
+// AsGuest means that the client has left a working server for this one, and only asks for spare
+// capacity. A server without any rejects or disconnects it with [CodeBusy]. A server that admits it
+// sets the bit in its [Welcome], even in one that rejects the Hello for another reason.
+const AsGuest Capabilities = 4
+
 // Cluster is a cluster's random identity, or zero if it has none.
 type Cluster [16]byte
 

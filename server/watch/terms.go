@@ -7,6 +7,10 @@ type Terms struct {
 	Group  *Group // may be nil
 	Exempt bool   // from [Table].Max and the group's limit
 
+	// Guest keeps the watches from counting against those limits for other watchers. It must not
+	// change while the watcher has watches.
+	Guest bool
+
 	// Charge replaces [Table].Charge for the additions. It may be nil.
 	Charge func(bytes int) error
 }
@@ -38,6 +42,7 @@ type Account struct {
 	watches   int
 	pathBytes int
 	group     *Group
+	guest     bool
 }
 
 // Len returns the number of watches.
@@ -63,9 +68,9 @@ func (t *Table[W]) Release(account *Account, pathBytes int) { t.tally(account, -
 // limit.
 func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error {
 	t, group := a.table, a.terms.Group
-	account.group.add(-account.watches)
-	group.add(account.watches)
-	account.group = group
+	account.group.add(-account.watches, account.guest)
+	account.group, account.guest = group, a.terms.Guest
+	account.group.add(account.watches, account.guest)
 
 	limit := cmp.Or(t.PerWatcher, MaxPerWatcher)
 	pathBytesMax := max(1, float64(limit)/MaxPerWatcher) * MaxPathBytesPerWatcher
@@ -73,10 +78,10 @@ func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error 
 	case account.watches+watches > limit || float64(account.pathBytes+pathBytes) > pathBytesMax:
 		return ErrTooMany
 	case a.terms.Exempt:
-	case group != nil && group.Max > 0 && group.count+int64(watches) > group.Max:
+	case group != nil && group.Max > 0 && group.count-group.guests+int64(watches) > group.Max:
 		return new(GroupFull(*group))
-	case t.Max > 0 && t.count+watches > t.Max:
-		return &Full{t.count, t.Max}
+	case t.Max > 0 && t.count-t.guests+watches > t.Max:
+		return &Full{t.count - t.guests, t.Max}
 	}
 	if a.terms.Charge == nil {
 		return nil
@@ -88,6 +93,9 @@ func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error 
 func (t *Table[W]) tally(account *Account, watches, pathBytes int) {
 	account.watches += watches
 	account.pathBytes += pathBytes
-	account.group.add(watches)
+	account.group.add(watches, account.guest)
 	t.count += watches
+	if account.guest {
+		t.guests += watches
+	}
 }

@@ -1,0 +1,18 @@
+package guest
+
+const (
+	// AdmitLoad is the highest load at which a server admits a guest.
+	AdmitLoad = 1.0 / 4
+
+	// MaxLoad is the highest load at which a server keeps its guests. The rest of each limit absorbs
+	// the growth of other clients while the guests leave.
+	MaxLoad = 1.0 / 3
+)
+
+// Load returns the used fraction of a limit. A limit of 0 is unlimited.
+func Load[N int | int64](used, limit N) float64 {
+	if limit == 0 {
+		return 0
+	}
+	return float64(used) / float64(limit)
+}
