@@ -31,18 +31,17 @@ type Config struct {
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A
-	// client that falls back to another server stays there until disconnected, unless Relocate is
-	// set.
+	// client that falls back to another server returns when one of them has spare capacity.
 	Preferred []string
 
-	// Relocate lets the client leave a working server for a better one: a Preferred server or, if
-	// there are none, the nearest, provided that it saves more than 5 ms per round trip. The client
-	// moves within about ten seconds and keeps checking about once a minute, so it returns after an
-	// outage. A move keeps the session, its watches and pending calls, and the state stays
-	// [Connected]. Sessions with a timeout below four seconds do not move.
+	// DisableRelocation keeps the client on its server for as long as that works.
 	//
-	// Clients in one place gather on the same servers, whose limits must allow for all of them.
-	Relocate bool
+	// By default it moves to a Preferred server or, if there are none, to the nearest, provided that
+	// this saves more than 5 ms per round trip. It checks within about ten seconds and then about
+	// once a minute. It stays only while that server has spare capacity, and otherwise moves back. A
+	// move keeps the session, its watches and pending calls, and the state stays [Connected].
+	// Sessions with a timeout below four seconds do not move.
+	DisableRelocation bool
 
 	// SessionTimeout is how long the session survives without contacting the service, which may
 	// grant a different value; see [SessionInfo]. The default is 10 seconds.
@@ -109,8 +108,8 @@ type Config struct {
 
 	// DialContext optionally replaces the TCP dialer, for proxies and tests. It receives the
 	// address as written in Servers and must honor ctx. While a server is slow to respond, it is
-	// called concurrently for others. With Relocate, it is also called while the client is
-	// connected. TLS is layered over the returned connection.
+	// called concurrently for others. Unless DisableRelocation is set, it is also called while
+	// the client is connected. TLS is layered over the returned connection.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	root   chroot                // from COXSWAIN_SERVERS

@@ -89,7 +89,7 @@ func healthFrom[R any](ctx context.Context, c *core, server string, which wire.C
 	dialer := conn.NewDialer([]string{server}, c.cfg.DialContext)
 	defer dialer.Close()
 	dialer.TLS, dialer.Roots = c.cfg.TLS, c.cfg.roots
-	link, err := dialer.Connect(ctx, func(nc net.Conn, _ string) (link *conn.Conn, final bool, err error) {
+	link, err := dialer.Connect(ctx, func(nc net.Conn, _ string, _ bool) (link *conn.Conn, final bool, err error) {
 		link, a.report, err = askHealth[R](c, nc, which)
 		return link, errors.Is(err, wire.CodeAuthFailed), err
 	})

@@ -79,7 +79,7 @@ func TestClientsSpreadOverNearestServers(t *testing.T) {
 			s := newService("near:1", "near:2", "far:3", "far:4")
 			var clients []*Client
 			for range 100 {
-				clients = append(clients, connectOver(t, s, Config{Relocate: true, SessionTimeout: time.Minute}, c.rtt))
+				clients = append(clients, connectOver(t, s, Config{SessionTimeout: time.Minute}, c.rtt))
 			}
 			pass(30 * time.Second)
 			counts := make([]int, 4)
@@ -99,10 +99,10 @@ func TestClientMakesNoNeedlessProbes(t *testing.T) {
 		rtt   time.Duration
 		lives time.Duration
 	}{
-		"near":          {Config{Relocate: true}, time.Millisecond, 10 * time.Minute},
-		"short-lived":   {Config{Relocate: true}, 80 * time.Millisecond, time.Second},
-		"preferred":     {Config{Relocate: true, Preferred: []string{"b:1"}}, 80 * time.Millisecond, 10 * time.Minute},
-		"short timeout": {Config{Relocate: true, SessionTimeout: 2 * time.Second}, 80 * time.Millisecond, 10 * time.Minute},
+		"near":          {Config{}, time.Millisecond, 10 * time.Minute},
+		"short-lived":   {Config{}, 80 * time.Millisecond, time.Second},
+		"preferred":     {Config{Preferred: []string{"b:1"}}, 80 * time.Millisecond, 10 * time.Minute},
+		"short timeout": {Config{SessionTimeout: 2 * time.Second}, 80 * time.Millisecond, 10 * time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newService("a:1", "b:1", "c:1")
@@ -115,13 +115,12 @@ func TestClientMakesNoNeedlessProbes(t *testing.T) {
 	}
 }
 
-// Clients that move gather on one server, whose limits may only allow for its share of them.
-func TestClientStaysWithoutRelocate(t *testing.T) {
+func TestDisableRelocation(t *testing.T) {
 	for _, preferred := range [][]string{nil, {"near:1"}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newService("near:1", "far:2")
 			s.refuse("near:1")
-			c := connectOver(t, s, Config{Preferred: preferred}, regionRTT)
+			c := connectOver(t, s, Config{Preferred: preferred, DisableRelocation: true}, regionRTT)
 			s.refuse()
 			before := s.dials()
 			pass(10 * time.Minute)
@@ -132,11 +131,58 @@ func TestClientStaysWithoutRelocate(t *testing.T) {
 	}
 }
 
+func TestClientAvoidsServerThatIgnoresGuests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService("near:1", "far:2")
+		s.noGuests = true
+		s.refuse("near:1")
+		c := connectOver(t, s, Config{}, regionRTT)
+		s.refuse()
+		pass(10 * time.Minute)
+		if got := c.Session().Server; got != 2 {
+			t.Errorf("at server %d, want 2", got)
+		}
+	})
+}
+
+func TestGuestReturnsHome(t *testing.T) {
+	for name, c := range map[string]struct {
+		goodbye wire.Code
+		stays   time.Duration
+	}{"crowded": {wire.CodeBusy, 2 * time.Minute}, "shutdown": {wire.CodeDraining, time.Second}} {
+		for range 10 { // the order of the servers is random
+			synctest.Test(t, func(t *testing.T) {
+				s := newService("near:1", "far:2", "far:3", "far:4")
+				s.refuse("near:1")
+				guest := connectOver(t, s, Config{}, regionRTT)
+				home := guest.Session().Server
+				s.refuse()
+				pass(30 * time.Second)
+				s.script(func() {
+					for p := range s.peers {
+						p.out <- wire.AppendGoodbye(nil, c.goodbye, "")
+					}
+				})
+				pass(c.stays)
+				var asGuest []bool
+				s.script(func() {
+					for _, h := range s.hellos {
+						asGuest = append(asGuest, h.Capabilities&wire.AsGuest != 0)
+					}
+				})
+				if got := guest.Session().Server; got != home || !slices.Equal(asGuest, []bool{false, true, false}) {
+					t.Errorf("%s: at server %d, want %d; hellos as a guest: %v", name, got, home, asGuest)
+				}
+			})
+		}
+	}
+}
+
 func TestClientReturnsToPreferredServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService("far:1", "near:2", "near:3")
 		s.refuse("far:1")
-		c := connectOver(t, s, Config{Relocate: true, Preferred: []string{"far:1"}}, regionRTT)
+		c := connectOver(t, s, Config{Preferred: []string{"far:1"}}, regionRTT)
 		_, changed := c.State()
 		pass(5 * time.Minute)
 		s.refuse()
@@ -163,8 +209,15 @@ func TestClientRarelyRetriesServerThatRejectsIt(t *testing.T) {
 			rejected++
 			return hangUp
 		}
-		alive := connectOver(t, s, Config{Relocate: true}, regionRTT).SessionContext()
+		c := connectOver(t, s, Config{}, regionRTT)
+		alive := c.SessionContext()
+		_, changed := c.State()
 		pass(10 * time.Minute)
+		select {
+		case <-changed:
+			t.Error("a rejected move changed the state")
+		default:
+		}
 		s.script(func() {
 			if rejected < 2 || rejected > 25 || alive.Err() != nil {
 				t.Errorf("%d attempts in ten minutes; session: %v", rejected, context.Cause(alive))
@@ -178,7 +231,7 @@ func TestClientIgnoresNearServerOfOtherCluster(t *testing.T) {
 		s := newService("near:1", "far:2")
 		s.cluster, s.others = wire.Cluster{1}, map[string]wire.Cluster{"near:1": {2}}
 		s.refuse("near:1")
-		connectOver(t, s, Config{Relocate: true}, regionRTT)
+		connectOver(t, s, Config{}, regionRTT)
 		s.refuse()
 		pass(5 * time.Minute)
 		s.script(func() {
@@ -197,7 +250,7 @@ func TestLastingSessionDoesNotMove(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.refuse("near:1")
-		c := connectOver(t, s, Config{Relocate: true, Handover: h.Lasting()}, regionRTT)
+		c := connectOver(t, s, Config{Handover: h.Lasting()}, regionRTT)
 		s.refuse()
 		pass(time.Minute)
 		if got := c.Session().Server; got != 2 {

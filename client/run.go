@@ -35,6 +35,10 @@ func (c *core) run(ctx context.Context) {
 				c.dialer.Left(link)
 				continue
 			}
+			if link.SentBack(err) {
+				c.dialer.Return(link)
+				continue
+			}
 			c.dialer.Lost(link, time.Since(began), err)
 			if errors.Is(err, wire.CodeSessionExpired) {
 				c.dialer.Forgive()
@@ -89,11 +93,14 @@ func (c *core) elsewhere() error {
 }
 
 // attach does the handshake on a fresh connection.
-func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, err error) {
+func (c *core) attach(nc net.Conn, addr string, guest bool) (link *conn.Conn, final bool, err error) {
 	c.mu.Lock()
 	hello, timeout := c.session.Hello(time.Now()), c.session.Timeout()
 	c.deliver()
 	c.mu.Unlock()
+	if guest {
+		hello.Capabilities |= wire.AsGuest
+	}
 	if err := c.logIn(hello, nc); err != nil {
 		return nil, false, err
 	}
@@ -108,7 +115,7 @@ func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, er
 		rejection, ok := err.(*machine.Rejection)
 		return nil, ok && (rejection.Code.EndsSession() || rejection.Code == wire.CodeAuthFailed), err
 	}
-	link.Addr, c.conn = addr, link
+	link.Addr, link.Guest, c.conn = addr, guest, link
 	c.deliver()
 	return link, false, nil
 }
@@ -117,7 +124,7 @@ func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, er
 func (c *core) serve(ctx context.Context, link *conn.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	if c.cfg.Relocate && c.movable() {
+	if !c.cfg.DisableRelocation && c.movable() {
 		background.Go(func() { c.dialer.Seek(ctx, link, c.leave) })
 	}
 	background.Go(func() {
@@ -152,7 +159,8 @@ func (c *core) endMove() {
 }
 
 // state returns the session's state as users see it. Programs take Suspended for an outage, so a
-// move to a better server shows only if its first attempt fails. The caller holds mu.
+// move shows only if neither the better server nor the previous one accepts the client. The caller
+// holds mu.
 func (c *core) state() (State, error) {
 	state, err := c.session.State()
 	if c.status.moving && State(state) == Suspended {
@@ -216,7 +224,7 @@ func (c *core) disconnect(link *conn.Conn, err error) {
 		return
 	}
 	c.conn = nil
-	c.status.moving = errors.Is(err, machine.ErrLeaving)
+	c.status.moving = errors.Is(err, machine.ErrLeaving) || link.SentBack(err)
 	c.session.Disconnected(fmt.Errorf("connection to %s lost: %w", link.Addr, err), time.Now())
 	c.deliver()
 }

@@ -34,6 +34,7 @@ var resume = Capacity{
 		workers, err := cox.workers(ctx, 2, o.Size, func(i int, c *client.Config) {
 			if i == 0 {
 				c.DialContext = cable.dial
+				c.DisableRelocation = true // or the newest connection might be a probe
 			}
 		})
 		if err != nil {

@@ -572,3 +572,36 @@ func TestQuotasShowANamespacesOverhead(t *testing.T) {
 		}
 	})
 }
+
+func TestGuestsDoNotShareOneServersWriteRate(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root, _ := withNamespaces(t, 3)
+		ctx := t.Context()
+		wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", func(s *admin.NamespaceSpec) { s.WriteRate = 20 }), nil)
+		cluster.Delay(10*time.Millisecond, 1, 2)
+		dial := func(servers ...string) *client.Client {
+			return cluster.Client(t, as("pay"), func(c *client.Config) { c.Servers = servers })
+		}
+		addrs := cluster.Addrs()
+		bystander := dial(addrs[0])
+		cluster.RefuseClients(0)
+		clients := []*client.Client{bystander, dial(addrs[0], addrs[1]), dial(addrs[0], addrs[2])}
+		cluster.AdmitClients(0)
+		time.Sleep(30 * time.Second) // virtual
+		var writers sync.WaitGroup
+		for i, c := range clients {
+			if got := c.Session().Server; got != 1 {
+				t.Errorf("client %d is at server %d, want 1", i, got)
+			}
+			writers.Go(func() {
+				for range 50 { // at up to five sixths of the rate
+					if _, err := c.Set(ctx, "/namespaces/pay", nil); err != nil {
+						t.Errorf("client %d: %v", i, err)
+					}
+					time.Sleep(60 * time.Millisecond)
+				}
+			})
+		}
+		writers.Wait()
+	})
+}

@@ -18,7 +18,9 @@ import (
 // Conn is one connection to a server that has welcomed the client.
 type Conn struct {
 	Addr   string // as it was dialed; set by the Attach function before it shares the connection
+	Guest  bool   // likewise
 	server int    // index in the dialer's list
+	home   int    // where the client would be if it had never moved; server unless Guest is set
 
 	cluster wire.Cluster
 	rtt     time.Duration // the shortest round trip to the server, at first that of the handshake
@@ -51,6 +53,9 @@ func (c *Conn) Close(err error) {
 		_ = c.nc.Close()
 	})
 }
+
+// SentBack reports whether err, which has ended c, means that the server has no room for guests.
+func (c *Conn) SentBack(err error) bool { return c.Guest && errors.Is(err, wire.CodeBusy) }
 
 // Err waits until the connection was closed and returns why.
 func (c *Conn) Err() error {

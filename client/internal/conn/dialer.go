@@ -24,9 +24,9 @@ type Attempt struct {
 	Err    error  // an [*addr.Error] if the server is no address
 }
 
-// An Attach function attaches a session to a new connection to addr. It sets final if the error
-// ends the session, meaning that no other server would respond differently.
-type Attach func(nc net.Conn, addr string) (c *Conn, final bool, err error)
+// An Attach function attaches a session to a new connection to addr, as a guest or not. It sets final
+// if the error ends the session, meaning that no other server would respond differently.
+type Attach func(nc net.Conn, addr string, guest bool) (c *Conn, final bool, err error)
 
 // A Dialer rotates through the servers and records why each failed. It races connections, but runs
 // one handshake at a time, because a hello opens or moves a session. It is not safe for concurrent
@@ -50,6 +50,7 @@ type Dialer struct {
 	tried       [][]Attempt // per server, the newest failures
 
 	surveyPause time.Duration // see surveyPauseMin; a move keeps it, in case the better server rejects the client
+	better      *reach.Target // for the next Connect to try first
 }
 
 // NewDialer returns a dialer that tries the servers in a random order; dial is nil for plain TCP.
@@ -81,6 +82,9 @@ func (d *Dialer) Prefer(servers []string) {
 // rotation. If the handshake fails, it tries that server's other addresses. It returns nil, nil if
 // all of that fails. A non-nil error either comes from ctx or is final for the session.
 func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
+	if c := d.visit(ctx, attach); c != nil {
+		return c, nil
+	}
 	d.roundFailed = false
 	failed := map[int][]Attempt{} // during this call, by server
 	overtook := false
@@ -111,10 +115,10 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 			return nil, ctx.Err()
 		}
 		d.advanceTo(t.Index)
-		c, final, responsive, err := d.handshake(ctx, nc, t, attach)
+		c, final, responsive, err := d.handshake(ctx, nc, t, attach, false)
 		switch {
 		case err == nil:
-			c.server, d.tried[t.Index] = t.Index, nil
+			c.server, c.home, d.tried[t.Index] = t.Index, t.Index, nil
 			d.next = (t.Index + 1) % len(d.servers)
 			for _, other := range d.rotation()[:len(d.servers)-1] {
 				d.Prefetch(other.Server) // the name servers may be down when it is needed
@@ -171,7 +175,7 @@ func (d *Dialer) countFailures(n int) {
 
 // handshake runs attach on nc. If t turns out to be frozen, it gives up early and returns a target
 // that responds.
-func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, attach Attach) (c *Conn, final bool, responsive *reach.Target, err error) {
+func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, attach Attach, guest bool) (c *Conn, final bool, responsive *reach.Target, err error) {
 	if d.Trace.Connected != nil {
 		d.Trace.Connected(t.Server)
 	}
@@ -180,7 +184,7 @@ func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, att
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	stopProbing := d.probeIfSlow(ctx, t, func() { _ = nc.Close() })
-	c, final, err = attach(nc, t.Addr)
+	c, final, err = attach(nc, t.Addr, guest)
 	responsive = stopProbing()
 	stop()
 	if err == nil {
@@ -218,12 +222,15 @@ func (d *Dialer) Patience(usual, most time.Duration) time.Duration {
 func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 	d.Demote(c.Addr)
 	d.surveyPause = 0
-	if lived >= steadyAfter {
+	switch {
+	case c.Guest:
+		d.next = c.home
+	case lived >= steadyAfter:
 		d.resetFailures()
 		if d.preferred > 0 && c.server >= d.preferred {
 			d.next = 0 // they may be back
 		}
-	} else {
+	default:
 		d.countFailures(1)
 	}
 	d.tried[c.server] = []Attempt{{d.servers[c.server], c.Addr, err}}
@@ -232,7 +239,12 @@ func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 // Left records that c was closed in favor of the server that [Dialer.Seek] has found.
 func (d *Dialer) Left(c *Conn) {
 	d.resetFailures()
-	d.next = c.better
+	d.next, d.better = c.home, &reach.Target{Server: d.servers[c.better], Index: c.better}
+}
+
+// Return records that the server of c has sent the client back.
+func (d *Dialer) Return(c *Conn) {
+	d.next, d.surveyPause = c.home, sentBackPause
 }
 
 func (d *Dialer) resetFailures() {

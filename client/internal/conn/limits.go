@@ -34,6 +34,9 @@ const (
 	surveyPauseMax          = time.Minute
 	surveyPausePerHandshake = 20
 
+	// sentBackPause is the mean pause before the next survey after a server has sent the client back.
+	sentBackPause = 5 * time.Minute
+
 	// A server must be better in surveyRounds rounds in a row, which noise rarely achieves.
 	surveyRounds     = 3
 	surveyRoundPause = 500 * time.Millisecond

@@ -20,18 +20,39 @@ func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func()) {
 		return
 	}
 	// A slow handshake may mean that many clients are connecting, and probes would add to the load.
-	d.surveyPause = max(d.surveyPause, surveyPauseMin, surveyPausePerHandshake*c.rtt)
+	d.surveyPause = max(d.surveyPause, surveyPauseMin, min(surveyPausePerHandshake*c.rtt, surveyPauseMax))
 	for d.preferred > 0 || c.rtt > nearMargin {
-		pause := min(d.surveyPause, surveyPauseMax)
+		pause := d.surveyPause
 		if sleep.For(ctx, pause/2+rand.N(pause)) != nil {
 			return
 		}
-		d.surveyPause = 4 * pause
+		d.surveyPause = min(4*pause, surveyPauseMax)
 		if better, ok := d.survey(ctx, c); ok {
 			c.better = better
 			leave()
 		}
 	}
+}
+
+// visit attaches to the better server, if there is one, or to the next in the rotation if that is
+// faster to connect to. It returns nil after any failure, which is left to the rotation to judge.
+func (d *Dialer) visit(ctx context.Context, attach Attach) *Conn {
+	if d.better == nil {
+		return nil
+	}
+	better, home := *d.better, d.rotation()[0]
+	d.better = nil
+	nc, t := d.Run(ctx, reach.Race{Targets: []reach.Target{better, home}, HeadStart: reach.HeadStart})
+	if nc == nil {
+		return nil
+	}
+	c, _, _, err := d.handshake(ctx, nc, t, attach, t.Index != home.Index)
+	if err != nil {
+		return nil
+	}
+	c.server, c.home = t.Index, home.Index
+	d.next = (t.Index + 1) % len(d.servers)
+	return c
 }
 
 // A candidate is a server and its shortest round trip.
@@ -94,11 +115,12 @@ func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
 	return rtt
 }
 
-// ready reports whether t belongs to cluster and is in contact with a quorum. It claims to have seen
-// a future transaction, which a server denies only after a read barrier, but before any login.
+// ready reports whether t belongs to cluster, admits guests and is in contact with a quorum. It
+// claims to have seen a future transaction, which a server denies only after a read barrier, but
+// before any login.
 func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) bool {
-	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, LastZxid: math.MaxInt64})
-	return welcome != nil && welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
+	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, Capabilities: wire.AsGuest, LastZxid: math.MaxInt64})
+	return welcome != nil && welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster && welcome.Capabilities&wire.AsGuest != 0
 }
 
 // ask sends hello on a connection of its own. It returns the response, or nil, and its round trip.

@@ -65,6 +65,7 @@ class Link:
         """probe is called on every tick with requests open."""
         self.url = url
         self.dialer = Dialer(url, resolver)
+        self.guest = False  # the client has chosen to move here
         self.distant = False  # round trips limit the rate, so the short lane overflows
         self.quiet = math.inf  # seconds since the last response that needed a quorum
         self.answered = -math.inf  # when that was

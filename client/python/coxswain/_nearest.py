@@ -1,6 +1,9 @@
 """The search for a better server: a preferred one or, if there are none, a nearer one.
 
 It has no timer. Requests start each survey and make each move, so an idle client does nothing.
+
+A client that has moved is a guest, and says so in each request. It returns to its home, the server that
+it first left, as soon as the new one responds with 429 or fails.
 """
 
 import asyncio
@@ -14,6 +17,7 @@ from ._settings import Settings
 MARGIN = 0.005  # how much nearer a server must be; the zones of a region differ by less
 PAUSE_MIN = 4.0  # the mean pause before a survey, which spares short-lived clients; it quadruples
 PAUSE_MAX = 60.0
+SENT_BACK_PAUSE = 300.0  # replaces it once, after a server has sent the client back
 ROUNDS = 3  # in which a server must be better, which noise rarely achieves
 ROUND_PAUSE = 0.5
 PATIENCE = 2.0  # for which a move waits for the calls in flight
@@ -22,7 +26,7 @@ TTL_MIN = 4.0  # a shorter session might not survive a better server that fails 
 _random = random.SystemRandom()  # differs between forks and seeded programs
 
 Measure = Callable[[str, float], Awaitable[float]]
-"""Returns the round-trip time to a URL if that is below a limit and its server is ready, or infinity."""
+"""Returns the round-trip time to a URL if that is below a limit and its server is usable, or infinity."""
 
 
 def rotation(settings: Settings) -> list[str]:
@@ -39,7 +43,7 @@ class Survey:
         self.better: str | None = None
         self.due = math.inf  # when to run, or to move to better; on the monotonic clock
         self.pause = max(pause, PAUSE_MIN)
-        self._url, self._preferred = url, settings.preferred
+        self.url, self._preferred = url, settings.preferred
         self._others = [other for other in settings.preferred or settings.urls if other != url]
         if settings.relocate and self._others and url not in settings.preferred and settings.ttl >= TTL_MIN:
             self.postpone()
@@ -68,7 +72,7 @@ class Survey:
             await asyncio.sleep(ROUND_PAUSE if i else 0)
             limit = math.inf
             if not self._preferred:
-                own = await measure(self._url, math.inf)
+                own = await measure(self.url, math.inf)
                 self.rtt = min(self.rtt, own)
                 if own == math.inf or self.near:
                     return None

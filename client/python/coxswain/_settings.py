@@ -35,7 +35,7 @@ class Options(TypedDict, total=False):
     preferred: str | Sequence[str]
     """Those of the servers to try first."""
     relocate: bool
-    """Leave a working server for a preferred one or, if there are none, for the nearest."""
+    """Move to a preferred or else the nearest server while it has spare capacity. By default true."""
     name: str
     """Identifies this process in cox sessions and cox why."""
     ttl: float
@@ -73,7 +73,7 @@ class Settings:
         self.urls = self._urls(servers, bool(ca or cert))
         preferred = self._urls(options.get("preferred") or (), bool(ca or cert))
         self.preferred = [url for url in self.urls if url in preferred]
-        self.relocate = options.get("relocate", False)
+        self.relocate = options.get("relocate", True)
         if not self.urls:
             raise ValueError("the list of servers is empty")
         self.tls: ssl.SSLContext | None = None

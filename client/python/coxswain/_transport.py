@@ -25,7 +25,7 @@ from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
 from ._exchange import Exchange, Failure, Lane
 from ._link import Link
-from ._nearest import PATIENCE, Survey, rotation
+from ._nearest import PATIENCE, SENT_BACK_PAUSE, Survey, rotation
 from ._outcomes import after_failure, after_response
 from ._resolver import Resolver
 from ._runtime import Pacer, now
@@ -128,7 +128,8 @@ class Transport:
         self._turn = 0  # grows with each failover
         self._survey = Survey(self._urls[0], settings)  # of the server in use
         self._survey_pause = 0.0  # a move keeps it, in case the better server rejects the client
-        self._origin: int | None = None  # the turn before a move, until that is undone or a server fails
+        self._home: int | None = None  # the turn to return to, while the client is a guest
+        self._moved = False
         self._link: Link | None = None
         self._concurrency = Concurrency()
         self._paused_starts = 0
@@ -325,6 +326,8 @@ class Transport:
         fields = {"Accept": "application/json", **request.headers}
         if self.settings.authorization:
             fields["Authorization"] = self.settings.authorization
+        if link.guest:
+            fields["Coxswain-Guest"] = "true"
         lane = Lane.LONG if stream or request.wait else request.lane
         limit = request.wait + (request.attempt_timeout or min(ATTEMPT_TIMEOUT * 2 ** min(timeouts, 4), 30))
         target = f"{request.path}?{'&'.join(query)}"
@@ -399,18 +402,19 @@ class Transport:
         verdict = after_response(exchange.status, error.code, problem.get("outcome"), request.uncertain)
         request.uncertain = verdict.uncertain
         request.was_uncertain |= request.uncertain
-        if exchange.status == 429 and link is self._link and self._origin is not None:
+        if exchange.status == 429 and link is self._link and self._home is not None:
             log.info("returning to the previous server: %s: %s", link.url, error)
-            self._move(link, self._origin)
-            self._origin = None
-        if exchange.status == 429 and request.has_fallback:
+            self._move(link, self._home, SENT_BACK_PAUSE)
+        if exchange.status == 429 and request.has_fallback and not link.guest:
             raise _final(request, error)
         if verdict.action == "fail" or (verdict.action == "reload" and not self._reload(credentials)):
             if error.code and exchange.status in (404, 409, 412):  # the cluster has judged the request
                 self._after_success(link, request)
             raise _final(request, error)
         self.last_failure = f"{link.url}: {error}"
-        if verdict.action == "switch":
+        # A home server may have filled up while the client was away, and keeps no room for its session.
+        displaced = self._moved and exchange.status == 429 and request.path == "/v1/session"
+        if verdict.action == "switch" or displaced:
             self._fail_over(link, silent=False)
 
     async def _pause(self, request: Request, failures: int) -> None:
@@ -437,6 +441,7 @@ class Transport:
             self._resolver.prepare(map(host_of, self._urls))
             url = self._urls[self._turn % len(self._urls)]
             self._link = Link(url, self.settings, self._resolver, self._probe_if_due)
+            self._link.guest = self._home is not None
             self._survey = Survey(url, self.settings, self._survey_pause)
         return self._link
 
@@ -452,17 +457,20 @@ class Transport:
                 self.spawn(self._run_survey(survey))
         elif not (link.behind or link.taking) and (overdue >= PATIENCE or not link.calling):
             log.info("moving to a better server: %s", survey.better)
-            self._origin = self._turn
-            self._move(link, self._urls.index(survey.better))
+            self._move(link, self._urls.index(survey.better), survey.pause)
         elif overdue >= PATIENCE:
             survey.postpone()
 
-    def _move(self, link: Link, turn: int) -> None:
-        self._turn, self._link, self._survey_pause = turn, None, self._survey.pause
+    def _move(self, link: Link, turn: int, pause: float) -> None:
+        home = self._turn % len(self._urls) if self._home is None else self._home
+        self._home, self._moved = None if turn == home else home, True
+        self._turn, self._link, self._survey_pause = turn, None, pause
         link.close()
 
     async def _run_survey(self, survey: Survey) -> None:
         links = {url: Link(url, self.settings, self._resolver, lambda: None) for url in self._urls}
+        for url, link in links.items():
+            link.guest = url != survey.url
         try:
             await survey.run(lambda url, limit: self._measure(links[url], limit))
         finally:
@@ -473,24 +481,28 @@ class Transport:
     async def _measure(self, link: Link, limit: float) -> float:
         """Implement Measure. It times requests, since the time to connect may be that of a proxy."""
         try:
-            # The first request may include connecting and logging in.
-            rtt = min([await self._time_whoami(link, "stale") for _ in range(2)])
-            if rtt >= limit:
+            # The index needs no login, so the server keeps nothing. The first request also connects.
+            first, _ = await self._time(link, "/")
+            second, headers = await self._time(link, "/")
+            rtt = min(first, second)
+            if not link.guest:
+                return rtt
+            if rtt >= limit or "coxswain-guest" not in headers:
                 return math.inf
-            await self._time_whoami(link, "linearizable")
+            await self._time(link, "/v1/whoami", level="linearizable")
         except Failure:
             return math.inf
         return rtt
 
-    async def _time_whoami(self, link: Link, level: str) -> float:
-        request = Request("GET", "/v1/whoami", {"level": level}, attempt_timeout=PROBE_INTERVAL)
+    async def _time(self, link: Link, path: str, **query: str) -> tuple[float, Mapping[str, str]]:
+        request = Request("GET", path, query, attempt_timeout=PROBE_INTERVAL)
         _, exchange, _, sent = self._new_attempt(link, request, stream=False, timeouts=0)
         link.start(exchange)
         await exchange.response()
         link.finish(exchange)
         if not exchange.complete or exchange.status != 200:
             raise Failure("unreachable", "the server is not ready")
-        return now() - sent
+        return now() - sent, exchange.headers
 
     def _probe_if_due(self) -> None:
         if time.monotonic() >= self._probed + PROBE_INTERVAL and self._reached and self._prober is None:
@@ -545,8 +557,8 @@ class Transport:
         log.info("switching servers: %s", self.last_failure)
         if link.answered > -math.inf:  # it has worked, so this is no failed move
             self._survey_pause = 0
-        self._turn += 1
-        self._link = self._origin = None
+        self._turn = self._turn + 1 if self._home is None else self._home
+        self._link = self._home = None
         link.close()
 
 

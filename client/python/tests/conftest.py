@@ -58,15 +58,15 @@ def free_addresses(n: int) -> list[str]:
         return [f"127.0.0.1:{s.getsockname()[1]}" for s in sockets]
 
 
-@pytest.fixture(scope="session")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+@contextmanager
+def start_cluster(tmp_path_factory: pytest.TempPathFactory, limits: str = "") -> Iterator[Cluster]:
     free = free_addresses(9)
     members = ",".join(f"{i + 1}={free[i]}" for i in range(3))
     servers = {}
     with ExitStack() as stack:
         for i in range(3):
             flags = f"--id {i + 1} --members {members} --raft-addr {free[i]} --client-addr {free[3 + i]}"
-            flags += f" --http-addr {free[6 + i]} --admin-addr off --log-level error"
+            flags += f" --http-addr {free[6 + i]} --admin-addr off --log-level error {limits}"
             data = tmp_path_factory.mktemp("data")
             server = stack.enter_context(
                 subprocess.Popen(["coxswain", "serve", "--data-dir", data, *flags.split()])
@@ -77,6 +77,12 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
             with coxswain.Client(address) as client:
                 client.incr("/started")
         yield Cluster(servers)
+
+
+@pytest.fixture(scope="session")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with start_cluster(tmp_path_factory) as started:
+        yield started
 
 
 @pytest.fixture

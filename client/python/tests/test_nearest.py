@@ -2,11 +2,13 @@
 
 import asyncio
 import math
+import time
 from collections import Counter
-from contextlib import closing, suppress
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 
 import pytest
-from conftest import Cluster, in_loop
+from conftest import Cluster, in_loop, start_cluster
 from relay import Gate, relay
 
 import coxswain
@@ -71,11 +73,11 @@ async def test_survey_choice(rtts: list[list[float]], options: Options, want: se
 @pytest.mark.parametrize(
     ("servers", "options"),
     [
-        ("a,b", {}),
-        ("a,b", {"preferred": "b"}),
-        ("a", {"relocate": True}),
-        ("a,b", {"relocate": True, "preferred": "a"}),
-        ("a,b", {"relocate": True, "ttl": 2}),
+        ("a,b", {"relocate": False}),
+        ("a,b", {"relocate": False, "preferred": "b"}),
+        ("a", {}),
+        ("a,b", {"preferred": "a"}),
+        ("a,b", {"ttl": 2}),
     ],
 )
 def test_no_survey_is_due(servers: str, options: Options) -> None:
@@ -94,7 +96,7 @@ async def test_move_keeps_holds_waiters_events_and_calls(cluster: Cluster) -> No
     async with (
         relay(cluster.addresses[0], distant) as far,
         relay(cluster.addresses[1], open_when(up)) as near,
-        aio.Client([far, near], ttl=60, relocate=True) as client,
+        aio.Client([far, near], ttl=60) as client,
         aio.Client(cluster.addresses[2], ttl=60) as other,
         asyncio.TaskGroup() as tasks,
     ):
@@ -126,7 +128,7 @@ async def test_move_keeps_holds_waiters_events_and_calls(cluster: Cluster) -> No
 async def test_blocking_client_returns_to_preferred_server(cluster: Cluster) -> None:
     up = asyncio.Event()
     async with relay(cluster.addresses[0], open_when(up)) as preferred:
-        client = coxswain.Client([preferred, *cluster.addresses[1:]], preferred=preferred, relocate=True)
+        client = coxswain.Client([preferred, *cluster.addresses[1:]], preferred=preferred)
         try:
             await asyncio.to_thread(client.incr, "/returns")
             assert not uses(client._inner, preferred)
@@ -148,7 +150,7 @@ async def test_client_avoids_server_without_quorum(cluster: Cluster) -> None:
 
     async with (
         relay(cluster.addresses[0], no_quorum) as cut_off,
-        aio.Client([cut_off, cluster.addresses[1]], preferred=cut_off, relocate=True) as client,
+        aio.Client([cut_off, cluster.addresses[1]], preferred=cut_off) as client,
     ):
         await client.incr("/stays")
         link = client._transport._link
@@ -176,7 +178,7 @@ async def test_move_waits_for_take(cluster: Cluster, monkeypatch: pytest.MonkeyP
     async with (
         relay(cluster.addresses[0], note_take) as first,
         relay(cluster.addresses[1], count_checks) as better,
-        aio.Client([first, better], preferred=better, relocate=True, ttl=60) as client,
+        aio.Client([first, better], preferred=better, ttl=60) as client,
         asyncio.TaskGroup() as tasks,
     ):
 
@@ -193,24 +195,120 @@ async def test_move_waits_for_take(cluster: Cluster, monkeypatch: pytest.MonkeyP
             await client.incr("/takes")
 
 
+@pytest.fixture
+def small_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with start_cluster(tmp_path_factory, "--max-watches 24") as started:
+        yield started
+
+
 @in_loop
-async def test_client_returns_from_full_server(cluster: Cluster) -> None:
-    up, rejected = asyncio.Event(), asyncio.Event()
+async def test_guest_leaves_when_its_watches_crowd_the_server(small_cluster: Cluster) -> None:
+    up = asyncio.Event()
+    async with (
+        relay(small_cluster.addresses[0], open_when(up)) as better,
+        aio.Client([better, small_cluster.addresses[1]], preferred=better, ttl=60) as guest,
+        aio.Client(small_cluster.addresses[0]) as bystander,
+        guest.lock("crowded") as hold,
+        AsyncExitStack() as stack,
+    ):
+        up.set()
+        while not uses(guest, better):
+            await guest.incr("/calls")
+        states: list[str] = []
+        guest.add_listener(states.append)
+        watches = []
+        for i, client in enumerate([guest] * 20 + [bystander] * 20):
+            watches.append(await stack.enter_async_context(client.watch(f"/w{i}")))
+            await anext(watches[i])
+        await hold.commit(*(coxswain.op.create(f"/w{i}", "new") for i in range(len(watches))))
+        assert [(await anext(watch)).nodes[0].text for watch in watches] == ["new"] * len(watches)
+        assert not uses(guest, better)
+        assert states == []
 
-    async def full(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+
+class Mock:
+    """An HTTP port that records requests, and responds to each with the status that decide returns."""
+
+    def __init__(self, decide: Callable[[bytes], int | None], welcomes: bool = True) -> None:
+        self.decide, self.welcomes = decide, welcomes
+        self.heads: list[bytes] = []
+
+    def count(self, text: bytes) -> int:
+        return sum(text in head for head in self.heads)
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(ConnectionError, asyncio.IncompleteReadError):
-            probe = b"/v1/whoami" in await reader.readuntil(b"\r\n\r\n")
-            if not up.is_set():
-                return
-            if not probe:
-                rejected.set()
-            status = 200 if probe else 429
-            writer.write(b"HTTP/1.1 %d \r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}" % status)
+            head = await reader.readuntil(b"\r\n\r\n")
+            if status := self.decide(head):
+                self.heads.append(head)
+                fields = b"Coxswain-Guest: welcome\r\n" if self.welcomes else b""
+                fields += b"Connection: close\r\nContent-Length: 2\r\n"
+                writer.write(b"HTTP/1.1 %d \r\n%s\r\n{}" % (status, fields))
 
-    async with await asyncio.start_server(full, "127.0.0.1", 0) as server:
-        address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        async with aio.Client([address, cluster.addresses[0]], preferred=address, relocate=True) as client:
-            await client.incr("/full")
-            up.set()
-            while not rejected.is_set():
-                await client.get("/full")
+    @asynccontextmanager
+    async def listen(self) -> AsyncIterator[str]:
+        async with await asyncio.start_server(self._serve, "127.0.0.1", 0) as server:
+            yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+
+
+def host(status: int, welcomes: bool = True) -> Mock:
+    """Return a server that is down for all but guests, and gives their calls that status."""
+
+    def decide(head: bytes) -> int | None:
+        if b"coxswain-guest" not in head.lower():
+            return None
+        return 200 if head.startswith((b"GET /?", b"GET /v1/whoami")) else status
+
+    return Mock(decide, welcomes)
+
+
+async def call(client: aio.Client, path: str = "/v1/nodes/") -> None:
+    await client._transport.call(_transport.Request("GET", path))
+
+
+@in_loop
+async def test_client_avoids_server_that_ignores_guests() -> None:
+    old = host(200, welcomes=False)
+    async with (
+        old.listen() as better,
+        Mock(lambda _: 200).listen() as home,
+        aio.Client([better, home], preferred=better) as client,
+    ):
+        while len(old.heads) < 20:
+            await call(client)
+        assert old.count(b"/v1/") == 0
+
+
+@pytest.mark.parametrize("status", [429, 503])
+@in_loop
+async def test_guest_returns_home(status: int) -> None:
+    crowded, home, other = host(status), Mock(lambda _: 200), Mock(lambda _: 200)
+    async with (
+        crowded.listen() as better,
+        home.listen() as first,
+        other.listen() as second,
+        aio.Client([better, first, second], preferred=better) as client,
+    ):
+        client._transport._urls[1:] = f"http://{second}", f"http://{first}"
+        client._transport._turn = 2  # a failover from better would reach second
+        while not crowded.count(b"/v1/nodes/"):
+            await call(client)
+        assert not other.heads
+        assert b"coxswain-guest" not in home.heads[-1].lower()
+        if status == 429:
+            assert client._transport._survey.due > time.monotonic() + 60
+
+
+@in_loop
+async def test_session_fails_over_from_full_home() -> None:
+    crowded = Mock(lambda head: 429 if b"/v1/nodes/" in head else 200)
+    async with (
+        crowded.listen() as better,
+        Mock(lambda head: 429 if b"/v1/session" in head else 200).listen() as home,
+        aio.Client([better, home], preferred=better) as client,
+    ):
+        client._transport._turn = 1
+        while not crowded.count(b"/v1/nodes/"):
+            await call(client)
+        await call(client, "/v1/session")
+        assert b"coxswain-guest" not in crowded.heads[-1].lower()

@@ -115,6 +115,8 @@ export class Link {
   quiet = Infinity;
   /** Round trips limit the rate, so the short lane overflows. */
   distant = false;
+  /** The client has chosen to move here. */
+  guest = false;
   readonly #pools: Record<Lane, Pool>;
   readonly #exchanges = new Set<Exchange>();
   readonly #shared = new Set<Shared>();

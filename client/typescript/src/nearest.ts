@@ -1,6 +1,9 @@
 // The search for a better server: a preferred one or, if there are none, a nearer one.
 //
 // It has no timer. Requests start each survey and make each move, so an idle client does nothing.
+//
+// A client that has moved is a guest, and says so in each request. It returns to its home, the server that
+// it first left, as soon as the new one responds with 429 or fails.
 
 import { randomInt } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
@@ -10,13 +13,14 @@ export const timing = {
   margin: 5, // how much nearer a server must be; the zones of a region differ by less
   pauseMin: 4000, // the mean pause before a survey, which spares short-lived clients; it quadruples
   pauseMax: 60_000,
+  sentBackPause: 300_000, // replaces it once, after a server has sent the client back
   roundPause: 500,
   patience: 2000, // for which a move waits for the calls in flight
 };
 const rounds = 3; // in which a server must be better, which noise rarely achieves
 const ttlMin = 4000; // a shorter session might not survive a better server that fails at that moment
 
-/** Returns the round-trip time to a URL if that is below limit and its server is ready, or Infinity. */
+/** Returns the round-trip time to a URL if that is below limit and its server is usable, or Infinity. */
 export type Measure = (url: string, limit: number) => Promise<number>;
 
 function shuffled(urls: string[]): string[] {

@@ -18,7 +18,7 @@ export interface Options {
   servers?: string | readonly string[];
   /** Those of the servers to try first. */
   preferred?: string | readonly string[];
-  /** Leave a working server for a preferred one or, if there are none, for the nearest. */
+  /** Move to a preferred or else the nearest server while it has spare capacity. By default true. */
   relocate?: boolean;
   namespace?: string;
   user?: string;
@@ -85,7 +85,7 @@ export class Settings {
     this.urls = this.#urls(servers);
     const preferred = this.#urls(options.preferred ?? []);
     this.preferred = this.urls.filter((url) => preferred.includes(url));
-    this.relocate = options.relocate ?? false;
+    this.relocate = options.relocate ?? true;
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
     this.reload();
   }

@@ -115,7 +115,8 @@ export class Transport {
   #turn = 0; // grows with each failover
   #survey: Survey; // of the server in use
   #surveyPause = 0; // a move keeps it, in case the better server rejects the client
-  #origin?: number; // the turn before a move, until that is undone or a server fails
+  #home?: number; // the turn to return to, while the client is a guest
+  #moved = false;
   #link?: Link;
   #pausedStarts = 0;
   #reached = false; // a server has responded
@@ -240,7 +241,12 @@ export class Transport {
     const waitMs = call.failures === 0 ? (request.waitMs ?? 0) : 0;
     const parameters = Object.entries({ ...request.query, namespace, wait: waitMs > 0 && `${Math.ceil(waitMs)}ms` });
     const query = new URLSearchParams(parameters.filter(([, v]) => v !== undefined && v !== false).map(([k, v]): [string, string] => [k, String(v)]));
-    const fields = { Accept: "application/json", ...request.headers, ...(credentials.authorization && { Authorization: credentials.authorization }) };
+    const fields = {
+      Accept: "application/json",
+      ...request.headers,
+      ...(credentials.authorization && { Authorization: credentials.authorization }),
+      ...(link.guest && { "Coxswain-Guest": "true" }),
+    };
     const lane = stream || waitMs > 0 ? "long" : (request.lane ?? "short");
     const limit = waitMs + (request.attemptMs ?? Math.min(attemptTimeout * 2 ** call.timeouts, 30_000));
     const message = { lane, method: request.method, target: `${request.path}?${query}`, fields, body: request.body, stream };
@@ -304,18 +310,17 @@ export class Transport {
     const { action, uncertain } = afterResponse(exchange.status, problem.code, problem.outcome, call.uncertain);
     call.uncertain = uncertain;
     if (uncertain) call.request.onUncertain?.();
-    if (exchange.status === 429 && link === this.#link && this.#origin !== undefined) {
-      this.#move(link, this.#origin);
-      this.#origin = undefined;
-    }
-    if (exchange.status === 429 && call.request.hasFallback) throw final(call, error);
+    if (exchange.status === 429 && link === this.#link && this.#home !== undefined) this.#move(link, this.#home, timing.sentBackPause);
+    if (exchange.status === 429 && call.request.hasFallback && !link.guest) throw final(call, error);
     if (action === "fail" || (action === "reload" && !this.#reload(credentials))) {
       const judged = problem.code && [404, 409, 412].includes(exchange.status); // by the cluster
       if (judged) this.#afterSuccess(link, call.request);
       throw final(call, error);
     }
     this.lastFailure = `${link.url}: ${error.message}`;
-    if (action === "switch") this.#failOver(link, false);
+    // A home server may have filled up while the client was away, and keeps no room for its session.
+    const displaced = this.#moved && exchange.status === 429 && call.request.path === "/v1/session";
+    if (action === "switch" || displaced) this.#failOver(link, false);
   }
 
   async #pause(call: Call): Promise<void> {
@@ -355,6 +360,7 @@ export class Transport {
       this.#resolver.prepare(this.#urls);
       const url = this.#urls[this.#turn % this.#urls.length]!;
       this.#link = new Link(url, this.settings, this.#resolver, () => void this.#probeIfDue());
+      this.#link.guest = this.#home !== undefined;
       this.#survey = new Survey(url, this.settings, this.#surveyPause);
     }
     return this.#link;
@@ -369,22 +375,25 @@ export class Transport {
       survey.due = Infinity;
       if (!survey.near) void this.#runSurvey(survey);
     } else if (!link.behind && !link.taking && (overdue >= timing.patience || !link.calling)) {
-      this.#origin = this.#turn;
-      this.#move(link, this.#urls.indexOf(survey.better));
+      this.#move(link, this.#urls.indexOf(survey.better), survey.pause);
     } else if (overdue >= timing.patience) {
       survey.postpone();
     }
   }
 
-  #move(link: Link, turn: number): void {
+  #move(link: Link, turn: number, pause: number): void {
+    const home = this.#home ?? this.#turn % this.#urls.length;
+    this.#home = turn === home ? undefined : home;
+    this.#moved = true;
     this.#turn = turn;
-    this.#surveyPause = this.#survey.pause;
+    this.#surveyPause = pause;
     this.#link = undefined;
     link.close();
   }
 
   async #runSurvey(survey: Survey): Promise<void> {
     const links = new Map(this.#urls.map((url) => [url, new Link(url, this.settings, this.#resolver, () => {})]));
+    for (const [url, link] of links) link.guest = url !== survey.url;
     const close = () => links.forEach((link) => link.close());
     const forget = onAbort(this.closed, close);
     await survey.run((url, limit) => this.#measure(links.get(url)!, limit).catch(() => Infinity));
@@ -394,22 +403,24 @@ export class Transport {
 
   /** Implements Measure. It times requests, since the time to connect may be that of a proxy. */
   async #measure(link: Link, limit: number): Promise<number> {
-    // The first request may include connecting and logging in.
-    const rtt = Math.min(await this.#timeWhoami(link, "stale"), await this.#timeWhoami(link, "stale"));
-    if (rtt >= limit) return Infinity;
-    await this.#timeWhoami(link, "linearizable");
+    // The index needs no login, so the server keeps nothing. The first request also connects.
+    const [first, second] = [await this.#time(link, "/"), await this.#time(link, "/")];
+    const rtt = Math.min(first.rtt, second.rtt);
+    if (!link.guest) return rtt;
+    if (rtt >= limit || !second.headers["coxswain-guest"]) return Infinity;
+    await this.#time(link, "/v1/whoami", { level: "linearizable" });
     return rtt;
   }
 
-  async #timeWhoami(link: Link, level: string): Promise<number> {
+  async #time(link: Link, path: string, query?: Query): Promise<{ rtt: number; headers: IncomingHttpHeaders }> {
     this.closed.throwIfAborted();
-    const request: Request = { method: "GET", path: "/v1/whoami", query: { level }, attemptMs: probeInterval };
+    const request: Request = { method: "GET", path, query, attemptMs: probeInterval };
     const { exchange, sent } = this.#newAttempt(link, this.#newCall(request, false));
     link.start(exchange);
     await exchange.response();
     link.finish(exchange);
     if (exchange.failure || exchange.status !== 200) throw new UnavailableError("the server is not ready");
-    return sent.elapsed();
+    return { rtt: sent.elapsed(), headers: exchange.headers };
   }
 
   async #probeIfDue(): Promise<void> {
@@ -457,8 +468,8 @@ export class Transport {
     // Behind a load balancer, other requests may be fine.
     if (!silent && this.settings.urls.length === 1) return link.reconnect();
     if (link.quiet < Infinity) this.#surveyPause = 0; // it has worked, so this is no failed move
-    this.#turn++;
-    this.#link = this.#origin = undefined;
+    this.#turn = this.#home ?? this.#turn + 1;
+    this.#link = this.#home = undefined;
     link.close();
   }
 }

@@ -22,14 +22,14 @@ export async function freeAddresses(n: number): Promise<string[]> {
 }
 
 /** Starts servers of the coxswain on PATH, until the tests end. It returns them by HTTP address. */
-export async function startCluster(size = 3): Promise<Map<string, ChildProcess>> {
+export async function startCluster(size = 3, limits: string[] = []): Promise<Map<string, ChildProcess>> {
   const [free, dir] = [await freeAddresses(9), await mkdtemp(join(tmpdir(), "coxswain-"))];
   const indexes = [0, 1, 2].slice(0, size);
   const members = indexes.map((i) => `${i + 1}=${free[i]}`).join();
   const servers = new Map<string, ChildProcess>();
   for (const i of indexes) {
     const flags = `--id ${i + 1} --members ${members} --raft-addr ${free[i]} --client-addr ${free[3 + i]} --http-addr ${free[6 + i]}`;
-    const args = ["serve", "--data-dir", join(dir, String(i)), "--admin-addr", "off", "--log-level", "error", ...flags.split(" ")];
+    const args = ["serve", "--data-dir", join(dir, String(i)), "--admin-addr", "off", "--log-level", "error", ...flags.split(" "), ...limits];
     servers.set(free[6 + i]!, spawn("coxswain", args, { stdio: "ignore" }));
   }
   after(async () => {

@@ -11,6 +11,7 @@ import { promisify } from "node:util";
 import { Client, type Options, type State, op } from "coxswain";
 import { Survey, rotation, timing } from "../dist/nearest.js";
 import { Settings } from "../dist/settings.js";
+import { Transport } from "../dist/transport.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
 
@@ -52,9 +53,8 @@ test("a survey picks among the nearest servers that are better in every round", 
   }
 });
 
-test("no survey is due by default, with one server, at a preferred one or with a short TTL", () => {
-  const relocating = [{ servers: "a" }, { preferred: "a" }, { ttlMs: 2000 }].map((options) => ({ ...options, relocate: true }));
-  for (const options of [{}, { preferred: "b" }, ...relocating]) {
+test("no survey is due without relocate, with one server, at a preferred one or with a short TTL", () => {
+  for (const options of [{ relocate: false }, { relocate: false, preferred: "b" }, { servers: "a" }, { preferred: "a" }, { ttlMs: 2000 }]) {
     const settings = new Settings({ servers: "a,b", ...options });
     assert.equal(new Survey(settings.urls[0]!, settings).due, Infinity);
   }
@@ -68,7 +68,7 @@ test("preferred servers come first", () => {
 test("a move keeps holds, waiters, events and calls", { timeout }, async () => {
   using far = await relay(servers[0], distant);
   using near = await switchable(servers[1]);
-  await using client = new Client({ servers: [far.address, near.address], ttlMs: 60_000, relocate: true });
+  await using client = new Client({ servers: [far.address, near.address], ttlMs: 60_000 });
   await using other = new Client({ servers: servers[2], ttlMs: 60_000 });
   let count = await client.incr("/moves");
   await using hold = await client.acquire("moved");
@@ -95,7 +95,7 @@ test("a move keeps holds, waiters, events and calls", { timeout }, async () => {
 
 test("a client returns to its preferred server", { timeout }, async () => {
   using preferred = await switchable(servers[0]);
-  await using client = new Client({ servers: [preferred.address, ...servers.slice(1)], preferred: preferred.address, relocate: true });
+  await using client = new Client({ servers: [preferred.address, ...servers.slice(1)], preferred: preferred.address });
   await client.incr("/returns");
   preferred.up = true;
   while (preferred.increments === 0) await client.incr("/returns");
@@ -108,7 +108,7 @@ test("a client does not move to a server without a quorum", { timeout }, async (
     if (data.includes("linearizable")) checks++;
     return !data.includes("sequence=") && !data.includes("linearizable");
   });
-  await using client = new Client({ servers: [cutOff.address, servers[1]], preferred: cutOff.address, relocate: true });
+  await using client = new Client({ servers: [cutOff.address, servers[1]], preferred: cutOff.address });
   while (checks < 10) await client.incr("/stays");
   assert.ok(calls < 5, `${calls} calls reached it`); // the first, and failovers on a slow machine
 });
@@ -127,7 +127,7 @@ test("a move waits for a take", { timeout }, async (t) => {
     if (waiting && data.includes("sequence=")) calls++;
     return waiting;
   });
-  await using client = new Client({ servers: [first.address, better.address], preferred: better.address, relocate: true, ttlMs: 60_000 });
+  await using client = new Client({ servers: [first.address, better.address], preferred: better.address, ttlMs: 60_000 });
   const taken = client.take("unmoved", (item) => item.ack());
   while (checks <= 6 && calls === 0) await client.incr("/takes"); // two surveys
   assert.equal(calls, 0);
@@ -136,28 +136,96 @@ test("a move waits for a take", { timeout }, async (t) => {
   while (calls === 0) await client.incr("/takes");
 });
 
-test("a client returns from a full server", { timeout }, async (t) => {
-  let [up, rejected] = [false, false];
-  const full = createServer((request, response) => {
-    if (!up) return void response.destroy();
-    const probe = request.url!.startsWith("/v1/whoami");
-    rejected ||= !probe;
-    response.writeHead(probe ? 200 : 429).end("{}");
+test("a guest leaves when its watches crowd the server", { timeout }, async () => {
+  const [small, home] = [...(await startCluster(3, ["--max-watches", "24"])).keys()] as [string, string];
+  using better = await switchable(small);
+  await using guest = new Client({ servers: [better.address, home], preferred: better.address, ttlMs: 60_000 });
+  await using bystander = new Client({ servers: small });
+  await using hold = await guest.acquire("crowded");
+  better.up = true;
+  while (better.increments === 0) await guest.incr("/calls");
+  const states: State[] = [];
+  guest.addListener((state) => states.push(state));
+  const watches = [];
+  for (let i = 0; i < 40; i++) {
+    watches.push((i < 20 ? guest : bystander).watch(`/w${i}`));
+    await watches[i]!.next();
+  }
+  await hold.commit(...watches.map((_, i) => op.create(`/w${i}`, "new")));
+  for (const watch of watches) assert.equal((await watch.nextWithin(timeout)).nodes[0]!.text, "new");
+  better.increments = 0;
+  await guest.incr("/calls");
+  assert.equal(better.increments, 0);
+  assert.deepEqual(states, []);
+});
+
+/** Starts an HTTP port that records requests, and responds with the status that decide returns. */
+async function mock(decide: (url: string, guest: boolean) => number | undefined, welcomes = true) {
+  const requests: { url: string; guest: boolean }[] = [];
+  const server = createServer((request, response) => {
+    const [url, guest] = [request.url!, "coxswain-guest" in request.headers];
+    const status = decide(url, guest);
+    if (!status) return void response.destroy();
+    requests.push({ url, guest });
+    response.writeHead(status, welcomes ? { "Coxswain-Guest": "welcome" } : {}).end("{}");
   });
-  t.after(() => full.close().closeAllConnections());
-  await once(full.listen(0, "127.0.0.1"), "listening");
-  const address = `127.0.0.1:${(full.address() as AddressInfo).port}`;
-  await using client = new Client({ servers: [address, servers[0]], preferred: address, relocate: true });
-  await client.incr("/full");
-  up = true;
-  while (!rejected) await client.get("/full");
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return {
+    address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    requests,
+    count: (prefix: string) => requests.filter(({ url }) => url.startsWith(prefix)).length,
+    [Symbol.dispose]: () => server.close().closeAllConnections(),
+  };
+}
+
+/** Starts a server that is down for all but guests, and gives their calls that status. */
+function host(status: number, welcomes = true) {
+  return mock((url, guest) => (!guest ? undefined : url.startsWith("/v1/nodes/") ? status : 200), welcomes);
+}
+
+/** Returns a transport that prefers the first server. */
+function transportTo(...mocks: { address: string }[]) {
+  const servers = mocks.map(({ address }) => address);
+  const transport = new Transport(new Settings({ servers, preferred: servers[0] }));
+  return { get: (path = "/v1/nodes/") => transport.call({ method: "GET", path }), [Symbol.dispose]: () => transport.close() };
+}
+
+test("a client does not move to a server that ignores guests", { timeout }, async () => {
+  using old = await host(200, false);
+  using home = await mock(() => 200);
+  using transport = transportTo(old, home);
+  while (old.requests.length < 20) await transport.get();
+  assert.equal(old.count("/v1/"), 0);
+});
+
+for (const status of [429, 503]) {
+  test(`a guest returns home after status ${status}`, { timeout }, async () => {
+    let attempts = 0; // the first fails, so that home is not the next server after the crowded one
+    const decide = () => (attempts++ === 0 ? undefined : 200);
+    using crowded = await host(status);
+    using first = await mock(decide);
+    using second = await mock(decide);
+    using transport = transportTo(crowded, first, second);
+    while (crowded.count("/v1/nodes/") === 0) await transport.get();
+    assert.ok(first.requests.length === 0 || second.requests.length === 0);
+    assert.ok([...first.requests, ...second.requests].every(({ guest }) => !guest));
+  });
+}
+
+test("a session fails over from a full home", { timeout }, async () => {
+  using crowded = await mock((url, guest) => (!url.startsWith("/v1/nodes/") ? 200 : guest ? 429 : undefined));
+  using home = await mock((url) => (url.startsWith("/v1/session") ? 429 : 200));
+  using transport = transportTo(crowded, home);
+  while (crowded.count("/v1/nodes/") === 0) await transport.get();
+  await transport.get("/v1/session");
+  assert.equal(crowded.requests.at(-1)!.guest, false);
 });
 
 test("a survey does not keep the process alive", { timeout }, async () => {
   using far = await relay(servers[0], distant);
   const program = `
     Object.assign(require("./dist/nearest.js").timing, { pauseMin: 0, roundPause: 3_600_000 });
-    const client = new (require("coxswain").Client)({ servers: "${far.address},${servers[1]}", relocate: true });
+    const client = new (require("coxswain").Client)({ servers: "${far.address},${servers[1]}" });
     (async () => { for (let i = 0; i < 3; i++) await client.incr("/exits"); })();`;
   await Promise.all(Array.from({ length: 4 }, () => promisify(execFile)(process.execPath, ["-e", program]))); // each starts at a random server
 });

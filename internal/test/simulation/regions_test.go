@@ -120,7 +120,6 @@ func (s *servers) newResident(ctx context.Context, home *node, cfg client.Config
 	host := s.newClientHost()
 	s.clients.setDelay(farDelay, host, hosts(s.nodes...)...)
 	s.clients.setDelay(nearDelay, host, home.host())
-	cfg.Relocate = true
 	c, err := s.dial(ctx, host, cfg)
 	r := &resident{Client: c, home: home}
 	if err == nil && cfg.Level != client.Stale {
