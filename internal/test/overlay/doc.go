@@ -8,9 +8,9 @@
 // seed: the runtime's random choices (select, map iteration, simultaneous timers, math/rand) come
 // from a seeded stream, real time preempts no goroutine, and no hash depends on an address. It adds
 // simulated processes, which can be stopped, killed and preempted, scales down the product's size
-// limits, and counts its rare branches. [WallClock] shifts the wall clock of a running program by
-// the content of a file. [Race] fixes a crash of the race detector. Callers can add replacements,
-// such as planted bugs.
+// limits, counts its rare branches, and exposes a few steps of the log. [WallClock] shifts the wall
+// clock of a running program by the content of a file. [Race] fixes a crash of the race detector.
+// Callers can add replacements, such as planted bugs.
 //
 // # What it does not do
 //

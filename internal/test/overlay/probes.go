@@ -89,18 +89,10 @@ const (
 	beyondHistory = "q := *q; !q.history.Covers(path, since) && q.state.Deletions() != nil && "
 )
 
-// answerExport lets a simulation see at any moment how a log would respond to a read query.
-const answerExport = `package consensus
-
-import "github.com/coxswain-io/coxswain/server/consensus/readindex"
-
-func (l *Log) SimAnswerRead() readindex.Answer { return l.answerRead() }
-`
-
 // probed makes the product report each of probes to package probe.
 func probed() (all []Replacement) {
 	const forward = "package %s\n\nimport %q\n\nfunc simReached(situation string) { probe.Reached(situation) }\n"
-	all = append(all, Replacement{File: "server/consensus/simanswer.go", New: answerExport})
+	all = exported()
 	forwards := map[string]bool{}
 	for _, p := range probes {
 		head, dir := "func "+p.function+" {", path.Dir(p.file)

@@ -32,11 +32,12 @@ type Checker struct {
 
 	disks     map[uint64]*durable
 	entries   map[entryID]entry
-	leaders   map[uint64]uint64 // by term
-	nominated map[uint64]bool   // replicas that some entry makes voters, even if it is not committed
-	committed []uint64          // terms by index; index 0 is not used
-	settledIn []uint64          // by index: the term in which the entry was committed
-	configs   []config          // committed; oldest first
+	leaders   map[uint64]uint64  // by term
+	nominated map[uint64]bool    // replicas that some entry makes voters, even if it is not committed
+	committed []uint64           // terms by index; index 0 is not used
+	settledIn []uint64           // by index: the term in which the entry was committed
+	configs   []config           // committed; oldest first
+	skipped   map[entryID]uint64 // offered entries that a read has missed, and the replica that served it
 }
 
 type entryID struct{ index, term uint64 }
@@ -44,6 +45,7 @@ type entryID struct{ index, term uint64 }
 type entry struct {
 	sum, previousTerm uint64
 	change            *raftpb.ConfigChange
+	command           bool // the state machine sees it
 }
 
 // A config is the set of voters after the change at index.
@@ -60,6 +62,7 @@ type durable struct {
 	parsed   map[string]int     // bytes of each log file
 	applied  uint64             // the change that it has applied last, by index
 	appends  int                // records with entries since then
+	lastThen uint64             // its last entry at that time
 	inherits uint64             // the commit index with which it entered its term
 	voted    uint64             // the latest term in which it has sent a vote
 	declared uint64             // the highest commit index that it has applied or sent
@@ -79,7 +82,7 @@ func New(violated func(error), observe func(e Event, replica uint64)) *Checker {
 	return &Checker{
 		violated: violated, observe: observe, disks: map[uint64]*durable{}, entries: map[entryID]entry{},
 		leaders: map[uint64]uint64{}, committed: []uint64{0}, settledIn: []uint64{0},
-		configs: []config{{voters: map[uint64]bool{}}}, nominated: map[uint64]bool{},
+		configs: []config{{voters: map[uint64]bool{}}}, nominated: map[uint64]bool{}, skipped: map[entryID]uint64{},
 	}
 }
 
@@ -184,6 +187,7 @@ func (c *Checker) match(replica, previousTerm uint64, entries []raftpb.Entry) {
 		e := &entries[i]
 		id, now := entryID{e.Index, e.Term}, entry{sum: uint64(crc32.ChecksumIEEE(e.Cmd)) ^ e.Key, previousTerm: previousTerm}
 		if known, ok := c.entries[id]; !ok {
+			now.command = !e.IsConfigChange() && len(e.Cmd) > 0
 			if e.IsConfigChange() {
 				now.change = new(raftpb.ConfigChange)
 				raftpb.MustUnmarshal(now.change, e.Cmd)

@@ -12,7 +12,7 @@ func (c *Checker) Applies(replica, index uint64) {
 	c.commit(replica, index, "applies entry")
 	c.disk(replica).declared = max(c.disk(replica).declared, index)
 	if d, latest := c.disk(replica), c.configs[len(c.configs)-1].index; d.applied < latest && latest < index {
-		d.applied, d.appends = latest, 0
+		d.applied, d.appends, d.lastThen = latest, 0, d.last()
 	}
 }
 
@@ -45,6 +45,9 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 		if change != nil && d.holdsOffer(next, term) {
 			c.fail("R9: server %d commits the membership change %d before its leader", replica, next)
 		}
+		if reader := c.skipped[entryID{next, term}]; reader != 0 {
+			c.fail("R10: server %d has served a read without entry %d, which was offered before and is now committed", reader, next)
+		}
 		c.settledIn = append(c.settledIn, leaderTerm)
 		if c.committed = append(c.committed, term); change != nil && c.reconfigure(next, change) {
 			if c.Removed(replica) {
@@ -56,6 +59,10 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 			c.observe(Outran, replica)
 		}
 	}
+}
+
+func (c *Checker) isCommitted(id entryID) bool {
+	return id.index < uint64(len(c.committed)) && c.committed[id.index] == id.term
 }
 
 // unsyncedAppends bounds the records with entries that a replica has not synced: one is being

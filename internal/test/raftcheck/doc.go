@@ -18,8 +18,11 @@
 //	    has an index of its own term that covers all that it has applied, declared committed or
 //	    offered. A response to a ReadIndex covers the offers too.
 //	R8  A leader asks only voters to confirm a ReadIndex, because Dragonboat counts every response.
-//	R9  An offer is of an entry that its sender has synced, and that is committed once its recipient
-//	    has it too. It commits no membership change, and no follower commits first without one.
+//	R9  An offer is of a command that its sender has synced, and that is committed once its recipient
+//	    has it too. It commits no membership change. A follower commits first only an entry that it
+//	    has synced, with an offer from that entry's term.
+//	R10 A linearizable read includes every command that was declared committed before it began, and
+//	    every command that was offered before then and is not lost.
 //
 // A [Checker] is not safe for concurrent use.
 package raftcheck

@@ -19,3 +19,53 @@ func (c *Checker) ExpectAnswer(replica uint64) func(term uint64, leads bool, ind
 		}
 	}
 }
+
+// ExpectRead returns a check for a linearizable read that begins now. It takes the index of the last
+// command that the replica has applied when the read completes.
+//
+// An offered entry counts even if no follower has it yet, because the replica cannot know that. The
+// read may miss it only if it is lost.
+func (c *Checker) ExpectRead(replica uint64) func(applied uint64) {
+	var declared uint64
+	var offers []entryID
+	for _, d := range c.disks {
+		declared = max(declared, d.declared)
+		offers = append(offers, d.offer)
+	}
+	return func(applied uint64) {
+		for index := applied + 1; index <= declared && index < uint64(len(c.committed)); index++ {
+			if c.entries[entryID{index, c.committed[index]}].command {
+				c.fail("R10: server %d serves a read without entry %d, which was declared committed before", replica, index)
+				return
+			}
+		}
+		for _, o := range offers {
+			c.checkSkipped(replica, applied, o)
+		}
+	}
+}
+
+// checkSkipped checks that an offer's commands after applied are lost, or arranges for commit to check it.
+func (c *Checker) checkSkipped(replica, applied uint64, offer entryID) {
+	first := entryID{applied + 1, offer.term}
+	for first.index <= offer.index && !c.entries[first].command {
+		first.index++
+	}
+	if first.index > offer.index {
+		return
+	}
+	if c.isCommitted(first) || !c.termOver(offer.term) {
+		c.fail("R10: server %d serves a read without entry %d, which was offered before", replica, first.index)
+	}
+	c.skipped[first] = replica
+}
+
+// termOver reports whether any replica has synced a later term.
+func (c *Checker) termOver(term uint64) bool {
+	for _, d := range c.disks {
+		if d.Term > term {
+			return true
+		}
+	}
+	return false
+}

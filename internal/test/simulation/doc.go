@@ -20,7 +20,7 @@
 //
 // # Checks
 //
-// Violations start with the name of a rule. Package raftcheck defines R1 to R9, and package history
+// Violations start with the name of a rule. Package raftcheck defines R1 to R10, and package history
 // most properties that start with P. The truth runs the service's own state machine, so it only
 // tells the following models what was decided, and when:
 //
@@ -78,6 +78,22 @@
 //	L4  A follower or a new member catches up if its link is faster than the writes.
 //	L5  A server with a steady lag becomes ready.
 //	L6  A read does not wait for the transfer of a large command.
+//
+// # Offers
+//
+// A broken offer rule rarely causes a stale read or a lost write, so the checks do not wait for one.
+// R9 checks each offer, and each commit that a follower derives from one. In runs of the log, R10
+// checks each barrier and membership read against all that was offered before it began.
+//
+// A quarter of those runs end with trials on three voters and an observer:
+//
+//   - Every member reads steadily while the leader's offers stay ahead of its commit index.
+//   - Offered entries are lost. The next leader's log is shorter and idle, and then the former leader
+//     returns.
+//   - A leader is deposed while reads wait for its offer, or between a sync and the offer.
+//   - A follower acknowledges an earlier term's snapshot while it holds an offer.
+//   - The voters go from three to five and back under load, or a leader's disk is rolled back to
+//     before an offer.
 //
 // # Situations
 //

@@ -86,6 +86,10 @@ const (
 	trialRuns            = 2
 	trialSnapshotEntries = 40
 	trialDelay           = time.Millisecond
+	// offerTrialDelay makes read rounds overlap. Each member then begins a read about every
+	// steadyReadEvery.
+	offerTrialDelay = 4 * time.Millisecond
+	steadyReadEvery = 15 * time.Millisecond
 )
 
 // Runs of whole servers.

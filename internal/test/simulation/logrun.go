@@ -49,6 +49,7 @@ func RunLog(t *testing.T, cfg Config) *Result {
 			r.deposeWithObserver(spare, false)
 			r.deposeWithObserver(spare, true)
 			r.strainOffers()
+			r.tryOffers(cfg.Seed / observerRuns)
 		}
 		if spare != nil && cfg.Seed%trialRuns == 0 { // in turn, so that a short campaign has all
 			r.try(trials[cfg.Seed/trialRuns%uint64(len(trials))], spare)
@@ -162,6 +163,6 @@ func (m *nemesis) readMembership(n *node) {
 // pollMembership keeps Raft's own ReadIndex in use, which barriers mostly avoid.
 func (c *cluster) pollMembership(ctx context.Context, n *node, every time.Duration) {
 	for wait(ctx, c.about(every)) {
-		_ = n.do(func(in *instance) error { return in.log.PromoteObserver(ctx, 0) }) // there is no server 0
+		_ = n.do(func(in *instance) error { return replicaOf(in).readMembership(ctx) })
 	}
 }

@@ -151,6 +151,9 @@ func (c checkedConn) Write(p []byte) (int, error) {
 	if c.stream.CarriesRaft() {
 		c.from.checkAnswer()
 	}
+	if c.stream.CarriesEntries() {
+		time.Sleep(c.to.appendTime)
+	}
 	for c.held() {
 		time.Sleep(pollEvery)
 	}

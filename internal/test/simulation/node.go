@@ -12,8 +12,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lni/dragonboat/v4/raftpb"
+
 	"github.com/coxswain-io/coxswain/internal/test/simdisk"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/consensus/readindex"
 )
 
 // A node is a machine with one server's data. It outlives the processes that run on it.
@@ -47,6 +50,7 @@ type node struct {
 	applyTime   time.Duration // added to each call of Apply
 	commandTime time.Duration // added to it for each command
 	lag         time.Duration // behind the first replica that applies an entry
+	appendTime  time.Duration // added to each write of appends to it
 	muted       int           // Raft messages pass only between nodes on which this is equal
 	starved     int           // if positive, appends are held back on their way to it
 	unheard     int           // if positive, its read queries and forwarded commands are held back
@@ -79,6 +83,15 @@ type instance struct {
 	syncFailed   bool   // it may crash
 	listeners    []net.Listener
 }
+
+// logExports are the methods that package overlay adds to the log.
+type logExports interface {
+	SimAnswerRead() readindex.Answer
+	SimOnDeliver(func(raftpb.Message))
+	SimBeforeOffer(func())
+}
+
+func (in *instance) exports() logExports { return any(in.log).(logExports) }
 
 func (c *cluster) newNode(joins bool) *node {
 	n := &node{cluster: c, id: uint64(len(c.nodes) + 1), slot: c.freeSlot(), joins: joins, member: !joins, mayVote: !joins, clock: newClock()}
@@ -170,6 +183,11 @@ func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *conse
 	in.log, err = consensus.Open(cfg.WithFileSystem(n.disk), &witness{Machine: m, node: n})
 	if err == nil {
 		setLogFileBytes(in.log, c.logFileBytes)
+		in.exports().SimOnDeliver(func(m raftpb.Message) {
+			if !c.restored && !n.tampered {
+				c.raft.Injects(n.id, &m)
+			}
+		})
 	}
 	return in.log, err
 }

@@ -30,12 +30,9 @@ func (r *logRun) strainOffers() {
 		m.outrun(way)
 		r.settle()
 	}
-	r.readBesideBulk()
-	former := r.leader
 	m.loseOffer(nil)
-	if r.settle() && r.transferTo(former) { // the followers still hold its lost offer
-		r.sendBurst(former, 3)
-		r.settle()
+	if r.settle() {
+		r.readBesideBulk()
 	}
 }
 
@@ -145,8 +142,12 @@ func (m *nemesis) outrun(way int) {
 	wait(m.ctx, electionTime/2+m.about(electionTime/2)) // a query times out, and a ReadIndex follows
 	switch way / 2 {
 	case 0:
-		m.note("power loss after an offer")
-		m.outage(oneOf(m.rng, leader, ahead))
+		victim, role := leader, "leader"
+		if m.oneIn(2) {
+			victim, role = ahead, "follower"
+		}
+		m.note(role + " loses power after an offer")
+		m.outage(victim)
 	case 1:
 		m.note("acknowledgement of an offer lost")
 		m.peers.Cut(func(p memnet.Path) bool { return p.From == ahead.host() || p.To == ahead.host() })

@@ -8,7 +8,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
-	"github.com/coxswain-io/coxswain/server/consensus/readindex"
 )
 
 // aimReads starts reads at the moments when a server is most likely to be behind without knowing.
@@ -59,7 +58,7 @@ func (in *instance) checkAnswer() {
 		return
 	}
 	check := in.node.cluster.raft.ExpectAnswer(in.node.id)
-	a := any(in.log).(interface{ SimAnswerRead() readindex.Answer }).SimAnswerRead() // see package overlay
+	a := in.exports().SimAnswerRead()
 	check(a.Term, a.Leads, a.Index)
 }
 

@@ -121,7 +121,7 @@ func (p *replica) send(padding int) (abandon func()) {
 }
 
 func (p *replica) read(ctx context.Context) error {
-	decided := len(p.run.ledger.commands)
+	decided, check := len(p.run.ledger.commands), p.run.raft.ExpectRead(p.node.id)
 	if p.state.Commands < decided {
 		p.countReadBehind()
 	}
@@ -131,7 +131,27 @@ func (p *replica) read(ctx context.Context) error {
 	if p.run.result.Counts["reads"]++; p.state.Commands < decided {
 		p.run.fail("P1: server %d has %d commands after a barrier, but %d were applied before it", p.node.id, p.state.Commands, decided)
 	}
+	check(p.lastIndex())
 	return nil
+}
+
+// readMembership uses Raft's own ReadIndex. Changes of the membership rely on it as on a barrier.
+func (p *replica) readMembership(ctx context.Context) error {
+	check := p.run.raft.ExpectRead(p.node.id)
+	err := p.PromoteObserver(ctx, 0) // there is no server 0
+	if !refused(err, consensus.ReasonUnknownMember) {
+		return err
+	}
+	check(p.lastIndex())
+	return nil
+}
+
+// lastIndex returns the log index of the last command in the state, or 0.
+func (p *replica) lastIndex() uint64 {
+	if p.state.Commands == 0 {
+		return 0
+	}
+	return p.run.ledger.commands[p.state.Commands-1].Index
 }
 
 // countReadBehind counts a read on a replica that lacks a command, but has reason to believe that it

@@ -15,8 +15,11 @@ var logSituations = []string{
 	"exits as removed", "leader's own removal acknowledged", "refuses to start", "unsafe removal refused", "removal repeated",
 	"member moved", "trial: rollback within a boot", "trial: rollback of a leader", "founder loses its data",
 	"follower commits an offer", "read query behind an offer", "ReadIndex behind an offer", "observer's read behind an offer",
-	"offered entry lost", "power loss after an offer", "acknowledgement of an offer lost", "membership change under offers",
-	"read beside bulk data",
+	"offered entry lost", "leader loses power after an offer", "follower loses power after an offer",
+	"acknowledgement of an offer lost", "membership change under offers", "read beside bulk data",
+	"steady reads behind offers", "idle log ends before a lost offer", "leader returns after a lost offer",
+	"leader deposed behind its offer", "term ends before an offer", "offers resume after five voters", "rollback of an offer",
+	"older entry acknowledged under an offer",
 }
 
 var serverSituations = []string{

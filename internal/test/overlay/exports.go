@@ -1,0 +1,36 @@
+package overlay
+
+// logExports are the methods that a deterministic build adds to consensus.Log.
+const logExports = `package consensus
+
+import (
+	"github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/coxswain-io/coxswain/server/consensus/readindex"
+)
+
+// SimAnswerRead returns how the log would respond to a read query now.
+func (l *Log) SimAnswerRead() readindex.Answer { return l.answerRead() }
+
+// SimOnDeliver calls f with each message that the transport passes to Raft although no peer has sent it.
+func (l *Log) SimOnDeliver(f func(raftpb.Message)) { l.transport.SimOnDeliver = f }
+
+// SimBeforeOffer calls f each time before the leader reads the voters for an offer.
+func (l *Log) SimBeforeOffer(f func()) {
+	voters := l.offerer.replica.Voters
+	l.offerer.replica.Voters = func() map[uint64]string {
+		f()
+		return voters()
+	}
+}
+`
+
+// exported gives a simulation access to the steps of the log that its disk and network do not show.
+func exported() []Replacement {
+	const transport, deliver = "type Transport struct {", "func (t *Transport) deliver(m raftpb.Message) {"
+	return []Replacement{
+		{File: "server/consensus/simexports.go", New: logExports},
+		{File: "server/consensus/transport/transport.go", Old: transport, New: transport + " SimOnDeliver func(raftpb.Message);"},
+		{File: "server/consensus/transport/leadership.go", Old: deliver, New: deliver + " if t.SimOnDeliver != nil { t.SimOnDeliver(m) };"},
+	}
+}
