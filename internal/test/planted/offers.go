@@ -1,12 +1,8 @@
 package planted
 
-// offerRules is the unit tests of package offers. They stand in where Raft's own checks make a bug
-// harmless, or where it needs a sequence of faults that the simulation does not reach.
-func offerRules(words string) Suite {
-	return Suite{Package: "./server/consensus/internal/offers", Run: "^Test(Leader|Follower)", Words: words}
-}
+import "slices"
 
-// offerBugs each remove one rule of package offers, in its order.
+// offerBugs first remove each rule of package offers, in its order. The rest break a rule only in part.
 var offerBugs = []Bug{
 	{
 		Name:   "offer-unsynced",
@@ -36,7 +32,7 @@ var offerBugs = []Bug{
 		Name:   "offer-after-term",
 		Breaks: "a commit is on a synced majority: an offer relies on the voters of a later leader",
 		Edits:  inLog("internal/offers/leader.go", "r.Term() != term", "false"),
-		Suite:  offerRules(`a later leader's voters`),
+		Suite:  simulatedLog(`R9: .* voters of a later term`),
 	},
 	{
 		Name:   "offer-recorded-late",
@@ -48,13 +44,13 @@ var offerBugs = []Bug{
 		Name:   "offer-outlives-term",
 		Breaks: "a commit is on a synced majority: an acknowledgement of another term meets an offer",
 		Edits:  inLog("internal/offers/follower.go", "f.ackTerm != f.offer.Term || ", ""),
-		Suite:  offerRules(`acknowledged in a`),
+		Suite:  simulatedLog(`R9: .* without an offer`),
 	},
 	{
 		Name:   "offer-commits-older-term",
 		Breaks: "a committed entry is never lost: a follower counts the replicas of an earlier term's entry",
 		Edits:  inLog("internal/offers/follower.go", "index < f.offer.First || ", ""),
-		Suite:  offerRules(`entry of an earlier term`),
+		Suite:  simulatedLog(`R9: .* the entry is older`),
 	},
 	{
 		Name:   "query-misses-offer",
@@ -66,18 +62,63 @@ var offerBugs = []Bug{
 		Name:   "read-index-misses-offer",
 		Breaks: "a read sees every acknowledged write: the response to a ReadIndex leaves out the offer",
 		Edits:  inLog("transport/offers.go", "t.cfg.Offers != nil", "false"),
-		Suite:  simulatedLog(`R7: .* ReadIndex|P1: `),
+		Suite:  simulatedLog(`R7: .* ReadIndex|R10: |P1: `),
 	},
 	{
 		Name:   "leader-reads-before-offer",
 		Breaks: "a read sees every acknowledged write: the leader's own ReadIndex does not wait for its offer",
 		Edits:  inLog("barrier.go", "b.offerer.settle(b.ctx) != nil", "false"),
-		Suite:  simulatedLog(`P1: `),
+		Suite:  simulatedLog(`R10: |P1: `),
 	},
 	{
 		Name:   "lost-offer-covers-reads",
 		Breaks: "a read sees every acknowledged write: barriers skip their wait up to the index of a lost offer",
 		Edits:  inLog("barrier.go", "at.Term == b.covered.Term && ", ""),
-		Suite:  simulatedLog(`P1: `),
+		Suite:  simulatedLog(`R10: |P1: `),
+	},
+	{
+		Name:   "offer-meets-later-term",
+		Breaks: "a commit is on a synced majority: a lost offer counts when its leader is elected again",
+		Edits:  inLog("internal/offers/follower.go", "f.ackTerm != f.offer.Term", "f.ackTerm < f.offer.Term"),
+		Suite:  simulatedLog(`R9: .* without an offer`),
+	},
+	{
+		Name:   "offer-among-four",
+		Breaks: "a commit is on a synced majority: offers continue after a fourth voter has joined",
+		Edits:  inLog("internal/offers/leader.go", "len(voters) > VotersMax", "len(voters) > VotersMax+1"),
+		Suite:  simulatedLog(`R9: .* no majority`),
+	},
+	{
+		Name:   "rounds-merge-after-offer",
+		Breaks: "a read sees every acknowledged write: read rounds join a ReadIndex after its wait for the offer",
+		Edits: slices.Concat(
+			inLog("barrier.go", "b.offerer.settle(b.ctx) != nil", "false"),
+			inLog("barrier.go", "		for range len(b.overlapping) {", "		_ = b.offerer.settle(b.ctx)\n		for range len(b.overlapping) {"),
+		),
+		Suite: simulatedLog(`R10: |P1: `),
+	},
+	{
+		Name:   "lost-offer-covers-later-terms",
+		Breaks: "a read sees every acknowledged write: the index of a lost offer covers the reads of later terms",
+		Edits:  inLog("barrier.go", "at.Term == b.covered.Term", "at.Term >= b.covered.Term"),
+		Suite:  simulatedLog(`R10: |P1: `),
+	},
+	{
+		Name:   "membership-read-before-offer",
+		Breaks: "a read sees every acknowledged write: the leader's membership read does not wait for its offer",
+		Edits:  inLog("roster.go", "r.offerer.settle(ctx)", "ctx.Err()"),
+		Suite:  simulatedLog(`R10: `),
+	},
+	{
+		Name:   "lost-offer-blocks-reads",
+		Breaks: "a healthy cluster serves reads: a former leader waits for its lost offer",
+		Edits:  inLog("internal/offers/leader.go", " || term > o.Term", ""),
+		Suite:  simulatedLog(`P12: `),
+	},
+	{
+		Name:   "rollback-misses-offer",
+		Breaks: "a member refuses outdated data: an offer does not count as a promise",
+		Edits:  inLog("transport/contacts.go", "raftpb.Heartbeat, isOffer(m):", "raftpb.Heartbeat:"),
+		Suite:  simulatedLog(`R5: .* rolled back|V2: `),
 	},
 }

@@ -38,7 +38,7 @@ var raftBugs = []Bug{
 		Name:   "change-announced-early",
 		Breaks: "a removed server exits only if the others can continue: it hears of the commit before the leader syncs it",
 		Edits:  inLog("disk/durableindex.go", "return min(limit, change-1)", "return limit"),
-		Suite:  simulatedLog(`R6: .* makes it exit`),
+		Suite:  simulatedLog(`R6: .* makes it exit|R9: .* membership change`),
 	},
 	{
 		Name:   "change-unconfirmed",
@@ -147,7 +147,7 @@ var raftBugs = []Bug{
 		Name:   "background-ack-early",
 		Breaks: "a majority syncs before a write is acknowledged: a follower acknowledges during its sync",
 		Edits:  inLog("transport/messagelink.go", "index = max(index, m.LogIndex)", "continue"),
-		Suite:  simulatedLog(`R1: .* acknowledges the unsynced entry`),
+		Suite:  simulatedLog(`R1: .* acknowledges the unsynced entry|R9: .* before it has synced it`),
 	},
 	{
 		Name:   "background-apply-early",
@@ -171,13 +171,13 @@ var raftBugs = []Bug{
 		Name:   "leader-of-the-past",
 		Breaks: "a read is linearizable on both sides of a partition: the old leader is believed without a majority",
 		Edits:  inLog("readindex/answer.go", "if among && 2*inTerm > len(a.Voters) {", "if among && inTerm > 0 {"),
-		Suite:  simulatedLog(`P1: `),
+		Suite:  simulatedLog(`R10: |P1: `),
 	},
 	{
 		Name:   "non-voter-confirms-read",
 		Breaks: "a read on an observer is linearizable: its own response counts toward the old leader's majority",
 		Edits:  inLog("readindex/answer.go", "for _, voter := range a.Voters {", "for voter := range answers {"),
-		Suite:  simulatedLog(`P1: `),
+		Suite:  simulatedLog(`R10: |P1: `),
 	},
 	{
 		Name:   "stripped-append-misplaced",
