@@ -228,7 +228,7 @@ func (f *full) begin(ctx context.Context) (string, error) {
 func (f *full) filler() string { return filepath.Join(f.disks[f.server], "filler") }
 
 func (f *full) end(ctx context.Context) error {
-	err := os.Remove(f.filler())
+	err := errors.Join(os.Remove(f.filler()), syncDir(f.disks[f.server])) // or a power loss would bring it back
 	if said := f.log(f.server); strings.Contains(said[min(f.logged, len(said)):], syscall.ENOSPC.Error()) {
 		// It may be about to end, and would later be taken for one that has ended without a fault.
 		ending, cancel := context.WithTimeout(ctx, stopWait)
@@ -236,6 +236,14 @@ func (f *full) end(ctx context.Context) error {
 		_, _ = f.cluster.Ended(ending, f.server) // or it goes on
 	}
 	return errors.Join(err, f.up(f.server))
+}
+
+func syncDir(dir string) error {
+	file, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(file.Sync(), file.Close())
 }
 
 // fill writes a file that leaves room bytes on its file system.

@@ -35,7 +35,7 @@ func mountVolume(dir string) (*volume, error) {
 	if err := v.mount(); err != nil {
 		return nil, errors.Join(err, v.close())
 	}
-	return v, errors.Join(os.Remove(dir+"/lost+found"), os.Chmod(dir, 0o700), syncFileSystem(dir))
+	return v, errors.Join(os.Remove(dir+"/lost+found"), os.Chmod(dir, 0o700), syncDir(dir))
 }
 
 func newImage() (*os.File, error) {
@@ -58,7 +58,7 @@ func (v *volume) close() error { return v.image.Close() }
 // cutPower discards the page cache and mounts what had reached the image. It mounts a copy, because
 // the stopped file system lives on in the mount namespaces of other servers.
 func (v *volume) cutPower() error {
-	err := withDirectory(v.dir, func(fd int) error { return unix.IoctlSetPointerInt(fd, ext4Shutdown, ext4NoLogFlush) })
+	err := stopFileSystem(v.dir)
 	if err != nil {
 		return fmt.Errorf("stopping the file system at %s: %w", v.dir, err)
 	}
@@ -76,15 +76,13 @@ func (v *volume) cutPower() error {
 	return v.mount()
 }
 
-func syncFileSystem(dir string) error { return withDirectory(dir, unix.Syncfs) }
-
-func withDirectory(dir string, f func(fd int) error) error {
+func stopFileSystem(dir string) error {
 	file, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	return f(int(file.Fd()))
+	return unix.IoctlSetPointerInt(int(file.Fd()), ext4Shutdown, ext4NoLogFlush)
 }
 
 func command(name string, args ...string) error {
