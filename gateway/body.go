@@ -79,7 +79,7 @@ func (b *body) read(r *request, source io.Reader, size, limit int64) (err error)
 	if size >= 0 {
 		reserve = min(size, limit)
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, budgetWaitMax)
+	ctx, cancel := context.WithTimeout(r.ctx, bodyWaitMax)
 	defer cancel()
 	control := http.NewResponseController(r.w)
 	b.holder = r.shared.peer().NewHolder(func() { _ = control.SetReadDeadline(time.Now()) }) // unsupported without a connection

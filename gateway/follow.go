@@ -152,6 +152,9 @@ func (r *request) monitor(ctx context.Context, paths []string) error {
 				return nil
 			}
 		}
+		if r.crowdsItsTeam() {
+			return errCrowded
+		}
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		err := r.probe(limited, paths)
 		cancel()

@@ -167,6 +167,9 @@ func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
 		if err == nil {
 			return
 		}
+		if errors.Is(err, errCrowded) { // its session must not count twice once the guest is home
+			g.clients.dropIdleGuests(func(s *shared) bool { return s == r.shared })
+		}
 		began = r.began
 		_, final := errors.AsType[*problem](err)
 		if final || !r.moved(err) || outcome(err) != "" || time.Now().After(r.deadline()) || hr.Context().Err() != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/guest"
@@ -19,30 +18,29 @@ const (
 	guestCheckInterval = 100 * time.Millisecond
 )
 
-var errCrowded = errors.New("the server has no spare capacity for guests; return to the previous server")
+var errCrowded = errors.New(guest.Crowded)
 
 // hostServer is a [Server] that accepts guests.
 type hostServer interface {
-	HTTPLoad(namespace string, watches int) float64
+	GuestLoad() float64
 }
 
 // guests is the state for applying the rule of package guest to HTTP clients. A guest returns home at
 // its first response with status 429.
 type guests struct {
 	portLoad func() float64 // nil without a [Listener]
-	streams  atomic.Int64   // event streams and lock waits
 
 	mu      sync.Mutex
 	crowded chan struct{} // closed and replaced to end the streams
 }
 
-// load returns the largest used fraction of any limit, after adding watches in a namespace.
-func (g *Gateway) load(namespace string, watches int) float64 {
+// load returns the largest used fraction of any limit that applies to all clients.
+func (g *Gateway) load() float64 {
 	s, ok := g.clients.server.(hostServer)
 	if !ok {
 		return 1
 	}
-	load := max(s.HTTPLoad(namespace, watches), g.limits.dedicated.load(), g.limits.multiplexed.load(),
+	load := max(s.GuestLoad(), g.limits.dedicated.load(), g.limits.multiplexed.load(),
 		guest.Load(g.clients.count(), clientsMax), guest.Load(g.checks.count(), checksMax))
 	if g.guests.portLoad != nil {
 		load = max(load, g.guests.portLoad())
@@ -56,7 +54,7 @@ func (r *request) checkGuest() error {
 	if r.Header.Get(guestHeader) == "" {
 		return nil
 	}
-	load := r.gateway.load("", 0)
+	load := r.gateway.load()
 	switch {
 	case !r.route.public && load > guest.MaxLoad:
 		return errCrowded
@@ -66,15 +64,18 @@ func (r *request) checkGuest() error {
 	return nil
 }
 
-// admitStream counts a stream or lock wait of a guest until release is called. It reckons one more
-// watch for each, because in a burst all of them are admitted before any has added its own.
-func (g *guests) admitStream(r *request) (release func(), err error) {
+// crowdsItsTeam reports whether r is from a guest whose user or namespace has no spare capacity.
+func (r *request) crowdsItsTeam() bool {
+	return r.caller.guest && r.shared.peer().GuestLoad() > guest.MaxLoad
+}
+
+// admitGuestStream counts a stream or lock wait of a guest until release is called.
+func (r *request) admitGuestStream() (release func(), err error) {
 	if !r.caller.guest {
 		return func() {}, nil
 	}
-	streams := g.streams.Add(1)
-	release = func() { g.streams.Add(-1) }
-	if r.gateway.load(r.shared.peer().Namespace(), int(streams)) > guest.MaxLoad {
+	load, release := r.shared.peer().AddGuestWatch()
+	if max(load, r.gateway.load()) > guest.MaxLoad {
 		release()
 		return nil, errCrowded
 	}
@@ -95,14 +96,14 @@ func (g *guests) sentBack(r *request) <-chan struct{} {
 // until ctx is done. It leaves lock waits to the client, because ending one would lose its place.
 func (g *Gateway) watchLoad(ctx context.Context) {
 	for sleep.For(ctx, guestCheckInterval) == nil {
-		if g.load("", 0) <= guest.MaxLoad {
+		if g.load() <= guest.MaxLoad {
 			continue
 		}
 		g.guests.mu.Lock()
 		close(g.guests.crowded)
 		g.guests.crowded = make(chan struct{})
 		g.guests.mu.Unlock()
-		g.clients.dropIdleGuests()
+		g.clients.dropIdleGuests(func(*shared) bool { return true })
 	}
 }
 
@@ -128,12 +129,12 @@ func (c *clients) count() int {
 	return len(c.open)
 }
 
-// dropIdleGuests drops the idle clients that only guests have used.
-func (c *clients) dropIdleGuests() {
+// dropIdleGuests drops the idle clients that only guests have used and that match.
+func (c *clients) dropIdleGuests(match func(*shared) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for k, s := range c.open {
-		if s.guest && s.users == 0 {
+		if s.guest && s.users == 0 && match(s) {
 			c.drop(k, s)
 		}
 	}

@@ -16,12 +16,12 @@ const (
 	// that uploads cannot starve renewals and lock requests.
 	smallBodyBytes = 4 << 10
 
-	// budgetWaitMax is how long a request waits for memory.
-	budgetWaitMax = 5 * time.Second
+	// bodyWaitMax is how long a request waits for the memory to read its body.
+	bodyWaitMax = 5 * time.Second
 
-	// readWaitMax replaces it for reads, which queue behind slow clients and do no harm if they are
-	// late. It leaves time for the read itself within a proxy's usual timeout of a minute.
-	readWaitMax = 45 * time.Second
+	// responseWaitMax is how long it waits for the memory to respond, which slow clients may be using. It
+	// leaves time for the request itself within a proxy's usual timeout of a minute.
+	responseWaitMax = 45 * time.Second
 
 	// streamsDefault limits the event streams and lock waits of a gateway without a Listener.
 	streamsDefault = 10_000
@@ -102,7 +102,7 @@ func (r *request) admitStream() (release func(), err error) {
 		p.disconnect = true
 		return nil, p
 	}
-	leave, err := r.gateway.guests.admitStream(r)
+	leave, err := r.admitGuestStream()
 	if err != nil {
 		count.remove(namespace, 1)
 		return nil, err

@@ -95,14 +95,18 @@ func TestUploadsShareABudget(t *testing.T) {
 	})
 }
 
-func TestLargeReadOutwaitsSlowReaders(t *testing.T) {
+func TestLargeResponseOutwaitsSlowReaders(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, sites := upToDate(t, 1)
 		s := sites[0]
 		s.expect(t, 201, "PUT /v1/nodes/large", strings.Repeat("x", 200<<10))
-		for _, read := range []string{"GET /v1/nodes/large", "GET /v1/tree/?data=true"} {
+		for _, read := range []step{
+			{"GET /v1/nodes/large", "", "", 200, "xxx"},
+			{"GET /v1/tree/?data=true", "", "", 200, "xxx"},
+			{"POST /v1/transactions", `{"then":[{"get":{"path":"/large"}}]}`, "", 200, "xxx"},
+		} {
 			time.AfterFunc(30*time.Second, s.useUp(t, "", budget.Output))
-			s.run(t, []step{{read, "", "", 200, "xxx"}})
+			s.run(t, []step{read})
 		}
 	})
 }

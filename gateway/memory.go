@@ -64,12 +64,8 @@ func (r *request) expect(bytes int) error {
 	if bytes < largeResponseBytes {
 		return nil
 	}
-	parent, limit := r.ctx, budgetWaitMax
-	if r.Method == http.MethodGet {
-		parent, limit = r.lifetime, readWaitMax
-		defer r.excludeFromDeadline(time.Now())
-	}
-	ctx, cancel := context.WithTimeout(parent, limit)
+	defer r.excludeFromDeadline(time.Now())
+	ctx, cancel := context.WithTimeout(r.lifetime, responseWaitMax)
 	defer cancel()
 	if r.expecting = r.memory().Await(ctx.Done(), budget.Output, bytes*responseCopies); !r.expecting {
 		return r.gateway.limits.rejectBodies("responses")

@@ -86,6 +86,9 @@ func (r *request) run() error {
 			return err
 		}
 		defer release()
+		if r.crowdsItsTeam() {
+			return errCrowded
+		}
 		if err := r.readBody(); err != nil {
 			return err
 		}

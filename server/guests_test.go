@@ -1,7 +1,9 @@
 package server_test
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -158,5 +160,54 @@ func TestGuestWithoutHomeStaysOnCrowdedServer(t *testing.T) {
 		if alive.Err() != nil {
 			t.Error("the session has lapsed")
 		}
+	})
+}
+
+// narrowLink reads 100 KB per second.
+type narrowLink struct{ net.Conn }
+
+func (l narrowLink) Read(p []byte) (int, error) {
+	n, err := l.Conn.Read(p[:min(len(p), 4<<10)])
+	time.Sleep(time.Duration(n) * time.Second / 100_000)
+	return n, err
+}
+
+func TestGuestReceivesItsBacklogBeforeItLeaves(t *testing.T) {
+	limits := func(c *server.Config) { c.WatchesMax, c.HistorySize = 6, 1<<20 }
+	inRegions(t, limits, func(t *testing.T, r regions) {
+		r.RefuseClients(0)
+		slow := r.Client(t, func(c *client.Config) {
+			c.Servers = r.Addrs()[:2]
+			c.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := r.DialContext(ctx, network, addr)
+				return narrowLink{conn}, err
+			}
+		})
+		r.AdmitClients(0)
+		time.Sleep(30 * time.Second)
+		r.want([]*client.Client{slow}, 1, 0, 0)
+		w, err := slow.AddWatch(t.Context(), "/", client.Recursive())
+		if err != nil {
+			t.Fatal(err)
+		}
+		const events = 1000
+		writer := r.local()
+		for i := range events {
+			if _, _, err := writer.Create(t.Context(), fmt.Sprintf("/%04000d", i), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i := range 3 {
+			if _, err := writer.AddWatch(t.Context(), fmt.Sprint("/crowd", i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i := range events {
+			if e := <-w.C(); e.Type != client.EventCreated {
+				t.Fatalf("event %d is %v, %v", i, e.Type, w.Err())
+			}
+		}
+		time.Sleep(5 * time.Second)
+		r.want([]*client.Client{slow}, 0, 1, 0)
 	})
 }

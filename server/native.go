@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coxswain-io/coxswain/internal/guest"
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -62,10 +63,6 @@ func (c *nativeConn) readHello(body []byte, err error) bool {
 }
 
 func (c *nativeConn) serve(body []byte) bool {
-	if c.guests.mustLeave(c.conn) {
-		c.interrupt(wire.CodeBusy, crowdedDetail)
-		return false
-	}
 	req := c.request
 	req.NoAccess = !c.replica.hasAccess()
 	req.ShareData = true // a write is proposed as it was encoded
@@ -85,9 +82,13 @@ func (c *nativeConn) serve(body []byte) bool {
 		c.disconnect(wire.CodeBusy, "the feature level was raised since the login; reconnect")
 		return false
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
+		if c.guests.mustLeave(c.conn, req) {
+			c.interrupt(wire.CodeBusy, guest.Crowded)
+			return false
+		}
 		if full := c.shed(req, len(body)); full != "" {
 			if c.guest.Load() { // its own server may accept the write
-				c.interrupt(wire.CodeBusy, crowdedDetail)
+				c.interrupt(wire.CodeBusy, guest.Crowded)
 				return false
 			}
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")
@@ -180,8 +181,8 @@ func (c *nativeConn) appendWriteResult(out []byte, p *pending, e *state.Effect) 
 }
 
 func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool) {
-	if c.guests.mustLeave(c.conn) { // the request may have been queued before the server was crowded
-		c.goodbyeLocked(wire.CodeBusy, crowdedDetail)
+	if c.guests.mustLeave(c.conn, req) {
+		c.goodbyeLocked(wire.CodeBusy, guest.Crowded)
 		return out, wire.CodeOK, true
 	}
 	st := c.replica.locked()

@@ -102,9 +102,6 @@ func (w connWatches) add(class watchClass, f func(watch.Adder[*conn]) error) err
 	w.c.inWatches = true
 	err := w.c.addWatches(class, f)
 	w.c.inWatches = false
-	if g := w.c.guests; class.guest {
-		g.observe(max(g.watchLoad(w.c.principal.Membership(), 0), g.memoryLoad()))
-	}
 	return err
 }
 

@@ -9,6 +9,9 @@ const (
 	MaxLoad = 1.0 / 3
 )
 
+// Crowded is the reason that a server gives to a guest that it rejects or sends back.
+const Crowded = "the server has no spare capacity for guests; return to the previous server"
+
 // Load returns the used fraction of a limit. A limit of 0 is unlimited.
 func Load[N int | int64](used, limit N) float64 {
 	if limit == 0 {

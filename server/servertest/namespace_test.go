@@ -586,6 +586,7 @@ func TestGuestsDoNotShareOneServersWriteRate(t *testing.T) {
 		bystander := dial(addrs[0])
 		cluster.RefuseClients(0)
 		clients := []*client.Client{bystander, dial(addrs[0], addrs[1]), dial(addrs[0], addrs[2])}
+		outsider := cluster.Client(t, func(c *client.Config) { c.Servers = addrs[:2] })
 		cluster.AdmitClients(0)
 		time.Sleep(30 * time.Second) // virtual
 		var writers sync.WaitGroup
@@ -603,5 +604,8 @@ func TestGuestsDoNotShareOneServersWriteRate(t *testing.T) {
 			})
 		}
 		writers.Wait()
+		if got := outsider.Session().Server; got != 1 {
+			t.Errorf("a guest from outside the namespace was sent back to server %d", got)
+		}
 	})
 }

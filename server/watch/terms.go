@@ -64,6 +64,17 @@ func (a Adder[W]) Admit(account *Account, pathBytes, memory int) error {
 // Release undoes [Adder.Admit]. The caller lowers the charge.
 func (t *Table[W]) Release(account *Account, pathBytes int) { t.tally(account, -1, -pathBytes) }
 
+// AddGuests treats n more watches as if they had been added with [Terms].Guest, for a watcher that
+// serves guests and others. n may be negative, and group nil. It returns the numbers of guests' watches.
+func (t *Table[W]) AddGuests(group *Group, n int) (inTable int, inGroup int64) {
+	t.guests += n
+	if group == nil {
+		return t.guests, 0
+	}
+	group.guests += int64(n)
+	return t.guests, group.guests
+}
+
 // check moves account to the adder's group, and charges memory unless the further watches would exceed a
 // limit.
 func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error {
