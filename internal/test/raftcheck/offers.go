@@ -47,9 +47,12 @@ func (c *Checker) changePending(d *durable, index uint64) bool {
 	return false
 }
 
+// Message is a Raft message, which callers only pass on.
+type Message = raftpb.Message
+
 // Injects checks a message that a replica passes to its own Raft. An append stands for an offer, and
 // must be justified even if Raft would reject it.
-func (c *Checker) Injects(replica uint64, m *raftpb.Message) {
+func (c *Checker) Injects(replica uint64, m *Message) {
 	if m.Type != raftpb.Replicate {
 		return
 	}

@@ -12,8 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lni/dragonboat/v4/raftpb"
-
+	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 	"github.com/coxswain-io/coxswain/internal/test/simdisk"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/consensus/readindex"
@@ -87,7 +86,7 @@ type instance struct {
 // logExports are the methods that package overlay adds to the log.
 type logExports interface {
 	SimAnswerRead() readindex.Answer
-	SimOnDeliver(func(raftpb.Message))
+	SimOnDeliver(func(raftcheck.Message))
 	SimBeforeOffer(func())
 }
 
@@ -183,7 +182,7 @@ func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *conse
 	in.log, err = consensus.Open(cfg.WithFileSystem(n.disk), &witness{Machine: m, node: n})
 	if err == nil {
 		setLogFileBytes(in.log, c.logFileBytes)
-		in.exports().SimOnDeliver(func(m raftpb.Message) {
+		in.exports().SimOnDeliver(func(m raftcheck.Message) {
 			if !c.restored && !n.tampered {
 				c.raft.Injects(n.id, &m)
 			}
