@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -31,26 +32,45 @@ func (a accessMirror) Check(source, target *client.Client) error {
 	return nil
 }
 
+// Copy retries as long as fewer changes remain, because a spare mirror or a switch-over may be making the
+// same ones.
 func (a accessMirror) Copy(source, target *client.Client, root string) error {
+	var failure error
+	for remaining := math.MaxInt; ; {
+		p, err := a.plan(source, target, root)
+		if p == nil {
+			return err
+		}
+		changes := p.Created + p.Set + p.Deleted
+		if changes == 0 {
+			return nil
+		}
+		if changes >= remaining {
+			return failure
+		}
+		done, err := a.call.commitAccessCopy(target, p)
+		if err == nil {
+			a.notify(mirror.Event{Kind: "access", Message: fmt.Sprintf("%d records created, %d set and %d deleted", p.Created, p.Set, p.Deleted)})
+			return nil
+		}
+		remaining, failure = changes, fmt.Errorf("after %d of %d transactions: %w", done, len(p.batches), err)
+	}
+}
+
+// plan returns nil if root is no longer a standby.
+func (a accessMirror) plan(source, target *client.Client, root string) (*accessCopy, error) {
 	from, to, err := a.read(source, target)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// If the target is still a standby, the plan knows no record from after a promotion, and its guards
 	// fail for those that change from now on.
 	ctx, cancel := a.call.requestContext()
 	defer cancel()
 	if m, err := mirror.Find(ctx, target, root); err != nil || m.Phase != wire.MirrorStandby {
-		return err
+		return nil, err
 	}
-	p := planAccessCopy(from, to, "", true)
-	if done, err := a.call.commitAccessCopy(target, p); err != nil {
-		return fmt.Errorf("after %d of %d transactions: %w", done, len(p.batches), err)
-	}
-	if len(p.batches) > 0 {
-		a.notify(mirror.Event{Kind: "access", Message: fmt.Sprintf("%d records created, %d set and %d deleted", p.Created, p.Set, p.Deleted)})
-	}
-	return nil
+	return planAccessCopy(from, to, "", true), nil
 }
 
 func (a accessMirror) read(source, target *client.Client) (from, to *accessState, err error) {
