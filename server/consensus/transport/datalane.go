@@ -20,6 +20,7 @@ type dataLane struct {
 	queue    raftpb.MessageBatch // not yet written
 	proposed int                 // bytes of forwarded proposals in queue
 	forwards bool                // proposals have been written to conn
+	reset    bool                // discardProposals has closed conn; see heartbeatFor
 	window   window
 	probed   time.Time // when congested last returned false for a closed window
 }
@@ -79,6 +80,8 @@ func (d *dataLane) setConn(conn net.Conn, _ error) {
 	d.forwards = false
 	if d.conn = conn; conn == nil {
 		d.window = window{}
+	} else {
+		d.reset = false
 	}
 }
 
@@ -92,13 +95,27 @@ func (d *dataLane) interrupt() {
 	}
 }
 
-// discardProposals resets the connection if it may hold unsent proposals.
+// discardProposals replaces the connection if it may hold unsent proposals.
 func (d *dataLane) discardProposals() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.conn != nil && d.forwards {
 		abort(d.conn)
+		d.reset = true
+		signal(d.wake)
 	}
+}
+
+// heartbeatFor returns a heartbeat for the first append that must wait for discardProposals to
+// reconnect. The previous leader then learns of its successor without that delay of two round trips.
+func (d *dataLane) heartbeatFor(m *raftpb.Message) (heartbeat raftpb.Message, ok bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.reset || m.Type != raftpb.Replicate {
+		return heartbeat, false
+	}
+	d.reset = false
+	return raftpb.Message{Type: raftpb.Heartbeat, ShardID: m.ShardID, From: m.From, To: m.To, Term: m.Term}, true
 }
 
 // dropUnwanted removes the proposals that must no longer be sent. It runs right before each write,
@@ -136,10 +153,12 @@ func (d *dataLane) run() {
 			return
 		}
 		d.mu.Lock()
-		batch := d.queue
+		batch, reset := d.queue, d.reset
 		d.queue.Requests, d.proposed = spare[:0], 0
 		d.mu.Unlock()
-		if spare = batch.Requests; len(spare) == 0 && time.Since(wrote) < probeEvery/2 {
+		if spare = batch.Requests; reset {
+			d.lane.pause = 0 // the member has not failed
+		} else if len(spare) == 0 && time.Since(wrote) < probeEvery/2 {
 			continue
 		}
 		if wrote = time.Now(); !d.write(batch) {

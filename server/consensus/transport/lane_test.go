@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,6 +58,51 @@ func TestHeartbeatOvertakesBlockedEntries(t *testing.T) {
 		if second := (<-in.batches).Requests[0].Type; second != kind {
 			t.Errorf("got %v, want %v", second, kind)
 		}
+	}
+}
+
+func TestSuccessorIsHeardWhileItsDataLaneReconnects(t *testing.T) {
+	members := twoMembers(t)
+	to, in := bareTransport(t, listen(t), nil, 1, members, nil)
+	var dials atomic.Int32
+	redialed, open := make(chan struct{}), make(chan struct{})
+	from, _ := bareTransport(t, listen(t), nil, 2, members, nil, func(c *Config) {
+		c.MayForward = func(uint64, *raftpb.Entry) bool { return true }
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if dials.Add(1) == 3 { // after one for each lane
+				close(redialed)
+				select {
+				case <-open:
+				case <-ctx.Done():
+				}
+			}
+			return dialTCP(ctx, network, addr)
+		}
+	})
+	conn, err := from.GetConnection(t.Context(), to.cfg.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	send := func(m raftpb.Message) {
+		if err := conn.SendMessageBatch(raftpb.MessageBatch{SourceAddress: members[2], Requests: []raftpb.Message{m}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	send(message(raftpb.Propose, "write"))
+	<-in.batches
+
+	from.NewEntrySender(t.Context()).Discard(1)
+	<-redialed
+	first := message(raftpb.Replicate, "first")
+	first.Commit = 8
+	send(first)
+	if m := (<-in.batches).Requests[0]; m.Type != raftpb.Heartbeat || m.Term != first.Term || m.Commit != 0 {
+		t.Errorf("got %v of term %d with commit index %d, want a heartbeat that commits nothing", m.Type, m.Term, m.Commit)
+	}
+	close(open)
+	if m := (<-in.batches).Requests[0]; m.Type != raftpb.Replicate {
+		t.Errorf("got %v, want the append", m.Type)
 	}
 }
 

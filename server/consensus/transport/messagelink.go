@@ -59,15 +59,22 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 	if self, ok := l.t.cfg.Book.Entry(l.t.cfg.Replica); ok && self.Moves > 0 {
 		batch.SourceAddress = self.Name + movedTo + self.Addr
 	}
-	now, control := time.Now(), batch.Requests[:0]
+	now, control, queued := time.Now(), batch.Requests[:0], false
 	for i := range batch.Requests {
-		if m := &batch.Requests[i]; !carriesEntries(m) {
+		m := &batch.Requests[i]
+		if !carriesEntries(m) {
 			control = append(control, *m)
-		} else if l.data.enqueue(batch, *m, now) {
+			continue
+		}
+		queued = true
+		if l.data.enqueue(batch, *m, now) {
 			l.pause(m.To)
 		}
+		if heartbeat, ok := l.data.heartbeatFor(m); ok {
+			control = append(control, heartbeat)
+		}
 	}
-	if len(control) < len(batch.Requests) {
+	if queued {
 		signal(l.data.wake)
 	}
 	if batch.Requests = control; len(control) > 0 {
