@@ -14,20 +14,21 @@ import (
 )
 
 // hangUpGrace is how long the first attempt to send a write may take although its connection has ended.
-// Some programs write asynchronously and exit, and ZooKeeper applies those writes.
+// Some programs write asynchronously and exit, and ZooKeeper and etcd apply those writes.
 const hangUpGrace = 200 * time.Millisecond
 
 // fate decides whether the waiter's command is still sent (rule C-4). A native client that is still
 // interested resends a withdrawn write on its next connection.
 func (w waiter) fate(resend bool) state.Fate {
+	late := resend || measure.Now()-w.proposed >= hangUpGrace
 	switch {
-	case w.etcd != nil && w.etcd.abandoned():
+	case w.etcd != nil && w.etcd.abandoned() && late:
 		return state.Withdrawn
 	case w.conn == nil || w.hello || w.closes:
 		return state.Kept
 	case w.conn.local && w.conn.revoked.contains(w.seq):
 		return state.Refused
-	case w.conn.done.Load() && (resend || measure.Now()-w.proposed >= hangUpGrace):
+	case w.conn.done.Load() && late:
 		return state.Withdrawn
 	}
 	return state.Kept

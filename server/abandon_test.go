@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus"
@@ -90,6 +91,34 @@ func TestWriteIsSentOnlyOnceAfterHangUp(t *testing.T) {
 				s, log := startSlowLog(t, 0, withZooKeeper, withResends)
 				hangUpAfter(t, s, log, hangUpGrace/4, createA)
 				do(t, openJute(t, s), jute.Request{Op: jute.OpExists, Path: "/a"}, want)
+			})
+		})
+	}
+}
+
+func TestCanceledEtcdWriteGetsOnePromptAttempt(t *testing.T) {
+	for stall, want := range map[time.Duration]int64{hangUpGrace / 4: 1, hangUpGrace * 2: 0} {
+		t.Run(stall.String(), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s, log := startSlowLog(t, 0, func(c *Config) { c.EtcdAddr = "127.0.0.1:2379" })
+				client := openEtcd(t, s)
+				put := func(ctx context.Context, key string) {
+					_, _, _ = client.Do(ctx, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: key}}, false, time.Second) // the read below checks
+				}
+				log.stall()
+				go put(t.Context(), "ahead")
+				synctest.Wait()
+				canceled, cancel := context.WithCancel(t.Context())
+				go put(canceled, "canceled")
+				synctest.Wait()
+				cancel()
+				time.Sleep(stall)
+				log.resume()
+				put(t.Context(), "behind")
+				got, _, err := client.Do(t.Context(), &kv.Op{Kind: kv.Range, Span: kv.Span{Key: "canceled"}}, false, time.Second)
+				if err != nil || got.Count != want {
+					t.Errorf("after a stall of %v: got %+v, %v; want %d keys", stall, got, err, want)
+				}
 			})
 		})
 	}

@@ -227,12 +227,13 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 		c.owner.renewer.Do(c.owner.expectReturn)
 	}
 	c.work.Add(1, w.bytes)
+	arrived := measure.Now()
 	propose := func() {
 		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
 			b.Cost += cost
 			w.number = c.owner.server.writes.Add(1)
 			b.Commands.Etcd(w.number, c.number, c.principal.Identity(), root, body)
-			b.Await(&c.writer, waiter{etcd: w})
+			b.Await(&c.writer, waiter{etcd: w, proposed: arrived})
 		}) {
 			w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})
 		}

@@ -43,20 +43,26 @@ func TestTurnSchedulerSharesLockWithApply(t *testing.T) {
 	}
 }
 
+// openEtcd returns the backend's client for a new connection to the etcd port.
+func openEtcd(t *testing.T, s *Server) etcd.Client {
+	t.Helper()
+	open(t, s)
+	accepted := make(chan etcd.Conn)
+	s.Etcd().Serve(func(c etcd.Conn) { accepted <- c })
+	dial(t, s, s.EtcdAddr())
+	c := <-accepted
+	t.Cleanup(func() { c.Close() })
+	client, err := c.Client("", budget.Connect)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
+}
+
 func TestEtcdStreamAwaitsTurnOnlyForBurst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, func(c *Config) { c.EtcdAddr = "127.0.0.1:2379" })
-		open(t, s)
-		accepted := make(chan etcd.Conn)
-		s.Etcd().Serve(func(c etcd.Conn) { accepted <- c })
-		dial(t, s, s.EtcdAddr())
-		c := <-accepted
-		defer c.Close()
-		client, err := c.Client("", budget.Connect)
-		if err != nil {
-			t.Fatal(err)
-		}
-
+		client := openEtcd(t, s)
 		write := func(op *kv.Op) {
 			t.Helper()
 			if _, _, err := client.Do(t.Context(), op, false, time.Second); err != nil {
