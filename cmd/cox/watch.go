@@ -189,28 +189,39 @@ func (c *call) handleEvents(cl *client.Client, w *client.PersistentWatch, progra
 	return nil
 }
 
-// runEventProgram runs the program for e. If e has no data although its node may exist, it reads them.
-func (c *call) runEventProgram(cl *client.Client, program *run.EventProgram, e client.Event) error {
+// runEventProgram runs the program for e. If e has no data although its node may exist, it supplies them.
+func (c *call) runEventProgram(program *run.EventProgram, e client.Event, earlier *earlierData) error {
 	c.shell.printEvents()
-	if e.Type != client.EventGap && e.Type != client.EventChildrenChanged {
-		return program.Run(c.ctx, e, e.Type != client.EventDeleted)
-	}
-	err := persist(c.ctx, func() error {
-		node, err := c.nodeAsOf(cl, e.Path, e.Zxid)
-		e.Data, e.Stat = node.Data, node.Stat
-		if errors.Is(err, client.ErrCompacted) { // the later events follow
-			ctx, cancel := c.requestContext()
-			defer cancel()
-			var now client.Node
-			now, err = cl.Get(ctx, e.Path)
-			e.Data, e.Stat = now.Data, now.Stat
+	hasData := e.Type != client.EventDeleted
+	switch {
+	case e.Type == client.EventChildrenChanged && earlier.latest != nil: // a read for each would fall behind
+		e.Data, e.Stat = earlier.latest.Data, earlier.latest.Stat
+	case e.Type == client.EventChildrenChanged || e.Type == client.EventGap:
+		err := persist(c.ctx, func() error { return c.readInto(earlier.client, &e) })
+		if err != nil && !errors.Is(err, client.ErrNoNode) && !errors.Is(err, client.ErrNoAuth) {
+			return err
 		}
-		return err
-	})
-	if err != nil && !errors.Is(err, client.ErrNoNode) && !errors.Is(err, client.ErrNoAuth) {
-		return err
+		hasData = err == nil
 	}
-	return program.Run(c.ctx, e, err == nil)
+	earlier.latest = nil
+	if hasData {
+		earlier.latest = &e
+	}
+	return program.Run(c.ctx, e, hasData)
+}
+
+// readInto sets e's data and stat to those that its node had after it.
+func (c *call) readInto(cl *client.Client, e *client.Event) error {
+	node, err := c.nodeAsOf(cl, e.Path, e.Zxid)
+	e.Data, e.Stat = node.Data, node.Stat
+	if errors.Is(err, client.ErrCompacted) { // the later events follow
+		ctx, cancel := c.requestContext()
+		defer cancel()
+		var now client.Node
+		now, err = cl.Get(ctx, e.Path)
+		e.Data, e.Stat = now.Data, now.Stat
+	}
+	return err
 }
 
 // persist repeats read for as long as an outage or a lost session fails it, as the watch itself outlasts those.
@@ -240,7 +251,7 @@ func oncePerNode(handle func(client.Entry) error) func(client.Entry) error {
 
 func (c *call) handleEvent(e client.Event, program *run.EventProgram, earlier *earlierData) error {
 	if program != nil {
-		return c.runEventProgram(earlier.client, program, e)
+		return c.runEventProgram(program, e, earlier)
 	}
 	r := newEventRecord(e, c.Has(valuesOption.Long))
 	r.bare = true
@@ -260,6 +271,10 @@ func (c *call) handleEvent(e client.Event, program *run.EventProgram, earlier *e
 type earlierData struct {
 	call   *call
 	client *client.Client
+
+	// latest is the last event for a program, if it had data. Only a watch on one node reports
+	// ChildrenChanged, so that event concerns the same node.
+	latest *client.Event
 
 	zxid client.Zxid       // the newest transaction,
 	data map[string][]byte // and what it has written so far: it may change a node several times

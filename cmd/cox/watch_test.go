@@ -76,6 +76,27 @@ func TestWatchProgramInterrupted(t *testing.T) {
 	}
 }
 
+func TestWatchProgramNeedsNoReadForChildren(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	c := cluster.Client(t)
+	begin := c.LastZxid()
+	for _, path := range []string{"/a", "/a/b"} {
+		if _, _, err := c.Create(t.Context(), path, []byte("of "+path)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	gate := fifo(t, filepath.Join(t.TempDir(), "gate"))
+	p := start(t, cluster, "watch", "--since", begin.String(), "--count", "2", "/a", "--",
+		"sh", "-c", "echo $COXSWAIN_EVENT $(cat); [ $COXSWAIN_EVENT != Created ] || cat "+gate)
+	p.expects(t, "Created of /a")
+	cluster.Stop(0)
+	if err := os.WriteFile(gate, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p.expects(t, "ChildrenChanged of /a")
+}
+
 func TestPersistPausesAndHandlesEachNodeOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var handled string
