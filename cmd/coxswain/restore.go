@@ -57,7 +57,7 @@ sessions. Never restart a server from the old cluster.`,
 	}
 }
 
-func restore(c *cli.Context, stderr *logQueue) (err error) {
+func restore(c *cli.Context, stderr *logQueue) error {
 	if c.NArg() != 1 {
 		return usageError{errors.New("usage: coxswain restore FILE --data-dir DIR [--id NUMBER --members 1=HOST:PORT,2=…]")}
 	}
@@ -77,7 +77,7 @@ func restore(c *cli.Context, stderr *logQueue) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, dir.giveToOwner()) }()
+	defer dir.giveToOwner()
 	var replaced znode.Zxid
 	if c.Bool("replace") && dir.hasData {
 		if replaced, err = checkReplaced(c, config); err != nil { // first, so that only one state is in memory at a time
@@ -135,7 +135,8 @@ func restoreConfig(c *cli.Context) (server.Config, error) {
 		config.RaftAddr = cmp.Or(o.Members[o.ID], o.AdvertiseRaftAddr, o.RaftAddr)
 	}
 	if o.Join && len(o.Members) == 0 {
-		return config, fmt.Errorf("%s makes this server join a cluster, and so does not list its members; pass --members", o.configFile)
+		fmt.Fprintln(os.Stderr, "coxswain: the settings have join instead of members, so this restores a cluster of one; "+
+			"let the other servers join it without data, or pass --members")
 	}
 	return config, nil
 }

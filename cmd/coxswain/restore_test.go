@@ -208,7 +208,7 @@ func TestRestoreReadsPackagedConfig(t *testing.T) {
 		{listed, []string{"--config", packagedConfig}, packaged},
 		{listed, []string{"--data-dir", t.TempDir()}, "server 1 of 0 at 127.0.0.1:7182 in false"},
 		{listed, []string{"--data-dir", packagedDataDir, "--raft-addr", "127.0.0.1:7003"}, "server 1 of 0 at 127.0.0.1:7003 in true"},
-		{"id: 2\njoin: true\n", []string{"--data-dir", packagedDataDir}, "pass --members"},
+		{"id: 2\njoin: true\n", []string{"--data-dir", packagedDataDir}, "server 2 of 0 at 127.0.0.1:7182 in true"},
 	} {
 		if err := os.WriteFile(packagedConfig, []byte(c.settings), 0o600); err != nil {
 			t.Fatal(err)
@@ -270,6 +270,13 @@ func TestRestoreAsRootKeepsOwner(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+
+	// A parent's owner says nothing about who runs the server.
+	fresh := filepath.Join(dir, "fresh")
+	expectProgram(t, 0, "", "restore", file, "--data-dir", fresh)
+	if stat, err := statOf(fresh); err != nil || stat.Uid != 0 {
+		t.Errorf("a new directory does not belong to root: %+v, %v", stat, err)
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,7 +18,7 @@ import (
 type restoreTarget struct {
 	path    string
 	hasData bool            // of a stopped server, even if damaged
-	owner   *syscall.Stat_t // of the directory, or else of its nearest ancestor
+	owner   *syscall.Stat_t // of the directory; nil if it does not exist
 
 	aside   string // where the previous data has been moved, if anywhere
 	renamed bool   // as a whole
@@ -29,8 +30,8 @@ func inspectTarget(path string) (*restoreTarget, error) {
 	if err != nil && !t.hasData {
 		return nil, err
 	}
-	for t.owner, err = statOf(path); errors.Is(err, fs.ErrNotExist) && path != filepath.Dir(path); t.owner, err = statOf(path) {
-		path = filepath.Dir(path)
+	if t.owner, err = statOf(path); errors.Is(err, fs.ErrNotExist) {
+		return t, nil
 	}
 	return t, err
 }
@@ -100,12 +101,15 @@ func moveServerFiles(from, to string) error {
 	return nil
 }
 
-// giveToOwner hands the server's files to the directory's owner, if root has written them.
-func (t *restoreTarget) giveToOwner() error {
-	if os.Geteuid() != 0 || t.owner.Uid == 0 {
-		return nil
+// giveToOwner hands the server's files to the directory's owner, if root has written them. A failure is
+// only a warning: a root that may not change owners, as in a container, probably runs the server too.
+func (t *restoreTarget) giveToOwner() {
+	if os.Geteuid() != 0 || t.owner == nil || t.owner.Uid == 0 {
+		return
 	}
-	return errors.Join(t.chown(t.path), t.chown(t.aside))
+	if err := errors.Join(t.chown(t.path), t.chown(t.aside)); err != nil {
+		fmt.Fprintf(os.Stderr, "coxswain: the data belongs to root; if user %d runs the server, change the owner of %s (%v)\n", t.owner.Uid, t.path, err)
+	}
 }
 
 func (t *restoreTarget) chown(dir string) error {
