@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 // raisedCounterMax leaves room for all later writes and gaps: see [Record.hasHeadroom].
@@ -19,16 +18,12 @@ type Counters struct {
 }
 
 // SequenceOf returns the number that a sequential create may have appended to the name at path. It ignores
-// numbers without a leading zero, which are more likely timestamps. A name that is only a number needs two.
+// numbers without two leading zeros, which are more likely timestamps or telephone numbers.
 func SequenceOf(path string) (sequence int64, ok bool) {
 	path = withoutDelay(path)
 	digits := path[max(len(path)-10, 0):]
 	n, err := strconv.ParseUint(digits, 10, 64)
-	zeros := "0"
-	if nodepath.Name(path) == digits {
-		zeros = "00"
-	}
-	return int64(n), err == nil && strings.HasPrefix(digits, zeros)
+	return int64(n), err == nil && strings.HasPrefix(digits, "00")
 }
 
 // raiseCounters applies op.Counters to n, which must not be in the tree yet.

@@ -5,7 +5,7 @@ import "testing"
 func TestSequenceOf(t *testing.T) {
 	for path, want := range map[string]int64{
 		"/q/j-0000000007": 7, "/q/0000000000": 0, "/q/job10000000012": 12, "/q/items/500-0000000007-retry-0000000003": 7,
-		"/q/at-1798539838": -1, "/q/007": -1, "/q/0612345678": -1, "/0/00000007": -1, "/": -1, "/q/+000000007": -1,
+		"/q/at-1798539838": -1, "/q/007": -1, "/q/0612345678": -1, "/q/u-0612345678": -1, "/0/00000007": -1, "/": -1, "/q/+000000007": -1,
 	} {
 		if got, ok := SequenceOf(path); ok != (want >= 0) || ok && got != want {
 			t.Errorf("SequenceOf(%q) = %d, %v; want %d", path, got, ok, want)
