@@ -34,7 +34,7 @@ func TestCapacitiesOfACluster(t *testing.T) {
 		{fanOut, 3, Options{Watches: 20, Clients: 4, Times: 3}, []string{"first_ms", "watches", "events_per_second"}},
 		{fanOutOnce, 3, Options{Watches: 20, Clients: 4, Times: 3}, []string{"first_ms", "watches", "events_per_second"}},
 		{freeze, 3, Options{Clients: 3, Times: 1}, []string{"silence_ms", "others_back_ms", "clients_back_ms", "clients_median_back_ms"}},
-		{growth, 1, Options{Nodes: 3000, Duration: 200 * time.Millisecond}, []string{"set_alone_ratio", "get_alone_ratio", "create_alone_ratio"}},
+		{growth, 1, Options{Nodes: 3000, Duration: 50 * time.Millisecond}, []string{"set_alone_ratio", "get_alone_ratio", "create_alone_ratio"}},
 		{idle, 3, Options{Clients: 20, Duration: 200 * time.Millisecond}, nil},
 		{idleCPU, 3, Options{Duration: 200 * time.Millisecond, Times: 1}, []string{"start_ms"}},
 		{restart, 3, Options{Nodes: 2000, Times: 1}, []string{"one_ms", "all_ms"}},

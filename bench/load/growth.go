@@ -18,6 +18,10 @@ const (
 	// growthTime is how long each operation is measured, at each size of the tree.
 	growthTime = 4 * time.Second
 
+	// growthStretch lengthens the measurement of CPU time in the large tree. A short one would contain
+	// either a whole garbage collection or none.
+	growthStretch = 10
+
 	// growthSettleMax is how long to wait at most for servers that are busy with what was filled in.
 	growthSettleMax = 30 * time.Second
 
@@ -49,9 +53,10 @@ func measureGrowth(ctx context.Context, c Cluster, o Options) (r Result, err err
 	}
 	var filled int
 	for _, size := range []struct {
-		name  string
-		nodes int
-	}{{"small", growthSmall}, {"large", nodes}} {
+		name   string
+		nodes  int
+		loaded time.Duration
+	}{{"small", growthSmall, d}, {"large", nodes, growthStretch * d}} {
 		g, err := f.fill(ctx, Options{Size: o.Size}, filled, size.nodes)
 		if err != nil {
 			return r, err
@@ -61,7 +66,7 @@ func measureGrowth(ctx context.Context, c Cluster, o Options) (r Result, err err
 			return r, err
 		}
 		for _, op := range growthOperations {
-			s, err := op.cost(ctx, c, f.clients, g, size.nodes, d)
+			s, err := op.cost(ctx, c, f.clients, g, size.nodes, d, size.loaded)
 			if err != nil {
 				return r, fmt.Errorf("%s with %d nodes: %w", op.name, size.nodes, err)
 			}
@@ -120,8 +125,9 @@ type growthCost struct {
 	alone      float64 // median latency of a single caller, in milliseconds
 }
 
+// cost measures the CPU time for loaded. The warm-up and the single caller take fractions of d.
 func (op growthOperation) cost(
-	ctx context.Context, c Cluster, clients []Client, g filledTree, nodes int, d time.Duration,
+	ctx context.Context, c Cluster, clients []Client, g filledTree, nodes int, d, loaded time.Duration,
 ) (growthCost, error) {
 	once := func(caller, i int) error {
 		return op.do(ctx, clients[caller%len(clients)], g.node(rand.IntN(nodes)), int64(caller)<<32|int64(i))
@@ -130,7 +136,7 @@ func (op growthOperation) cost(
 		return growthCost{}, err
 	}
 	cpu := cpuOf(c, Options{})
-	took, err := repeat(len(clients)*growthCallers, d, once)
+	took, err := repeat(len(clients)*growthCallers, loaded, once)
 	if err != nil {
 		return growthCost{}, err
 	}

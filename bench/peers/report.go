@@ -22,7 +22,7 @@ its own Go client, %s sessions and %d-byte values. The load generator shares the
   their library chooses.
 - **Watches**: one-shot watches are compared with ZooKeeper, and persistent ones with etcd.
 - **Failures, restarts, memory, growth and idle servers** use a fresh cluster with no other running, in one round with several
-  kills or starts. Growth is measured in every round.
+  kills or starts, unless a range is shown. The large tree is measured for 20 s per operation, to include several garbage collections.
 - Figures are medians of the rounds, with the range in brackets. A ratio is the median of coxswain's figure divided by the
   better peer's in the same round; higher is better for rates, and lower for times and sizes. CPU is the user and system time
   of all servers.

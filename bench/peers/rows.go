@@ -169,7 +169,7 @@ var loopbackGroups = []group{
 			}},
 	}},
 	{servers: 3, rows: []row{
-		{name: "growth", title: "cost with 1,000,000 nodes relative to 1,000", workload: "growth", systems: onlyOurs, takes: 60 * time.Second,
+		{name: "growth", title: "cost with 1,000,000 nodes relative to 1,000", workload: "growth", systems: onlyOurs, rounds: 1, takes: 100 * time.Second,
 			options: load.Options{Duration: 2 * time.Second}, bars: []bar{
 				under(1.3, named("set, CPU", "set_us_ratio", "×", 1)),
 				under(1.3, named("get, CPU", "get_us_ratio", "×", 1)),

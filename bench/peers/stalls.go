@@ -49,14 +49,11 @@ var (
 // stallGroups gives each stall and size a fresh cluster.
 func stallGroups() (all []group) {
 	for i := range stalls {
-		s, rounds := &stalls[i], 1
-		if s.name == "fanout" {
-			rounds = 0 // the ratio of its two sizes needs medians
-		}
+		s := &stalls[i]
 		for _, size := range []int{s.size, 10 * s.size} {
 			all = append(all, group{servers: 3, rows: []row{{
 				name: fmt.Sprint("stall-", s.name, "-", size), title: fmt.Sprintf(s.title, number(float64(size))),
-				stall: s, options: load.Options{Nodes: size}, systems: s.systems, client: s.client, rounds: rounds, takes: 15 * time.Second,
+				stall: s, options: load.Options{Nodes: size}, systems: s.systems, client: s.client, rounds: 1, takes: 15 * time.Second,
 				bars: []bar{under(250, slowestWrite)},
 			}}})
 		}
@@ -99,7 +96,7 @@ const stallMethod = `
 
 A bystander in its own process writes through the leader every 2 ms and holds a 2 s lease (a 4 s session on
 ZooKeeper). Each cell has its slowest write, and in brackets the duration of the operation, both in ms, from one
-run on a fresh cluster; the first two rows are medians of all rounds. A lost lease is listed as a failure. The pauses
+run on a fresh cluster, or as the medians of several. A lost lease is listed as a failure. The pauses
 include waiting for a core. ZooKeeper deletes in transactions of 500 nodes, and the others in one.
 
 | operation | coxswain | ZooKeeper | etcd |
@@ -110,6 +107,9 @@ include waiting for a core. ZooKeeper deletes in transactions of 500 nodes, and 
 func stallReport(j *journal) string {
 	var b strings.Builder
 	eachRow(j, func(r row) bool { return r.stall != nil }, func(r row) {
+		if runs := len(j.all(r.name, slowestWrite)[ours].measured()); runs > 1 {
+			r.title += fmt.Sprintf(" (%d runs)", runs)
+		}
 		fmt.Fprintf(&b, "| %s |", r.title)
 		for _, system := range systemNames {
 			switch slowest := j.all(r.name, slowestWrite)[system].median(); {
