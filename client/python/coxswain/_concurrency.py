@@ -1,42 +1,112 @@
-"""How many requests a client has in flight."""
+"""How many requests a client has in flight.
+
+The regular slots keep a nearby server busy. On a distant one, round trips limit the rate, so small
+requests may also use extra slots. More requests would only harm a congested link or server, so an
+extra slot is good for one attempt, and any sign of congestion suspends their use.
+"""
 
 import asyncio
+import math
+from collections import deque
+from typing import Literal, Self
 
 from ._exchange import Lane
 from ._link import CONNECTIONS
+from ._runtime import settle
 
 REQUESTS = CONNECTIONS[Lane.SHORT]
 STARTS = 8  # of watches, which would otherwise queue ahead of other calls
 REPLAYS = 4  # of waiters, for the same reason
 
-# Those limits keep a nearby server busy. A server is distant if none of its first SAMPLES responses
-# arrived within NEARBY seconds. Round trips then limit the rate, so the limits grow by DISTANT_FACTOR.
+EXTRA_FACTOR = 7  # extra slots for each regular one
+SMALL_BYTES_MAX = 2 << 10  # of a request's path and body
+
+# Extra slots are used while a server has never responded within NEARBY seconds, and its last SAMPLES
+# responses each took at most QUEUEING_MAX seconds longer than its fastest.
 SAMPLES = 16
 NEARBY = 0.01
-DISTANT_FACTOR = 8
+QUEUEING_MAX = 0.25  # eight times as much is still less than an attempt's timeout
+
+Kind = Literal["regular", "extra"]
+
+
+class Slots:
+    """Admits requests in order."""
+
+    def __init__(self, size: int) -> None:
+        self.free: dict[Kind, int] = {"regular": size, "extra": size * EXTRA_FACTOR}
+        self.queue: deque[tuple[Slot, asyncio.Future[None]]] = deque()
+        self.use_extra = False
+
+    def admit(self) -> None:
+        while self.queue:
+            slot, admitted = self.queue[0]
+            if not admitted.cancelled():
+                kind: Kind = "extra" if self.use_extra and slot.small and not self.free["regular"] else "regular"
+                if not self.free[kind]:
+                    return
+                self.free[kind] -= 1
+                slot.kind = kind
+                settle(admitted)
+            self.queue.popleft()
+
+
+class Slot:
+    """One request's place among slots, for the duration of an async with block."""
+
+    def __init__(self, slots: Slots, small: bool) -> None:
+        self._slots, self.small = slots, small
+        self.kind: Kind | None = None
+
+    async def __aenter__(self) -> Self:
+        await self._wait(len(self._slots.queue))
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self._release()
+
+    async def make_regular(self) -> None:
+        """Exchange an extra slot for a regular one, ahead of the requests that have not started."""
+        if self.kind == "extra":
+            self.small = False
+            await self._wait(0)
+
+    async def _wait(self, position: int) -> None:
+        admitted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._slots.queue.insert(position, (self, admitted))
+        self._release()
+        try:
+            await admitted
+        except asyncio.CancelledError:
+            self._release()
+            raise
+
+    def _release(self) -> None:
+        if self.kind:
+            self._slots.free[self.kind] += 1
+        self.kind = None
+        self._slots.admit()
 
 
 class Concurrency:
     def __init__(self) -> None:
-        self.distant = False
-        self.requests = asyncio.Semaphore(REQUESTS)
-        self.snapshots = asyncio.Semaphore(STARTS)
-        self.streams = asyncio.Semaphore(STARTS)
-        self.replays = asyncio.Semaphore(REPLAYS)
-        self._slow_responses: dict[str, int] = {}  # by URL
-        self._nearby: set[str] = set()
+        self.requests = Slots(REQUESTS)
+        self.snapshots = Slots(STARTS)
+        self.streams = Slots(STARTS)
+        self.replays = Slots(REPLAYS)
+        self._fastest: dict[str, float] = {}  # by URL
+        self._streak = 0  # consecutive responses that favor extra slots
 
     def note_response(self, url: str, seconds: float) -> None:
-        if seconds < NEARBY:
-            self._nearby.add(url)
-        elif url not in self._nearby:
-            self._slow_responses[url] = self._slow_responses.get(url, 0) + 1
-            if self._slow_responses[url] == SAMPLES and not self.distant:
-                self._grow()
+        fastest = self._fastest[url] = min(seconds, self._fastest.get(url, math.inf))
+        self._set_streak(self._streak + 1 if fastest >= NEARBY and seconds <= fastest + QUEUEING_MAX else 0)
 
-    def _grow(self) -> None:
-        self.distant = True
-        sizes = {self.requests: REQUESTS, self.snapshots: STARTS, self.streams: STARTS, self.replays: REPLAYS}
-        for slots, size in sizes.items():
-            for _ in range(size * (DISTANT_FACTOR - 1)):
-                slots.release()
+    def note_failure(self) -> None:
+        self._set_streak(0)
+
+    def _set_streak(self, streak: int) -> None:
+        self._streak, use_extra = streak, streak >= SAMPLES
+        if use_extra != self.requests.use_extra:
+            for slots in self.requests, self.snapshots, self.streams, self.replays:
+                slots.use_extra = use_extra
+                slots.admit()

@@ -23,6 +23,7 @@ class Lane(Enum):
 
     URGENT = "renewals and probes"
     SHORT = "reads and writes"
+    EXTRA = "reads and writes in extra slots"
     LONG = "waits and event streams"
 
     __hash__ = object.__hash__  # Enum's is several times slower

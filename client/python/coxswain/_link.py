@@ -2,8 +2,8 @@
 
 Reads, writes and renewals use HTTP/1.1, which is fastest. So do the first few waits and event
 streams; the rest share an HTTP/2 connection. If the address lacks HTTP/2, they each take a connection
-for as long as the process has descriptors to spare. On a distant server, the same happens to the reads
-and writes that exceed their lane.
+for as long as the process has descriptors to spare. The extra lane also shares that connection, or
+else takes a limited number of its own.
 """
 
 import asyncio
@@ -27,10 +27,9 @@ from ._settings import Settings
 if sys.platform != "win32":
     import resource
 
-CONNECTIONS = {Lane.URGENT: 2, Lane.SHORT: 16, Lane.LONG: 8}
+CONNECTIONS = {Lane.URGENT: 2, Lane.SHORT: 16, Lane.EXTRA: 0, Lane.LONG: 8}
 WAIT_CONNECTIONS = 16  # of the long lane; a contended lock is a fifth slower over HTTP/2
-DISTANT_CONNECTIONS = 128  # of the short lane, if its requests cannot use HTTP/2
-SHARED_BYTES_MAX = 16 << 10  # a larger request would delay the others on an HTTP/2 connection
+EXTRA_CONNECTIONS = 112  # if the extra lane cannot use HTTP/2
 CONNECT_TIMEOUT = 2.0
 HTTP2_RETRY = 30.0  # after an address has rejected HTTP/2
 
@@ -66,7 +65,6 @@ class Link:
         self.url = url
         self.dialer = Dialer(url, resolver)
         self.guest = False  # the client has chosen to move here
-        self.distant = False  # round trips limit the rate, so the short lane overflows
         self.quiet = math.inf  # seconds since the last response that needed a quorum
         self.answered = -math.inf  # when that was
         self.direct: Direct | None = None  # once an address has accepted a connection
@@ -189,13 +187,11 @@ class Link:
     def _may_share(self, exchange: Exchange) -> bool:
         if time.monotonic() < self._http2_rejected + HTTP2_RETRY:
             return False
-        if exchange.lane is Lane.SHORT:
-            return self.distant and len(exchange.target) + len(exchange.body or b"") <= SHARED_BYTES_MAX
-        return exchange.lane is Lane.LONG
+        return exchange.lane in (Lane.EXTRA, Lane.LONG)
 
     def _size(self, lane: Lane) -> float:
-        if self.distant and lane is Lane.SHORT:
-            return max(CONNECTIONS[lane], min(DISTANT_CONNECTIONS, _descriptor_limit() / 4))
+        if lane is Lane.EXTRA:
+            return min(EXTRA_CONNECTIONS, _descriptor_limit() / 8)
         return CONNECTIONS[lane]
 
     def _long_max(self) -> float:
@@ -318,7 +314,8 @@ class Link:
                 exchange.silence += passed
             limit = exchange.limit if exchange.sent else CONNECT_TIMEOUT
             if exchange.silence >= limit or now >= exchange.give_up:
-                exchange.fail(Failure("aborted" if queued else "silent", "no response"))
+                own_fault = queued or exchange.lane is Lane.EXTRA  # the client may have overloaded the link
+                exchange.fail(Failure("aborted" if own_fault else "silent", "no response"))
         if self._exchanges:
             self._timer = self._loop.call_later(TICK, self._tick)
             self._probe()

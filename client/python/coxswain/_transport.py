@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
-from ._concurrency import Concurrency
+from ._concurrency import SMALL_BYTES_MAX, Concurrency, Slot
 from ._dialer import host_of
 from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
@@ -73,6 +73,10 @@ class Request:
     def reports_outcome(self) -> bool:
         """Whether it is a write whose caller gets the error. Persistent ones settle themselves."""
         return "sequence" in self.query and not self.persistent
+
+    @property
+    def small(self) -> bool:
+        return len(self.path) + len(self.body or b"") <= SMALL_BYTES_MAX
 
     @property
     def starts_watch(self) -> bool:
@@ -208,10 +212,11 @@ class Transport:
             if response:
                 return response
             await enter_loop()
-        async with self._concurrency.requests:  # also bounds the keys that the cluster stores
+        # The slots also bound the keys that the cluster stores.
+        async with Slot(self._concurrency.requests, request.small) as slot:
             done = self.number(request)
             try:
-                return (await self._open(request, stream=False))[0]
+                return (await self._open(request, stream=False, slot=slot))[0]
             finally:
                 done()
 
@@ -224,8 +229,8 @@ class Transport:
             await enter_loop()
         if request.method != "GET" or request.starts_watch:
             return (await self._open(request, stream=False))[0]
-        async with self._concurrency.requests:
-            return (await self._open(request, stream=False))[0]
+        async with Slot(self._concurrency.requests, request.small) as slot:
+            return (await self._open(request, stream=False, slot=slot))[0]
 
     async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json], None]:
         """Yield the ID and data, either of which may be None, of each event until the stream breaks."""
@@ -280,7 +285,7 @@ class Transport:
         return (await self._open(request, stream=False, first=first))[0]
 
     async def _open(
-        self, request: Request, stream: bool, first: _Attempt | None = None
+        self, request: Request, stream: bool, first: _Attempt | None = None, slot: Slot | None = None
     ) -> tuple[Response, _Attempt]:
         """Repeat request until it succeeds. The caller must finish the exchange of a stream."""
         if first is None and time.monotonic() >= self._give_up(request) and not request.persistent:
@@ -295,8 +300,9 @@ class Transport:
         while True:
             if request.replays_wait or (is_waiter and failures):  # a replay uses the short lane
                 slots = self._concurrency.replays
-            async with slots or nullcontext():
-                attempt, first = first or await self._attempt(request, stream, timeouts), None
+            async with Slot(slots, request.small) if slots else nullcontext(slot) as used:
+                extra = used is not None and used.kind == "extra"
+                attempt, first = first or await self._attempt(request, stream, timeouts, extra), None
             try:
                 body = _body_of(attempt.exchange)
             except Failure as failure:
@@ -307,6 +313,8 @@ class Transport:
                     self._after_success(attempt.link, request)
                     return Response(attempt.exchange.headers, body, attempt.sent), attempt
                 self._after_rejection(attempt, request, body)
+            if slot:
+                await slot.make_regular()
             if not self.closed:
                 await self._pause(request, failures)
             failures += 1
@@ -317,7 +325,9 @@ class Transport:
     def _give_up(self, request: Request) -> float:
         return math.inf if request.persistent and self._reached else request.created + self._allowed(request)
 
-    def _new_attempt(self, link: Link, request: Request, stream: bool, timeouts: int) -> _Attempt:
+    def _new_attempt(
+        self, link: Link, request: Request, stream: bool, timeouts: int, extra: bool = False
+    ) -> _Attempt:
         query = [_parameter(k, v) for k, v in request.query.items() if v is not None and v is not False]
         if self.settings.namespace:
             query.append(_parameter("namespace", self.settings.namespace))
@@ -329,6 +339,8 @@ class Transport:
         if link.guest:
             fields["Coxswain-Guest"] = "true"
         lane = Lane.LONG if stream or request.wait else request.lane
+        if extra and lane is Lane.SHORT:
+            lane = Lane.EXTRA
         limit = request.wait + (request.attempt_timeout or min(ATTEMPT_TIMEOUT * 2 ** min(timeouts, 4), 30))
         target = f"{request.path}?{'&'.join(query)}"
         exchange = Exchange(lane, request.method, target, fields, request.body, limit, stream)
@@ -338,15 +350,14 @@ class Transport:
         request.wait = 0
         return _Attempt(link, exchange, self.settings.credentials(), now())
 
-    async def _attempt(self, request: Request, stream: bool, timeouts: int) -> _Attempt:
+    async def _attempt(self, request: Request, stream: bool, timeouts: int, extra: bool = False) -> _Attempt:
         """Send request once, and wait for its response or failure."""
         if self.closed:
             raise _final(request, Closed("the client is closed"))
         self.check_loop()
         self._seek()
-        attempt = self._new_attempt(self._current_link(), request, stream, timeouts)
+        attempt = self._new_attempt(self._current_link(), request, stream, timeouts, extra)
         link, exchange, survey = attempt.link, attempt.exchange, self._survey
-        link.distant = self._concurrency.distant
         link.start(exchange)
         try:
             await exchange.response()
@@ -356,7 +367,9 @@ class Transport:
             raise
         if not exchange.streaming:
             link.finish(exchange)
-        if exchange.complete and exchange.lane is Lane.SHORT:
+        if exchange.failure or exchange.status == 429 or exchange.status >= 500:
+            self._concurrency.note_failure()
+        elif exchange.streaming or exchange.lane in (Lane.SHORT, Lane.EXTRA):
             self._concurrency.note_response(link.url, now() - attempt.sent)
         if exchange.complete and exchange.status < 300:  # a proxy may be the source of an error
             survey.rtt = min(survey.rtt, now() - attempt.sent)

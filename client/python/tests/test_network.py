@@ -13,7 +13,7 @@ import pytest
 from conftest import Cluster, in_loop
 from relay import relay
 
-from coxswain import _link, aio
+from coxswain import _concurrency, _link, aio
 from coxswain._concurrency import NEARBY
 from coxswain._dialer import Dialer
 from coxswain._http1 import Http1
@@ -37,6 +37,7 @@ needs_ipv6 = pytest.mark.skipif(not has_ipv6(), reason="the loopback interface h
 def no_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Stop the clock that counts silence, so that a slow machine causes no retry or failover."""
     monkeypatch.setattr(_link, "TICK_MAX", 0)
+    monkeypatch.setattr(_concurrency, "QUEUEING_MAX", 60)
 
 
 def resolve_to(monkeypatch: pytest.MonkeyPatch, *ips: str) -> None:
