@@ -1,36 +1,111 @@
 // How many requests a client has in flight.
+//
+// The regular slots keep a nearby server busy. On a distant one, round trips limit the rate, so small
+// requests may also use extra slots. More requests would only harm a congested link or server, so an
+// extra slot is good for one attempt, and any sign of congestion suspends their use.
 
 import { connections } from "./link.js";
-import { Slots } from "./signals.js";
+import { until } from "./signals.js";
 
 const starts = 8; // of watches, which would otherwise queue ahead of other calls
 const replays = 4; // of waiters, for the same reason
 
-// Those limits keep a nearby server busy. A server is distant if none of its first responses arrived
-// within nearbyMs. Round trips then limit the rate, so the limits grow by distantFactor.
+const extraFactor = 7; // extra slots for each regular one
+export const smallBytesMax = 2 << 10; // of a request's path and body
+
+// Extra slots are used while a server has never responded within nearbyMs, and its last responses each
+// took at most queueingMaxMs longer than its fastest.
 const samples = 16;
 const nearbyMs = 10;
-const distantFactor = 8;
+const queueingMaxMs = 250; // eight times as much is still less than an attempt's timeout
 
-export class Concurrency {
-  distant = false;
-  readonly requests = new Slots(connections.short);
-  readonly snapshots = new Slots(starts);
-  readonly streams = new Slots(starts);
-  readonly replays = new Slots(replays);
-  readonly #slowResponses = new Map<string, number>(); // by URL
-  readonly #nearby = new Set<string>();
+/** One request's place in a Limiter. */
+export interface Slot {
+  small: boolean;
+  kind?: "regular" | "extra";
+}
 
-  noteResponse(url: string, ms: number): void {
-    if (ms < nearbyMs) this.#nearby.add(url);
-    if (this.#nearby.has(url)) return;
-    const count = (this.#slowResponses.get(url) ?? 0) + 1;
-    this.#slowResponses.set(url, count);
-    if (count === samples && !this.distant) this.#grow();
+type Queue = Map<Slot, () => void>;
+
+/** Admits requests in order. */
+export class Limiter {
+  useExtra = false;
+  readonly #free: { regular: number; extra: number };
+  readonly #retries: Queue = new Map();
+  readonly #queued: Queue = new Map();
+
+  constructor(size: number) {
+    this.#free = { regular: size, extra: size * extraFactor };
   }
 
-  #grow(): void {
-    this.distant = true;
-    for (const slots of [this.requests, this.snapshots, this.streams, this.replays]) slots.multiply(distantFactor);
+  async run<T>(small: boolean, signal: AbortSignal | undefined, work: (slot: Slot) => Promise<T>): Promise<T> {
+    const slot = { small };
+    try {
+      await this.#wait(this.#queued, slot, signal);
+      return await work(slot);
+    } finally {
+      this.#release(slot);
+    }
+  }
+
+  /** Exchanges an extra slot for a regular one, ahead of the requests that have not started. */
+  async makeRegular(slot: Slot, signal?: AbortSignal): Promise<void> {
+    if (slot.kind !== "extra") return;
+    slot.small = false;
+    await this.#wait(this.#retries, slot, signal);
+  }
+
+  admit(): void {
+    for (const queue of [this.#retries, this.#queued]) {
+      for (const [slot, admitted] of queue) {
+        const kind = this.useExtra && slot.small && this.#free.regular === 0 ? "extra" : "regular";
+        if (this.#free[kind] === 0) return;
+        this.#free[kind]--;
+        slot.kind = kind;
+        queue.delete(slot);
+        admitted();
+      }
+    }
+  }
+
+  async #wait(queue: Queue, slot: Slot, signal?: AbortSignal): Promise<void> {
+    const admitted = new Promise<void>((resolve) => queue.set(slot, resolve));
+    this.#release(slot);
+    if (!slot.kind) await until(admitted, signal).finally(() => queue.delete(slot));
+  }
+
+  #release(slot: Slot): void {
+    if (slot.kind) this.#free[slot.kind]++;
+    slot.kind = undefined;
+    this.admit();
+  }
+}
+
+export class Concurrency {
+  readonly requests = new Limiter(connections.short);
+  readonly snapshots = new Limiter(starts);
+  readonly streams = new Limiter(starts);
+  readonly replays = new Limiter(replays);
+  readonly #fastest = new Map<string, number>(); // by URL
+  #streak = 0; // consecutive responses that favor extra slots
+
+  noteResponse(url: string, ms: number): void {
+    const fastest = Math.min(ms, this.#fastest.get(url) ?? Infinity);
+    this.#fastest.set(url, fastest);
+    this.#setStreak(fastest >= nearbyMs && ms <= fastest + queueingMaxMs ? this.#streak + 1 : 0);
+  }
+
+  noteFailure(): void {
+    this.#setStreak(0);
+  }
+
+  #setStreak(streak: number): void {
+    this.#streak = streak;
+    const useExtra = streak >= samples;
+    if (useExtra === this.requests.useExtra) return;
+    for (const limiter of [this.requests, this.snapshots, this.streams, this.replays]) {
+      limiter.useExtra = useExtra;
+      limiter.admit();
+    }
   }
 }

@@ -8,10 +8,10 @@ import type { Pacer } from "./signals.js";
 const bufferBytes = 64 << 10; // of a stream that its reader has not taken yet
 
 /**
- * Renewals and probes are urgent, reads and writes short, and waits and event streams long. Each lane
- * has its own connections, so that requests in one never wait for those in another.
+ * Renewals and probes are urgent, reads and writes short or, in an extra slot, extra, and waits and event
+ * streams long. Each lane has its own connections, so that requests in one never wait for those in another.
  */
-export type Lane = "urgent" | "short" | "long";
+export type Lane = "urgent" | "short" | "extra" | "long";
 
 /** Why an attempt got no response. */
 export interface Failure {

@@ -2,8 +2,8 @@
 //
 // Reads, writes and renewals use HTTP/1.1, which is fastest. So do the first few waits and event
 // streams; the rest share an HTTP/2 connection. If the address lacks HTTP/2, they each take a
-// connection for as long as the process has descriptors to spare. On a distant server, the same
-// happens to the reads and writes that exceed their lane.
+// connection for as long as the process has descriptors to spare. The extra lane also shares that
+// connection, or else takes a limited number of its own.
 
 import { readFileSync } from "node:fs";
 import * as http from "node:http";
@@ -17,8 +17,7 @@ import type { Resolver } from "./resolver.js";
 import type { Settings } from "./settings.js";
 import { Scope } from "./signals.js";
 
-export const connections = { urgent: 2, short: 16, long: 8 };
-const sharedBytesMax = 16 << 10; // a larger request would delay the others on an HTTP/2 connection
+export const connections = { urgent: 2, short: 16, extra: 0, long: 8 };
 const connectTimeout = 2000;
 const http2Retry = 30_000; // after an address has rejected HTTP/2
 const idleMax = 15_000; // firewalls and NAT gateways forget idle connections without telling either end
@@ -57,8 +56,8 @@ const descriptorLimit = (() => {
 /** How many descriptors waits and streams may take without starving the other lanes. */
 const spareDescriptors = Math.min((descriptorLimit * 7) / 8, descriptorLimit - 56);
 
-/** The size of a distant server's short lane, for requests that cannot use HTTP/2. */
-const distantConnections = Math.max(connections.short, Math.min(128, Math.floor(descriptorLimit / 4)));
+/** The size of the extra lane if it cannot use HTTP/2. */
+const extraConnections = Math.min(112, Math.ceil(descriptorLimit / 8));
 
 /** An HTTP/2 connection. */
 interface Shared {
@@ -91,14 +90,13 @@ class Pool {
   readonly agent: http.Agent;
 
   constructor(
-    readonly size: () => number,
+    readonly size: number,
     dialer: Dialer,
   ) {
     // The timeout closes only idle sockets.
-    this.agent = new (dialer.secure ? https : http).Agent({ keepAlive: true, maxFreeSockets: size(), timeout: idleMax });
+    this.agent = new (dialer.secure ? https : http).Agent({ keepAlive: true, maxFreeSockets: size, timeout: idleMax });
     const resuming = this.agent.createConnection.bind(this.agent); // it caches TLS sessions
     this.agent.createConnection = (options: Dialing, done) => {
-      this.agent.maxFreeSockets = size();
       const handshake: Handshake = (chosen) => resuming({ ...options, ...chosen } as Dialing) as tls.TLSSocket;
       dialer.connect(handshake, options.dialing()).then(
         (socket) => done!(null, socket),
@@ -113,8 +111,6 @@ export class Link {
   readonly dialer: Dialer;
   /** Milliseconds since the last response that needed a quorum. */
   quiet = Infinity;
-  /** Round trips limit the rate, so the short lane overflows. */
-  distant = false;
   /** The client has chosen to move here. */
   guest = false;
   readonly #pools: Record<Lane, Pool>;
@@ -137,8 +133,8 @@ export class Link {
     readonly probe: () => void,
   ) {
     this.dialer = new Dialer(url, resolver);
-    const pool = (lane: Lane) => new Pool(() => (this.distant && lane === "short" ? distantConnections : connections[lane]), this.dialer);
-    this.#pools = { urgent: pool("urgent"), short: pool("short"), long: pool("long") };
+    const pool = (size: number) => new Pool(size, this.dialer);
+    this.#pools = { urgent: pool(connections.urgent), short: pool(connections.short), extra: pool(extraConnections), long: pool(connections.long) };
   }
 
   get idle(): boolean {
@@ -184,7 +180,7 @@ export class Link {
     if (!exchange.dedicated) return;
     pool.busy--;
     for (const next of pool.queued) {
-      if (pool.busy >= pool.size()) break;
+      if (pool.busy >= pool.size) break;
       pool.queued.delete(next);
       this.#dispatch(next);
     }
@@ -215,15 +211,15 @@ export class Link {
     if (exchange.ended) return;
     if (pool.busy < connections[exchange.message.lane]) this.#dedicate(pool, exchange);
     else if (this.#mayShare(exchange)) this.#multiplex(exchange);
-    else if (pool.busy < pool.size()) this.#dedicate(pool, exchange);
+    else if (pool.busy < pool.size) this.#dedicate(pool, exchange);
     else if (exchange.message.lane !== "long") pool.queued.add(exchange);
     else if (pool.busy < this.#longMax()) this.#dedicate(pool, exchange);
     else exchange.fail(crowded);
   }
 
-  #mayShare({ message: { lane, target, body } }: Exchange): boolean {
+  #mayShare({ message: { lane } }: Exchange): boolean {
     if (performance.now() < this.#http2Rejected + http2Retry) return false;
-    return lane === "long" || (lane === "short" && this.distant && target.length + (body?.length ?? 0) <= sharedBytesMax);
+    return lane === "long" || lane === "extra";
   }
 
   #longMax(): number {
@@ -383,7 +379,8 @@ export class Link {
       const queued = !exchange.dedicated && !exchange.sent && exchange.message.lane !== "long";
       if (!queued) exchange.silence += passed;
       if (exchange.silence >= (exchange.sent ? exchange.limit : connectTimeout) || now >= exchange.giveUp) {
-        exchange.fail({ cause: queued ? "aborted" : "silent", message: "no response" });
+        const ownFault = queued || exchange.message.lane === "extra"; // the client may have overloaded the link
+        exchange.fail({ cause: ownFault ? "aborted" : "silent", message: "no response" });
       }
     }
     if (this.#exchanges.size > 0) return this.probe();

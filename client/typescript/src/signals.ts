@@ -87,13 +87,8 @@ export class Slots {
   readonly #queued = new Set<() => void>();
   #free: number;
 
-  constructor(readonly size: number) {
+  constructor(size: number) {
     this.#free = size;
-  }
-
-  /** Raises the limit to factor times its initial size. Call it at most once. */
-  multiply(factor: number): void {
-    for (let i = this.size; i < this.size * factor; i++) this.#passOn();
   }
 
   async run<T>(signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {

@@ -8,7 +8,7 @@ import { randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { StringDecoder } from "node:string_decoder";
 import { isDeepStrictEqual } from "node:util";
-import { Concurrency } from "./concurrency.js";
+import { Concurrency, type Limiter, type Slot, smallBytesMax } from "./concurrency.js";
 import { AuthFailedError, BadRequestError, ClosedError, CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
 import { Exchange, type Failure, type Lane } from "./exchange.js";
 import { Link, aborted } from "./link.js";
@@ -17,7 +17,7 @@ import { afterFailure, afterResponse } from "./outcomes.js";
 import { errorOf, parseProblem } from "./problem.js";
 import { Resolver } from "./resolver.js";
 import type { Credentials, Settings } from "./settings.js";
-import { Instant, Pacer, Scope, type Slots, onAbort, sleep } from "./signals.js";
+import { Instant, Pacer, Scope, onAbort, sleep } from "./signals.js";
 import { States } from "./state.js";
 import type { Json } from "./values.js";
 
@@ -156,9 +156,9 @@ export class Transport {
   /** Like call, but applies the request exactly once. The slots also bound the keys that the cluster stores. */
   write(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
-    return this.#concurrency.requests.run(request.signal, () => {
+    return this.#concurrency.requests.run(isSmall(request), request.signal, (slot) => {
       const done = this.number(request);
-      return this.#open(call).finally(done);
+      return this.#open(call, slot).finally(done);
     });
   }
 
@@ -166,7 +166,7 @@ export class Transport {
   call(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
     if (request.method !== "GET" || startsWatch(request)) return this.#open(call);
-    return this.#concurrency.requests.run(request.signal, () => this.#open(call));
+    return this.#concurrency.requests.run(isSmall(request), request.signal, (slot) => this.#open(call, slot));
   }
 
   /** Yields the ID and data, either of which may be absent, of each event until the stream breaks. */
@@ -204,14 +204,15 @@ export class Transport {
   }
 
   /** Repeats a request until it succeeds. The caller must finish the exchange of a stream. */
-  async #open(call: Call): Promise<Reply & Attempt> {
+  async #open(call: Call, slot?: Slot): Promise<Reply & Attempt> {
     const { request } = call;
     if (performance.now() >= call.giveUp && !request.persistent) {
       throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
     }
     for (; ; call.failures++) {
-      const slots = this.#attemptSlots(call);
-      const attempt = await (slots ? slots.run(request.signal, () => this.#attempt(call)) : this.#attempt(call));
+      const limiter = this.#attemptLimiter(call);
+      const send = (used?: Slot) => this.#attempt(call, used?.kind === "extra");
+      const attempt = await (limiter ? limiter.run(isSmall(request), request.signal, send) : send(slot));
       const { exchange } = attempt;
       if (exchange.failure && !exchange.streaming) {
         this.#afterFailure(call, attempt, exchange.failure);
@@ -225,17 +226,18 @@ export class Transport {
         }
         this.#afterFailure(call, attempt, parsed);
       }
+      if (slot) await this.#concurrency.requests.makeRegular(slot, request.signal).catch(() => {}); // the next round reports why
       if (!this.closed.aborted && !request.signal?.aborted) await this.#pause(call);
     }
   }
 
-  #attemptSlots({ request, stream, failures }: Call): Slots | undefined {
+  #attemptLimiter({ request, stream, failures }: Call): Limiter | undefined {
     if (startsWatch(request)) return stream ? this.#concurrency.streams : this.#concurrency.snapshots;
     const isWaiter = request.method === "POST" && Boolean(request.waitMs);
     return request.replaysWait || (isWaiter && failures > 0) ? this.#concurrency.replays : undefined; // a replay uses the short lane
   }
 
-  #newAttempt(link: Link, call: Call): Attempt {
+  #newAttempt(link: Link, call: Call, extra = false): Attempt {
     const { request, stream } = call;
     const { namespace, credentials } = this.settings;
     const waitMs = call.failures === 0 ? (request.waitMs ?? 0) : 0;
@@ -247,7 +249,7 @@ export class Transport {
       ...(credentials.authorization && { Authorization: credentials.authorization }),
       ...(link.guest && { "Coxswain-Guest": "true" }),
     };
-    const lane = stream || waitMs > 0 ? "long" : (request.lane ?? "short");
+    const lane = stream || waitMs > 0 ? "long" : (request.lane ?? (extra ? "extra" : "short"));
     const limit = waitMs + (request.attemptMs ?? Math.min(attemptTimeout * 2 ** call.timeouts, 30_000));
     const message = { lane, method: request.method, target: `${request.path}?${query}`, fields, body: request.body, stream };
     const exchange = new Exchange(message, limit, lane === "long" ? this.pacer : undefined);
@@ -255,28 +257,27 @@ export class Transport {
     return { link, exchange, credentials, sent: new Instant() };
   }
 
-  async #attempt(call: Call): Promise<Attempt> {
+  async #attempt(call: Call, extra = false): Promise<Attempt> {
     const { request } = call;
     for (const signal of [request.signal, this.closed]) {
       if (signal?.aborted) throw final(call, signal.reason);
     }
     this.#seek();
-    const attempt = this.#newAttempt(this.#currentLink(), call);
+    const attempt = this.#newAttempt(this.#currentLink(), call, extra);
     const { exchange } = attempt;
     const survey = this.#survey;
     const forget = onAbort(request.signal, () => exchange.fail(aborted));
     try {
-      attempt.link.distant = this.#concurrency.distant;
       attempt.link.start(exchange);
       await exchange.response();
     } finally {
       forget();
       if (!exchange.streaming) attempt.link.finish(exchange);
     }
-    if (exchange.failure) return attempt;
     const elapsed = attempt.sent.elapsed();
-    if (exchange.message.lane === "short") this.#concurrency.noteResponse(attempt.link.url, elapsed);
-    if (exchange.status < 300) survey.rtt = Math.min(survey.rtt, elapsed); // a proxy may be the source of an error
+    if (exchange.failure || exchange.status === 429 || exchange.status >= 500) this.#concurrency.noteFailure();
+    else if (exchange.streaming || ["short", "extra"].includes(exchange.message.lane)) this.#concurrency.noteResponse(attempt.link.url, elapsed);
+    if (!exchange.failure && exchange.status < 300) survey.rtt = Math.min(survey.rtt, elapsed); // a proxy may be the source of an error
     return attempt;
   }
 
@@ -483,6 +484,10 @@ function final({ request, uncertain }: Call, error: unknown): unknown {
   const reportsOutcome = request.query?.sequence !== undefined && !request.persistent;
   if (!(uncertain && reportsOutcome && error instanceof CoxswainError)) return error;
   return new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });
+}
+
+function isSmall({ path, body = "" }: Request): boolean {
+  return path.length + Buffer.byteLength(body) <= smallBytesMax;
 }
 
 function startsWatch(request: Request): boolean {

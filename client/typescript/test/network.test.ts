@@ -9,8 +9,8 @@ import { connect as dial, isIP } from "node:net";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { Client, type Options, type State } from "coxswain";
+import { Concurrency } from "../dist/concurrency.js";
 import { Resolver } from "../dist/resolver.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
@@ -158,6 +158,10 @@ test("a suspension ends without a request", async () => {
 for (const http2 of [true, false]) {
   test(`a burst to a distant server exceeds the lane ${http2 ? "with" : "without"} HTTP/2`, { timeout }, async (t) => {
     disableTimeouts(t);
+    const { noteResponse } = Concurrency.prototype;
+    t.mock.method(Concurrency.prototype, "noteResponse", function (this: Concurrency, url: string) {
+      noteResponse.call(this, url, 40);
+    });
     let stalled = 0;
     let overflow = () => {};
     const overflowed = new Promise<void>((resolve) => (overflow = resolve));
@@ -165,8 +169,6 @@ for (const http2 of [true, false]) {
       if (data.includes("PUT /v1/nodes/stalled")) {
         if (++stalled > 64) overflow();
         await overflowed;
-      } else if (data.toString().startsWith("HTTP/1.1")) {
-        await setTimeout(20); // a nearby server responds within 10 ms
       } else if (data.includes(preface)) {
         await watch.return(); // frees another lane's connection while writes wait for this one
         return http2;
