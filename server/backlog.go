@@ -109,16 +109,17 @@ func (b *backlog) overfull() (bytes int64, over bool) {
 }
 
 // shrinkBacklog follows an Apply that found the backlog overfull at the given size; one burst may have any
-// size. The connections that are furthest behind must give up what Apply added. If that is little, they get
-// it although they have no room, which spares a fast client in the middle of a burst. Otherwise they are
-// disconnected.
+// size. The connections that are furthest behind must give up what Apply added. If that is little and
+// their account has memory, they get it although they have no room, which spares a fast client in the middle
+// of a burst. Otherwise they are disconnected.
 func (r *replica) shrinkBacklog(before int64) {
 	b := r.watches.backlog
 	for excess := int(b.bytes.Load() - before); excess > 0; excess = int(b.bytes.Load() - before) {
 		var laggards []*conn
 		r.watches.with(func(t *watch.Table[*conn]) { laggards = t.Backlog.Laggards(excess) })
+		little := len(laggards) == 1 || len(laggards)*excess <= spillBytesMax
 		for _, c := range laggards {
-			if len(laggards) == 1 || len(laggards)*excess <= spillBytesMax {
+			if little && !c.holder.Flooded() {
 				c.spill(excess)
 			} else {
 				c.dropLaggard()

@@ -26,26 +26,42 @@ func TestPinnedBufferIsChargedOnce(t *testing.T) {
 }
 
 func TestWaiterOutlastsStalledHolder(t *testing.T) {
+	for limit, patience := range map[int64]time.Duration{200 * mib: 20 * time.Second, 1600 * mib: ReadStallMax} {
+		synctest.Test(t, func(t *testing.T) {
+			p := new(Pool)
+			p.Configure(limit, 100*mib, true)
+			stalled, slow, waiter := p.NewHolder("a", func() {}), p.NewHolder("a", func() {}), p.NewHolder("a", func() {})
+			stalled.Set(Output, 40*mib)
+			stalled.Block(Output)
+			slow.Set(Output, 40*mib)
+			if !p.NewHolder("b", nil).Reserve(Output, mib, nil) {
+				t.Error("another namespace has to wait")
+			}
+			slow.Block(Output)
+			time.AfterFunc(patience/2, func() { slow.Block(Output) })
+			began := time.Now()
+			if !waiter.Await(nil, Output, mib) || time.Since(began) != patience || !stalled.Evicted() || slow.Evicted() {
+				t.Errorf("after %v: stalled evicted %t, slow evicted %t", time.Since(began), stalled.Evicted(), slow.Evicted())
+			}
+		})
+	}
+}
+
+func TestPausedReadersKeepMemoryThatNobodyNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(100 * mib)
-		stalled, slow, waiter := p.NewHolder("a", func() {}), p.NewHolder("a", func() {}), p.NewHolder("a", func() {})
-		stalled.Set(Output, 20*mib)
-		stalled.Block(Output)
-		slow.Set(Output, 40*mib)
-		if !p.NewHolder("b", nil).Reserve(Output, mib, nil) {
-			t.Error("another namespace has to wait")
-		}
-		go func() {
-			for range 4 {
-				slow.Block(Output)
-				time.Sleep(ReadStallMax / 2)
+		for i := range 75 {
+			h := p.NewHolder("a", func() { t.Errorf("reader %d was evicted", i) })
+			defer h.Close()
+			if !h.Reserve(Output, mib, nil) {
+				t.Fatalf("reader %d has to wait", i)
 			}
-		}()
-		began := time.Now()
-		if !waiter.Await(nil, Output, mib) || time.Since(began) != ReadStallMax || !stalled.Evicted() || slow.Evicted() {
-			t.Errorf("after %v: stalled evicted %t, slow evicted %t", time.Since(began), stalled.Evicted(), slow.Evicted())
+			h.Block(Output)
 		}
-		time.Sleep(2 * ReadStallMax)
+		time.Sleep(2 * patienceMax)
+		if p.NewHolder("a", nil).Admits(Output, mib) {
+			t.Error("responses may take more than three quarters of the pool")
+		}
 	})
 }
 

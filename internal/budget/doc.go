@@ -35,12 +35,14 @@
 //
 //	Kind       Limit per account        At the limit
 //	Input      1 × free                 large requests wait
-//	Output     1 × free                 large responses wait
-//	           3 × free                 holders are evicted at once, because events cannot wait
+//	Output     1 × free                 buffers shrink; a response waits unless all of it fits the next limit
+//	           3 × free                 large responses wait
+//	           15 × free                holders are evicted at once, because events cannot wait
 //
-// While an account is at its Input or Output limit, those of its holders that have been blocked on
-// their client for [StallMax] or [ReadStallMax] are evicted, so a client must then send 64 KiB per second
-// and read 13 KiB.
+// While an account is at its Input limit, its clients must send 64 KiB per [StallMax]. A client that
+// reads slowly is evicted only while a response of its account waits for memory, and it has not read
+// 64 KiB for a time that falls from about 25 s on an empty server to [ReadStallMax] on a full one.
+//
 // Holders that share an immutable buffer pin it, and their account pays for it once. A node's value
 // is free for as long as the tree has it: see [Holder.Borrow].
 //

@@ -97,11 +97,16 @@ func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.u
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
-// Flooded reports whether h's account holds so much Output that holders are evicted at once.
-func (h *Holder) Flooded() bool { return h.pool.flooded(h.account.Load()) }
+// Admits reports whether h's account could reserve n bytes, if nobody were waiting.
+func (h *Holder) Admits(k Kind, n int) bool { return h.pool.admits(h.account.Load(), k, int64(n)) }
+
+// Flooded reports whether h's account holds more Output than responses may reserve.
+func (h *Holder) Flooded() bool {
+	return h.account.Load().held[Output].Load() > h.pool.outputMax(generousShare)
+}
 
 // Roomy reports whether h's account could double its Output. Buffers that merely save time should
-// stay small otherwise, because at the limit slow clients are evicted.
+// stay small otherwise, because at the limit responses wait.
 func (h *Holder) Roomy() bool { return h.Fits(Output, int(h.account.Load().held[Output].Load())) }
 
 // Queue sets h's Input to n bytes, for a request that waits outside the budget, unless that would exceed
@@ -129,7 +134,7 @@ func (h *Holder) Reserve(k Kind, n int, wake chan<- struct{}) (granted bool) {
 		r, a := &h.reserved[k], h.account.Load()
 		switch {
 		case r.bytes > 0:
-		case a.waiting[k].Len() == 0 && h.pool.fits(a, k, 0):
+		case a.waiting[k].Len() == 0 && h.pool.admits(a, k, int64(n)):
 			h.take(k, int64(n))
 		default:
 			*r = reservation{int64(n), a.waiting[k].PushBack(h), wake}

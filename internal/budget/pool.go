@@ -31,14 +31,23 @@ const (
 	// RequestCopies is how often a large request is in memory on its way through the log.
 	RequestCopies = 4
 
-	// While its account is at a limit, a client must send ProgressBytes within StallMax, and read as many
-	// within ReadStallMax. A steady reader's kernel announces free space only every few seconds.
+	// While its account is at the Input limit, a client must send ProgressBytes within StallMax. While
+	// responses wait for its memory, it must read as many within ReadStallMax, or within [Pool.readPatience]
+	// if that is longer. A steady reader's kernel announces free space only every few seconds.
 	ProgressBytes = 64 << 10
 	StallMax      = time.Second
 	ReadStallMax  = 5 * time.Second
 
-	// generousShare is the multiple of the free memory at which Output is reclaimed.
+	// patienceMax is shorter than an HTTP response waits for memory.
+	patienceMax = 40 * time.Second
+
+	// PauseMax is how long an HTTP client may stop reading if nobody needs what it holds.
+	PauseMax = time.Hour
+
+	// Multiples of the free memory. Responses that fit entirely are admitted up to generousShare, and
+	// Output is reclaimed at reclaimShare, which two accounts that fill up in turn just reach.
 	generousShare = 3
+	reclaimShare  = 15
 
 	// floorShare is the fraction of the pool that other accounts cannot take away, as a divisor.
 	floorShare = 64
@@ -55,8 +64,6 @@ const (
 	// reviewEvery is how often a contended pool looks for stalled holders.
 	reviewEvery = 100 * time.Millisecond
 )
-
-var stallMax = [kinds]time.Duration{Input: StallMax, Output: ReadStallMax}
 
 // Pool is the memory available to the clients of one server. The zero value has no memory limit.
 type Pool struct {
@@ -121,13 +128,28 @@ func (p *Pool) fits(a *account, k Kind, n int64) bool {
 // floor returns the Input and Output that an account may hold even if nothing is free.
 func (p *Pool) floor() int64 { return p.capacity.Load() / floorShare }
 
-func (p *Pool) flooded(a *account) bool { return a.held[Output].Load() > p.outputMax() }
+// admits reports whether a may reserve n bytes. Within its limit, it may reserve any size.
+func (p *Pool) admits(a *account, k Kind, n int64) bool {
+	return p.fits(a, k, 0) || k == Output && a.held[k].Load()+n <= generousShare*(p.Free()-n)
+}
 
-func (p *Pool) nearlyFlooded(a *account) bool { return a.held[Output].Load() > p.outputMax()*2/3 }
+func (p *Pool) flooded(a *account) bool { return a.held[Output].Load() > p.outputMax(reclaimShare) }
 
-// outputMax returns the Output from which an account's holders are evicted at once.
-func (p *Pool) outputMax() int64 {
-	return max(generousShare*p.Free(), generousShare*p.floor(), outputFloorBytes)
+func (p *Pool) nearlyFlooded(a *account) bool {
+	return a.held[Output].Load() > p.outputMax(reclaimShare)*2/3
+}
+
+// outputMax returns a multiple of the free memory, or the Output that is allowed without any.
+func (p *Pool) outputMax(share int64) int64 {
+	return max(share*p.Free(), generousShare*p.floor(), outputFloorBytes)
+}
+
+// readPatience returns how long a reader may stall while responses wait for its memory. That shrinks
+// with the part of the memory limit that is left for transfers, because on a full server a single
+// reader can hold up all others.
+func (p *Pool) readPatience() time.Duration {
+	left := max(p.Free()+p.Held(Input)+p.Held(Output), 1)
+	return max(ReadStallMax, time.Duration(float64(patienceMax)*float64(left)/float64(max(p.limit, left))))
 }
 
 // join returns the account of a namespace for one more holder.
@@ -190,9 +212,12 @@ func (p *Pool) byOutput() []*account {
 // grant serves a's waiting reservations until it is at its limits.
 func (p *Pool) grant(a *account) {
 	for k := Input; k <= Output; k++ {
-		for a.waiting[k].Len() > 0 && p.fits(a, k, 0) {
+		for a.waiting[k].Len() > 0 {
 			h := a.waiting[k].Front().Value.(*Holder)
 			r := h.reserved[k]
+			if !p.admits(a, k, r.bytes) {
+				break
+			}
 			h.cancel(k)
 			h.take(k, r.bytes)
 			select {
@@ -251,15 +276,12 @@ func (p *Pool) review() {
 	accounts := p.byOutput()
 	for _, a := range accounts {
 		p.reclaim(a)
-		for k := Input; k <= Output; k++ {
-			if p.fits(a, k, 0) {
-				continue
-			}
-			for _, s := range a.suspects(k) {
-				if s.stalled >= stallMax[k] {
-					s.evict()
-				}
-			}
+		if !p.fits(a, Input, 0) {
+			a.evictStalled(Input, StallMax)
+		}
+		p.grant(a)
+		if a.waiting[Output].Len() > 0 {
+			a.evictStalled(Output, p.readPatience())
 		}
 	}
 	for _, a := range accounts {
@@ -267,4 +289,12 @@ func (p *Pool) review() {
 	}
 	p.reviewing = false
 	p.scheduleReview()
+}
+
+func (a *account) evictStalled(k Kind, patience time.Duration) {
+	for _, s := range a.suspects(k) {
+		if s.stalled >= patience {
+			s.evict()
+		}
+	}
 }

@@ -154,7 +154,7 @@ func TestHTTP2EvictsOnlyStoppedReaders(t *testing.T) {
 		{"/v3/kv/range", `{"key":"YQ=="}`, "application/json"},
 		{"/etcdserverpb.KV/Range", "\x00\x00\x00\x00\x03\x0a\x01a", grpcContentType},
 	} {
-		for pause, evicted := range map[time.Duration]bool{100 * time.Millisecond: false, 10 * time.Second: true} {
+		for pause, evicted := range map[time.Duration]bool{100 * time.Millisecond: false, time.Minute: true} {
 			bubble.Run(t, fmt.Sprint(request[2], " ", pause), func(t *testing.T) {
 				c, _ := startHTTP2(t, 1, withMemory(64<<20))
 				must(c.etcd(0).Put(c.ctx, "a", strings.Repeat("x", 1<<20)))
@@ -203,7 +203,7 @@ func TestJSONWatcherMayIdleAndPause(t *testing.T) {
 			wantEach(`"created":true`)
 			time.Sleep(3 * pingAfter) // virtual
 			must(c.etcd(0).Put(c.ctx, "a", strings.Repeat("x", 100_000)))
-			time.Sleep(pingAfter)
+			time.Sleep(3 * pingAfter)
 			wantEach(`"events"`)
 		})
 	}
