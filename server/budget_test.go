@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/wire"
@@ -53,8 +52,10 @@ func TestBudgetEvictsOnlyClientsThatStopReading(t *testing.T) {
 		s := startOne(t, withSmallMemory)
 		prompt := openBig(t, s)
 		list := wire.Request{Kind: wire.List, Path: "/big", WithData: true, Level: wire.Session}
+		var deaf []*conn
 		for range 30 {
 			p := open(t, s)
+			deaf = append(deaf, s.conns.bound(p.welcome.SessionID))
 			p.pipeline(0, slices.Repeat([]wire.Request{list}, 6)...)
 		}
 		poll.Eventually(t, "clients are evicted", func() bool {
@@ -62,7 +63,7 @@ func TestBudgetEvictsOnlyClientsThatStopReading(t *testing.T) {
 			if f := prompt.done(list); len(f.Result) < znode.MaxDataBytes {
 				t.Fatalf("a list of %d bytes", len(f.Result))
 			}
-			return s.counters[metric.SlowClientsEvicted].Load() > 0
+			return slices.ContainsFunc(deaf, func(c *conn) bool { return c.done.Load() })
 		})
 		if peak := uint64(s.budget.TakePeak()); peak > s.limits.Load().MemoryLimit/3*2 {
 			t.Errorf("clients held %d MiB", peak>>20)
@@ -89,6 +90,24 @@ func TestZooKeeperReadersShareAValue(t *testing.T) {
 		if peak := int(s.budget.TakePeak() - s.budget.Held(budget.Resident)); peak >= len(value) {
 			t.Errorf("reading %d bytes took %d", len(value), peak)
 		}
+	})
+}
+
+// Waiting responses are admitted together, so low estimates would flood their account.
+func TestListEstimateCoversLongNames(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const children, nameBytes = 20, 300
+		s := startZooKeeper(t)
+		c := openJute(t, s)
+		do(t, c, jute.Request{Op: jute.OpCreate, Path: "/d", ACL: openToAll}, jute.CodeOK)
+		for i := range children {
+			do(t, c, jute.Request{Op: jute.OpCreate, Path: fmt.Sprintf("/d/%0*d", nameBytes, i), ACL: openToAll}, jute.CodeOK)
+		}
+		s.replica.read(func(st *store) {
+			if bytes := childNameBytes(st.Tree(), "/d"); bytes < nameBytes {
+				t.Errorf("a name of %d bytes is estimated at %d", nameBytes, bytes)
+			}
+		})
 	})
 }
 

@@ -153,7 +153,6 @@ func (c *conn) estimateResponses(st *store) {
 func (c *conn) estimateResponse(tree *znode.Tree, req *wire.Request, written int) int {
 	const (
 		head  = 256 // response header and stat
-		name  = 64  // typical child name
 		entry = 256 // long path with a stat
 	)
 	size := func(kind wire.Kind, path string) int {
@@ -165,7 +164,7 @@ func (c *conn) estimateResponse(tree *znode.Tree, req *wire.Request, written int
 		case n == nil || kind == wire.Exists:
 			return head
 		case !c.protocol.traits().pagedLists:
-			return head + int(n.Stat().NumChildren)*name
+			return head + int(n.Stat().NumChildren)*childNameBytes(tree, path)
 		case kind == wire.Children:
 			return head + min(int(n.Stat().NumChildren)*entry, wire.PageBytesMax)
 		}
@@ -192,4 +191,16 @@ func (c *conn) estimateResponse(tree *znode.Tree, req *wire.Request, written int
 		return head + 2*(len(req.DataPaths)+len(req.ExistPaths)+len(req.ChildPaths))*head
 	}
 	return head
+}
+
+// childNameBytes estimates the memory that a list takes for each child of a node, from a sample.
+func childNameBytes(tree *znode.Tree, path string) int {
+	const typical, sample, lengthBytes = 64, 8, 4
+	sampled, bytes := 0, 0
+	tree.Children(path, "", func(name string, _ *znode.Node) bool {
+		sampled++
+		bytes += lengthBytes + len(name)
+		return sampled < sample
+	})
+	return max(typical, bytes/max(sampled, 1)*5/4) // a growing buffer has spare capacity
 }
