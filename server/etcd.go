@@ -165,6 +165,9 @@ type etcdConn struct {
 
 func (c *etcdConn) netConn() net.Conn { return c.Conn }
 
+// NetConn implements [etcd.Conn].
+func (c *etcdConn) NetConn() net.Conn { return beneathTLS(c.Conn) }
+
 // disconnect closes the socket. The port then closes c.
 func (c *etcdConn) disconnect(wire.Code, string) {
 	c.cancel()

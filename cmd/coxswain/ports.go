@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -256,11 +257,13 @@ func (g *gateways) close(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+	var closing sync.WaitGroup // one port's slow client must not use up the time of the others
+	defer closing.Wait()
 	if g.etcd != nil {
-		g.etcd.Close(ctx)
+		closing.Go(func() { g.etcd.Close(ctx) })
 	}
 	if g.console != nil {
-		g.console.Close(ctx)
+		closing.Go(func() { g.console.Close(ctx) })
 	}
 	if g.http == nil {
 		return

@@ -3,6 +3,8 @@ package budget
 import (
 	"math"
 	"net"
+	"net/http"
+	"sync"
 )
 
 const (
@@ -34,8 +36,35 @@ func (l limitedListener) Accept() (net.Conn, error) {
 
 // LiftLimit lets the kernel take the last output of a connection that is closing, as far as its usual
 // buffer allows. A slow client then gets it, although the server does not wait.
+// It unwraps connections that have a NetConn method, as TLS connections do.
 func LiftLimit(c net.Conn) {
-	if socket, ok := c.(*net.TCPConn); ok {
-		_ = limitUnsent(socket, math.MaxInt32) // on failure, the client gets less
+	switch c := c.(type) {
+	case *net.TCPConn:
+		_ = limitUnsent(c, math.MaxInt32) // on failure, the client gets less
+	case interface{ NetConn() net.Conn }:
+		LiftLimit(c.NetConn())
 	}
+}
+
+// LiftOnShutdown makes [http.Server.Shutdown] call [LiftLimit] for the connections of s. Call it after
+// setting s.ConnState, and before serving.
+func LiftOnShutdown(s *http.Server) {
+	var open sync.Map
+	next := s.ConnState
+	s.ConnState = func(c net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			open.Store(c, nil)
+		case http.StateClosed, http.StateHijacked:
+			open.Delete(c)
+		}
+		if next != nil {
+			next(c, state)
+		}
+	}
+	s.RegisterOnShutdown(func() {
+		for c := range open.Range {
+			LiftLimit(c.(net.Conn))
+		}
+	})
 }

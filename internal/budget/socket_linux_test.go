@@ -1,8 +1,12 @@
 package budget
 
 import (
+	"context"
+	"io"
 	"net"
+	"net/http"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -43,6 +47,30 @@ func TestLimitSocketsBoundsKernelQueue(t *testing.T) {
 				t.Errorf("the kernel accepted %d KiB for a client that does not read", accepted>>10)
 			}
 		})
+	}
+}
+
+func TestShutdownLeavesResponseToTheKernel(t *testing.T) {
+	const size = 500 << 10
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, size)) })}
+	LiftOnShutdown(s)
+	go s.Serve(LimitSockets(l))
+	r, err := http.Get("http://" + l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != nil {
+		t.Error(err)
+	}
+	if n, err := io.Copy(io.Discard, r.Body); n != size {
+		t.Errorf("got %d of %d bytes and %v", n, size, err)
 	}
 }
 

@@ -103,6 +103,7 @@ func newListener(addr net.Addr, h http.Handler) *Listener {
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout + changeTimeout,
 		IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytesMax,
 	}
+	budget.LiftOnShutdown(&l.http)
 	return l
 }
 

@@ -59,6 +59,8 @@ type Status struct {
 // Conn is a client's connection. It is safe for concurrent use, and must be closed.
 type Conn interface {
 	net.Conn
+	// NetConn returns the socket beneath TLS.
+	NetConn() net.Conn
 	// OffersHTTP1 reports whether the client offered HTTP/1.1 in a TLS handshake. It may be called
 	// after a successful Read.
 	OffersHTTP1() bool

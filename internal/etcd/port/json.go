@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
@@ -313,9 +314,7 @@ func marshalJSON(m proto.Message, asResult bool) ([]byte, error) {
 // write sends one message. In a stream that is one line, and one chunk, which some clients rely on.
 func (s *jsonStream) write(text []byte) error {
 	s.sent = true
-	const bytesPerSecond = 16 << 10
-	// A client may pause for as long as over gRPC, where it would then miss a ping.
-	_ = s.control.SetWriteDeadline(time.Now().Add(pingAfter + ioTimeout + time.Duration(len(text)/bytesPerSecond)*time.Second))
+	_ = s.control.SetWriteDeadline(time.Now().Add(budget.PauseMax))
 	_, err := writeReserved(s.w, text, s.response)
 	if err != nil || !s.streaming && !s.multiplexed {
 		return err

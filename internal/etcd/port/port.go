@@ -18,6 +18,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
@@ -108,6 +109,7 @@ func (p *Port) Close(ctx context.Context) {
 // cannot serve JSON.
 func (p *Port) dispatch(socket backend.Conn) {
 	c := &conn{Conn: socket, head: bufio.NewReaderSize(socket, 16)}
+	c.stopLift = context.AfterFunc(p.closing, func() { budget.LiftLimit(socket) })
 	for kind, allowance := range allowances {
 		c.calls[kind].free = make(chan struct{}, allowance.free)
 	}
@@ -123,7 +125,7 @@ func (p *Port) dispatch(socket backend.Conn) {
 		}
 	}
 	if err != nil || !to.offer(c) {
-		socket.Close()
+		c.Close()
 	}
 }
 
@@ -134,6 +136,12 @@ type conn struct {
 	calls [len(allowances)]calls
 
 	response backend.Reservation // of the large JSON message that is being written over HTTP/1, or nil
+	stopLift func() bool         // the port lifts the socket's limit when it closes
+}
+
+func (c *conn) Close() error {
+	c.stopLift()
+	return c.Conn.Close()
 }
 
 func (c *conn) Read(b []byte) (int, error) { return c.head.Read(b) }
