@@ -7,10 +7,14 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 )
 
 // excessMax is how many connections beyond the limit stay open to receive an error response.
 const excessMax = 32
+
+// stallMax is how long a client may stop reading a response before its connection counts as idle.
+const stallMax = 30 * time.Second
 
 // connections enforces a Listener's connection limit. At the limit a new connection replaces the
 // longest idle connection. If none is idle, its request is rejected rather than left waiting.
@@ -26,11 +30,40 @@ type connections struct {
 // excessKey marks the context of a connection beyond the limit.
 type excessKey struct{}
 
+// connection is the value of connectionKey in the context of a Listener's requests.
+type connection struct {
+	socket net.Conn
+	all    *connections
+}
+
+type connectionKey struct{}
+
+// yieldIfStalled lets a new connection replace that of r if writing the given number of bytes takes
+// longer than stallMax. The caller calls done after the write.
+func yieldIfStalled(r *http.Request, bytes int) (done func()) {
+	c, ok := r.Context().Value(connectionKey{}).(connection)
+	if !ok || isMultiplexed(r) || bytes <= smallBodyBytes {
+		return func() {}
+	}
+	yielded := make(chan struct{})
+	timer := time.AfterFunc(stallMax, func() {
+		c.all.track(c.socket, http.StateIdle)
+		close(yielded)
+	})
+	return func() {
+		if !timer.Stop() {
+			<-yielded
+			c.all.track(c.socket, http.StateActive)
+		}
+	}
+}
+
 // admit implements [http.Server].ConnContext.
 func (c *connections) admit(ctx context.Context, conn net.Conn) context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.open[conn] = nil
+	ctx = context.WithValue(ctx, connectionKey{}, connection{conn, c})
 	switch {
 	case len(c.open)-c.excess.Len() <= c.limit:
 		return ctx
@@ -50,6 +83,10 @@ func (c *connections) closeOldest(queue *list.List) {
 	conn := queue.Remove(queue.Front()).(net.Conn)
 	delete(c.open, conn)
 	delete(c.rejected, conn)
+	closeSocket(conn)
+}
+
+func closeSocket(conn net.Conn) {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn() // sending the TLS close alert could block
 	}

@@ -24,7 +24,8 @@
 // The HTTP port gets an eighth of the file descriptors. Streams and lock waits may use 87% of its
 // connections, and a namespace 87% of what the others leave. HTTP/2 requests are counted apart: a
 // client address gets 87% of what the others leave, and streams are reset while 500 rejections are
-// unread. Large HTTP/2 bodies may buffer 62 MiB in all while their requests wait, shared likewise.
+// unread. The buffers of large HTTP/2 bodies are charged to the budget until they are read; a full
+// server allows them 8 MiB, shared likewise.
 // Bodies over 4 KiB and responses over 64 KiB wait for memory. A logged-in user whose roles
 // do not grant a feed's whole subtree shares it only with the same login and address.
 //

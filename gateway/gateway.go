@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
 // Server is the server of this process. [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods.
@@ -25,6 +26,7 @@ type fullServer interface {
 	CheckStaleLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
 	ChecksLogins() bool
 	ReportHTTPLimit(reason string)
+	MemoryBudget() *budget.Pool
 }
 
 // administeredServer lets health checks outlast their user's permissions.
@@ -71,6 +73,14 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 		}
 	}
 	return g
+}
+
+// pool returns the memory budget for requests that have no client yet.
+func (g *Gateway) pool() *budget.Pool {
+	if s, ok := g.clients.server.(fullServer); ok {
+		return s.MemoryBudget()
+	}
+	return &g.clients.foreignPool
 }
 
 // endStreams ends the answers that have no end of their own.

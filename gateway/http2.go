@@ -1,11 +1,14 @@
 package gateway
 
 import (
+	"bufio"
 	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
 	"sync"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
 // HTTP/2 lets a client keep hundreds of event streams and lock waits on one connection. They use no
@@ -24,15 +27,15 @@ const (
 	// rejectionsMax limits the rejected requests that wait for their client to read the response.
 	rejectionsMax = 500
 
-	// receiveWindowBytes bounds the part of a request body that is buffered outside the memory budget.
+	// receiveWindowBytes bounds the part of a request body that is buffered before it is read.
 	receiveWindowBytes = 64 << 10
 
 	// connectionWindowBytes keeps requests that wait with an unread body from blocking the others. It
 	// exceeds the 4 MiB that Go documents as the maximum, so a test checks that it takes effect.
 	connectionWindowBytes = connectionRequestsMax * receiveWindowBytes
 
-	// unreadBytesMax bounds what such requests may buffer on a port, not counting small bodies.
-	unreadBytesMax = 2 * connectionWindowBytes
+	// unreadBytesMax is what large bodies may buffer on a port while the memory budget has no room.
+	unreadBytesMax = 8 << 20
 
 	// frameBytesMax is the smallest frame size limit that the protocol allows.
 	frameBytesMax = 16 << 10
@@ -49,7 +52,7 @@ func enableHTTP2(s *http.Server) {
 		MaxReadFrameSize:              frameBytesMax,
 		MaxReceiveBufferPerConnection: connectionWindowBytes,
 		MaxReceiveBufferPerStream:     receiveWindowBytes,
-		WriteByteTimeout:              writeTimeout,
+		WriteByteTimeout:              budget.PauseMax,
 	}
 }
 
@@ -91,22 +94,43 @@ func (l *Listener) admitMultiplexed(r *http.Request) (limit int, ok bool, releas
 	return limit, false, func() { l.rejections.Add(-1) }
 }
 
-// admitBody counts the buffer for a large HTTP/2 request body, until the handler has read that much
-// or release is called. It reports whether the buffer is within its address's limit.
-func (l *Listener) admitBody(r *http.Request) (ok bool, release func()) {
-	if r.ContentLength >= 0 && r.ContentLength <= smallBodyBytes {
+// admitBody reports whether there is memory for the buffer of an HTTP/2 request body, and charges it
+// until the handler has read that much or release is called. Small bodies are free.
+func (l *Listener) admitBody(g *Gateway, r *http.Request) (ok bool, release func()) {
+	bytes := unreadBytes(r)
+	if bytes <= smallBodyBytes {
 		return true, func() {}
 	}
-	address, bytes := addressOf(r), receiveWindowBytes
-	if r.ContentLength > 0 {
-		bytes = int(min(r.ContentLength, receiveWindowBytes))
+	holder := g.pool().NewHolder("", nil) // the namespace is unknown until the login
+	release = holder.Close
+	if holder.Charge(bytes, budget.Burst) != nil {
+		holder.Close()
+		address := addressOf(r)
+		if _, ok := l.unread.add(address, bytes); !ok {
+			return false, nil
+		}
+		release = func() { l.unread.remove(address, bytes) }
 	}
-	if _, ok := l.unread.add(address, bytes); !ok {
-		return false, func() {}
-	}
-	release = sync.OnceFunc(func() { l.unread.remove(address, bytes) })
+	release = sync.OnceFunc(release)
 	r.Body = &bufferedBody{r.Body, bytes, release}
 	return true, release
+}
+
+// unreadBytes returns how much of r's body net/http may buffer. If the length is unknown, it reads
+// ahead to see whether the body is small.
+func unreadBytes(r *http.Request) int {
+	if r.ContentLength >= 0 {
+		return int(min(r.ContentLength, receiveWindowBytes))
+	}
+	ahead := bufio.NewReaderSize(r.Body, smallBodyBytes+1)
+	r.Body = struct {
+		io.Reader
+		io.Closer
+	}{ahead, r.Body}
+	if head, err := ahead.Peek(smallBodyBytes + 1); err != nil { // the body repeats its error
+		return len(head)
+	}
+	return receiveWindowBytes
 }
 
 // bufferedBody calls drained when its first bytes have been read, or it has ended.
@@ -135,7 +159,7 @@ func addressOf(r *http.Request) string {
 
 // flush waits until the response has been sent, or the write timeout has reset its stream.
 func flush(w http.ResponseWriter) {
-	extendWriteDeadline(w, writeTimeout)
+	extendWriteDeadline(w)
 	_ = http.NewResponseController(w).Flush() // the request is over either way
 }
 

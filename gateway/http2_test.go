@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -81,14 +82,14 @@ func TestTLSSelectsHTTP2OnlyWithoutAnAlternative(t *testing.T) {
 }
 
 // serveFrames starts a port, and returns a function that connects to it from an address.
-func serveFrames(t *testing.T) (*site, func(from string) *stalledClient) {
+func serveFrames(t *testing.T, options ...servertest.Option) (*site, func(from string) *stalledClient) {
 	network := memnet.New(memnet.Config{})
 	host := network.Host("127.0.0.1")
 	socket, err := host.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.StartVirtual(t, 1, append(options, servertest.WithNewestLevel())...)
 	s := serveOn(t, gateway.Serve(socket, 8, nil), host.Dial, cluster.Server(0), nil)
 	return s, func(from string) *stalledClient {
 		conn, err := network.Host(from).Dial(t.Context(), "tcp", s.Addr())
@@ -159,7 +160,7 @@ func TestHTTP2UnreadResponsesCountAgainstTheirAddress(t *testing.T) {
 		if status := connect("127.0.0.3").status("GET", "/", true); status != "200" {
 			t.Errorf("another address got %s, want 200", status)
 		}
-		time.Sleep(patience) // virtual time, beyond the write timeout
+		time.Sleep(budget.PauseMax + time.Second) // virtual
 		if status := connect("127.0.0.2").status("GET", "/", true); status != "200" {
 			t.Errorf("after the write timeout: got %s, want 200", status)
 		}
@@ -195,8 +196,7 @@ func TestHTTP2ConnectionWindowFitsAllStreams(t *testing.T) {
 func TestHTTP2WaitingUploadsBlockNoOtherBody(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
-		s.transport.Protocols = new(http.Protocols)
-		s.transport.Protocols.SetUnencryptedHTTP2(true)
+		s.useHTTP2()
 		s.LimitUnread(8 * 64 << 10) // one address gets seven uploads
 		s.run(t, []step{{"PUT /v1/nodes/small", "1", "", 201, ""}})
 		conn, err := s.server.ConnectAdministrator()
@@ -205,6 +205,7 @@ func TestHTTP2WaitingUploadsBlockNoOtherBody(t *testing.T) {
 		}
 		defer conn.Close()
 		input := conn.(inprocess.Peer).NewHolder(nil)
+		s.fillMemory(t, budget.Burst)
 		input.Set(budget.Input, overload.MemoryLimitMin)
 
 		large := strings.Repeat("x", 200<<10)
@@ -218,7 +219,7 @@ func TestHTTP2WaitingUploadsBlockNoOtherBody(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("a small write took %v", took)
 		}
-		s.run(t, []step{{"PUT /v1/nodes/more", large, "", 429, "uploads are waiting"}})
+		s.run(t, []step{{"PUT /v1/nodes/more", large, "", 429, "--memory-limit"}})
 		input.Close()
 		uploads.Wait()
 		s.run(t, []step{{"PUT /v1/nodes/more", large, "", 201, ""}})
@@ -229,7 +230,8 @@ func TestHTTP2WaitingUploadsBlockNoOtherBody(t *testing.T) {
 func TestHTTP2RejectedUploadIsNotBuffered(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const bodyBytes = 16 << 10
-		s, connect := serveFrames(t)
+		s, connect := serveFrames(t, withSmallMemory)
+		s.fillMemory(t, budget.Burst)
 		s.LimitUnread(0)
 		c := connect("127.0.0.2")
 		if status := c.statusWithLength("PUT", "/v1/nodes/a", 2*bodyBytes, false); status != "429" {
@@ -242,4 +244,37 @@ func TestHTTP2RejectedUploadIsNotBuffered(t *testing.T) {
 			t.Errorf("got %v and %v after %v", frame, err, time.Since(began))
 		}
 	})
+}
+
+func TestHTTP2UploadIsRejectedOnlyWithoutMemory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s.useHTTP2()
+		s.LimitUnread(0)
+		upload := func(bytes, want int) {
+			t.Helper()
+			unknownLength := io.MultiReader(strings.NewReader(strings.Repeat("x", bytes)))
+			r, _ := http.NewRequest(http.MethodPut, s.url+"/v1/nodes/a", unknownLength)
+			response, err := s.transport.RoundTrip(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			response.Body.Close()
+			if response.StatusCode != want {
+				t.Errorf("%d bytes: got status %d, want %d", bytes, response.StatusCode, want)
+			}
+		}
+		upload(70_000, 201)
+		if value := s.ask(t, "GET /v1/nodes/a", "").body; len(value) != 70_000 {
+			t.Errorf("the value has %d bytes", len(value))
+		}
+		s.fillMemory(t, budget.Burst)
+		upload(20, 200)
+		upload(70_000, 429)
+	})
+}
+
+func (s *site) useHTTP2() {
+	s.transport.Protocols = new(http.Protocols)
+	s.transport.Protocols.SetUnencryptedHTTP2(true)
 }

@@ -48,7 +48,7 @@ type Listener struct {
 	multiplexed streamCount  // HTTP/2 requests in progress, by client address
 	rejections  atomic.Int64 // HTTP/2 requests beyond that limit whose response is being sent
 	longHeads   atomic.Int64 // bytes, of the requests in progress
-	unread      streamCount  // bytes that their bodies may buffer, likewise
+	unread      streamCount  // bytes that HTTP/2 bodies buffer outside the budget, by client address
 }
 
 // Listen opens an HTTP port, or an HTTPS port if config is not nil. Port 0 picks a free port.
@@ -77,6 +77,7 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 		ErrorLog: log.New(io.Discard, "", 0), // anybody can cause any number of lines
 	}
 	enableHTTP2(&l.http)
+	budget.LiftOnShutdown(&l.http)
 	if config != nil {
 		socket = tls.NewListener(socket, offerHTTP2(config))
 	}
@@ -103,12 +104,10 @@ func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	w := &countingWriter{ResponseWriter: to, listener: l}
 	defer w.count(http.StatusOK) // an event stream, which writes no header of its own
-	limit, admitted, buffered := 0, true, true
+	limit, admitted := 0, true
 	if isMultiplexed(r) {
 		var release func()
 		limit, admitted, release = l.admitMultiplexed(r)
-		defer release()
-		buffered, release = l.admitBody(r)
 		defer release()
 		defer flush(w)       // net/http would otherwise wait for the client after the release
 		defer r.Body.Close() // or it would keep buffering the body during that wait
@@ -129,8 +128,14 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", limit)
 	case tooLong:
 		p = g.limits.reject(limitConnections, "limit for concurrent requests with long URLs or headers (%d MiB) reached", longHeadsBytesMax>>20)
-	case !buffered:
-		p = g.limits.reject(limitBodies, "too many HTTP/2 uploads are waiting")
+	case isMultiplexed(r):
+		limitBodyTime(w, r)
+		if ok, release := l.admitBody(g, r); ok {
+			defer release()
+			g.ServeHTTP(w, r)
+			return
+		}
+		p = g.limits.rejectBodies("request bodies")
 	default:
 		g.ServeHTTP(w, r)
 		return

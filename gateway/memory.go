@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -17,6 +18,9 @@ const (
 	feedBytes   = 32 << 10 // a feed without its data
 	entryBytes  = 512      // a listed node without its value, decoded and as JSON
 
+	// blockedResponseBytes is what a response takes besides its data, including the kernel's queue.
+	blockedResponseBytes = 128 << 10
+
 	// responseCopies is how often data is in memory between the server and an encoded response.
 	responseCopies = 4
 
@@ -29,12 +33,12 @@ const (
 // the response fails.
 func (r *request) memory() *budget.Holder {
 	if r.holder == nil {
-		control := http.NewResponseController(r.w)
-		r.holder = r.shared.peer().NewHolder(func() {
+		w := &meteredWriter{ResponseWriter: r.w}
+		w.holder = r.shared.peer().NewHolder(func() {
 			r.gateway.limits.rejected[limitBodies].Add(1)
-			_ = control.SetWriteDeadline(time.Now()) // unsupported without a connection
+			w.interrupt(r.Request)
 		})
-		r.w = &meteredWriter{r.w, r.holder}
+		r.w, r.holder = w, w.holder
 	}
 	return r.holder
 }
@@ -110,7 +114,21 @@ func (r *request) subtreeBytes(path string) int {
 // meteredWriter lets the budget see whether a client reads its response.
 type meteredWriter struct {
 	http.ResponseWriter
-	holder *budget.Holder
+	holder  *budget.Holder
+	writing atomic.Bool
+}
+
+// interrupt fails the write in progress. Over HTTP/2, a deadline only queues a reset, which cannot be
+// sent if the client has stopped reading the whole connection.
+func (w *meteredWriter) interrupt(r *http.Request) {
+	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now()) // unsupported without a connection
+	if c, ok := r.Context().Value(connectionKey{}).(connection); ok && isMultiplexed(r) {
+		time.AfterFunc(budget.StallMax, func() {
+			if w.writing.Load() {
+				closeSocket(c.socket)
+			}
+		})
+	}
 }
 
 func (w *meteredWriter) Write(p []byte) (n int, err error) {
@@ -132,6 +150,8 @@ func (w *meteredWriter) FlushError() error {
 func (w *meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 func (w *meteredWriter) block(write func() error) error {
+	w.writing.Store(true)
+	defer w.writing.Store(false)
 	if w.holder.Evicted() { // the deadline that the eviction has set may have been extended
 		return http.ErrAbortHandler
 	}

@@ -80,7 +80,7 @@ func getNode(r *request) error {
 		}
 		return r.reply(http.StatusOK, answer)
 	}
-	return r.send(http.StatusOK, contentType(node.Data), node.Data)
+	return r.sendValue(r.node(), node.Data)
 }
 
 // contentType returns the type of a value. It is never one that a browser would run.

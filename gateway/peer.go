@@ -17,7 +17,9 @@ type peer = inprocess.Peer
 // foreignPeer stands in for a [Server] whose connections do not implement peer.
 type foreignPeer struct{ pool *budget.Pool }
 
-func (foreignPeer) Namespace() string { return "" }
+func (foreignPeer) Namespace() string                                 { return "" }
+func (foreignPeer) BorrowValue(*budget.Holder, string, []byte) []byte { return nil }
+
 func (p foreignPeer) NewHolder(interrupt func()) *budget.Holder {
 	return p.pool.NewHolder("", interrupt)
 }

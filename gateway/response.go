@@ -11,11 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
-// A client that takes longer than writeTimeout to read writeChunk bytes is disconnected.
-const (
-	writeTimeout = 30 * time.Second
-	writeChunk   = 64 << 10
-)
+// writeChunk is how much a client must read to show progress.
+const writeChunk = budget.ProgressBytes
 
 // Media types.
 const (
@@ -37,7 +34,7 @@ func (r *request) replyText(status int, text string) error {
 // replyEmpty sends a response without a body.
 func (r *request) replyEmpty(status int) error {
 	r.describe()
-	extendWriteDeadline(r.w, writeTimeout)
+	extendWriteDeadline(r.w)
 	r.w.WriteHeader(status)
 	return nil
 }
@@ -45,13 +42,28 @@ func (r *request) replyEmpty(status int) error {
 // send sends a response. Only reads can be rejected for their size, because a write has already
 // been applied.
 func (r *request) send(status int, contentType string, data []byte) error {
+	return r.sendCharged(status, contentType, data, cap(data))
+}
+
+// sendValue sends the value of a node. A slow client shares the tree's copy if that is still current.
+func (r *request) sendValue(path string, value []byte) error {
+	if len(value) > blockedResponseBytes {
+		if current := r.shared.peer().BorrowValue(r.memory(), r.absolute(path), value); current != nil {
+			return r.sendCharged(http.StatusOK, contentType(current), current, blockedResponseBytes)
+		}
+	}
+	return r.send(http.StatusOK, contentType(value), value)
+}
+
+// sendCharged is send for data that takes the given memory.
+func (r *request) sendCharged(status int, contentType string, data []byte, bytes int) error {
 	r.body.release()
 	if len(data) > smallBodyBytes && r.shared != nil {
 		memory := r.memory()
-		if len(data) >= largeResponseBytes && r.Method == http.MethodGet && !r.expecting && !memory.Fits(budget.Output, 0) {
+		if len(data) >= largeResponseBytes && r.Method == http.MethodGet && !r.expecting && !memory.Admits(budget.Output, bytes) {
 			return r.gateway.limits.rejectBodies("responses")
 		}
-		memory.Set(budget.Output, cap(data))
+		memory.Set(budget.Output, bytes)
 	}
 	r.endExpecting()
 	r.describe()
@@ -84,25 +96,24 @@ func encodeJSON(v any) []byte {
 func write(w http.ResponseWriter, r *http.Request, status int, contentType string, data []byte) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
-	extendWriteDeadline(w, writeTimeout)
+	extendWriteDeadline(w)
 	w.WriteHeader(status)
-	if r.Method != http.MethodHead {
-		_ = writeChunks(w, data, responseTimeout(r)) // net/http closes the connection after an error
+	if r.Method == http.MethodHead {
+		return
 	}
-}
-
-// responseTimeout returns how long a client may take for each chunk of a response. On a connection of
-// its own, it may pause for as long as an idle client may stay.
-func responseTimeout(r *http.Request) time.Duration {
-	if isMultiplexed(r) {
-		return writeTimeout
-	}
-	return keepAlive
-}
-
-func writeChunks(w http.ResponseWriter, data []byte, timeout time.Duration) error {
 	for chunk := range slices.Chunk(data, writeChunk) {
-		extendWriteDeadline(w, timeout)
+		resumed := yieldIfStalled(r, len(chunk))
+		err := writeChunks(w, chunk)
+		resumed()
+		if err != nil {
+			return // net/http closes the connection
+		}
+	}
+}
+
+func writeChunks(w http.ResponseWriter, data []byte) error {
+	for chunk := range slices.Chunk(data, writeChunk) {
+		extendWriteDeadline(w)
 		if _, err := w.Write(chunk); err != nil {
 			return err
 		}
@@ -110,6 +121,6 @@ func writeChunks(w http.ResponseWriter, data []byte, timeout time.Duration) erro
 	return nil
 }
 
-func extendWriteDeadline(w http.ResponseWriter, timeout time.Duration) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout)) // unsupported without a connection
+func extendWriteDeadline(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(budget.PauseMax)) // unsupported without a connection
 }

@@ -85,7 +85,7 @@ func (s *stream) share(data []byte) (done func()) {
 
 func (s *stream) write(data []byte) {
 	if s.err == nil {
-		s.err = writeChunks(s.r.w, data, responseTimeout(s.r.Request))
+		s.err = writeChunks(s.r.w, data)
 	}
 }
 

@@ -34,6 +34,9 @@ func (s *Server) connectAdministrator(payer string) (net.Conn, error) {
 	return s.connect(thisServer, nil, new(access.Table).StrictCaller(access.Identity{Super: true}), payer)
 }
 
+// MemoryBudget returns the memory for clients, for the use of package gateway.
+func (s *Server) MemoryBudget() *budget.Pool { return &s.budget }
+
 var thisServer = &net.UnixAddr{Name: "this server", Net: "unix"}
 
 func (s *Server) pipe(from net.Addr, certificate *x509.Certificate) (net.Conn, *clientport.Inside, error) {

@@ -1,11 +1,14 @@
 package server
 
 import (
+	"bytes"
 	"net"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/inprocess"
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -29,7 +32,13 @@ func (l *localConn) Namespace() string { return l.conn.namespace() }
 
 // NewHolder returns a holder of memory in that namespace.
 func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
-	return l.server.budget.NewHolder(l.Namespace(), interrupt)
+	if interrupt == nil {
+		return l.server.budget.NewHolder(l.Namespace(), nil)
+	}
+	return l.server.budget.NewHolder(l.Namespace(), func() {
+		l.server.counters.Inc(metric.SlowClientsEvicted)
+		interrupt()
+	})
 }
 
 // SetPriority sets the lowest priority at which the connection is admitted. It must precede the Hello.
@@ -48,6 +57,18 @@ func (l *localConn) ValueBytes(path string) (bytes int) {
 		}
 	})
 	return bytes
+}
+
+// BorrowValue returns the tree's copy of a node's large value and lends it to h, or returns nil if that
+// differs from value.
+func (l *localConn) BorrowValue(h *budget.Holder, path string, value []byte) (current []byte) {
+	l.server.replica.read(func(st *store) {
+		if n := st.Tree().Get(path); n != nil && len(value) >= native.SharedValueBytes && bytes.Equal(n.Data(), value) {
+			current = n.Data()
+			h.Borrow(current)
+		}
+	})
+	return current
 }
 
 // SubtreeBytes returns the number of nodes in a subtree, and estimates the size of their paths and

@@ -15,6 +15,7 @@ type Peer interface {
 	NewHolder(interrupt func()) *budget.Holder
 	SetPriority(budget.Priority)
 	ValueBytes(path string) int
+	BorrowValue(h *budget.Holder, path string, value []byte) []byte
 	SubtreeBytes(path string) (nodes, bytes int)
 	Granted(path string) bool
 	Visible(zxid znode.Zxid, events []wire.Event) (visible []bool, known bool)

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"encoding/base64"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/coxswain-io/coxswain/gateway"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/admin"
+	"github.com/coxswain-io/coxswain/server/servertest"
+)
+
+func TestClosingPortsCompletesUnreadResponses(t *testing.T) {
+	s := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.EtcdAddr = "127.0.0.1:0" }).Server(0)
+	httpPort, err := gateway.Listen("127.0.0.1:0", 8, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := gateways{http: httpPort, log: zerolog.Nop()}
+	defer g.close(t.Context())
+	g.started(s)
+	adminPort, err := admin.Listen("127.0.0.1:0", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeAdmin(adminPort, g.log)
+	g.serveConsole(&options{adminAddr: adminPort.Addr()}, adminPort, s)
+
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	post := func(url, body string) io.Reader {
+		method := http.MethodPost
+		if body == "" {
+			method = http.MethodGet
+		}
+		request, _ := http.NewRequestWithContext(t.Context(), method, "http://"+url, strings.NewReader(body))
+		r, err := client.Do(request)
+		if err != nil || r.StatusCode >= 300 {
+			t.Fatal(url, r, err)
+		}
+		t.Cleanup(func() { r.Body.Close() })
+		return r.Body
+	}
+	value := strings.Repeat("x", 500_000)
+	post(httpPort.Addr()+"/v1/nodes/large", value)
+	post(g.etcdAddr+"/v3/kv/put", `{"key":"YQ==","value":"`+base64.StdEncoding.EncodeToString([]byte(value))+`"}`)
+	unread := map[string]io.Reader{
+		"HTTP":    post(httpPort.Addr()+"/v1/nodes/large", ""),
+		"console": post(adminPort.Addr()+"/v1/nodes/large", ""),
+		"etcd":    post(g.etcdAddr+"/v3/kv/range", `{"key":"YQ=="}`),
+	}
+	g.close(t.Context())
+	if err := adminPort.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
+	for name, body := range unread {
+		if n, err := io.Copy(io.Discard, body); err != nil || n < int64(len(value)) {
+			t.Errorf("%s: got %d bytes and %v", name, n, err)
+		}
+	}
+}
