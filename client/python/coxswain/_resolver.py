@@ -6,6 +6,7 @@ import socket
 from collections.abc import Iterable
 from contextlib import suppress
 from itertools import chain, zip_longest
+from random import randrange
 from typing import Any, NamedTuple
 
 from ._runtime import start_thread, unpatched
@@ -35,11 +36,16 @@ def _is_address(host: str) -> bool:
     return "%" not in host  # a zone must be looked up
 
 
-def _alternate_families(addresses: list[Address]) -> list[Address]:
-    """Interleave IPv6 and IPv4, starting with the first address (RFC 8305, section 4)."""
+def _rotate(addresses: list[Address], offset: int) -> list[Address]:
+    return [addresses[(offset + i) % len(addresses)] for i in range(len(addresses))]
+
+
+def _alternate_families(addresses: list[Address], offset: int) -> list[Address]:
+    """Interleave IPv6 and IPv4, starting with the first address's family (RFC 8305, section 4)."""
     preferred = [each for each in addresses if each.family == addresses[0].family]
     others = [each for each in addresses if each.family != addresses[0].family]
-    return [each for each in chain.from_iterable(zip_longest(preferred, others)) if each]
+    pairs = zip_longest(_rotate(preferred, offset), _rotate(others, offset))
+    return [each for each in chain.from_iterable(pairs) if each]
 
 
 class Resolver:
@@ -50,6 +56,7 @@ class Resolver:
     """
 
     def __init__(self) -> None:
+        self._offset = randrange(1 << 30)  # spreads clients over the addresses of a family
         self._known: dict[str, list[Address]] = {}  # in the system's order
         self._demoted: dict[str, list[Address]] = {}  # the latest failure is last
         self._lookups: dict[str, asyncio.Future[Exception | None]] = {}
@@ -71,7 +78,7 @@ class Resolver:
             raise OSError(f"cannot resolve {host}: {lookup.result()}")
         known = self._known[host]
         demoted = self._demoted[host] = [each for each in self._demoted.get(host, ()) if each in known]
-        return _alternate_families([each for each in known if each not in demoted]) + demoted
+        return _alternate_families([each for each in known if each not in demoted], self._offset) + demoted
 
     def demote(self, host: str, address: Address) -> None:
         """List address last from now on."""

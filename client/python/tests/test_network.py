@@ -13,7 +13,7 @@ import pytest
 from conftest import Cluster, in_loop
 from relay import relay
 
-from coxswain import _concurrency, _link, aio
+from coxswain import _concurrency, _link, _resolver, aio
 from coxswain._concurrency import NEARBY
 from coxswain._dialer import Dialer
 from coxswain._http1 import Http1
@@ -38,6 +38,11 @@ def no_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Stop the clock that counts silence, so that a slow machine causes no retry or failover."""
     monkeypatch.setattr(_link, "TICK_MAX", 0)
     monkeypatch.setattr(_concurrency, "QUEUEING_MAX", 60)
+
+
+@pytest.fixture(autouse=True)
+def start_at_the_first_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_resolver, "randrange", lambda _: 0)
 
 
 def resolve_to(monkeypatch: pytest.MonkeyPatch, *ips: str) -> None:
@@ -90,6 +95,15 @@ async def test_addresses_keep_the_system_order(monkeypatch: pytest.MonkeyPatch) 
     assert await order() == ["127.0.0.9", "::1", "127.0.0.1"]
     resolver.demote("localhost", Address("127.0.0.9"))
     assert await order() == ["127.0.0.1", "::1", "127.0.0.9"]
+
+
+@in_loop
+async def test_clients_spread_over_the_preferred_family(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.undo()
+    resolve_to(monkeypatch, "127.0.0.1", "127.0.0.2", "127.0.0.3", "::1")
+    orders = [await Resolver().resolve("localhost") for _ in range(100)]
+    assert {order[0].ip for order in orders} == {"127.0.0.1", "127.0.0.2", "127.0.0.3"}
+    assert {order[1].ip for order in orders} == {"::1"}
 
 
 @in_loop
