@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import cast
+from typing import Any, cast
 
 from h2 import events
 from h2.config import H2Configuration
@@ -13,7 +13,7 @@ from h2.errors import ErrorCodes
 from h2.exceptions import H2Error
 from h2.settings import SettingCodes
 
-from ._exchange import HEADER_BYTES_MAX, Exchange, Failure, failure_of
+from ._exchange import ABORTED, HEADER_BYTES_MAX, Exchange, Failure, failure_of
 
 STREAM_WINDOW = 1 << 20  # the largest value, so that an event needs few round trips
 CONNECTION_WINDOW = 1 << 30  # only the streams' windows limit the server
@@ -33,6 +33,14 @@ class _Stream:
     unsent: bytes
 
 
+class _Framing(H2Connection):
+    def _receive_goaway_frame(self, frame: Any) -> tuple[list[Any], list[events.Event]]:
+        """Only report the frame. h2 would reject all later ones, although accepted streams continue."""
+        event = events.ConnectionTerminated()
+        event.last_stream_id = frame.last_stream_id
+        return [], [event]
+
+
 class Http2(asyncio.Protocol):
     def __init__(self, scheme: str, authority: str, changed: Callable[[], None]) -> None:
         """changed is called when the server has accepted HTTP/2, and when the connection has ended."""
@@ -41,9 +49,10 @@ class Http2(asyncio.Protocol):
         self.silence = 0.0  # seconds without a frame, as counted by the link
         self._origin = {":scheme": scheme, ":authority": authority}
         self._changed = changed
-        self._h2 = H2Connection(H2Configuration(client_side=True, validate_outbound_headers=False))
+        self._h2 = _Framing(H2Configuration(client_side=True, validate_outbound_headers=False))
         self._transport: asyncio.Transport
         self._first_bytes = b""
+        self._draining = False  # the server has sent GOAWAY
         self._streams: dict[int, _Stream] = {}
         self._by_exchange: dict[Exchange, _Stream] = {}
         self._uploads: dict[int, _Stream] = {}
@@ -53,6 +62,7 @@ class Http2(asyncio.Protocol):
         return (
             self.established
             and not self.closed
+            and not self._draining
             and self.silence < SUSPECT_AFTER
             and len(self._streams) < self._h2.remote_settings.max_concurrent_streams
             and self._h2.highest_outbound_stream_id < STREAM_ID_MAX
@@ -126,7 +136,7 @@ class Http2(asyncio.Protocol):
             for event in self._h2.receive_data(data):
                 self._receive(event)
             self._flush()
-        except (H2Error, ValueError) as e:  # h2 also rejects the frames that follow a GOAWAY
+        except (H2Error, ValueError) as e:
             self.close(Failure("stale", f"invalid HTTP/2 response: {e}"))
 
     def _receive(self, event: events.Event) -> None:
@@ -135,7 +145,10 @@ class Http2(asyncio.Protocol):
             self.established = True
             self._changed()
         elif isinstance(event, events.ConnectionTerminated):
-            self.close(Failure("stale", "the server is closing the connection"))
+            self._draining = True
+            for ignored in [each for each in self._streams.values() if each.id > (event.last_stream_id or 0)]:
+                ignored.exchange.fail(Failure("stale", "the server is closing the connection"))
+                self._forget(ignored)
         elif isinstance(event, events.DataReceived):
             self._receive_data(event, stream)
         elif isinstance(event, events.ResponseReceived) and stream:
@@ -178,3 +191,5 @@ class Http2(asyncio.Protocol):
             if not stream.unsent:
                 del self._uploads[stream.id]
         self._transport.write(self._h2.data_to_send())
+        if self._draining and not self._streams:
+            self.close(ABORTED)
