@@ -2,7 +2,7 @@
 
 A bare release() or __exit__() names no hold. If two generators on one thread each hold a permit of
 one semaphore, only the frame shows which of them is releasing, and programs written for 1e8661df
-rely on that. Call sites only choose what such a release ends, never who may enter or share a hold.
+rely on that. The frame also shows whether a pool runs a bound method as a job of its own.
 """
 
 import inspect
@@ -10,11 +10,16 @@ from types import FrameType
 from typing import NamedTuple
 
 DELEGATES = {"__enter__", "__exit__", "__aenter__", "__aexit__", "enter_context", "enter_async_context"}
+POOLS = {"concurrent.futures.thread", "multiprocessing.pool"}
 
 
 class CallSite(NamedTuple):
     frame: FrameType
     origin: object  # the frame or ExitStack on whose behalf a wrapper has made the call
+
+    @property
+    def in_pool(self) -> bool:
+        return self.frame.f_globals.get("__name__") in POOLS
 
 
 def call_site() -> CallSite | None:

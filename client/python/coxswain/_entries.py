@@ -12,7 +12,7 @@ from weakref import WeakSet
 
 from ._blocks import Block
 from ._callsites import CallSite, call_site
-from ._owners import Owner, current_owner, task_or_thread
+from ._owners import Owner, current_owner, running_owner, task_or_thread
 
 T = TypeVar("T")
 
@@ -31,7 +31,17 @@ class Caller:
         self.submitted = not self.owner.is_running
         self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
         self.site = call_site()
+        # A job such as pool.submit(lock.acquire) only borrows its thread. A method that another thread
+        # has stored, as threading.Condition does, also acts for the code that calls it.
+        is_job = self.submitted and (self.site is None or self.site.in_pool)
+        self.local_owner = None if is_job else running_owner()
         _made_here.set((*[each for each in _made_here.get() if each.runner], self))
+
+    def shares_owner(self, other: "Caller") -> bool:
+        """Report whether two acquisitions of one thread and context belong to the same work."""
+        if self.submitted and other.submitted:
+            return self.owner is other.owner
+        return bool(self.local_owner and other.local_owner)
 
     def end(self) -> None:
         self.runner = None
@@ -56,7 +66,7 @@ class Entries(Generic[T]):
     def __init__(self) -> None:
         self._all: list[Entry[T]] = []
         self._failed: WeakSet[Owner] = WeakSet()  # their last acquire has failed
-        self._released: WeakSet[Owner] = WeakSet()  # they have released their last unsubmitted acquire
+        self._released: WeakSet[Owner] = WeakSet()  # they have released their last local acquire
 
     def values(self) -> list[T]:
         return [entry.value for entry in self._all[:]]
@@ -70,8 +80,8 @@ class Entries(Generic[T]):
     @contextmanager
     def attempt(self, caller: Caller, in_block: bool = True) -> Iterator[None]:
         """Surround an acquisition, so that a release can recognize its failure."""
-        if not (in_block or caller.submitted):
-            self._released.discard(caller.owner)
+        if caller.local_owner and not in_block:
+            self._released.discard(caller.local_owner)
         try:
             yield
         except BaseException as e:
@@ -84,9 +94,7 @@ class Entries(Generic[T]):
     def reentered_by(self, caller: Caller) -> T | None:
         """Return what the same task or thread has acquired in this context."""
         for entry in _of_this_context(self._all[::-1]):
-            outer = entry.caller
-            same_submitter = outer.owner is caller.owner or not (outer.submitted or caller.submitted)
-            if outer.runner is caller.runner and same_submitter:
+            if entry.caller.runner is caller.runner and entry.caller.shares_owner(caller):
                 return entry.value
         return None
 
@@ -96,7 +104,7 @@ class Entries(Generic[T]):
         The thread cannot continue until its event loop returns, so one task at a time may act for it.
         """
         for entry in _of_this_context(self._all[::-1]):
-            if entry.caller.runner is threading.current_thread() and not entry.caller.submitted:
+            if entry.caller.runner is threading.current_thread() and entry.caller.local_owner:
                 users = [each.caller.runner for each in self._all[:] if each.value is entry.value]
                 return None if any(isinstance(user, asyncio.Task) for user in users) else entry.value
         return None
@@ -124,7 +132,7 @@ class Entries(Generic[T]):
         is_stray = owner in self._released or (owner in self._failed and not own)
         site = call_site()
         started = _started_at(site, acquired) if site else []
-        if any(not entry.caller.submitted for entry in own):
+        if any(entry.caller.local_owner is owner for entry in acquired):
             self._released.add(owner)
         elif acquired and is_stray and owner.is_running and not started:
             raise RuntimeError(
@@ -136,8 +144,8 @@ class Entries(Generic[T]):
     def release_value(self, value: T) -> None:
         """Remove the latest entry that acquire has made for value."""
         own = [entry for entry in self._all[::-1] if entry.value is value and not entry.in_block]
-        if own and own[0].caller.owner is current_owner() and not own[0].caller.submitted:
-            self._released.add(own[0].caller.owner)
+        if own and own[0].caller.local_owner is current_owner():
+            self._released.add(current_owner())
         self.remove_first(own)
 
     def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:

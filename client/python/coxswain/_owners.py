@@ -30,7 +30,7 @@ _own: ContextVar[Owner | None] = ContextVar("own", default=None)
 _submitter: ContextVar[Owner | None] = ContextVar("submitter", default=None)
 
 
-def _running_owner() -> Owner:
+def running_owner() -> Owner:
     owner = _own.get()
     if owner is None or not owner.is_running:
         owner = Owner()
@@ -40,13 +40,13 @@ def _running_owner() -> Owner:
 
 def current_owner() -> Owner:
     """Return the owner that has submitted the current call to this thread, or else the running one."""
-    return _submitter.get() or _running_owner()
+    return _submitter.get() or running_owner()
 
 
 class _Submittable:
     def __init__(self, function: Callable[..., Any]) -> None:
         functools.update_wrapper(self, function)
-        self._function, self._owner = function, _running_owner()
+        self._function, self._owner = function, running_owner()
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         token = _submitter.set(None if self._owner.is_running else self._owner)

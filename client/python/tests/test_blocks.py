@@ -2,8 +2,10 @@
 
 import asyncio
 import contextvars
+import functools
 import subprocess
 import sys
+import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack
@@ -248,6 +250,46 @@ def test_one_task_at_a_time_reenters_a_lock_held_around_its_loop(client: Client)
     with lock as outer:
         first, second = asyncio.run(both())
     assert first == outer.fence and isinstance(second, WaitTimeout)
+
+
+def test_stored_acquire_reenters_the_hold_of_its_thread(client: Client) -> None:
+    def release() -> None:
+        lock.release()
+
+    async def in_task() -> None:
+        with lock:
+            pass
+
+    def nest(acquire: Callable[[], object]) -> None:
+        with lock:
+            assert acquire()
+            release()
+        acquire()
+        with lock:
+            lock.acquire()
+            release()
+        asyncio.run(in_task())
+        release()
+
+    lock = client.lock("stored", reentrant=True, timeout=0)
+    condition = threading.Condition(lock)  # type: ignore[arg-type]
+    with ThreadPoolExecutor(1) as pool:
+        for acquire in lock.acquire, functools.partial(lock.acquire, timeout=0), condition.acquire:
+            pool.submit(nest, acquire).result()
+            assert not lock.contenders()
+
+
+def test_submitted_acquire_shares_no_hold_with_another_job(client: Client) -> None:
+    def try_lock() -> Hold | None:
+        return lock.acquire(blocking=False)
+
+    lock = client.lock("jobs", reentrant=True)
+    stored = functools.partial(lock.acquire, blocking=False)
+    with ThreadPoolExecutor(1) as pool:
+        for first, second in (stored, try_lock), (try_lock, stored):
+            hold = pool.submit(first).result()
+            assert hold and pool.submit(second).result() is None
+            hold.release()
 
 
 def test_lock_methods_work_with_atexit_unregister_and_mock(client: Client) -> None:
