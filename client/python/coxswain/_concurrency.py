@@ -42,7 +42,8 @@ class Slots:
         while self.queue:
             slot, admitted = self.queue[0]
             if not admitted.cancelled():
-                kind: Kind = "extra" if self.use_extra and slot.small and not self.free["regular"] else "regular"
+                overflows = self.use_extra and slot.small and not self.free["regular"]
+                kind: Kind = "extra" if overflows else "regular"
                 if not self.free[kind]:
                     return
                 self.free[kind] -= 1

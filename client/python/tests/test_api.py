@@ -78,7 +78,7 @@ def test_release_leaves_the_holds_of_others_alone(client: Client) -> None:
         assert hold and isinstance(pool.submit(fail_and_release).exception(), RuntimeError)
         hold.commit()
         pool.submit(hold.release).result()
-    assert client.children("/locks/others") == []
+    assert lock.contenders() == []
 
 
 @in_loop

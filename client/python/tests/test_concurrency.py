@@ -56,10 +56,12 @@ async def distant(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Server]:
         server = Server(client)
         for _ in range(16):
             client._transport._concurrency.note_response(client._transport._current_link().url, 0.04)
-        yield server
-        for call in server.calls:
-            call.cancel()
-        await asyncio.gather(*server.calls, return_exceptions=True)
+        try:
+            yield server
+        finally:
+            for call in server.calls:
+                call.cancel()
+            await asyncio.gather(*server.calls, return_exceptions=True)
 
 
 @pytest.mark.parametrize(("size", "in_flight"), [(100, 128), (100_000, 16)])
