@@ -17,6 +17,10 @@ interface Level {
   ended: boolean;
 }
 
+function newLevel(hold: Hold, parent?: Level): Level {
+  return { hold, parent, turn: new Slots(1), ended: false };
+}
+
 type Work<T> = (hold: Hold) => T | Promise<T>;
 type Wait = { shared?: boolean; timeoutMs?: number; signal?: AbortSignal };
 
@@ -31,7 +35,7 @@ export class Reentry {
       if (done) return done.result;
     }
     const hold = await acquire();
-    return hold.run(() => this.#enter(key, hold, undefined, work));
+    return hold.run(() => this.#enter(key, newLevel(hold), work));
   }
 
   /** Returns nothing if the callback of level ends before work can start. */
@@ -41,9 +45,15 @@ export class Reentry {
     const waiting = new Scope(signal);
     const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
     try {
-      return await level.turn.run(waiting.signal, async () => {
-        if (over()) return undefined;
-        return { result: await level.hold.reenter((hold) => this.#enter(key, hold, level, work)) };
+      return await new Promise((resolve, reject) => {
+        const reenter = async () => {
+          if (over()) return resolve(undefined);
+          const inner = newLevel(level.hold, level);
+          await level.hold.reenter(() => this.#enter(key, inner, work)).then((result) => resolve({ result }), reject);
+          // The caller continues, but a call that work did not await keeps this turn.
+          await inner.turn.run(undefined, async () => {});
+        };
+        level.turn.run(waiting.signal, reenter).catch(reject);
       });
     } finally {
       stop();
@@ -51,14 +61,11 @@ export class Reentry {
     }
   }
 
-  async #enter<T>(key: string, hold: Hold, parent: Level | undefined, work: Work<T>): Promise<T> {
-    const level = { hold, parent, turn: new Slots(1), ended: false };
+  async #enter<T>(key: string, level: Level, work: Work<T>): Promise<T> {
     try {
-      return await this.#levels.run(new Map(this.#levels.getStore()).set(key, level), work, hold);
+      return await this.#levels.run(new Map(this.#levels.getStore()).set(key, level), work, level.hold);
     } finally {
       level.ended = true;
-      // A call that was not awaited keeps this turn. The outermost level ends the hold instead.
-      if (parent) await level.turn.run(undefined, async () => {});
     }
   }
 }

@@ -99,3 +99,18 @@ test("concurrent readers that reenter a lock run together", async () => {
   const arrived = new Promise<void>((resolve) => (arrive = resolve));
   await reading(() => Promise.all([reading(() => arrived), reading(async () => arrive())]));
 });
+
+test("a nested callback returns before a reentrant call that it did not await", { timeout: 20_000 }, async (t) => {
+  const client = connect();
+  t.after(() => client.close());
+  const locked = <T>(work: () => Promise<T>, timeoutMs?: number) => client.lock("unawaited", work, { reentrant: true, timeoutMs });
+  let finish = () => {};
+  const finished = new Promise<void>((resolve) => (finish = resolve));
+  await locked(async () => {
+    const { background } = await locked(async () => ({ background: locked(() => finished) }));
+    await assert.rejects(locked(async () => {}, 0), WaitTimeoutError); // the background call keeps the turn
+    finish();
+    await background;
+    await locked(async () => {});
+  });
+});
