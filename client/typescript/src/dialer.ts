@@ -16,9 +16,9 @@ export class Dialer {
   readonly secure: boolean;
   /** For the Host header and for :authority. Node's default for the latter is wrong for IPv6. */
   readonly authority: string;
-  readonly #host: string;
+  readonly host: string;
+  readonly port: number;
   readonly #name: string;
-  readonly #port: number;
   #address?: string; // that connected last; it is tried first, since moving a session costs a write
 
   constructor(
@@ -27,16 +27,16 @@ export class Dialer {
   ) {
     const { protocol, host, port } = new URL(url);
     this.secure = protocol === "https:";
-    this.#host = hostOf(url);
-    this.#port = Number(port || (this.secure ? 443 : 80));
+    this.host = hostOf(url);
+    this.port = Number(port || (this.secure ? 443 : 80));
     // The final dot of an absolute name concerns only this machine, and SNI forbids it.
-    this.#name = this.#host.replace(/\.+$/, "");
+    this.#name = this.host.replace(/\.+$/, "");
     this.authority = host.replace(/\.+(?=:\d+$|$)/, "");
   }
 
   /** Races the host's addresses. If the winner's TLS handshake fails, it races the others. */
   async connect(handshake: Handshake, signal: AbortSignal): Promise<Socket> {
-    const resolved = await this.resolver.resolve(this.#host);
+    const resolved = await this.resolver.resolve(this.host);
     let addresses = [...resolved].sort((a, b) => Number(b === this.#address) - Number(a === this.#address));
     for (;;) {
       signal.throwIfAborted();
@@ -58,7 +58,7 @@ export class Dialer {
 
   /** Tries the address in use last from now on, because its server has failed. */
   avoidAddress(): void {
-    if (this.#address) this.resolver.demote(this.#host, this.#address);
+    if (this.#address) this.resolver.demote(this.host, this.#address);
     this.#address = undefined;
   }
 
@@ -83,7 +83,7 @@ export class Dialer {
         clearTimeout(timer);
         const address = addresses[sockets.length];
         if (address === undefined) return;
-        const socket = connect({ host: address, port: this.#port, noDelay: true });
+        const socket = connect({ host: address, port: this.port, noDelay: true });
         sockets.push(socket);
         timer = setTimeout(tryNext, raceDelay);
         socket.on("error", failed);
@@ -96,7 +96,7 @@ export class Dialer {
       const forget = onAbort(signal, () => {
         if (sockets.length > 1 && sockets.length < addresses.length) {
           // These were silent, and the rest have had no turn.
-          for (const address of addresses.slice(0, sockets.length)) this.resolver.demote(this.#host, address);
+          for (const address of addresses.slice(0, sockets.length)) this.resolver.demote(this.host, address);
         }
         end();
         reject(signal.reason);

@@ -70,6 +70,10 @@ interface Shared {
 }
 
 function countSilence(shared: Shared, ms: number): void {
+  if (shared.session.closed) {
+    shared.silence = 0; // after a GOAWAY, Node sends no pings, but accepted streams continue
+    return;
+  }
   const due = shared.silence < pingAfter && shared.silence + ms >= pingAfter;
   shared.silence += ms;
   if (!due || !shared.established || shared.session.destroyed) return;
@@ -82,22 +86,32 @@ function countSilence(shared: Shared, ms: number): void {
 interface Dialing extends http.ClientRequestArgs {
   /** Aborts when the request no longer needs a connection. */
   dialing: () => AbortSignal;
+  /** The request's own agent is the caller, and accepts a socket by callback. */
+  fromAgent?: boolean;
+}
+
+interface Agent extends http.Agent {
+  createSocket(request: http.ClientRequest, options: Dialing, done: unknown): void;
 }
 
 class Pool {
   busy = 0;
   readonly queued = new Set<Exchange>();
-  readonly agent: http.Agent;
+  readonly agent: Agent;
 
   constructor(
     readonly size: number,
     dialer: Dialer,
   ) {
     // The timeout closes only idle sockets.
-    this.agent = new (dialer.secure ? https : http).Agent({ keepAlive: true, maxFreeSockets: size, timeout: idleMax });
-    const resuming = this.agent.createConnection.bind(this.agent); // it caches TLS sessions
+    this.agent = new (dialer.secure ? https : http).Agent({ keepAlive: true, maxFreeSockets: size, timeout: idleMax }) as Agent;
+    const createSocket = this.agent.createSocket.bind(this.agent);
+    this.agent.createSocket = (request, options, done) => createSocket(request, { ...options, fromAgent: true }, done);
+    const connect = this.agent.createConnection.bind(this.agent); // it caches TLS sessions
     this.agent.createConnection = (options: Dialing, done) => {
-      const handshake: Handshake = (chosen) => resuming({ ...options, ...chosen } as Dialing) as tls.TLSSocket;
+      // Interceptors such as nock and msw need a socket at once, so Node chooses the address for them.
+      if (!options.fromAgent) return connect(options, done);
+      const handshake: Handshake = (chosen) => connect({ ...options, ...chosen } as Dialing) as tls.TLSSocket;
       dialer.connect(handshake, options.dialing()).then(
         (socket) => done!(null, socket),
         (error: Error) => done!(error, undefined as never),
@@ -245,6 +259,8 @@ export class Link {
     const { method, target, fields, body } = exchange.message;
     let dialing: Scope | undefined;
     const options: Dialing = {
+      host: this.dialer.host,
+      port: this.dialer.port,
       method,
       path: target,
       headers: { Host: this.dialer.authority, ...fields },
@@ -264,10 +280,13 @@ export class Link {
       dialing?.abort();
       if (exchange.failure || !request.writableFinished) request.destroy();
     };
-    request.on("socket", (socket) => {
-      if (socket.destroyed) return;
+    const connected = () => {
       exchange.sent = true;
       exchange.silence = 0;
+    };
+    request.on("socket", (socket) => {
+      if (socket.connecting) socket.once(this.dialer.secure ? "secureConnect" : "connect", connected);
+      else if (!socket.destroyed) connected();
     });
     request.on("error", fail);
     request.on("response", (response) => {

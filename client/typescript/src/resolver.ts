@@ -10,15 +10,20 @@ export function hostOf(url: string): string {
   return new URL(url).hostname.replace(/^\[|\]$/g, "");
 }
 
-/** Interleaves IPv6 and IPv4, starting with the first address (RFC 8305, section 4). */
-function alternateFamilies(addresses: string[]): string[] {
-  const preferred = addresses.filter((address) => isIP(address) === isIP(addresses[0]!));
-  const others = addresses.filter((address) => !preferred.includes(address));
+function rotate(addresses: string[], offset: number): string[] {
+  return addresses.map((_, i) => addresses[(offset + i) % addresses.length]!);
+}
+
+/** Interleaves IPv6 and IPv4, starting with the first address's family (RFC 8305, section 4). */
+function alternateFamilies(addresses: string[], offset: number): string[] {
+  const preferred = rotate(addresses.filter((address) => isIP(address) === isIP(addresses[0]!)), offset);
+  const others = rotate(addresses.filter((address) => !preferred.includes(address)), offset);
   return addresses.flatMap((_, i) => [preferred[i], others[i]]).filter((address) => address !== undefined);
 }
 
 /** Remembers each host's addresses, and runs at most one lookup per host at a time. */
 export class Resolver {
+  readonly #offset = Math.floor(Math.random() * 2 ** 30); // spreads clients over the addresses of a family
   readonly #known = new Map<string, string[]>(); // in the system's order
   readonly #demoted = new Map<string, string[]>(); // the latest failure is last
   readonly #lookups = new Map<string, Promise<unknown>>();
@@ -39,7 +44,7 @@ export class Resolver {
     if (!known) throw await failure;
     const demoted = (this.#demoted.get(host) ?? []).filter((address) => known.includes(address));
     this.#demoted.set(host, demoted);
-    return [...alternateFamilies(known.filter((address) => !demoted.includes(address))), ...demoted];
+    return [...alternateFamilies(known.filter((address) => !demoted.includes(address)), this.#offset), ...demoted];
   }
 
   /** Lists address last from now on. */

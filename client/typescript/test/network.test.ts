@@ -5,13 +5,18 @@ import { execFileSync, spawn } from "node:child_process";
 import dns from "node:dns/promises";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { connect as dial, isIP } from "node:net";
+import http from "node:http";
+import http2 from "node:http2";
+import { type AddressInfo, connect as dial, isIP } from "node:net";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Client, type Options, type State } from "coxswain";
 import { Concurrency } from "../dist/concurrency.js";
+import { Exchange } from "../dist/exchange.js";
+import { Link } from "../dist/link.js";
 import { Resolver } from "../dist/resolver.js";
+import { Settings } from "../dist/settings.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
 
@@ -29,7 +34,9 @@ function disableTimeouts(t: TestContext): void {
   t.mock.method(globalThis, "setInterval", (_: unknown, ms: number) => repeat(() => {}, ms));
 }
 
+/** Makes clients start at the first of addresses. */
 function resolveTo(t: TestContext, ...addresses: string[]): void {
+  t.mock.method(Math, "random", () => 0);
   t.mock.method(dns, "lookup", async () => addresses.map((address) => ({ address, family: isIP(address) })));
 }
 
@@ -64,6 +71,13 @@ test("addresses keep the system's order", async (t) => {
   assert.deepEqual(await resolver.resolve("localhost"), ["127.0.0.9", "::1", "127.0.0.1"]);
   resolver.demote("localhost", "127.0.0.9");
   assert.deepEqual(await resolver.resolve("localhost"), ["127.0.0.1", "::1", "127.0.0.9"]);
+});
+
+test("clients spread over the preferred family", async (t) => {
+  t.mock.method(dns, "lookup", async () => ["127.0.0.1", "127.0.0.2", "127.0.0.3", "::1"].map((address) => ({ address })));
+  const orders = await Promise.all(Array.from({ length: 100 }, () => new Resolver().resolve("localhost")));
+  assert.deepEqual(new Set(orders.map(([first]) => first)), new Set(["127.0.0.1", "127.0.0.2", "127.0.0.3"]));
+  assert.ok(orders.every(([, second]) => second === "::1"));
 });
 
 // Only the first eight watches use HTTP/1.1.
@@ -101,9 +115,9 @@ for (const watches of [2, 12]) {
       done(null);
     };
     const pem = readFileSync(ca);
-    let http2 = false;
+    let shares = false;
     const noteProtocol = (data: Buffer) => {
-      http2 ||= data.includes(preface);
+      shares ||= data.includes(preface);
       return true;
     };
     using link = await relay(server, noteProtocol, { tls: { key: pem, cert: pem, ALPNProtocols: ["h2", "http/1.1"], SNICallback } });
@@ -113,7 +127,7 @@ for (const watches of [2, 12]) {
     await watching(client, "/dot", watches);
     assert.deepEqual([...names], ["localhost"]);
     assert.ok(plain.connections > 0);
-    assert.equal(http2, watches > 8);
+    assert.equal(shares, watches > 8);
   });
 }
 
@@ -140,6 +154,53 @@ test("a dead HTTP/2 connection is replaced", async () => {
   assert.ok(dead.length > 0 && shared.length > dead.length);
 });
 
+test("a GOAWAY lets accepted streams finish", async (t) => {
+  let tick = () => {};
+  let now = performance.now();
+  const repeat = setInterval;
+  t.mock.method(performance, "now", () => now);
+  t.mock.method(globalThis, "setInterval", (callback: () => void, ms: number) => {
+    tick = callback;
+    return repeat(() => {}, ms);
+  });
+  const connecting = t.mock.method(http2, "connect");
+  const proxy = http2.createServer().listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const link = new Link(url, new Settings({ servers: url }), new Resolver(), () => {});
+  t.after(() => {
+    link.close();
+    proxy.close();
+  });
+  const exchange = new Exchange({ lane: "extra", method: "GET", target: "/", fields: {}, stream: false }, Infinity);
+  link.start(exchange);
+  const [stream] = (await once(proxy, "stream")) as [http2.ServerHttp2Stream];
+  stream.session!.close();
+  await once(connecting.mock.calls[0]!.result!, "goaway");
+  for (let i = 0; i < 100; i++) {
+    now += 100;
+    tick();
+  }
+  stream.respond({ ":status": 200 }, { endStream: true });
+  await exchange.response();
+  assert.equal(exchange.failure, undefined);
+});
+
+test("an interceptor sees the target and gets a socket at once", async (t) => {
+  const targets = new Set<string>();
+  const { request } = http;
+  // As nock and msw do, replace the agent with one that calls the original's createConnection.
+  t.mock.method(http, "request", (options: http.RequestOptions) => {
+    targets.add(`${options.host}:${options.port}`);
+    const agent = new http.Agent();
+    agent.createConnection = (chosen) => (options.agent as http.Agent).createConnection(chosen) ?? assert.fail("no socket");
+    return request({ ...options, agent });
+  });
+  await using client = connect(server, { timeoutMs: 5000 });
+  await client.put("/intercepted", "");
+  assert.deepEqual([...targets], [server]);
+});
+
 test("a suspension ends without a request", async () => {
   let down = false;
   using link = await relay(server, () => !down);
@@ -155,8 +216,8 @@ test("a suspension ends without a request", async () => {
   assert.equal(client.state, "connected");
 });
 
-for (const http2 of [true, false]) {
-  test(`a burst to a distant server exceeds the lane ${http2 ? "with" : "without"} HTTP/2`, { timeout }, async (t) => {
+for (const shares of [true, false]) {
+  test(`a burst to a distant server exceeds the lane ${shares ? "with" : "without"} HTTP/2`, { timeout }, async (t) => {
     disableTimeouts(t);
     const { noteResponse } = Concurrency.prototype;
     t.mock.method(Concurrency.prototype, "noteResponse", function (this: Concurrency, url: string) {
@@ -171,7 +232,7 @@ for (const http2 of [true, false]) {
         await overflowed;
       } else if (data.includes(preface)) {
         await watch.return(); // frees another lane's connection while writes wait for this one
-        return http2;
+        return shares;
       }
       return true;
     });
@@ -183,6 +244,6 @@ for (const http2 of [true, false]) {
     await Promise.all(writes.slice(16)); // while the lane's own connections are stalled
     overflow();
     await Promise.all(writes);
-    assert.equal(stalled, http2 ? 16 : 100);
+    assert.equal(stalled, shares ? 16 : 100);
   });
 }
