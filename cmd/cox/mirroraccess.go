@@ -38,7 +38,7 @@ func (a accessMirror) Copy(source, target *client.Client, root string) error {
 	var failure error
 	for remaining := math.MaxInt; ; {
 		p, err := a.plan(source, target, root)
-		if p == nil {
+		if err != nil {
 			return err
 		}
 		changes := p.Created + p.Set + p.Deleted
@@ -57,7 +57,7 @@ func (a accessMirror) Copy(source, target *client.Client, root string) error {
 	}
 }
 
-// plan returns nil if root is no longer a standby.
+// plan is empty if root is no longer a standby.
 func (a accessMirror) plan(source, target *client.Client, root string) (*accessCopy, error) {
 	from, to, err := a.read(source, target)
 	if err != nil {
@@ -68,7 +68,7 @@ func (a accessMirror) plan(source, target *client.Client, root string) (*accessC
 	ctx, cancel := a.call.requestContext()
 	defer cancel()
 	if m, err := mirror.Find(ctx, target, root); err != nil || m.Phase != wire.MirrorStandby {
-		return nil, err
+		return new(accessCopy), err
 	}
 	return planAccessCopy(from, to, "", true), nil
 }
