@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	datadir "github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
 // injection makes system calls of one running server fail or take long, through strace.
@@ -238,13 +240,7 @@ func (f *full) end(ctx context.Context) error {
 	return errors.Join(err, f.up(f.server))
 }
 
-func syncDir(dir string) error {
-	file, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(file.Sync(), file.Close())
-}
+func syncDir(dir string) error { return datadir.SyncDirectory(dir, datadir.NewOSFS()) }
 
 // fill writes a file that leaves room bytes on its file system.
 func fill(path string, room int64) error {

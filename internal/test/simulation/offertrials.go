@@ -119,9 +119,9 @@ func (r *logRun) readBehindOffers(leader *node, others []*node) {
 	}
 }
 
-// returnAfterLostOffer deposes a leader whose offered entries have reached nobody, while reads wait for
-// them. All servers keep running, and so remember the offer. The next leader, and then the former one
-// again, reuse its indexes.
+// returnAfterLostOffer deposes a leader whose offered entries have reached no follower, while reads wait
+// for them. All servers keep running, and so remember the offer. The next leader, and then the former
+// one again, reuse its indexes.
 func (r *logRun) returnAfterLostOffer(former *node, others []*node) {
 	feed := starve(others...)
 	stopLoad := r.load(former, r.syncTime+pipelineEvery, 0)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/internal/wholefile"
+	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
 // versionDir holds ZooKeeper's files in dataDir and dataLogDir.
@@ -32,13 +33,7 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+func syncDir(path string) error { return disk.SyncDirectory(path, disk.NewOSFS()) }
 
 func rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
