@@ -30,7 +30,7 @@ type applyTargets struct {
 	meter     *meter
 	scheduler *tenant.Scheduler
 
-	diskLow func() bool
+	spareDisk func() uint64 // see [resources.spareDisk]
 }
 
 // waiter is the connection that awaits the result of a command, or zero.

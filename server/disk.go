@@ -8,6 +8,12 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 )
 
+// spareDisk returns the free disk space above the watermark.
+func (r *resources) spareDisk() uint64 {
+	free := r.freeDisk.Load()
+	return free - min(free, r.limits.Load().DiskWatermark)
+}
+
 // measureDisk compares the free disk space with the watermark. Once low, the disk stays low until
 // 10% more than the watermark is free.
 func (r *resources) measureDisk() {

@@ -18,8 +18,15 @@ const (
 	historyBlockBytesMax = 16 << 20 // a block may begin with all breaks, and end with a large change
 )
 
-// savesHistory reports whether a snapshot would include the history. The caller holds the state lock.
-func (r *replica) savesHistory() bool { return r.st.Level() >= state.LevelHeads && !r.diskLow() }
+// logGrowthBytes is what the log may grow by until the next snapshot has replaced a new one.
+const logGrowthBytes = 128 << 20
+
+// savesHistory reports whether a snapshot would include the history. That must not fill a disk which
+// is sized for the nodes, so two such snapshots must fit. The caller holds the state lock.
+func (r *replica) savesHistory() bool {
+	needed := 2*(r.treeBytes()+r.st.history.Bytes()) + logGrowthBytes
+	return r.st.Level() >= state.LevelHeads && r.spareDisk() >= uint64(needed)
+}
 
 // saveHistory returns the history for a snapshot, or nil. The caller holds the state lock.
 func (r *replica) saveHistory() *watch.Saver {

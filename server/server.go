@@ -50,7 +50,7 @@ func newServer(e *env, ports *listeners) *Server {
 	s.audit = &auditor{env: e, conns: s.conns}
 	s.replica = newReplica(e, applyTargets{
 		proposer: s.proposer, conns: s.conns, watches: s.watches, lease: s.lease, auth: auth, audit: s.audit, meter: s.meter,
-		scheduler: s.scheduler, diskLow: func() bool { return s.resources.lowDisk.Load() },
+		scheduler: s.scheduler, spareDisk: func() uint64 { return s.resources.spareDisk() },
 	})
 	s.freshness = newFreshness(e, s.raft, s.replica, s.proposer)
 	s.logins = &loginPolicy{env: e, auth: auth, audit: s.audit, replica: s.replica, freshness: s.freshness}

@@ -50,14 +50,19 @@ func (r *replica) backupSnapshot() *snapshot {
 
 // snapshotBytes estimates the size of an uncompressed snapshot.
 func (r *replica) snapshotBytes() uint64 {
-	const pathAndStatBytes = 100
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	bytes := r.st.Tree().DataBytes() + r.st.Tree().Len()*pathAndStatBytes
+	bytes := r.treeBytes()
 	if r.savesHistory() {
 		bytes += r.st.history.Bytes()
 	}
 	return uint64(bytes)
+}
+
+// treeBytes is the nodes' part of snapshotBytes. The caller holds the state lock.
+func (r *replica) treeBytes() int64 {
+	const pathAndStatBytes = 100
+	return r.st.Tree().DataBytes() + r.st.Tree().Len()*pathAndStatBytes
 }
 
 // Recover replaces the state with a snapshot, at startup or when this replica has fallen behind the
