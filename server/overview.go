@@ -95,7 +95,7 @@ func (m *monitor) report() *health.Report {
 		r.SpareBytes = new(m.budget.Usage().RestoreRoom)
 	}
 	for _, p := range m.problems.Current() {
-		if p.Code == health.QuotaReached || p.Code == health.ShareLow {
+		if p.Code == health.QuotaReached || p.Code == health.ShareLow || p.Code == health.TokenExpires {
 			r.Notices = append(r.Notices, p)
 		} else {
 			r.Problems = append(r.Problems, p)

@@ -42,6 +42,11 @@ func TestTokenInUseWarnsBeforeExpiry(t *testing.T) {
 			if warns != want {
 				t.Fatalf("the server warns: %v, want %v", warns, want)
 			}
+			cluster, err := client.Health(t.Context(), client.Config{Servers: c.Addrs(), DialContext: c.DialContext})
+			must(err)
+			if len(cluster.Problems) > 0 || (len(cluster.Notices) > 0) != want {
+				t.Fatalf("cox status would show the problems %v and the notices %v", cluster.Problems, cluster.Notices)
+			}
 		}
 
 		must(connect("once", 100*time.Second).Close(t.Context()))
