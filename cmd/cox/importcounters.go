@@ -16,10 +16,11 @@ func countersOf(s client.Stat) znode.Counters {
 // importParent is a node of the file whose children are still being planned.
 type importParent struct {
 	path      string
-	step      int // that creates it, or -1
+	step      int // that writes its data, or -1
+	isNew     bool
 	container bool
-	grows     bool  // the import creates a child
-	has       int64 // its sequence counter, plus one for each child that is created
+	had       int64 // its sequence counter before the import
+	creates   int64 // the children that the import creates
 	named     int64 // the counter that follows its children's names
 	recorded  int64 // the counter in the file
 }
@@ -34,23 +35,25 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 			parent.named = max(parent.named, sequence+1)
 		}
 		if step.change == created {
-			parent.has++
-			parent.grows = true
+			parent.creates++
 		}
 	}
 	node := importParent{path: step.path, step: -1, container: pair.New.Kind == client.KindContainer, recorded: pair.New.Counters.Sequence}
+	if step.change == created || step.change == set {
+		node.step = len(p.steps)
+	}
 	if pair.Old != nil {
-		node.has = pair.Old.Counters.Sequence
+		node.had = pair.Old.Counters.Sequence
 	} else if step.change == created {
-		node.step, step.counters.Version = len(p.steps), pair.New.Counters.Version
+		node.isNew, step.counters.Version = true, pair.New.Counters.Version
 	}
 	p.parents = append(p.parents, node)
 }
 
 // finishParents plans the sequence counters of the parents that do not contain next; "" finishes all.
 //
-// A new node starts with its counter. A container gets it only after its children, or it could expire between
-// two batches. An existing node is written only if its counter would repeat a child's name.
+// A node that is written anyway gets its counter then. A container gets it only after its children, or it
+// could expire between two batches.
 func (p *importPlan) finishParents(next string) {
 	for len(p.parents) > 0 {
 		parent := p.parents[len(p.parents)-1]
@@ -59,14 +62,23 @@ func (p *importPlan) finishParents(next string) {
 		}
 		p.parents = p.parents[:len(p.parents)-1]
 		switch sequence := max(parent.named, parent.recorded); {
-		case parent.has >= sequence:
+		case !parent.needs(sequence):
 		case parent.step >= 0 && !parent.container:
-			p.steps[parent.step].counters.Sequence = sequence - parent.has
-		case !parent.grows && parent.has == parent.named-1: // its children are numbered from 1, as a configuration's are
-		case parent.has < parent.named, parent.step >= 0 && parent.has > 0:
+			p.steps[parent.step].counters.Sequence = sequence - parent.creates
+		default:
 			p.raises = append(p.raises, importStep{path: parent.path, counters: znode.Counters{Sequence: sequence}})
 		}
 	}
+}
+
+// needs reports whether the parent's counter must be raised to sequence. That of an existing node is raised
+// only if the import adds children, and it would repeat a name.
+func (p importParent) needs(sequence int64) bool {
+	has := p.had + p.creates
+	if p.isNew {
+		return has < sequence && (p.creates > 0 || !p.container)
+	}
+	return has < p.named && p.creates > 0
 }
 
 // raiseCounters carries out p.raises. The nodes are imported by then, so a refusal is only reported.
@@ -74,7 +86,7 @@ func (p *importPlan) raiseCounters() error {
 	for _, step := range p.raises {
 		err := p.raise(step)
 		if errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrMismatch) {
-			p.call.out.Note("sequential creates may fail until you import again; cannot raise the counter: %v", err)
+			p.call.out.Note("sequential creates may fail; cannot raise the counter: %v", err)
 		} else if err != nil && !errors.Is(err, client.ErrNoNode) {
 			return err
 		}
@@ -114,7 +126,7 @@ func (p *importPlan) checkCounters(steps []importStep, results []client.Result) 
 		results = results[s.ops():]
 		if !p.lostCounters && (c.Sequence < s.counters.Sequence || c.Version < s.counters.Version) {
 			p.lostCounters = true
-			p.call.out.Note("counters were not imported, so queues and sequential creates may fail; raise the feature level to 12 and import again")
+			p.call.out.Note("counters were not imported, so queues and sequential creates may fail; raise the feature level to 12, delete the nodes and import again")
 		}
 	}
 }

@@ -92,7 +92,9 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 		return []client.Op{client.DeleteOp(s.path, client.IfMzxid(s.mzxid))}, nil
 	}
 	n, err := p.file.Node(s.node)
-	overwrite := func() client.Op { return data(&n, client.SetOp(s.path, n.Data, client.IfMzxid(s.mzxid))) }
+	overwrite := func() client.Op {
+		return s.withCounters(data(&n, client.SetOp(s.path, n.Data, client.IfMzxid(s.mzxid))))
+	}
 	switch {
 	case err != nil:
 		return nil, err

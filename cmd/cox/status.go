@@ -102,7 +102,7 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 	}
 	o.Printf("\n")
 	for _, s := range a.Servers {
-		if s.Report != nil && s.Report.DataBytes > 0 {
+		if o.Terminal && s.Report != nil && s.Report.DataBytes > 0 { // scripts expect one line for each server
 			o.PrintSentence("server %d: %s", s.ID, memoryText(s.Report))
 		}
 	}
