@@ -225,9 +225,8 @@ compatible-latest: ## the same against the latest release, which was checked aga
 
 ##@ Releases
 
-# The manifest must also apply to versions of Kubernetes that reject trafficDistribution.
 kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
-	@manifest=$$(helm template coxswain deploy/chart --set service.trafficDistribution=) && \
+	@manifest=$$(helm template coxswain deploy/chart) && \
 		printf '# Generated from deploy/chart by make kubernetes. See docs/install.md#kubernetes.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
 release: ## build archives, Debian packages, the client packages and SHA256SUMS into dist/

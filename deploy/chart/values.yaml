@@ -41,9 +41,9 @@ storage:
 # The Service RELEASE-client, which selects the ready servers.
 service:
   type: ClusterIP
-  # Sends clients to a ready server in their own zone, if there is one; "" spreads them over all
-  # servers. Ignored before Kubernetes 1.31.
-  trafficDistribution: PreferClose
+  # PreferClose sends clients to a ready server in their own zone, which must then have the capacity
+  # for all of them. "" spreads them over all servers. Ignored before Kubernetes 1.31.
+  trafficDistribution: ""
   annotations: {}
 
 tls:

@@ -98,9 +98,10 @@ func render(t *testing.T, values string) objects {
 	return decode(t, manifest)
 }
 
-func TestClientServicePrefersItsZone(t *testing.T) {
-	for args, want := range map[string]bool{"--kube-version=1.31.0": true, "--kube-version=1.28.0": false, "--set=service.trafficDistribution=": false} {
-		manifest, stderr, err := helm(t, "template", "coxswain", args)
+func TestClientServicePrefersItsZoneOnRequest(t *testing.T) {
+	const prefer = " --set=service.trafficDistribution=PreferClose"
+	for args, want := range map[string]bool{"--kube-version=1.31.0" + prefer: true, "--kube-version=1.28.0" + prefer: false, "--kube-version=1.31.0": false} {
+		manifest, stderr, err := helm(t, strings.Fields("template coxswain "+args)...)
 		if got := strings.Contains(manifest, "trafficDistribution: PreferClose"); err != nil || got != want {
 			t.Errorf("%s: trafficDistribution set = %t, want %t: %v\n%s", args, got, want, err, stderr)
 		}
@@ -127,7 +128,7 @@ func TestChartPassesLint(t *testing.T) {
 }
 
 func TestManifestsMatchChart(t *testing.T) {
-	if !reflect.DeepEqual(decode(t, read(t, "kubernetes.yaml")), render(t, "service.trafficDistribution=")) {
+	if !reflect.DeepEqual(decode(t, read(t, "kubernetes.yaml")), render(t)) {
 		t.Error("deploy/kubernetes.yaml differs from the chart; run make kubernetes")
 	}
 	const name = "Pod/coxswain-restore-1"
