@@ -50,6 +50,9 @@ func (s *site) newApplication(p program, root string) *application {
 		"Library": p.Library, "Servers": servers, "CA": s.files.CA, "User": "", "Password": "", "Root": root,
 		"TimeoutMS": p.Timeout.Milliseconds(), "Clients": p.Clients, "Watches": p.Watches, "Burst": p.Burst, "Deletions": p.Nodes,
 	}
+	if p.BurstKiB > 0 {
+		config["BurstKiB"] = p.BurstKiB
+	}
 	if p.Address == absoluteName { // a loopback HTTP port accepts no such host without a login
 		config["User"], config["Password"] = superUser, superPassword
 	}

@@ -15,8 +15,9 @@
 //
 //	library     Go, ZooKeeper, etcd, HTTP or DNS; and blocking Python, asyncio or Node
 //	processes   a fleet that restarts, short jobs or caches; which close, are killed or pause
-//	work        locks, bursts of writes, abandoned watches, and watches on a tree that is deleted
-//	route       distance, slow reading, HAProxy, an absolute name, or a name with a silent address
+//	work        locks, bursts of small or large writes, paused downloads,
+//	            abandoned watches, and watches on a tree that is deleted
+//	route       distance, narrow links, HAProxy, an absolute name, or a name with a silent address
 //	cluster     IPv4 or IPv6, TLS, and one server or three of which one is killed
 //	memory      no limit, or 50% to 60% of the limit in use
 //

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"sync"
 	"syscall"
 	"time"
 
@@ -20,7 +21,7 @@ const serverName = "coxswain.localhost"
 
 // build sets up a route to a port of each server:
 //
-//	program ──▶ relay, for distance and slow reading ──▶ HAProxy ──▶ server
+//	program ──▶ relay, for distance and narrow links ──▶ HAProxy ──▶ server
 //
 // It returns the addresses that the program dials, and a command that must wrap the program.
 func (s *site) build(r route, protocol string) (servers, wrapper []string) {
@@ -123,9 +124,10 @@ func (s *site) startProxy(addr string, isHTTP bool) string {
 // chunkBytes is the most that a relay reads at once.
 const chunkBytes = 32 << 10
 
-// startRelay returns an address that forwards to addr with the route's delay and reading speed.
+// startRelay returns an address that forwards to addr with the route's delay and speeds.
 func (s *site) startRelay(addr string, r route) string {
 	listener := s.listen(s.freeAddr())
+	uplink := &link{bytesPerSecond: r.SendKiB << 10}
 	go func() {
 		for n := 0; ; n++ {
 			front, err := listener.Accept()
@@ -139,15 +141,29 @@ func (s *site) startRelay(addr string, r route) string {
 			}
 			_ = back.(*net.TCPConn).SetReadBuffer(2 * chunkBytes) // otherwise the kernel reads ahead
 			context.AfterFunc(s.ctx, func() { back.Close() })
-			go forward(back, front, r.RTT/2, 0)
-			go forward(front, back, r.RTT/2, (r.ReadKiB<<10)*(10+n%30)/10)
+			go forward(back, front, r.RTT/2, uplink)
+			go forward(front, back, r.RTT/2, &link{bytesPerSecond: (r.ReadKiB << 10) * (10 + n%30) / 10})
 		}
 	}()
 	return listener.Addr().String()
 }
 
-// forward copies with a delay, at no more than bytesPerSecond unless that is 0, and then closes to.
-func forward(to, from net.Conn, delay time.Duration, bytesPerSecond int) {
+// A link carries one chunk at a time.
+type link struct {
+	mu             sync.Mutex
+	bytesPerSecond int // unlimited if 0
+}
+
+func (l *link) carry(bytes int) {
+	if l.bytesPerSecond > 0 {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		time.Sleep(time.Duration(bytes) * time.Second / time.Duration(l.bytesPerSecond))
+	}
+}
+
+// forward copies with a delay, at the speed of a link, and then closes to.
+func forward(to, from net.Conn, delay time.Duration, over *link) {
 	type chunk struct {
 		data []byte
 		due  time.Time
@@ -168,8 +184,6 @@ func forward(to, from net.Conn, delay time.Duration, bytesPerSecond int) {
 			return
 		}
 		chunks <- chunk{append([]byte(nil), buffer[:n]...), time.Now().Add(delay)}
-		if bytesPerSecond > 0 {
-			time.Sleep(time.Duration(n) * time.Second / time.Duration(bytesPerSecond))
-		}
+		over.carry(n)
 	}
 }

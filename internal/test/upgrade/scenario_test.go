@@ -13,11 +13,12 @@ import (
 // and a small one in Python or JavaScript.
 type scenario struct {
 	deployment
-	Programs []program
+	Programs  []program
+	Downloads int // of one large value, by HTTP clients that pause before they read it
 }
 
 func (w scenario) String() string {
-	text := fmt.Sprintf("%+v", w.deployment)
+	text := fmt.Sprintf("%+v, %d downloads", w.deployment, w.Downloads)
 	for _, p := range w.Programs {
 		text += fmt.Sprintf("\n%+v", p)
 	}
@@ -42,6 +43,7 @@ type program struct {
 	Locks     bool // each client holds one
 	Pauses    bool // the process is stopped while the tree is deleted
 	Burst     int  // concurrent writes
+	BurstKiB  int  // of each such write, in Python and JavaScript
 	Nodes     int  // in the tree
 	NameBytes int  // of each node
 	Timeout   time.Duration
@@ -53,6 +55,7 @@ type route struct {
 	Address addressKind
 	Proxy   bool
 	RTT     time.Duration
+	SendKiB int // per second, shared by all connections to a server
 	ReadKiB int // per second on the slowest connection; others are up to four times as fast
 }
 
@@ -80,7 +83,26 @@ func newScenario(seed uint64) scenario {
 	if rng.IntN(4) > 0 {
 		w.size(rng)
 	}
+	if seed > 35 { // several lower seeds reproduce the regressions of a release, and must stay the same
+		w.drawTransfers(rng)
+	}
 	return w
+}
+
+// drawTransfers adds uploads over a narrow link, and downloads.
+func (w *scenario) drawTransfers(rng *rand.Rand) {
+	script := &w.Programs[1]
+	if script.Burst > 0 && script.RTT < 100*time.Millisecond && script.Timeout >= 10*time.Second {
+		script.Burst, script.BurstKiB, script.Timeout = 128, 100, 30*time.Second
+		script.RTT, script.SendKiB = 40*time.Millisecond, 1250
+		w.DataMiB = max(0, w.DataMiB-script.Burst*script.BurstKiB>>10)
+	}
+	if rng.IntN(3) == 0 {
+		w.Downloads = 60
+		if w.LimitMiB > 0 { // the data gives up as much memory as they take
+			w.DataMiB = max(0, w.DataMiB-w.Downloads*downloadBytes>>20)
+		}
+	}
 }
 
 // drawService returns a fleet that restarts, a stream of short jobs, or caches of a large tree.

@@ -4,6 +4,7 @@ package upgrade_test
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -35,15 +36,16 @@ const runWithin = 90 * time.Second
 type site struct {
 	deployment
 	version
-	t       *testing.T
-	ctx     context.Context
-	host    string // the loopback address that everything listens on
-	cluster *process.Cluster
-	places  []process.Place
-	addrs   map[string][]string // of each server, by protocol
-	files   tlsfiles.Files      // zero without TLS
-	writer  *client.Client
-	etcd    *clientv3.Client
+	t         *testing.T
+	ctx       context.Context
+	host      string // the loopback address that everything listens on
+	cluster   *process.Cluster
+	places    []process.Place
+	addrs     map[string][]string // of each server, by protocol
+	files     tlsfiles.Files      // zero without TLS
+	clientTLS *tls.Config         // nil without TLS
+	writer    *client.Client
+	etcd      *clientv3.Client
 }
 
 func (w scenario) run(t *testing.T, v version) error {
@@ -75,7 +77,7 @@ func (w scenario) run(t *testing.T, v version) error {
 	together(apps[1:], (*application).disturb)
 	together(apps[:1], (*application).disturb)
 	together(apps, (*application).finish)
-	err := s.checkServers()
+	err := errors.Join(s.download(w.Downloads), s.checkServers())
 	for _, a := range apps {
 		if a.err != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", a.Library, a.err))
@@ -136,6 +138,7 @@ func (s *site) start() {
 		flags = append(flags, "--tls-cert", s.files.Cert, "--tls-key", s.files.Key)
 		config.TLS, err = client.LoadTLS(s.files.CA, "", "")
 		check(s.t, err)
+		s.clientTLS = config.TLS
 	}
 	s.cluster, err = process.StartAt(s.ctx, s.coxswain, s.t.TempDir(), s.places, flags...)
 	check(s.t, err)

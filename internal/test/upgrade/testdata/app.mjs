@@ -6,6 +6,7 @@ import { Client, op } from "coxswain";
 const config = JSON.parse(process.argv[2] ?? "");
 const login = config.User ? { user: config.User, password: config.Password } : {};
 const options = { servers: config.Servers.join(","), ttlMs: 40_000, timeoutMs: config.TimeoutMS, ...login, ...(config.CA ? { ca: config.CA } : {}) };
+const value = "x".repeat(1024 * (config.BurstKiB ?? 0));
 const clients = Array.from({ length: config.Clients }, () => new Client(options));
 /** @type {import("coxswain").Hold[]} */
 const holds = [];
@@ -66,7 +67,7 @@ const steps = {
   watch: () => times(config.Watches, watch),
   abandon: () => clients.map(abandon),
   lock: () => clients.map(lock),
-  burst: () => Array.from({ length: config.Burst }, (_, i) => clients[0].put(`${config.Root}-burst-${i}`, "")),
+  burst: () => Array.from({ length: config.Burst }, (_, i) => clients[0].put(`${config.Root}-burst-${i}`, value)),
   await: () => watching,
   check: () => holds.map((hold) => hold.commit(op.check("/"))),
   close: () => clients.map((client) => client.close()),

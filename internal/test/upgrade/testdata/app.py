@@ -15,6 +15,7 @@ from coxswain import aio, op
 CONFIG = json.loads(sys.argv[1])
 ROOT: str = CONFIG["Root"]
 BLOCKING = CONFIG["Library"] == "python"
+VALUE = "x" * 1024 * CONFIG.get("BurstKiB", 0)
 errors: list[str] = []
 
 
@@ -100,7 +101,7 @@ async def main() -> None:
         elif step == "watch":
             await together(session.watch() for session in sessions * CONFIG["Watches"])
         elif step == "burst":
-            await together(first.call(first.client.put, f"{ROOT}-burst-{i}", "") for i in range(CONFIG["Burst"]))
+            await together(first.call(first.client.put, f"{ROOT}-burst-{i}", VALUE) for i in range(CONFIG["Burst"]))
         elif step == "await":
             await together(watching)
         else:  # a lock's block must begin and end in one task
