@@ -57,7 +57,8 @@ type core struct {
 	closed   chan struct{} // closed when the first Close returns
 	closeErr error         // what it returns; set before
 
-	dialer *conn.Dialer // owned by that goroutine
+	dialer     *conn.Dialer // owned by that goroutine
+	usedSecret Secret       // at the last login; written by that goroutine, while there is no connection
 
 	calls sync.Pool // of *machine.Call
 

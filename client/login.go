@@ -123,16 +123,22 @@ func (cfg Config) loginFromEnvironment() (Config, error) {
 	return cfg, nil
 }
 
+// secret returns the password or token for the next login.
+func (c *core) secret() Secret {
+	switch {
+	case c.cfg.secret != nil:
+		return c.cfg.secret()
+	case !c.cfg.Token.IsZero():
+		return c.cfg.Token
+	}
+	return c.cfg.Password
+}
+
 // logIn adds the credentials to hello. Unless InsecureLogin is set, it refuses to send a secret
 // over a connection that is not private.
 func (c *core) logIn(hello *wire.Hello, nc net.Conn) error {
-	secret := c.cfg.Password
-	if !c.cfg.Token.IsZero() {
-		secret = c.cfg.Token
-	}
-	if c.cfg.secret != nil {
-		secret = c.cfg.secret()
-	}
+	secret := c.secret()
+	c.usedSecret = secret
 	if hello.User = c.cfg.User; secret.IsZero() {
 		return nil
 	}

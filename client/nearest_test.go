@@ -4,6 +4,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -240,6 +242,29 @@ func TestClientIgnoresNearServerOfOtherCluster(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestClientDoesNotMoveDuringPasswordChange(t *testing.T) {
+	for next, want := range map[string]int{"old": 1, "new": 2} {
+		synctest.Test(t, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "password")
+			write := func(password string) {
+				if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			write("old")
+			s := newService("near:1", "far:2")
+			s.refuse("near:1")
+			c := connectOver(t, s, Config{User: "app", PasswordFile: file, InsecureLogin: true}, regionRTT)
+			s.refuse()
+			write(next)
+			pass(time.Minute)
+			if got := int(c.Session().Server); got != want {
+				t.Errorf("with the %s password: at server %d, want %d", next, got, want)
+			}
+		})
+	}
 }
 
 func TestLastingSessionDoesNotMove(t *testing.T) {

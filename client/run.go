@@ -142,8 +142,12 @@ func (c *core) movable() bool {
 	return c.session.Movable()
 }
 
-// leave lets the session end its connection in favor of a better server.
+// leave lets the session end its connection in favor of a better server. A changed secret may
+// not be valid yet, so that must wait until the server asks for it by closing the connection.
 func (c *core) leave() {
+	if c.secret() != c.usedSecret {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.session.Leave(time.Now())
