@@ -12,6 +12,7 @@ from ._outcomes import Cause
 from ._runtime import Pacer, settle
 
 BUFFER_BYTES = 64 << 10  # of a stream that its reader has not taken yet
+EXTRA_READ_BYTES_MAX = 16 << 10  # of a response in an extra slot; those share one connection
 HEADER_BYTES_MAX = 128 << 10  # Location repeats a path, escaped
 IDLE_MAX = 15.0  # firewalls and NAT gateways forget idle connections without telling either end
 CERTIFICATE_ALERT = re.compile(r"ALERT_(\w*CERTIFICATE|UNKNOWN_CA)")  # the server rejected the client's
@@ -38,6 +39,7 @@ class Failure(Exception):
 
 
 ABORTED = Failure("aborted", "another request to this server failed")
+TOO_LARGE = Failure("local", "the response is too large for an extra slot")
 
 
 def failure_of(error: BaseException | None, otherwise: Cause) -> Failure:
@@ -107,6 +109,9 @@ class Exchange:
         if self.stream:
             self.buffered += len(data)
             self._wake()
+        elif self.lane is Lane.EXTRA and self.method == "GET":
+            if sum(map(len, self._chunks)) > EXTRA_READ_BYTES_MAX:
+                self.fail(TOO_LARGE)
 
     def finish(self) -> None:
         if not self.ended:

@@ -20,9 +20,9 @@ class Server:
         self.open: list[Exchange] = []
         self.calls: list[asyncio.Task[object]] = []
 
-    async def burst(self, size: int) -> None:
+    async def burst(self, size: int, method: str = "PUT") -> None:
         for _ in range(200):
-            request = Request("PUT", "/v1/nodes/burst", body=bytes(size))
+            request = Request(method, "/v1/nodes/burst", body=bytes(size))
             self.calls.append(asyncio.create_task(self.client._transport.write(request)))
         await self.settle()
 
@@ -83,6 +83,17 @@ async def test_throttled_requests_retry_in_regular_slots(monkeypatch: pytest.Mon
         while server.open:
             await server.respond(server.open, 200)
         assert all(call.result() for call in server.calls)
+
+
+@in_loop
+async def test_large_reads_retry_in_regular_slots(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with distant(monkeypatch) as server:
+        await server.burst(0, "GET")
+        for exchange in server.open:
+            exchange.begin(200)
+            exchange.feed(bytes(100_000))
+        await server.settle()
+        assert [exchange.lane for exchange in server.open] == [Lane.SHORT] * 16
 
 
 @in_loop

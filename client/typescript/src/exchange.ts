@@ -6,6 +6,7 @@ import type { Cause } from "./outcomes.js";
 import type { Pacer } from "./signals.js";
 
 const bufferBytes = 64 << 10; // of a stream that its reader has not taken yet
+const extraReadBytesMax = 16 << 10; // of a response in an extra slot; those share one connection
 
 /**
  * Renewals and probes are urgent, reads and writes short or, in an extra slot, extra, and waits and event
@@ -100,10 +101,16 @@ export class Exchange {
   #feed(chunk: Buffer): void {
     this.#chunks.push(chunk);
     this.silence = 0;
+    if (this.#outgrowsSlot()) this.fail({ cause: "local", message: "the response is too large for an extra slot" });
     if (!this.streaming) return;
     this.buffered += chunk.length;
     if (this.buffered > bufferBytes) this.#source?.pause();
     this.#wake();
+  }
+
+  #outgrowsSlot(): boolean {
+    const { lane, method } = this.message;
+    return lane === "extra" && method === "GET" && this.#chunks.reduce((sum, { length }) => sum + length, 0) > extraReadBytesMax;
   }
 
   #end(): void {

@@ -9,7 +9,7 @@ import { type TestContext, test } from "node:test";
 import { setImmediate, setTimeout } from "node:timers/promises";
 import { Client } from "coxswain";
 import { Concurrency } from "../dist/concurrency.js";
-import type { Exchange } from "../dist/exchange.js";
+import { Exchange } from "../dist/exchange.js";
 import { Link } from "../dist/link.js";
 
 /** Starts 200 writes to a distant server that never responds. It returns the attempts so far. */
@@ -46,6 +46,15 @@ function notFound(response: ServerResponse): void {
 
 test("extra slots are for small requests", async (t) => {
   assert.equal((await burst(t, 100_000)).attempts.length, 16);
+});
+
+test("only a large read in an extra slot is cut short", async () => {
+  for (const [lane, method, fails] of [["extra", "GET", true], ["extra", "PUT", false], ["short", "GET", false]] as const) {
+    const exchange = new Exchange({ lane, method, target: "/", fields: {}, stream: false }, Infinity);
+    exchange.begin(200, {}, Readable.from([Buffer.alloc(10_000), Buffer.alloc(10_000)]));
+    await exchange.response();
+    assert.equal(exchange.failure?.cause, fails ? "local" : undefined);
+  }
 });
 
 test("queueing delay suspends extra slots", async (t) => {
