@@ -72,7 +72,7 @@ func (s *site) useUp(t *testing.T, namespace string, kind budget.Kind) (release 
 	defer conn.Close()
 	holder := conn.(interface{ NewHolder(func()) *budget.Holder }).NewHolder(nil)
 	_ = holder.Move(namespace, budget.Always)
-	holder.Set(kind, 800<<20)
+	holder.Set(kind, 1023<<20)
 	t.Cleanup(holder.Close)
 	return holder.Close
 }

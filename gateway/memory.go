@@ -68,10 +68,15 @@ func (r *request) expect(bytes int) error {
 	if bytes < largeResponseBytes {
 		return nil
 	}
+	return r.awaitOutput(bytes * responseCopies)
+}
+
+// awaitOutput reserves memory until endExpecting is called.
+func (r *request) awaitOutput(bytes int) error {
 	defer r.excludeFromDeadline(time.Now())
 	ctx, cancel := context.WithTimeout(r.lifetime, responseWaitMax)
 	defer cancel()
-	if r.expecting = r.memory().Await(ctx.Done(), budget.Output, bytes*responseCopies); !r.expecting {
+	if r.expecting = r.memory().Await(ctx.Done(), budget.Output, bytes); !r.expecting {
 		return r.gateway.limits.rejectBodies("responses")
 	}
 	return nil

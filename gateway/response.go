@@ -59,11 +59,12 @@ func (r *request) sendValue(path string, value []byte) error {
 func (r *request) sendCharged(status int, contentType string, data []byte, bytes int) error {
 	r.body.release()
 	if len(data) > smallBodyBytes && r.shared != nil {
-		memory := r.memory()
-		if len(data) >= largeResponseBytes && r.Method == http.MethodGet && !r.expecting && !memory.Admits(budget.Output, bytes) {
-			return r.gateway.limits.rejectBodies("responses")
+		if len(data) >= largeResponseBytes && r.Method == http.MethodGet && !r.expecting {
+			if err := r.awaitOutput(bytes); err != nil {
+				return err
+			}
 		}
-		memory.Set(budget.Output, bytes)
+		r.memory().Set(budget.Output, bytes)
 	}
 	r.endExpecting()
 	r.describe()

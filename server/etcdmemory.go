@@ -180,6 +180,11 @@ type transfer struct {
 func (t transfer) Received() { t.holder.Unblock(budget.Input) }
 func (t transfer) Release()  { t.release() }
 
+func (t transfer) Encoded(bytes int) {
+	t.holder.Set(budget.Output, bytes)
+	t.holder.Release(budget.Output)
+}
+
 func (t transfer) Sending() {
 	t.Sent(0)
 	t.holder.BlockOn(budget.Output, &t.conn.downloads)

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,41 +27,49 @@ func TestPinnedBufferIsChargedOnce(t *testing.T) {
 }
 
 func TestWaiterOutlastsStalledHolder(t *testing.T) {
-	for limit, patience := range map[int64]time.Duration{200 * mib: 20 * time.Second, 1600 * mib: ReadStallMax} {
-		synctest.Test(t, func(t *testing.T) {
-			p := new(Pool)
-			p.Configure(limit, 100*mib, true)
-			stalled, slow, waiter := p.NewHolder("a", func() {}), p.NewHolder("a", func() {}), p.NewHolder("a", func() {})
-			stalled.Set(Output, 40*mib)
-			stalled.Block(Output)
-			slow.Set(Output, 40*mib)
-			if !p.NewHolder("b", nil).Reserve(Output, mib, nil) {
-				t.Error("another namespace has to wait")
-			}
-			slow.Block(Output)
-			time.AfterFunc(patience/2, func() { slow.Block(Output) })
-			began := time.Now()
-			if !waiter.Await(nil, Output, mib) || time.Since(began) != patience || !stalled.Evicted() || slow.Evicted() {
-				t.Errorf("after %v: stalled evicted %t, slow evicted %t", time.Since(began), stalled.Evicted(), slow.Evicted())
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(100 * mib)
+		stalled, slow, waiter := p.NewHolder("a", func() {}), p.NewHolder("a", func() {}), p.NewHolder("a", func() {})
+		stalled.Set(Output, 40*mib)
+		stalled.Block(Output)
+		slow.Set(Output, 40*mib)
+		if !p.NewHolder("b", nil).Reserve(Output, mib, nil) {
+			t.Error("another namespace has to wait")
+		}
+		slow.Block(Output)
+		time.AfterFunc(ReadStallMax/2, func() { slow.Block(Output) })
+		began := time.Now()
+		if !waiter.Await(nil, Output, mib) || time.Since(began) != ReadStallMax || !stalled.Evicted() || slow.Evicted() {
+			t.Errorf("after %v: stalled evicted %t, slow evicted %t", time.Since(began), stalled.Evicted(), slow.Evicted())
+		}
+	})
 }
 
 func TestPausedReadersKeepMemoryThatNobodyNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(100 * mib)
+		var evicted atomic.Int32
 		for i := range 75 {
-			h := p.NewHolder("a", func() { t.Errorf("reader %d was evicted", i) })
+			h := p.NewHolder("a", func() { evicted.Add(1) })
 			defer h.Close()
 			if !h.Reserve(Output, mib, nil) {
 				t.Fatalf("reader %d has to wait", i)
 			}
 			h.Block(Output)
 		}
-		time.Sleep(2 * patienceMax)
-		if p.NewHolder("a", nil).Admits(Output, mib) {
-			t.Error("responses may take more than three quarters of the pool")
+		time.Sleep(time.Minute)
+		large, small := p.NewHolder("a", nil), p.NewHolder("a", nil)
+		defer large.Close()
+		if large.Reserve(Output, mib, nil) {
+			t.Error("large responses may take more than three quarters of the pool")
+		}
+		if !small.Reserve(Output, mib/2, nil) || evicted.Load() > 0 {
+			t.Errorf("a small response has to wait, or %d readers were evicted early", evicted.Load())
+		}
+		small.Close()
+		time.Sleep(2 * reviewEvery)
+		if !large.Reserve(Output, mib, nil) || evicted.Load() != 1 {
+			t.Errorf("%d readers were evicted for a response of the size of one", evicted.Load())
 		}
 	})
 }

@@ -36,12 +36,12 @@
 //	Kind       Limit per account        At the limit
 //	Input      1 × free                 large requests wait
 //	Output     1 × free                 buffers shrink; a response waits unless all of it fits the next limit
-//	           3 × free                 large responses wait
+//	           3 × free                 responses of over 1/32 of the free memory wait
 //	           15 × free                holders are evicted at once, because events cannot wait
 //
 // While an account is at its Input limit, its clients must send 64 KiB per [StallMax]. A client that
-// reads slowly is evicted only while a response of its account waits for memory, and it has not read
-// 64 KiB for a time that falls from about 25 s on an empty server to [ReadStallMax] on a full one.
+// reads slowly is evicted only for a response of its account that waits for memory, and only if it has
+// not read 64 KiB for [ReadStallMax].
 //
 // Holders that share an immutable buffer pin it, and their account pays for it once. A node's value
 // is free for as long as the tree has it: see [Holder.Borrow].

@@ -97,9 +97,6 @@ func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.u
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
-// Admits reports whether h's account could reserve n bytes, if nobody were waiting.
-func (h *Holder) Admits(k Kind, n int) bool { return h.pool.admits(h.account.Load(), k, int64(n)) }
-
 // Flooded reports whether h's account holds more Output than responses may reserve.
 func (h *Holder) Flooded() bool {
 	return h.account.Load().held[Output].Load() > h.pool.outputMax(generousShare)
@@ -134,7 +131,7 @@ func (h *Holder) Reserve(k Kind, n int, wake chan<- struct{}) (granted bool) {
 		r, a := &h.reserved[k], h.account.Load()
 		switch {
 		case r.bytes > 0:
-		case a.waiting[k].Len() == 0 && h.pool.admits(a, k, int64(n)):
+		case h.pool.slight(k, int64(n)), a.waiting[k].Len() == 0 && h.pool.admits(a, k, int64(n)):
 			h.take(k, int64(n))
 		default:
 			*r = reservation{int64(n), a.waiting[k].PushBack(h), wake}
@@ -315,6 +312,13 @@ func (h *Holder) Move(namespace string, priority Priority) (err error) {
 
 // Evicted reports whether h was evicted.
 func (h *Holder) Evicted() bool { return h.evicted.Load() }
+
+// EvictIfStalled evicts h if its client has made no progress for d.
+func (h *Holder) EvictIfStalled(d time.Duration) {
+	if h.stalled(time.Now()) >= d {
+		h.update(h.evict)
+	}
+}
 
 func (h *Holder) evict() {
 	h.evicted.Store(true)

@@ -32,14 +32,11 @@ const (
 	RequestCopies = 4
 
 	// While its account is at the Input limit, a client must send ProgressBytes within StallMax. While
-	// responses wait for its memory, it must read as many within ReadStallMax, or within [Pool.readPatience]
-	// if that is longer. A steady reader's kernel announces free space only every few seconds.
+	// responses wait for its memory, it must read as many within ReadStallMax. A steady reader's kernel
+	// announces free space only every few seconds.
 	ProgressBytes = 64 << 10
 	StallMax      = time.Second
 	ReadStallMax  = 5 * time.Second
-
-	// patienceMax is shorter than an HTTP response waits for memory.
-	patienceMax = 40 * time.Second
 
 	// PauseMax is how long an HTTP client may stop reading if nobody needs what it holds.
 	PauseMax = time.Hour
@@ -48,6 +45,9 @@ const (
 	// Output is reclaimed at reclaimShare, which two accounts that fill up in turn just reach.
 	generousShare = 3
 	reclaimShare  = 15
+
+	// slightShare is the fraction of the free memory up to which a response never waits, as a divisor.
+	slightShare = 32
 
 	// floorShare is the fraction of the pool that other accounts cannot take away, as a divisor.
 	floorShare = 64
@@ -133,6 +133,10 @@ func (p *Pool) admits(a *account, k Kind, n int64) bool {
 	return p.fits(a, k, 0) || k == Output && a.held[k].Load()+n <= generousShare*(p.Free()-n)
 }
 
+// slight reports whether n bytes are too few to wait behind others. Readers that have stalled on much
+// larger responses then do not delay ordinary ones.
+func (p *Pool) slight(k Kind, n int64) bool { return k == Output && n <= p.Free()/slightShare }
+
 func (p *Pool) flooded(a *account) bool { return a.held[Output].Load() > p.outputMax(reclaimShare) }
 
 func (p *Pool) nearlyFlooded(a *account) bool {
@@ -142,14 +146,6 @@ func (p *Pool) nearlyFlooded(a *account) bool {
 // outputMax returns a multiple of the free memory, or the Output that is allowed without any.
 func (p *Pool) outputMax(share int64) int64 {
 	return max(share*p.Free(), generousShare*p.floor(), outputFloorBytes)
-}
-
-// readPatience returns how long a reader may stall while responses wait for its memory. That shrinks
-// with the part of the memory limit that is left for transfers, because on a full server a single
-// reader can hold up all others.
-func (p *Pool) readPatience() time.Duration {
-	left := max(p.Free()+p.Held(Input)+p.Held(Output), 1)
-	return max(ReadStallMax, time.Duration(float64(patienceMax)*float64(left)/float64(max(p.limit, left))))
 }
 
 // join returns the account of a namespace for one more holder.
@@ -277,12 +273,9 @@ func (p *Pool) review() {
 	for _, a := range accounts {
 		p.reclaim(a)
 		if !p.fits(a, Input, 0) {
-			a.evictStalled(Input, StallMax)
+			a.evictStalledSenders()
 		}
-		p.grant(a)
-		if a.waiting[Output].Len() > 0 {
-			a.evictStalled(Output, p.readPatience())
-		}
+		p.evictForWaiters(a)
 	}
 	for _, a := range accounts {
 		p.grant(a)
@@ -291,10 +284,22 @@ func (p *Pool) review() {
 	p.scheduleReview()
 }
 
-func (a *account) evictStalled(k Kind, patience time.Duration) {
-	for _, s := range a.suspects(k) {
-		if s.stalled >= patience {
+func (a *account) evictStalledSenders() {
+	for _, s := range a.suspects(Input) {
+		if s.stalled >= StallMax {
 			s.evict()
 		}
+	}
+}
+
+// evictForWaiters evicts as many stalled readers as it takes to serve a's waiting responses.
+func (p *Pool) evictForWaiters(a *account) {
+	p.grant(a)
+	for _, s := range a.suspects(Output) {
+		if a.waiting[Output].Len() == 0 || s.stalled < ReadStallMax {
+			return
+		}
+		s.evict()
+		p.grant(a)
 	}
 }

@@ -147,6 +147,8 @@ type Admission interface {
 type Reservation interface {
 	// Sending starts the time within which the client must read the response if memory is short.
 	Sending()
+	// Encoded replaces the estimate by the size of the response, if nothing else is kept of it.
+	Encoded(bytes int)
 	// Sent records progress, which counts for all large responses of the connection.
 	Sent(bytes int)
 	Release()

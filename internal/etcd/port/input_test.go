@@ -134,10 +134,11 @@ func (a *admitting) Do(ctx context.Context, op *kv.Op, stale bool, wait time.Dur
 	return result, a, err
 }
 
-func (*admitting) Sent(int)   {}
-func (*admitting) Sending()   {}
-func (*admitting) Received()  {}
-func (a *admitting) Release() { a.held.Add(-1) }
+func (*admitting) Sent(int)    {}
+func (*admitting) Encoded(int) {}
+func (*admitting) Sending()    {}
+func (*admitting) Received()   {}
+func (a *admitting) Release()  { a.held.Add(-1) }
 
 func TestWaitingCandidateHoldsNoMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

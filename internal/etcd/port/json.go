@@ -261,7 +261,9 @@ func (s *jsonStream) RecvMsg(m any) error {
 }
 
 func (s *jsonStream) SendMsg(m any) error {
+	var reservation backend.Reservation
 	if r, ok := m.(reserved); ok {
+		reservation = r.Reservation
 		defer r.Release()
 		r.Sending()
 		response := &s.response
@@ -274,6 +276,9 @@ func (s *jsonStream) SendMsg(m any) error {
 	text, err := s.encode(m)
 	if err != nil {
 		return err
+	}
+	if reservation != nil && !s.streaming { // a stream's handler may keep its events
+		reservation.Encoded(cap(text))
 	}
 	return s.write(text)
 }

@@ -202,9 +202,10 @@ func (q queue) SendMsg(m any) error {
 
 type reservation struct{ released int }
 
-func (*reservation) Sent(int)   {}
-func (*reservation) Sending()   {}
-func (r *reservation) Release() { r.released++ }
+func (*reservation) Sent(int)    {}
+func (*reservation) Encoded(int) {}
+func (*reservation) Sending()    {}
+func (r *reservation) Release()  { r.released++ }
 
 func TestReservationLastsUntilResponseIsFreed(t *testing.T) {
 	ctx, reset := context.WithCancel(t.Context())
