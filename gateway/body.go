@@ -52,7 +52,7 @@ func (r *request) readBody() error {
 	}
 	start := time.Now()
 	err := r.body.read(r, http.MaxBytesReader(r.w, r.Body, limit), r.ContentLength, limit)
-	r.began = r.began.Add(time.Since(start))
+	r.excludeFromDeadline(start)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return problemOf(wire.CodeTooLarge, fmt.Sprintf("the body is too large: the limit is %d bytes", limit))
 	}

@@ -13,7 +13,7 @@ import (
 // excessMax is how many connections beyond the limit stay open to receive an error response.
 const excessMax = 32
 
-// stallMax is how long a client may stop reading a response before its connection counts as idle.
+// stallMax is how long a client may stop reading a response before others may take its connection or stream.
 const stallMax = 30 * time.Second
 
 // connections enforces a Listener's connection limit. At the limit a new connection replaces the

@@ -155,6 +155,9 @@ func (r *request) monitor(ctx context.Context, paths []string) error {
 		if r.crowdsItsTeam() {
 			return errCrowded
 		}
+		if r.gateway.limits.streamsScarce() {
+			r.memory().EvictIfStalled(stallMax)
+		}
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		err := r.probe(limited, paths)
 		cancel()

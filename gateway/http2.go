@@ -37,6 +37,9 @@ const (
 	// unreadBytesMax is what large bodies may buffer on a port while the memory budget has no room.
 	unreadBytesMax = 8 << 20
 
+	// bufferCopies allows for the buffers of rejected uploads, which stay until they are collected.
+	bufferCopies = 2
+
 	// frameBytesMax is the smallest frame size limit that the protocol allows.
 	frameBytesMax = 16 << 10
 )
@@ -103,7 +106,7 @@ func (l *Listener) admitBody(g *Gateway, r *http.Request) (ok bool, release func
 	}
 	holder := g.pool().NewHolder("", nil) // the namespace is unknown until the login
 	release = holder.Close
-	if holder.Charge(bytes, budget.Burst) != nil {
+	if holder.Charge(streamBytes+bufferCopies*bytes, budget.Burst) != nil {
 		holder.Close()
 		address := addressOf(r)
 		if _, ok := l.unread.add(address, bytes); !ok {

@@ -113,6 +113,9 @@ func (r *request) admitStream() (release func(), err error) {
 	}, nil
 }
 
+// streamsScarce reports whether streams whose clients have stopped reading should give up their slots.
+func (l *limits) streamsScarce() bool { return max(l.dedicated.load(), l.multiplexed.load()) > 0.75 }
+
 // add counts n more unless that exceeds the returned limit. A named owner may use seven eighths of
 // what the others leave.
 func (l *streamCount) add(owner string, n int) (limit int, ok bool) {

@@ -103,6 +103,20 @@ func TestPausedClientYieldsItsConnection(t *testing.T) {
 	})
 }
 
+func TestPausedStreamsYieldScarceSlots(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const connections, streams = 8, 7
+		s := serveNarrow(t, connections)
+		for range streams {
+			s.getAndPause(t, "/v1/watch/large?data=true", false)
+		}
+		s.expect(t, 200, "PUT /v1/nodes/large", megabyte)
+		s.expect(t, 429, "GET /v1/watch/large", "")
+		time.Sleep(time.Minute) // virtual
+		s.getAndPause(t, "/v1/watch/large", false)
+	})
+}
+
 func TestPausedClientsShareAValue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := serveNarrow(t, 8)
