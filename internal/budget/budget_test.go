@@ -45,6 +45,20 @@ func TestWaiterOutlastsStalledHolder(t *testing.T) {
 	})
 }
 
+func TestBurstOfResponsesLeavesRoomForItsCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(100 * mib)
+		for i := range 2000 {
+			h := p.NewHolder("a", func() { t.Errorf("response %d was evicted", i) })
+			defer h.Close()
+			h.Reserve(Output, 100<<10, nil)
+		}
+		if held := p.Held(Output); held > 51*mib {
+			t.Errorf("responses that are being read hold %d MiB", held/mib)
+		}
+	})
+}
+
 func TestPausedReadersKeepMemoryThatNobodyNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(100 * mib)
@@ -52,8 +66,10 @@ func TestPausedReadersKeepMemoryThatNobodyNeeds(t *testing.T) {
 		for i := range 75 {
 			h := p.NewHolder("a", func() { evicted.Add(1) })
 			defer h.Close()
-			if !h.Reserve(Output, mib, nil) {
-				t.Fatalf("reader %d has to wait", i)
+			began := time.Now()
+			h.Await(nil, Output, mib)
+			if waited := time.Since(began); waited > StallMax+reviewEvery {
+				t.Fatalf("reader %d has waited for %v", i, waited)
 			}
 			h.Block(Output)
 		}

@@ -35,8 +35,8 @@
 //
 //	Kind       Limit per account        At the limit
 //	Input      1 × free                 large requests wait
-//	Output     1 × free                 buffers shrink; a response waits unless all of it fits the next limit
-//	           3 × free                 responses of over 1/32 of the free memory wait
+//	Output     1 × free                 buffers shrink; large responses wait, unless stalled readers hold the excess
+//	           3 × free                 responses of over 1/32 of the free memory wait even then
 //	           15 × free                holders are evicted at once, because events cannot wait
 //
 // While an account is at its Input limit, its clients must send 64 KiB per [StallMax]. A client that

@@ -85,6 +85,9 @@ func (h *Holder) holds(k Kind) int64 {
 	return n
 }
 
+// ownOutput returns the Output that h shares with no other holder.
+func (h *Holder) ownOutput() int64 { return h.holds(Output) - h.pinned }
+
 // Set records that h uses n bytes of Input or Output, whether or not they fit.
 func (h *Holder) Set(k Kind, n int) {
 	if n := int64(n &^ (Quantum - 1)); n != h.used[k].Load() {
@@ -131,7 +134,7 @@ func (h *Holder) Reserve(k Kind, n int, wake chan<- struct{}) (granted bool) {
 		r, a := &h.reserved[k], h.account.Load()
 		switch {
 		case r.bytes > 0:
-		case h.pool.slight(k, int64(n)), a.waiting[k].Len() == 0 && h.pool.admits(a, k, int64(n)):
+		case h.pool.slight(a, k, int64(n)), a.waiting[k].Len() == 0 && h.pool.admits(a, k, int64(n)):
 			h.take(k, int64(n))
 		default:
 			*r = reservation{int64(n), a.waiting[k].PushBack(h), wake}

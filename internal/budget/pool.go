@@ -41,12 +41,12 @@ const (
 	// PauseMax is how long an HTTP client may stop reading if nobody needs what it holds.
 	PauseMax = time.Hour
 
-	// Multiples of the free memory. Responses that fit entirely are admitted up to generousShare, and
+	// Multiples of the free memory. Beside stalled readers, responses are admitted up to generousShare, and
 	// Output is reclaimed at reclaimShare, which two accounts that fill up in turn just reach.
 	generousShare = 3
 	reclaimShare  = 15
 
-	// slightShare is the fraction of the free memory up to which a response never waits, as a divisor.
+	// slightShare is the fraction of the free memory up to which a response may pass the queue, as a divisor.
 	slightShare = 32
 
 	// floorShare is the fraction of the pool that other accounts cannot take away, as a divisor.
@@ -91,6 +91,7 @@ type account struct {
 	held      [kinds]atomic.Int64
 	overdraft int64 // the part of its Resident memory that the pool lacks
 	forced    int64 // the part of that from priority Always; the rest is in the reserve
+	stalled   int64 // the Output of its stalled holders, as of the latest review
 	holders   int
 	busy      map[*Holder]struct{} // those with Input or Output
 	pinned    map[*byte]int        // pins by the first byte of the buffer
@@ -128,14 +129,23 @@ func (p *Pool) fits(a *account, k Kind, n int64) bool {
 // floor returns the Input and Output that an account may hold even if nothing is free.
 func (p *Pool) floor() int64 { return p.capacity.Load() / floorShare }
 
-// admits reports whether a may reserve n bytes. Within its limit, it may reserve any size.
+// admits reports whether a may reserve n bytes. Within its limit, it may reserve any size. Output that
+// has stalled will not drain soon, so it counts only against the generous limit.
 func (p *Pool) admits(a *account, k Kind, n int64) bool {
-	return p.fits(a, k, 0) || k == Output && a.held[k].Load()+n <= generousShare*(p.Free()-n)
+	if p.fits(a, k, 0) {
+		return true
+	}
+	return k == Output && a.draining() <= p.Free() && a.held[k].Load()+n <= generousShare*(p.Free()-n)
 }
 
-// slight reports whether n bytes are too few to wait behind others. Readers that have stalled on much
+// slight reports whether a may reserve n bytes ahead of its queue. Readers that have stalled on much
 // larger responses then do not delay ordinary ones.
-func (p *Pool) slight(k Kind, n int64) bool { return k == Output && n <= p.Free()/slightShare }
+func (p *Pool) slight(a *account, k Kind, n int64) bool {
+	return k == Output && n <= p.Free()/slightShare && a.draining() <= p.Free()/generousShare
+}
+
+// draining returns the Output that clients are reading.
+func (a *account) draining() int64 { return a.held[Output].Load() - a.stalled }
 
 func (p *Pool) flooded(a *account) bool { return a.held[Output].Load() > p.outputMax(reclaimShare) }
 
@@ -275,13 +285,18 @@ func (p *Pool) review() {
 		if !p.fits(a, Input, 0) {
 			a.evictStalledSenders()
 		}
-		p.evictForWaiters(a)
+		p.reviewReaders(a)
 	}
 	for _, a := range accounts {
 		p.grant(a)
 	}
 	p.reviewing = false
 	p.scheduleReview()
+	if !p.reviewing {
+		for _, a := range accounts {
+			a.stalled = 0
+		}
+	}
 }
 
 func (a *account) evictStalledSenders() {
@@ -292,13 +307,22 @@ func (a *account) evictStalledSenders() {
 	}
 }
 
-// evictForWaiters evicts as many stalled readers as it takes to serve a's waiting responses.
-func (p *Pool) evictForWaiters(a *account) {
+// reviewReaders counts a's stalled Output, and evicts as many of its holders as it takes to serve the
+// responses that wait.
+func (p *Pool) reviewReaders(a *account) {
+	suspects := a.suspects(Output)
+	a.stalled = 0
+	for _, s := range suspects {
+		if s.stalled >= StallMax {
+			a.stalled += s.ownOutput()
+		}
+	}
 	p.grant(a)
-	for _, s := range a.suspects(Output) {
+	for _, s := range suspects {
 		if a.waiting[Output].Len() == 0 || s.stalled < ReadStallMax {
 			return
 		}
+		a.stalled -= s.ownOutput()
 		s.evict()
 		p.grant(a)
 	}
