@@ -18,7 +18,8 @@ import (
 //
 //   - No number is issued twice, despite crashes and connection failures.
 //   - Each number exceeds all numbers issued before it was requested.
-//   - Gaps occur only when a caller gives up or crashes before receiving its response.
+//   - Gaps occur only when a caller gives up or crashes before receiving its response, and at a restore
+//     or promotion, which skips the numbers that lost writes may have issued.
 //
 // The starting value is fixed. Deleting the nodes restarts the sequence, and writing to them
 // directly shifts it.
