@@ -2,6 +2,7 @@ package budget
 
 import (
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -53,8 +54,33 @@ func TestBurstOfResponsesLeavesRoomForItsCalls(t *testing.T) {
 			defer h.Close()
 			h.Reserve(Output, 100<<10, nil)
 		}
-		if held := p.Held(Output); held > 51*mib {
+		if held := p.Held(Output); held > 61*mib {
 			t.Errorf("responses that are being read hold %d MiB", held/mib)
+		}
+	})
+}
+
+func TestSmallResponsesPassSteadyReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(100 * mib)
+		for range 20 {
+			h := p.NewHolder("a", func() { t.Error("a steady reader was evicted") })
+			defer h.Close()
+			h.Reserve(Output, 10*mib, nil)
+		}
+		began := time.Now()
+		var readers sync.WaitGroup
+		for range 500 { // several times the allowance
+			readers.Go(func() {
+				h := p.NewHolder("a", nil)
+				defer h.Close()
+				h.Await(nil, Output, 100<<10)
+				time.Sleep(time.Millisecond)
+			})
+		}
+		readers.Wait()
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the small responses took %v", took)
 		}
 	})
 }

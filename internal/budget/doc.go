@@ -36,8 +36,11 @@
 //	Kind       Limit per account        At the limit
 //	Input      1 × free                 large requests wait
 //	Output     1 × free                 buffers shrink; large responses wait, unless stalled readers hold the excess
-//	           3 × free                 responses of over 1/32 of the free memory wait even then
+//	           3 × free                 large responses wait even then
 //	           15 × free                holders are evicted at once, because events cannot wait
+//
+// A response of under 1/32 of the free memory passes the queue, until those that have passed hold a
+// quarter of it.
 //
 // While an account is at its Input limit, its clients must send 64 KiB per [StallMax]. A client that
 // reads slowly is evicted only for a response of its account that waits for memory, and only if it has

@@ -28,6 +28,7 @@ type Holder struct {
 	reserved [kinds]reservation
 	pins     [][]byte // oldest first
 	pinned   int64    // their total size
+	passed   int64    // the part of its Output that has passed the queue
 	loans    map[*loan]struct{}
 }
 
@@ -64,13 +65,20 @@ func (h *Holder) update(f func()) {
 	}
 }
 
-// index keeps h's entry in its account's busy set current.
+// index keeps h's entry in its account's busy set current, and returns the allowance for passing
+// as its Output drains.
 func (h *Holder) index() {
+	h.setPassed(min(h.passed, h.holds(Output)))
 	if a := h.account.Load(); !h.closed && h.holds(Input)+h.holds(Output) > 0 {
 		a.busy[h] = struct{}{}
 	} else {
 		delete(a.busy, h)
 	}
+}
+
+func (h *Holder) setPassed(n int64) {
+	h.account.Load().passed += n - h.passed
+	h.passed = n
 }
 
 // holds returns the bytes of one kind that h keeps alive, alone or with others.
@@ -134,8 +142,11 @@ func (h *Holder) Reserve(k Kind, n int, wake chan<- struct{}) (granted bool) {
 		r, a := &h.reserved[k], h.account.Load()
 		switch {
 		case r.bytes > 0:
-		case h.pool.slight(a, k, int64(n)), a.waiting[k].Len() == 0 && h.pool.admits(a, k, int64(n)):
+		case a.waiting[k].Len() == 0 && h.pool.admits(a, k, int64(n)):
 			h.take(k, int64(n))
+		case k == Output && h.pool.mayPass(a, int64(n)):
+			h.take(k, int64(n))
+			h.setPassed(h.passed + int64(n))
 		default:
 			*r = reservation{int64(n), a.waiting[k].PushBack(h), wake}
 		}
@@ -159,6 +170,17 @@ func (h *Holder) Await(done <-chan struct{}, k Kind, n int) bool {
 
 // Release returns or cancels the reservation of one kind, if any.
 func (h *Holder) Release(k Kind) { h.update(func() { h.cancel(k) }) }
+
+// serve grants the reservation that h is waiting for.
+func (h *Holder) serve(k Kind) {
+	r := h.reserved[k]
+	h.cancel(k)
+	h.take(k, r.bytes)
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
 
 func (h *Holder) take(k Kind, n int64) {
 	if k == Output { // a mere estimate must not flood the account
@@ -304,6 +326,7 @@ func (h *Holder) Move(namespace string, priority Priority) (err error) {
 			p.unpin(from, buffer)
 			p.pin(to, buffer)
 		}
+		h.setPassed(0)
 		delete(from.busy, h)
 		h.account.Store(to)
 		p.leave(from)

@@ -46,8 +46,10 @@ const (
 	generousShare = 3
 	reclaimShare  = 15
 
-	// slightShare is the fraction of the free memory up to which a response may pass the queue, as a divisor.
-	slightShare = 32
+	// Responses that pass the queue may hold 1/passingShare of the free memory. One passes if
+	// passingMargin of its size would still fit.
+	passingShare  = 4
+	passingMargin = 8
 
 	// floorShare is the fraction of the pool that other accounts cannot take away, as a divisor.
 	floorShare = 64
@@ -92,6 +94,7 @@ type account struct {
 	overdraft int64 // the part of its Resident memory that the pool lacks
 	forced    int64 // the part of that from priority Always; the rest is in the reserve
 	stalled   int64 // the Output of its stalled holders, as of the latest review
+	passed    int64 // the Output that has passed its queue
 	holders   int
 	busy      map[*Holder]struct{} // those with Input or Output
 	pinned    map[*byte]int        // pins by the first byte of the buffer
@@ -138,10 +141,10 @@ func (p *Pool) admits(a *account, k Kind, n int64) bool {
 	return k == Output && a.draining() <= p.Free() && a.held[k].Load()+n <= generousShare*(p.Free()-n)
 }
 
-// slight reports whether a may reserve n bytes ahead of its queue. Readers that have stalled on much
-// larger responses then do not delay ordinary ones.
-func (p *Pool) slight(a *account, k Kind, n int64) bool {
-	return k == Output && n <= p.Free()/slightShare && a.draining() <= p.Free()/generousShare
+// mayPass reports whether a response of n bytes may pass a's queue and limit, so that slow readers of
+// large responses do not delay ordinary ones. A larger one must leave more of the allowance.
+func (p *Pool) mayPass(a *account, n int64) bool {
+	return a.passed+passingMargin*n <= p.Free()/passingShare
 }
 
 // draining returns the Output that clients are reading.
@@ -220,110 +223,22 @@ func (p *Pool) grant(a *account) {
 	for k := Input; k <= Output; k++ {
 		for a.waiting[k].Len() > 0 {
 			h := a.waiting[k].Front().Value.(*Holder)
-			r := h.reserved[k]
-			if !p.admits(a, k, r.bytes) {
+			if !p.admits(a, k, h.reserved[k].bytes) {
 				break
 			}
-			h.cancel(k)
-			h.take(k, r.bytes)
-			select {
-			case r.wake <- struct{}{}:
-			default:
-			}
+			h.serve(k)
 		}
 	}
 }
 
-// reclaim evicts holders of a flooded account until it is within its Output limit. It spares the
-// last one, so that a response of any size can be sent to a client that reads.
-func (p *Pool) reclaim(a *account) {
-	if !p.flooded(a) {
-		return
-	}
-	suspects := a.suspects(Output)
-	for ; len(suspects) > 1 && !p.fits(a, Output, 0); suspects = suspects[1:] {
-		suspects[0].evict()
-	}
-}
-
-// suspect is a holder and how long its client has been blocking it.
-type suspect struct {
-	*Holder
-	stalled time.Duration
-}
-
-// suspects returns the evictable holders of one kind: those that have been blocked longest first,
-// then those that hold most.
-func (a *account) suspects(k Kind) (all []suspect) {
-	now := time.Now()
-	for h := range a.busy {
-		if h.interrupt != nil && h.holds(k) > 0 {
-			all = append(all, suspect{h, h.stalled(now).Truncate(reviewEvery)})
+// grantPassing serves the waiting responses that may pass by now.
+func (p *Pool) grantPassing(a *account) {
+	for e := a.waiting[Output].Front(); e != nil; {
+		h := e.Value.(*Holder)
+		e = e.Next()
+		if p.mayPass(a, h.reserved[Output].bytes) {
+			h.serve(Output)
+			h.setPassed(h.passed + h.reserved[Output].bytes)
 		}
-	}
-	slices.SortFunc(all, func(x, y suspect) int {
-		return cmp.Or(cmp.Compare(y.stalled, x.stalled), cmp.Compare(y.holds(k), x.holds(k)), cmp.Compare(x.number, y.number))
-	})
-	return all
-}
-
-// scheduleReview starts the timer if any account may be at a limit.
-func (p *Pool) scheduleReview() {
-	if !p.reviewing && max(p.Held(Input), p.Held(Output)) > p.Free() {
-		p.reviewing = true
-		time.AfterFunc(reviewEvery, p.review)
-	}
-}
-
-// review evicts stalled holders, and passes on the memory that other accounts have freed.
-func (p *Pool) review() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	accounts := p.byOutput()
-	for _, a := range accounts {
-		p.reclaim(a)
-		if !p.fits(a, Input, 0) {
-			a.evictStalledSenders()
-		}
-		p.reviewReaders(a)
-	}
-	for _, a := range accounts {
-		p.grant(a)
-	}
-	p.reviewing = false
-	p.scheduleReview()
-	if !p.reviewing {
-		for _, a := range accounts {
-			a.stalled = 0
-		}
-	}
-}
-
-func (a *account) evictStalledSenders() {
-	for _, s := range a.suspects(Input) {
-		if s.stalled >= StallMax {
-			s.evict()
-		}
-	}
-}
-
-// reviewReaders counts a's stalled Output, and evicts as many of its holders as it takes to serve the
-// responses that wait.
-func (p *Pool) reviewReaders(a *account) {
-	suspects := a.suspects(Output)
-	a.stalled = 0
-	for _, s := range suspects {
-		if s.stalled >= StallMax {
-			a.stalled += s.ownOutput()
-		}
-	}
-	p.grant(a)
-	for _, s := range suspects {
-		if a.waiting[Output].Len() == 0 || s.stalled < ReadStallMax {
-			return
-		}
-		a.stalled -= s.ownOutput()
-		s.evict()
-		p.grant(a)
 	}
 }
