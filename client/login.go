@@ -138,7 +138,6 @@ func (c *core) secret() Secret {
 // over a connection that is not private.
 func (c *core) logIn(hello *wire.Hello, nc net.Conn) error {
 	secret := c.secret()
-	c.usedSecret = secret
 	if hello.User = c.cfg.User; secret.IsZero() {
 		return nil
 	}

@@ -104,6 +104,7 @@ func (c *core) attach(nc net.Conn, addr string, guest bool) (link *conn.Conn, fi
 	if err := c.logIn(hello, nc); err != nil {
 		return nil, false, err
 	}
+	c.usedSecret = NewSecret(string(hello.Secret))
 	link, welcome, err := conn.Handshake(nc, hello, c.dialer.Patience(machine.SilenceLimit(timeout), timeout/2))
 	if err != nil {
 		return nil, false, err
