@@ -138,7 +138,14 @@ func TestEarlySnapshotBoundsReplayAndKeepsLog(t *testing.T) {
 				}
 			})
 			for range copies {
-				submit(t, n, "copy")
+				if name == "quiet" {
+					submit(t, n, "copy")
+					continue
+				}
+				// A snapshot that waited for Dragonboat's lock during a sleep in Apply would stop virtual time.
+				submit(t, n, "cheap")
+				n.log.snapshots.apply(n.log.applied.Load(), 0, copyTime)
+				time.Sleep(copyTime)
 			}
 			created := n.log.stats.snapshotsCreated
 			if got := created.Get(); got > 0 != (name == "busy") || got > 3 {
