@@ -128,7 +128,7 @@ func TestChartPassesLint(t *testing.T) {
 }
 
 func TestManifestsMatchChart(t *testing.T) {
-	if !reflect.DeepEqual(decode(t, read(t, "kubernetes.yaml")), render(t)) {
+	if !reflect.DeepEqual(decode(t, read(t, "kubernetes.yaml")), render(t, "")) {
 		t.Error("deploy/kubernetes.yaml differs from the chart; run make kubernetes")
 	}
 	const name = "Pod/coxswain-restore-1"
