@@ -11,7 +11,7 @@ func (c *Checker) offers(m *raftpb.Message) {
 	d, o := c.disk(m.From), entryID{m.Commit, m.Term}
 	suffice := func(cfg config) bool { return len(cfg.voters) <= 3 && cfg.voters[m.From] && cfg.voters[m.To] }
 	switch {
-	case c.leaders[m.Term] != m.From:
+	case c.leaders[m.Term] != 0 && c.leaders[m.Term] != m.From: // an offer may overtake its term's first append
 		c.fail("R9: server %d makes an offer in term %d, which it has not led", m.From, m.Term)
 	case d.Term == m.Term && !d.has(o.index, o.term):
 		c.fail("R9: server %d offers the unsynced entry %d", m.From, o.index)
