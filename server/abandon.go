@@ -20,19 +20,20 @@ const hangUpGrace = 200 * time.Millisecond
 // fate decides whether the waiter's command is still sent (rule C-4). A native client that is still
 // interested resends a withdrawn write on its next connection.
 func (w waiter) fate(resend bool) state.Fate {
-	late := resend || measure.Now()-w.proposed >= hangUpGrace
 	switch {
-	case w.etcd != nil && w.etcd.abandoned() && late:
+	case w.etcd != nil && w.etcd.abandoned() && (resend || w.pastGrace()):
 		return state.Withdrawn
 	case w.conn == nil || w.hello || w.closes:
 		return state.Kept
 	case w.conn.local && w.conn.revoked.contains(w.seq):
 		return state.Refused
-	case w.conn.done.Load() && late:
+	case w.conn.done.Load() && (resend || w.pastGrace()):
 		return state.Withdrawn
 	}
 	return state.Kept
 }
+
+func (w waiter) pastGrace() bool { return measure.Now()-w.proposed >= hangUpGrace }
 
 // withdrawAbandoned implements [consensus.Config].Revise.
 func (s *Server) withdrawAbandoned(entry []byte, resend bool) []byte {
