@@ -20,7 +20,7 @@ type dataLane struct {
 	queue    raftpb.MessageBatch // not yet written
 	proposed int                 // bytes of forwarded proposals in queue
 	forwards bool                // proposals have been written to conn
-	reset    bool                // discardProposals has closed conn; see heartbeatFor
+	reset    bool                // discardProposals has closed conn; see enqueue
 	window   window
 	probed   time.Time // when congested last returned false for a closed window
 }
@@ -30,25 +30,28 @@ func carriesEntries(m *raftpb.Message) bool {
 	return m.Type == raftpb.Replicate || m.Type == raftpb.Propose
 }
 
-// enqueue queues m, a message of batch, without blocking. For the result, see window.admit.
-func (d *dataLane) enqueue(batch raftpb.MessageBatch, m raftpb.Message, now time.Time) (pause bool) {
+// enqueue queues m, a message of batch, without blocking. For pause, see window.admit. delayed is
+// true for the first append that must wait for discardProposals to reconnect.
+func (d *dataLane) enqueue(batch raftpb.MessageBatch, m raftpb.Message, now time.Time) (pause, delayed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	queue := d.queue.Requests
 	switch {
 	case m.Type == raftpb.Replicate:
 		pause = d.window.admit(&m, now)
+		delayed = d.reset
+		d.reset = false
 		if n := len(queue) - 1; n >= 0 && len(queue[n].Entries) == 0 {
 			queue = queue[:n] // any later append supersedes an empty one
 		}
 	case d.proposed >= windowBytes:
-		return false // the proposer retries
+		return false, false // the proposer retries
 	default:
 		d.proposed += m.SizeUpperLimit()
 	}
 	batch.Requests = append(queue, m)
 	d.queue = batch
-	return pause
+	return pause, delayed
 }
 
 // respond records the member's response to an append.
@@ -104,18 +107,6 @@ func (d *dataLane) discardProposals() {
 		d.reset = true
 		signal(d.wake)
 	}
-}
-
-// heartbeatFor returns a heartbeat for the first append that must wait for discardProposals to
-// reconnect. The previous leader then learns of its successor without that delay of two round trips.
-func (d *dataLane) heartbeatFor(m *raftpb.Message) (heartbeat raftpb.Message, ok bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.reset || m.Type != raftpb.Replicate {
-		return heartbeat, false
-	}
-	d.reset = false
-	return raftpb.Message{Type: raftpb.Heartbeat, ShardID: m.ShardID, From: m.From, To: m.To, Term: m.Term}, true
 }
 
 // dropUnwanted removes the proposals that must no longer be sent. It runs right before each write,

@@ -67,11 +67,13 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 			continue
 		}
 		queued = true
-		if l.data.enqueue(batch, *m, now) {
+		pause, delayed := l.data.enqueue(batch, *m, now)
+		if pause {
 			l.pause(m.To)
 		}
-		if heartbeat, ok := l.data.heartbeatFor(m); ok {
-			control = append(control, heartbeat)
+		if delayed {
+			// Reconnecting takes two round trips. The previous leader learns of its successor at once.
+			control = append(control, raftpb.Message{Type: raftpb.Heartbeat, ShardID: m.ShardID, From: m.From, To: m.To, Term: m.Term})
 		}
 	}
 	if queued {
