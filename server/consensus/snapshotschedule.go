@@ -87,10 +87,14 @@ func (s *snapshotSchedule) early(quiet bool) bool {
 
 func (s *snapshotSchedule) earlyLocked(quiet bool) bool {
 	work, workMax := s.applied.work-s.newest.work, max(replayWorkMin, replayWorkPerSnapshot*s.took)
-	if !quiet {
-		return work >= workMax
+	bytes := s.applied.bytes - s.newest.bytes
+	if quiet {
+		return work >= workMax/quietShare || bytes >= max(snapshotBytesMin/quietShare, s.size/4)
 	}
-	return work >= workMax/quietShare || s.applied.bytes-s.newest.bytes >= max(snapshotBytesMin/quietShare, s.size/4)
+	if bytes >= s.bytesBetween()/4 { // the log is growing, and an early snapshot would delay the one that is due next
+		workMax *= 2
+	}
+	return work >= workMax
 }
 
 // watch returns a function that reports whether the log has been nearly still since the call. It is

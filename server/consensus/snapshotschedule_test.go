@@ -69,6 +69,8 @@ func TestSnapshotScheduleWeighsReplay(t *testing.T) {
 		"much for a large state":     {size: 100 * mib, bytes: 25 * mib, quiet: true},
 		"some work":                  {work: 250 * time.Millisecond, quiet: true},
 		"much work":                  {work: 2 * time.Second, busy: true, quiet: true},
+		"ordinary writes, slow CPU":  {bytes: 60 * mib, work: 3 * time.Second, quiet: true},
+		"much work among writes":     {bytes: 60 * mib, work: 4 * time.Second, busy: true, quiet: true},
 		"little for a slow snapshot": {took: 10 * time.Second, work: 4 * time.Second},
 		"some for a slow snapshot":   {took: 10 * time.Second, work: 39 * time.Second, quiet: true},
 		"much for a slow snapshot":   {took: 10 * time.Second, work: 40 * time.Second, busy: true, quiet: true},

@@ -23,14 +23,14 @@ type snapshotWriter struct {
 func (w *snapshotWriter) run() {
 	var retry backoff
 	reported := false // the lack of disk space
-	replayed := false
+	counted := false  // the log from before the start
 	for {
 		quiet := w.wait()
 		if w.isClosing() {
 			return
 		}
-		if !replayed && w.ready.Load() {
-			replayed = true
+		if !counted && w.ready.Load() {
+			counted = true
 			w.snapshots.inherit(w.cfg.closedLogBytes())
 		}
 		due, low := w.snapshots.due(), w.cfg.DiskLow()
@@ -54,7 +54,9 @@ func (w *snapshotWriter) run() {
 			continue
 		}
 		reported = false
-		if w.write(low, early) && !low {
+		written := w.write(low, early)
+		counted = counted || written && !early // its files are about to be deleted
+		if written && !low {
 			retry = backoff{}
 		} else {
 			retry.later(cost)
