@@ -24,6 +24,11 @@ const (
 // between versions, but each record repeats its path, which can be a hundred times larger.
 const savedBytesPerByte = 4
 
+// savedChangesMax bounds the time that a history adds to a restart, at about 1.5 µs per change. It scales
+// up with a ring above the default size. A ring fits fewer overwrites of 40 bytes, but over a million
+// creates.
+const savedChangesMax = 1 << 18
+
 // Saver encodes a ring as it was at one zxid, in steps between which the ring may change.
 type Saver struct {
 	ring   *Ring
@@ -33,13 +38,14 @@ type Saver struct {
 	zxid   znode.Zxid
 	nowMS  int64
 	space  int64 // bytes left for changes
+	count  int64 // changes left
 }
 
 // Save returns a Saver for the current changes, or the newest that fit. zxid is that of the state.
 func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
 	return &Saver{
 		ring: r, breaks: slices.Clone(r.breaks), broken: r.broken, next: r.end, zxid: zxid, nowMS: nowMS,
-		space: savedBytesPerByte * r.maxBytes,
+		space: savedBytesPerByte * r.maxBytes, count: max(savedChangesMax, r.maxBytes/(RingBytes/savedChangesMax)),
 	}
 }
 
@@ -51,11 +57,12 @@ func (s *Saver) Append(b []byte, size int) (_ []byte, more bool) {
 		b = wire.AppendUint(wire.AppendString(b, at.root), uint64(at.first))
 	}
 	s.breaks = nil
-	for s.next > s.ring.first && s.space > 0 {
+	for s.next > s.ring.first && s.space > 0 && s.count > 0 {
 		if len(b) >= size {
 			return b, true
 		}
 		s.next--
+		s.count--
 		e, start := s.ring.at(s.next), len(b)
 		b = wire.AppendUint(wire.AppendArray(b, 6), savedChange)
 		b = wire.AppendUint(wire.AppendInt(wire.AppendUint(b, uint64(e.zxid)), s.nowMS-e.atMS), uint64(e.pzxid))

@@ -116,6 +116,27 @@ func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
 	}
 }
 
+func TestSavedHistoryIsBoundedWithManyCreates(t *testing.T) {
+	tree := znode.NewTree()
+	_, create, _ := tree.Apply(znode.Txn{Zxid: 1}, []znode.Op{{Kind: znode.OpCreate, Path: "/a"}}, nil, nil)
+	const last = savedChangesMax + 10
+	for capacity, floor := range map[int64]znode.Zxid{RingBytes: 10, 2 * RingBytes: 0} {
+		ring := NewRing(capacity, 1000)
+		for zxid := znode.Zxid(1); zxid <= last; zxid++ {
+			ring.Append(zxid, create, 0)
+		}
+		saved, _ := ring.Save(last, 0).Append(nil, RingBytes)
+		loader := NewLoader(tree, last, capacity, 0)
+		if _, err := loader.Add(saved); err != nil {
+			t.Fatal(err)
+		}
+		ring.Load(loader)
+		if ring.Floor() != floor || ring.Len() != int(last-floor) {
+			t.Errorf("a ring of %d bytes has %d changes after %v, want all after %v", capacity, ring.Len(), ring.Floor(), floor)
+		}
+	}
+}
+
 func TestLoaderDoesNotCopyCurrentNodes(t *testing.T) {
 	const nodes = 3*chunkLen + 10
 	tree, ring := znode.NewTree(), NewRing(RingBytes, 1000)
