@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
 // bigListChildren is the default number of children.
@@ -29,6 +31,9 @@ func measureBigList(ctx context.Context, t Target, o Options) (r Result, err err
 	if err := parallel(children, fillClients*fillCallers, func(i int) error {
 		return f.clients[i%len(f.clients)].Create(ctx, fmt.Sprintf("%s/child-%07d", f.path, i), nil)
 	}); err != nil {
+		return r, err
+	}
+	if err := sleep.For(ctx, settleTime); err != nil { // for a snapshot of the new nodes
 		return r, err
 	}
 	list := func() error {
