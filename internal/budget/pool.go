@@ -38,7 +38,7 @@ const (
 	StallMax      = time.Second
 	ReadStallMax  = 5 * time.Second
 
-	// PauseMax is how long an HTTP client may stop reading if nobody needs what it holds.
+	// PauseMax is the write timeout for HTTP clients while memory and slots are available.
 	PauseMax = time.Hour
 
 	// Multiples of the free memory. Beside stalled readers, responses are admitted up to generousShare, and

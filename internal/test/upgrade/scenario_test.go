@@ -14,7 +14,7 @@ import (
 type scenario struct {
 	deployment
 	Programs  []program
-	Downloads int // of one large value, by HTTP clients that pause before they read it
+	Downloads int // concurrent HTTP downloads of one large value, each with a pause
 }
 
 func (w scenario) String() string {
