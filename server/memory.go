@@ -59,7 +59,10 @@ func (r *resources) measureMemory() {
 		heap.Live -= min(heap.Live, charged)
 	}
 	heap.Live -= min(heap.Live, uint64(history))
-	r.memory.Look(limit, uint64(data), heap)
+	if r.memory.Look(limit, uint64(data), heap) {
+		// Data that fills the memory must first grow through the part that is withheld from clients.
+		r.spike = r.memory.Low() && uint64(data) < r.roomyData+limit/budget.WithheldShare/2
+	}
 	changed := r.judgeMemory(limit, uint64(data))
 	r.budget.Configure(int64(min(limit, math.MaxInt64/8)), r.clientBudget(limit, uint64(data)), shared)
 	if budget := r.historyBudget(limit); budget != historyMax {
@@ -80,9 +83,10 @@ func (r *resources) measureMemory() {
 	r.proposer.Schedule(proposer.Beat)
 }
 
-// judgeMemory decides whether the memory is full, and reports whether that has changed. Clients can
-// use more than they are charged, and are never taken back, so they could stop writes for good. While
-// they are the cause of a shortage, the data therefore keeps the part that was withheld from them.
+// judgeMemory decides whether the memory is full, and reports whether that has changed. Unless the data
+// has caused a shortage, it keeps the part that was withheld from clients. Writes could otherwise stop
+// for good: clients are never taken back, and after a spike the data alone may leave less free than a
+// recovery needs.
 func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
 	used, usable := r.memory.Used()
 	withheld := limit / budget.WithheldShare
@@ -90,7 +94,8 @@ func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
 		r.roomyData = data
 	}
 	var floor uint64
-	if used < usable-usable/recoveryShare+r.clientBytes {
+	causedByClients := used < usable-usable/recoveryShare+r.clientBytes
+	if causedByClients || r.spike && !critical(used, limit) {
 		floor = r.roomyData + withheld
 		if r.full.Load() { // hysteresis
 			floor -= withheld / 2

@@ -252,6 +252,11 @@ func TestClientsCannotKeepWritesStopped(t *testing.T) {
 		var data atomic.Uint64
 		s := startOne(t, heapOf(&server, &data))
 		server.Store(s)
+		data.Store(62 << 20)
+		time.Sleep(2 * periodicEvery)
+		p := open(t, s)
+		p.done(createMiB("/a"))
+		p.done(createMiB("/b"))
 		data.Store(65 << 20)
 		poll.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
 		for data.Load() > 50<<20 {
@@ -353,6 +358,28 @@ func TestUnchargedClientMemoryCannotStopWrites(t *testing.T) {
 			p.done(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: path}}})
 		}
 		poll.Eventually(t, "writes resume", func() bool { return s.WritesRefused() == "" })
+	})
+}
+
+// A burst of HTTP connections is such a spike, because the budget does not see them.
+func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var server atomic.Pointer[Server]
+		var live atomic.Uint64
+		s := startOne(t, heapOf(&server, &live))
+		p := open(t, s)
+		// Of 96 MiB, 64 are for data. After filling them, it would have to shrink to 57.6.
+		for _, step := range []struct {
+			mib  uint64
+			full bool
+		}{{60, false}, {70, false}, {60, false}, {80, true}, {60, false}} {
+			live.Store(step.mib << 20)
+			time.Sleep(2 * periodicEvery)
+			if full := s.Status().LowMemory; full != step.full {
+				t.Fatalf("with %d MiB in use, full is %v", step.mib, full)
+			}
+		}
+		p.done(createMiB("/a"))
 	})
 }
 

@@ -32,6 +32,7 @@ type resources struct {
 	collections uint64 // garbage collections so far
 	clientBytes uint64 // the clients' part of the memory in use, as of the latest one
 	roomyData   uint64 // the size of the data when clients last had room
+	spike       bool   // memory became low although the data had hardly grown
 
 	gcPercent int // owned by paceGC
 }
