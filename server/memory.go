@@ -59,9 +59,9 @@ func (r *resources) measureMemory() {
 		heap.Live -= min(heap.Live, charged)
 	}
 	heap.Live -= min(heap.Live, uint64(history))
-	if r.memory.Look(limit, uint64(data), heap) {
-		// Data that fills the memory must first grow through the part that is withheld from clients.
-		r.spike = r.memory.Low() && uint64(data) < r.roomyData+limit/budget.WithheldShare/2
+	r.memory.Look(limit, uint64(data), heap)
+	if limit != r.measuredLimit { // a lower limit is not a spike
+		r.measuredLimit, r.spikeFloor = limit, 0
 	}
 	changed := r.judgeMemory(limit, uint64(data))
 	r.budget.Configure(int64(min(limit, math.MaxInt64/8)), r.clientBudget(limit, uint64(data)), shared)
@@ -83,28 +83,48 @@ func (r *resources) measureMemory() {
 	r.proposer.Schedule(proposer.Beat)
 }
 
-// judgeMemory decides whether the memory is full, and reports whether that has changed. Unless the data
-// has caused a shortage, it keeps the part that was withheld from clients. Writes could otherwise stop
-// for good: clients are never taken back, and after a spike the data alone may leave less free than a
-// recovery needs.
+// judgeMemory decides whether the memory is full, and reports whether that has changed. It is while
+// memory is low and the data has reached every floor.
 func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
+	floor := max(r.floorBesideClients(limit, data), r.floorInSpike(limit, data), r.standbyFloor(data))
+	r.dataFloor.Store(floor)
+	full := r.memory.Low() && data >= floor
+	r.filled = full && (r.filled || data >= r.spikeFloor)
+	return r.full.Swap(full) != full
+}
+
+// floorBesideClients gives the data the part that was withheld from clients, while they are the cause
+// of a shortage. They can use more than they are charged, and are never taken back, so they could
+// otherwise stop writes for good.
+func (r *resources) floorBesideClients(limit, data uint64) uint64 {
 	used, usable := r.memory.Used()
 	withheld := limit / budget.WithheldShare
 	if used+withheld <= usable {
 		r.roomyData = data
 	}
-	var floor uint64
-	causedByClients := used < usable-usable/recoveryShare+r.clientBytes
-	if causedByClients || r.spike && !critical(used, limit) {
-		floor = r.roomyData + withheld
-		if r.full.Load() { // hysteresis
-			floor -= withheld / 2
-		}
+	switch {
+	case used >= usable-usable/recoveryShare+r.clientBytes:
+		return 0
+	case r.full.Load(): // hysteresis
+		return r.roomyData + withheld - withheld/2
 	}
-	floor = max(floor, r.standbyFloor(data))
-	r.dataFloor.Store(floor)
-	full := r.memory.Low() && data >= floor
-	return r.full.Swap(full) != full
+	return r.roomyData + withheld
+}
+
+// floorInSpike lets the data grow a little while other memory causes a shortage, such as a burst of HTTP
+// connections. Writes could otherwise stop for good, if the data alone leaves less free than a recovery
+// needs. A critical spike does stop writes, until it is over.
+func (r *resources) floorInSpike(limit, data uint64) uint64 {
+	used, usable := r.memory.Used()
+	switch {
+	case r.filled:
+		return 0
+	case used < usable:
+		r.spikeFloor = data + min(usable-used, limit/budget.WithheldShare)
+	case critical(used, limit) || r.full.Load():
+		return 0
+	}
+	return r.spikeFloor
 }
 
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves

@@ -252,12 +252,12 @@ func TestClientsCannotKeepWritesStopped(t *testing.T) {
 		var data atomic.Uint64
 		s := startOne(t, heapOf(&server, &data))
 		server.Store(s)
-		data.Store(62 << 20)
-		time.Sleep(2 * periodicEvery)
 		p := open(t, s)
-		p.done(createMiB("/a"))
-		p.done(createMiB("/b"))
 		data.Store(65 << 20)
+		time.Sleep(2 * periodicEvery)
+		for _, path := range []string{"/a", "/b", "/c"} { // or it would be a spike
+			p.done(createMiB(path))
+		}
 		poll.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
 		for data.Load() > 50<<20 {
 			data.Store(data.Load() - 1<<20)
@@ -361,25 +361,39 @@ func TestUnchargedClientMemoryCannotStopWrites(t *testing.T) {
 	})
 }
 
-// A burst of HTTP connections is such a spike, because the budget does not see them.
 func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var server atomic.Pointer[Server]
 		var live atomic.Uint64
+		live.Store(63 << 20) // of 64 MiB for data; a full server recovers at 57.6, and 76.8 is critical
 		s := startOne(t, heapOf(&server, &live))
 		p := open(t, s)
-		// Of 96 MiB, 64 are for data. After filling them, it would have to shrink to 57.6.
-		for _, step := range []struct {
-			mib  uint64
-			full bool
-		}{{60, false}, {70, false}, {60, false}, {80, true}, {60, false}} {
-			live.Store(step.mib << 20)
+		expect := func(mib uint64, want bool) {
+			t.Helper()
+			live.Store(mib << 20)
 			time.Sleep(2 * periodicEvery)
-			if full := s.Status().LowMemory; full != step.full {
-				t.Fatalf("with %d MiB in use, full is %v", step.mib, full)
+			if full := s.Status().LowMemory; full != want {
+				t.Fatalf("with %d MiB in use, full is %v", mib, full)
 			}
 		}
-		p.done(createMiB("/a"))
+		expect(70, false)
+		expect(63, false)
+		expect(80, true)
+		expect(70, true)
+		expect(63, false)
+
+		// Data that outgrows what was free before the spike has filled the memory.
+		expect(70, false)
+		p.done(create("/a", make([]byte, 900<<10)...))
+		p.done(create("/b", make([]byte, 900<<10)...))
+		expect(70, true)
+		expect(63, true)
+		expect(57, false)
+
+		limits := *s.limits.Load()
+		limits.MemoryLimit = 81 << 20
+		s.limits.Store(&limits)
+		expect(57, true)
 	})
 }
 

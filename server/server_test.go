@@ -417,9 +417,9 @@ func TestMemoryLimit(t *testing.T) {
 			c.ReadHeap = func() overload.Heap { return overload.Heap{Collections: live.Load(), Live: live.Load()} }
 		})
 		p := open(t, s)
-		live.Store(191 << 20) // the data fills the rest
-		poll.Eventually(t, "the first look", func() bool { return s.Status().MemoryUsed > 190<<20 })
-		for _, path := range []string{"/a", "/b", "/c", "/d", "/e"} {
+		live.Store(197<<20 + 64<<10) // the data fills the rest
+		poll.Eventually(t, "the first look", func() bool { return s.Status().MemoryUsed > 196<<20 })
+		for _, path := range []string{"/a", "/b", "/c"} {
 			p.ask(wire.Request{Kind: wire.Create, Ops: []znode.Op{{Kind: znode.OpCreate, Path: path, Data: make([]byte, znode.MaxDataBytes)}}})
 			if got := p.next(); !strings.HasSuffix(got, " OK") {
 				t.Fatal(got)

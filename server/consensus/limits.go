@@ -40,7 +40,7 @@ const (
 	snapshotEntriesDefault = 20_000
 
 	// replayWorkPerSnapshot is how many times a snapshot's working time a busy server spends in Apply
-	// before it writes an early one.
+	// before it writes an early one. It waits twice as long if the next regular one is approaching.
 	replayWorkPerSnapshot = 4
 
 	// quietShare divides the thresholds for a snapshot while the log is quiet.
