@@ -45,7 +45,7 @@ type Saver struct {
 func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
 	return &Saver{
 		ring: r, breaks: slices.Clone(r.breaks), broken: r.broken, next: r.end, zxid: zxid, nowMS: nowMS,
-		space: savedBytesPerByte * r.maxBytes, count: max(savedChangesMax, r.maxBytes/(RingBytes/savedChangesMax)),
+		space: savedBytesPerByte * r.maxBytes, count: max(savedChangesMax, savedChangesMax*r.maxBytes/RingBytes),
 	}
 }
 
