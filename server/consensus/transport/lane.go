@@ -58,11 +58,28 @@ func (l *lane) connect() error {
 
 // send writes batch as one frame, reconnecting at most once. It does not retain batch.
 func (l *lane) send(batch raftpb.MessageBatch) (sent bool) {
-	if l.link != nil && (l.addr != l.t.cfg.Book.Addr(l.target) || l.link.level != l.t.cfg.Level()) {
-		l.disconnect() // the member has moved, or must be checked against the new feature level
+	if l.link != nil && !l.refresh() {
+		l.disconnect()
 		l.pause = 0
 	}
 	return l.write(&batch) || l.reconnect() && l.write(&batch)
+}
+
+// refresh reports whether the lane's connection is usable. At a new feature level it opens another
+// one, which checks the member against that level. A disconnect would also interrupt the data lane.
+func (l *lane) refresh() bool {
+	old := l.link
+	if l.addr != l.t.cfg.Book.Addr(l.target) { // the member has moved
+		return false
+	}
+	if old.level == l.t.cfg.Level() {
+		return true
+	}
+	if l.connect() != nil {
+		return false
+	}
+	old.close()
+	return true
 }
 
 func (l *lane) write(batch *raftpb.MessageBatch) bool {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/lni/dragonboat/v4/config"
@@ -104,5 +105,35 @@ func TestMessagesThatAreNotAdmittedEndTheConnection(t *testing.T) {
 	closedByPeer(t, c, frameTimeout)
 	if <-admitted != 0 || len(arrived) > 0 {
 		t.Error("the message has arrived")
+	}
+}
+
+// Both lanes reconnect at a new level. Proposals that are lost meanwhile would wait for a timeout.
+func TestNewLevelDoesNotInterruptTheDataLane(t *testing.T) {
+	addr, arrived := levelled(t, &peerquery.Info{RaftAddr: twoMembers(t)[1], NewestLevel: 2}, make(chan uint64, 10), nil)
+	var level atomic.Uint64
+	level.Store(1)
+	from, _ := bareTransport(t, listen(t), nil, 2, nil, nil, func(c *Config) { c.Level = level.Load })
+	conn, err := from.GetConnection(t.Context(), addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	deliver := func(m raftpb.Message) {
+		t.Helper()
+		if err := conn.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{m}}); err != nil {
+			t.Fatal(err)
+		}
+		<-arrived
+	}
+	level.Store(2)
+	deliver(message(raftpb.Propose, "write"))
+	data := &conn.(*messageLink).data
+	data.mu.Lock()
+	socket := data.conn
+	data.mu.Unlock()
+	deliver(message(raftpb.Heartbeat, ""))
+	if socket == nil || socket.SetReadDeadline(time.Time{}) != nil {
+		t.Error("the control lane has closed the data lane's connection")
 	}
 }
