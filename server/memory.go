@@ -60,9 +60,6 @@ func (r *resources) measureMemory() {
 	}
 	heap.Live -= min(heap.Live, uint64(history))
 	r.memory.Look(limit, uint64(data), heap)
-	if limit != r.measuredLimit { // a lower limit is not a spike
-		r.measuredLimit, r.spikeFloor = limit, 0
-	}
 	changed := r.judgeMemory(limit, uint64(data))
 	r.budget.Configure(int64(min(limit, math.MaxInt64/8)), r.clientBudget(limit, uint64(data)), shared)
 	if budget := r.historyBudget(limit); budget != historyMax {
@@ -86,45 +83,29 @@ func (r *resources) measureMemory() {
 // judgeMemory decides whether the memory is full, and reports whether that has changed. It is while
 // memory is low and the data has reached every floor.
 func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
-	floor := max(r.floorBesideClients(limit, data), r.floorInSpike(limit, data), r.standbyFloor(data))
+	used, usable := r.memory.Used()
+	reading := memoryReading{limit: limit, usable: usable, used: used, data: data}
+	floor := max(r.floorBesideClients(reading), r.spikes.floor(reading, r.full.Load()), r.standbyFloor(data))
 	r.dataFloor.Store(floor)
 	full := r.memory.Low() && data >= floor
-	r.filled = full && (r.filled || data >= r.spikeFloor)
 	return r.full.Swap(full) != full
 }
 
 // floorBesideClients gives the data the part that was withheld from clients, while they are the cause
 // of a shortage. They can use more than they are charged, and are never taken back, so they could
 // otherwise stop writes for good.
-func (r *resources) floorBesideClients(limit, data uint64) uint64 {
-	used, usable := r.memory.Used()
-	withheld := limit / budget.WithheldShare
-	if used+withheld <= usable {
-		r.roomyData = data
+func (r *resources) floorBesideClients(m memoryReading) uint64 {
+	withheld := m.limit / budget.WithheldShare
+	if m.used+withheld <= m.usable {
+		r.roomyData = m.data
 	}
 	switch {
-	case used >= usable-usable/recoveryShare+r.clientBytes:
+	case m.used >= m.usable-m.usable/recoveryShare+r.clientBytes:
 		return 0
 	case r.full.Load(): // hysteresis
 		return r.roomyData + withheld - withheld/2
 	}
 	return r.roomyData + withheld
-}
-
-// floorInSpike lets the data grow a little while other memory causes a shortage, such as a burst of HTTP
-// connections. Writes could otherwise stop for good, if the data alone leaves less free than a recovery
-// needs. A critical spike does stop writes, until it is over.
-func (r *resources) floorInSpike(limit, data uint64) uint64 {
-	used, usable := r.memory.Used()
-	switch {
-	case r.filled:
-		return 0
-	case used < usable:
-		r.spikeFloor = data + min(usable-used, limit/budget.WithheldShare)
-	case critical(used, limit) || r.full.Load():
-		return 0
-	}
-	return r.spikeFloor
 }
 
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
@@ -161,7 +142,8 @@ func (r *resources) collectWhileLow(ctx context.Context) {
 		}
 		began := time.Now()
 		rejected := r.rejected.Swap(false)
-		if rejected || r.full.Load() {
+		used, usable := r.memory.Used()
+		if rejected || r.full.Load() || usable > 0 && used >= usable {
 			runtime.GC()
 		}
 		pause = max(time.Second, collectPauseFactor*time.Since(began))

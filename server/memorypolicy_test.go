@@ -382,17 +382,24 @@ func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
 		expect(70, true)
 		expect(63, false)
 
-		// Data that outgrows what was free before the spike has filled the memory.
+		// The data may take only what was free before the spike.
 		expect(70, false)
 		p.done(create("/a", make([]byte, 900<<10)...))
 		p.done(create("/b", make([]byte, 900<<10)...))
 		expect(70, true)
-		expect(63, true)
+		expect(65, true)
 		expect(57, false)
 
-		limits := *s.limits.Load()
-		limits.MemoryLimit = 81 << 20
-		s.limits.Store(&limits)
+		setLimit := func(mib uint64) {
+			limits := *s.limits.Load()
+			limits.MemoryLimit = mib << 20
+			s.limits.Store(&limits)
+		}
+		expect(70, false)
+		setLimit(99)
+		expect(70, false)
+		expect(57, false)
+		setLimit(81)
 		expect(57, true)
 	})
 }

@@ -32,10 +32,7 @@ type resources struct {
 	collections uint64 // garbage collections so far
 	clientBytes uint64 // the clients' part of the memory in use, as of the latest one
 	roomyData   uint64 // the size of the data when clients last had room
-
-	measuredLimit uint64 // the limit of the latest measurement
-	spikeFloor    uint64 // see floorInSpike
-	filled        bool   // memory is full, and not just because of a spike
+	spikes      spikeRule
 
 	gcPercent int // owned by paceGC
 }

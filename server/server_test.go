@@ -417,12 +417,16 @@ func TestMemoryLimit(t *testing.T) {
 			c.ReadHeap = func() overload.Heap { return overload.Heap{Collections: live.Load(), Live: live.Load()} }
 		})
 		p := open(t, s)
-		live.Store(197<<20 + 64<<10) // the data fills the rest
-		poll.Eventually(t, "the first look", func() bool { return s.Status().MemoryUsed > 196<<20 })
-		for _, path := range []string{"/a", "/b", "/c"} {
-			p.ask(wire.Request{Kind: wire.Create, Ops: []znode.Op{{Kind: znode.OpCreate, Path: path, Data: make([]byte, znode.MaxDataBytes)}}})
-			if got := p.next(); !strings.HasSuffix(got, " OK") {
-				t.Fatal(got)
+		live.Store(179<<20 + 64<<10) // the data fills the rest
+		poll.Eventually(t, "the first look", func() bool { return s.Status().MemoryUsed > 178<<20 })
+		var paths []string
+		for i := range 21 {
+			paths = append(paths, fmt.Sprint("/", i))
+			p.done(createMiB(paths[i]))
+		}
+		remove := func(paths []string) {
+			for _, path := range paths {
+				p.done(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: path}}})
 			}
 		}
 		live.Store(200<<20 + 64<<10)
@@ -439,17 +443,12 @@ func TestMemoryLimit(t *testing.T) {
 		if p := s.Status().Problems; len(p) != 1 || p[0].Code != health.MemoryFull || !strings.Contains(p[0].What, why) {
 			t.Errorf("what is wrong with the server: %+v", p)
 		}
-		live.Store(182 << 20) // more than a tenth below the limit would be 180
+		remove(paths[:19]) // more than a tenth below the limit would be 180 MiB
 		poll.Eventually(t, "the next look", func() bool { return s.Status().MemoryUsed <= 182<<20 })
 		if !refused() {
 			t.Error("a write was accepted with less than a tenth of the memory free")
 		}
-		for _, path := range []string{"/b", "/c"} {
-			p.ask(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: path}}})
-			if got := p.next(); !strings.HasSuffix(got, " OK") {
-				t.Errorf("a delete while short of memory: %s", got)
-			}
-		}
+		remove(paths[19:])
 		poll.Eventually(t, "room again", func() bool { return !refused() })
 		if st := s.Status(); st.WritesRefused != "" || len(st.Problems) > 0 {
 			t.Errorf("with room again the status says %q and %+v", st.WritesRefused, st.Problems)

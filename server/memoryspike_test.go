@@ -1,0 +1,72 @@
+package server
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/server/overload"
+)
+
+// spikeModel is a server with a limit of 96 MiB, of which 64 are usable. The allowance is 3 MiB.
+type spikeModel struct {
+	memory overload.Memory
+	rule   spikeRule
+	heap   overload.Heap
+	data   uint64
+	full   bool
+}
+
+const spikeModelLimit, spikeModelUsable = 96 << 20, 64 << 20
+
+// step writes the given number of bytes unless that is rejected, and then measures the memory.
+func (s *spikeModel) step(write, other uint64) {
+	if !s.full {
+		s.data += write
+	}
+	s.heap = overload.Heap{Collections: s.heap.Collections + 1, Live: s.data + other}
+	s.memory.Look(spikeModelLimit, s.data, s.heap)
+	used, usable := s.memory.Used()
+	floor := s.rule.floor(memoryReading{limit: spikeModelLimit, usable: usable, used: used, data: s.data}, s.full)
+	s.full = s.memory.Low() && s.data >= floor
+}
+
+// Spikes rise and fall at any pace, and with any writes.
+func TestSpikeRuleModel(t *testing.T) {
+	const writeMax, base = 200 << 10, 4 << 20
+	for seed := range uint64(500) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		s := spikeModel{data: 50<<20 + rng.Uint64N(10<<20)}
+		s.step(0, base)
+		for range 5 {
+			height, steps, write := 4<<20+rng.Uint64N(20<<20), 1+rng.Uint64N(20), rng.Uint64N(writeMax)
+			for i := range 2*steps + 1 {
+				s.step(write, base+height*min(i, 2*steps-i)/steps)
+				if critical(s.heap.Live, spikeModelLimit) && !s.full {
+					t.Fatalf("seed %d: writes are accepted with %d bytes in use", seed, s.heap.Live)
+				}
+				if s.data+base >= spikeModelUsable+writeMax {
+					t.Fatalf("seed %d: the data has grown to %d bytes", seed, s.data)
+				}
+			}
+			if free := spikeModelUsable - int64(s.heap.Live); s.full && free > 3<<20 {
+				t.Fatalf("seed %d: writes are rejected after a spike, with %d bytes free", seed, free)
+			}
+		}
+	}
+}
+
+func TestSpikeRuleKeepsTheHysteresisForData(t *testing.T) {
+	s := spikeModel{data: 59 << 20}
+	for range 3 {
+		s.step(1<<20, 4<<20)
+	}
+	for ; s.data > 54<<20; s.data -= 1 << 20 { // writes resume with 57.6 MiB in use
+		if s.step(0, 4<<20); !s.full {
+			t.Fatalf("writes resumed with %d MiB in use", s.heap.Live>>20)
+		}
+	}
+	s.data = 53 << 20
+	if s.step(0, 4<<20); s.full {
+		t.Error("writes did not resume")
+	}
+}
