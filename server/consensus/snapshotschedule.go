@@ -29,6 +29,7 @@ type snapshotSchedule struct {
 	took      time.Duration // to write or load it, without pauses
 	compacted position      // of the latest snapshot that was not early
 	inherited uint64        // log from before the start that counts as applied since then
+	counted   bool          // that log has been inherited or compacted
 }
 
 type position struct {
@@ -76,6 +77,15 @@ func (s *snapshotSchedule) inherit(fileBytes uint64) {
 	defer s.mu.Unlock()
 	const partialFileBytes = 64 << 20
 	s.inherited += fileBytes - min(fileBytes, s.grown()+s.bytesBetween()/4+partialFileBytes)
+	s.counted = true
+}
+
+// uncounted reports whether inherit is still to be called. After a compaction it would count files
+// that are about to be deleted.
+func (s *snapshotSchedule) uncounted() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.counted
 }
 
 // early reports whether a snapshot would save enough replay. A quiet server has time to save less.
@@ -174,7 +184,7 @@ func (s *snapshotSchedule) finish(size, state uint64, early bool) {
 	defer s.mu.Unlock()
 	s.newest, s.size, s.state = s.captured, size, state
 	if !early {
-		s.compacted, s.inherited = s.newest, 0
+		s.compacted, s.inherited, s.counted = s.newest, 0, true
 	}
 }
 

@@ -129,6 +129,20 @@ func TestEarlySnapshotDoesNotPostponeCompaction(t *testing.T) {
 	}
 }
 
+func TestScheduleInheritsNoLogThatItHasCompacted(t *testing.T) {
+	for _, early := range []bool{false, true} {
+		var s snapshotSchedule
+		s.capture()
+		s.finish(0, 0, early)
+		if s.uncounted() != early {
+			t.Errorf("after a snapshot with early = %t, uncounted = %t", early, s.uncounted())
+		}
+		if s.inherit(0); s.uncounted() {
+			t.Error("the log would be inherited twice")
+		}
+	}
+}
+
 func TestEarlySnapshotBoundsReplayAndKeepsLog(t *testing.T) {
 	const copyTime = 100 * time.Millisecond
 	for name, copies := range map[string]time.Duration{"quiet": replayWorkMin/quietShare/copyTime + 1, "busy": 3 * replayWorkMin / copyTime} {

@@ -23,14 +23,12 @@ type snapshotWriter struct {
 func (w *snapshotWriter) run() {
 	var retry backoff
 	reported := false // the lack of disk space
-	counted := false  // the log from before the start
 	for {
 		quiet := w.wait()
 		if w.isClosing() {
 			return
 		}
-		if !counted && w.ready.Load() {
-			counted = true
+		if w.ready.Load() && w.snapshots.uncounted() {
 			w.snapshots.inherit(w.cfg.closedLogBytes())
 		}
 		due, low := w.snapshots.due(), w.cfg.DiskLow()
@@ -54,9 +52,7 @@ func (w *snapshotWriter) run() {
 			continue
 		}
 		reported = false
-		written := w.write(low, early)
-		counted = counted || written && !early // its files are about to be deleted
-		if written && !low {
+		if w.write(low, early) && !low {
 			retry = backoff{}
 		} else {
 			retry.later(cost)

@@ -56,7 +56,7 @@ func (l *lane) connect() error {
 	return nil
 }
 
-// send writes batch as one frame, reconnecting at most once. It does not retain batch.
+// send writes batch as one frame, reconnecting if necessary. It does not retain batch.
 func (l *lane) send(batch raftpb.MessageBatch) (sent bool) {
 	if l.link != nil && !l.refresh() {
 		l.disconnect()
