@@ -128,13 +128,26 @@ func (s *scene) wantChildren(ctx context.Context, want int) error {
 	return err
 }
 
+func (s *scene) wantUnreadable(ctx context.Context, path string) error {
+	if _, err := s.client.Get(ctx, path, load.Local); err == nil {
+		return fmt.Errorf("%s still exists", path)
+	}
+	return nil
+}
+
 // prepareExpiry kills the only server that the sessions know.
 func prepareExpiry(nodesEach int) func(context.Context, *scene) (func() error, error) {
 	return func(ctx context.Context, s *scene) (func() error, error) {
-		_, err := s.register(ctx, nodesEach)
+		_, paths, err := s.register(ctx, nodesEach)
 		return func() error {
 			if err := s.Kill(s.follower); err != nil {
 				return err
+			}
+			// Listing all nodes while they expire would be a second heavy operation.
+			for _, path := range paths {
+				if err := retry(ctx, pollEvery, func() error { return s.wantUnreadable(ctx, path) }); err != nil {
+					return err
+				}
 			}
 			return retry(ctx, time.Second, func() error { return s.wantChildren(ctx, 0) })
 		}, err
@@ -143,7 +156,7 @@ func prepareExpiry(nodesEach int) func(context.Context, *scene) (func() error, e
 
 // prepareReconnect restarts that server, and waits until each session has used it again.
 func prepareReconnect(ctx context.Context, s *scene) (func() error, error) {
-	clients, err := s.register(ctx, 1)
+	clients, _, err := s.register(ctx, 1)
 	return func() error {
 		if err := errors.Join(s.Kill(s.follower), s.Run(s.follower)); err != nil {
 			return err
@@ -160,14 +173,19 @@ func prepareReconnect(ctx context.Context, s *scene) (func() error, error) {
 	}, err
 }
 
-// register opens sessions on the follower, each with some ephemeral nodes.
-func (s *scene) register(ctx context.Context, nodesEach int) ([]load.Client, error) {
+// register opens sessions on the follower, each with some ephemeral nodes. It also returns one node
+// of each.
+func (s *scene) register(ctx context.Context, nodesEach int) ([]load.Client, []string, error) {
 	clients, err := s.dial(ctx, s.follower, s.size)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return clients, inParallel(s.size*nodesEach, func(i int) error {
-		_, err := clients[i%s.size].CreateEphemeral(ctx, bigPath+"/session-", nil)
+	paths := make([]string, s.size)
+	return clients, paths, inParallel(s.size*nodesEach, func(i int) error {
+		path, err := clients[i%s.size].CreateEphemeral(ctx, bigPath+"/session-", nil)
+		if i < s.size {
+			paths[i] = path
+		}
 		return err
 	})
 }

@@ -21,6 +21,7 @@ its own Go client, %s sessions and %d-byte values. The load generator shares the
 - **Single clients** are measured on the leader and on a follower, for at least 10,000 sets. Larger groups connect wherever
   their library chooses.
 - **Watches**: one-shot watches are compared with ZooKeeper, and persistent ones with etcd.
+- **Lists** begin a second after the children are created, to let a snapshot of them finish.
 - **Failures, restarts, memory, growth and idle servers** use a fresh cluster with no other running, in one round with several
   kills or starts, unless a range is shown. The large tree is measured for 20 s per operation, to include several garbage collections.
 - Figures are medians of the rounds, with the range in brackets. A ratio is the median of coxswain's figure divided by the
