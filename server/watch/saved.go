@@ -25,8 +25,8 @@ const (
 const savedBytesPerByte = 4
 
 // savedChangesMax bounds the time that a history adds to a restart, at about 1.5 µs per change. It scales
-// up with a ring above the default size. A ring fits fewer overwrites of 40 bytes, but over a million
-// creates.
+// up with a ring above the default size. A default ring holds over a million creates, but fewer changes
+// than this if each overwrites 40 bytes or more.
 const savedChangesMax = 1 << 18
 
 // Saver encodes a ring as it was at one zxid, in steps between which the ring may change.
