@@ -142,8 +142,7 @@ func (r *resources) collectWhileLow(ctx context.Context) {
 		}
 		began := time.Now()
 		rejected := r.rejected.Swap(false)
-		used, usable := r.memory.Used()
-		if rejected || r.full.Load() || usable > 0 && used >= usable {
+		if rejected || r.full.Load() {
 			runtime.GC()
 		}
 		pause = max(time.Second, collectPauseFactor*time.Since(began))

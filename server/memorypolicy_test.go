@@ -365,7 +365,7 @@ func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var server atomic.Pointer[Server]
 		var live atomic.Uint64
-		live.Store(63 << 20) // of 64 MiB for data; a full server recovers at 57.6, and 76.8 is critical
+		live.Store(62 << 20) // of 64 MiB for data; a full server recovers at 57.6, and 76.8 is critical
 		s := startOne(t, heapOf(&server, &live))
 		p := open(t, s)
 		expect := func(mib uint64, want bool) {
@@ -377,17 +377,18 @@ func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
 			}
 		}
 		expect(70, false)
-		expect(63, false)
+		expect(62, false)
 		expect(80, true)
 		expect(70, true)
-		expect(63, false)
+		expect(62, false)
 
 		// The data may take only what was free before the spike.
 		expect(70, false)
-		p.done(create("/a", make([]byte, 900<<10)...))
-		p.done(create("/b", make([]byte, 900<<10)...))
+		for _, path := range []string{"/a", "/b", "/c"} {
+			p.done(create(path, make([]byte, 900<<10)...))
+		}
 		expect(70, true)
-		expect(65, true)
+		expect(63, true)
 		expect(57, false)
 
 		setLimit := func(mib uint64) {

@@ -14,22 +14,23 @@ type memoryReading struct {
 // connections. If writes stop anyway, it resumes them after the spike. They could otherwise stop for
 // good, because the data alone may leave less free than a recovery needs.
 type spikeRule struct {
-	calm      memoryReading // the latest one without a shortage
-	otherPeak uint64        // the most memory besides the data since writes last were accepted
+	calm     memoryReading // the latest one without a shortage
+	accepted uint64        // the size of the data when writes last were accepted
 }
 
 // floor returns the size that the data may reach although memory is low. full says whether writes are
 // being rejected.
 func (s *spikeRule) floor(m memoryReading, full bool) uint64 {
-	allowance, other, short := m.limit/budget.WithheldShare, m.used-m.data, m.used >= m.usable
+	allowance := m.limit / budget.WithheldShare
 	if full {
-		s.otherPeak = max(s.otherPeak, other)
-		if short || other+allowance > s.otherPeak { // no spike has ended
+		// Deletes do not count here: they resume writes by the hysteresis of overload.Memory.
+		deleted := s.accepted - min(m.data, s.accepted)
+		if m.used+deleted+allowance/2 > m.usable {
 			return 0
 		}
 	}
-	s.otherPeak = other
-	if !short {
+	s.accepted = m.data
+	if m.used < m.usable {
 		s.calm = m
 	}
 	if critical(m.used, m.limit) || s.calm.used >= m.usable { // the latter after lowering the limit

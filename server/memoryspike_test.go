@@ -7,7 +7,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/overload"
 )
 
-// spikeModel is a server with a limit of 96 MiB, of which 64 are usable. The allowance is 3 MiB.
+// spikeModel is a server with a limit of 96 MiB, of which 64 are usable. The allowance is 3 MiB,
+// and writes resume after a spike if half of that is free.
 type spikeModel struct {
 	memory overload.Memory
 	rule   spikeRule
@@ -38,7 +39,7 @@ func TestSpikeRuleModel(t *testing.T) {
 		s := spikeModel{data: 50<<20 + rng.Uint64N(10<<20)}
 		s.step(0, base)
 		for range 5 {
-			height, steps, write := 4<<20+rng.Uint64N(20<<20), 1+rng.Uint64N(20), rng.Uint64N(writeMax)
+			height, steps, write := rng.Uint64N(24<<20), 1+rng.Uint64N(20), rng.Uint64N(writeMax)
 			for i := range 2*steps + 1 {
 				s.step(write, base+height*min(i, 2*steps-i)/steps)
 				if critical(s.heap.Live, spikeModelLimit) && !s.full {
@@ -48,7 +49,7 @@ func TestSpikeRuleModel(t *testing.T) {
 					t.Fatalf("seed %d: the data has grown to %d bytes", seed, s.data)
 				}
 			}
-			if free := spikeModelUsable - int64(s.heap.Live); s.full && free > 3<<20 {
+			if free := spikeModelUsable - int64(s.heap.Live); s.full && free >= 3<<20/2 {
 				t.Fatalf("seed %d: writes are rejected after a spike, with %d bytes free", seed, free)
 			}
 		}

@@ -126,8 +126,9 @@ func TestNewLevelDoesNotInterruptTheDataLane(t *testing.T) {
 		}
 		<-arrived
 	}
+	deliver(message(raftpb.Propose, "at level 1"))
 	level.Store(2)
-	deliver(message(raftpb.Propose, "write"))
+	deliver(message(raftpb.Propose, "at level 2"))
 	data := &conn.(*messageLink).data
 	data.mu.Lock()
 	socket := data.conn
