@@ -162,6 +162,8 @@ func TestStrangerDeletesACandidate(t *testing.T) {
 func TestStrangerDeletesTheElection(t *testing.T) {
 	root := tree(t)
 	watcher := view(t, root)
+	_, _, err := watcher.Create(t.Context(), "/e", nil, client.Parents()) // an empty container could be reaped
+	must(t, err)
 	e := recipes.NewElection(view(t, root), "/e")
 	first, err := e.Campaign(t.Context(), nil)
 	must(t, err)
