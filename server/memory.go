@@ -80,32 +80,15 @@ func (r *resources) measureMemory() {
 	r.proposer.Schedule(proposer.Beat)
 }
 
-// judgeMemory decides whether the memory is full, and reports whether that has changed. It is while
-// memory is low and the data has reached every floor.
+// judgeMemory decides whether the memory is full, and reports whether that has changed.
 func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
 	used, usable := r.memory.Used()
-	reading := memoryReading{limit: limit, usable: usable, used: used, data: data}
-	floor := max(r.floorBesideClients(reading), r.spikes.floor(reading, r.full.Load()), r.standbyFloor(data))
-	r.dataFloor.Store(floor)
-	full := r.memory.Low() && data >= floor
-	return r.full.Swap(full) != full
-}
-
-// floorBesideClients gives the data the part that was withheld from clients, while they are the cause
-// of a shortage. They can use more than they are charged, and are never taken back, so they could
-// otherwise stop writes for good.
-func (r *resources) floorBesideClients(m memoryReading) uint64 {
-	withheld := m.limit / budget.WithheldShare
-	if m.used+withheld <= m.usable {
-		r.roomyData = m.data
-	}
-	switch {
-	case m.used >= m.usable-m.usable/recoveryShare+r.clientBytes:
-		return 0
-	case r.full.Load(): // hysteresis
-		return r.roomyData + withheld - withheld/2
-	}
-	return r.roomyData + withheld
+	r.judge.update(memoryReading{
+		limit: limit, usable: usable, used: used, data: data, clients: r.clientBytes,
+		standbyFloor: r.standbyFloor(data), low: r.memory.Low(),
+	})
+	r.dataFloor.Store(r.judge.floor)
+	return r.full.Swap(r.judge.full) != r.judge.full
 }
 
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves

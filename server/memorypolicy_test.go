@@ -367,6 +367,7 @@ func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
 		var live atomic.Uint64
 		live.Store(62 << 20) // of 64 MiB for data; a full server recovers at 57.6, and 76.8 is critical
 		s := startOne(t, heapOf(&server, &live))
+		server.Store(s)
 		p := open(t, s)
 		expect := func(mib uint64, want bool) {
 			t.Helper()

@@ -25,14 +25,13 @@ type resources struct {
 	lowDisk   atomic.Bool
 	memory    overload.Memory
 	full      atomic.Bool   // memory is low, and the data has reached dataFloor
-	dataFloor atomic.Uint64 // see judgeMemory
+	dataFloor atomic.Uint64 // see memoryJudge
 	rejected  atomic.Bool   // the budget has rejected a client since the last forced collection
 
 	// Owned by measureMemory.
 	collections uint64 // garbage collections so far
 	clientBytes uint64 // the clients' part of the memory in use, as of the latest one
-	roomyData   uint64 // the size of the data when clients last had room
-	spikes      spikeRule
+	judge       memoryJudge
 
 	gcPercent int // owned by paceGC
 }

@@ -10,11 +10,10 @@ import (
 // spikeModel is a server with a limit of 96 MiB, of which 64 are usable. The allowance is 3 MiB,
 // and writes resume after a spike if half of that is free.
 type spikeModel struct {
+	memoryJudge
 	memory overload.Memory
-	rule   spikeRule
 	heap   overload.Heap
 	data   uint64
-	full   bool
 }
 
 const spikeModelLimit, spikeModelUsable = 96 << 20, 64 << 20
@@ -27,12 +26,11 @@ func (s *spikeModel) step(write, other uint64) {
 	s.heap = overload.Heap{Collections: s.heap.Collections + 1, Live: s.data + other}
 	s.memory.Look(spikeModelLimit, s.data, s.heap)
 	used, usable := s.memory.Used()
-	floor := s.rule.floor(memoryReading{limit: spikeModelLimit, usable: usable, used: used, data: s.data}, s.full)
-	s.full = s.memory.Low() && s.data >= floor
+	s.update(memoryReading{limit: spikeModelLimit, usable: usable, used: used, data: s.data, low: s.memory.Low()})
 }
 
 // Spikes rise and fall at any pace, and with any writes.
-func TestSpikeRuleModel(t *testing.T) {
+func TestMemoryJudgeModel(t *testing.T) {
 	const writeMax, base = 200 << 10, 4 << 20
 	for seed := range uint64(500) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -56,7 +54,7 @@ func TestSpikeRuleModel(t *testing.T) {
 	}
 }
 
-func TestSpikeRuleKeepsTheHysteresisForData(t *testing.T) {
+func TestMemoryJudgeKeepsTheHysteresisForData(t *testing.T) {
 	s := spikeModel{data: 59 << 20}
 	for range 3 {
 		s.step(1<<20, 4<<20)
