@@ -21,10 +21,11 @@ type memoryJudge struct {
 
 	roomyData uint64        // the size of the data when clients last had room
 	calm      memoryReading // the latest one without a shortage
-	accepted  uint64        // the size of the data when writes last were accepted
+	peakData  uint64        // the largest size of the data since writes last were accepted
 }
 
 func (j *memoryJudge) update(m memoryReading) {
+	j.peakData = max(j.peakData, m.data)
 	j.floor = max(j.floorBesideClients(m), j.floorDuringSpike(m), m.standbyFloor)
 	j.full = m.low && m.data >= j.floor
 }
@@ -51,14 +52,10 @@ func (j *memoryJudge) floorBesideClients(m memoryReading) uint64 {
 // for good, because the data alone may leave less free than a recovery needs.
 func (j *memoryJudge) floorDuringSpike(m memoryReading) uint64 {
 	allowance := m.limit / budget.WithheldShare
-	if j.full {
-		// Deletes do not count here: they resume writes by the hysteresis of overload.Memory.
-		deleted := j.accepted - min(m.data, j.accepted)
-		if m.used+deleted+allowance/2 > m.usable {
-			return 0
-		}
+	if j.full && !j.hasRecovered(m, allowance/2) {
+		return 0
 	}
-	j.accepted = m.data
+	j.peakData = m.data
 	if m.used < m.usable {
 		j.calm = m
 	}
@@ -66,4 +63,13 @@ func (j *memoryJudge) floorDuringSpike(m memoryReading) uint64 {
 		return 0
 	}
 	return j.calm.data + min(m.usable-j.calm.used, allowance)
+}
+
+// hasRecovered reports whether a full server has margin bytes free again. Deletes count only once they
+// amount to a recovery, or writes would stop and resume with every few of them.
+func (j *memoryJudge) hasRecovered(m memoryReading, margin uint64) bool {
+	if deleted := j.peakData - m.data; deleted < m.usable/recoveryShare {
+		margin += deleted
+	}
+	return m.used+margin <= m.usable
 }

@@ -54,18 +54,20 @@ func TestMemoryJudgeModel(t *testing.T) {
 	}
 }
 
+// Deleting a tenth of the usable memory resumes writes, even if the last writes have overshot.
 func TestMemoryJudgeKeepsTheHysteresisForData(t *testing.T) {
-	s := spikeModel{data: 59 << 20}
-	for range 3 {
-		s.step(1<<20, 4<<20)
-	}
-	for ; s.data > 54<<20; s.data -= 1 << 20 { // writes resume with 57.6 MiB in use
-		if s.step(0, 4<<20); !s.full {
-			t.Fatalf("writes resumed with %d MiB in use", s.heap.Live>>20)
+	const base, recovery = 4 << 20, spikeModelUsable / recoveryShare
+	for _, overshoot := range []uint64{0, 1 << 20, 4 << 20} {
+		s := spikeModel{data: 59 << 20}
+		s.step(0, base)
+		s.step(1<<20+overshoot, base)
+		for least := s.data - recovery; s.data > least; s.data -= min(100<<10, s.data-least) {
+			if s.step(0, base); !s.full {
+				t.Fatalf("overshoot %d: writes resumed with %d bytes left to delete", overshoot, s.data-least)
+			}
 		}
-	}
-	s.data = 53 << 20
-	if s.step(0, 4<<20); s.full {
-		t.Error("writes did not resume")
+		if s.step(0, base); s.full {
+			t.Errorf("overshoot %d: writes did not resume", overshoot)
+		}
 	}
 }
