@@ -164,6 +164,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 	case state.Ended:
 		r.lease.forget(e.Session)
 		if c := r.conns.bound(e.Session); c != nil {
+			c.sessionEnded.Store(true)
 			c.reportSessionRefusal(e)
 			r.closeConn(c, e.Code, e.Detail)
 		}

@@ -3,6 +3,7 @@ package server
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -32,6 +33,9 @@ type caller struct {
 	scheduled  tenant.Client
 	holder     *budget.Holder
 	fixedBytes int // the charge without watches
+
+	chargedWatches int         // in bytes; guarded by the watch table's lock
+	sessionEnded   atomic.Bool // so its watches will not return
 
 	// Owned by the goroutine that logs in.
 	admitted          bool

@@ -120,7 +120,7 @@ func (c *etcdClient) releaseWatch(t *watch.Table[*conn], keyBytes int) {
 	if c.watched.Len() == 0 {
 		delete(c.watches.etcdWatchers, c)
 	}
-	_ = c.holder.Charge(c.fixedBytes+c.watchBytes(), budget.Always) // shrinking always succeeds
+	_ = c.chargeWatches(c.watchBytes(), budget.Always) // shrinking always succeeds
 }
 
 func (s *etcdStream) Remove(w *kv.Watch) {

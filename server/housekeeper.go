@@ -25,7 +25,7 @@ type housekeeper struct {
 }
 
 func (h *housekeeper) run(ctx context.Context) {
-	var advanced, measured, checked, probed, ticked session.Mono
+	var advanced, aged, measured, checked, probed, ticked session.Mono
 	var still standstill
 	var grace freezeGrace
 	paused := false // see standstill
@@ -38,6 +38,9 @@ func (h *housekeeper) run(ctx context.Context) {
 		if due(&measured, now, diskEvery) {
 			h.resources.measureDisk()
 			h.resources.paceGC()
+		}
+		if due(&aged, now, absentWatchesAge) {
+			h.watches.ageAbsent()
 		}
 		if due(&probed, now, ageEvery) {
 			h.freshness.probe(now)

@@ -51,9 +51,11 @@ func (r *resources) measureMemory() {
 	}
 	heap := r.config.ReadHeap()
 	charged := uint64(r.budget.TakePeak() + r.budget.Held(budget.Input))
+	resident := r.budget.Held(budget.Resident)
+	expected := uint64(resident + r.watches.measureAbsent(resident))
 	if heap.Collections != r.collections {
 		// Clients count against the data, but not with their own share or the reserve.
-		r.collections, r.clientBytes = heap.Collections, charged
+		r.collections, r.clientBytes = heap.Collections, max(charged, expected)
 		r.clientBytes -= min(r.clientBytes, limit/clientsShare+uint64(r.budget.Usage().Overdraft))
 		heap.Live += r.clientBytes
 		heap.Live -= min(heap.Live, charged)

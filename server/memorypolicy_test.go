@@ -308,6 +308,79 @@ func heapOf(s *atomic.Pointer[Server], data *atomic.Uint64) func(*Config) {
 	}
 }
 
+func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
+	const batches = 12 // of about 1 MiB; the first 6 MiB do not count against the data
+	for name, c := range map[string]struct {
+		leave func(*Server, *peer)
+		kept  bool
+	}{
+		"fired": {func(s *Server, p *peer) {
+			writer := open(p.t, s)
+			for i := range batches {
+				for _, path := range existsWatches(fmt.Sprint(i)).ExistPaths {
+					writer.done(create(path))
+					writer.done(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: path}}})
+					p.frame()
+				}
+			}
+		}, true},
+		"disconnected": {func(s *Server, p *peer) { p.hangUp(s) }, true},
+		"closed":       {func(_ *Server, p *peer) { p.done(wire.Request{Kind: wire.CloseSession}) }, false},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			var server atomic.Pointer[Server]
+			var data atomic.Uint64
+			data.Store(50 << 20)
+			s := startOne(t, heapOf(&server, &data))
+			server.Store(s)
+			p := open(t, s)
+			usedAfter := func(d time.Duration) uint64 {
+				time.Sleep(d + 2*periodicEvery)
+				used, _ := s.resources.memory.Used()
+				return used + uint64(s.Status().HistoryBytes) // heapOf has no history to subtract
+			}
+			without := usedAfter(0)
+			for i := range batches {
+				p.done(existsWatches(fmt.Sprint(i)))
+			}
+			with, room := usedAfter(0), s.budget.Usage().Room
+			c.leave(s, p)
+			if kept := usedAfter(0) > with-1<<20; kept != c.kept {
+				t.Errorf("the memory of the watches is kept: %v", kept)
+			}
+			if gained := s.budget.Usage().Room - room; gained < 11<<20 {
+				t.Errorf("other clients have gained only %d bytes", gained)
+			}
+			if used := usedAfter(2 * absentWatchesAge); used > without+1<<20 {
+				t.Errorf("%d bytes are still kept", used-without)
+			}
+		})
+	}
+}
+
+// A full server shrinks the clients' pool, so that deletes can resume writes.
+func TestWatchesReturnAfterThePoolHasShrunk(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const batches = 15 // of about 1 MiB
+		var server atomic.Pointer[Server]
+		var data atomic.Uint64
+		s := startOne(t, heapOf(&server, &data))
+		server.Store(s)
+		p := open(t, s)
+		for i := range batches {
+			p.done(existsWatches(fmt.Sprint(i)))
+		}
+		data.Store(78 << 20) // critical, or it would be a spike
+		poll.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
+		p.hangUp(s)
+		poll.Eventually(t, "the watches are gone", func() bool { return s.Status().Watches == 0 })
+		p, _ = p.resume(s)
+		for i := range batches {
+			p.done(existsWatches(fmt.Sprint(i)))
+		}
+	})
+}
+
 func TestClientsCannotStopWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var server atomic.Pointer[Server]

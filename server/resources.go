@@ -18,6 +18,7 @@ const shortageElsewhere = "another server has too little disk space or memory"
 type resources struct {
 	*env
 	replica   *replica
+	watches   *watchTable
 	freshness *freshness
 	proposer  *proposer.Proposer[waiter]
 

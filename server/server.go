@@ -54,7 +54,7 @@ func newServer(e *env, ports *listeners) *Server {
 	})
 	s.freshness = newFreshness(e, s.raft, s.replica, s.proposer)
 	s.logins = &loginPolicy{env: e, auth: auth, audit: s.audit, replica: s.replica, freshness: s.freshness}
-	s.resources = &resources{env: e, replica: s.replica, freshness: s.freshness, proposer: s.proposer}
+	s.resources = &resources{env: e, replica: s.replica, watches: s.watches, freshness: s.freshness, proposer: s.proposer}
 	s.attacher = &attacher{env: e, proposer: s.proposer, lease: s.lease, resources: s.resources}
 	s.tenants = &tenants{replica: s.replica, watches: s.watches, requests: &s.meter.requests}
 	s.guests = &guests{backend: &s.backend}

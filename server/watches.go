@@ -38,6 +38,7 @@ type watchTable struct {
 	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
 
 	etcdWatchers map[*etcdClient]struct{} // those that have watches
+	absent       absentWatches
 
 	backlog   *backlog
 	redirects redirects
@@ -46,7 +47,7 @@ type watchTable struct {
 func newWatchTable(l *limits, pool *budget.Pool) *watchTable {
 	table := watch.NewTable[*conn]()
 	table.Max, table.PerWatcher = l.WatchesMax, l.WatchesPerConnectionMax
-	table.Charge = func(c *conn, bytes int) error { return c.holder.Charge(c.fixedBytes+bytes, budget.Always) }
+	table.Charge = func(c *conn, bytes int) error { return c.chargeWatches(bytes, budget.Always) }
 	return &watchTable{
 		table: table, backlog: newBacklog(pool), leaving: map[*conn]*watch.Leaving[*conn]{}, etcdWatchers: map[*etcdClient]struct{}{},
 	}
@@ -248,7 +249,7 @@ func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) 
 	c.watches.with(func(t *watch.Table[*conn]) {
 		err = f(t.Under(watch.Terms{
 			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt, Guest: class.guest,
-			Charge: func(bytes int) error { return c.holder.Charge(c.fixedBytes+bytes, class.priority) },
+			Charge: func(bytes int) error { return c.chargeWatches(bytes, class.priority) },
 		}))
 	})
 	switch err.(type) {

@@ -17,10 +17,10 @@
 //  3. In a cluster with namespaces, an account takes at most three quarters of what the others
 //     leave, of the pool and of the reserve. A team therefore reaches its own limit first, without
 //     fixed shares that would leave most memory idle.
-//  4. Nothing is kept for a client that has disconnected, or for watches that have fired. A lock
-//     holder that returns to its server gets its connection even so, until such connections exceed
-//     the reserve by 1/8 of the limit: see [Pool.ReturningHolder]. Its watches return at priority
-//     [Restore], or wait.
+//  4. The pool keeps nothing for a client that has disconnected, or for watches that have fired. A
+//     lock holder that returns to its server gets its connection even so, until such connections
+//     exceed the reserve by 1/8 of the limit: see [Pool.ReturningHolder]. Its watches return at
+//     priority [Restore], or wait.
 //
 // Nothing that was admitted is taken back. The table in admission.go has the priorities.
 //

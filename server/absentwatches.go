@@ -1,0 +1,70 @@
+package server
+
+import (
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+)
+
+// absentWatchesAge is how often absentWatches ages. It remembers for once to twice as long.
+const absentWatchesAge = 15 * time.Second
+
+// absentWatches is the memory of watches that have just fired or lost their connection, in bytes.
+// Their clients will probably set them again. Until then other clients may take the memory, but the
+// data may not, because it would never give it back. The watch table's lock guards it.
+type absentWatches struct{ recent, older watchPeriod }
+
+type watchPeriod struct {
+	left int64 // by watches, and not taken by watches since
+	peak int64 // of the clients' Resident memory
+}
+
+func (a *absentWatches) leave(n int64) { a.recent.left += n }
+
+// take uses the recent memory first, so that watches that come and go do not renew the older one.
+func (a *absentWatches) take(n int64) {
+	recent := min(n, a.recent.left)
+	a.recent.left -= recent
+	a.older.left -= min(n-recent, a.older.left)
+}
+
+// measure records the clients' Resident memory, and returns how much remains for the absent watches.
+func (a *absentWatches) measure(resident int64) int64 {
+	a.recent.peak = max(a.recent.peak, resident)
+	return min(a.recent.left+a.older.left, max(a.recent.peak, a.older.peak)-resident)
+}
+
+func (a *absentWatches) age() { a.recent, a.older = watchPeriod{}, a.recent }
+
+func (w *watchTable) measureAbsent(resident int64) int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.absent.measure(resident)
+}
+
+func (w *watchTable) ageAbsent() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.absent.age()
+}
+
+// chargeWatches sets the memory of c's watches. Those that return get what was kept for absent ones,
+// even if the pool has shrunk. The caller holds the watch table's lock.
+func (c *caller) chargeWatches(bytes int, priority budget.Priority) error {
+	bytes -= bytes % budget.Quantum // as the pool does
+	absent, growth := &c.watches.absent, int64(bytes-c.chargedWatches)
+	err := c.holder.Charge(c.fixedBytes+bytes, priority)
+	if err != nil && priority >= budget.Restore && growth <= absent.measure(c.budget.Held(budget.Resident)) {
+		err = c.holder.Charge(c.fixedBytes+bytes, budget.Always)
+	}
+	if err != nil {
+		return err
+	}
+	if growth > 0 {
+		absent.take(growth)
+	} else if !c.sessionEnded.Load() {
+		absent.leave(-growth)
+	}
+	c.chargedWatches = bytes
+	return nil
+}
