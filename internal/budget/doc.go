@@ -20,7 +20,8 @@
 //  4. The pool keeps nothing for a client that has disconnected, or for watches that have fired. A
 //     lock holder that returns to its server gets its connection even so, until such connections
 //     exceed the reserve by 1/8 of the limit: see [Pool.ReturningHolder]. Its watches return at
-//     priority [Restore], or wait.
+//     priority [Restore], or wait. If that fails, the server admits returning watches at [Always] as
+//     far as it has kept the memory of absent watches from the data, whichever namespace had them.
 //
 // Nothing that was admitted is taken back. The table in admission.go has the priorities.
 //
