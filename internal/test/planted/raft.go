@@ -141,7 +141,7 @@ var raftBugs = []Bug{
 		Name:   "failed-sync-trusted",
 		Breaks: "an acknowledged entry is on disk: after a failed fsync, a restart finds it in the page cache",
 		Edits:  inLog("disk/segment_tail.go", "file.WriteAt(record, start)", "file.WriteAt(record[:0], start)"),
-		Suite:  simulatedLog(`R[15]: `),
+		Suite:  simulatedLog(`R[15]: |zeroed chunk`),
 	},
 	{
 		Name:   "background-ack-early",
