@@ -12,8 +12,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
 // serverName exists only in the hosts file of a program's mount namespace.
@@ -87,7 +85,7 @@ const proxyConfig = `global
     nbthread 1
 listen coxswain
     mode %s
-    bind %s %s
+    bind fd@3 %s
     timeout connect 10s
     timeout client 5m
     timeout server 5m
@@ -97,7 +95,13 @@ listen coxswain
 // startProxy returns the address of an HAProxy in front of addr. It parses and re-encrypts HTTP,
 // and forwards other protocols unchanged.
 func (s *site) startProxy(addr string, isHTTP bool) string {
-	front, mode, frontOptions, backOptions := s.freeAddr(), "tcp", "", ""
+	// HAProxy inherits the socket, so it cannot fail to bind, and clients need not wait for it to start.
+	front := s.listen(s.freeAddr())
+	defer front.Close()
+	socket, err := front.File()
+	check(s.t, err)
+	defer socket.Close()
+	mode, frontOptions, backOptions := "tcp", "", ""
 	if isHTTP {
 		mode = "http"
 	}
@@ -108,17 +112,14 @@ func (s *site) startProxy(addr string, isHTTP bool) string {
 		frontOptions = "ssl alpn h2,http/1.1 crt " + s.write("proxy.pem", string(cert)+string(key))
 		backOptions = "ssl ca-file " + s.files.CA
 	}
-	config := s.write("haproxy.cfg", fmt.Sprintf(proxyConfig, mode, front, frontOptions, addr, backOptions))
-	proxy := exec.CommandContext(s.t.Context(), "/usr/sbin/haproxy", "-q", "-f", config)
+	config := s.write("haproxy.cfg", fmt.Sprintf(proxyConfig, mode, frontOptions, addr, backOptions))
+	proxy := exec.CommandContext(s.t.Context(), "/usr/sbin/haproxy", "-f", config)
+	proxy.ExtraFiles = []*os.File{socket}
 	proxy.Stderr = s.t.Output()
 	proxy.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	check(s.t, proxy.Start())
 	s.t.Cleanup(func() { _ = proxy.Wait() }) // its context kills it
-	poll.Until(s.ctx, s.t, "HAProxy listens", func() bool {
-		conn, err := net.Dial("tcp", front)
-		return err == nil && conn.Close() == nil
-	})
-	return front
+	return front.Addr().String()
 }
 
 // chunkBytes is the most that a relay reads at once.
