@@ -14,13 +14,13 @@ var modelBugs = []Bug{
 	{
 		Name:   "promotion-repeats-fences",
 		Breaks: "a promoted standby's fences exceed its source's: it continues after the last one that the mirror saw",
-		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(last, s.header.TimeMS)", "m.Fence+1")},
+		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(last, s.header.TimeMS)", "min(last, m.Fence)+1")},
 		Suite:  simulatedStandby(`M4: `),
 	},
 	{
 		Name:   "promotion-inflates-attempts",
 		Breaks: "a job's attempt counts its deliveries: a promotion adds the sequence gap",
-		Edits:  []overlay.Replacement{edit("znode/release.go", "!txn.Breaks || !isQueueItem(n.at.path)", "true")},
+		Edits:  []overlay.Replacement{edit("znode/release.go", "!isQueueItem(withoutDelay(n.at.path))", "true")},
 		Suite:  simulatedStandby(`M3: the promotion changes the deliveries`),
 	},
 	{
