@@ -39,6 +39,6 @@ var programBugs = []Bug{
 		Name:   "header-follows-leases",
 		Breaks: "a watch can reach the header's revision: leases advance it",
 		Edits:  []overlay.Replacement{edit("internal/etcd/kv/head.go", "if v.Head.Revision == 0 {\n\t\treturn v.Revision", "if v.Revision > 0 {\n\t\treturn v.Revision")},
-		Suite:  afterCatchUp(`E5`),
+		Suite:  afterCatchUp(`E5: |E2: .*LeaseGrantRequest.* did not make that revision`),
 	},
 }
