@@ -82,6 +82,13 @@ func (r *rawSession) path(seq session.Seq) string {
 
 func (r *rawSession) node(seq session.Seq) *znode.Node { return r.truth.st.Tree().Get(r.path(seq)) }
 
+// precedes reports whether write seq, if there is one, was applied before zxid. That can be true beyond
+// r.last, because the log may hold another copy of a write that was told to be resent.
+func (r *rawSession) precedes(seq session.Seq, zxid znode.Zxid) bool {
+	n := r.node(seq)
+	return seq == 0 || n != nil && n.Stat().Czxid < zxid
+}
+
 // write usually sends the next write, and reports whether it got a reply.
 func (r *rawSession) write(c *rawConn) bool {
 	seq := r.last + 1
@@ -99,7 +106,7 @@ func (r *rawSession) write(c *rawConn) bool {
 	var valid bool
 	switch n := r.node(seq); reply.Code {
 	case wire.CodeOK:
-		valid = n != nil && n.Stat().Czxid == reply.Zxid && seq <= r.last+1
+		valid = n != nil && n.Stat().Czxid == reply.Zxid && r.precedes(seq-1, reply.Zxid)
 		if c == r.current {
 			r.last = max(r.last, seq)
 		}
