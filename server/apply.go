@@ -53,6 +53,7 @@ func (r *replica) Apply(entries []consensus.Entry) {
 	var committed time.Duration
 	backlogWeight := r.watches.backlog.weight.Load()
 	backlogBytes, overfull := r.watches.backlog.overfull()
+	r.stepTime = 0
 	r.update(func() {
 		r.delivered = 0
 		r.st.appliedAt, committed = r.now(), measure.Now()
@@ -68,6 +69,10 @@ func (r *replica) Apply(entries []consensus.Entry) {
 		r.shrinkBacklog(backlogBytes)
 	}
 }
+
+// replayTime returns how long the latest Apply took to change the state. That excludes waiting for
+// readers and waking clients, which take most of a small write's time and which a replay skips.
+func (r *replica) replayTime() time.Duration { return r.stepTime }
 
 func (r *replica) applyEntry(entry []byte) {
 	header, commands := r.st.Begin(entry)
@@ -86,7 +91,9 @@ func (r *replica) applyEntry(entry []byte) {
 		detached, accessVersion := r.st.Sessions().Detached(), r.st.AccessVersion()
 		zxid, epoch := r.st.Zxid(), r.st.Epoch()
 		r.st.ListEtcdKeys(w.etcd != nil && w.etcd.client.principal.Audit != nil)
+		began := measure.Now()
 		effects := r.st.Step()
+		r.stepTime += measure.Now() - began
 		if w.etcd != nil {
 			w.etcd.reached(zxid)
 		}

@@ -3,6 +3,7 @@ package server
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -73,6 +74,8 @@ type replica struct {
 	touched   []*conn      // connections whose writers update must wake
 	firing    []fired
 	delivered int // events that the current Apply has delivered
+
+	stepTime time.Duration // see replayTime; owned by the goroutine that calls Apply
 }
 
 func newReplica(e *env, targets applyTargets) *replica {

@@ -77,6 +77,9 @@ type Config struct {
 	// StateBytes estimates the size of the state, and so of the next snapshot (default: 0). Called
 	// by any goroutine, but not during calls of the machine.
 	StateBytes func() uint64
+	// ReplayTime is called after each Machine.Apply, by the same goroutine. It returns how much of
+	// that call's time a replay would take again (default: all of it).
+	ReplayTime func() time.Duration
 	// NewestLevel is the highest feature level that the machine supports, and Level returns its
 	// current level (both default to 1). Level is called for every message and must not block on
 	// the machine.

@@ -54,6 +54,9 @@ func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, 
 	began := time.Now()
 	l.machine.Apply(r.entries)
 	work := time.Since(began)
+	if l.cfg.ReplayTime != nil {
+		work = l.cfg.ReplayTime()
+	}
 	if started {
 		l.history.save(false)
 	}

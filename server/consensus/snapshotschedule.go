@@ -35,10 +35,10 @@ type snapshotSchedule struct {
 type position struct {
 	index uint64
 	bytes uint64        // total size of the entries applied since startup
-	work  time.Duration // total time that they took
+	work  time.Duration // total time that replaying them would take
 }
 
-// apply records the last index, total size and duration of newly applied entries.
+// apply records the last index, total size and replay time of newly applied entries.
 func (s *snapshotSchedule) apply(index, bytes uint64, work time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

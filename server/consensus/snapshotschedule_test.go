@@ -178,6 +178,28 @@ func TestEarlySnapshotBoundsReplayAndKeepsLog(t *testing.T) {
 	}
 }
 
+func TestEarlySnapshotFollowsReplayTime(t *testing.T) {
+	for replay, want := range map[time.Duration]uint64{time.Millisecond: 0, replayWorkMin: 1} {
+		runVirtually(t, replay.String(), func(t *testing.T) {
+			n := newNode(t, 1, freeAddrs(t, 1))
+			var latest time.Duration
+			n.cfg.ReplayTime = func() time.Duration { return latest }
+			n.startWith(t, func(entries []Entry) {
+				latest = 0
+				if len(entries) > 0 && string(entries[0].Cmd) == "slow" {
+					time.Sleep(replayWorkMin)
+					latest = replay
+				}
+			})
+			submit(t, n, "slow")
+			time.Sleep(10 * snapshotCheckEvery) // virtual
+			if got := n.log.stats.snapshotsCreated.Get(); got != want {
+				t.Errorf("%d snapshots, want %d", got, want)
+			}
+		})
+	}
+}
+
 func TestEarlySnapshotWaitsForItsLevel(t *testing.T) {
 	runVirtually(t, "level 1", func(t *testing.T) {
 		n := newNode(t, 1, freeAddrs(t, 1))

@@ -1,0 +1,31 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+)
+
+// This test needs the real clock, because virtual time stands still while Apply runs.
+func TestReplayTimeCoversOnlyCommands(t *testing.T) {
+	config := Config{DataDir: t.TempDir()}
+	if _, err := config.Check(); err != nil {
+		t.Fatal(err)
+	}
+	s := newServer(newEnv(config), new(listeners))
+	r, replayTime := s.replica, s.logConfig(nil).ReplayTime
+
+	var commands state.Batch
+	commands.Beat(1, false)
+	commands.Open(1, session.Secret{1}, 60_000, "", nil)
+	r.Apply([]consensus.Entry{{Index: 1, Cmd: commands.Entry(nil, state.Header{Server: 9, Boot: 1, Number: 1})}})
+	if replayTime() <= 0 {
+		t.Errorf("two commands took %v", replayTime())
+	}
+	r.Apply(nil)
+	if replayTime() != 0 {
+		t.Errorf("an Apply without commands took %v", replayTime())
+	}
+}
