@@ -144,9 +144,10 @@
 // and a quarter of the previous snapshot. An early snapshot neither compacts the log nor postpones
 // the next compaction.
 //
-// To protect client latency, the writer runs a sixth of the time and syncs every few megabytes.
-// Throttling stops while the server is idle. It also stops if the log grows fast or disk space or
-// memory is low, since an unfinished snapshot retains deleted nodes.
+// To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth of
+// the time. Its pauses shrink as the log grows, and end after half an interval. It does not pause while
+// the server is idle, or while disk space or memory is low, since an unfinished snapshot retains
+// deleted nodes.
 //
 // While [Config].DiskLow is true, a snapshot is written whenever it would free substantially more
 // space than it uses, with backoff if it does not.

@@ -175,8 +175,8 @@ const (
 	disputeTimeout    = 3 * time.Second
 	disputeTimeoutMax = 10 * time.Second
 
-	// snapshotPauses is the snapshot writer's ratio of pause to work. snapshotPauseMax caps one
-	// pause.
+	// snapshotPauses is the snapshot writer's initial ratio of pause to work. snapshotPauseMax caps
+	// one pause.
 	snapshotPauses   = 5
 	snapshotPauseMax = 200 * time.Millisecond
 	// snapshotIdleAfter is the time without writes or linearizable reads after which it stops pausing.

@@ -87,7 +87,7 @@ func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapsh
 	snapshot := captured.(Snapshot)
 	defer snapshot.Close()
 	writer := &r.log.snapshotWriter
-	paced := &pacedWriter{Writer: w, stop: stop, hurry: writer.urgent, activity: writer.activity, worked: time.Now()}
+	paced := &pacedWriter{Writer: w, stop: stop, ratio: writer.pauseRatio, activity: writer.activity, worked: time.Now()}
 	err := snapshot.WriteTo(paced, stop)
 	if err == nil {
 		r.log.snapshots.measure(paced.total)

@@ -120,14 +120,16 @@ func (s *snapshotSchedule) watch() (quiet func() bool) {
 	}
 }
 
-// late reports whether the log has grown enough that the snapshot in progress should finish soon.
-// Bytes also count from the last compaction, because a crash may have interrupted a later snapshot.
-func (s *snapshotSchedule) late() bool {
+// urgency rises from 0 to 1 as the log grows during a snapshot. At 1, the snapshot is late.
+func (s *snapshotSchedule) urgency() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.applied.bytes-s.captured.bytes >= s.bytesBetween()/2 ||
-		s.grown() >= s.bytesBetween()*3/2 ||
-		s.applied.index-s.captured.index >= lateEntries*s.entriesBetween()
+	// The snapshot may have been overdue when it began, because a crash interrupted an earlier one.
+	overdue := s.grown() - min(s.grown(), s.bytesBetween())
+	bytes := max(s.applied.bytes-s.captured.bytes, overdue)
+	byBytes := float64(bytes) / float64(s.bytesBetween()/2)
+	byEntries := float64(s.applied.index-s.captured.index) / (lateEntries * float64(s.entriesBetween()))
+	return min(max(byBytes, byEntries), 1)
 }
 
 func (s *snapshotSchedule) bytesBetween() uint64 { return max(snapshotBytesMin, s.size) }

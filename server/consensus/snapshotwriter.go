@@ -75,10 +75,14 @@ func (w *snapshotWriter) wait() bool {
 	return false
 }
 
-// urgent reports whether to skip throttling: the log is growing fast, disk space or memory is low,
-// or there are no clients yet.
-func (w *snapshotWriter) urgent() bool {
-	return w.snapshots.late() || !w.ready.Load() || w.cfg.DiskLow() || w.cfg.MemoryTight()
+// pauseRatio returns the ratio of pause to work for the snapshot in progress. It falls as the log
+// grows, because a crash would replay all of that log and the previous interval's. It is 0 while disk
+// space or memory is low, or there are no clients yet.
+func (w *snapshotWriter) pauseRatio() float64 {
+	if !w.ready.Load() || w.cfg.DiskLow() || w.cfg.MemoryTight() {
+		return 0
+	}
+	return snapshotPauses * (1 - w.snapshots.urgency())
 }
 
 // activity returns a number that grows with every write and linearizable read.
@@ -156,8 +160,8 @@ func (w *snapshotWriter) write(low, early bool) bool {
 type pacedWriter struct {
 	io.Writer
 	stop     <-chan struct{}
-	hurry    func() bool   // the snapshot is needed soon
-	activity func() uint64 // changes while clients are active
+	ratio    func() float64 // of pause to work
+	activity func() uint64  // changes while clients are active
 
 	worked time.Time     // when work on the next write began
 	total  time.Duration // of all work so far
@@ -172,14 +176,19 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	}
 	work := time.Since(p.worked)
 	p.total += work
-	if err == nil && work > 0 && time.Since(p.active) < snapshotIdleAfter && !p.hurry() {
-		pause := time.NewTimer(min(snapshotPauses*work, snapshotPauseMax))
-		defer pause.Stop()
-		select {
-		case <-pause.C:
-		case <-p.stop:
-		}
+	if err == nil && time.Since(p.active) < snapshotIdleAfter {
+		p.pause(time.Duration(p.ratio() * float64(work)))
 	}
 	p.worked = time.Now()
 	return n, err
+}
+
+func (p *pacedWriter) pause(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	select {
+	case <-time.After(min(d, snapshotPauseMax)):
+	case <-p.stop:
+	}
 }

@@ -9,12 +9,12 @@ import (
 
 // pacedWrites lets a machine that works for the given time before each of three writes write a snapshot, and returns how long that takes.
 // One request arrives before each of the first writes.
-func pacedWrites(t *testing.T, work time.Duration, hurry bool, requests uint64, stop chan struct{}) time.Duration {
+func pacedWrites(t *testing.T, work time.Duration, ratio float64, requests uint64, stop chan struct{}) time.Duration {
 	t.Helper()
 	var out bytes.Buffer
 	start := time.Now()
 	var served uint64
-	w := &pacedWriter{Writer: &out, stop: stop, hurry: func() bool { return hurry }, activity: func() uint64 { return served }, worked: start}
+	w := &pacedWriter{Writer: &out, stop: stop, ratio: func() float64 { return ratio }, activity: func() uint64 { return served }, worked: start}
 	for range 3 {
 		time.Sleep(work)
 		served = min(served+1, requests)
@@ -34,34 +34,38 @@ func TestASnapshotLeavesTimeForClients(t *testing.T) {
 		close(stopped)
 		for name, c := range map[string]struct {
 			work     time.Duration
-			hurry    bool
+			ratio    float64
 			requests uint64
 			stop     chan struct{}
 			want     time.Duration
 		}{
-			"at leisure":             {work: 10 * time.Millisecond, requests: 3, want: 3 * (1 + snapshotPauses) * 10 * time.Millisecond},
-			"a slow disk":            {work: time.Minute, requests: 3, want: 3 * (time.Minute + snapshotPauseMax)},
-			"after the last request": {work: 10 * time.Millisecond, requests: 1, want: (3 + snapshotPauses) * 10 * time.Millisecond},
-			"needed soon":            {work: 10 * time.Millisecond, requests: 3, hurry: true, want: 30 * time.Millisecond},
-			"when the server stops":  {work: 10 * time.Millisecond, requests: 3, stop: stopped, want: 30 * time.Millisecond},
+			"at leisure":             {work: 10 * time.Millisecond, ratio: 5, requests: 3, want: 180 * time.Millisecond},
+			"a slow disk":            {work: time.Minute, ratio: 5, requests: 3, want: 3 * (time.Minute + snapshotPauseMax)},
+			"after the last request": {work: 10 * time.Millisecond, ratio: 5, requests: 1, want: 80 * time.Millisecond},
+			"needed soon":            {work: 10 * time.Millisecond, ratio: 0.5, requests: 3, want: 45 * time.Millisecond},
+			"late":                   {work: 10 * time.Millisecond, requests: 3, want: 30 * time.Millisecond},
+			"when the server stops":  {work: 10 * time.Millisecond, ratio: 5, requests: 3, stop: stopped, want: 30 * time.Millisecond},
 		} {
-			if took := pacedWrites(t, c.work, c.hurry, c.requests, c.stop); took != c.want {
+			if took := pacedWrites(t, c.work, c.ratio, c.requests, c.stop); took != c.want {
 				t.Errorf("%s: %v, want %v", name, took, c.want)
 			}
 		}
 	})
 }
 
-func TestASnapshotIsNeededSoonWhenTheLogHasGrown(t *testing.T) {
+func TestSnapshotUrgencyGrowsWithLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		overdue        uint64 // bytes, when the snapshot begins
 		entries, bytes uint64
-		late           bool
+		want           float64
 	}{
-		"little":              {entries: 1000, bytes: 100},
-		"after a long replay": {overdue: snapshotBytesMin / 2, late: true},
-		"half of the bytes":   {entries: 32, bytes: 1 << 20, late: true},
-		"many small entries":  {entries: lateEntries * snapshotEntriesDefault, bytes: 1, late: true},
+		"nothing":                {},
+		"after a long replay":    {overdue: snapshotBytesMin / 2, want: 1},
+		"an eighth of the bytes": {entries: 8, bytes: 1 << 20, want: 0.25},
+		"half of the bytes":      {entries: 32, bytes: 1 << 20, want: 1},
+		"all of the bytes":       {entries: 64, bytes: 1 << 20, want: 1},
+		"some small entries":     {entries: lateEntries * snapshotEntriesDefault / 2, bytes: 1, want: 0.5},
+		"many small entries":     {entries: lateEntries * snapshotEntriesDefault, bytes: 1, want: 1},
 	} {
 		var s snapshotSchedule
 		s.apply(1, snapshotBytesMin+c.overdue, 0)
@@ -69,8 +73,8 @@ func TestASnapshotIsNeededSoonWhenTheLogHasGrown(t *testing.T) {
 		for i := range c.entries {
 			s.apply(2+i, c.bytes, 0)
 		}
-		if s.late() != c.late {
-			t.Errorf("%s: %v", name, !c.late)
+		if got := s.urgency(); got != c.want {
+			t.Errorf("%s: urgency = %v, want %v", name, got, c.want)
 		}
 	}
 }
@@ -80,7 +84,7 @@ func TestSnapshotDueByEntriesIsLateAfterHalfTheBytes(t *testing.T) {
 	s.apply(snapshotEntriesDefault+1, 1, 0)
 	s.capture()
 	s.apply(snapshotEntriesDefault+2, snapshotBytesMin/2, 0)
-	if !s.late() {
+	if s.urgency() != 1 {
 		t.Error("the snapshot is still throttled")
 	}
 }
