@@ -139,10 +139,10 @@
 // retains up to [retainedIntervals] for connected followers that are catching up.
 //
 // Bytes do not bound the replay after a restart, because a small command can copy a whole subtree.
-// So an early snapshot is written once Apply has taken two seconds, and four times the working time of
-// the previous snapshot. While the log is quiet, an eighth of that suffices, as does growth by 8 MiB
-// and a quarter of the previous snapshot. An early snapshot neither compacts the log nor postpones
-// the next compaction.
+// So an early snapshot is written once the replay would take two seconds (see [Config].ReplayTime), and
+// four times the working time of the previous snapshot. While the log is quiet, an eighth of that
+// suffices, as does growth by 8 MiB and a quarter of the uncompressed state. An early snapshot neither
+// compacts the log nor postpones the next compaction.
 //
 // To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth of
 // the time. Its pauses shrink as the log grows, and end after half an interval. It does not pause while

@@ -99,7 +99,8 @@ func (s *snapshotSchedule) earlyLocked(quiet bool) bool {
 	work, workMax := s.applied.work-s.newest.work, max(replayWorkMin, replayWorkPerSnapshot*s.took)
 	bytes := s.applied.bytes - s.newest.bytes
 	if quiet {
-		return work >= workMax/quietShare || bytes >= max(snapshotBytesMin/quietShare, s.size/4)
+		uncompressed := max(s.size, s.state) // like the log
+		return work >= workMax/quietShare || bytes >= max(snapshotBytesMin/quietShare, uncompressed/4)
 	}
 	if bytes >= s.bytesBetween()/4 { // the log is growing, and an early snapshot would delay the one that is due next
 		workMax *= 2

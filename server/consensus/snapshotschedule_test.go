@@ -61,12 +61,15 @@ func TestSnapshotScheduleWeighsReplay(t *testing.T) {
 	for name, c := range map[string]struct {
 		size, bytes uint64        // of the last snapshot, and of the log since then
 		took, work  time.Duration // likewise
+		state       uint64        // the snapshot's size before compression
 		busy, quiet bool
 	}{
 		"little":                     {bytes: 7 * mib, work: 200 * time.Millisecond},
 		"a bulk load":                {bytes: 8 * mib, quiet: true},
 		"little for a large state":   {size: 100 * mib, bytes: 24 * mib},
 		"much for a large state":     {size: 100 * mib, bytes: 25 * mib, quiet: true},
+		"little before compression":  {size: 10 * mib, state: 100 * mib, bytes: 24 * mib},
+		"much before compression":    {size: 10 * mib, state: 100 * mib, bytes: 25 * mib, quiet: true},
 		"some work":                  {work: 250 * time.Millisecond, quiet: true},
 		"much work":                  {work: 2 * time.Second, busy: true, quiet: true},
 		"ordinary writes, slow CPU":  {bytes: 60 * mib, work: 3 * time.Second, quiet: true},
@@ -79,7 +82,7 @@ func TestSnapshotScheduleWeighsReplay(t *testing.T) {
 		s.apply(1, 0, time.Hour)
 		<-s.wake
 		s.measure(c.took)
-		s.recover(2, c.size, c.size)
+		s.recover(2, c.size, c.state)
 		s.apply(3, c.bytes, c.work)
 		if s.due() || s.early(false) != c.busy || s.early(true) != c.quiet || len(s.wake) > 0 != c.quiet {
 			t.Errorf("%s: due = %t, early = %t while busy and %t while quiet", name, s.due(), s.early(false), s.early(true))
