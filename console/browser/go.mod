@@ -7,7 +7,7 @@ replace github.com/coxswain-io/coxswain => ../..
 require (
 	github.com/chromedp/cdproto v0.161.4
 	github.com/chromedp/chromedp v0.24.8
-	github.com/coxswain-io/coxswain v0.0.0-00010101000000-000000000000
+	github.com/coxswain-io/coxswain v0.0.0
 )
 
 require (
