@@ -212,7 +212,7 @@ FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/serve
 
 compatible: ## check every importable package against the RELEASES (needs the git history)
 	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
-	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
+	@export GOGC=400 && dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
 	$$apidiff -m -w "$$dir/new" $$module && for release in $(RELEASES); do \
 		mkdir "$$dir/$$release" && git archive $$release | tar -x -C "$$dir/$$release" && \
 		(cd "$$dir/$$release" && $$apidiff -m -w api $$module && $$apidiff -m -incompatible api ../new >changes) || exit 1; \
