@@ -74,7 +74,9 @@ func (s *stall) measure(ctx context.Context, cluster load.Cluster, size int) (lo
 	if err != nil {
 		return load.Result{}, fmt.Errorf("preparing: %w", err)
 	}
-	time.Sleep(settleTime) // for the snapshots and garbage collections that preparing has started
+	if err := settle(cluster.PID(at.leader)); err != nil {
+		return load.Result{}, err
+	}
 	var took time.Duration
 	slowest, err := besideBystander(ctx, cluster.Name(), cluster.(addressed).addr(at.leader), func() error {
 		began := time.Now()
@@ -86,6 +88,26 @@ func (s *stall) measure(ctx context.Context, cluster load.Cluster, size int) (lo
 	return load.Result{Target: cluster.Name(), Figures: map[string]float64{
 		"slowest_ms": slowest.Seconds() * 1000, "took_ms": took.Seconds() * 1000,
 	}}, err
+}
+
+// settle waits for the snapshots and garbage collections that preparing has started in a server. It
+// gives up after a while, because thousands of sessions keep a server busy.
+func settle(pid int) error {
+	const secondsMax, idleCores = 10, 0.1
+	time.Sleep(settleTime - time.Second)
+	before, err := load.CPUSeconds([]int{pid})
+	if err != nil {
+		return err
+	}
+	for range secondsMax {
+		time.Sleep(time.Second)
+		after, err := load.CPUSeconds([]int{pid})
+		if err != nil || after-before < idleCores {
+			return err
+		}
+		before = after
+	}
+	return nil
 }
 
 // addressed is a cluster that knows the address of each server for its system's own client.
