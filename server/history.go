@@ -36,13 +36,15 @@ func (r *replica) saveHistory() *watch.Saver {
 	return r.st.history.Save(r.st.Zxid(), int64(r.now()))
 }
 
-func (r *replica) writeHistory(w io.Writer, history *watch.Saver, stop <-chan struct{}) error {
+func (s *snapshot) writeHistory(w io.Writer, stop <-chan struct{}) error {
 	block := make([]byte, 4)
-	for more := history != nil; more; {
+	for more := s.history != nil; more; {
 		if isClosed(stop) {
 			return state.ErrStopped
 		}
-		r.read(func(*store) { block, more = history.Append(block[:4], historyBlockBytes) })
+		s.Lock()
+		block, more = s.history.Append(block[:4], historyBlockBytes)
+		s.Unlock()
 		binary.BigEndian.PutUint32(block, uint32(len(block)-4))
 		if _, err := w.Write(block); err != nil {
 			return err

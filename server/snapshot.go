@@ -3,7 +3,7 @@ package server
 import (
 	"io"
 	"runtime"
-	"sync"
+	"time"
 
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/native"
@@ -18,24 +18,35 @@ const loadingDetail = "this server is loading a snapshot; try another server"
 type snapshot struct {
 	replica *replica
 	state   *state.Snapshot
-	history *watch.Saver // may be nil
+	history *watch.Saver  // may be nil
+	waited  time.Duration // in Lock
 }
 
+// Lock and Unlock implement [state.Locker] with the shared state lock.
+func (s *snapshot) Lock() {
+	began := time.Now()
+	s.replica.mu.RLock()
+	s.waited += time.Since(began)
+}
+
+func (s *snapshot) Unlock() { s.replica.mu.RUnlock() }
+
+// LockWait implements the optional method of [consensus.Snapshot].
+func (s *snapshot) LockWait() time.Duration { return s.waited }
+
 func (s *snapshot) WriteTo(w io.Writer, stop <-chan struct{}) error {
-	if err := s.state.Consume(w, s.replica.readLocker(), stop); err != nil {
+	if err := s.state.Consume(w, s, stop); err != nil {
 		return err
 	}
-	return s.replica.writeHistory(w, s.history, stop)
+	return s.writeHistory(w, stop)
 }
 
 func (s *snapshot) Close() { s.replica.update(s.state.Close) }
 
-func (r *replica) readLocker() sync.Locker { return r.mu.RLocker() }
-
 func (r *replica) Snapshot() (consensus.Snapshot, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &snapshot{r, r.st.Snapshot(), r.saveHistory()}, nil
+	return &snapshot{replica: r, state: r.st.Snapshot(), history: r.saveHistory()}, nil
 }
 
 // backupSnapshot is like Snapshot, but returns nil while the state is being replaced.
@@ -45,7 +56,7 @@ func (r *replica) backupSnapshot() *snapshot {
 	if r.st.emptied {
 		return nil
 	}
-	return &snapshot{r, r.st.Snapshot(), nil}
+	return &snapshot{replica: r, state: r.st.Snapshot()}
 }
 
 // snapshotBytes estimates the size of an uncompressed snapshot.

@@ -145,7 +145,7 @@
 // compacts the log nor postpones the next compaction.
 //
 // To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth of
-// the time. Its pauses shrink as the log grows, and end after half an interval. It does not pause while
+// the time. Its pauses shrink to nothing as the log and its replay time grow. It does not pause while
 // the server is idle, or while disk space or memory is low, since an unfinished snapshot retains
 // deleted nodes.
 //

@@ -39,8 +39,8 @@ const (
 	// not larger than snapshotBytesMin. An entry is a batch of many writes.
 	snapshotEntriesDefault = 20_000
 
-	// replayWorkPerSnapshot is how many times a snapshot's working time a busy server spends in Apply
-	// before it writes an early one. It waits twice as long if the next regular one is approaching.
+	// replayWorkPerSnapshot is how many times a snapshot's working time the replay must take before
+	// a busy server writes an early one. It doubles if the next regular one is approaching.
 	replayWorkPerSnapshot = 4
 
 	// quietShare divides the thresholds for a snapshot while the log is quiet.
@@ -181,11 +181,11 @@ const (
 	snapshotPauseMax = 200 * time.Millisecond
 	// snapshotIdleAfter is the time without writes or linearizable reads after which it stops pausing.
 	snapshotIdleAfter = 50 * time.Millisecond
-	// replayWorkMin is the least time in Apply after which a busy server writes an early snapshot. It
+	// replayWorkMin is the least replay time after which a busy server writes an early snapshot. It
 	// matches snapshotBytesMin, so ordinary writes rarely cause one.
 	replayWorkMin = 2 * time.Second
 	// quietFor is how long the log must be nearly still to count as quiet, and quietWorkMax how much
-	// of that may be spent in Apply.
+	// replay time it may gain meanwhile.
 	quietFor     = 200 * time.Millisecond
 	quietWorkMax = quietFor / 10
 	// snapshotCheckEvery is how often the disk space is checked.

@@ -88,6 +88,9 @@ func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapsh
 	defer snapshot.Close()
 	writer := &r.log.snapshotWriter
 	paced := &pacedWriter{Writer: w, stop: stop, ratio: writer.pauseRatio, activity: writer.activity, worked: time.Now()}
+	if s, ok := snapshot.(interface{ LockWait() time.Duration }); ok {
+		paced.lockWait = s.LockWait
+	}
 	err := snapshot.WriteTo(paced, stop)
 	if err == nil {
 		r.log.snapshots.measure(paced.total)

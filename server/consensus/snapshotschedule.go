@@ -26,7 +26,7 @@ type snapshotSchedule struct {
 	state    uint64     // its Config.StateBytes
 	failure  error      // why the snapshot in progress failed
 
-	took      time.Duration // to write or load it, without pauses
+	took      time.Duration // to write or load it, without pauses and lock waits
 	compacted position      // of the latest snapshot that was not early
 	inherited uint64        // log from before the start that counts as applied since then
 	counted   bool          // that log has been inherited or compacted
@@ -96,10 +96,10 @@ func (s *snapshotSchedule) early(quiet bool) bool {
 }
 
 func (s *snapshotSchedule) earlyLocked(quiet bool) bool {
-	work, workMax := s.applied.work-s.newest.work, max(replayWorkMin, replayWorkPerSnapshot*s.took)
+	work, workMax := s.applied.work-s.newest.work, s.workBetween()
 	bytes := s.applied.bytes - s.newest.bytes
 	if quiet {
-		uncompressed := max(s.size, s.state) // like the log
+		uncompressed := max(s.size, s.state) // the log is not compressed either
 		return work >= workMax/quietShare || bytes >= max(snapshotBytesMin/quietShare, uncompressed/4)
 	}
 	if bytes >= s.bytesBetween()/4 { // the log is growing, and an early snapshot would delay the one that is due next
@@ -130,7 +130,13 @@ func (s *snapshotSchedule) urgency() float64 {
 	bytes := max(s.applied.bytes-s.captured.bytes, overdue)
 	byBytes := float64(bytes) / float64(s.bytesBetween()/2)
 	byEntries := float64(s.applied.index-s.captured.index) / (lateEntries * float64(s.entriesBetween()))
-	return min(max(byBytes, byEntries), 1)
+	byWork := float64(s.applied.work-s.captured.work) / float64(s.workBetween())
+	return min(max(byBytes, byEntries, byWork), 1)
+}
+
+// workBetween returns the replay time after which a busy server writes an early snapshot.
+func (s *snapshotSchedule) workBetween() time.Duration {
+	return max(replayWorkMin, replayWorkPerSnapshot*s.took)
 }
 
 func (s *snapshotSchedule) bytesBetween() uint64 { return max(snapshotBytesMin, s.size) }

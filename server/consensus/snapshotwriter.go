@@ -160,11 +160,13 @@ func (w *snapshotWriter) write(low, early bool) bool {
 type pacedWriter struct {
 	io.Writer
 	stop     <-chan struct{}
-	ratio    func() float64 // of pause to work
-	activity func() uint64  // changes while clients are active
+	ratio    func() float64       // of pause to work
+	activity func() uint64        // changes while clients are active
+	lockWait func() time.Duration // see [Snapshot]; may be nil
 
 	worked time.Time     // when work on the next write began
 	total  time.Duration // of all work so far
+	waited time.Duration // the latest result of lockWait
 	seen   uint64        // the latest result of activity
 	active time.Time     // when that changed
 }
@@ -175,6 +177,11 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 		p.seen, p.active = now, time.Now()
 	}
 	work := time.Since(p.worked)
+	if p.lockWait != nil {
+		waited := p.lockWait()
+		work -= waited - p.waited
+		p.waited = waited
+	}
 	p.total += work
 	if err == nil && time.Since(p.active) < snapshotIdleAfter {
 		p.pause(time.Duration(p.ratio() * float64(work)))

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bytes"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,10 +54,38 @@ func TestASnapshotLeavesTimeForClients(t *testing.T) {
 	})
 }
 
+func TestPacedWriterIgnoresLockWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const writes, work, wait = 3, time.Millisecond, 20 * time.Millisecond
+		var waited time.Duration
+		start := time.Now()
+		w := &pacedWriter{
+			Writer: io.Discard, worked: start,
+			ratio:    func() float64 { return 5 },
+			activity: func() uint64 { return uint64(waited) },
+			lockWait: func() time.Duration { return waited },
+		}
+		for range writes {
+			time.Sleep(wait + work)
+			waited += wait
+			if _, err := w.Write(nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if w.total != writes*work {
+			t.Errorf("working time = %v, want %v", w.total, writes*work)
+		}
+		if took, want := time.Since(start), writes*(wait+6*work); took != want {
+			t.Errorf("the writes took %v, want %v", took, want)
+		}
+	})
+}
+
 func TestSnapshotUrgencyGrowsWithLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		overdue        uint64 // bytes, when the snapshot begins
 		entries, bytes uint64
+		work           time.Duration // of each entry
 		want           float64
 	}{
 		"nothing":                {},
@@ -64,6 +93,8 @@ func TestSnapshotUrgencyGrowsWithLog(t *testing.T) {
 		"an eighth of the bytes": {entries: 8, bytes: 1 << 20, want: 0.25},
 		"half of the bytes":      {entries: 32, bytes: 1 << 20, want: 1},
 		"all of the bytes":       {entries: 64, bytes: 1 << 20, want: 1},
+		"some copies":            {entries: 5, bytes: 50, work: replayWorkMin / 10, want: 0.5},
+		"many copies":            {entries: 20, bytes: 50, work: replayWorkMin / 10, want: 1},
 		"some small entries":     {entries: lateEntries * snapshotEntriesDefault / 2, bytes: 1, want: 0.5},
 		"many small entries":     {entries: lateEntries * snapshotEntriesDefault, bytes: 1, want: 1},
 	} {
@@ -71,7 +102,7 @@ func TestSnapshotUrgencyGrowsWithLog(t *testing.T) {
 		s.apply(1, snapshotBytesMin+c.overdue, 0)
 		s.capture()
 		for i := range c.entries {
-			s.apply(2+i, c.bytes, 0)
+			s.apply(2+i, c.bytes, c.work)
 		}
 		if got := s.urgency(); got != c.want {
 			t.Errorf("%s: urgency = %v, want %v", name, got, c.want)
