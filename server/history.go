@@ -14,8 +14,9 @@ import (
 // so that a server that loads one can still resume watches. The history is a sequence of blocks, each
 // after its length as a big-endian uint32. The log checksums them. Backups have no history.
 const (
-	historyBlockBytes    = 256 << 10
-	historyBlockBytesMax = 16 << 20 // a block may begin with all breaks, and end with a large change
+	historyBlockBytes     = 256 << 10
+	historyLongBlockBytes = 2 << 20  // after a long wait for the state lock
+	historyBlockBytesMax  = 16 << 20 // a block may begin with all breaks, and end with a large change
 )
 
 // logGrowthBytes is what the log may grow by until the next snapshot has replaced a new one.
@@ -43,7 +44,7 @@ func (s *snapshot) writeHistory(w io.Writer, stop <-chan struct{}) error {
 			return state.ErrStopped
 		}
 		s.Lock()
-		block, more = s.history.Append(block[:4], historyBlockBytes)
+		block, more = s.appendHistoryBlock(block[:4])
 		s.Unlock()
 		binary.BigEndian.PutUint32(block, uint32(len(block)-4))
 		if _, err := w.Write(block); err != nil {
@@ -51,6 +52,17 @@ func (s *snapshot) writeHistory(w io.Writer, stop <-chan struct{}) error {
 		}
 	}
 	return nil
+}
+
+// appendHistoryBlock appends the next block to b, and reports whether more follow. The caller has
+// locked s.
+func (s *snapshot) appendHistoryBlock(b []byte) (_ []byte, more bool) {
+	for {
+		b, more = s.history.Append(b, len(b)+historyBlockBytes)
+		if !more || len(b) >= historyLongBlockBytes || !s.MayHold() {
+			return b, more
+		}
+	}
 }
 
 // readHistory reads the history that may follow st in a snapshot.

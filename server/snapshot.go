@@ -14,22 +14,36 @@ import (
 
 const loadingDetail = "this server is loading a snapshot; try another server"
 
-// snapshot locks the state for one shard at a time while it is written, so that writes continue.
+// snapshotHoldShare is the part of its wait for the state lock that a snapshot may then hold it, as a
+// divisor. Among long commands it gets the lock only once per command, so one shard each time would
+// take hundreds of commands.
+const snapshotHoldShare = 8
+
+// snapshot locks the state only briefly while it is written, so that writes continue.
 type snapshot struct {
 	replica *replica
 	state   *state.Snapshot
 	history *watch.Saver  // may be nil
 	waited  time.Duration // in Lock
+	holdEnd time.Time     // see MayHold
 }
 
 // Lock and Unlock implement [state.Locker] with the shared state lock.
 func (s *snapshot) Lock() {
 	began := time.Now()
 	s.replica.mu.RLock()
-	s.waited += time.Since(began)
+	s.lockedAfter(time.Since(began))
+}
+
+func (s *snapshot) lockedAfter(wait time.Duration) {
+	s.waited += wait
+	s.holdEnd = time.Now().Add(wait / snapshotHoldShare)
 }
 
 func (s *snapshot) Unlock() { s.replica.mu.RUnlock() }
+
+// MayHold implements the optional method of [state.Locker].
+func (s *snapshot) MayHold() bool { return time.Now().Before(s.holdEnd) }
 
 // LockWait implements the optional method of [consensus.Snapshot].
 func (s *snapshot) LockWait() time.Duration { return s.waited }

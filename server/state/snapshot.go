@@ -17,7 +17,8 @@ import (
 // ErrStopped is returned by [Snapshot.WriteTo] when it was stopped.
 var ErrStopped = errors.New("snapshot stopped")
 
-// Locker is the caller's shared lock, for [Snapshot.WriteTo].
+// Locker is the caller's shared lock, for [Snapshot.WriteTo]. If it also has a method MayHold() bool,
+// one acquisition copies further shards while that returns true.
 type Locker interface {
 	Lock()
 	Unlock()
@@ -211,16 +212,16 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	if n.election != (election{}) {
 		out.end(n.election.appendTo(out.begin(electionFields, sectionElection)))
 	}
-	nodes := 0
+	nodes, copied := 0, 0
 	for shard := range n.tree.Shards() {
 		select {
 		case <-stop:
 			return ErrStopped
 		default:
 		}
-		shared.Lock()
-		n.tree.Shard(shard)
-		shared.Unlock()
+		if shard == copied {
+			copied = n.copyShards(shard, shared)
+		}
 		for some := range slices.Chunk(n.tree.Sort(shard), prefetchNodes) {
 			prefetch(some)
 			for _, node := range some {
@@ -241,6 +242,19 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	b = wire.AppendUint(b, n.digest)
 	out.end(wire.AppendUint(b, uint64(len(n.tombstones))))
 	return out.close()
+}
+
+// copyShards copies the node pointers of shard first, and of as many further shards as the lock allows.
+// It returns the first shard that remains.
+func (n *Snapshot) copyShards(first int, shared Locker) (next int) {
+	shared.Lock()
+	defer shared.Unlock()
+	n.tree.Shard(first)
+	holder, ok := shared.(interface{ MayHold() bool })
+	for next = first + 1; next < n.tree.Shards() && ok && holder.MayHold(); next++ {
+		n.tree.Shard(next)
+	}
+	return next
 }
 
 // prefetchNodes is how many small nodes stay in a core's first cache.

@@ -75,6 +75,46 @@ func TestSnapshotIsOnePointInTime(t *testing.T) {
 	}
 }
 
+// holdingLock lets each acquisition copy a fixed number of shards.
+type holdingLock struct {
+	lockHook
+	shards, asked, acquisitions int
+}
+
+func (l *holdingLock) Unlock() {
+	l.acquisitions++
+	l.asked = 0
+}
+
+func (l *holdingLock) MayHold() bool {
+	l.asked++
+	return l.asked < l.shards
+}
+
+func TestSnapshotCopiesShardsWhileItMayHoldTheLock(t *testing.T) {
+	for shards, acquisitions := range map[int]int{1: 256, 2: 128, 100: 3, 1000: 1} {
+		g := newGenerator(uint64(shards))
+		s := New()
+		for range 200 {
+			applyTo(s, g.next(s))
+		}
+		want := snapshotOf(t, s)
+		n := s.Snapshot()
+		more := func() { applyTo(s, g.next(s)) }
+		w, lock := &slowWriter{between: more}, &holdingLock{lockHook: lockHook{more}, shards: shards}
+		if err := n.Consume(w, lock, nil); err != nil {
+			t.Fatal(err)
+		}
+		n.Close()
+		if lock.acquisitions != acquisitions {
+			t.Errorf("%d shards at a time: %d acquisitions, want %d", shards, lock.acquisitions, acquisitions)
+		}
+		if !bytes.Equal(w.Bytes(), want) {
+			t.Errorf("%d shards at a time: the snapshot differs from the state at its start", shards)
+		}
+	}
+}
+
 func TestStoppedSnapshot(t *testing.T) {
 	s := New()
 	n := s.Snapshot()
