@@ -71,8 +71,8 @@ func (r *replica) Apply(entries []consensus.Entry) {
 }
 
 // replayTime returns how long the commands of the latest Apply took, which is about nine tenths of
-// their replay. Apply's own duration is a poor estimate, because for a small write most of it is spent
-// waiting for readers and waking clients.
+// their replay. Apply's own duration is a poor estimate, because for a small write most of it is
+// spent waiting for readers and waking clients.
 func (r *replica) replayTime() time.Duration { return r.stepTime }
 
 func (r *replica) applyEntry(entry []byte) {

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -22,6 +24,15 @@ func overwrite(t *testing.T, s *Server, writes, valueBytes int) {
 	}
 }
 
+func capture(t *testing.T, s *Server) *snapshot {
+	t.Helper()
+	captured, err := s.replica.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return captured.(*snapshot)
+}
+
 func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 	const watermark, valueBytes, writes = 512 << 20, 1 << 20, 8
 	for spare, want := range map[uint64]bool{logGrowthBytes + 3*valueBytes: false, 2 * logGrowthBytes: true} {
@@ -31,8 +42,8 @@ func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 					c.DiskWatermark, c.freeDisk = watermark, func(string) (uint64, error) { return watermark + spare, nil }
 				})
 				overwrite(t, s, writes, valueBytes)
-				if bytes := s.replica.snapshotBytes(); (bytes > 2*valueBytes) != want {
-					t.Errorf("a snapshot would have %d bytes; want the history: %t", bytes, want)
+				if size := s.replica.snapshotBytes(); (size > 2*valueBytes) != want {
+					t.Errorf("a snapshot would have %d bytes; want the history: %t", size, want)
 				}
 			})
 		})
@@ -47,11 +58,7 @@ func TestHistoryBlockGrowsAfterLongLockWait(t *testing.T) {
 		})
 		overwrite(t, s, 2*historyLongBlockBytes/valueBytes, valueBytes)
 		for wait, want := range map[time.Duration]int{0: historyBlockBytes, time.Second: historyLongBlockBytes} {
-			captured, err := s.replica.Snapshot()
-			if err != nil {
-				t.Fatal(err)
-			}
-			n := captured.(*snapshot)
+			n := capture(t, s)
 			n.Lock()
 			n.lockedAfter(wait)
 			block, more := n.appendHistoryBlock(nil)
@@ -59,6 +66,56 @@ func TestHistoryBlockGrowsAfterLongLockWait(t *testing.T) {
 			n.Close()
 			if !more || len(block) < want || len(block) > want+historyBlockBytes+2*valueBytes {
 				t.Errorf("after waiting %v: a block of %d bytes, more %t; want about %d, and more", wait, len(block), more, want)
+			}
+		}
+	})
+}
+
+func TestLongHistoryBlocksLoad(t *testing.T) {
+	const valueBytes = 64 << 10
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := startSlowLog(t, 0, func(c *Config) {
+			c.freeDisk = func(string) (uint64, error) { return 1 << 40, nil }
+		})
+		overwrite(t, s, 2*historyLongBlockBytes/valueBytes, valueBytes)
+		values := func(wait time.Duration) (all []byte) {
+			n := capture(t, s)
+			defer n.Close()
+			n.Lock()
+			defer n.Unlock()
+			n.lockedAfter(wait)
+			st := s.replica.st
+			loader := watch.NewLoader(st.Tree(), st.Zxid(), st.history.MaxBytes(), int64(s.replica.now()))
+			for more := true; more; {
+				var block []byte
+				block, more = n.appendHistoryBlock(nil)
+				if needed, err := loader.Add(block); err != nil || needed != more {
+					t.Fatalf("after waiting %v: Add = %t, %v; want %t", wait, needed, err, more)
+				}
+				all = append(all, block...)
+			}
+			return all
+		}
+		if !bytes.Equal(values(time.Second), values(0)) {
+			t.Error("long blocks contain another history than short ones")
+		}
+	})
+}
+
+func TestSnapshotHoldFollowsLockWait(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		for wait, want := range map[time.Duration]time.Duration{
+			0:                    0,
+			8 * time.Millisecond: time.Millisecond,
+			time.Minute:          snapshotHoldMax,
+		} {
+			var n snapshot
+			n.lockedAfter(wait)
+			if hold := time.Until(n.holdEnd); hold != want || n.MayHold() != (want > 0) {
+				t.Errorf("after waiting %v: hold %v, MayHold %t; want %v", wait, hold, n.MayHold(), want)
+			}
+			if n.LockWait() != wait {
+				t.Errorf("LockWait = %v, want %v", n.LockWait(), wait)
 			}
 		}
 	})

@@ -14,10 +14,13 @@ import (
 
 const loadingDetail = "this server is loading a snapshot; try another server"
 
-// snapshotHoldShare is the part of its wait for the state lock that a snapshot may then hold it, as a
-// divisor. Among long commands it gets the lock only once per command, so one shard each time would
-// take hundreds of commands.
-const snapshotHoldShare = 8
+// After waiting d for the state lock, a snapshot may hold it for d/snapshotHoldShare. Among long
+// commands it gets the lock only once per command, so one shard each time would take hundreds of
+// commands. The hold is capped because the wait also includes any stall of the process.
+const (
+	snapshotHoldShare = 8
+	snapshotHoldMax   = 25 * time.Millisecond
+)
 
 // snapshot locks the state only briefly while it is written, so that writes continue.
 type snapshot struct {
@@ -37,7 +40,7 @@ func (s *snapshot) Lock() {
 
 func (s *snapshot) lockedAfter(wait time.Duration) {
 	s.waited += wait
-	s.holdEnd = time.Now().Add(wait / snapshotHoldShare)
+	s.holdEnd = time.Now().Add(min(wait/snapshotHoldShare, snapshotHoldMax))
 }
 
 func (s *snapshot) Unlock() { s.replica.mu.RUnlock() }

@@ -87,9 +87,8 @@ const (
 	// slotChunk is the number of nodes for which the index gets memory at a time.
 	slotChunk = 1024
 
-	// shardCount is the number of maps that hold the nodes. It bounds how long
-	// a snapshot's reader holds the lock at a time: one shard, 1/256 of the
-	// tree. A power of two, so that a hash selects a shard by masking.
+	// shardCount is the number of maps that hold the nodes. A snapshot can release the lock after
+	// each one. It is a power of two, so that a hash selects a shard by masking.
 	shardCount = 256
 
 	// pinnedBytesMax is how much of deleted nodes a B-tree may keep alive for each of its items.

@@ -139,15 +139,15 @@
 // retains up to [retainedIntervals] for connected followers that are catching up.
 //
 // Bytes do not bound the replay after a restart, because a small command can copy a whole subtree.
-// So an early snapshot is written once the replay would take two seconds (see [Config].ReplayTime), and
-// four times the working time of the previous snapshot. While the log is quiet, an eighth of that
-// suffices, as does growth by 8 MiB and a quarter of the uncompressed state. An early snapshot neither
-// compacts the log nor postpones the next compaction.
+// So an early snapshot is written once the replay would take two seconds (see [Config].ReplayTime),
+// and four times the working time of the previous snapshot. While the log is quiet, an eighth of
+// that suffices, as does growth by 8 MiB and a quarter of the uncompressed state. An early snapshot
+// neither compacts the log nor postpones the next compaction.
 //
-// To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth of
-// the time. Its pauses shrink to nothing as the log and its replay time grow. It does not pause while
-// the server is idle, or while disk space or memory is low, since an unfinished snapshot retains
-// deleted nodes.
+// To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth
+// of the time. Its pauses shrink to nothing as the log and its replay time grow. It does not pause
+// while the server is idle, or while disk space or memory is low, since an unfinished snapshot
+// retains deleted nodes.
 //
 // While [Config].DiskLow is true, a snapshot is written whenever it would free substantially more
 // space than it uses, with backoff if it does not.

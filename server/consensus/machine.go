@@ -37,9 +37,9 @@ type Machine interface {
 
 // Snapshot is a state captured at one point in time.
 //
-// If WriteTo shares a lock with Apply, the snapshot should also have a method LockWait() time.Duration
-// that returns its total wait so far. That time then does not count as the snapshot's cost. The method
-// is called during writes to w.
+// If WriteTo shares a lock with Apply, the snapshot should also have a method LockWait()
+// time.Duration that returns its total wait so far. That time then does not count as the snapshot's
+// cost. The method is called during writes to w.
 type Snapshot interface {
 	// WriteTo writes the state, concurrently with Apply. When stop closes, the log is closing: it
 	// may return any error at once.

@@ -76,8 +76,8 @@ func (w *snapshotWriter) wait() bool {
 }
 
 // pauseRatio returns the ratio of pause to work for the snapshot in progress. It falls as the log
-// grows, because a crash would replay all of that log and the previous interval's. It is 0 while disk
-// space or memory is low, or there are no clients yet.
+// grows, because a crash would replay all of that log and the previous interval's. It is 0 while
+// disk space or memory is low, or there are no clients yet.
 func (w *snapshotWriter) pauseRatio() float64 {
 	if !w.ready.Load() || w.cfg.DiskLow() || w.cfg.MemoryTight() {
 		return 0

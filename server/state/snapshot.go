@@ -17,8 +17,8 @@ import (
 // ErrStopped is returned by [Snapshot.WriteTo] when it was stopped.
 var ErrStopped = errors.New("snapshot stopped")
 
-// Locker is the caller's shared lock, for [Snapshot.WriteTo]. If it also has a method MayHold() bool,
-// one acquisition copies further shards while that returns true.
+// Locker is the caller's shared lock, for [Snapshot.WriteTo]. If it also has a method MayHold()
+// bool, one acquisition copies further shards while that returns true.
 type Locker interface {
 	Lock()
 	Unlock()
@@ -116,8 +116,9 @@ const (
 	sectionElection   = 21 // [21, term, clock]
 )
 
-// WriteTo writes the snapshot to w in the format described in chunk.go. It briefly holds shared for
-// each tree shard. It returns [ErrStopped] if stop is closed, or any error from w.
+// WriteTo writes the snapshot to w in the format described in chunk.go. It holds shared only while
+// it copies node pointers; see [Locker]. It returns [ErrStopped] if stop is closed, or any error
+// from w.
 func (n *Snapshot) WriteTo(w io.Writer, shared Locker, stop <-chan struct{}) error {
 	return n.write(w, shared, stop, func(int) {})
 }
@@ -244,8 +245,8 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	return out.close()
 }
 
-// copyShards copies the node pointers of shard first, and of as many further shards as the lock allows.
-// It returns the first shard that remains.
+// copyShards copies the node pointers of shard first, and of as many further shards as the lock
+// allows. It returns the first shard that remains.
 func (n *Snapshot) copyShards(first int, shared Locker) (next int) {
 	shared.Lock()
 	defer shared.Unlock()

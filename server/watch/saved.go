@@ -110,8 +110,8 @@ func NewLoader(tree *znode.Tree, zxid znode.Zxid, maxBytes, nowMS int64) *Loader
 	return &Loader{tree: tree, zxid: zxid, nowMS: nowMS, capacity: maxBytes, earlier: map[string]*znode.Node{}}
 }
 
-// Add decodes the result of one [Saver.Append], and reports whether more is needed. It does not
-// retain values.
+// Add decodes the output of consecutive calls of [Saver.Append], and reports whether more is
+// needed. It does not retain values.
 func (l *Loader) Add(values []byte) (more bool, err error) {
 	d := wire.NewDecoder(values)
 	for !l.done && len(d.Rest()) > 0 && d.Err() == nil {
