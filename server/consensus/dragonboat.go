@@ -94,6 +94,7 @@ func startReplica(c Config, host *dragonboat.NodeHost, first map[uint64]string, 
 	if err := host.StartConcurrentReplica(first, join, l.newReplica, config); err != nil {
 		return unreadableLog(c, err)
 	}
+	l.raft.running.Store(true)
 	l.raft.timer, err = newElectionTimer(host)
 	return err
 }

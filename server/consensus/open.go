@@ -193,7 +193,7 @@ func (l *Log) open() error {
 		Listener: listener, Credentials: creds, Plaintext: l.cfg.Plaintext, Insecure: l.cfg.InsecureRaft, Shard: shardID,
 		Replica: l.cfg.ReplicaID, Cluster: l.cfg.Cluster, Members: members, Book: l.book, Joins: l.joins,
 		Dial: l.cfg.Dial, Answer: l.answer, Level: l.dir.level.Load, Admit: l.admit, Meet: l.guard.meet, SpaceFor: l.cfg.spaceForSnapshot, DurableIndex: l.durable.CommitLimit,
-		DurableTerm: l.durable.Term, Backlogged: l.backlogged, Leadership: &l.succession,
+		DurableTerm: l.durable.Term, Backlogged: l.backlogged, Leadership: &l.succession, Running: l.raft.running.Load,
 		AwaitDurable: l.durable.Await, Reads: &l.reads, ReadIndex: l.answerRead, Offers: &l.offerer.leader,
 		TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
 		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat, MayForward: l.submitter.mayForward,

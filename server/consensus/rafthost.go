@@ -3,6 +3,7 @@ package consensus
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -17,6 +18,8 @@ type raftHost struct {
 	log     zerolog.Logger
 	session *client.Session
 	timer   *electionTimer
+
+	running atomic.Bool // the replica has started
 
 	gate sync.RWMutex // held in shared mode during calls
 	host *dragonboat.NodeHost

@@ -237,7 +237,7 @@ func (c *inboundConn) chunk(payload []byte) error {
 	if err := t.admit(chunk.From, c.level); err != nil {
 		return err
 	}
-	if !t.released.Load() {
+	if !t.released.Load() || t.cfg.Running != nil && !t.cfg.Running() {
 		return errNotRunning
 	}
 	if chunk.ChunkId == 0 {

@@ -65,6 +65,9 @@ type Config struct {
 	// Meet checks a peer's response about this replica before the first message on each
 	// connection. An error blocks sending. Nil: no check.
 	Meet func(peerquery.Answer) error
+	// Running reports whether Dragonboat has started the replica. Snapshots are rejected until then,
+	// because the start deletes their files or misses their arrival. Nil: since [Transport.Release].
+	Running func() bool
 	// SpaceFor returns an error if an incoming snapshot does not fit on disk. Nil: all fit.
 	SpaceFor func(snapshotBytes uint64) error
 	// DurableIndex returns the highest commit index that may be sent. Nil: it is not capped.

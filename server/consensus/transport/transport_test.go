@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -329,21 +330,37 @@ func TestASnapshotThatDoesNotFitIsNotReceived(t *testing.T) {
 		}
 		return nil
 	}
-	send := func(bytes uint64) {
-		t.Helper()
-		conn, err := from.GetSnapshotConnection(t.Context(), to.cfg.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := conn.SendChunk(raftpb.Chunk{ShardID: shardID, ReplicaID: 1, From: 2, ChunkCount: 2, Index: 9, FileSize: bytes,
-			Filepath: "/x/snapshot-0000000000000009.gbsnap", Data: make([]byte, 2000)}); err != nil {
-			t.Fatal(err)
-		}
-		conn.Close() // returns when the peer has read everything
-	}
-	send(1 << 60)
-	send(2000)
+	sendFirstChunk(t, from, to, 1<<60)
+	sendFirstChunk(t, from, to, 2000)
 	if c := <-in.chunks; c.FileSize != 2000 {
 		t.Errorf("a snapshot of %d bytes was taken", c.FileSize)
 	}
+}
+
+// Dragonboat deletes unfinished snapshots while it starts a replica, and panics if one was arriving.
+func TestSnapshotIsRejectedUntilReplicaRuns(t *testing.T) {
+	var running atomic.Bool
+	members := twoMembers(t)
+	to, in := bareTransport(t, listen(t), nil, 1, members, nil, func(c *Config) { c.Running = running.Load })
+	from, _ := bareTransport(t, listen(t), nil, 2, members, nil)
+	sendFirstChunk(t, from, to, 3000)
+	running.Store(true)
+	sendFirstChunk(t, from, to, 2000)
+	if c := <-in.chunks; c.FileSize != 2000 {
+		t.Error("a snapshot was accepted during the start")
+	}
+}
+
+// sendFirstChunk begins a snapshot of the given size.
+func sendFirstChunk(t *testing.T, from, to *Transport, bytes uint64) {
+	t.Helper()
+	conn, err := from.GetSnapshotConnection(t.Context(), to.cfg.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := conn.SendChunk(raftpb.Chunk{ShardID: shardID, ReplicaID: 1, From: 2, ChunkCount: 2, Index: 9, FileSize: bytes,
+		Filepath: "/x/snapshot-0000000000000009.gbsnap", Data: make([]byte, 2000)}); err != nil {
+		t.Fatal(err)
+	}
+	conn.Close() // returns when the peer has read everything
 }
