@@ -107,6 +107,9 @@ func (r *logRun) deposeWithObserver(observer *node, queriesPass bool) {
 func (r *logRun) writable() bool {
 	for _, n := range r.members() {
 		r.eventually(fmt.Sprintf("server %d cannot write", n.id), func(ctx context.Context) bool {
+			if r.raft.Removed(n.id) { // an undecided removal can commit after the faults
+				return true
+			}
 			return n.do(func(in *instance) error { return replicaOf(in).write(ctx) }) == nil
 		})
 	}
