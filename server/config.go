@@ -302,8 +302,7 @@ func (c *Config) ofLog() consensus.Config {
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
 		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
 		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), OfferLevel: offerLevel, Release: c.release(),
-		EarlySnapshotLevel: uint64(state.LevelHeads), // since then, snapshots include the history
-		Interrupt:          c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
+		Interrupt: c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
 	}
 }
 

@@ -29,6 +29,19 @@ func (r *replica) savesHistory() bool {
 	return r.st.Level() >= state.LevelHeads && r.spareDisk() >= uint64(needed)
 }
 
+// needsReplay reports whether only a replay of the log could restore the history.
+func (r *replica) needsReplay() bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return !r.savesHistory()
+}
+
+func (r *replica) beforeCompaction() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.st.history.MarkCompaction()
+}
+
 // saveHistory returns the history for a snapshot, or nil. The caller holds the state lock.
 func (r *replica) saveHistory() *watch.Saver {
 	if !r.savesHistory() {

@@ -45,6 +45,9 @@ func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 				if size := s.replica.snapshotBytes(); (size > 2*valueBytes) != want {
 					t.Errorf("a snapshot would have %d bytes; want the history: %t", size, want)
 				}
+				if needed := s.logConfig(nil).NeedsReplay(); needed == want {
+					t.Errorf("NeedsReplay = %t, want %t", needed, !want)
+				}
 			})
 		})
 	}

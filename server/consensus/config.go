@@ -96,9 +96,11 @@ type Config struct {
 	// OfferLevel is the lowest feature level at which a leader lets distant followers commit early.
 	// Zero disables that.
 	OfferLevel uint64
-	// EarlySnapshotLevel is the lowest feature level at which a snapshot is written only to shorten a
-	// restart. Below it, the machine may need the replay to rebuild what its snapshots lack.
-	EarlySnapshotLevel uint64
+	// NeedsReplay reports whether a snapshot would now lack something that a replay rebuilds
+	// (default: false). While it does, no snapshot is written only to shorten a restart.
+	NeedsReplay func() bool
+	// BeforeCompaction is called before each snapshot that compacts the log. It may be nil.
+	BeforeCompaction func()
 	// Revise is called before each copy of a submitted command leaves this replica. It returns the
 	// command to send from then on, or nil to keep it. resend is false until the second attempt. It
 	// must not block or retain cmd. Optional.
@@ -177,6 +179,9 @@ func (c Config) complete() (Config, error) {
 	}
 	if c.MemoryTight == nil {
 		c.MemoryTight = func() bool { return false }
+	}
+	if c.NeedsReplay == nil {
+		c.NeedsReplay = func() bool { return false }
 	}
 	if c.StateBytes == nil {
 		c.StateBytes = func() uint64 { return 0 }

@@ -203,10 +203,12 @@ func TestEarlySnapshotFollowsReplayTime(t *testing.T) {
 	}
 }
 
-func TestEarlySnapshotWaitsForItsLevel(t *testing.T) {
-	runVirtually(t, "level 1", func(t *testing.T) {
+func TestEarlySnapshotWaitsWhileReplayIsNeeded(t *testing.T) {
+	runVirtually(t, "one server", func(t *testing.T) {
 		n := newNode(t, 1, freeAddrs(t, 1))
-		n.cfg.EarlySnapshotLevel = 2
+		var complete atomic.Bool
+		n.cfg.NeedsReplay = func() bool { return !complete.Load() }
+		n.cfg.BeforeCompaction = func() { t.Error("BeforeCompaction was called for an early snapshot") }
 		n.startWith(t, func(entries []Entry) {
 			if len(entries) > 0 && string(entries[0].Cmd) == "copy" {
 				time.Sleep(replayWorkMin)
@@ -216,6 +218,26 @@ func TestEarlySnapshotWaitsForItsLevel(t *testing.T) {
 		time.Sleep(10 * snapshotCheckEvery) // virtual
 		if got := n.log.stats.snapshotsCreated.Get(); got > 0 {
 			t.Errorf("%d snapshots", got)
+		}
+		complete.Store(true)
+		waitFor(t, "a snapshot", func() bool { return n.log.stats.snapshotsCreated.Get() > 0 })
+	})
+}
+
+func TestRegularSnapshotAnnouncesCompaction(t *testing.T) {
+	runVirtually(t, "one server", func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		var announced atomic.Bool
+		n.cfg.SnapshotEntries = 10
+		n.cfg.NeedsReplay = func() bool { return true }
+		n.cfg.BeforeCompaction = func() { announced.Store(true) }
+		n.startWith(t, func([]Entry) {})
+		for range n.cfg.SnapshotEntries {
+			submit(t, n, "write")
+		}
+		waitFor(t, "a snapshot", func() bool { return n.log.stats.snapshotsCreated.Get() > 0 })
+		if !announced.Load() {
+			t.Error("BeforeCompaction was not called")
 		}
 	})
 }

@@ -33,7 +33,7 @@ func (w *snapshotWriter) run() {
 		}
 		due, low := w.snapshots.due(), w.cfg.DiskLow()
 		early := !due && !low
-		if early && (w.cfg.Level() < w.cfg.EarlySnapshotLevel || !w.snapshots.early(quiet)) {
+		if early && (!w.snapshots.early(quiet) || w.cfg.NeedsReplay()) {
 			if !w.snapshots.early(true) {
 				retry = backoff{}
 			}
@@ -127,6 +127,9 @@ func (w *snapshotWriter) compaction(low, early bool) dragonboat.SnapshotOption {
 
 // write writes a snapshot and reports whether the newest one is up to date.
 func (w *snapshotWriter) write(low, early bool) bool {
+	if !early && w.cfg.BeforeCompaction != nil {
+		w.cfg.BeforeCompaction()
+	}
 	request, err := w.raft.snapshot(w.compaction(low, early))
 	if err != nil {
 		w.cfg.Log.Debug().Err(err).Msg("a snapshot is due and cannot be written yet")

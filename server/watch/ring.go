@@ -26,6 +26,7 @@ type Ring struct {
 	spare      *[chunkLen]entry // an empty chunk for reuse
 	base       uint64           // position of the first entry of chunks[0]
 	first, end uint64           // the positions that are held: [first, end)
+	compacted  uint64           // end at the latest MarkCompaction
 
 	floor  znode.Zxid // all later transactions are held
 	newest znode.Zxid // of what was appended

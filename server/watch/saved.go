@@ -26,7 +26,7 @@ const savedBytesPerByte = 4
 
 // savedChangesMax bounds the time that a history adds to a restart, at about 1.5 µs per change. It scales
 // up with a ring above the default size. A default ring holds over a million creates, but fewer changes
-// than this if each overwrites 40 bytes or more.
+// than this if each overwrites 40 bytes or more. See also [Ring.MarkCompaction].
 const savedChangesMax = 1 << 18
 
 // Saver encodes a ring as it was at one zxid, in steps between which the ring may change.
@@ -41,11 +41,16 @@ type Saver struct {
 	count  int64 // changes left
 }
 
+// MarkCompaction records that the log is dropping the changes so far. Later changes are saved
+// regardless of their number, so that an early snapshot loses none that a replay would restore.
+func (r *Ring) MarkCompaction() { r.compacted = r.end }
+
 // Save returns a Saver for the current changes, or the newest that fit. zxid is that of the state.
 func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
+	count := max(savedChangesMax, savedChangesMax*r.maxBytes/RingBytes, int64(r.end-r.compacted))
 	return &Saver{
 		ring: r, breaks: slices.Clone(r.breaks), broken: r.broken, next: r.end, zxid: zxid, nowMS: nowMS,
-		space: savedBytesPerByte * r.maxBytes, count: max(savedChangesMax, savedChangesMax*r.maxBytes/RingBytes),
+		space: savedBytesPerByte * r.maxBytes, count: count,
 	}
 }
 
