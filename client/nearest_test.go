@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -72,6 +73,7 @@ func (s *service) dials() (n int) {
 }
 
 func TestClientsSpreadOverNearestServers(t *testing.T) {
+	slow.Skip(t)
 	noise := func(string) time.Duration { return rand.N(30 * time.Millisecond) }
 	for name, c := range map[string]struct {
 		rtt  func(string) time.Duration

@@ -24,6 +24,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/h2window"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -144,6 +145,7 @@ func (c *stalledClient) statusWithLength(method, path string, length int, endStr
 }
 
 func TestHTTP2UnreadResponsesCountAgainstTheirAddress(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		s, connect := serveFrames(t)
 		s.LimitMultiplexed(16)

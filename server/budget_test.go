@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
@@ -48,6 +49,7 @@ func TestWatchersShareEvents(t *testing.T) {
 }
 
 func TestBudgetEvictsOnlyClientsThatStopReading(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withSmallMemory)
 		prompt := openBig(t, s)

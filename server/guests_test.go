@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -110,6 +111,7 @@ func TestGuestsLeaveWhenWatchesCrowdTheServer(t *testing.T) {
 }
 
 func TestGuestsUseOnlySpareConnections(t *testing.T) {
+	slow.Skip(t)
 	inRegions(t, func(c *server.Config) { c.ConnectionsMax = 24 }, func(t *testing.T, r regions) {
 		guests := r.movers(12)
 		defer r.undisturbed(guests...)()
@@ -127,6 +129,7 @@ func TestGuestsUseOnlySpareConnections(t *testing.T) {
 }
 
 func TestGuestLeavesWhenItsWatchesCrowdTheMemory(t *testing.T) {
+	slow.Skip(t)
 	limit := func(c *server.Config) { c.MemoryLimit, c.ReadHeap = 64<<20, func() (h overload.Heap) { return h } }
 	inRegions(t, limit, func(t *testing.T, r regions) {
 		guests := r.movers(1)
@@ -173,6 +176,7 @@ func (l narrowLink) Read(p []byte) (int, error) {
 }
 
 func TestGuestReceivesItsBacklogBeforeItLeaves(t *testing.T) {
+	slow.Skip(t)
 	limits := func(c *server.Config) { c.WatchesMax, c.HistorySize = 6, 1<<20 }
 	inRegions(t, limits, func(t *testing.T, r regions) {
 		r.RefuseClients(0)

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -309,6 +310,7 @@ func heapOf(s *atomic.Pointer[Server], data *atomic.Uint64) func(*Config) {
 }
 
 func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
+	slow.Skip(t)
 	const batches = 12 // of about 1 MiB; the first 6 MiB do not count against the data
 	for name, c := range map[string]struct {
 		leave func(*Server, *peer)

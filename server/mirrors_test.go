@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -17,6 +18,7 @@ import (
 
 // The test acts as the mirror, so that it can stop at any step.
 func TestMirrorFailuresAreReported(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		const root = "/secret"
 		c := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())

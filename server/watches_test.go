@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -336,6 +337,7 @@ func TestSessionsAreListed(t *testing.T) {
 // TestSlowConsumerIsCutOffAndResumes: a client that does not take its events is told so and disconnected, when too much
 // waits for it; nothing of what it has missed is skipped when it comes back. Others are not held up meanwhile.
 func TestSlowConsumerIsCutOffAndResumes(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t)
 		writer, slow := openBig(t, s), open(t, s)

@@ -16,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -24,6 +25,7 @@ import (
 
 // The standby's old nodes come last in path order, and fill the quota that the new ones need.
 func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
+	slow.Skip(t)
 	const nodes, size = 8, 400 << 10
 	superUser := filepath.Join(t.TempDir(), "super-user")
 	must(t, os.WriteFile(superUser, []byte("root:secret"), 0o600))
@@ -84,6 +86,7 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 }
 
 func TestMirrorFitsWithinMemoryOfSource(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		const size = 256 << 10
 		// A server's heap is its data and a fixed overhead, which no two servers have in common.

@@ -195,6 +195,7 @@ func TestMirrorReportsOutageAndRecovers(t *testing.T) {
 }
 
 func TestFailedStartIsAProblemOfTheTarget(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		wantProblem := func(when string, want bool) {

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -37,6 +38,7 @@ func TestEtcdLimitsRiseAtLevel11(t *testing.T) {
 }
 
 func TestEtcdRangeDeleteIsLimitedByFreeMemory(t *testing.T) {
+	slow.Skip(t)
 	const keys = 2*znode.MaxTreeNodes + 1000
 	r := newReplicaAt(t, LevelBreaks)
 	for first := 0; first < keys; first += 1000 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -117,6 +118,7 @@ func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
 }
 
 func TestSavedHistoryIsBoundedWithManyCreates(t *testing.T) {
+	slow.Skip(t)
 	tree := znode.NewTree()
 	_, create, _ := tree.Apply(znode.Txn{Zxid: 1}, []znode.Op{{Kind: znode.OpCreate, Path: "/a"}}, nil, nil)
 	const last = savedChangesMax + 10

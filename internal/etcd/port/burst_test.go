@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // fill puts keys of 1 KiB below "k/".
@@ -36,6 +37,7 @@ func (c *cluster) watchKeys(l *link, request *pb.WatchCreateRequest) pb.Watch_Wa
 
 // Private copies of the deletion would take more than the memory limit.
 func TestSlowWatchersShareADeletion(t *testing.T) {
+	slow.Skip(t)
 	const watchers, keys = 40, 2000
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, withMemory(64<<20))

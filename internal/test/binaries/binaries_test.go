@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
@@ -52,6 +53,7 @@ func TestSmoke(t *testing.T) {
 
 // TestBuildRecordsSources reads the log from which go test computes its cache key.
 func TestBuildRecordsSources(t *testing.T) {
+	slow.Skip(t)
 	log := filepath.Join(t.TempDir(), "log")
 	if len(flag.Args()) > 0 { // the child
 		binaries.Path(t, "coxswain")

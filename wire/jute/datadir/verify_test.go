@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -39,6 +40,7 @@ func TestVerifyChecksZooKeepersDigest(t *testing.T) {
 }
 
 func TestDamagedDirectoryLoadsCompletelyOrFails(t *testing.T) {
+	slow.Skip(t)
 	intact := realFiles(t)
 	want := intact.tree(t)
 	check := func(damage string, f files) {
