@@ -139,7 +139,9 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.abandonValues(e.Changes)
 		r.lockMixes.observe(r.st.Tree(), e.Changes)
 		r.fire(e.Zxid, e.Changes)
-		r.watches.etcd.Notify(e.Zxid, e.Changes)
+		if r.watches.etcd.Notify(e.Zxid, e.Changes) {
+			r.st.history.Extend(e.Changes, int64(r.st.appliedAt))
+		}
 		r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
 	case state.Replied:
 		if w.conn != nil && !w.hello {

@@ -17,10 +17,10 @@ import (
 // persistent watches, and lets listings reconstruct an earlier zxid. It holds every transaction
 // after its floor, each in full.
 //
-// Append, AppendACLs, Resize, Trim and Reset require the exclusive state lock. The other methods
-// require the shared lock.
+// The methods that modify it require the exclusive state lock, and the others the shared lock.
 type Ring struct {
-	maxBytes, maxAgeMS int64
+	maxBytes, maxAgeMS     int64
+	extraBytes, extraEndMS int64 // see Extend
 
 	chunks     []*[chunkLen]entry
 	spare      *[chunkLen]entry // an empty chunk for reuse
@@ -131,10 +131,32 @@ func (r *Ring) Append(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
 		}
 		r.push(e)
 	}
-	for r.bytes > r.maxBytes {
-		r.evict()
+	r.Trim(nowMS)
+}
+
+// extensionMS is how long [Ring.Extend] lasts: long enough for watchers to run on a busy server.
+const extensionMS = 5000
+
+// Extend briefly raises the size limit by the size of a transaction that watchers are about to
+// read, to at most twice its value. Call it before Append. A large deletion could otherwise be
+// evicted before any watcher has run. Only the largest recent transaction counts.
+func (r *Ring) Extend(changes []znode.Change, nowMS int64) {
+	var bytes int64
+	for i := range changes {
+		e := entry{path: changes[i].Path, old: changes[i].Old, new: changes[i].New}
+		bytes += e.weight()
 	}
 	r.Trim(nowMS)
+	if bytes >= min(r.extraBytes, r.maxBytes)/2 { // small writes do not prolong a large extension
+		r.extraBytes, r.extraEndMS = max(r.extraBytes, bytes), nowMS+extensionMS
+	}
+}
+
+// fit evicts the oldest changes that exceed the size limit.
+func (r *Ring) fit() {
+	for r.bytes-min(r.extraBytes, r.maxBytes) > r.maxBytes {
+		r.evict()
+	}
 }
 
 // AppendACLs records nodes as they were before transaction zxid set their ACLs, for [Ring.Past].
@@ -149,17 +171,19 @@ func (r *Ring) AppendACLs(zxid znode.Zxid, before []*znode.Node, nowMS int64) {
 // Resize changes the size limit and evicts the oldest changes that exceed it.
 func (r *Ring) Resize(maxBytes int64) {
 	r.maxBytes = maxBytes
-	for r.bytes > r.maxBytes {
-		r.evict()
-	}
+	r.fit()
 }
 
 // MaxBytes returns the size limit.
 func (r *Ring) MaxBytes() int64 { return r.maxBytes }
 
 // Trim evicts the changes that are too old at nowMS, except for the newest transaction: etcd clients
-// watch from the revision of their last read, inclusive.
+// watch from the revision of their last read, inclusive. It also enforces the size limit.
 func (r *Ring) Trim(nowMS int64) {
+	if nowMS >= r.extraEndMS {
+		r.extraBytes = 0
+	}
+	r.fit()
 	for r.first != r.end && r.at(r.first).zxid != r.newest && nowMS-r.at(r.first).atMS > r.maxAgeMS {
 		r.evict()
 	}

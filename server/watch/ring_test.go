@@ -125,3 +125,29 @@ func TestRingModel(t *testing.T) {
 		}
 	}
 }
+
+func TestRingExtensionIsBriefAndBounded(t *testing.T) {
+	const size = 100 << 10
+	for valueBytes, fits := range map[int]bool{size * 3 / 2: true, 2 * size: false} {
+		tree, ring := znode.NewTree(), NewRing(4*size, 10*extensionMS)
+		var zxid znode.Zxid
+		write := func(op znode.Op, nowMS int64) {
+			zxid++
+			_, changes, _ := tree.Apply(znode.Txn{Zxid: zxid}, []znode.Op{op}, nil, nil)
+			ring.Extend(changes, nowMS)
+			ring.Append(zxid, changes, nowMS)
+		}
+		write(znode.Op{Kind: znode.OpCreate, Path: "/large", Data: make([]byte, valueBytes)}, 0)
+		write(znode.Op{Kind: znode.OpDelete, Path: "/large"}, 0)
+		deletion := zxid
+		ring.Resize(size)
+		write(znode.Op{Kind: znode.OpCreate, Path: "/small"}, extensionMS-1)
+		if _, held := ring.Changes(deletion); held != fits {
+			t.Errorf("deleting %d bytes: held = %t, want %t", valueBytes, held, fits)
+		}
+		ring.Trim(extensionMS)
+		if ring.Bytes() > size {
+			t.Errorf("deleting %d bytes: the ring still has %d after the extension", valueBytes, ring.Bytes())
+		}
+	}
+}

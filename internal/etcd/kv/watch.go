@@ -123,7 +123,8 @@ func (x *Index) Remove(w *Watch) {
 }
 
 // Notify reports a transaction, which must be in the history before the lock is released.
-func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) {
+// It returns whether a watch may have to read it.
+func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) (watched bool) {
 	for length := range x.lengths {
 		// Successive changes tend to share a bucket, and need not visit its woken watches again.
 		var prefix string
@@ -137,9 +138,12 @@ func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) {
 				prefix = path[:length]
 				idle = x.buckets[prefix]
 			}
-			idle = wake(idle, zxid, path)
+			rest := wake(idle, zxid, path)
+			watched = watched || len(rest) < len(idle)
+			idle = rest
 		}
 	}
+	return watched
 }
 
 // wake makes those watches fall behind that a change of path concerns. It returns the ones that

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/server"
 )
 
 // fill puts keys of 1 KiB below "k/".
@@ -57,6 +58,20 @@ func TestSlowWatchersShareADeletion(t *testing.T) {
 		all.Wait()
 		if took, alone := time.Since(began), keys*time.Second/30; took > alone*3/2 {
 			t.Errorf("the watchers took %v, and one alone takes %v", took, alone)
+		}
+	})
+}
+
+func TestWatchReceivesDeletionLargerThanHistory(t *testing.T) {
+	const keys = 1200 // of about 1 KiB
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, func(c *server.Config) { c.HistorySize = 1 << 20 })
+		e := c.etcd(0)
+		c.fill(e, keys)
+		stream := c.watchKeys(new(link), new(pb.WatchCreateRequest))
+		must(e.Delete(c.ctx, "k/", clientv3.WithPrefix()))
+		if response := must(stream.Recv()); len(response.Events) != keys {
+			t.Errorf("got %d of %d events; canceled: %t", len(response.Events), keys, response.Canceled)
 		}
 	})
 }
