@@ -62,6 +62,7 @@ type submission struct {
 
 	// The latest copy.
 	applied    <-chan struct{}
+	loaded     <-chan struct{} // see [submissions.nextLoad]
 	sentIn     *view
 	handedOver bool
 	request    *dragonboat.RequestState
@@ -94,6 +95,7 @@ func (s *submission) Send() {
 	if first || s.pipelined { // the machine may have skipped a pipelined copy that was applied
 		s.applied = s.submissions.await(s.seq)
 	}
+	s.loaded = s.submissions.nextLoad()
 	s.sentIn, s.request = s.leadership.view(), nil
 	if s.handedOver = first && s.handOver(s.sentIn, s.entry, s.pipelined); s.sentIn.leader == 0 {
 		return
@@ -105,13 +107,13 @@ func (s *submission) Send() {
 
 func (s *submission) Wait(ctx context.Context) (err error) {
 	if s.handedOver {
-		s.done, err = s.awaitHandedOver(ctx, s.applied, s.sentIn, len(s.entry))
+		s.done, err = s.awaitHandedOver(ctx, s.applied, s.loaded, s.sentIn, len(s.entry))
 		return err
 	}
 	// The timeout starts now rather than at Send, because the copy may have queued behind others.
 	attempt, cancel := context.WithTimeout(ctx, s.pacer.commitTimeout(len(s.entry), s.timeouts))
 	defer cancel()
-	if s.done, err = s.awaitApplied(attempt, s.applied, s.request, s.sentIn); err != context.DeadlineExceeded {
+	if s.done, err = s.awaitApplied(attempt, s.applied, s.loaded, s.request, s.sentIn); err != context.DeadlineExceeded {
 		return err
 	}
 	if s.request != nil && s.sentIn == s.leadership.view() {

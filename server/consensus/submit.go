@@ -16,8 +16,9 @@ import (
 type submissions struct {
 	last atomic.Uint64
 
-	mu   sync.Mutex
-	open map[uint64]openSubmission
+	mu     sync.Mutex
+	open   map[uint64]openSubmission
+	loaded chan struct{} // see nextLoad; may be nil
 }
 
 type openSubmission struct {
@@ -69,6 +70,26 @@ func (s *submissions) applied(seq uint64) {
 	if e := s.open[seq]; e.applied != nil {
 		close(e.applied)
 		s.open[seq] = openSubmission{resent: e.resent}
+	}
+}
+
+// nextLoad returns a channel that closes when the machine next loads a snapshot. A copy that the
+// snapshot includes is never applied here, so its submission must send another.
+func (s *submissions) nextLoad() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.loaded == nil {
+		s.loaded = make(chan struct{})
+	}
+	return s.loaded
+}
+
+func (s *submissions) noteLoad() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.loaded != nil {
+		close(s.loaded)
+		s.loaded = nil
 	}
 }
 
@@ -137,13 +158,15 @@ func (s *submitter) pack(from uint64, entry []byte, pipelined bool) bool {
 
 // awaitHandedOver returns true when the submission has been applied, false when it should be
 // proposed to Raft, because it may be lost.
-func (s *submitter) awaitHandedOver(ctx context.Context, applied <-chan struct{}, sentIn *view, entryBytes int) (bool, error) {
+func (s *submitter) awaitHandedOver(ctx context.Context, applied, loaded <-chan struct{}, sentIn *view, entryBytes int) (bool, error) {
 	late := time.NewTimer(s.pacer.commitTimeout(entryBytes, 0))
 	defer late.Stop()
 	select {
 	case <-applied:
 		return true, nil
 	case <-sentIn.changed:
+		return false, nil
+	case <-loaded:
 		return false, nil
 	case <-late.C:
 		s.entries.Lost(sentIn.leader)
@@ -183,7 +206,7 @@ func (s *submitter) proposePack(entry []byte) {
 	for sentIn := s.leadership.view(); sentIn.leader == s.cfg.ReplicaID && sentIn == s.leadership.view(); {
 		// A leader cannot lose its own proposal, so another copy would only add to the backlog.
 		request := s.propose(entry, s.pacer.commitTimeout(len(entry), retryDoublingsMax))
-		if done, err := s.awaitApplied(s.ctx, sentIn.changed, request, sentIn); done || err != nil {
+		if done, err := s.awaitApplied(s.ctx, sentIn.changed, nil, request, sentIn); done || err != nil {
 			return
 		}
 	}
@@ -191,7 +214,7 @@ func (s *submitter) proposePack(entry []byte) {
 
 // awaitApplied returns true when the submission has been applied, false when it should be proposed
 // again. request is nil if there was no leader, or Dragonboat rejected the proposal.
-func (s *submitter) awaitApplied(ctx context.Context, applied <-chan struct{}, request *dragonboat.RequestState, sentIn *view) (bool, error) {
+func (s *submitter) awaitApplied(ctx context.Context, applied, loaded <-chan struct{}, request *dragonboat.RequestState, sentIn *view) (bool, error) {
 	proposal := NewProposal(sentIn.leader, sentIn.term, request != nil)
 	var outcome chan dragonboat.RequestResult
 	if request != nil {
@@ -217,6 +240,8 @@ func (s *submitter) awaitApplied(ctx context.Context, applied <-chan struct{}, r
 			}
 		case <-now.changed:
 			now = s.leadership.view()
+		case <-loaded:
+			return false, nil
 		case <-rested:
 			proposal.Rested()
 		case <-ctx.Done():

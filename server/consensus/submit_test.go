@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -77,7 +78,7 @@ func TestWhenAProposalIsRepeated(t *testing.T) {
 				if c.refused {
 					request = nil
 				}
-				done, err := l.submitter.awaitApplied(ctx, applied, request, sentIn)
+				done, err := l.submitter.awaitApplied(ctx, applied, nil, request, sentIn)
 				if took := time.Since(start); done != c.done || !errors.Is(err, c.err) || took != c.after {
 					t.Errorf("applied %v, error %v after %v; want %v, %v after %v", done, err, took, c.done, c.err, c.after)
 				}
@@ -132,7 +133,7 @@ func TestWhenAnEntryThatWasHandedOverIsProposed(t *testing.T) {
 				defer cancel()
 				applied, start, sentIn := make(chan struct{}), time.Now(), l.leadership.view()
 				c.happens(l, applied, cancel)
-				done, err := l.submitter.awaitHandedOver(ctx, applied, sentIn, 0)
+				done, err := l.submitter.awaitHandedOver(ctx, applied, nil, sentIn, 0)
 				if took := time.Since(start); done != c.done || !errors.Is(err, c.err) || took != c.after {
 					t.Errorf("applied %v, error %v after %v; want %v, %v after %v", done, err, took, c.done, c.err, c.after)
 				}
@@ -153,4 +154,35 @@ func TestOnlyTheMakerOfAnEntryHandsItOver(t *testing.T) {
 	if l.submitter.takeEntry(2, []byte("no entry")) {
 		t.Error("it takes what is no entry")
 	}
+}
+
+func TestSubmissionIsDueAgainAfterSnapshotLoad(t *testing.T) {
+	runVirtually(t, "one server", func(t *testing.T) {
+		n := newNode(t, 1, freeAddrs(t, 1))
+		release := make(chan struct{})
+		defer close(release)
+		n.startWith(t, func(entries []Entry) {
+			if len(entries) > 0 && string(entries[0].Cmd) == "skipped" {
+				<-release
+			}
+		})
+		submit(t, n, "first")
+		var saved bytes.Buffer
+		snapshot, _ := n.machine.Snapshot()
+		defer snapshot.Close()
+		if err := snapshot.WriteTo(&saved, nil); err != nil {
+			t.Fatal(err)
+		}
+
+		s, _ := n.log.Pipeline([]byte("skipped"))
+		defer s.Close()
+		s.Send()
+		if err := (&replica{log: n.log}).RecoverFromSnapshot(&saved, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if err := s.Wait(t.Context()); err != nil || time.Since(began) > 0 {
+			t.Errorf("Wait returned %v after %v, want nil at once", err, time.Since(began))
+		}
+	})
 }
