@@ -16,6 +16,7 @@ import (
 type etcdWatch struct {
 	*pb.WatchCreateRequest
 	next      int64
+	start     int64 // the requested revision, or the one that the server chose
 	created   bool
 	compacted bool // its start revision was, when it was created
 	canceled  bool // by the client
@@ -72,6 +73,7 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 				e.checkCurrent(sent, revision)
 				w.next = revision + 1
 			}
+			w.start = w.next
 		case w != nil:
 			if len(response.Events) == 0 {
 				e.count("etcd progress notified")
@@ -138,7 +140,7 @@ func (e *etcdChecker) checkEvents(w *etcdWatch, got []*mvccpb.Event, through int
 	})
 	want := e.events(w.WatchCreateRequest, w.next, through)
 	for i := range min(len(got), len(want)) {
-		if got[i].PrevKv == nil && want[i].Kv.ModRevision == w.StartRevision { // they may come from the tree
+		if got[i].PrevKv == nil && want[i].Kv.ModRevision == w.start { // they may come from the tree
 			want[i].PrevKv = nil
 		}
 	}
