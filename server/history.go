@@ -33,7 +33,7 @@ func (r *replica) savesHistory() bool {
 func (r *replica) needsReplay() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return !r.savesHistory()
+	return !r.savesHistory() || !r.st.history.SavesWhole()
 }
 
 func (r *replica) beforeCompaction() {

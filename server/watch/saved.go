@@ -45,6 +45,17 @@ type Saver struct {
 // regardless of their number, so that an early snapshot loses none that a replay would restore.
 func (r *Ring) MarkCompaction() { r.compacted = r.end }
 
+// SavesWhole reports whether the changes are sure to fit the byte limit of a saved history. Apart
+// from its paths, a saved change takes less than twice its weight.
+func (r *Ring) SavesWhole() bool { return 2*r.bytes+r.paths <= savedBytesPerByte*r.maxBytes }
+
+func (e *entry) savedPathBytes() int64 {
+	if e.old != nil && e.new != nil {
+		return 2 * int64(len(e.path))
+	}
+	return int64(len(e.path))
+}
+
 // Save returns a Saver for the current changes, or the newest that fit. zxid is that of the state.
 func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
 	count := max(savedChangesMax, savedChangesMax*r.maxBytes/RingBytes, int64(r.end-r.compacted))

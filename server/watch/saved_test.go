@@ -117,6 +117,34 @@ func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
 	}
 }
 
+func TestSavesWholePredictsTruncation(t *testing.T) {
+	const capacity, last = 64 << 10, 2000
+	for _, pathBytes := range []int{10, 50, 100, 200, 400, 1000} {
+		for _, nodes := range []znode.Zxid{1, last} {
+			tree, ring := znode.NewTree(), NewRing(capacity, 1000)
+			for zxid := znode.Zxid(1); zxid <= last; zxid++ {
+				op := znode.Op{Kind: znode.OpCreate, Path: fmt.Sprintf("/%0*d", pathBytes, uint64(zxid%nodes))}
+				if zxid > nodes {
+					op.Kind = znode.OpSet
+				}
+				_, changes, _ := tree.Apply(znode.Txn{Zxid: zxid, TimeMS: 1 << 41}, []znode.Op{op}, nil, nil)
+				ring.Append(zxid, changes, 0)
+			}
+			whole, held := ring.SavesWhole(), ring.Len()
+			saved, _ := ring.Save(last, 0).Append(nil, RingBytes)
+			loader := NewLoader(tree, last, capacity, 0)
+			if _, err := loader.Add(saved); err != nil {
+				t.Fatal(err)
+			}
+			ring.Load(loader)
+			if whole && ring.Len() < held || !whole && pathBytes <= 100 {
+				t.Errorf("%d nodes with %d-byte paths: SavesWhole = %t, and %d of %d changes were saved",
+					nodes, pathBytes, whole, ring.Len(), held)
+			}
+		}
+	}
+}
+
 func TestSavedHistoryIsBoundedWithManyCreates(t *testing.T) {
 	slow.Skip(t)
 	tree := znode.NewTree()
