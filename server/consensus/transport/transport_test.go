@@ -12,7 +12,6 @@ import (
 	"os"
 	"runtime"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -339,13 +338,16 @@ func TestASnapshotThatDoesNotFitIsNotReceived(t *testing.T) {
 
 // Dragonboat deletes unfinished snapshots while it starts a replica, and panics if one was arriving.
 func TestSnapshotIsRejectedUntilReplicaRuns(t *testing.T) {
-	var running atomic.Bool
+	running := make(chan bool)
 	members := twoMembers(t)
-	to, in := bareTransport(t, listen(t), nil, 1, members, nil, func(c *Config) { c.Running = running.Load })
+	to, in := bareTransport(t, listen(t), nil, 1, members, nil, func(c *Config) {
+		c.Running = func() bool { return <-running }
+	})
 	from, _ := bareTransport(t, listen(t), nil, 2, members, nil)
 	sendFirstChunk(t, from, to, 3000)
-	running.Store(true)
+	running <- false
 	sendFirstChunk(t, from, to, 2000)
+	running <- true
 	if c := <-in.chunks; c.FileSize != 2000 {
 		t.Error("a snapshot was accepted during the start")
 	}
@@ -362,5 +364,5 @@ func sendFirstChunk(t *testing.T, from, to *Transport, bytes uint64) {
 		Filepath: "/x/snapshot-0000000000000009.gbsnap", Data: make([]byte, 2000)}); err != nil {
 		t.Fatal(err)
 	}
-	conn.Close() // returns when the peer has read everything
+	conn.Close()
 }
