@@ -16,6 +16,15 @@ func (c *Checker) Applies(replica, index uint64) {
 	}
 }
 
+// follows reports whether a replica is still a follower of the leader of term.
+func (c *Checker) follows(replica, term uint64) bool {
+	d, leader := c.disk(replica), c.leaders[term]
+	if d.lastTerm() > term && slices.Equal(c.Voters(), []uint64{replica}) {
+		return false // a sole voter wins its election and commits in a single update
+	}
+	return term == d.Term && leader != 0 && leader != replica
+}
+
 // commit checks a replica's claim that the log is committed up to index. The first claim for an
 // entry comes from the leader that committed it, or from a follower with an offer.
 func (c *Checker) commit(replica, index uint64, claim string) {
@@ -39,7 +48,7 @@ func (c *Checker) commit(replica, index uint64, claim string) {
 			c.fail("R4: server %d %s %d, but no majority has synced entry %d and an entry of term %d", replica, claim, index, next, leaderTerm)
 			return
 		}
-		if leader := c.leaders[term]; term == d.Term && leader != 0 && leader != replica && !d.holdsOffer(next, term) {
+		if c.follows(replica, term) && !d.holdsOffer(next, term) {
 			c.fail("R9: server %d %s %d, which its leader has neither committed nor offered", replica, claim, next)
 		}
 		if change != nil && d.holdsOffer(next, term) {
