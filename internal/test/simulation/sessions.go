@@ -184,8 +184,16 @@ func (m *sessionModel) expire(id session.ID, zxid znode.Zxid) {
 	}
 }
 
-// noneBelieves checks that no client still relies on a session that the service expires.
+// noneBelieves checks that no client still relies on a session that the service expires. That is
+// promised only while its server's clock stays within the margin, which a leap can exceed although
+// it is too short to count as a suspension. S3 still bounds the expiry then.
 func (m *sessionModel) noneBelieves(id session.ID, zxid znode.Zxid) {
+	if s := m.sessions[id]; s != nil && s.detached.IsZero() {
+		gained, _ := m.nodes[s.server-1].clock.skewSince(s.reliedOn, 0)
+		if gained > s.timeout/driftMargin {
+			return
+		}
+	}
 	for _, c := range m.dialed {
 		if info := c.Session(); info.ID == id && info.Valid() {
 			m.fail("P5: transaction %d expires session %v, on which its client relies for another %v", zxid, id, info.ValidFor())
