@@ -24,6 +24,16 @@ func overwrite(t *testing.T, s *Server, writes, valueBytes int) {
 	}
 }
 
+// startWithLongHistory starts a server whose history fills two long blocks.
+func startWithLongHistory(t *testing.T, valueBytes int) *Server {
+	t.Helper()
+	s, _ := startSlowLog(t, 0, func(c *Config) {
+		c.freeDisk = func(string) (uint64, error) { return 1 << 40, nil }
+	})
+	overwrite(t, s, 2*historyLongBlockBytes/valueBytes, valueBytes)
+	return s
+}
+
 func capture(t *testing.T, s *Server) *snapshot {
 	t.Helper()
 	captured, err := s.replica.Snapshot()
@@ -56,10 +66,7 @@ func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 func TestHistoryBlockGrowsAfterLongLockWait(t *testing.T) {
 	const valueBytes = 64 << 10
 	bubble.Test(t, func(t *testing.T) {
-		s, _ := startSlowLog(t, 0, func(c *Config) {
-			c.freeDisk = func(string) (uint64, error) { return 1 << 40, nil }
-		})
-		overwrite(t, s, 2*historyLongBlockBytes/valueBytes, valueBytes)
+		s := startWithLongHistory(t, valueBytes)
 		for wait, want := range map[time.Duration]int{0: historyBlockBytes, time.Second: historyLongBlockBytes} {
 			n := capture(t, s)
 			n.Lock()
@@ -77,10 +84,7 @@ func TestHistoryBlockGrowsAfterLongLockWait(t *testing.T) {
 func TestLongHistoryBlocksLoad(t *testing.T) {
 	const valueBytes = 64 << 10
 	bubble.Test(t, func(t *testing.T) {
-		s, _ := startSlowLog(t, 0, func(c *Config) {
-			c.freeDisk = func(string) (uint64, error) { return 1 << 40, nil }
-		})
-		overwrite(t, s, 2*historyLongBlockBytes/valueBytes, valueBytes)
+		s := startWithLongHistory(t, valueBytes)
 		values := func(wait time.Duration) (all []byte) {
 			n := capture(t, s)
 			defer n.Close()
