@@ -155,9 +155,11 @@ func (o *Outbox) last() *Frames {
 	}
 	f := o.queue[len(o.queue)-1]
 	if len(f.data) >= pooledFromBytes && cap(f.data) < ChunkBytes {
+		outgrown := f.data
 		o.footprint -= f.footprint()
-		f.data = append(chunkBuffers.Get().(*[chunkBufferBytes]byte)[:0], f.data...)
+		f.data = append(chunkBuffers.Get().(*[chunkBufferBytes]byte)[:0], outgrown...)
 		o.footprint += f.footprint()
+		o.keep(&Frames{data: outgrown}) // or the next chunk would have to grow from nothing
 	}
 	return f
 }
@@ -184,6 +186,14 @@ func (o *Outbox) newFrames() *Frames {
 	o.spares = slices.Delete(o.spares, n-1, n)
 	f.delivered = o.announced
 	return f
+}
+
+// keep empties f and makes it a spare, unless there are enough.
+func (o *Outbox) keep(f *Frames) {
+	if len(o.spares) < sparesMax {
+		*f = Frames{data: f.data[:0]}
+		o.spares = append(o.spares, f)
+	}
 }
 
 // free releases the memory of f.
@@ -220,8 +230,8 @@ func (o *Outbox) Take() *Frames {
 	return o.taken
 }
 
-// Done records how many bytes of the taken frames were sent. The next Take returns any others. A
-// buffer of up to keepBytes, at most [KeepBytes], is kept for later output.
+// Done records how many bytes of the taken frames were sent. The next Take returns any others.
+// Buffers of up to keepBytes, at most [KeepBytes], are kept for later output.
 func (o *Outbox) Done(sent, keepBytes int) {
 	f := o.taken
 	f.sent += sent
@@ -231,10 +241,8 @@ func (o *Outbox) Done(sent, keepBytes int) {
 	}
 	o.taken = nil
 	o.free(f)
-	if cap(f.data) <= keepBytes && len(o.spares) < sparesMax {
-		*f = Frames{data: f.data[:0]}
-		o.spares = append(o.spares, f)
-	}
+	o.keep(f)
+	o.spares = slices.DeleteFunc(o.spares, func(spare *Frames) bool { return cap(spare.data) > keepBytes })
 }
 
 // Empty reports whether all output has been sent, apart from what is held.

@@ -275,3 +275,30 @@ func TestWaitingListsDoNotKeepPageBuffers(t *testing.T) {
 		}
 	}
 }
+
+// sendBatch sends 10 KB of small replies at once, as to a client that pipelines its writes.
+func sendBatch(o *Outbox, keepBytes int) {
+	var reply [100]byte
+	for range 100 {
+		o.Reply(0, func(out []byte) []byte { return append(out, reply[:]...) })
+	}
+	o.Done(o.Take().Len(), keepBytes)
+}
+
+func TestBatchesOfRepliesReuseBuffers(t *testing.T) {
+	m := behind(new(budget.Pool))
+	if allocations := testing.AllocsPerRun(100, func() { sendBatch(m.Outbox, KeepBytes) }); allocations > 1 {
+		t.Errorf("%v allocations per batch, want at most 1", allocations)
+	}
+}
+
+func TestDoneDropsLargerSpares(t *testing.T) {
+	const keepBytes = 1 << 10
+	m := behind(new(budget.Pool))
+	sendBatch(m.Outbox, keepBytes)
+	for _, spare := range m.spares {
+		if cap(spare.data) > keepBytes {
+			t.Errorf("a spare of %d bytes remains, want at most %d", cap(spare.data), keepBytes)
+		}
+	}
+}
