@@ -140,9 +140,10 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.lockMixes.observe(r.st.Tree(), e.Changes)
 		r.fire(e.Zxid, e.Changes)
 		if r.watches.etcd.Notify(e.Zxid, e.Changes) {
-			r.st.history.Extend(e.Changes, int64(r.st.appliedAt))
+			r.st.history.AppendWatched(e.Zxid, e.Changes, int64(r.st.appliedAt))
+		} else {
+			r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
 		}
-		r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
 	case state.Replied:
 		if w.conn != nil && !w.hello {
 			w.conn.respondWrite(e)

@@ -20,7 +20,7 @@ import (
 // The methods that modify it require the exclusive state lock, and the others the shared lock.
 type Ring struct {
 	maxBytes, maxAgeMS     int64
-	extraBytes, extraEndMS int64 // see Extend
+	extraBytes, extraEndMS int64 // see AppendWatched
 
 	chunks     []*[chunkLen]entry
 	spare      *[chunkLen]entry // an empty chunk for reuse
@@ -120,6 +120,35 @@ func (r *Ring) OldestMS() (int64, bool) {
 // transaction larger than the ring empties it. Append retains the nodes but not the slice. zxid
 // must not decrease.
 func (r *Ring) Append(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
+	r.add(zxid, changes, nowMS)
+	r.Trim(nowMS)
+}
+
+// extensionMS is how long [Ring.AppendWatched] raises the size limit: long enough for watchers to
+// run on a busy server.
+const extensionMS = 5000
+
+// AppendWatched is like Append, for a transaction that watchers are about to read. It briefly raises
+// the size limit by the transaction's size, to at most twice its value. A large deletion could
+// otherwise be evicted before any watcher has run. Only the largest recent transaction counts.
+func (r *Ring) AppendWatched(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
+	bytes := r.add(zxid, changes, nowMS)
+	r.expireExtension(nowMS)
+	if bytes >= min(r.extraBytes, r.maxBytes)/2 { // small writes do not prolong a large extension
+		r.extraBytes, r.extraEndMS = max(r.extraBytes, bytes), nowMS+extensionMS
+	}
+	r.Trim(nowMS)
+}
+
+func (r *Ring) expireExtension(nowMS int64) {
+	if nowMS >= r.extraEndMS {
+		r.extraBytes = 0
+	}
+}
+
+// add appends a transaction without evicting anything, and returns its weight.
+func (r *Ring) add(zxid znode.Zxid, changes []znode.Change, nowMS int64) int64 {
+	before := r.bytes
 	if zxid < r.newest {
 		panic(fmt.Sprintf("watch: transaction %v follows %v in the history of changes", zxid, r.newest))
 	}
@@ -132,25 +161,7 @@ func (r *Ring) Append(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
 		}
 		r.push(e)
 	}
-	r.Trim(nowMS)
-}
-
-// extensionMS is how long [Ring.Extend] lasts: long enough for watchers to run on a busy server.
-const extensionMS = 5000
-
-// Extend briefly raises the size limit by the size of a transaction that watchers are about to
-// read, to at most twice its value. Call it before Append. A large deletion could otherwise be
-// evicted before any watcher has run. Only the largest recent transaction counts.
-func (r *Ring) Extend(changes []znode.Change, nowMS int64) {
-	var bytes int64
-	for i := range changes {
-		e := entry{path: changes[i].Path, old: changes[i].Old, new: changes[i].New}
-		bytes += e.weight()
-	}
-	r.Trim(nowMS)
-	if bytes >= min(r.extraBytes, r.maxBytes)/2 { // small writes do not prolong a large extension
-		r.extraBytes, r.extraEndMS = max(r.extraBytes, bytes), nowMS+extensionMS
-	}
+	return r.bytes - before
 }
 
 // fit evicts the oldest changes that exceed the size limit.
@@ -181,9 +192,7 @@ func (r *Ring) MaxBytes() int64 { return r.maxBytes }
 // Trim evicts the changes that are too old at nowMS, except for the newest transaction: etcd clients
 // watch from the revision of their last read, inclusive. It also enforces the size limit.
 func (r *Ring) Trim(nowMS int64) {
-	if nowMS >= r.extraEndMS {
-		r.extraBytes = 0
-	}
+	r.expireExtension(nowMS)
 	r.fit()
 	for r.first != r.end && r.at(r.first).zxid != r.newest && nowMS-r.at(r.first).atMS > r.maxAgeMS {
 		r.evict()

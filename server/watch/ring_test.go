@@ -134,8 +134,7 @@ func TestRingExtensionIsBriefAndBounded(t *testing.T) {
 		write := func(op znode.Op, nowMS int64) {
 			zxid++
 			_, changes, _ := tree.Apply(znode.Txn{Zxid: zxid}, []znode.Op{op}, nil, nil)
-			ring.Extend(changes, nowMS)
-			ring.Append(zxid, changes, nowMS)
+			ring.AppendWatched(zxid, changes, nowMS)
 		}
 		write(znode.Op{Kind: znode.OpCreate, Path: "/large", Data: make([]byte, valueBytes)}, 0)
 		write(znode.Op{Kind: znode.OpDelete, Path: "/large"}, 0)
