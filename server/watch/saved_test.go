@@ -58,6 +58,21 @@ func describeSince(r *Ring, zxid znode.Zxid) (lines []string) {
 	return lines
 }
 
+// reload returns a ring of the same size with the history that r saves. tree is at r's newest zxid.
+func reload(t *testing.T, r *Ring, tree *znode.Tree) *Ring {
+	t.Helper()
+	saved, more := r.Save(r.newest, 0).Append(nil, int((savedBytesPerByte+1)*r.maxBytes))
+	if more {
+		t.Fatalf("a history of %d bytes needs more than %d in a snapshot", r.Bytes(), len(saved))
+	}
+	loader, loaded := NewLoader(tree, r.newest, r.maxBytes, 0), NewRing(r.maxBytes, r.maxAgeMS)
+	if _, err := loader.Add(saved); err != nil {
+		t.Fatal(err)
+	}
+	loaded.Load(loader)
+	return loaded
+}
+
 // TestSavedHistoryModel saves a ring in small steps while writes evict it. The copy must hold exactly
 // the original's changes after its own floor, which is the original's if nothing limits it.
 func TestSavedHistoryModel(t *testing.T) {
@@ -103,15 +118,7 @@ func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
 		ring.Append(zxid, changes, 0)
 		op.Kind = znode.OpSet
 	}
-	saved, more := ring.Save(last, 0).Append(nil, (savedBytesPerByte+1)*capacity)
-	if more {
-		t.Fatalf("a history of %d bytes needs more than %d in a snapshot", ring.Bytes(), len(saved))
-	}
-	loader, loaded := NewLoader(tree, last, capacity, 0), NewRing(capacity, 1000)
-	if _, err := loader.Add(saved); err != nil {
-		t.Fatal(err)
-	}
-	loaded.Load(loader)
+	loaded := reload(t, ring, tree)
 	if loaded.Len() == 0 || !slices.Equal(describeSince(loaded, 0), describeSince(ring, loaded.Floor())) {
 		t.Errorf("the %d loaded changes are not those after the floor %v", loaded.Len(), loaded.Floor())
 	}
@@ -130,16 +137,10 @@ func TestSavesWholePredictsTruncation(t *testing.T) {
 				_, changes, _ := tree.Apply(znode.Txn{Zxid: zxid, TimeMS: 1 << 41}, []znode.Op{op}, nil, nil)
 				ring.Append(zxid, changes, 0)
 			}
-			whole, held := ring.SavesWhole(), ring.Len()
-			saved, _ := ring.Save(last, 0).Append(nil, RingBytes)
-			loader := NewLoader(tree, last, capacity, 0)
-			if _, err := loader.Add(saved); err != nil {
-				t.Fatal(err)
-			}
-			ring.Load(loader)
-			if whole && ring.Len() < held || !whole && pathBytes <= 100 {
+			whole, saved := ring.SavesWhole(), reload(t, ring, tree).Len()
+			if whole && saved < ring.Len() || !whole && pathBytes <= 100 {
 				t.Errorf("%d nodes with %d-byte paths: SavesWhole = %t, and %d of %d changes were saved",
-					nodes, pathBytes, whole, ring.Len(), held)
+					nodes, pathBytes, whole, saved, ring.Len())
 			}
 		}
 	}
@@ -167,12 +168,7 @@ func TestSavedHistoryIsBoundedWithManyCreates(t *testing.T) {
 				ring.MarkCompaction()
 			}
 		}
-		saved, _ := ring.Save(last, 0).Append(nil, RingBytes)
-		loader := NewLoader(tree, last, capacity, 0)
-		if _, err := loader.Add(saved); err != nil {
-			t.Fatal(err)
-		}
-		ring.Load(loader)
+		ring = reload(t, ring, tree)
 		if ring.Floor() != floor || ring.Len() != int(last-floor) {
 			t.Errorf("a ring of %d bytes has %d changes after %v, want all after %v", capacity, ring.Len(), ring.Floor(), floor)
 		}
