@@ -29,6 +29,9 @@ const (
 
 	// keyBytes bounds the size of an encoded [wire.MirrorKey].
 	keyBytes = 28
+
+	// batchHeadBytes is the usual upper bound for a response without its deltas and keys.
+	batchHeadBytes = 512
 )
 
 // mirrors serves one page of the visible mirrors that overlap a path.
@@ -95,7 +98,7 @@ func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 		r.fail(wire.Code(err.Code), err)
 		return
 	}
-	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
+	out, frame := wire.BeginReply(slices.Grow(r.out, batchHeadBytes+b.bytes), r.xid, r.zxid)
 	r.out = wire.EndFrame(wire.AppendMirrorBatch(out, &b.MirrorBatch), frame)
 }
 
@@ -330,7 +333,12 @@ func (b *batcher) add(limit int, deltas ...znode.Delta) bool {
 	if b.bytes+len(b.scratch) > limit || len(b.Deltas)+len(deltas) > wire.MirrorDeltasMax {
 		return false
 	}
-	b.bytes, b.Deltas = b.bytes+len(b.scratch), append(b.Deltas, deltas...)
+	if n := len(b.Deltas); n+len(deltas) > cap(b.Deltas) {
+		// append would add only a quarter, and writes wait while this goroutine copies or collects.
+		b.Deltas = slices.Grow(b.Deltas, n)
+	}
+	b.Deltas = append(b.Deltas, deltas...)
+	b.bytes += len(b.scratch)
 	return true
 }
 
