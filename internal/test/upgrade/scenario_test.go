@@ -29,6 +29,7 @@ type deployment struct {
 	LimitMiB, DataMiB int // no limit if 0
 	IPv6, TLS         bool
 	Failover          bool // three servers, one of which is killed
+	Crash             crash
 }
 
 // A program is an application and its circumstances. Its last process takes every step. The earlier
@@ -85,6 +86,10 @@ func newScenario(seed uint64) scenario {
 	}
 	if seed > 35 { // several lower seeds reproduce the regressions of a release, and must stay the same
 		w.drawTransfers(rng)
+		if w.LimitMiB == 0 { // a limit shrinks the history
+			w.Crash = drawCrash(rng)
+			w.Crash.SmallDisk = w.Crash.SmallDisk && !w.Failover // the servers would share the disk
+		}
 	}
 	return w
 }

@@ -77,7 +77,7 @@ func (w scenario) run(t *testing.T, v version) error {
 	together(apps[1:], (*application).disturb)
 	together(apps[:1], (*application).disturb)
 	together(apps, (*application).finish)
-	err := errors.Join(s.download(w.Downloads), s.checkServers())
+	err := errors.Join(s.download(w.Downloads), s.checkServers(), s.resumeAfterCrash())
 	for _, a := range apps {
 		if a.err != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", a.Library, a.err))
@@ -140,7 +140,7 @@ func (s *site) start() {
 		check(s.t, err)
 		s.clientTLS = config.TLS
 	}
-	s.cluster, err = process.StartAt(s.ctx, s.coxswain, s.t.TempDir(), s.places, flags...)
+	s.cluster, err = process.StartAt(s.ctx, s.coxswain, s.dataDir(), s.places, flags...)
 	check(s.t, err)
 	s.t.Cleanup(func() { s.cluster.Close() })
 	s.writer, err = client.Dial(s.ctx, config)
