@@ -31,7 +31,8 @@ type Ring struct {
 	floor  znode.Zxid // all later transactions are held
 	newest znode.Zxid // of what was appended
 	bytes  int64
-	paths  int64 // bytes that the paths would take in a saved history
+
+	repeated int64 // sum of [entry.repeatedBytes]
 
 	// evicted holds the newest evicted change of each namespace, by [slotOf], so that a busy team
 	// causes no gaps for quiet ones. Namespaces that share a slot only see more gaps.
@@ -205,7 +206,7 @@ func (r *Ring) Reset(zxid znode.Zxid) {
 	r.end++ // the changes in between count as one that was evicted
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
-	r.paths = 0
+	r.repeated = 0
 	for slot := range r.evicted {
 		r.evicted[slot] = zxid
 	}
@@ -225,7 +226,7 @@ func (r *Ring) push(e entry) {
 	r.chunks[i/chunkLen][i%chunkLen] = e
 	r.end++
 	r.bytes += e.weight()
-	r.paths += e.savedPathBytes()
+	r.repeated += e.repeatedBytes()
 }
 
 // evict removes the oldest transaction.
@@ -237,7 +238,7 @@ func (r *Ring) evict() {
 			break
 		}
 		r.bytes -= e.weight()
-		r.paths -= e.savedPathBytes()
+		r.repeated -= e.repeatedBytes()
 		if slot, ok := slotOf(e.path); ok {
 			r.evicted[slot] = zxid
 		}

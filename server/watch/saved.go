@@ -21,7 +21,7 @@ const (
 )
 
 // savedBytesPerByte bounds a saved history, relative to the ring's size limit. A ring shares paths
-// between versions, but each record repeats its path, which can be a hundred times larger.
+// and ACLs between versions, but each record repeats them, and they can be a hundred times larger.
 const savedBytesPerByte = 4
 
 // savedChangesMax bounds the time that a history adds to a restart, at about 1.5 µs per change. It scales
@@ -46,14 +46,23 @@ type Saver struct {
 func (r *Ring) MarkCompaction() { r.compacted = r.end }
 
 // SavesWhole reports whether the changes are sure to fit the byte limit of a saved history. Apart
-// from its paths, a saved change takes less than twice its weight.
-func (r *Ring) SavesWhole() bool { return 2*r.bytes+r.paths <= savedBytesPerByte*r.maxBytes }
+// from what its records repeat, a saved change takes less than twice its weight.
+func (r *Ring) SavesWhole() bool { return 2*r.bytes+r.repeated <= savedBytesPerByte*r.maxBytes }
 
-func (e *entry) savedPathBytes() int64 {
-	if e.old != nil && e.new != nil {
-		return 2 * int64(len(e.path))
+// repeatedBytes bounds the size of the paths and ACLs in e's records. Besides the data, which its
+// weight includes, they are the only fields of variable length.
+func (e *entry) repeatedBytes() (bytes int64) {
+	const aclEntryOverheadBytes = 8
+	for _, n := range [...]*znode.Node{e.old, e.new} {
+		if n == nil {
+			continue
+		}
+		bytes += int64(len(e.path))
+		for _, grant := range n.ACL() {
+			bytes += int64(aclEntryOverheadBytes + len(grant.ID.Scheme) + len(grant.ID.Name))
+		}
 	}
-	return int64(len(e.path))
+	return bytes
 }
 
 // Save returns a Saver for the current changes, or the newest that fit. zxid is that of the state.

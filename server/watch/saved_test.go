@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -126,21 +127,31 @@ func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
 
 func TestSavesWholePredictsTruncation(t *testing.T) {
 	const capacity, last = 64 << 10, 2000
-	for _, pathBytes := range []int{10, 50, 100, 200, 400, 1000} {
+	for _, c := range []struct{ pathBytes, aclEntries, nameBytes int }{
+		{10, 0, 0}, {50, 0, 0}, {100, 0, 0}, {200, 0, 0}, {400, 0, 0}, {1000, 0, 0},
+		{10, 1, 10}, {100, 1, 90}, {100, 3, 15}, {10, 1, 300}, {10, 10, 30},
+	} {
+		var acl access.List
+		for i := range c.aclEntries {
+			acl = append(acl, access.Entry{Perms: access.Read, ID: access.ID{Scheme: "x509", Name: fmt.Sprintf("CN=%0*d", c.nameBytes, i)}})
+		}
 		for _, nodes := range []znode.Zxid{1, last} {
 			tree, ring := znode.NewTree(), NewRing(capacity, 1000)
 			for zxid := znode.Zxid(1); zxid <= last; zxid++ {
-				op := znode.Op{Kind: znode.OpCreate, Path: fmt.Sprintf("/%0*d", pathBytes, uint64(zxid%nodes))}
+				op := znode.Op{Kind: znode.OpCreate, Path: fmt.Sprintf("/%0*d", c.pathBytes, uint64(zxid%nodes)), ACL: acl}
 				if zxid > nodes {
-					op.Kind = znode.OpSet
+					op = znode.Op{Kind: znode.OpSet, Path: op.Path}
 				}
-				_, changes, _ := tree.Apply(znode.Txn{Zxid: zxid, TimeMS: 1 << 41}, []znode.Op{op}, nil, nil)
+				_, changes, err := tree.Apply(znode.Txn{Zxid: zxid, TimeMS: 1 << 41, LongPaths: true}, []znode.Op{op}, nil, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
 				ring.Append(zxid, changes, 0)
 			}
 			whole, saved := ring.SavesWhole(), reload(t, ring, tree).Len()
-			if whole && saved < ring.Len() || !whole && pathBytes <= 100 {
-				t.Errorf("%d nodes with %d-byte paths: SavesWhole = %t, and %d of %d changes were saved",
-					nodes, pathBytes, whole, saved, ring.Len())
+			ordinary := c.pathBytes+c.aclEntries*c.nameBytes <= 100
+			if whole && saved < ring.Len() || !whole && ordinary {
+				t.Errorf("%d nodes like %+v: SavesWhole = %t, and %d of %d changes were saved", nodes, c, whole, saved, ring.Len())
 			}
 		}
 	}
