@@ -140,7 +140,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.lockMixes.observe(r.st.Tree(), e.Changes)
 		r.fire(e.Zxid, e.Changes)
 		if r.watches.etcd.Notify(e.Zxid, e.Changes) {
-			r.st.history.AppendWatched(e.Zxid, e.Changes, int64(r.st.appliedAt))
+			r.st.history.AppendWatched(e.Zxid, e.Changes, int64(r.now())) // a large one takes seconds to apply
 		} else {
 			r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
 		}

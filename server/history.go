@@ -42,6 +42,16 @@ func (r *replica) beforeCompaction() {
 	r.st.history.MarkCompaction()
 }
 
+// fitHistory frees what the history has kept beyond its size for the watchers of a large transaction.
+// Apply does that too, but a cluster without sessions or leases may apply nothing for hours.
+func (r *replica) fitHistory() {
+	var oversized bool
+	r.read(func(st *store) { oversized = st.history.Bytes() > st.history.MaxBytes() })
+	if oversized {
+		r.update(func() { r.st.history.Fit(int64(r.now())) })
+	}
+}
+
 // saveHistory returns the history for a snapshot, or nil. The caller holds the state lock.
 func (r *replica) saveHistory() *watch.Saver {
 	if !r.savesHistory() {

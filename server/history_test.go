@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -24,12 +26,14 @@ func overwrite(t *testing.T, s *Server, writes, valueBytes int) {
 	}
 }
 
+func withLargeDisk(c *Config) {
+	c.freeDisk = func(string) (uint64, error) { return 1 << 40, nil }
+}
+
 // startWithLongHistory starts a server whose history fills two long blocks.
 func startWithLongHistory(t *testing.T, valueBytes int) *Server {
 	t.Helper()
-	s, _ := startSlowLog(t, 0, func(c *Config) {
-		c.freeDisk = func(string) (uint64, error) { return 1 << 40, nil }
-	})
+	s, _ := startSlowLog(t, 0, withLargeDisk)
 	overwrite(t, s, 2*historyLongBlockBytes/valueBytes, valueBytes)
 	return s
 }
@@ -61,6 +65,46 @@ func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReplayIsNeededUntilSnapshotsIncludeHistory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t, atFirstLevel, withLargeDisk)
+		for _, level := range []state.Level{state.LevelHeads - 1, state.LevelHeads} {
+			if err := s.RaiseLevel(t.Context(), uint64(level)); err != nil {
+				t.Fatal(err)
+			}
+			if needed, want := s.logConfig(nil).NeedsReplay(), level < state.LevelHeads; needed != want {
+				t.Errorf("level %d: NeedsReplay = %t, want %t", level, needed, want)
+			}
+		}
+	})
+}
+
+func TestIdleServerEndsHistoryExtension(t *testing.T) {
+	const size = 1 << 20
+	bubble.Test(t, func(t *testing.T) {
+		s := startOne(t)
+		tree := znode.NewTree()
+		_, _, _ = tree.Apply(znode.Txn{Zxid: 1}, []znode.Op{{Kind: znode.OpCreate, Path: "/a", Data: make([]byte, size)}}, nil, nil)
+		_, deletion, err := tree.Apply(znode.Txn{Zxid: 2}, []znode.Op{{Kind: znode.OpDelete, Path: "/a"}}, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := s.replica
+		r.update(func() {
+			r.st.history.Resize(size)
+			r.st.history.AppendWatched(r.st.Zxid(), deletion, int64(r.now()))
+		})
+		fits := func() (ok bool) {
+			r.read(func(st *store) { ok = st.history.Bytes() <= size })
+			return ok
+		}
+		if fits() {
+			t.Fatal("the history was not extended")
+		}
+		poll.Eventually(t, "the history has shrunk", fits)
+	})
 }
 
 func TestHistoryBlockGrowsAfterLongLockWait(t *testing.T) {

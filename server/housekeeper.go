@@ -38,6 +38,7 @@ func (h *housekeeper) run(ctx context.Context) {
 		if due(&measured, now, diskEvery) {
 			h.resources.measureDisk()
 			h.resources.paceGC()
+			h.replica.fitHistory()
 		}
 		if due(&aged, now, absentWatchesAge) {
 			h.watches.ageAbsent()

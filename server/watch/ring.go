@@ -134,17 +134,26 @@ const extensionMS = 5000
 // otherwise be evicted before any watcher has run. Only the largest recent transaction counts.
 func (r *Ring) AppendWatched(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
 	bytes := r.add(zxid, changes, nowMS)
-	r.expireExtension(nowMS)
-	if bytes >= min(r.extraBytes, r.maxBytes)/2 { // small writes do not prolong a large extension
-		r.extraBytes, r.extraEndMS = max(r.extraBytes, bytes), nowMS+extensionMS
+	extra := r.extra(nowMS)
+	if bytes >= min(extra, r.maxBytes)/2 { // small writes do not prolong a large extension
+		r.extraBytes, r.extraEndMS = max(extra, bytes), nowMS+extensionMS
 	}
 	r.Trim(nowMS)
 }
 
-func (r *Ring) expireExtension(nowMS int64) {
+// extra returns the size of the extension at nowMS.
+func (r *Ring) extra(nowMS int64) int64 {
 	if nowMS >= r.extraEndMS {
-		r.extraBytes = 0
+		return 0
 	}
+	return r.extraBytes
+}
+
+// Fit evicts the oldest changes that exceed the size limit at nowMS. Unlike [Ring.Trim], it ignores
+// their age.
+func (r *Ring) Fit(nowMS int64) {
+	r.extraBytes = r.extra(nowMS)
+	r.fit()
 }
 
 // add appends a transaction without evicting anything, and returns its weight.
@@ -165,7 +174,7 @@ func (r *Ring) add(zxid znode.Zxid, changes []znode.Change, nowMS int64) int64 {
 	return r.bytes - before
 }
 
-// fit evicts the oldest changes that exceed the size limit.
+// fit is like Fit, but does not end an extension.
 func (r *Ring) fit() {
 	for r.bytes-min(r.extraBytes, r.maxBytes) > r.maxBytes {
 		r.evict()
@@ -193,8 +202,7 @@ func (r *Ring) MaxBytes() int64 { return r.maxBytes }
 // Trim evicts the changes that are too old at nowMS, except for the newest transaction: etcd clients
 // watch from the revision of their last read, inclusive. It also enforces the size limit.
 func (r *Ring) Trim(nowMS int64) {
-	r.expireExtension(nowMS)
-	r.fit()
+	r.Fit(nowMS)
 	for r.first != r.end && r.at(r.first).zxid != r.newest && nowMS-r.at(r.first).atMS > r.maxAgeMS {
 		r.evict()
 	}
