@@ -63,10 +63,10 @@ func TestLargeTree(t *testing.T) {
 	}
 }
 
-// A tree with too many nodes for one transaction is deleted in parts.
+// A tree with too many nodes for one transaction is deleted in parts. This test is not parallel,
+// because those parts need the CPU to finish within cox's timeout.
 func TestDeleteallInParts(t *testing.T) {
 	slow.Skip(t)
-	t.Parallel()
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
 	c := cluster.Client(t)
 	paths := []string{"/big", "/big/wide", "/big/deep"}

@@ -46,9 +46,9 @@ func everyKind(n int) []client.Op {
 
 var exportNodes = flag.Int("export.nodes", 0, "nodes to export and import; 0: 20,000, fewer with -short")
 
-// An export that was imported elsewhere is exported as the same file.
+// An export that was imported elsewhere is exported as the same file. This test is not parallel,
+// because its large transactions need the CPU to finish within cox's timeout.
 func TestExportImportExportIsTheSame(t *testing.T) {
-	t.Parallel()
 	nodes := *exportNodes
 	switch {
 	case nodes > 0:
