@@ -133,27 +133,32 @@ const extensionMS = 5000
 // the size limit by the transaction's size, to at most twice its value. A large deletion could
 // otherwise be evicted before any watcher has run. Only the largest recent transaction counts.
 func (r *Ring) AppendWatched(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
+	r.expireExtension(nowMS)
 	bytes := r.add(zxid, changes, nowMS)
-	extra := r.extra(nowMS)
-	if bytes >= min(extra, r.maxBytes)/2 { // small writes do not prolong a large extension
-		r.extraBytes, r.extraEndMS = max(extra, bytes), nowMS+extensionMS
+	if bytes >= min(r.extraBytes, r.maxBytes)/2 { // small writes do not prolong a large extension
+		r.extraBytes, r.extraEndMS = max(r.extraBytes, bytes), nowMS+extensionMS
 	}
 	r.Trim(nowMS)
 }
 
-// extra returns the size of the extension at nowMS.
-func (r *Ring) extra(nowMS int64) int64 {
+func (r *Ring) expireExtension(nowMS int64) {
 	if nowMS >= r.extraEndMS {
-		return 0
+		r.extraBytes = 0
 	}
-	return r.extraBytes
 }
 
 // Fit evicts the oldest changes that exceed the size limit at nowMS. Unlike [Ring.Trim], it ignores
 // their age.
 func (r *Ring) Fit(nowMS int64) {
-	r.extraBytes = r.extra(nowMS)
-	r.fit()
+	r.expireExtension(nowMS)
+	r.evictExcess()
+}
+
+// evictExcess enforces the size limit, including its extension.
+func (r *Ring) evictExcess() {
+	for r.bytes-min(r.extraBytes, r.maxBytes) > r.maxBytes {
+		r.evict()
+	}
 }
 
 // add appends a transaction without evicting anything, and returns its weight.
@@ -174,13 +179,6 @@ func (r *Ring) add(zxid znode.Zxid, changes []znode.Change, nowMS int64) int64 {
 	return r.bytes - before
 }
 
-// fit is like Fit, but does not end an extension.
-func (r *Ring) fit() {
-	for r.bytes-min(r.extraBytes, r.maxBytes) > r.maxBytes {
-		r.evict()
-	}
-}
-
 // AppendACLs records nodes as they were before transaction zxid set their ACLs, for [Ring.Past].
 // These entries produce no events. Call it before Append for the same transaction.
 func (r *Ring) AppendACLs(zxid znode.Zxid, before []*znode.Node, nowMS int64) {
@@ -193,7 +191,7 @@ func (r *Ring) AppendACLs(zxid znode.Zxid, before []*znode.Node, nowMS int64) {
 // Resize changes the size limit and evicts the oldest changes that exceed it.
 func (r *Ring) Resize(maxBytes int64) {
 	r.maxBytes = maxBytes
-	r.fit()
+	r.evictExcess()
 }
 
 // MaxBytes returns the size limit.
