@@ -11,10 +11,10 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-)
 
-// idleBeforeCrash gives a quiet server time for its housekeeping, such as a snapshot.
-const idleBeforeCrash = 4 * time.Second
+	"github.com/coxswain-io/coxswain/bench/load"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+)
 
 // A crash is a burst of changes, after which all servers are killed. A watcher that was away during
 // the burst resumes once they have restarted.
@@ -26,14 +26,18 @@ type crash struct {
 }
 
 // drawCrash returns a bulk load, or updates of a few keys with long names. The history holds either.
-func drawCrash(rng *rand.Rand) crash {
+func drawCrash(rng *rand.Rand, oneServer bool) crash {
 	c := oneOf(rng,
 		crash{Changes: 300_000, Keys: 300_000, KeyBytes: 10},
 		crash{Changes: 10_000, Keys: 100, KeyBytes: 1000, HistoryMiB: 4},
 	)
-	c.SmallDisk = rng.IntN(3) == 0
+	c.SmallDisk = rng.IntN(3) == 0 && oneServer // several servers would share the disk
 	return c
 }
+
+// allowsSnapshot reports whether a snapshot can hold the whole burst. Long keys exceed the limit of a
+// saved history.
+func (c crash) allowsSnapshot() bool { return c.HistoryMiB == 0 && !c.SmallDisk }
 
 // dataDir returns the parent of the servers' data directories.
 func (s *site) dataDir() string {
@@ -63,10 +67,18 @@ func (s *site) resumeAfterCrash() error {
 	for i := range keys {
 		keys[i] = fmt.Sprintf("%s%0*d", prefix, s.Crash.KeyBytes, i%s.Crash.Keys)
 	}
+	snapshots := s.snapshotCounts()
 	if err := s.createKeys(keys); err != nil {
 		return fmt.Errorf("writing the burst: %w", err)
 	}
-	time.Sleep(idleBeforeCrash)
+	if s.snapshotsEarly && s.Crash.allowsSnapshot() { // or the restart would only test a replay
+		if err := s.awaitSnapshots(snapshots); err != nil {
+			return fmt.Errorf("waiting for a snapshot of the burst: %w", err)
+		}
+	}
+	if err := s.awaitIdle(); err != nil {
+		return fmt.Errorf("waiting for the servers to become idle: %w", err)
+	}
 	if err := s.restartAll(); err != nil {
 		return fmt.Errorf("restarting: %w", err)
 	}
@@ -88,6 +100,61 @@ func (s *site) resumeAfterCrash() error {
 	return nil
 }
 
+// running returns the indexes of the running servers.
+func (s *site) running() (servers []int) {
+	for i := range s.places {
+		if s.cluster.Running(i) {
+			servers = append(servers, i)
+		}
+	}
+	return servers
+}
+
+// snapshotCounts returns how many snapshots each running server has written.
+func (s *site) snapshotCounts() map[int]int64 {
+	counts := map[int]int64{}
+	for _, i := range s.running() {
+		counts[i] = s.metric(i, "coxswain_log_snapshots_created_total")
+	}
+	return counts
+}
+
+// awaitSnapshots waits until each server has written more snapshots than before.
+func (s *site) awaitSnapshots(before map[int]int64) error {
+	return poll.Wait(s.ctx, func() bool {
+		for i, count := range s.snapshotCounts() {
+			if count == before[i] {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// awaitIdle waits until the servers have finished their housekeeping, which may include a snapshot.
+func (s *site) awaitIdle() error {
+	const (
+		window    = 2 * time.Second // twice the interval at which a server considers a snapshot
+		idleCores = 0.1
+	)
+	var pids []int
+	for _, i := range s.running() {
+		pids = append(pids, s.cluster.PID(i))
+	}
+	cpu := func() float64 {
+		seconds, err := load.CPUSeconds(pids)
+		check(s.t, err)
+		return seconds
+	}
+	since, before := time.Now(), cpu()
+	return poll.Wait(s.ctx, func() bool {
+		if used := cpu(); used-before > idleCores*window.Seconds() {
+			since, before = time.Now(), used
+		}
+		return time.Since(since) >= window
+	})
+}
+
 // resizeHistory uses the environment, because the older release would reject the flag.
 func (s *site) resizeHistory() error {
 	if s.Crash.HistoryMiB == 0 {
@@ -102,12 +169,9 @@ func (s *site) resizeHistory() error {
 
 // restartAll kills the running servers and starts them again.
 func (s *site) restartAll() (failures error) {
-	var running []int
-	for i := range s.places {
-		if s.cluster.Running(i) {
-			running = append(running, i)
-			check(s.t, s.cluster.Kill(i))
-		}
+	running := s.running()
+	for _, i := range running {
+		check(s.t, s.cluster.Kill(i))
 	}
 	for _, i := range running {
 		check(s.t, s.cluster.Run(i))

@@ -87,8 +87,7 @@ func newScenario(seed uint64) scenario {
 	if seed > 35 { // several lower seeds reproduce the regressions of a release, and must stay the same
 		w.drawTransfers(rng)
 		if w.LimitMiB == 0 { // a limit shrinks the history
-			w.Crash = drawCrash(rng)
-			w.Crash.SmallDisk = w.Crash.SmallDisk && !w.Failover // the servers would share the disk
+			w.Crash = drawCrash(rng, !w.Failover)
 		}
 	}
 	return w
