@@ -1,14 +1,47 @@
 package znode
 
-// Detached returns a version of a node that is not in the tree, for a history of changes. later is
-// a later version of the same node, or nil if the node was deleted in this version. It keeps r's
-// Path and Data, and does not modify t.
-func (t *Tree) Detached(r Record, later *Node) *Node {
-	n := nodeWithACL(&r, t.acls.get(r.ACL))
-	if later != nil {
-		n.at = later.at
-	} else {
+import "slices"
+
+// A Detacher makes versions of nodes that are not in its tree, for a history of changes. They share
+// memory as they did in the tree, so that a loaded history is no larger than the one that was saved.
+// It does not modify the tree.
+type Detacher struct {
+	tree    *Tree
+	retired acls // lists that no current node has
+}
+
+// NewDetacher returns a Detacher for earlier versions of the nodes of tree.
+func NewDetacher(tree *Tree) *Detacher { return &Detacher{tree: tree, retired: acls{}} }
+
+// Version returns the node that r describes, and keeps r's Path and Data. later is a later version of
+// the same node, or nil if the node was deleted in this version.
+func (d *Detacher) Version(r Record, later *Node) *Node {
+	n := nodeWithACL(&r, d.acl(&r, later))
+	if later == nil {
 		n.at.node = n
+		return n
+	}
+	n.at = later.at
+	if *n.rare() == *later.rare() {
+		n.extra = later.extra
 	}
 	return n
+}
+
+// acl returns the shared copy of r's list, or nil if it has none.
+func (d *Detacher) acl(r *Record, later *Node) *acl {
+	if len(r.ACL) == 0 {
+		return nil
+	}
+	if later != nil && slices.Equal(r.ACL, later.ACL()) { // the usual case, which needs no formatting
+		return later.acl()
+	}
+	list := d.tree.acls.get(r.ACL)
+	if list.used > 0 {
+		return list
+	}
+	if d.retired[list.text] == nil {
+		d.retired[list.text] = list
+	}
+	return d.retired[list.text]
 }

@@ -22,20 +22,21 @@ func chargedTable() (*Table[*int], func() int) {
 	return table, func() int { return total }
 }
 
+func liveHeap() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc)
+}
+
 func TestChargesFollowTheHeap(t *testing.T) {
 	if testing.Short() {
 		t.Skip("sets 300,000 watches")
 	}
-	heap := func() int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc)
-	}
 	for _, persistent := range []bool{false, true} {
 		for _, sharers := range []int{1, 3, 40} {
 			table, charged := chargedTable()
-			before := heap()
+			before := liveHeap()
 			for i := range 40 {
 				w := new(int)
 				for n := range 1200 {
@@ -47,7 +48,7 @@ func TestChargesFollowTheHeap(t *testing.T) {
 					}
 				}
 			}
-			ratio := float64(charged()) / float64(heap()-before)
+			ratio := float64(charged()) / float64(liveHeap()-before)
 			t.Logf("persistent %t, %d watchers per path: charged %.2f times the heap", persistent, sharers, ratio)
 			if ratio < 0.8 || ratio > 1.5 || table.Len() != 40*1200 {
 				t.Error("the charge is off")

@@ -118,6 +118,7 @@ func appendVersion(b []byte, n *znode.Node, withData bool) []byte {
 // Loader decodes what a [Saver] wrote. It keeps the newest changes that fit.
 type Loader struct {
 	tree     *znode.Tree
+	detacher *znode.Detacher
 	zxid     znode.Zxid
 	nowMS    int64
 	capacity int64
@@ -132,7 +133,10 @@ type Loader struct {
 
 // NewLoader returns a loader for the history of tree, which is at zxid, of up to maxBytes.
 func NewLoader(tree *znode.Tree, zxid znode.Zxid, maxBytes, nowMS int64) *Loader {
-	return &Loader{tree: tree, zxid: zxid, nowMS: nowMS, capacity: maxBytes, earlier: map[string]*znode.Node{}}
+	return &Loader{
+		tree: tree, detacher: znode.NewDetacher(tree), zxid: zxid, nowMS: nowMS, capacity: maxBytes,
+		earlier: map[string]*znode.Node{},
+	}
 }
 
 // Add decodes the output of consecutive calls of [Saver.Append], and reports whether more is
@@ -192,7 +196,7 @@ func (l *Loader) change(d *wire.Decoder) {
 // import.
 func (l *Loader) link(e *entry, before, after *znode.Record) bool {
 	if after == nil {
-		e.old = l.tree.Detached(*before, nil)
+		e.old = l.detacher.Version(*before, nil)
 		e.path = e.old.Path()
 		return true
 	}
@@ -204,10 +208,8 @@ func (l *Loader) link(e *entry, before, after *znode.Record) bool {
 		return false
 	}
 	e.path = later.Path()
-	if before != nil {
-		e.old = l.tree.Detached(*before, later)
-	}
 	if e.aclOnly() {
+		e.old = l.detacher.Version(*before, later)
 		e.new = e.old
 		return true
 	}
@@ -216,7 +218,10 @@ func (l *Loader) link(e *entry, before, after *znode.Record) bool {
 	if stat.Czxid != after.Czxid || stat.Pzxid != after.Pzxid || stat.Aversion != after.Aversion ||
 		stat.NumChildren != after.NumChildren || later.Created() != after.Created {
 		after.Data = later.Data()
-		e.new = l.tree.Detached(*after, later)
+		e.new = l.detacher.Version(*after, later)
+	}
+	if before != nil {
+		e.old = l.detacher.Version(*before, e.new)
 	}
 	return stat.Mzxid == after.Mzxid && stat.Version == after.Version
 }

@@ -51,9 +51,10 @@ func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []
 	if !known {
 		return nil, false
 	}
+	detacher := znode.NewDetacher(v.Tree)
 	for _, path := range deleted {
 		if in.contains(path) {
-			events = append(events, Event{Revision: start, Old: v.Tree.Detached(znode.Record{Path: path}, nil), Bare: true})
+			events = append(events, Event{Revision: start, Old: detacher.Version(znode.Record{Path: path}, nil), Bare: true})
 		}
 	}
 	var written []*znode.Node
