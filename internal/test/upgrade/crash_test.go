@@ -12,7 +12,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/bench/load"
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
@@ -76,11 +78,8 @@ func (s *site) resumeAfterCrash() error {
 			return fmt.Errorf("waiting for a snapshot of the burst: %w", err)
 		}
 	}
-	if err := s.awaitIdle(); err != nil {
-		return fmt.Errorf("waiting for the servers to become idle: %w", err)
-	}
-	if err := s.restartAll(); err != nil {
-		return fmt.Errorf("restarting: %w", err)
+	if err := s.crashWhenIdle(); err != nil {
+		return err
 	}
 	var reported []string
 	for response := range s.etcd.Watch(s.ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(before.Header.Revision+1)) {
@@ -96,6 +95,55 @@ func (s *site) resumeAfterCrash() error {
 	}
 	if !slices.Equal(reported, keys) {
 		return fmt.Errorf("the resumed watch reported %d changes that are not the %d written", len(reported), len(keys))
+	}
+	return nil
+}
+
+// restartAfterUpdates updates a few nodes with an ACL, deletes them, and kills all servers. It returns
+// an error unless they restart within their memory limit, and with as much space for data as before.
+func (s *site) restartAfterUpdates() error {
+	const root, nodes = "/protected", 100
+	const toleranceMiB = 12
+	if s.ACLUpdates == 0 {
+		return nil
+	}
+	acl, err := access.ParseList("world:anyone:cdrwa,x509:CN=orders.example.com:cdrwa,x509:CN=monitor.example.com:r")
+	check(s.t, err)
+	var creates, updates []client.Op
+	for _, path := range numberedPaths(root, nodes) {
+		creates = append(creates, client.CreateOp(path, nil, client.Parents(), client.WithACL(acl)))
+		updates = append(updates, client.SetOp(path, []byte("value")))
+	}
+	usedMiB := func() int64 { return s.metric(s.running()[0], "coxswain_memory_used_bytes") >> 20 }
+	before := usedMiB()
+	transactions := [][]client.Op{creates}
+	for range s.ACLUpdates / nodes {
+		transactions = append(transactions, updates)
+	}
+	for _, ops := range append(transactions, []client.Op{client.DeleteTreeOp(root)}) {
+		if _, err := s.writer.Multi(s.ctx, ops...); err != nil {
+			return fmt.Errorf("writing nodes with an ACL: %w", err)
+		}
+	}
+	if err := s.crashWhenIdle(); err != nil {
+		return err
+	}
+	if err := s.awaitIdle(); err != nil {
+		return fmt.Errorf("waiting for the restarted servers to become idle: %w", err)
+	}
+	if after := usedMiB(); after > before+toleranceMiB {
+		return fmt.Errorf("the same data takes %d MiB after the restart, and %d MiB before", after, before)
+	}
+	return s.checkServers()
+}
+
+// crashWhenIdle lets the servers finish their housekeeping, and then kills and restarts them.
+func (s *site) crashWhenIdle() error {
+	if err := s.awaitIdle(); err != nil {
+		return fmt.Errorf("waiting for the servers to become idle: %w", err)
+	}
+	if err := s.restartAll(); err != nil {
+		return fmt.Errorf("restarting: %w", err)
 	}
 	return nil
 }

@@ -20,7 +20,8 @@
 //	route       distance, narrow links, HAProxy, an absolute name, or a name with a silent address
 //	cluster     IPv4 or IPv6, TLS, and one server or three of which one is killed
 //	memory      no limit, or 50% to 60% of the limit in use
-//	crash       a watch that resumes after a burst and a restart; with long keys or a small disk
+//	crash       a watch that resumes after a burst and a restart; with long keys or a small disk;
+//	            or a restart after many updates of nodes with an ACL, under a memory limit
 //
 // A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
 // memory. It measures no times, but calls have the deadlines that applications would set. Distance is

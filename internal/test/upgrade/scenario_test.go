@@ -30,6 +30,7 @@ type deployment struct {
 	IPv6, TLS         bool
 	Failover          bool // three servers, one of which is killed
 	Crash             crash
+	ACLUpdates        int // see restartAfterUpdates
 }
 
 // A program is an application and its circumstances. Its last process takes every step. The earlier
@@ -88,6 +89,8 @@ func newScenario(seed uint64) scenario {
 		w.drawTransfers(rng)
 		if w.LimitMiB == 0 { // a limit shrinks the history
 			w.Crash = drawCrash(rng, !w.Failover)
+		} else if w.DataMiB <= w.LimitMiB/4 { // with more, the releases exceed the limit in the replay
+			w.ACLUpdates = 300_000
 		}
 	}
 	return w

@@ -77,7 +77,7 @@ func (w scenario) run(t *testing.T, v version) error {
 	together(apps[1:], (*application).disturb)
 	together(apps[:1], (*application).disturb)
 	together(apps, (*application).finish)
-	err := errors.Join(s.download(w.Downloads), s.checkServers(), s.resumeAfterCrash())
+	err := errors.Join(s.download(w.Downloads), s.checkServers(), s.resumeAfterCrash(), s.restartAfterUpdates())
 	for _, a := range apps {
 		if a.err != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", a.Library, a.err))
