@@ -1,10 +1,13 @@
 package znode
 
-import "slices"
+import (
+	"bytes"
+	"slices"
+)
 
-// A Detacher makes versions of nodes that are not in its tree, for a history of changes. They share
-// memory as they did in the tree, so that a loaded history is no larger than the one that was saved.
-// It does not modify the tree.
+// A Detacher makes versions of nodes that are not in its tree, for a history of changes. As in the
+// tree, they share ACLs, and whatever the next version of a node leaves unchanged. It does not modify
+// the tree.
 type Detacher struct {
 	tree    *Tree
 	retired acls // lists that no current node has
@@ -22,6 +25,9 @@ func (d *Detacher) Version(r Record, later *Node) *Node {
 		return n
 	}
 	n.at = later.at
+	if r.Null == later.Null() && bytes.Equal(r.Data, later.Data()) {
+		n.data = later.data
+	}
 	if *n.rare() == *later.rare() {
 		n.extra = later.extra
 	}

@@ -24,7 +24,7 @@ func checkLoadedSize(t *testing.T, next func(i int) znode.Op) {
 	tree, ring := znode.NewTree(), NewRing(RingBytes, RingAgeMS)
 	for i := range heapTestChanges {
 		op, zxid := next(i), znode.Zxid(i+1)
-		op.Data = []byte("value")
+		op.Data = fmt.Appendf(nil, "%064d", i)
 		before := tree.Get(op.Path)
 		_, changes, err := tree.Apply(znode.Txn{Zxid: zxid, Owner: 1}, []znode.Op{op}, nil, nil)
 		if err != nil {
@@ -45,7 +45,7 @@ func checkLoadedSize(t *testing.T, next func(i int) znode.Op) {
 	runtime.KeepAlive(tree)
 }
 
-func TestLoadedHistorySharesACLsAndOwners(t *testing.T) {
+func TestLoadedHistorySharesUnchangedFields(t *testing.T) {
 	acl, err := access.ParseList("world:anyone:cdrwa,x509:CN=orders.example.com:cdrwa,x509:CN=monitor.example.com:r")
 	if err != nil {
 		t.Fatal(err)
