@@ -73,7 +73,7 @@ func (s *site) resumeAfterCrash() error {
 	if err := s.createKeys(keys); err != nil {
 		return fmt.Errorf("writing the burst: %w", err)
 	}
-	if s.snapshotsEarly && s.Crash.allowsSnapshot() { // or the restart would only test a replay
+	if s.Crash.allowsSnapshot() {
 		if err := s.awaitSnapshots(snapshots); err != nil {
 			return fmt.Errorf("waiting for a snapshot of the burst: %w", err)
 		}
@@ -115,7 +115,7 @@ func (s *site) restartAfterUpdates() error {
 		updates = append(updates, client.SetOp(path, []byte("value")))
 	}
 	usedMiB := func() int64 { return s.metric(s.running()[0], "coxswain_memory_used_bytes") >> 20 }
-	before := usedMiB()
+	before, snapshots := usedMiB(), s.snapshotCounts()
 	transactions := [][]client.Op{creates}
 	for range s.ACLUpdates / nodes {
 		transactions = append(transactions, updates)
@@ -124,6 +124,9 @@ func (s *site) restartAfterUpdates() error {
 		if _, err := s.writer.Multi(s.ctx, ops...); err != nil {
 			return fmt.Errorf("writing nodes with an ACL: %w", err)
 		}
+	}
+	if err := s.awaitSnapshots(snapshots); err != nil {
+		return fmt.Errorf("waiting for a snapshot of the updates: %w", err)
 	}
 	if err := s.crashWhenIdle(); err != nil {
 		return err
@@ -167,8 +170,12 @@ func (s *site) snapshotCounts() map[int]int64 {
 	return counts
 }
 
-// awaitSnapshots waits until each server has written more snapshots than before.
+// awaitSnapshots waits until each server has written more snapshots than before, so that a restart
+// tests more than a replay. It returns at once for a version without early snapshots.
 func (s *site) awaitSnapshots(before map[int]int64) error {
+	if !s.snapshotsEarly {
+		return nil
+	}
 	return poll.Wait(s.ctx, func() bool {
 		for i, count := range s.snapshotCounts() {
 			if count == before[i] {
