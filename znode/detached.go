@@ -16,8 +16,8 @@ type Detacher struct {
 // NewDetacher returns a Detacher for earlier versions of the nodes of tree.
 func NewDetacher(tree *Tree) *Detacher { return &Detacher{tree: tree, retired: acls{}} }
 
-// Version returns the node that r describes, and keeps r's Path and Data. later is a later version of
-// the same node, or nil if the node was deleted in this version.
+// Version returns the node that r describes, which may refer to r's Path and Data. later is a later
+// version of the same node, with which it shares what is equal, or nil if this version was deleted.
 func (d *Detacher) Version(r Record, later *Node) *Node {
 	n := nodeWithACL(&r, d.acl(&r, later))
 	if later == nil {
