@@ -182,10 +182,7 @@ func (s *site) metric(server int, name string) int64 {
 // checkServers finds what clients cannot report: an exceeded memory limit, and evictions, which
 // some libraries hide by reconnecting.
 func (s *site) checkServers() (failures error) {
-	for i := range s.places {
-		if s.Failover && i == 0 {
-			continue
-		}
+	for _, i := range s.running() {
 		if count := s.metric(i, "coxswain_slow_clients_evicted_total"); count > 0 {
 			failures = errors.Join(failures, fmt.Errorf("server %d evicted %d clients", i+1, count))
 		}
