@@ -12,7 +12,8 @@ import (
 )
 
 // offerBacklogMax bounds the bytes that must still reach a follower before an offer is committed, and so
-// before a read completes. It takes 130 ms on the slowest supported link.
+// before a read completes. It takes 130 ms on the slowest supported link. A measured bandwidth cannot raise
+// it: when a link narrows, reads would stall for long enough to lose locks with short sessions.
 const offerBacklogMax = 64 << 10
 
 // offerer offers the entries that a leader has synced to the other voters; see package offers.
@@ -27,7 +28,10 @@ type offerer struct {
 	wake    chan struct{}               // capacity 1
 }
 
-type syncedEntry struct{ term, index uint64 }
+type syncedEntry struct {
+	term, index uint64
+	previous    uint64 // the index before the entries of its sync
+}
 
 // adapt starts or stops offers.
 func (o *offerer) adapt(c timing.Conditions) {
@@ -42,7 +46,7 @@ func (o *offerer) noteSynced(entries []raftpb.Entry) {
 		return
 	}
 	if raftpb.GetEntrySliceSize(entries) <= offerBacklogMax { // Raft may not have sent them yet
-		o.synced.Store(&syncedEntry{last.Term, last.Index})
+		o.synced.Store(&syncedEntry{term: last.Term, index: last.Index, previous: entries[0].Index - 1})
 		trySend(o.wake, struct{}{})
 	}
 }
@@ -56,7 +60,7 @@ func (o *offerer) run() {
 			return
 		}
 		last := o.synced.Load()
-		if !o.followerKeepsUp() {
+		if !o.followersKeepUp(last.previous) {
 			continue
 		}
 		offer, voters := o.leader.Make(&o.replica, last.term, last.index)
@@ -66,13 +70,21 @@ func (o *offerer) run() {
 	}
 }
 
-func (o *offerer) followerKeepsUp() bool {
-	for id := range o.raft.shardInfo().Replicas {
-		if bytes, connected := o.transport.Unacknowledged(id); connected && bytes <= offerBacklogMax {
-			return true
+// followersKeepUp reports whether there are running followers, and each will soon have the log up to
+// index. One is not enough: if it failed, reads would wait for the other to reach the offer.
+func (o *offerer) followersKeepUp(index uint64) bool {
+	running := false
+	for _, p := range o.pacer.conditions.Load().Peers {
+		progress, connected := o.transport.Progress(p.ID)
+		if !connected {
+			continue
 		}
+		if progress.Sent < index || progress.Unacknowledged > offerBacklogMax {
+			return false
+		}
+		running = true
 	}
-	return false
+	return running
 }
 
 // settle waits until a ReadIndex of this replica would include what it has offered so far. It polls,

@@ -90,6 +90,8 @@ const (
 	// steadyReadEvery.
 	offerTrialDelay = 4 * time.Millisecond
 	steadyReadEvery = 15 * time.Millisecond
+	// bulkCommandBytes is more than a leader makes offers behind.
+	bulkCommandBytes = 100_000
 )
 
 // Runs of whole servers.

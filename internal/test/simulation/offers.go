@@ -31,34 +31,7 @@ func (r *logRun) strainOffers() {
 		r.settle()
 	}
 	m.loseOffer(nil)
-	if r.settle() {
-		r.readBesideBulk()
-	}
-}
-
-// readBesideBulk checks that a read does not wait for a large command to reach the followers.
-func (r *logRun) readBesideBulk() {
-	const bytes, transfer = 100_000, 2 * time.Second
-	r.idle++
-	defer func() { r.idle-- }()
-	leader, _ := (&nemesis{cluster: r.cluster, ctx: context.Background()}).offeringLeader()
-	if leader == nil {
-		return
-	}
-	time.Sleep(electionTime) // for the earlier commands
-	followers := slices.DeleteFunc(r.members(), func(n *node) bool { return n == leader })
-	defer starve(followers...)()
-	_ = leader.do(func(in *instance) error {
-		defer replicaOf(in).send(bytes)()
-		time.Sleep(pollEvery + 3*r.syncTime)
-		ctx, cancel := context.WithTimeout(context.Background(), transfer)
-		defer cancel()
-		if replicaOf(in).read(ctx) != nil && r.leader == leader {
-			r.fail("L6: a read waits for the transfer of %d bytes", bytes)
-		}
-		r.count("read beside bulk data")
-		return nil
-	})
+	r.settle()
 }
 
 // offeringLeader returns the leader once it makes an offer, and the other members. It returns nil if

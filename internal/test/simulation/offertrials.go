@@ -21,6 +21,8 @@ var offerTrials = []offerTrial{
 	(*logRun).deposeBehindOffer,
 	(*logRun).offerAfterTerm,
 	(*logRun).catchUpUnderOffer,
+	(*logRun).readBesideBulk,
+	(*logRun).readBesideLaggingFollower,
 }
 
 // lastOfferTrials change the membership, and take turns.
@@ -250,12 +252,56 @@ func (r *logRun) rollbackOfOffer(leader *node, others []*node) {
 	release := r.peers.stall(paths(hosts(others...), hosts(leader))...)
 	r.sendBurst(leader, 1)
 	time.Sleep(2 * r.commitTime())
+	offered := r.raft.Offer(leader.id) > copied
+	time.Sleep(r.commitTime()) // the kill would lose an offer in transit, which promises nothing
 	leader.kill()
 	release()
-	if r.raft.Offer(leader.id) <= copied {
+	if !offered {
 		r.settle()
 		return
 	}
 	r.count("rollback of an offer")
 	r.tamper(leader, false, restore)
+}
+
+// readBesideBulk checks that a read does not wait for a large command to reach the followers, although
+// the previous one reached them promptly.
+func (r *logRun) readBesideBulk(leader *node, others []*node) {
+	defer r.writable() // offerCommands repeats the last command, which must be small
+	r.sendAndPause(leader, bulkCommandBytes)
+	defer starve(others...)()
+	r.sendAndPause(leader, bulkCommandBytes)
+	r.readDuringTransfer(leader, "read beside bulk data")
+}
+
+// readBesideLaggingFollower checks the same when a large command has reached one follower, which then
+// misses a small one.
+func (r *logRun) readBesideLaggingFollower(leader *node, others []*node) {
+	defer r.writable()
+	defer starve(r.follower(nil))()
+	r.sendAndPause(leader, bulkCommandBytes)
+	defer starve(others...)()
+	r.sendAndPause(leader, 0)
+	r.readDuringTransfer(leader, "read beside a lagging follower")
+}
+
+// sendAndPause sends a padded command, and leaves enough time to commit it.
+func (r *logRun) sendAndPause(leader *node, padding int) {
+	_ = leader.do(func(in *instance) error {
+		defer replicaOf(in).send(padding)()
+		time.Sleep(electionTime)
+		return nil
+	})
+}
+
+// readDuringTransfer fails the run unless the leader completes a read while a transfer is stalled.
+func (r *logRun) readDuringTransfer(leader *node, situation string) {
+	const transfer = 2 * time.Second
+	ctx, cancel := context.WithTimeout(context.Background(), transfer)
+	defer cancel()
+	err := leader.do(func(in *instance) error { return replicaOf(in).read(ctx) })
+	if err != nil && r.leader == leader {
+		r.fail("L6: a read waits for the transfer of %d bytes", bulkCommandBytes)
+	}
+	r.count(situation)
 }

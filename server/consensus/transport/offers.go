@@ -27,15 +27,21 @@ func (t *Transport) Offer(to uint64, o offers.Offer) {
 	}
 }
 
-// Unacknowledged returns the size of the entries that are on their way to a member, if it is connected.
-func (t *Transport) Unacknowledged(replica uint64) (bytes int, connected bool) {
+// Progress describes the entries that a leader has sent to a member.
+type Progress struct {
+	Sent           uint64 // index of the last one, or 0
+	Unacknowledged int    // bytes
+}
+
+// Progress returns a member's progress, if it is connected.
+func (t *Transport) Progress(replica uint64) (_ Progress, connected bool) {
 	p := t.peerOf(replica)
 	if p == nil {
-		return 0, false
+		return Progress{}, false
 	}
 	p.data.mu.Lock()
 	defer p.data.mu.Unlock()
-	return p.data.window.bytes, p.data.conn != nil
+	return Progress{Sent: p.data.window.last, Unacknowledged: p.data.window.bytes}, p.data.conn != nil
 }
 
 // takeOffers handles the offers among a member's messages, and returns the rest.

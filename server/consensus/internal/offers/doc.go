@@ -40,7 +40,7 @@
 //
 // A linearizable read waits until the offered entries are committed, and so for a follower's sync. It
 // cannot complete while writes are stalled. Offers may start and stop at any time, and the leader makes
-// none behind bulk data, whose transfer would delay every read.
+// none while a running follower lags, because reads would wait for it if the other one failed.
 //
 // # Checks
 //

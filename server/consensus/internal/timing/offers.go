@@ -7,14 +7,13 @@ import "time"
 const offersRTTMin = 5 * time.Millisecond
 
 // OffersPay reports whether a leader should make offers. Each saves a write at a follower one round
-// trip, and makes reads wait for a follower's sync. That must not be slower than the leader's by more than
-// the round trip.
-func (c Conditions) OffersPay() (pay bool) {
+// trip, and makes reads wait for a follower's sync. None may be slower than the leader's by more than the
+// round trip, since the other follower can fail.
+func (c Conditions) OffersPay() bool {
 	for _, p := range c.Peers {
-		if p.BaseRTT < offersRTTMin {
+		if p.BaseRTT < offersRTTMin || p.Sync > c.Sync+p.BaseRTT {
 			return false
 		}
-		pay = pay || p.Sync <= c.Sync+p.BaseRTT
 	}
-	return pay
+	return len(c.Peers) > 0
 }

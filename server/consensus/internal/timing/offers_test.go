@@ -13,7 +13,8 @@ func TestOffersPay(t *testing.T) {
 		want  bool
 	}{
 		"three regions":            {[]Peer{far, far}, true},
-		"one slow disk":            {[]Peer{slow, far}, true},
+		"one slow disk":            {[]Peer{slow, far}, false},
+		"one silent follower":      {[]Peer{far}, true},
 		"slow disks":               {[]Peer{slow, slow}, false},
 		"a near but busy majority": {[]Peer{far, near}, false},
 		"no measurements":          {nil, false},
