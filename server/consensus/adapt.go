@@ -158,7 +158,7 @@ func (l *Log) Timing() *health.Timing {
 		FsyncSeconds:           l.files.RecentSyncs(now).Expected().Seconds(),
 		ElectionTimeoutSeconds: l.pacer.electionTimeout().Seconds(),
 		RecentElections:        l.pacer.recentElections(),
-		Offers:                 l.offerer.enabled.Load(),
+		Offers:                 l.offerer.inUse(),
 		PeerRTTSeconds:         map[uint64]float64{},
 	}
 	for _, p := range l.peers.responding(now) {

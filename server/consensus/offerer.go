@@ -24,6 +24,7 @@ type offerer struct {
 
 	leader  offers.Leader
 	enabled atomic.Bool
+	paused  atomic.Bool                 // the latest offer was withheld because a follower lags
 	synced  atomic.Pointer[syncedEntry] // the latest
 	wake    chan struct{}               // capacity 1
 }
@@ -38,6 +39,8 @@ func (o *offerer) adapt(c timing.Conditions) {
 	allowed := o.cfg.OfferLevel != 0 && o.cfg.Level() >= o.cfg.OfferLevel
 	o.enabled.Store(allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay())
 }
+
+func (o *offerer) inUse() bool { return o.enabled.Load() && !o.paused.Load() }
 
 // noteSynced is called by the log store, and does not block.
 func (o *offerer) noteSynced(entries []raftpb.Entry) {
@@ -60,7 +63,9 @@ func (o *offerer) run() {
 			return
 		}
 		last := o.synced.Load()
-		if !o.followersKeepUp(last.previous) {
+		paused := !o.followersKeepUp(last.previous)
+		o.paused.Store(paused)
+		if paused {
 			continue
 		}
 		offer, voters := o.leader.Make(&o.replica, last.term, last.index)

@@ -282,6 +282,12 @@ func (r *logRun) readBesideLaggingFollower(leader *node, others []*node) {
 	r.sendAndPause(leader, bulkCommandBytes)
 	defer starve(others...)()
 	r.sendAndPause(leader, 0)
+	_ = leader.do(func(in *instance) error {
+		if replicaOf(in).Timing().Offers {
+			r.fail("L6: the status shows offers while a follower lags")
+		}
+		return nil
+	})
 	r.readDuringTransfer(leader, "read beside a lagging follower")
 }
 
@@ -300,8 +306,10 @@ func (r *logRun) readDuringTransfer(leader *node, situation string) {
 	ctx, cancel := context.WithTimeout(context.Background(), transfer)
 	defer cancel()
 	err := leader.do(func(in *instance) error { return replicaOf(in).read(ctx) })
-	if err != nil && r.leader == leader {
+	switch {
+	case err == nil:
+		r.count(situation)
+	case r.leader == leader:
 		r.fail("L6: a read waits for the transfer of %d bytes", bulkCommandBytes)
 	}
-	r.count(situation)
 }
