@@ -74,6 +74,12 @@ sleep() {
 }
 `
 
+// implicitServer starts a server for a page that assumes one. Its control socket opens last.
+const implicitServer = `coxswain serve &
+sleep 0
+until coxswain members list >/dev/null 2>&1; do command sleep 0.1; done
+`
+
 // zooKeeperPrograms is where Debian's package has zkCli.sh.
 const zooKeeperPrograms = "/usr/share/zookeeper/bin"
 
@@ -92,7 +98,7 @@ func runSteps(t *testing.T, steps []step) {
 	addresses := newAddresses(t)
 	script := scriptHead
 	if !strings.Contains(fmt.Sprint(steps), "coxswain serve") {
-		script += "coxswain serve &\nsleep 0\n"
+		script += implicitServer
 	}
 	for _, s := range steps {
 		command := addresses.own(s.command)
