@@ -182,7 +182,10 @@ func (s *site) metric(server int, name string) int64 {
 // checkServers finds what clients cannot report: an exceeded memory limit, and evictions, which
 // some libraries hide by reconnecting.
 func (s *site) checkServers() (failures error) {
-	for _, i := range s.running() {
+	for i := range s.places {
+		if s.Failover && i == 0 {
+			continue
+		}
 		if count := s.metric(i, "coxswain_slow_clients_evicted_total"); count > 0 {
 			failures = errors.Join(failures, fmt.Errorf("server %d evicted %d clients", i+1, count))
 		}
