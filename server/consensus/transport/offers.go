@@ -29,19 +29,24 @@ func (t *Transport) Offer(to uint64, o offers.Offer) {
 
 // Progress describes the entries that a leader has sent to a member.
 type Progress struct {
-	Sent           uint64 // index of the last one, or 0
+	Sent           uint64 // index of the last one
 	Unacknowledged int    // bytes
 }
 
-// Progress returns a member's progress, if it is connected.
-func (t *Transport) Progress(replica uint64) (_ Progress, connected bool) {
+// Progress returns a member's progress. It is unknown until the member has accepted entries on its current
+// connection, because Raft begins by sending the newest ones, however far behind the member is.
+func (t *Transport) Progress(replica uint64) (_ Progress, known bool) {
 	p := t.peerOf(replica)
 	if p == nil {
 		return Progress{}, false
 	}
-	p.data.mu.Lock()
-	defer p.data.mu.Unlock()
-	return Progress{Sent: p.data.window.last, Unacknowledged: p.data.window.bytes}, p.data.conn != nil
+	return p.data.progress()
+}
+
+func (d *dataLane) progress() (_ Progress, known bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return Progress{Sent: d.window.last, Unacknowledged: d.window.bytes}, d.window.confirmed
 }
 
 // takeOffers handles the offers among a member's messages, and returns the rest.
