@@ -24,7 +24,7 @@ type offerer struct {
 
 	leader  offers.Leader
 	enabled atomic.Bool
-	paused  atomic.Bool                 // the latest offer was withheld because a follower lags
+	paused  atomic.Bool                 // the latest offer was withheld
 	synced  atomic.Pointer[syncedEntry] // the latest
 	wake    chan struct{}               // capacity 1
 }
@@ -32,12 +32,17 @@ type offerer struct {
 type syncedEntry struct {
 	term, index uint64
 	previous    uint64 // the index before the entries of its sync
+	bytes       uint64 // of those entries, which Raft may not have sent yet
 }
 
 // adapt starts or stops offers.
 func (o *offerer) adapt(c timing.Conditions) {
 	allowed := o.cfg.OfferLevel != 0 && o.cfg.Level() >= o.cfg.OfferLevel
-	o.enabled.Store(allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay())
+	enabled := allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay()
+	o.enabled.Store(enabled)
+	if !enabled {
+		o.paused.Store(false)
+	}
 }
 
 func (o *offerer) inUse() bool { return o.enabled.Load() && !o.paused.Load() }
@@ -48,10 +53,11 @@ func (o *offerer) noteSynced(entries []raftpb.Entry) {
 	if !o.enabled.Load() || last.IsConfigChange() || len(last.Cmd) == 0 {
 		return
 	}
-	if raftpb.GetEntrySliceSize(entries) <= offerBacklogMax { // Raft may not have sent them yet
-		o.synced.Store(&syncedEntry{term: last.Term, index: last.Index, previous: entries[0].Index - 1})
-		trySend(o.wake, struct{}{})
-	}
+	o.synced.Store(&syncedEntry{
+		term: last.Term, index: last.Index,
+		previous: entries[0].Index - 1, bytes: raftpb.GetEntrySliceSize(entries),
+	})
+	trySend(o.wake, struct{}{})
 }
 
 // run returns when the log closes.
@@ -63,7 +69,7 @@ func (o *offerer) run() {
 			return
 		}
 		last := o.synced.Load()
-		paused := !o.followersKeepUp(last.previous)
+		paused := last.bytes > offerBacklogMax || !o.followersKeepUp(last.previous)
 		o.paused.Store(paused)
 		if paused {
 			continue
@@ -75,21 +81,16 @@ func (o *offerer) run() {
 	}
 }
 
-// followersKeepUp reports whether there are running followers, and each will soon have the log up to
-// index. One is not enough: if it failed, reads would wait for the other to reach the offer.
+// followersKeepUp reports whether every follower will soon have the log up to index. One is not enough:
+// if it failed, reads would wait for the other to reach the offer.
 func (o *offerer) followersKeepUp(index uint64) bool {
-	running := false
 	for _, p := range o.pacer.conditions.Load().Peers {
-		progress, connected := o.transport.Progress(p.ID)
-		if !connected {
-			continue
-		}
-		if progress.Sent < index || progress.Unacknowledged > offerBacklogMax {
+		progress, known := o.transport.Progress(p.ID)
+		if !known || progress.Sent < index || progress.Unacknowledged > offerBacklogMax {
 			return false
 		}
-		running = true
 	}
-	return running
+	return true
 }
 
 // settle waits until a ReadIndex of this replica would include what it has offered so far. It polls,

@@ -23,6 +23,7 @@ var offerTrials = []offerTrial{
 	(*logRun).catchUpUnderOffer,
 	(*logRun).readBesideBulk,
 	(*logRun).readBesideLaggingFollower,
+	(*logRun).readBesideReturningFollower,
 }
 
 // lastOfferTrials change the membership, and take turns.
@@ -289,6 +290,19 @@ func (r *logRun) readBesideLaggingFollower(leader *node, others []*node) {
 		return nil
 	})
 	r.readDuringTransfer(leader, "read beside a lagging follower")
+}
+
+// readBesideReturningFollower checks the same when one follower was down during a large command, and
+// returns as entries stop reaching the other.
+func (r *logRun) readBesideReturningFollower(leader *node, others []*node) {
+	defer r.writable()
+	absent := r.follower(nil)
+	absent.kill()
+	r.sendAndPause(leader, bulkCommandBytes)
+	defer starve(others...)()
+	r.sendAndPause(leader, 0)
+	absent.start()
+	r.readDuringTransfer(leader, "read beside a returning follower")
 }
 
 // sendAndPause sends a padded command, and leaves enough time to commit it.

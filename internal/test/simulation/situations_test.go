@@ -19,7 +19,7 @@ var logSituations = []string{
 	"acknowledgement of an offer lost", "membership change under offers", "read beside bulk data",
 	"steady reads behind offers", "idle log ends before a lost offer", "leader returns after a lost offer",
 	"leader deposed behind its offer", "term ends before an offer", "offers resume after five voters", "rollback of an offer",
-	"older entry acknowledged under an offer", "read beside a lagging follower",
+	"older entry acknowledged under an offer", "read beside a lagging follower", "read beside a returning follower",
 }
 
 var serverSituations = []string{

@@ -40,7 +40,7 @@
 //
 // A linearizable read waits until the offered entries are committed, and so for a follower's sync. It
 // cannot complete while writes are stalled. Offers may start and stop at any time, and the leader makes
-// none while a running follower lags, because reads would wait for it if the other one failed.
+// none while a follower is down or lags, because reads would wait for it if the other one failed.
 //
 // # Checks
 //

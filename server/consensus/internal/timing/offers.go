@@ -7,13 +7,13 @@ import "time"
 const offersRTTMin = 5 * time.Millisecond
 
 // OffersPay reports whether a leader should make offers. Each saves a write at a follower one round
-// trip, and makes reads wait for a follower's sync. None may be slower than the leader's by more than the
-// round trip, since the other follower can fail.
+// trip, and makes reads wait for a follower's sync. Since either follower can fail, both must respond,
+// and neither's sync may be slower than the leader's by more than the round trip.
 func (c Conditions) OffersPay() bool {
 	for _, p := range c.Peers {
 		if p.BaseRTT < offersRTTMin || p.Sync > c.Sync+p.BaseRTT {
 			return false
 		}
 	}
-	return len(c.Peers) > 0
+	return len(c.Peers) > 0 && len(c.Peers) == c.Voters-1
 }

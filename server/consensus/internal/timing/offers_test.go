@@ -14,12 +14,12 @@ func TestOffersPay(t *testing.T) {
 	}{
 		"three regions":            {[]Peer{far, far}, true},
 		"one slow disk":            {[]Peer{slow, far}, false},
-		"one silent follower":      {[]Peer{far}, true},
+		"one silent follower":      {[]Peer{far}, false},
 		"slow disks":               {[]Peer{slow, slow}, false},
 		"a near but busy majority": {[]Peer{far, near}, false},
 		"no measurements":          {nil, false},
 	} {
-		if got := (Conditions{Sync: ms, Peers: c.peers}).OffersPay(); got != c.want {
+		if got := (Conditions{Voters: 3, Sync: ms, Peers: c.peers}).OffersPay(); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
