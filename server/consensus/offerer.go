@@ -24,7 +24,6 @@ type offerer struct {
 
 	leader  offers.Leader
 	enabled atomic.Bool
-	paused  atomic.Bool                 // the latest offer was withheld
 	synced  atomic.Pointer[syncedEntry] // the latest
 	wake    chan struct{}               // capacity 1
 }
@@ -32,20 +31,16 @@ type offerer struct {
 type syncedEntry struct {
 	term, index uint64
 	previous    uint64 // the index before the entries of its sync
-	bytes       uint64 // of those entries, which Raft may not have sent yet
 }
 
 // adapt starts or stops offers.
 func (o *offerer) adapt(c timing.Conditions) {
 	allowed := o.cfg.OfferLevel != 0 && o.cfg.Level() >= o.cfg.OfferLevel
-	enabled := allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay()
-	o.enabled.Store(enabled)
-	if !enabled {
-		o.paused.Store(false)
-	}
+	o.enabled.Store(allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay())
 }
 
-func (o *offerer) inUse() bool { return o.enabled.Load() && !o.paused.Load() }
+// inUse reports whether a small write would be offered now.
+func (o *offerer) inUse() bool { return o.enabled.Load() && o.followersKeepUp(o.applied.Load()) }
 
 // noteSynced is called by the log store, and does not block.
 func (o *offerer) noteSynced(entries []raftpb.Entry) {
@@ -53,11 +48,10 @@ func (o *offerer) noteSynced(entries []raftpb.Entry) {
 	if !o.enabled.Load() || last.IsConfigChange() || len(last.Cmd) == 0 {
 		return
 	}
-	o.synced.Store(&syncedEntry{
-		term: last.Term, index: last.Index,
-		previous: entries[0].Index - 1, bytes: raftpb.GetEntrySliceSize(entries),
-	})
-	trySend(o.wake, struct{}{})
+	if raftpb.GetEntrySliceSize(entries) <= offerBacklogMax { // Raft may not have sent them yet
+		o.synced.Store(&syncedEntry{term: last.Term, index: last.Index, previous: entries[0].Index - 1})
+		trySend(o.wake, struct{}{})
+	}
 }
 
 // run returns when the log closes.
@@ -69,9 +63,7 @@ func (o *offerer) run() {
 			return
 		}
 		last := o.synced.Load()
-		paused := last.bytes > offerBacklogMax || !o.followersKeepUp(last.previous)
-		o.paused.Store(paused)
-		if paused {
+		if !o.followersKeepUp(last.previous) {
 			continue
 		}
 		offer, voters := o.leader.Make(&o.replica, last.term, last.index)
