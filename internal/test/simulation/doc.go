@@ -92,7 +92,7 @@
 //     returns.
 //   - A leader is deposed while reads wait for its offer, or between a sync and the offer.
 //   - A follower acknowledges an earlier term's snapshot while it holds an offer.
-//   - The transfer of a large command stalls for one follower or for all.
+//   - The transfer of a large command stalls for one follower or for all, or one follower is down meanwhile.
 //   - The voters go from three to five and back under load, or a leader's disk is rolled back to
 //     before an offer.
 //

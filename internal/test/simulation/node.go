@@ -88,6 +88,7 @@ type logExports interface {
 	SimAnswerRead() readindex.Answer
 	SimOnDeliver(func(raftcheck.Message))
 	SimBeforeOffer(func())
+	SimIgnoreLag(bool)
 }
 
 func (in *instance) exports() logExports { return any(in.log).(logExports) }

@@ -214,7 +214,7 @@ func (r *logRun) offerAfterTerm(former *node, _ []*node) {
 }
 
 // catchUpUnderOffer makes a follower acknowledge a snapshot from an earlier term while it holds a new
-// leader's offer.
+// leader's offer. Only a leader that misjudges the follower's progress makes that offer.
 func (r *logRun) catchUpUnderOffer(former *node, _ []*node) {
 	behind := r.follower(nil)
 	feed := starve(behind)
@@ -222,6 +222,9 @@ func (r *logRun) catchUpUnderOffer(former *node, _ []*node) {
 	defer cancel()
 	r.compactPast(ctx, behind)
 	inherited, next := r.raft.Last(former.id), r.follower(behind)
+	successor := next.running.exports()
+	successor.SimIgnoreLag(true)
+	defer successor.SimIgnoreLag(false)
 	_ = former.do(func(in *instance) error { return in.service.TransferLeader(ctx, next.id) })
 	leader, _ := (&nemesis{cluster: r.cluster, ctx: ctx}).offeringLeader()
 	feed()
