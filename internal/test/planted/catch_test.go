@@ -51,7 +51,7 @@ func TestEveryBugIsCaught(t *testing.T) {
 }
 
 func catch(t *testing.T, tree overlay.Tree, within time.Duration, bug Bug) {
-	sets, args := [][]overlay.Replacement{bug.Edits}, []string{"test", "-count=1", "-vet=off", "-failfast", "-timeout", "20m"}
+	sets, args := [][]overlay.Replacement{bug.Edits}, []string{"test", "-count=1", "-vet=off", "-failfast"}
 	if bug.Suite.Deterministic {
 		sets, args = append(sets, overlay.Deterministic()), append(args, "-tags", "deterministic")
 	}
@@ -65,14 +65,12 @@ func catch(t *testing.T, tree overlay.Tree, within time.Duration, bug Bug) {
 	if out, err := run(t.Context(), tree.Project, flags, build); err != nil {
 		t.Fatalf("it does not even compile: %v\n%s", err, out)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), within)
-	defer cancel()
 	began := time.Now()
-	out, err := run(ctx, tree.Project, flags, append(append(args, "-run", bug.Suite.Run, bug.Suite.Package, "-args"), bug.Suite.Args...))
+	out, err := run(t.Context(), tree.Project, flags, append(append(args, "-timeout", within.String(), "-run", bug.Suite.Run, bug.Suite.Package, "-args"), bug.Suite.Args...))
 	took := time.Since(began).Round(time.Second)
 	var failed *exec.ExitError
 	switch found := regexp.MustCompile(bug.Suite.Words).FindString(out); {
-	case ctx.Err() != nil:
+	case took >= within:
 		t.Errorf("not caught within %v: %s", within, bug.Breaks)
 	case err == nil:
 		t.Errorf("not caught, the suite passed in %v: %s", took, bug.Breaks)
