@@ -261,7 +261,9 @@ func (r *catchUpRun) leaveBehind(ctx context.Context, n *node, meanwhile func() 
 	r.compactPast(ctx, n)
 	unblock()
 	if r.oneIn(2) {
-		defer n.stutter()()
+		steady := sync.OnceFunc(n.stutter())
+		defer steady()
+		defer time.AfterFunc(sessionTimeout/2, steady).Stop() // or the sessions at n could expire
 	}
 	r.settle()
 	return n.loads > before, err
