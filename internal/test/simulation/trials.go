@@ -36,6 +36,7 @@ var briefTrials = []trial{
 	{"rollback within a boot", (*logRun).rollbackWithinBoot},
 	{"move", (*logRun).move},
 	{"rollback of a leader", (*logRun).rollbackOfLeader},
+	{"repeated removal", (*logRun).repeatedRemoval},
 }
 
 // try runs a trial with at least three voters.
@@ -242,6 +243,29 @@ func (r *logRun) shrinkAndGrow(*node) {
 	}
 	stop()
 	r.join(r.rng.IntN(2) == 0)
+}
+
+// repeatedRemoval repeats a removal that only the leader and the removed voter have committed. The third
+// voter confirms reads, but receives no entries, so neither call may succeed.
+func (r *logRun) repeatedRemoval(*node) {
+	for len(r.raft.Voters()) > 3 && !r.failed() {
+		r.leave(r.follower(nil))
+	}
+	if !r.readable() {
+		return
+	}
+	victim := r.follower(nil)
+	feed := starve(r.follower(victim))
+	for range 2 {
+		ctx, cancel := context.WithTimeout(context.Background(), faultLasts)
+		r.remove(ctx, r.leader, victim)
+		cancel()
+	}
+	if r.raft.Removed(victim.id) {
+		r.count("unconfirmed removal repeated")
+	}
+	feed()
+	r.leave(victim)
 }
 
 // joinUnderReads adds a member while the leader always has a ReadIndex pending, for which
