@@ -13,9 +13,7 @@ import (
 
 // strainOffers inflicts each of these faults on three voters and an observer, without any others.
 func (r *logRun) strainOffers() {
-	for len(r.raft.Voters()) > 3 && !r.failed() {
-		r.leave(r.follower(nil))
-	}
+	r.shrinkToThreeVoters()
 	r.offers = true
 	r.peerDelay = max(r.peerDelay, trialDelay)
 	r.peers.SetDelay(r.peerDelay)

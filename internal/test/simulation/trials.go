@@ -248,9 +248,7 @@ func (r *logRun) shrinkAndGrow(*node) {
 // repeatedRemoval repeats a removal that only the leader and the removed voter have committed. The third
 // voter confirms reads, but receives no entries, so neither call may succeed.
 func (r *logRun) repeatedRemoval(*node) {
-	for len(r.raft.Voters()) > 3 && !r.failed() {
-		r.leave(r.follower(nil))
-	}
+	r.shrinkToThreeVoters()
 	if !r.readable() {
 		return
 	}
@@ -266,6 +264,13 @@ func (r *logRun) repeatedRemoval(*node) {
 	}
 	feed()
 	r.leave(victim)
+}
+
+// shrinkToThreeVoters removes followers until at most three voters remain.
+func (r *logRun) shrinkToThreeVoters() {
+	for len(r.raft.Voters()) > 3 && !r.failed() {
+		r.leave(r.follower(nil))
+	}
 }
 
 // joinUnderReads adds a member while the leader always has a ReadIndex pending, for which
