@@ -3,7 +3,6 @@
 package planted
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"os"
@@ -62,11 +61,11 @@ func catch(t *testing.T, tree overlay.Tree, within time.Duration, bug Bug) {
 	// In the environment, so that binaries which the suite builds have the bug too.
 	flags := "GOFLAGS=" + strings.TrimSpace(os.Getenv("GOFLAGS")+" -overlay="+path)
 	build := append(args, "-run", "^$", bug.Suite.Package)
-	if out, err := run(t.Context(), tree.Project, flags, build); err != nil {
+	if out, err := run(t, tree.Project, flags, build); err != nil {
 		t.Fatalf("it does not even compile: %v\n%s", err, out)
 	}
 	began := time.Now()
-	out, err := run(t.Context(), tree.Project, flags, append(append(args, "-timeout", within.String(), "-run", bug.Suite.Run, bug.Suite.Package, "-args"), bug.Suite.Args...))
+	out, err := run(t, tree.Project, flags, append(append(args, "-timeout", within.String(), "-run", bug.Suite.Run, bug.Suite.Package, "-args"), bug.Suite.Args...))
 	took := time.Since(began).Round(time.Second)
 	var failed *exec.ExitError
 	switch found := regexp.MustCompile(bug.Suite.Words).FindString(out); {
@@ -83,8 +82,8 @@ func catch(t *testing.T, tree overlay.Tree, within time.Duration, bug Bug) {
 	}
 }
 
-func run(ctx context.Context, dir, flags string, args []string) (string, error) {
-	cmd := exec.CommandContext(ctx, "go", args...)
+func run(t *testing.T, dir, flags string, args []string) (string, error) {
+	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), flags)
 	cmd.WaitDelay = 10 * time.Second
 	out, err := cmd.CombinedOutput()
