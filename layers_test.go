@@ -28,7 +28,7 @@ var forbidden = []struct{ from, to, why string }{
 	{"wire", "server client", "both sides share the protocol"},
 	{"server/consensus", "wire znode session server/state", "the log treats commands as opaque bytes"},
 	{"cmd/cox cmd/coxswain client recipes", "internal/test", "test machinery is not shipped"},
-	{"internal/test/history internal/test/raftcheck", "server", "the checker shares no code with the server that it checks"},
+	{"internal/test/etcdmodel internal/test/history internal/test/raftcheck", "server", "the checker shares no code with the server that it checks"},
 }
 
 // within reports whether dir is at or below one of the space-separated directories.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/test/etcdmodel"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -27,10 +28,10 @@ var etcdSpace = keyspace.At(keyspace.Root(""))
 // other, and must give each response at the revision in its header.
 type etcdChecker struct {
 	*servers
-	states      []*etcdState   // oldest first
-	unexplained map[int64]bool // revisions that no response has claimed
-	unknown     []etcdRequest  // each may have taken effect, once
-	began       int64          // the revision of the first state, which also stands for earlier ones
+	states      []*etcdmodel.State // oldest first
+	unexplained map[int64]bool     // revisions that no response has claimed
+	unknown     []etcdRequest      // each may have taken effect, once
+	began       int64              // the revision of the first state, which also stands for earlier ones
 	stop        func()
 
 	headers       []headerSpan // oldest first
@@ -41,39 +42,39 @@ type etcdChecker struct {
 type etcdRequest struct {
 	proto.Message
 	sent    int64
-	permits func(before *etcdState) bool // a further condition; may be nil
+	permits func(before *etcdmodel.State) bool // a further condition; may be nil
 }
 
 // newEtcdChecker starts from the truth's current state.
 func newEtcdChecker(s *servers) *etcdChecker {
-	first := &etcdState{keys: map[string]*mvccpb.KeyValue{}, leases: map[int64]etcdLease{}}
+	first := &etcdmodel.State{Keys: map[string]*mvccpb.KeyValue{}, Leases: map[int64]etcdmodel.Lease{}}
 	for n := range walk(s.truth.st.Tree(), keyspace.Root("")) {
-		first.store(n.Path(), n)
+		storeEtcdNode(first, n.Path(), n)
 	}
-	e := &etcdChecker{servers: s, states: []*etcdState{first}, unexplained: map[int64]bool{}}
+	e := &etcdChecker{servers: s, states: []*etcdmodel.State{first}, unexplained: map[int64]bool{}}
 	e.headers = []headerSpan{{e.currentHeader(), e.currentHeader()}}
 	e.began, e.stop = e.revision(), s.truth.observe(e.follow)
 	return e
 }
 
-// store copies a node, which is nil if it was deleted, and reports whether it belongs to etcd.
-func (s *etcdState) store(path string, n *znode.Node) bool {
+// storeEtcdNode copies a node to s, and reports whether it belongs to etcd. A deleted node is nil.
+func storeEtcdNode(s *etcdmodel.State, path string, n *znode.Node) bool {
 	key, _ := keyspace.AppendKey(nil, nodepath.Name(path))
 	lease := keyspace.LeaseID(nodepath.Name(path))
 	switch parent := nodepath.Parent(path); {
 	case parent == etcdSpace.Keys && n == nil:
-		delete(s.keys, string(key))
+		delete(s.Keys, string(key))
 	case parent == etcdSpace.Keys:
 		r := n.Record()
-		s.keys[string(key)] = &mvccpb.KeyValue{
+		s.Keys[string(key)] = &mvccpb.KeyValue{
 			Key: key, Value: r.Data, Lease: n.Lease(), Version: r.Version + 1, CreateRevision: int64(r.Czxid), ModRevision: int64(r.Mzxid),
 		}
 	case parent == etcdSpace.Leases() && n == nil:
-		delete(s.leases, lease)
+		delete(s.Leases, lease)
 	case parent == etcdSpace.Leases():
-		s.leases[lease] = etcdLease{n.Record().TTLMS / 1000, int64(n.Stat().Mzxid)}
+		s.Leases[lease] = etcdmodel.Lease{TTL: n.Record().TTLMS / 1000, Renewed: int64(n.Stat().Mzxid)}
 	case path == etcdSpace.Compacted() && n != nil:
-		s.compacted, _ = strconv.ParseInt(string(n.Data()), 10, 64) // the model will disagree with 0
+		s.Compacted, _ = strconv.ParseInt(string(n.Data()), 10, 64) // the model will disagree with 0
 	default:
 		return false
 	}
@@ -86,38 +87,38 @@ func (e *etcdChecker) follow(step *step) {
 		return
 	}
 	before := e.latest()
-	after, changed := before.next(e.revision()), false
+	after, changed := before.Next(e.revision()), false
 	for _, c := range step.changes {
-		changed = after.store(c.Path, c.New) || changed
+		changed = storeEtcdNode(after, c.Path, c.New) || changed
 	}
 	if !changed {
 		return
 	}
 	e.states = append(e.states, after)
 	if step.requested {
-		e.unexplained[after.revision] = true
+		e.unexplained[after.Revision] = true
 		return
 	}
-	for id := range before.leases {
-		if e.explains(etcdRequest{Message: &pb.LeaseRevokeRequest{ID: id}}, after.revision) != nil {
+	for id := range before.Leases {
+		if e.explains(etcdRequest{Message: &pb.LeaseRevokeRequest{ID: id}}, after.Revision) != nil {
 			e.count("etcd lease expired")
 			return
 		}
 	}
-	e.fail("E1: revision %d is not the expiry of one lease with its keys: from %v to %v", after.revision, before, after)
+	e.fail("E1: revision %d is not the expiry of one lease with its keys: from %v to %v", after.Revision, before, after)
 }
 
 // revision returns the latest revision that is decided.
 func (e *etcdChecker) revision() int64 { return max(int64(e.truth.st.Zxid()), 1) }
 
-func (e *etcdChecker) latest() *etcdState { return e.states[len(e.states)-1] }
+func (e *etcdChecker) latest() *etcdmodel.State { return e.states[len(e.states)-1] }
 
 // position returns the index of the state at a revision.
 func (e *etcdChecker) position(revision int64) int {
-	return sort.Search(len(e.states), func(i int) bool { return e.states[i].revision > max(revision, 0) }) - 1
+	return sort.Search(len(e.states), func(i int) bool { return e.states[i].Revision > max(revision, 0) }) - 1
 }
 
-func (e *etcdChecker) at(revision int64) *etcdState { return e.states[e.position(revision)] }
+func (e *etcdChecker) at(revision int64) *etcdmodel.State { return e.states[e.position(revision)] }
 
 // explains returns the response to r if it makes the change of a revision, and nil otherwise.
 func (e *etcdChecker) explains(r etcdRequest, revision int64) proto.Message {
@@ -125,8 +126,8 @@ func (e *etcdChecker) explains(r etcdRequest, revision int64) proto.Message {
 	if revision <= r.sent || r.permits != nil && !r.permits(before) {
 		return nil
 	}
-	response, after, _ := before.do(r.Message, revision-1)
-	if after == nil || !after.equal(e.at(revision)) {
+	response, after, _ := before.Do(r.Message, revision-1)
+	if after == nil || !after.Equal(e.at(revision)) {
 		return nil
 	}
 	return response
@@ -139,7 +140,7 @@ func (e *etcdChecker) serve(request proto.Message, revision int64) (_ proto.Mess
 		switch {
 		case r.Revision > e.headerAt(revision):
 			return nil, false, rpctypes.ErrGRPCFutureRev
-		case r.Revision < s.compacted || r.Revision <= e.foreign:
+		case r.Revision < s.Compacted || r.Revision <= e.foreign:
 			return nil, false, rpctypes.ErrGRPCCompacted
 		}
 		s = e.at(r.Revision)
@@ -147,7 +148,7 @@ func (e *etcdChecker) serve(request proto.Message, revision int64) (_ proto.Mess
 	if r, ok := request.(*pb.CompactionRequest); ok && r.Revision > e.headerAt(revision) {
 		return nil, false, rpctypes.ErrGRPCFutureRev
 	}
-	response, after, err := s.do(request, revision)
+	response, after, err := s.Do(request, revision)
 	return response, after != nil, err
 }
 
@@ -232,7 +233,7 @@ func (e *etcdChecker) checkError(r etcdRequest, got error) {
 	}
 	revisions := []int64{r.sent}
 	for _, s := range e.states[e.position(r.sent)+1:] {
-		revisions = append(revisions, s.revision)
+		revisions = append(revisions, s.Revision)
 	}
 	if !slices.ContainsFunc(revisions, func(revision int64) bool {
 		_, _, err := e.serve(r.Message, revision)
@@ -273,19 +274,19 @@ func (e *etcdChecker) finish() {
 func (e *etcdChecker) events(w *pb.WatchCreateRequest, from, through int64) (events []*mvccpb.Event) {
 	for i := e.position(from-1) + 1; i <= e.position(through); i++ {
 		before, after := e.states[i-1], e.states[i]
-		keys := maps.Clone(before.keys)
-		maps.Copy(keys, after.keys)
+		keys := maps.Clone(before.Keys)
+		maps.Copy(keys, after.Keys)
 		for _, key := range slices.Sorted(maps.Keys(keys)) {
-			event, filter := &mvccpb.Event{Kv: after.keys[key]}, pb.WatchCreateRequest_NOPUT
+			event, filter := &mvccpb.Event{Kv: after.Keys[key]}, pb.WatchCreateRequest_NOPUT
 			if event.Kv == nil {
 				event.Type, filter = mvccpb.Event_DELETE, pb.WatchCreateRequest_NODELETE
 			}
-			if !inSpan(key, w.Key, w.RangeEnd) || event.Kv == before.keys[key] || slices.Contains(w.Filters, filter) {
+			if !etcdmodel.InSpan(key, w.Key, w.RangeEnd) || event.Kv == before.Keys[key] || slices.Contains(w.Filters, filter) {
 				continue
 			}
-			event.Kv = cmp.Or(event.Kv, &mvccpb.KeyValue{Key: []byte(key), ModRevision: after.revision})
+			event.Kv = cmp.Or(event.Kv, &mvccpb.KeyValue{Key: []byte(key), ModRevision: after.Revision})
 			if w.PrevKv {
-				event.PrevKv = before.keys[key]
+				event.PrevKv = before.Keys[key]
 			}
 			events = append(events, event)
 		}

@@ -52,13 +52,13 @@ func (e *etcdChecker) drawRead() proto.Message {
 
 // drawLease prefers a lease that exists.
 func (e *etcdChecker) drawLease() int64 {
-	return oneOf(e.rng, append(slices.Sorted(maps.Keys(e.latest().leases)), 1+e.rng.Int64N(etcdLeaseIDs))...)
+	return oneOf(e.rng, append(slices.Sorted(maps.Keys(e.latest().Leases)), 1+e.rng.Int64N(etcdLeaseIDs))...)
 }
 
 // drawRevision returns a revision next to that of a change, usually a recent one.
 func (e *etcdChecker) drawRevision() int64 {
 	back := e.rng.IntN(min(len(e.states), oneOf(e.rng, 2, 10, 200)))
-	return max(e.states[len(e.states)-1-back].revision+e.rng.Int64N(3)-1, e.began+1)
+	return max(e.states[len(e.states)-1-back].Revision+e.rng.Int64N(3)-1, e.began+1)
 }
 
 // drawPast is like drawRevision, but may return one that a client has brought from another cluster.
@@ -104,7 +104,7 @@ func (e *etcdChecker) drawPut(key string) *pb.PutRequest {
 func (e *etcdChecker) drawCompare() *pb.Compare {
 	c := &pb.Compare{Target: pb.Compare_CompareTarget(e.rng.IntN(5)), Result: pb.Compare_CompareResult(e.rng.IntN(4))}
 	c.Key, c.RangeEnd = e.drawSpan()
-	kv, off := e.latest().keys[string(c.Key)], oneOf[int64](e.rng, 0, 0, 1, -1)
+	kv, off := e.latest().Keys[string(c.Key)], oneOf[int64](e.rng, 0, 0, 1, -1)
 	switch c.Target {
 	case pb.Compare_VERSION:
 		c.TargetUnion = &pb.Compare_Version{Version: kv.GetVersion() + off}

@@ -51,10 +51,10 @@ func (e *etcdChecker) headerAt(revision int64) int64 {
 func (e *etcdChecker) revisionsWith(header, from int64) []int64 {
 	revisions := []int64{max(header, from)}
 	for _, s := range e.states[e.position(revisions[0])+1:] {
-		if e.headerAt(s.revision) != header {
+		if e.headerAt(s.Revision) != header {
 			break
 		}
-		revisions = append(revisions, s.revision)
+		revisions = append(revisions, s.Revision)
 	}
 	return revisions
 }

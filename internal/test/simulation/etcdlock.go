@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/coxswain-io/coxswain/internal/test/etcdmodel"
 )
 
 // etcdLock names a lock that is also an election. Some ranges over etcdKeys include its contenders.
@@ -49,13 +51,13 @@ func (e *etcdClient) unlock(ctx context.Context, won *leaderKey) {
 	e.mayApply(&pb.DeleteRangeRequest{Key: won.Key}, nil)
 	var response lockResponse
 	err := e.invoke(ctx, "/v3lockpb.Lock/Unlock", &contendRequest{Name: won.Key}, &response)
-	if err == nil && e.at(response.Header.GetRevision()).keys[string(won.Key)] != nil {
+	if err == nil && e.at(response.Header.GetRevision()).Keys[string(won.Key)] != nil {
 		e.fail("E4: Unlock succeeded, and left %s", won.Key)
 	}
 }
 
 // mayApply permits the service to make a request on a client's behalf.
-func (e *etcdClient) mayApply(request proto.Message, permits func(*etcdState) bool) {
+func (e *etcdClient) mayApply(request proto.Message, permits func(*etcdmodel.State) bool) {
 	e.unknown = append(e.unknown, etcdRequest{request, e.revision(), permits})
 }
 
@@ -86,15 +88,15 @@ func (e *etcdClient) acquire(ctx context.Context, lease int64) *leaderKey {
 		header = lock.Header
 	}
 	if err != nil { // the server withdraws the key, unless another call has won with it
-		withdraw := etcdRequest{&pb.DeleteRangeRequest{Key: []byte(key)}, sent, func(s *etcdState) bool {
-			return !e.granted[s.keys[key].GetCreateRevision()]
+		withdraw := etcdRequest{&pb.DeleteRangeRequest{Key: []byte(key)}, sent, func(s *etcdmodel.State) bool {
+			return !e.granted[s.Keys[key].GetCreateRevision()]
 		}}
 		e.unknown = append(e.unknown, withdraw)
 		return nil
 	}
 	e.count("etcd locks won")
 	e.checkCurrent(sent, header.GetRevision())
-	first := e.at(header.GetRevision()).leader(etcdLock)
+	first := e.at(header.GetRevision()).Leader(etcdLock)
 	if string(first.GetKey()) != key || campaign.Leader != nil && campaign.Leader.Rev != first.CreateRevision {
 		e.fail("E4: %s won at revision %d, where the oldest contender is {%v}", key, header.GetRevision(), first)
 		return nil
@@ -105,7 +107,7 @@ func (e *etcdClient) acquire(ctx context.Context, lease int64) *leaderKey {
 
 // asLeader calls Proclaim or Resign, which may affect only the key that has won.
 func (e *etcdClient) asLeader(ctx context.Context, method string, won *leaderKey, value []byte) {
-	leads := func(s *etcdState) bool { return s.keys[string(won.Key)].GetCreateRevision() == won.Rev }
+	leads := func(s *etcdmodel.State) bool { return s.Keys[string(won.Key)].GetCreateRevision() == won.Rev }
 	proclaims := method == "Proclaim"
 	if proclaims {
 		e.mayApply(&pb.PutRequest{Key: won.Key, Value: value, IgnoreLease: true}, leads)
@@ -117,8 +119,8 @@ func (e *etcdClient) asLeader(ctx context.Context, method string, won *leaderKey
 		return
 	}
 	after := e.at(response.Header.GetRevision())
-	if leads(after) != proclaims || proclaims && !bytes.Equal(after.keys[string(won.Key)].Value, value) {
-		e.fail("E4: %s with %s of revision %d succeeded, and left {%v}", method, won.Key, won.Rev, after.keys[string(won.Key)])
+	if leads(after) != proclaims || proclaims && !bytes.Equal(after.Keys[string(won.Key)].Value, value) {
+		e.fail("E4: %s with %s of revision %d succeeded, and left {%v}", method, won.Key, won.Rev, after.Keys[string(won.Key)])
 	}
 }
 
@@ -129,7 +131,7 @@ func (e *etcdClient) observe(ctx context.Context) {
 	check := func() {
 		revision := response.Header.GetRevision()
 		e.checkCurrent(since, revision)
-		if want := e.at(revision).leader(etcdLock); !sameKey(want, response.Kv) {
+		if want := e.at(revision).Leader(etcdLock); !etcdmodel.SameKey(want, response.Kv) {
 			e.fail("E4: the leader at revision %d is {%v}, but a client saw {%v}", revision, want, response.Kv)
 		}
 		since, response = revision, leaderResponse{}

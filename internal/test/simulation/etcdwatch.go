@@ -68,7 +68,7 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 			delete(watches, response.WatchId)
 		case response.Created:
 			w.created = true
-			w.compacted = w.StartRevision > 0 && w.StartRevision < e.at(revision).compacted
+			w.compacted = w.StartRevision > 0 && w.StartRevision < e.at(revision).Compacted
 			if w.StartRevision == 0 {
 				e.checkCurrent(sent, revision)
 				w.next = revision + 1

@@ -1,4 +1,4 @@
-package simulation
+package etcdmodel
 
 import (
 	"bytes"
@@ -13,45 +13,47 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// etcdState is a model of etcd at one revision. It shares no code with the service, and its
-// responses have no headers.
-type etcdState struct {
-	revision  int64 // of the change that produced it
-	compacted int64
-	keys      map[string]*mvccpb.KeyValue // the values are immutable
-	leases    map[int64]etcdLease
+// State is etcd at one revision. Its responses have no headers.
+type State struct {
+	Revision  int64 // of the change that produced it
+	Compacted int64
+	Keys      map[string]*mvccpb.KeyValue // the values are immutable
+	Leases    map[int64]Lease
 }
 
-type etcdLease struct{ ttl, renewed int64 } // seconds, and a revision
+// A Lease has a TTL in seconds, and the revision of its last renewal.
+type Lease struct{ TTL, Renewed int64 }
 
-// next returns a copy of s for the changes of a revision.
-func (s *etcdState) next(revision int64) *etcdState {
-	return &etcdState{revision, s.compacted, maps.Clone(s.keys), maps.Clone(s.leases)}
+// Next returns a copy of s for the changes of a revision.
+func (s *State) Next(revision int64) *State {
+	return &State{revision, s.Compacted, maps.Clone(s.Keys), maps.Clone(s.Leases)}
 }
 
-func (s *etcdState) equal(other *etcdState) bool {
-	return s.compacted == other.compacted && maps.Equal(s.leases, other.leases) && maps.EqualFunc(s.keys, other.keys, sameKey)
+// Equal compares everything but the revisions of the states.
+func (s *State) Equal(other *State) bool {
+	return s.Compacted == other.Compacted && maps.Equal(s.Leases, other.Leases) && maps.EqualFunc(s.Keys, other.Keys, SameKey)
 }
 
-func (s *etcdState) String() string {
-	return fmt.Sprintf("keys %v, leases %v, compacted at %d", s.span(nil, []byte{0}), s.leases, s.compacted)
+func (s *State) String() string {
+	return fmt.Sprintf("keys %v, leases %v, compacted at %d", s.span(nil, []byte{0}), s.Leases, s.Compacted)
 }
 
-func sameKey(a, b *mvccpb.KeyValue) bool { return a == b || proto.Equal(a, b) }
+// SameKey compares two keys with their values and revisions. Either may be nil.
+func SameKey(a, b *mvccpb.KeyValue) bool { return a == b || proto.Equal(a, b) }
 
-// do returns the response to a request that is served at a revision, and the state after it. The
+// Do returns the response to a request that is served at a revision, and the state after it. The
 // state is nil if nothing has changed.
-func (s *etcdState) do(request proto.Message, revision int64) (proto.Message, *etcdState, error) {
-	after := s.next(revision + 1)
+func (s *State) Do(request proto.Message, revision int64) (proto.Message, *State, error) {
+	after := s.Next(revision + 1)
 	response, err := after.apply(request, s)
-	if err != nil || after.equal(s) {
+	if err != nil || after.Equal(s) {
 		return response, nil, err
 	}
 	return response, after, nil
 }
 
 // apply changes s. Conditions are evaluated on before.
-func (s *etcdState) apply(request proto.Message, before *etcdState) (proto.Message, error) {
+func (s *State) apply(request proto.Message, before *State) (proto.Message, error) {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
 		return s.rangeOver(r), nil
@@ -73,7 +75,7 @@ func (s *etcdState) apply(request proto.Message, before *etcdState) (proto.Messa
 		return s.timeToLive(r.ID), nil
 	case *pb.LeaseLeasesRequest:
 		response := new(pb.LeaseLeasesResponse)
-		for _, id := range slices.Sorted(maps.Keys(s.leases)) {
+		for _, id := range slices.Sorted(maps.Keys(s.Leases)) {
 			response.Leases = append(response.Leases, &pb.LeaseStatus{ID: id})
 		}
 		return response, nil
@@ -81,7 +83,8 @@ func (s *etcdState) apply(request proto.Message, before *etcdState) (proto.Messa
 	panic("the model does not know " + proto.MessageName(request))
 }
 
-func inSpan(key string, from, to []byte) bool {
+// InSpan reports whether key is within a request's key and range end.
+func InSpan(key string, from, to []byte) bool {
 	if len(to) == 0 {
 		return key == string(from)
 	}
@@ -89,16 +92,16 @@ func inSpan(key string, from, to []byte) bool {
 }
 
 // span returns the keys of a range in order.
-func (s *etcdState) span(from, to []byte) (found []*mvccpb.KeyValue) {
-	for _, key := range slices.Sorted(maps.Keys(s.keys)) {
-		if inSpan(key, from, to) {
-			found = append(found, s.keys[key])
+func (s *State) span(from, to []byte) (found []*mvccpb.KeyValue) {
+	for _, key := range slices.Sorted(maps.Keys(s.Keys)) {
+		if InSpan(key, from, to) {
+			found = append(found, s.Keys[key])
 		}
 	}
 	return found
 }
 
-func (s *etcdState) rangeOver(r *pb.RangeRequest) *pb.RangeResponse {
+func (s *State) rangeOver(r *pb.RangeRequest) *pb.RangeResponse {
 	found := s.span(r.Key, r.RangeEnd)
 	response := &pb.RangeResponse{Count: int64(len(found))}
 	if r.CountOnly {
@@ -133,9 +136,9 @@ func (s *etcdState) rangeOver(r *pb.RangeRequest) *pb.RangeResponse {
 	return response
 }
 
-func (s *etcdState) put(r *pb.PutRequest) (*pb.PutResponse, error) {
-	old := s.keys[string(r.Key)]
-	if _, granted := s.leases[r.Lease]; r.Lease != 0 && !granted {
+func (s *State) put(r *pb.PutRequest) (*pb.PutResponse, error) {
+	old := s.Keys[string(r.Key)]
+	if _, granted := s.Leases[r.Lease]; r.Lease != 0 && !granted {
 		return nil, rpctypes.ErrGRPCLeaseNotFound
 	}
 	if old == nil && (r.IgnoreValue || r.IgnoreLease) {
@@ -143,7 +146,7 @@ func (s *etcdState) put(r *pb.PutRequest) (*pb.PutResponse, error) {
 	}
 	kv := &mvccpb.KeyValue{
 		Key: r.Key, Value: r.Value, Lease: r.Lease, Version: old.GetVersion() + 1,
-		CreateRevision: cmp.Or(old.GetCreateRevision(), s.revision), ModRevision: s.revision,
+		CreateRevision: cmp.Or(old.GetCreateRevision(), s.Revision), ModRevision: s.Revision,
 	}
 	if r.IgnoreValue {
 		kv.Value = old.Value
@@ -151,17 +154,17 @@ func (s *etcdState) put(r *pb.PutRequest) (*pb.PutResponse, error) {
 	if r.IgnoreLease {
 		kv.Lease = old.Lease
 	}
-	s.keys[string(r.Key)] = kv
+	s.Keys[string(r.Key)] = kv
 	if r.PrevKv {
 		return &pb.PutResponse{PrevKv: old}, nil
 	}
 	return &pb.PutResponse{}, nil
 }
 
-func (s *etcdState) deleteRange(r *pb.DeleteRangeRequest) *pb.DeleteRangeResponse {
+func (s *State) deleteRange(r *pb.DeleteRangeRequest) *pb.DeleteRangeResponse {
 	found := s.span(r.Key, r.RangeEnd)
 	for _, kv := range found {
-		delete(s.keys, string(kv.Key))
+		delete(s.Keys, string(kv.Key))
 	}
 	response := &pb.DeleteRangeResponse{Deleted: int64(len(found))}
 	if r.PrevKv {
@@ -170,7 +173,7 @@ func (s *etcdState) deleteRange(r *pb.DeleteRangeRequest) *pb.DeleteRangeRespons
 	return response
 }
 
-func (s *etcdState) holds(c *pb.Compare) bool {
+func (s *State) holds(c *pb.Compare) bool {
 	found := s.span(c.Key, c.RangeEnd)
 	if len(found) == 0 {
 		if c.Target == pb.Compare_VALUE {
@@ -192,7 +195,7 @@ func (s *etcdState) holds(c *pb.Compare) bool {
 	})
 }
 
-func (s *etcdState) txn(r *pb.TxnRequest, before *etcdState) (*pb.TxnResponse, error) {
+func (s *State) txn(r *pb.TxnRequest, before *State) (*pb.TxnResponse, error) {
 	response, branch := &pb.TxnResponse{Succeeded: true}, r.Success
 	if slices.ContainsFunc(r.Compare, func(c *pb.Compare) bool { return !before.holds(c) }) {
 		response.Succeeded, branch = false, r.Failure
@@ -222,56 +225,56 @@ func (s *etcdState) txn(r *pb.TxnRequest, before *etcdState) (*pb.TxnResponse, e
 	return response, nil
 }
 
-func (s *etcdState) compact(revision int64) error {
+func (s *State) compact(revision int64) error {
 	switch {
-	case revision >= s.revision:
+	case revision >= s.Revision:
 		return rpctypes.ErrGRPCFutureRev
-	case revision <= s.compacted:
+	case revision <= s.Compacted:
 		return rpctypes.ErrGRPCCompacted
 	}
-	s.compacted = revision
+	s.Compacted = revision
 	return nil
 }
 
-func (s *etcdState) grant(r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+func (s *State) grant(r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
 	const ttlMin = 2
-	if _, exists := s.leases[r.ID]; exists {
+	if _, exists := s.Leases[r.ID]; exists {
 		return nil, rpctypes.ErrGRPCLeaseExist
 	}
-	s.leases[r.ID] = etcdLease{max(r.TTL, ttlMin), s.revision}
-	return &pb.LeaseGrantResponse{ID: r.ID, TTL: s.leases[r.ID].ttl}, nil
+	s.Leases[r.ID] = Lease{max(r.TTL, ttlMin), s.Revision}
+	return &pb.LeaseGrantResponse{ID: r.ID, TTL: s.Leases[r.ID].TTL}, nil
 }
 
-func (s *etcdState) revoke(id int64) error {
-	if _, exists := s.leases[id]; !exists {
+func (s *State) revoke(id int64) error {
+	if _, exists := s.Leases[id]; !exists {
 		return rpctypes.ErrGRPCLeaseNotFound
 	}
-	delete(s.leases, id)
-	maps.DeleteFunc(s.keys, func(_ string, kv *mvccpb.KeyValue) bool { return kv.Lease == id })
+	delete(s.Leases, id)
+	maps.DeleteFunc(s.Keys, func(_ string, kv *mvccpb.KeyValue) bool { return kv.Lease == id })
 	return nil
 }
 
-func (s *etcdState) keepAlive(id int64) *pb.LeaseKeepAliveResponse {
-	lease, exists := s.leases[id]
+func (s *State) keepAlive(id int64) *pb.LeaseKeepAliveResponse {
+	lease, exists := s.Leases[id]
 	if exists {
-		s.leases[id] = etcdLease{lease.ttl, s.revision}
+		s.Leases[id] = Lease{lease.TTL, s.Revision}
 	}
-	return &pb.LeaseKeepAliveResponse{ID: id, TTL: lease.ttl}
+	return &pb.LeaseKeepAliveResponse{ID: id, TTL: lease.TTL}
 }
 
 // timeToLive leaves out the remaining time, which the model does not know.
-func (s *etcdState) timeToLive(id int64) *pb.LeaseTimeToLiveResponse {
-	response := &pb.LeaseTimeToLiveResponse{ID: id, GrantedTTL: s.leases[id].ttl}
-	for _, key := range slices.Sorted(maps.Keys(s.keys)) {
-		if s.keys[key].Lease == id {
+func (s *State) timeToLive(id int64) *pb.LeaseTimeToLiveResponse {
+	response := &pb.LeaseTimeToLiveResponse{ID: id, GrantedTTL: s.Leases[id].TTL}
+	for _, key := range slices.Sorted(maps.Keys(s.Keys)) {
+		if s.Keys[key].Lease == id {
 			response.Keys = append(response.Keys, []byte(key))
 		}
 	}
 	return response
 }
 
-// leader returns the oldest contender for a lock or an election, or nil.
-func (s *etcdState) leader(name string) *mvccpb.KeyValue {
+// Leader returns the oldest contender for a lock or an election, or nil.
+func (s *State) Leader(name string) *mvccpb.KeyValue {
 	contenders := s.span([]byte(name+"/"), []byte(name+"0"))
 	if len(contenders) == 0 {
 		return nil
