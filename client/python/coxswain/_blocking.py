@@ -300,6 +300,14 @@ class Lock(_Decorator, Generic[H]):
         return self._wrap(self._client, hold)
 
     def _wait(self, timeout: float | None) -> Any:
+        if timeout is None and self._inner._is_held_by_own_task():
+            try:
+                return self._wait(0)  # readers do not wait for each other
+            except WaitTimeout:
+                raise RuntimeError(
+                    "another task of this thread holds the lock, and cannot release it while the thread "
+                    "waits; pass that task's hold instead of locking again, or use coxswain.aio"
+                ) from None
         runner, contender = self._client._runner, self._inner._contender()
         try:
             return self._inner._kind(contender, runner.run(contender.acquire(timeout)))

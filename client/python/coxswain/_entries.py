@@ -30,6 +30,7 @@ class Caller:
         self.owner = current_owner()
         self.submitted = not self.owner.is_running
         self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
+        self.thread = threading.current_thread()
         self.site = call_site()
         # A job such as pool.submit(lock.acquire) only borrows its thread. A method that another thread
         # has stored, as threading.Condition does, also acts for the code that calls it.
@@ -42,6 +43,11 @@ class Caller:
         if self.submitted and other.submitted:
             return self.owner is other.owner
         return bool(self.local_owner and other.local_owner)
+
+    def has_outlived_loop(self) -> bool:
+        """Report whether a task made the acquisition, and it and its event loop have ended."""
+        task = self.runner
+        return isinstance(task, asyncio.Task) and task.done() and not task.get_loop().is_running()
 
     def end(self) -> None:
         self.runner = None
@@ -108,6 +114,22 @@ class Entries(Generic[T]):
                 users = [each.caller.runner for each in self._all[:] if each.value is entry.value]
                 return None if any(isinstance(user, asyncio.Task) for user in users) else entry.value
         return None
+
+    def left_by_loop(self) -> T | None:
+        """Return what an event loop of the main thread has left held, unless it has been reentered.
+
+        No pool lends the main thread, so its later code continues the work of that loop.
+        """
+        entries, thread = self._all[:], threading.current_thread()
+        if not entries or thread is not threading.main_thread():
+            return None
+        is_left = all(entry.caller.thread is thread and entry.caller.has_outlived_loop() for entry in entries)
+        return entries[-1].value if is_left else None
+
+    def held_by_tasks(self) -> list[T]:
+        """List what the tasks of this thread have acquired."""
+        own = [entry for entry in self._all[:] if entry.caller.thread is threading.current_thread()]
+        return [entry.value for entry in own if isinstance(entry.caller.runner, asyncio.Task)]
 
     def end_block(self, block: Block) -> Entry[T]:
         """Remove the entry of block, or else the one that a bare __exit__ stands for."""
