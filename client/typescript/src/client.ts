@@ -63,12 +63,13 @@ type Work<H, T> = (hold: H) => T | Promise<T>;
 export class Client {
   readonly #transport: Transport;
   readonly #sessions: Sessions;
-  readonly #reentry = new Reentry();
+  readonly #reentry: Reentry;
   #closing?: Promise<void>;
 
   constructor(options: Options = {}) {
     this.#transport = new Transport(new Settings(options));
     this.#sessions = new Sessions(this.#transport);
+    this.#reentry = new Reentry(this.#transport.settings);
   }
 
   get state(): State {

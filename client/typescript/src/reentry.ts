@@ -7,7 +7,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { WaitTimeoutError } from "./errors.js";
 import type { Hold } from "./hold.js";
-import { Scope, Slots } from "./signals.js";
+import type { Settings } from "./settings.js";
+import { Scope, Slots, sleep } from "./signals.js";
 
 /** One callback of a reentrant lock. */
 interface Level {
@@ -26,6 +27,11 @@ type Wait = { shared?: boolean; timeoutMs?: number; signal?: AbortSignal };
 
 export class Reentry {
   readonly #levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
+  readonly #settings: Settings;
+
+  constructor(settings: Settings) {
+    this.#settings = settings;
+  }
 
   /** Runs work under the enclosing callback's hold of the lock key, or else under a new one. */
   async run<T>(key: string, acquire: () => Promise<Hold>, work: Work<T>, wait: Wait): Promise<T> {
@@ -44,9 +50,11 @@ export class Reentry {
     if (over()) return undefined;
     const waiting = new Scope(signal);
     const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
+    const endWait = this.#warnOfLongWait(level.hold);
     try {
       return await new Promise((resolve, reject) => {
         const reenter = async () => {
+          endWait();
           if (over()) return resolve(undefined);
           const inner = newLevel(level.hold, level);
           await level.hold.reenter(() => this.#enter(key, inner, work)).then((result) => resolve({ result }), reject);
@@ -57,8 +65,20 @@ export class Reentry {
       });
     } finally {
       stop();
+      endWait();
       waiting.detach();
     }
+  }
+
+  /** Calls that wait for each other never get their turn, and nothing else would reveal why. */
+  #warnOfLongWait(hold: Hold): () => void {
+    const { timeoutMs, warn } = this.#settings;
+    const message =
+      `a reentrant call has waited ${timeoutMs} ms for another one under ${hold.node}; ` +
+      "if they depend on each other, pass them the outer hold instead of locking again";
+    const waiting = new AbortController();
+    sleep(timeoutMs, waiting.signal).then(() => warn(message), () => {});
+    return () => waiting.abort();
   }
 
   async #enter<T>(key: string, level: Level, work: Work<T>): Promise<T> {

@@ -92,6 +92,15 @@ test("concurrent calls that reenter a lock take turns", async () => {
   await locked(() => Promise.all([locked(() => gaveUp), assert.rejects(locked(add, 0), WaitTimeoutError).finally(giveUp)]));
 });
 
+test("reentrant calls that wait for each other cause a warning", { timeout: 60_000 }, async () => {
+  let warn: (message: string) => void = () => {};
+  const warned = new Promise<void>((resolve) => (warn = (message) => message.includes("reentrant call") && resolve()));
+  await using client = new Client({ servers: server, timeoutMs: 1000, warn });
+  const locked = <T>(work: () => Promise<T>) => client.lock("stuck", work, { reentrant: true });
+  const order = await locked(() => Promise.all([locked(() => warned.then(() => "first")), locked(async () => "second")]));
+  assert.deepEqual(order, ["first", "second"]);
+});
+
 test("concurrent readers that reenter a lock run together", async () => {
   await using client = connect();
   const reading = <T>(work: () => Promise<T>) => client.lock("readers", work, { shared: true, reentrant: true, timeoutMs: 5000 });
