@@ -3,8 +3,11 @@
 package upgrade_test
 
 import (
+	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +40,10 @@ func TestServesWhatReleasesServed(t *testing.T) {
 	for _, commit := range commits {
 		versions = append(versions, releasedVersion(t, commit))
 	}
-	compare(t, parseSeeds(t, *seedList), newScenario, versions[0], versions[1:])
+	undecided := compare(t, parseSeeds(t, *seedList), newScenario, versions[0], versions[1:])
+	if len(undecided) > 0 && *candidate == "" { // a release that failed by chance would hide a regression
+		t.Errorf("no version served seeds %v; mend this source or the scenarios", undecided)
+	}
 }
 
 func parseSeeds(t *testing.T, list string) (seeds []uint64) {
@@ -60,52 +66,74 @@ type runner interface {
 	run(*testing.T, version) error
 }
 
-// repetitions is how often a workload that the candidate did not serve is run again. Clients have
-// deadlines, which a busy machine can make any version miss once.
-const repetitions = 2
+var deadlineWords = regexp.MustCompile(`(?i)timeout|timed out|deadline`)
 
-// compare requires the candidate to serve each workload that one of the releases serves.
-func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, candidate version, releases []version) {
+// onlyDeadlines reports whether each of the joined failures is a missed deadline. Applications report
+// their errors as text.
+func onlyDeadlines(err error) bool {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !onlyDeadlines(err) })
+	}
+	return deadlineWords.MatchString(err.Error())
+}
+
+// compare requires the candidate to serve each workload that one of the releases serves. It returns
+// the seeds that no version has served.
+func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, candidate version, releases []version) (undecided []uint64) {
 	var compared, unserved, regressed, unconfirmed []uint64
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := draw(seed)
 			t.Logf("%+v", w)
-			serves := func(v version) (ok bool) {
-				began := time.Now()
-				var err error
-				if !t.Run(v.name, func(t *testing.T) { err = w.run(t, v) }) { // its cleanups stop the processes
-					t.FailNow()
-				}
-				if took := time.Since(began).Round(time.Second); err != nil {
-					t.Logf("%s did not serve it (%v):\n%v", v.name, took, err)
-				} else {
-					t.Logf("%s served it (%v)", v.name, took)
-				}
-				return err == nil
+			serves := func(v version) bool { return attempt(t, w, v) == nil }
+			err := attempt(t, w, candidate)
+			if err != nil && onlyDeadlines(err) && serves(candidate) && serves(candidate) {
+				// A busy machine can make any version miss a deadline once.
+				unconfirmed, err = append(unconfirmed, seed), nil
 			}
-			served := serves(candidate)
 			release := slices.IndexFunc(releases, serves)
 			if release < 0 {
 				unserved = append(unserved, seed)
+				if err != nil {
+					undecided = append(undecided, seed)
+				}
 				return
 			}
 			compared = append(compared, seed)
-			if served {
-				return
+			if err != nil {
+				regressed = append(regressed, seed)
+				t.Errorf("regression: %s serves this workload, and %s does not", releases[release].name, candidate.name)
 			}
-			for range repetitions {
-				if !serves(candidate) {
-					regressed = append(regressed, seed)
-					t.Fatalf("regression: %s serves this workload, and %s does not", releases[release].name, candidate.name)
-				}
-			}
-			unconfirmed = append(unconfirmed, seed)
 		})
 	}
-	t.Logf("%d of %d seeds were compared; no release served %v; regressions: %v; failed once and never again: %v",
+	t.Logf("%d of %d seeds were compared; no release served %v; regressions: %v; missed a deadline once: %v",
 		len(compared), len(seeds), unserved, regressed, unconfirmed)
 	if len(compared) == 0 {
 		t.Error("no release served any workload")
+	}
+	return undecided
+}
+
+// attempt runs a workload once, and logs the outcome.
+func attempt(t *testing.T, w runner, v version) (err error) {
+	began := time.Now()
+	if !t.Run(v.name, func(t *testing.T) { err = w.run(t, v) }) { // its cleanups stop the processes
+		t.FailNow()
+	}
+	if took := time.Since(began).Round(time.Second); err != nil {
+		t.Logf("%s did not serve it (%v):\n%v", v.name, took, err)
+	} else {
+		t.Logf("%s served it (%v)", v.name, took)
+	}
+	return err
+}
+
+func TestOnlyDeadlinesAreExcused(t *testing.T) {
+	late, lost := fmt.Errorf("go: %w", context.DeadlineExceeded), errors.New("node: the watch reported 3 of 5 deletions")
+	if !onlyDeadlines(errors.Join(late, errors.Join(errors.New("python: TimeoutError")))) {
+		t.Error("missed deadlines are not excused")
+	}
+	if onlyDeadlines(lost) || onlyDeadlines(errors.Join(late, errors.Join(late, lost))) {
+		t.Error("a lost event is excused")
 	}
 }

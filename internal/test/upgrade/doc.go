@@ -10,8 +10,8 @@
 // # Comparison with the releases
 //
 // Whatever a release has served within its memory limit must still be served. A seed draws a cluster
-// and two applications, which use the client packages of the version under test. Each of these is
-// chosen independently, as far as the run stays short:
+// and two applications, which use the client packages of the version under test. It combines these,
+// as far as the run stays short:
 //
 //	library     Go, ZooKeeper, etcd, HTTP or DNS; and blocking Python, asyncio or Node
 //	processes   a fleet that restarts, short jobs or caches; which close, are killed or pause
@@ -22,6 +22,9 @@
 //	memory      no limit, or 50% to 60% of the limit in use
 //	crash       a watch that resumes after a burst and a restart; with long keys or a small disk;
 //	            or a restart after many updates of nodes with an ACL, under a memory limit
+//
+// Python and Node run short jobs and read slowly only from seed 51 on. The ZooKeeper, HTTP and DNS
+// applications know one server, so none is killed under them.
 //
 // A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
 // memory. It measures no times, but calls have the deadlines that applications would set. Distance is

@@ -77,15 +77,18 @@ func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(
 func newScenario(seed uint64) scenario {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	w := scenario{Programs: []program{drawService(rng), drawScript(rng)}}
+	if seed > 50 { // several lower seeds reproduce the regressions of a release, and must stay the same
+		w.Programs[1].enlarge(rng)
+	}
 	w.IPv6, w.TLS = rng.IntN(3) == 0, rng.IntN(2) == 0
 	if script := &w.Programs[1]; w.TLS && script.Library == "node" && script.Address == absoluteName {
 		script.Address = literalAddress // no release could do that
 	}
-	w.Failover = rng.IntN(2) == 0 && !slices.ContainsFunc(w.Programs, program.usesOneServer)
+	w.Failover = (rng.IntN(2) == 0 || seed > 50) && !slices.ContainsFunc(w.Programs, program.usesOneServer)
 	if rng.IntN(4) > 0 {
 		w.size(rng)
 	}
-	if seed > 35 { // several lower seeds reproduce the regressions of a release, and must stay the same
+	if seed > 35 {
 		w.drawTransfers(rng)
 		if w.LimitMiB == 0 { // a limit shrinks the history
 			w.Crash = drawCrash(rng, !w.Failover)
@@ -154,6 +157,16 @@ func drawScript(rng *rand.Rand) program {
 		p.Clients, p.Timeout = 4, 2*time.Second
 	}
 	return p
+}
+
+// enlarge turns a script into a stream of short jobs, or a slow reader of a large deletion.
+func (p *program) enlarge(rng *rand.Rand) {
+	p.Clients, p.Watches, p.RTT, p.Timeout = 1, oneOf(rng, 1, 2), 0, 10*time.Second
+	if rng.IntN(3) == 0 {
+		p.Processes = 10
+	} else {
+		p.Processes, p.Nodes, p.NameBytes, p.ReadKiB = 1, 2000, 1000, 700
+	}
 }
 
 func drawHabits(rng *rand.Rand, library string) program {
