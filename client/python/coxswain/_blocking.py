@@ -245,6 +245,7 @@ class Lock(_Decorator, Generic[H]):
 
     def __init__(self, client: "Client", inner: aio.Lock[Any], wrap: Callable[["Client", Any], H]) -> None:
         self._client, self._inner, self._wrap = client, inner, wrap
+        self._warns_of_own_task = False  # true until the first warning, if it is reentrant and exclusive
 
     if not TYPE_CHECKING:  # a type checker would accept any attribute
 
@@ -300,14 +301,13 @@ class Lock(_Decorator, Generic[H]):
         return self._wrap(self._client, hold)
 
     def _wait(self, timeout: float | None) -> Any:
-        if timeout is None and self._inner._is_held_by_own_task():
-            try:
-                return self._wait(0)  # readers do not wait for each other
-            except WaitTimeout:
-                raise RuntimeError(
-                    "another task of this thread holds the lock, and cannot release it while the thread "
-                    "waits; pass that task's hold instead of locking again, or use coxswain.aio"
-                ) from None
+        if self._warns_of_own_task and timeout != 0 and self._inner._entries.held_by_task_of_thread():
+            self._warns_of_own_task = False
+            log.warning(
+                "a thread is waiting for a reentrant lock that one of its own tasks has acquired, which only "
+                "another thread can now release; pass that task's hold instead of locking again",
+                stack_info=True,
+            )
         runner, contender = self._client._runner, self._inner._contender()
         try:
             return self._inner._kind(contender, runner.run(contender.acquire(timeout)))
@@ -410,7 +410,9 @@ class Client:
         inner = self._inner.lock(
             name, timeout=timeout, shared=shared, label=label, compatible=compatible, reentrant=reentrant
         )
-        return Lock(self, inner, Hold)
+        lock = Lock(self, inner, Hold)
+        lock._warns_of_own_task = reentrant and not shared
+        return lock
 
     def semaphore(
         self, name: str, permits: int | None = None, *, take: int = 1, timeout: float | None = None

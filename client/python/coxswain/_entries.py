@@ -44,11 +44,6 @@ class Caller:
             return self.owner is other.owner
         return bool(self.local_owner and other.local_owner)
 
-    def has_outlived_loop(self) -> bool:
-        """Report whether a task made the acquisition, and it and its event loop have ended."""
-        task = self.runner
-        return isinstance(task, asyncio.Task) and task.done() and not task.get_loop().is_running()
-
     def end(self) -> None:
         self.runner = None
         self.site = None  # contexts outlive the acquisition, and must not keep the frame's variables
@@ -115,21 +110,10 @@ class Entries(Generic[T]):
                 return None if any(isinstance(user, asyncio.Task) for user in users) else entry.value
         return None
 
-    def left_by_loop(self) -> T | None:
-        """Return what an event loop of the main thread has left held, unless it has been reentered.
-
-        No pool lends the main thread, so its later code continues the work of that loop.
-        """
-        entries, thread = self._all[:], threading.current_thread()
-        if not entries or thread is not threading.main_thread():
-            return None
-        is_left = all(entry.caller.thread is thread and entry.caller.has_outlived_loop() for entry in entries)
-        return entries[-1].value if is_left else None
-
-    def held_by_tasks(self) -> list[T]:
-        """List what the tasks of this thread have acquired."""
-        own = [entry for entry in self._all[:] if entry.caller.thread is threading.current_thread()]
-        return [entry.value for entry in own if isinstance(entry.caller.runner, asyncio.Task)]
+    def held_by_task_of_thread(self) -> bool:
+        """Report whether a task of this thread has made one of the acquisitions."""
+        callers, thread = [entry.caller for entry in self._all[:]], threading.current_thread()
+        return any(caller.thread is thread and isinstance(caller.runner, asyncio.Task) for caller in callers)
 
     def end_block(self, block: Block) -> Entry[T]:
         """Remove the entry of block, or else the one that a bare __exit__ stands for."""

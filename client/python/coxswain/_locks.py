@@ -120,17 +120,10 @@ class Lock(AsyncContextDecorator, Generic[H]):
         hold = self._entries.reentered_by(caller)
         if hold is None and blocks_thread and isinstance(caller.runner, asyncio.Task):
             hold = self._entries.held_around_loop()
-        if hold is None and blocks_thread:
-            hold = self._entries.left_by_loop()
         if hold is None or hold._grant.session.transport.inherited:
             return None
         hold.check()
         return hold
-
-    def _is_held_by_own_task(self) -> bool:
-        """Report whether a reentrant lock's holder is a task that cannot run while this thread waits."""
-        holds = self._entries.held_by_tasks() if self._reentrant else []
-        return any(hold.valid and not hold._grant.session.transport.inherited for hold in holds)
 
     def _add(self, entry: Entry[H]) -> Entry[H]:
         entry.value._remove_entry = self._remove_entry

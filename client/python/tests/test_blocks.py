@@ -318,42 +318,21 @@ async def test_blocking_reentrant_lock_tells_tasks_apart(client: Client) -> None
         assert await asyncio.create_task(try_lock()) is None
 
 
-@in_loop
 @pytest.mark.parametrize("shared", [False, True])
-async def test_blocking_lock_never_waits_forever_for_another_task(client: Client, shared: bool) -> None:
-    async def enter() -> None:
-        with lock:
-            pass
-
-    lock = client.lock(f"frozen-{shared}", reentrant=True, shared=shared)
-    with lock as hold:
-        with nullcontext() if shared else pytest.raises(RuntimeError, match="another task"):
-            await asyncio.create_task(enter())
-        assert hold.valid and len(lock.contenders()) == 1
-
-
-def test_main_thread_reenters_what_its_loop_left_held(client: Client) -> None:
+def test_waiting_for_a_task_of_the_same_thread_warns_once(
+    client: Client, shared: bool, caplog: pytest.LogCaptureFixture
+) -> None:
     async def start() -> Hold | None:
         return lock.acquire()
 
-    async def in_task() -> int:
-        with lock as hold:
-            return hold.fence
-
-    lock = client.lock("left", reentrant=True, timeout=0)
+    lock = client.lock(f"left-{shared}", reentrant=True, shared=shared, timeout=None if shared else 0.01)
     first = asyncio.run(start())
-    assert first and asyncio.run(in_task()) == first.fence
-    with lock as inner:
-        assert inner.fence == first.fence
-        assert contextvars.Context().run(lock.acquire, False) is None
-    lock.release()
-    assert not lock.contenders()
-
-    with ThreadPoolExecutor(1) as pool:  # its next job is unrelated
-        pooled = pool.submit(asyncio.run, start()).result()
-        assert pool.submit(lambda: lock.acquire(blocking=False)).result() is None
-    assert pooled and lock.acquire(blocking=False) is None
-    pooled.release()
+    for _ in range(2):
+        with nullcontext() if shared else pytest.raises(WaitTimeout), lock:
+            pass
+    assert caplog.text.count("one of its own tasks") == (0 if shared else 1)
+    assert first
+    first.release()
 
 
 def test_exit_handlers_release(cluster: Cluster, client: Client) -> None:
