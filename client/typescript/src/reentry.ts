@@ -7,8 +7,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { WaitTimeoutError } from "./errors.js";
 import type { Hold } from "./hold.js";
-import type { Settings } from "./settings.js";
-import { Scope, Slots, sleep } from "./signals.js";
+import { Scope, Slots } from "./signals.js";
+
+const longWaitMs = 30_000;
 
 /** One callback of a reentrant lock. */
 interface Level {
@@ -16,6 +17,7 @@ interface Level {
   readonly parent?: Level;
   readonly turn: Slots;
   ended: boolean;
+  warned?: boolean;
 }
 
 function newLevel(hold: Hold, parent?: Level): Level {
@@ -27,10 +29,10 @@ type Wait = { shared?: boolean; timeoutMs?: number; signal?: AbortSignal };
 
 export class Reentry {
   readonly #levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
-  readonly #settings: Settings;
+  readonly #warn: (message: string) => void;
 
-  constructor(settings: Settings) {
-    this.#settings = settings;
+  constructor(warn: (message: string) => void) {
+    this.#warn = warn;
   }
 
   /** Runs work under the enclosing callback's hold of the lock key, or else under a new one. */
@@ -50,11 +52,11 @@ export class Reentry {
     if (over()) return undefined;
     const waiting = new Scope(signal);
     const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
-    const endWait = this.#warnOfLongWait(level.hold);
+    const longWait = setTimeout(() => this.#warnOfLongWait(level), longWaitMs).unref();
     try {
       return await new Promise((resolve, reject) => {
         const reenter = async () => {
-          endWait();
+          clearTimeout(longWait);
           if (over()) return resolve(undefined);
           const inner = newLevel(level.hold, level);
           await level.hold.reenter(() => this.#enter(key, inner, work)).then((result) => resolve({ result }), reject);
@@ -65,20 +67,19 @@ export class Reentry {
       });
     } finally {
       stop();
-      endWait();
+      clearTimeout(longWait);
       waiting.detach();
     }
   }
 
   /** Calls that wait for each other never get their turn, and nothing else would reveal why. */
-  #warnOfLongWait(hold: Hold): () => void {
-    const { timeoutMs, warn } = this.#settings;
-    const message =
-      `a reentrant call has waited ${timeoutMs} ms for another one under ${hold.node}; ` +
-      "if they depend on each other, pass them the outer hold instead of locking again";
-    const waiting = new AbortController();
-    sleep(timeoutMs, waiting.signal).then(() => warn(message), () => {});
-    return () => waiting.abort();
+  #warnOfLongWait(level: Level): void {
+    if (level.warned || !level.hold.valid) return;
+    level.warned = true;
+    this.#warn(
+      `a reentrant call has waited ${longWaitMs / 1000} s for its turn under ${level.hold.node}; ` +
+        "if the calls depend on each other, pass them the outer hold instead of locking again",
+    );
   }
 
   async #enter<T>(key: string, level: Level, work: Work<T>): Promise<T> {

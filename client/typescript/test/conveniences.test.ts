@@ -92,13 +92,27 @@ test("concurrent calls that reenter a lock take turns", async () => {
   await locked(() => Promise.all([locked(() => gaveUp), assert.rejects(locked(add, 0), WaitTimeoutError).finally(giveUp)]));
 });
 
-test("reentrant calls that wait for each other cause a warning", { timeout: 60_000 }, async () => {
-  let warn: (message: string) => void = () => {};
-  const warned = new Promise<void>((resolve) => (warn = (message) => message.includes("reentrant call") && resolve()));
-  await using client = new Client({ servers: server, timeoutMs: 1000, warn });
-  const locked = <T>(work: () => Promise<T>) => client.lock("stuck", work, { reentrant: true });
-  const order = await locked(() => Promise.all([locked(() => warned.then(() => "first")), locked(async () => "second")]));
-  assert.deepEqual(order, ["first", "second"]);
+test("reentrant calls that wait long cause one warning, which keeps no process alive", { timeout: 60_000 }, async (t) => {
+  let warnings = 0;
+  let release = () => {};
+  const warned = new Promise<void>((resolve) => (release = resolve));
+  const warn = (message: string) => {
+    if (!message.includes("reentrant call")) return;
+    warnings++;
+    release();
+  };
+  await using client = new Client({ servers: server, warn });
+  const locked = (work: () => Promise<void>) => client.lock("stuck", work, { reentrant: true });
+  await locked(async () => {
+    const timers = t.mock.method(globalThis, "setTimeout");
+    const calls = [locked(() => warned), locked(async () => {}), locked(async () => {})];
+    const waits = timers.mock.calls.slice(1);
+    timers.mock.restore();
+    assert.deepEqual(waits.map((call) => call.result?.hasRef()), [false, false]);
+    for (const call of waits) call.arguments[0]();
+    await Promise.all(calls);
+  });
+  assert.equal(warnings, 1);
 });
 
 test("concurrent readers that reenter a lock run together", async () => {
