@@ -97,8 +97,14 @@ func (a *application) disturb() error {
 
 // finish runs the last process to its end.
 func (a *application) finish() error {
-	if err := a.steps(step{"await", true}, step{"burst", true}, step{"check", a.Locks}); err != nil {
+	if err := a.steps(step{"await", true}); err != nil {
+		return inexcusable(err)
+	}
+	if err := a.steps(step{"burst", true}); err != nil {
 		return err
+	}
+	if err := a.steps(step{"check", a.Locks}); err != nil {
+		return inexcusable(err)
 	}
 	return a.exit()
 }

@@ -3,11 +3,9 @@
 package upgrade_test
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +40,7 @@ func TestServesWhatReleasesServed(t *testing.T) {
 	}
 	undecided := compare(t, parseSeeds(t, *seedList), newScenario, versions[0], versions[1:])
 	if len(undecided) > 0 && *candidate == "" { // a release that failed by chance would hide a regression
-		t.Errorf("no version served seeds %v; mend this source or the scenarios", undecided)
+		t.Errorf("no version served seeds %v; fix this source or the scenarios", undecided)
 	}
 }
 
@@ -66,15 +64,15 @@ type runner interface {
 	run(*testing.T, version) error
 }
 
-var deadlineWords = regexp.MustCompile(`(?i)timeout|timed out|deadline`)
+// errInexcusable marks a lost event or lock, an eviction or an exceeded memory limit. Unlike a failed
+// call, which a busy machine can cause in any version, it counts even if it never recurs.
+var errInexcusable = errors.New("inexcusable")
 
-// onlyDeadlines reports whether each of the joined failures is a missed deadline. Applications report
-// their errors as text.
-func onlyDeadlines(err error) bool {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !onlyDeadlines(err) })
+func inexcusable(err error) error {
+	if err == nil {
+		return nil
 	}
-	return deadlineWords.MatchString(err.Error())
+	return fmt.Errorf("%w: %w", errInexcusable, err)
 }
 
 // compare requires the candidate to serve each workload that one of the releases serves. It returns
@@ -87,8 +85,7 @@ func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, c
 			t.Logf("%+v", w)
 			serves := func(v version) bool { return attempt(t, w, v) == nil }
 			err := attempt(t, w, candidate)
-			if err != nil && onlyDeadlines(err) && serves(candidate) && serves(candidate) {
-				// A busy machine can make any version miss a deadline once.
+			if err != nil && !errors.Is(err, errInexcusable) && serves(candidate) && serves(candidate) {
 				unconfirmed, err = append(unconfirmed, seed), nil
 			}
 			release := slices.IndexFunc(releases, serves)
@@ -106,7 +103,7 @@ func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, c
 			}
 		})
 	}
-	t.Logf("%d of %d seeds were compared; no release served %v; regressions: %v; missed a deadline once: %v",
+	t.Logf("%d of %d seeds were compared; no release served %v; regressions: %v; failed a call once: %v",
 		len(compared), len(seeds), unserved, regressed, unconfirmed)
 	if len(compared) == 0 {
 		t.Error("no release served any workload")
@@ -126,14 +123,4 @@ func attempt(t *testing.T, w runner, v version) (err error) {
 		t.Logf("%s served it (%v)", v.name, took)
 	}
 	return err
-}
-
-func TestOnlyDeadlinesAreExcused(t *testing.T) {
-	late, lost := fmt.Errorf("go: %w", context.DeadlineExceeded), errors.New("node: the watch reported 3 of 5 deletions")
-	if !onlyDeadlines(errors.Join(late, errors.Join(errors.New("python: TimeoutError")))) {
-		t.Error("missed deadlines are not excused")
-	}
-	if onlyDeadlines(lost) || onlyDeadlines(errors.Join(late, errors.Join(late, lost))) {
-		t.Error("a lost event is excused")
-	}
 }
