@@ -24,15 +24,19 @@ import (
 
 var memorySeeds = flag.String("upgrade.memory-seeds", "", "the workloads of TestMemoryServesWhatTheReleaseServed, such as 0-9")
 
-// TestMemoryServesWhatTheReleaseServed compares a failover of many watches with the last release that
-// did not account for the memory of clients.
+// TestMemoryServesWhatTheReleaseServed compares a failover of many watches with the releases since the
+// last one that did not account for the memory of clients.
 func TestMemoryServesWhatTheReleaseServed(t *testing.T) {
 	if *memorySeeds == "" {
 		t.Skip("each workload takes a minute; run make suite NAME=memory-upgrade")
 	}
-	release := version{name: level8Release[:7], coxswain: filepath.Join(released(t, level8Release), "coxswain")}
+	var releases []version
+	for _, commit := range append([]string{level8Release}, comparedReleases...) {
+		releases = append(releases, version{name: commit[:8], coxswain: filepath.Join(released(t, commit), "coxswain")})
+	}
 	current := version{name: "this source", coxswain: filepath.Join(today(t), "coxswain")}
-	compare(t, parseSeeds(t, *memorySeeds), newMemoryLoad, current, []version{release})
+	// Some loads are too large for every version, so a seed that none serves is no failure.
+	compare(t, parseSeeds(t, *memorySeeds), newMemoryLoad, current, releases)
 }
 
 // memoryLoad is a workload for three servers.
