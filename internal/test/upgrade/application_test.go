@@ -98,13 +98,12 @@ func (a *application) disturb() error {
 // finish runs the last process to its end.
 func (a *application) finish() error {
 	if err := a.steps(step{"await", true}); err != nil {
-		return inexcusable(err)
-	}
-	if err := a.steps(step{"burst", true}); err != nil {
 		return err
 	}
-	if err := a.steps(step{"check", a.Locks}); err != nil {
-		return inexcusable(err)
+	burstErr := a.steps(step{"burst", true})
+	checkErr := a.steps(step{"check", a.Locks && a.process != nil})
+	if err := errors.Join(burstErr, checkErr); err != nil {
+		return err
 	}
 	return a.exit()
 }
@@ -170,6 +169,9 @@ type step struct {
 	taken bool
 }
 
+// detectsLoss reports whether a failure of the step may be a lost event or lock.
+func (s step) detectsLoss() bool { return s.name == "await" || s.name == "check" }
+
 // steps stops at the first step with errors, and counts them.
 func (a *application) steps(steps ...step) error {
 	for _, step := range steps {
@@ -177,14 +179,20 @@ func (a *application) steps(steps ...step) error {
 			continue
 		}
 		var failures []string
+		began := time.Now()
 		_, err := fmt.Fprintln(a.input, step.name)
 		if err := errors.Join(err, a.output.Decode(&failures)); err != nil {
 			a.kill()
 			return fmt.Errorf("%s: %w\n%s", step.name, errors.Join(err, a.site.ctx.Err()), strings.TrimSpace(a.stderr.String()))
 		}
-		if len(failures) > 0 {
-			return fmt.Errorf("%s: %d errors, such as %.300s", step.name, len(failures), failures[0])
+		if len(failures) == 0 {
+			continue
 		}
+		err = fmt.Errorf("%s: %d errors, such as %.300s", step.name, len(failures), failures[0])
+		if time.Since(began) >= a.Timeout && !step.detectsLoss() {
+			return missedDeadline{err}
+		}
+		return err
 	}
 	return nil
 }

@@ -3,7 +3,6 @@
 package upgrade_test
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -64,17 +63,6 @@ type runner interface {
 	run(*testing.T, version) error
 }
 
-// errInexcusable marks a lost event or lock, an eviction or an exceeded memory limit. Unlike a failed
-// call, which a busy machine can cause in any version, it counts even if it never recurs.
-var errInexcusable = errors.New("inexcusable")
-
-func inexcusable(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%w: %w", errInexcusable, err)
-}
-
 // compare requires the candidate to serve each workload that one of the releases serves. It returns
 // the seeds that no version has served.
 func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, candidate version, releases []version) (undecided []uint64) {
@@ -85,7 +73,7 @@ func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, c
 			t.Logf("%+v", w)
 			serves := func(v version) bool { return attempt(t, w, v) == nil }
 			err := attempt(t, w, candidate)
-			if err != nil && !errors.Is(err, errInexcusable) && serves(candidate) && serves(candidate) {
+			if excusable(err) && serves(candidate) && serves(candidate) {
 				unconfirmed, err = append(unconfirmed, seed), nil
 			}
 			release := slices.IndexFunc(releases, serves)
@@ -103,7 +91,7 @@ func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, c
 			}
 		})
 	}
-	t.Logf("%d of %d seeds were compared; no release served %v; regressions: %v; failed a call once: %v",
+	t.Logf("%d of %d seeds were compared; no release served %v; regressions: %v; missed a deadline once: %v",
 		len(compared), len(seeds), unserved, regressed, unconfirmed)
 	if len(compared) == 0 {
 		t.Error("no release served any workload")

@@ -77,14 +77,15 @@ func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(
 func newScenario(seed uint64) scenario {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	w := scenario{Programs: []program{drawService(rng), drawScript(rng)}}
-	if seed > 50 { // several lower seeds reproduce the regressions of a release, and must stay the same
+	demanding := seed > 50 // several lower seeds reproduce the regressions of a release, and must stay the same
+	if demanding {
 		w.Programs[1].enlarge(rng)
 	}
 	w.IPv6, w.TLS = rng.IntN(3) == 0, rng.IntN(2) == 0
 	if script := &w.Programs[1]; w.TLS && script.Library == "node" && script.Address == absoluteName {
 		script.Address = literalAddress // no release could do that
 	}
-	w.Failover = (rng.IntN(2) == 0 || seed > 50) && !slices.ContainsFunc(w.Programs, program.usesOneServer)
+	w.Failover = (rng.IntN(2) == 0 || demanding) && !slices.ContainsFunc(w.Programs, program.usesOneServer)
 	if rng.IntN(4) > 0 {
 		w.size(rng)
 	}

@@ -77,7 +77,7 @@ func (w scenario) run(t *testing.T, v version) error {
 	together(apps[1:], (*application).disturb)
 	together(apps[:1], (*application).disturb)
 	together(apps, (*application).finish)
-	err := errors.Join(s.download(w.Downloads), s.checkServers(), inexcusable(s.resumeAfterCrash()), s.restartAfterUpdates())
+	err := errors.Join(s.download(w.Downloads), s.checkServers(), s.resumeAfterCrash(), s.restartAfterUpdates())
 	for _, a := range apps {
 		if a.err != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", a.Library, a.err))
@@ -187,7 +187,7 @@ func (s *site) checkServers() (failures error) {
 			continue
 		}
 		if count := s.metric(i, "coxswain_slow_clients_evicted_total"); count > 0 {
-			failures = errors.Join(failures, inexcusable(fmt.Errorf("server %d evicted %d clients", i+1, count)))
+			failures = errors.Join(failures, fmt.Errorf("server %d evicted %d clients", i+1, count))
 		}
 		failures = errors.Join(failures, checkPeak(s.cluster, i, s.LimitMiB))
 	}
@@ -198,7 +198,7 @@ func (s *site) checkServers() (failures error) {
 func checkPeak(cluster *process.Cluster, i, limitMiB int) error {
 	peak, err := resident.PeakBytes(cluster.PID(i))
 	if err == nil && limitMiB > 0 && peak>>20 >= int64(limitMiB) {
-		return inexcusable(fmt.Errorf("server %d used %d MiB, with a limit of %d", i+1, peak>>20, limitMiB))
+		return fmt.Errorf("server %d used %d MiB, with a limit of %d", i+1, peak>>20, limitMiB)
 	}
 	return err
 }
