@@ -15,12 +15,14 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, Ty
 
 from . import aio
 from ._blocks import Block, adopt_block, block_exit
+from ._contender import Contender
 from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
 from ._owners import submittable
 from ._registration import Registering
 from ._runner import Runner
 from ._runtime import uses_gevent
+from ._session import Grant
 from ._settings import Options
 from ._state import State, log
 from ._values import Claim, Data, Node, _Payload
@@ -31,6 +33,8 @@ F = TypeVar("F", bound=Callable[..., Any])
 H = TypeVar("H", bound="Hold", covariant=True)
 P = ParamSpec("P")
 T = TypeVar("T")
+
+LONG_WAIT = 5.0  # seconds until a thread that waits for its own task causes a warning
 
 _open_clients: dict[aio.Client, dict[int, Runner]] = {}  # with their runners, by process
 
@@ -245,7 +249,6 @@ class Lock(_Decorator, Generic[H]):
 
     def __init__(self, client: "Client", inner: aio.Lock[Any], wrap: Callable[["Client", Any], H]) -> None:
         self._client, self._inner, self._wrap = client, inner, wrap
-        self._warns_of_own_task = False  # true until the first warning, if it is reentrant and exclusive
 
     if not TYPE_CHECKING:  # a type checker would accept any attribute
 
@@ -301,20 +304,38 @@ class Lock(_Decorator, Generic[H]):
         return self._wrap(self._client, hold)
 
     def _wait(self, timeout: float | None) -> Any:
-        if self._warns_of_own_task and timeout != 0 and self._inner._entries.held_by_task_of_thread():
-            self._warns_of_own_task = False
-            log.warning(
-                "a thread is waiting for a reentrant lock that one of its own tasks has acquired, which only "
-                "another thread can now release; pass that task's hold instead of locking again",
-                stack_info=True,
-            )
         runner, contender = self._client._runner, self._inner._contender()
         try:
-            return self._inner._kind(contender, runner.run(contender.acquire(timeout)))
+            grant = runner.run(self._await_grant(contender, timeout, threading.current_thread()))
+            return self._inner._kind(contender, grant)
         except BaseException:
             with suppress(Closed):
                 runner.run(contender.release())
             raise
+
+    async def _await_grant(
+        self, contender: Contender, timeout: float | None, waiter: threading.Thread
+    ) -> Grant:
+        if not self._inner._reentrant:
+            return await contender.acquire(timeout)
+        timer = asyncio.get_running_loop().call_later(LONG_WAIT, self._warn_of_own_task, waiter)
+        try:
+            return await contender.acquire(timeout)
+        finally:
+            timer.cancel()
+
+    def _warn_of_own_task(self, waiter: threading.Thread) -> None:
+        """A waiting thread cannot run its tasks, and nothing else would reveal that deadlock."""
+        for entry in self._inner._entries.held_by_tasks(waiter):
+            if entry.value.valid:
+                log.warning(
+                    "thread %r has waited %g s for a reentrant lock that one of its own tasks holds as %r; "
+                    "pass that task's hold instead of locking again",
+                    waiter.name,
+                    LONG_WAIT,
+                    entry.value.node,
+                )
+                return
 
 
 class Client:
@@ -410,9 +431,7 @@ class Client:
         inner = self._inner.lock(
             name, timeout=timeout, shared=shared, label=label, compatible=compatible, reentrant=reentrant
         )
-        lock = Lock(self, inner, Hold)
-        lock._warns_of_own_task = reentrant and not shared
-        return lock
+        return Lock(self, inner, Hold)
 
     def semaphore(
         self, name: str, permits: int | None = None, *, take: int = 1, timeout: float | None = None

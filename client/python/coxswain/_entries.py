@@ -110,10 +110,10 @@ class Entries(Generic[T]):
                 return None if any(isinstance(user, asyncio.Task) for user in users) else entry.value
         return None
 
-    def held_by_task_of_thread(self) -> bool:
-        """Report whether a task of this thread has made one of the acquisitions."""
-        callers, thread = [entry.caller for entry in self._all[:]], threading.current_thread()
-        return any(caller.thread is thread and isinstance(caller.runner, asyncio.Task) for caller in callers)
+    def held_by_tasks(self, thread: threading.Thread) -> list[Entry[T]]:
+        """List the acquisitions that the tasks of thread have made."""
+        entries = [entry for entry in self._all[:] if entry.caller.thread is thread]
+        return [entry for entry in entries if isinstance(entry.caller.runner, asyncio.Task)]
 
     def end_block(self, block: Block) -> Entry[T]:
         """Remove the entry of block, or else the one that a bare __exit__ stands for."""

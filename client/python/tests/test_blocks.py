@@ -8,14 +8,14 @@ import sys
 import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AsyncExitStack, ExitStack, nullcontext
+from contextlib import AsyncExitStack, ExitStack
 from pathlib import Path
 from unittest import mock
 
 import pytest
 from conftest import Cluster, in_loop
 
-from coxswain import Client, Hold, Lock, Registration, WaitTimeout, aio
+from coxswain import Client, Hold, HoldLost, Lock, Registration, WaitTimeout, aio, op
 
 Block = Generator[Hold | None, None, None]
 
@@ -318,21 +318,39 @@ async def test_blocking_reentrant_lock_tells_tasks_apart(client: Client) -> None
         assert await asyncio.create_task(try_lock()) is None
 
 
+def queue_writer(client: Client, pool: ThreadPoolExecutor, name: str) -> None:
+    def write() -> None:
+        with client.lock(name, timeout=30):
+            pass
+
+    writer = pool.submit(write)
+    while all(claim.holds for claim in client.contenders(name)):
+        assert not writer.done()
+
+
 @pytest.mark.parametrize("shared", [False, True])
-def test_waiting_for_a_task_of_the_same_thread_warns_once(
-    client: Client, shared: bool, caplog: pytest.LogCaptureFixture
+def test_each_long_wait_for_a_task_of_the_same_thread_warns(
+    client: Client, shared: bool, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def start() -> Hold | None:
         return lock.acquire()
 
-    lock = client.lock(f"left-{shared}", reentrant=True, shared=shared, timeout=None if shared else 0.01)
+    name = f"left-{shared}"
+    lock = client.lock(name, reentrant=True, shared=shared)
     first = asyncio.run(start())
-    for _ in range(2):
-        with nullcontext() if shared else pytest.raises(WaitTimeout), lock:
-            pass
-    assert caplog.text.count("one of its own tasks") == (0 if shared else 1)
     assert first
-    first.release()
+    with ThreadPoolExecutor() as pool:
+        queue_writer(client, pool, name)
+        for long_wait, warnings in (3600, 0), (0, 1), (0, 2):
+            monkeypatch.setattr("coxswain._blocking.LONG_WAIT", long_wait)
+            with pytest.raises(WaitTimeout):
+                lock.acquire(timeout=0.01)
+            assert caplog.text.count("one of its own tasks") == warnings
+        client.delete(first.node)
+        with pytest.raises(HoldLost):
+            first.commit(op.check("/"))
+        with lock:
+            assert caplog.text.count("one of its own tasks") == 2  # a lost hold blocks nobody
 
 
 def test_exit_handlers_release(cluster: Cluster, client: Client) -> None:
