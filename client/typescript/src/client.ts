@@ -69,7 +69,7 @@ export class Client {
   constructor(options: Options = {}) {
     this.#transport = new Transport(new Settings(options));
     this.#sessions = new Sessions(this.#transport);
-    this.#reentry = new Reentry(this.#transport.settings.warn);
+    this.#reentry = new Reentry(this.#transport.closed, this.#transport.settings.warn);
   }
 
   get state(): State {

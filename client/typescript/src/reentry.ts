@@ -29,9 +29,11 @@ type Wait = { shared?: boolean; timeoutMs?: number; signal?: AbortSignal };
 
 export class Reentry {
   readonly #levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
+  readonly #closed: AbortSignal;
   readonly #warn: (message: string) => void;
 
-  constructor(warn: (message: string) => void) {
+  constructor(closed: AbortSignal, warn: (message: string) => void) {
+    this.#closed = closed;
     this.#warn = warn;
   }
 
@@ -50,13 +52,18 @@ export class Reentry {
   async #takeTurn<T>(key: string, level: Level, work: Work<T>, { timeoutMs = Infinity, signal }: Wait): Promise<{ result: T } | undefined> {
     const over = () => level.ended || level.hold.released;
     if (over()) return undefined;
-    const waiting = new Scope(signal);
+    const waiting = new Scope(signal, this.#closed);
     const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
     const longWait = setTimeout(() => this.#warnOfLongWait(level), longWaitMs).unref();
+    const stopWaiting = () => {
+      stop();
+      clearTimeout(longWait);
+      waiting.detach();
+    };
     try {
       return await new Promise((resolve, reject) => {
         const reenter = async () => {
-          clearTimeout(longWait);
+          stopWaiting();
           if (over()) return resolve(undefined);
           const inner = newLevel(level.hold, level);
           await level.hold.reenter(() => this.#enter(key, inner, work)).then((result) => resolve({ result }), reject);
@@ -66,9 +73,7 @@ export class Reentry {
         level.turn.run(waiting.signal, reenter).catch(reject);
       });
     } finally {
-      stop();
-      clearTimeout(longWait);
-      waiting.detach();
+      stopWaiting();
     }
   }
 

@@ -115,6 +115,24 @@ test("reentrant calls that wait long cause one warning, which keeps no process a
   assert.equal(warnings, 1);
 });
 
+test("close rejects a reentrant call that waits for its turn, and leaves no timeout running", async (t) => {
+  await using client = new Client({ servers: server });
+  const timeoutMs = 12_345;
+  const locked = (work: () => Promise<void>) => client.lock("queued", work, { reentrant: true, timeoutMs });
+  const [started, cleared] = [t.mock.method(globalThis, "setTimeout"), t.mock.method(globalThis, "clearTimeout")];
+  let queued = Promise.resolve();
+  const outer = locked(async () => {
+    void locked(() => new Promise(() => {}));
+    queued = locked(async () => assert.fail("it did not wait"));
+    await Promise.allSettled([queued, client.close()]);
+  });
+  await Promise.allSettled([outer]);
+  await assert.rejects(queued, ClosedError);
+  const timeouts = started.mock.calls.filter((call) => call.arguments[1] === timeoutMs).map((call) => call.result);
+  const stopped = cleared.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual(timeouts.map((timer) => stopped.includes(timer)), [true, true]);
+});
+
 test("concurrent readers that reenter a lock run together", async () => {
   await using client = connect();
   const reading = <T>(work: () => Promise<T>) => client.lock("readers", work, { shared: true, reentrant: true, timeoutMs: 5000 });
