@@ -81,7 +81,10 @@ export class Client {
     return this.#transport.states.listen(listener);
   }
 
-  /** Ends the session, which releases everything that it holds. Waiting calls reject with a ClosedError. */
+  /**
+   * Ends the session, which releases everything that it holds. Waiting calls reject with a ClosedError,
+   * except that a reentrant call rejects with a HoldLostError when its turn comes.
+   */
   async close(): Promise<void> {
     this.#closing ??= this.#sessions.close(); // a second call must not abort the first one's request
     await this.#closing;

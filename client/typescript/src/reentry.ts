@@ -7,7 +7,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { WaitTimeoutError } from "./errors.js";
 import type { Hold } from "./hold.js";
-import { Scope, Slots } from "./signals.js";
+import { Scope, Slots, onAbort } from "./signals.js";
 
 const longWaitMs = 30_000;
 
@@ -52,11 +52,15 @@ export class Reentry {
   async #takeTurn<T>(key: string, level: Level, work: Work<T>, { timeoutMs = Infinity, signal }: Wait): Promise<{ result: T } | undefined> {
     const over = () => level.ended || level.hold.released;
     if (over()) return undefined;
-    const waiting = new Scope(signal, this.#closed);
+    const waiting = new Scope(signal);
     const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
+    // After close, the timeout must not keep Node alive. The call still fails in its turn: a caller that
+    // awaits its calls in order would not yet handle an earlier rejection, and Node would exit.
+    const forgetClose = onAbort(this.#closed, stop);
     const longWait = setTimeout(() => this.#warnOfLongWait(level), longWaitMs).unref();
     const stopWaiting = () => {
       stop();
+      forgetClose();
       clearTimeout(longWait);
       waiting.detach();
     };

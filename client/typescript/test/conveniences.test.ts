@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Client, ClosedError, type Item, WaitTimeoutError, op } from "coxswain";
+import { setImmediate } from "node:timers/promises";
+import { Client, ClosedError, HoldLostError, type Item, WaitTimeoutError, op } from "coxswain";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
 
@@ -115,22 +116,28 @@ test("reentrant calls that wait long cause one warning, which keeps no process a
   assert.equal(warnings, 1);
 });
 
-test("close rejects a reentrant call that waits for its turn, and leaves no timeout running", async (t) => {
-  await using client = new Client({ servers: server });
+test("after close, reentrant calls fail in order and leave no timeout running", async (t) => {
+  await using client = connect();
   const timeoutMs = 12_345;
   const locked = (work: () => Promise<void>) => client.lock("queued", work, { reentrant: true, timeoutMs });
   const [started, cleared] = [t.mock.method(globalThis, "setTimeout"), t.mock.method(globalThis, "clearTimeout")];
-  let queued = Promise.resolve();
+  const failures: [number, boolean][] = [];
+  let stopped: boolean[] = [];
+  const closeClient = async () => {
+    await client.close();
+    await setImmediate(); // Node reports unhandled rejections before this returns
+    const timeouts = started.mock.calls.filter((call) => call.arguments[1] === timeoutMs).map((call) => call.result);
+    stopped = timeouts.map((timer) => cleared.mock.calls.some((call) => call.arguments[0] === timer));
+  };
   const outer = locked(async () => {
-    void locked(() => new Promise(() => {}));
-    queued = locked(async () => assert.fail("it did not wait"));
-    await Promise.allSettled([queued, client.close()]);
+    const calls = [locked(closeClient), locked(async () => {}), locked(async () => {})];
+    for (const [i, call] of calls.entries()) {
+      await call.catch((error: unknown) => failures.push([i, error instanceof HoldLostError]));
+    }
   });
-  await Promise.allSettled([outer]);
-  await assert.rejects(queued, ClosedError);
-  const timeouts = started.mock.calls.filter((call) => call.arguments[1] === timeoutMs).map((call) => call.result);
-  const stopped = cleared.mock.calls.map((call) => call.arguments[0]);
-  assert.deepEqual(timeouts.map((timer) => stopped.includes(timer)), [true, true]);
+  await assert.rejects(outer, HoldLostError);
+  assert.deepEqual(failures, [[0, true], [1, true], [2, true]]);
+  assert.deepEqual(stopped, [true, true, true]);
 });
 
 test("concurrent readers that reenter a lock run together", async () => {
