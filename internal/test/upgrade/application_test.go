@@ -169,8 +169,8 @@ type step struct {
 	taken bool
 }
 
-// detectsLoss reports whether a failure of the step may be a lost event or lock.
-func (s step) detectsLoss() bool { return s.name == "await" || s.name == "check" }
+// excusableSteps may miss a deadline. A failure of any other step may be a lost event or lock.
+var excusableSteps = []string{"open", "abandon", "watch", "lock", "burst"}
 
 // steps stops at the first step with errors, and counts them.
 func (a *application) steps(steps ...step) error {
@@ -189,7 +189,7 @@ func (a *application) steps(steps ...step) error {
 			continue
 		}
 		err = fmt.Errorf("%s: %d errors, such as %.300s", step.name, len(failures), failures[0])
-		if time.Since(began) >= a.Timeout && !step.detectsLoss() {
+		if time.Since(began) >= a.Timeout && slices.Contains(excusableSteps, step.name) {
 			return missedDeadline{err}
 		}
 		return err

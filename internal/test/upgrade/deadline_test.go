@@ -33,7 +33,7 @@ func excusable(err error) bool {
 }
 
 func TestComparisonExcusesOnlyMissedDeadlines(t *testing.T) {
-	// The output has the errors of the steps await, burst and check.
+	// The output has the errors of the steps await, burst, check and close.
 	tests := []struct {
 		name    string
 		output  string
@@ -45,6 +45,7 @@ func TestComparisonExcusesOnlyMissedDeadlines(t *testing.T) {
 		{name: "rejected burst", output: `[] ["overloaded"] []`, timeout: time.Hour},
 		{name: "lost event", output: `["1 of 2 deletions"]`},
 		{name: "lost lock", output: `[] [] ["lost"]`},
+		{name: "lock lost at close", output: `[] [] [] ["lost"]`},
 		{name: "late burst and lost lock", output: `[] ["timeout"] ["lost"]`},
 		{name: "late burst and eviction", output: `[] ["timeout"] []`, other: errors.New("evicted")},
 		{name: "crash", output: `[]`},
@@ -52,7 +53,7 @@ func TestComparisonExcusesOnlyMissedDeadlines(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			a := &application{
-				program: program{Timeout: test.timeout, Locks: true, Killed: true},
+				program: program{Timeout: test.timeout, Locks: true},
 				site:    &site{ctx: t.Context()},
 				process: exec.CommandContext(t.Context(), "sleep", "infinity"),
 				input:   io.Discard,
