@@ -57,7 +57,7 @@ var coreBugs = []Bug{
 		Breaks: "an acknowledged write is in the log: one that was handed over to a leader that died counts as applied",
 		Edits: []overlay.Replacement{edit("server/consensus/submit.go",
 			"	case <-sentIn.changed:\n		return false, nil", "	case <-sentIn.changed:\n		return true, nil")},
-		Suite: Suite{Package: "./server/consensus", Run: "^TestLeaderDiesUnderLoad$", Words: `acknowledged .* is lost`},
+		Suite: Suite{Package: "./server/consensus", Run: "^TestWhenAnEntryThatWasHandedOverIsProposed$", Words: `applied true, .* want false`},
 	},
 	{
 		Name:   "dead-links-kept",
