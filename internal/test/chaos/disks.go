@@ -139,7 +139,7 @@ func (f *failedSync) judge(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopWait)
 	defer cancel()
-	status, err := f.cluster.Ended(ctx, f.server)
+	status, err := awaitExit(ctx, f.cluster, f.server)
 	switch {
 	case err != nil:
 		return fmt.Errorf("P11: after a failed fsync: %w", err)
@@ -235,7 +235,7 @@ func (f *full) end(ctx context.Context) error {
 		// It may be about to end, and would later be taken for one that has ended without a fault.
 		ending, cancel := context.WithTimeout(ctx, stopWait)
 		defer cancel()
-		_, _ = f.cluster.Ended(ending, f.server) // or it goes on
+		_, _ = awaitExit(ending, f.cluster, f.server) // or it goes on
 	}
 	return errors.Join(err, f.up(f.server))
 }

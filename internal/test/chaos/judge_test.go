@@ -2,6 +2,7 @@ package chaos_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
 	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/server/process"
 )
 
 // TestJudge plants what must be found in the one round of a run, beside one in which nothing is wrong.
@@ -149,5 +151,28 @@ func TestSelect(t *testing.T) {
 	}
 	if _, err := chaos.Select("kill,flood"); err == nil {
 		t.Error("a fault that does not exist was selected")
+	}
+}
+
+func TestPausedServerIsAllowedToExit(t *testing.T) {
+	binary, err := plain()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cluster, err := process.Start(ctx, binary, t.TempDir(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	// SIGQUIT ends the server like the panic after a failed fsync, but only once it runs again.
+	if err := errors.Join(cluster.Pause(0), syscall.Kill(cluster.PID(0), syscall.SIGQUIT)); err != nil {
+		t.Fatal(err)
+	}
+	for _, state := range []string{"paused", "ended"} {
+		if status, err := chaos.AwaitExit(ctx, cluster, 0); status != 2 || err != nil {
+			t.Fatalf("%s server: got status %d, %v; want status 2", state, status, err)
+		}
 	}
 }

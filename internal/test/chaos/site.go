@@ -78,6 +78,15 @@ func (s *site) up(i int) error {
 	return s.cluster.Run(i)
 }
 
+// awaitExit returns the exit status of server i. It resumes the server first, because another fault
+// of the same episode may have paused it while it was exiting.
+func awaitExit(ctx context.Context, c *process.Cluster, i int) (int, error) {
+	if err := c.Resume(i); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return 0, err
+	}
+	return c.Ended(ctx, i)
+}
+
 // ended tells which servers went down though no fault excuses it, each with the end of its log.
 func (s *site) ended() []string {
 	var told []string
