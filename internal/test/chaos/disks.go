@@ -232,10 +232,10 @@ func (f *full) filler() string { return filepath.Join(f.disks[f.server], "filler
 func (f *full) end(ctx context.Context) error {
 	err := errors.Join(os.Remove(f.filler()), syncDir(f.disks[f.server])) // or a power loss would bring it back
 	if said := f.log(f.server); strings.Contains(said[min(f.logged, len(said)):], syscall.ENOSPC.Error()) {
-		// It may be about to end, and would later be taken for one that has ended without a fault.
+		// The server may be exiting. Wait for it, so that the exit is not later reported as unexpected.
 		ending, cancel := context.WithTimeout(ctx, stopWait)
 		defer cancel()
-		_, _ = awaitExit(ending, f.cluster, f.server) // or it goes on
+		_, _ = awaitExit(ending, f.cluster, f.server) // the server may also survive a full disk
 	}
 	return errors.Join(err, f.up(f.server))
 }
