@@ -135,6 +135,15 @@ export class Hold {
     return result;
   }
 
+  /**
+   * Like {@link signal}, but ignores the caller's signal.
+   *
+   * @internal
+   */
+  get ended(): AbortSignal {
+    return this.#grant.signal;
+  }
+
   /** @internal */
   get released(): boolean {
     return this.#released !== undefined;
