@@ -1,5 +1,5 @@
 // @ts-check
-// Behaves like ../app.
+// Behaves like ../app, and also reenters a lock.
 import { createInterface } from "node:readline";
 import { Client, op } from "coxswain";
 
@@ -61,12 +61,29 @@ const lock = (client) =>
     hold.catch(reject);
   });
 
+/** Reenters a lock with concurrent calls, of which it awaits only the slowest. @param {Client} client */
+async function reenter(client) {
+  if (!client.acquire) return; // reentrant locks came with acquire
+  /** @param {(hold: import("coxswain").Hold) => Promise<unknown>} work */
+  const locked = (work) => client.lock(`app-${process.pid}-reentrant`, work, { reentrant: true });
+  /** @param {number} count */
+  const commits = (count) =>
+    locked(async (hold) => {
+      for (let i = 0; i < count; i++) await hold.commit(op.check("/"));
+    });
+  await locked(() => {
+    const slowest = commits(5);
+    commits(1).catch(record);
+    return slowest;
+  });
+}
+
 /** @type {Record<string, () => Promise<unknown>[]>} */
 const steps = {
   open: () => clients.map((client) => client.get(config.Root)),
   watch: () => times(config.Watches, watch),
   abandon: () => clients.map(abandon),
-  lock: () => clients.map(lock),
+  lock: () => [...clients.map(lock), reenter(clients[0])],
   burst: () => Array.from({ length: config.Burst }, (_, i) => clients[0].put(`${config.Root}-burst-${i}`, value)),
   await: () => watching,
   check: () => holds.map((hold) => hold.commit(op.check("/"))),
