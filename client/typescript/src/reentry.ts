@@ -2,27 +2,28 @@
 //
 // Everything that a callback starts inherits its asynchronous context, including work that runs
 // concurrently, such as the requests of a server. So the calls that reenter from one callback take turns,
-// unless they are readers. A call that is delayed by this still runs under the hold that it reentered:
-// the outermost call keeps that hold until every delayed call has ended.
+// unless they are readers. Waiting for a turn can make a call outlast the outermost callback, so the
+// release then waits for it.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { WaitTimeoutError } from "./errors.js";
 import type { Hold } from "./hold.js";
-import { Scope, onAbort, until } from "./signals.js";
+import { Scope, onAbort } from "./signals.js";
 
 const longWaitMs = 30_000;
 
 /** The state that all callbacks under one hold share. */
 interface Tenure {
   readonly hold: Hold;
-  readonly delayed: Set<Promise<unknown>>;
+  /** Whether a call has waited for its turn since the last time that no call was running. */
+  delayed?: boolean;
   warned?: boolean;
 }
 
 /** One callback of a reentrant lock, and the turn that its calls take. */
 class Level {
   readonly tenure: Tenure;
-  readonly #parent?: Level;
+  #parent?: Level;
   readonly #queue = new Set<() => void>();
   #taken = false;
   #ended = false;
@@ -34,7 +35,10 @@ class Level {
 
   /** Returns the innermost callback that is still running. */
   running(): Level | undefined {
-    return this.#ended ? this.#parent?.running() : this;
+    if (!this.#ended) return this;
+    let level = this.#parent;
+    while (level && level.#ended) level = level.#parent;
+    return level;
   }
 
   tryTakeTurn(): boolean {
@@ -44,6 +48,7 @@ class Level {
   }
 
   awaitTurn(signal: AbortSignal): Promise<void> {
+    this.tenure.delayed = true;
     return new Promise((resolve, reject) => {
       this.#queue.add(resolve);
       onAbort(signal, () => {
@@ -52,10 +57,21 @@ class Level {
     });
   }
 
-  /** Returns the parent's turn, once the calls that the callback did not await have also ended. */
   end(): void {
     this.#ended = true;
-    if (!this.#taken && this.#parent) this.#parent.#passTurn();
+    this.#returnTurn();
+  }
+
+  /** Returns the parent's turn if the callback and all its calls, awaited or not, have ended. */
+  #returnTurn(): void {
+    // A chain of calls that each start the next would otherwise grow without limit.
+    while (this.#parent && this.#parent.#onlyRelays()) this.#parent = this.#parent.#parent;
+    if (this.#ended && !this.#taken && this.#parent) this.#parent.#passTurn();
+  }
+
+  /** Reports whether this level can only pass the turn on to its parent. */
+  #onlyRelays(): boolean {
+    return this.#ended && this.#queue.size === 0 && this.#parent !== undefined;
   }
 
   #passTurn(): void {
@@ -66,7 +82,8 @@ class Level {
       return;
     }
     this.#taken = false;
-    if (this.#ended && this.#parent) this.#parent.#passTurn();
+    if (!this.#parent) this.tenure.delayed = false;
+    this.#returnTurn();
   }
 }
 
@@ -87,20 +104,17 @@ export class Reentry {
   async run<T>(key: string, acquire: () => Promise<Hold>, work: Work<T>, wait: Wait): Promise<T> {
     const level = this.#levels.getStore()?.get(key)?.running();
     if (!level || level.tenure.hold.released) return this.#runOutermost(key, await acquire(), work);
-    const { hold, delayed } = level.tenure;
+    const { hold } = level.tenure;
     if (wait.shared) return hold.reenter(work);
 
     hold.check();
-    const reenter = () => this.#enter(key, new Level(level.tenure, level), () => hold.reenter(work));
-    if (level.tryTakeTurn()) return reenter();
-    const call = this.#awaitTurn(level, wait).then(reenter);
-    delayed.add(call);
-    return call.finally(() => delayed.delete(call));
+    if (!level.tryTakeTurn()) await this.#awaitTurn(level, wait);
+    return this.#enter(key, new Level(level.tenure, level), () => hold.reenter(work));
   }
 
   #runOutermost<T>(key: string, hold: Hold, work: Work<T>): Promise<T> {
-    const tenure: Tenure = { hold, delayed: new Set() };
-    return hold.run(() => this.#enter(key, new Level(tenure), work).finally(() => this.#awaitDelayed(tenure)));
+    const level = new Level({ hold });
+    return hold.run(() => this.#enter(key, level, work).finally(() => this.#awaitDelayed(level)));
   }
 
   async #enter<T>(key: string, level: Level, work: Work<T>): Promise<T> {
@@ -117,32 +131,39 @@ export class Reentry {
     const waiting = new Scope();
     const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
     const forgetClose = onAbort(this.#closed, stop); // the timeout must not keep Node alive
+    const longWait = setTimeout(() => this.#warnOfLongWait(level.tenure), longWaitMs).unref();
     try {
-      await this.#warnIfLong(level.tenure, level.awaitTurn(waiting.signal));
+      await level.awaitTurn(waiting.signal);
     } finally {
       stop();
       forgetClose();
+      clearTimeout(longWait);
     }
   }
 
-  /** Waits for the delayed calls, unless the hold ends first. Each call reports its own error. */
-  async #awaitDelayed(tenure: Tenure): Promise<void> {
-    for (const call of tenure.delayed) {
-      await this.#warnIfLong(tenure, until(call, tenure.hold.ended)).catch(() => {});
-    }
+  /** Calls that wait for each other never get their turn, and nothing else would reveal why. */
+  #warnOfLongWait(tenure: Tenure): void {
+    if (tenure.warned || !tenure.hold.valid) return;
+    tenure.warned = true;
+    this.#warn(
+      `a reentrant call has waited ${longWaitMs / 1000} s for its turn under ${tenure.hold.node}; ` +
+        "if the calls depend on each other, pass them the outer hold instead of locking again",
+    );
   }
 
-  /** Calls that wait for each other never end, and nothing else would reveal why. */
-  #warnIfLong(tenure: Tenure, wait: Promise<unknown>): Promise<unknown> {
-    const warn = () => {
-      if (tenure.warned || !tenure.hold.valid) return;
-      tenure.warned = true;
-      this.#warn(
-        `a reentrant call has waited ${longWaitMs / 1000} s for another under ${tenure.hold.node}; ` +
-          "if the calls depend on each other, pass them the outer hold instead of locking again",
-      );
-    };
-    const timer = setTimeout(warn, longWaitMs).unref();
-    return wait.finally(() => clearTimeout(timer));
+  /** Lets delayed calls finish. The wait has a limit, because a background loop ends only with the hold. */
+  async #awaitDelayed(outermost: Level): Promise<void> {
+    const { hold, delayed } = outermost.tenure;
+    if (!delayed) return;
+    const waiting = new Scope(hold.ended);
+    const stop = waiting.abortAfter(longWaitMs, () => undefined);
+    try {
+      await outermost.awaitTurn(waiting.signal);
+    } catch {
+      if (hold.valid) this.#warn(`releasing ${hold.node}, although its reentrant calls are still running; await them in the callback`);
+    } finally {
+      stop();
+      waiting.detach();
+    }
   }
 }

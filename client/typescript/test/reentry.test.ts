@@ -106,7 +106,7 @@ test("the outermost call keeps the lock for calls that waited for their turn", a
   const outer = locked(async () => {
     const first = locked(write);
     void locked(write);
-    void locked(write);
+    void locked(async () => void locked(write));
     caller.abort();
     await first;
     throw new RangeError("the callback failed");
@@ -120,10 +120,44 @@ test("the outermost call does not wait for a call that had its turn at once", { 
   t.after(() => client.close());
   const locked = <T>(work: (hold: Hold) => Promise<T>) => client.lock("endless", work, { reentrant: true });
   const { ended } = await locked(async () => {
-    await locked(() => locked(async () => {}));
+    await Promise.all([locked(() => locked(async () => {})), locked(async () => {})]);
     return { ended: assert.rejects(locked((hold) => hold.sleep()), HoldLostError) };
   });
   await ended;
+});
+
+test("a delayed background loop postpones the release by 30 s at most", { timeout: 20_000 }, async (t) => {
+  const warnings: string[] = [];
+  const client = new Client({ servers: server, warn: (message) => warnings.push(message) });
+  t.after(() => client.close());
+  const locked = <T>(work: (hold: Hold) => Promise<T>) => client.lock("loop", work, { reentrant: true });
+  const { ended } = await locked(async () => {
+    const job = locked(() => setImmediate());
+    const ended = assert.rejects(locked((hold) => hold.sleep()), HoldLostError);
+    await job;
+    const timers = t.mock.method(globalThis, "setTimeout");
+    void setImmediate().then(() => timers.mock.calls.find((call) => call.arguments[1] === 30_000)?.arguments[0]());
+    return { ended };
+  });
+  await ended;
+  assert.equal(warnings.filter((message) => message.includes("still running")).length, 1);
+});
+
+test("a long chain of calls that each start the next returns the turn", { timeout: 60_000 }, async (t) => {
+  const client = connect();
+  t.after(() => client.close());
+  const locked = (work: () => Promise<void>) => client.lock("chain", work, { reentrant: true });
+  await locked(async () => {
+    await new Promise<void>((resolve, reject) => {
+      const step = (left: number) =>
+        locked(async () => {
+          await setImmediate();
+          if (left > 0) void step(left - 1);
+        }).then(left > 0 ? undefined : resolve, reject);
+      void step(15_000);
+    });
+    await locked(async () => {});
+  });
 });
 
 test("after a loss, waiting calls fail in order and never run under another hold", async () => {
