@@ -15,8 +15,12 @@ const longWaitMs = 30_000;
 /** The state that all callbacks under one hold share. */
 interface Tenure {
   readonly hold: Hold;
-  /** Whether a call has waited for its turn since the last time that no call was running. */
+  /** The number of calls that wait for a turn. */
+  waiting: number;
+  /** Whether any call has had to wait. */
   delayed?: boolean;
+  /** Fires if no waiting call makes progress. */
+  stall?: NodeJS.Timeout;
   warned?: boolean;
 }
 
@@ -47,12 +51,11 @@ class Level {
     return true;
   }
 
-  awaitTurn(signal: AbortSignal): Promise<void> {
-    this.tenure.delayed = true;
+  awaitTurn(signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#queue.add(resolve);
       onAbort(signal, () => {
-        if (this.#queue.delete(resolve)) reject(signal.reason);
+        if (this.#queue.delete(resolve)) reject(signal?.reason);
       });
     });
   }
@@ -82,7 +85,6 @@ class Level {
       return;
     }
     this.#taken = false;
-    if (!this.#parent) this.tenure.delayed = false;
     this.#returnTurn();
   }
 }
@@ -113,7 +115,7 @@ export class Reentry {
   }
 
   #runOutermost<T>(key: string, hold: Hold, work: Work<T>): Promise<T> {
-    const level = new Level({ hold });
+    const level = new Level({ hold, waiting: 0 });
     return hold.run(() => this.#enter(key, level, work).finally(() => this.#awaitDelayed(level)));
   }
 
@@ -127,17 +129,29 @@ export class Reentry {
 
   // Only the timeout ends this wait early. After a loss or a close, the call fails in its turn: a caller
   // that awaits its calls in order would not yet handle an earlier rejection, and Node would exit.
-  async #awaitTurn(level: Level, { timeoutMs = Infinity }: Wait): Promise<void> {
+  async #awaitTurn(level: Level, { timeoutMs }: Wait): Promise<void> {
+    const { tenure } = level;
+    tenure.delayed = true;
+    if (tenure.waiting === 0) tenure.stall = setTimeout(() => this.#warnOfLongWait(tenure), longWaitMs).unref();
+    tenure.waiting++;
+    try {
+      await (timeoutMs === undefined ? level.awaitTurn() : this.#awaitTurnFor(level, timeoutMs));
+      tenure.stall?.refresh();
+    } finally {
+      tenure.waiting--;
+      if (tenure.waiting === 0) clearTimeout(tenure.stall);
+    }
+  }
+
+  async #awaitTurnFor(level: Level, timeoutMs: number): Promise<void> {
     const waiting = new Scope();
     const stop = waiting.abortAfter(timeoutMs, () => new WaitTimeoutError(`another call in this callback held the lock for ${timeoutMs} ms`));
     const forgetClose = onAbort(this.#closed, stop); // the timeout must not keep Node alive
-    const longWait = setTimeout(() => this.#warnOfLongWait(level.tenure), longWaitMs).unref();
     try {
       await level.awaitTurn(waiting.signal);
     } finally {
       stop();
       forgetClose();
-      clearTimeout(longWait);
     }
   }
 
@@ -154,7 +168,7 @@ export class Reentry {
   /** Lets delayed calls finish. The wait has a limit, because a background loop ends only with the hold. */
   async #awaitDelayed(outermost: Level): Promise<void> {
     const { hold, delayed } = outermost.tenure;
-    if (!delayed) return;
+    if (!delayed || outermost.tryTakeTurn()) return;
     const waiting = new Scope(hold.ended);
     const stop = waiting.abortAfter(longWaitMs, () => undefined);
     try {

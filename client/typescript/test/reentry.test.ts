@@ -39,8 +39,8 @@ test("reentrant calls that wait long cause one warning, which keeps no process a
     const calls = [locked(() => warned), locked(async () => {}), locked(async () => {})];
     const waits = timers.mock.calls;
     timers.mock.restore();
-    assert.deepEqual(waits.map((call) => call.result?.hasRef()), [false, false]);
-    for (const call of waits) call.arguments[0]();
+    assert.deepEqual(waits.map((call) => call.result?.hasRef()), [false]);
+    for (const call of [...waits, ...waits]) call.arguments[0]();
     await Promise.all(calls);
   });
   assert.equal(warnings, 1);
@@ -115,12 +115,23 @@ test("the outermost call keeps the lock for calls that waited for their turn", a
   assert.deepEqual([fences.length, new Set(fences).size], [3, 1]);
 });
 
-test("the outermost call does not wait for a call that had its turn at once", { timeout: 20_000 }, async (t) => {
+test("the outermost call keeps the lock for the next step of a delayed task", async () => {
+  await using client = connect();
+  const locked = <T>(work: (hold: Hold) => Promise<T>) => client.lock("steps", work, { reentrant: true });
+  const step = () => locked((hold) => hold.commit(op.incr("/steps")));
+  const { last } = await locked(async () => {
+    await Promise.all([step(), step()]);
+    return { last: step() };
+  });
+  await last;
+});
+
+test("the outermost call does not wait for a background call if none was delayed", { timeout: 20_000 }, async (t) => {
   const client = connect();
   t.after(() => client.close());
   const locked = <T>(work: (hold: Hold) => Promise<T>) => client.lock("endless", work, { reentrant: true });
   const { ended } = await locked(async () => {
-    await Promise.all([locked(() => locked(async () => {})), locked(async () => {})]);
+    await locked(() => locked(async () => {}));
     return { ended: assert.rejects(locked((hold) => hold.sleep()), HoldLostError) };
   });
   await ended;
