@@ -76,8 +76,8 @@ ci-full: ## run those and all slower checks
 
 # Directories with a go.mod and Go code of their own.
 MODULES = bench/peers console/browser deploy/validate
-LATEST_RELEASE = 1e8661df
-RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 $(LATEST_RELEASE)
+LATEST_RELEASE = f9c47857
+RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 1e8661df $(LATEST_RELEASE)
 
 # Fetches what CI's offline steps need, and compiles no Go code.
 download: bin/_js/installed bin/python/bin/pytest client/typescript/node_modules clients

@@ -16,7 +16,7 @@ import (
 )
 
 // releases are the versions that a cluster can be upgraded from, as git names them.
-var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release}
+var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release}
 
 // The releases, named after their newest feature level.
 const (
@@ -25,6 +25,7 @@ const (
 	level8Release  = "921a926ba23f50b1a228e76932184ddd1afd00b9"
 	level10Release = "50da10d9fd1062c2909e9192f0436085498f72e3"
 	level11Release = "1e8661df5128ba4b3307bea0901803bd8b433f45"
+	level12Release = "f9c47857031dfa0c64e3ec706383f0dd6bfcb981"
 )
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
