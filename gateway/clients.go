@@ -40,7 +40,6 @@ type caller struct {
 
 	priority budget.Priority // of its request; a connection has at least [budget.Connect]
 	gateway  bool            // the gateway itself, with every permission
-	guest    bool            // see package guest
 
 	// If delegator is set, the gateway reads on behalf of the users of a namespace: see [feed].
 	delegator peer
@@ -61,7 +60,7 @@ func (c caller) withoutSession() caller {
 
 // callerOf returns who makes a request.
 func callerOf(r *http.Request) (caller, error) {
-	c := caller{priority: priorityOf(r), guest: r.Header.Get(guestHeader) != ""}
+	c := caller{priority: priorityOf(r)}
 	if c.token = r.Header.Get(sessionHeader); c.token != "" {
 		var err error
 		c.token, c.strict = strings.CutSuffix(c.token, strictSuffix)
@@ -110,7 +109,6 @@ type clients struct {
 	secret  [32]byte
 	closing context.Context       // ends the opening of clients
 	resume  func(*shared, caller) // called when a client has attached a session
-	host    func()                // called with mu held when a guest uses a client
 
 	// cleanup bounds the closing of dropped clients, which without a quorum takes a session timeout.
 	cleanup       context.Context
@@ -140,7 +138,6 @@ type shared struct {
 	idle  *time.Timer // closes it, while it has no users
 	since time.Time   // when it became idle
 	lost  bool        // another server has taken the session while it was in use
-	guest bool        // only guests have used it
 }
 
 func (c *clients) init(s Server, closing context.Context) {
@@ -222,7 +219,7 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 		if len(c.open) >= clientsMax && !c.dropIdle() {
 			return nil, problemOf(wire.CodeBusy, fmt.Sprintf("HTTP client limit (%d) reached; try another server", clientsMax))
 		}
-		s = &shared{key: k, opened: make(chan struct{}), lasting: !who.session.IsZero(), reader: who.isReader(), guest: who.guest}
+		s = &shared{key: k, opened: make(chan struct{}), lasting: !who.session.IsZero(), reader: who.isReader()}
 		c.open[k] = s
 		c.work.Go(func() {
 			if s.dial(c.closing, c.recordPeer(s, c.configOf(who)), pause); s.lasting && s.err == nil {
@@ -233,11 +230,6 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 	if s.idle != nil {
 		s.idle.Stop()
 		s.idle = nil
-	}
-	if who.guest {
-		c.host()
-	} else {
-		s.guest = false
 	}
 	s.users++
 	return s, nil

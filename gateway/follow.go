@@ -56,9 +56,6 @@ func (r *request) follow(paths []string, serve func() error) error {
 	r.ctx = ctx
 	monitor.Go(func() { cancel(r.monitor(ctx, paths)) })
 	if err := serve(); r.events == nil {
-		if errors.Is(context.Cause(ctx), errCrowded) {
-			return errCrowded
-		}
 		return err
 	}
 	r.events.end() // the response to the client's next request reports any error
@@ -134,26 +131,20 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 	}
 }
 
-// monitor returns the first probe failure, errCrowded, or nil when ctx is done. It probes at once
-// when the client ends, as on revocation, because a feed may be reading through another client.
+// monitor returns the first probe failure, or nil when ctx is done. It probes at once when the
+// client ends, as on revocation, because a feed may be reading through another client.
 func (r *request) monitor(ctx context.Context, paths []string) error {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
-	sentBack := r.gateway.guests.sentBack(r)
 	for {
 		if state, changed := r.client.State(); !state.Final() {
 			select {
 			case <-ticker.C:
 			case <-changed:
 				continue
-			case <-sentBack:
-				return errCrowded
 			case <-ctx.Done():
 				return nil
 			}
-		}
-		if r.crowdsItsTeam() {
-			return errCrowded
 		}
 		if r.gateway.limits.streamsScarce() {
 			r.memory().EvictIfStalled(stallMax)

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
@@ -40,7 +39,6 @@ type Gateway struct {
 	checks      checks
 	slots       slots
 	feeds       feeds
-	guests      guests
 	limits      *limits
 	mux         *http.ServeMux
 	origins     *http.CrossOriginProtection
@@ -61,8 +59,6 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g.clients.init(s, g.closing)
 	g.checks.init(g.closing, &g.clients, prober)
 	g.clients.resume = g.checks.resume
-	g.clients.host = sync.OnceFunc(func() { g.clients.work.Go(func() { g.watchLoad(g.closing) }) })
-	g.guests.crowded = make(chan struct{})
 	all := routes()
 	g.description = encodeJSON(describe(all)) // once, because requests without a login are not charged
 	for _, r := range all {
@@ -176,9 +172,6 @@ func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
 		err := r.run()
 		if err == nil {
 			return
-		}
-		if errors.Is(err, errCrowded) { // its session must not count twice once the guest is home
-			g.clients.dropIdleGuests(func(s *shared) bool { return s == r.shared })
 		}
 		began = r.began
 		_, final := errors.AsType[*problem](err)

@@ -102,15 +102,7 @@ func (r *request) admitStream() (release func(), err error) {
 		p.disconnect = true
 		return nil, p
 	}
-	leave, err := r.admitGuestStream()
-	if err != nil {
-		count.remove(namespace, 1)
-		return nil, err
-	}
-	return func() {
-		leave()
-		count.remove(namespace, 1)
-	}, nil
+	return func() { count.remove(namespace, 1) }, nil
 }
 
 // streamsScarce reports whether streams whose clients have stopped reading should give up their slots.
@@ -139,4 +131,11 @@ func (l *streamCount) remove(owner string, n int) {
 	if l.byOwner[owner] == 0 {
 		delete(l.byOwner, owner)
 	}
+}
+
+// load returns the used fraction of the limit.
+func (l *streamCount) load() float64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return float64(l.streams) / float64(max(l.max, 1))
 }

@@ -95,9 +95,7 @@ func (l *Listener) Addr() string { return l.addr.String() }
 
 // Started serves the data of the server s from now on. The prober is as for [New].
 func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
-	g := newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8))
-	g.guests.portLoad = l.load
-	l.gateway.Store(g)
+	l.gateway.Store(newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8)))
 }
 
 // ServeHTTP implements [http.Handler].

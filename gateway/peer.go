@@ -29,8 +29,6 @@ func (foreignPeer) SubtreeBytes(string) (nodes, bytes int)           { return 0,
 func (foreignPeer) Granted(string) bool                              { return false }
 func (foreignPeer) Visible(client.Zxid, []wire.Event) ([]bool, bool) { return nil, false }
 func (foreignPeer) Delegate() (net.Conn, error)                      { return nil, errors.ErrUnsupported }
-func (foreignPeer) GuestLoad() float64                               { return 1 }
-func (foreignPeer) AddGuestWatch() (load float64, remove func())     { return 1, func() {} }
 
 // peer returns the server's end of the latest connection of an open client.
 func (s *shared) peer() peer { return *s.end.Load() }

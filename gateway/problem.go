@@ -124,9 +124,6 @@ func (r *request) classify(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}
-	if errors.Is(err, errCrowded) {
-		return problemOf(wire.CodeBusy, errCrowded.Error())
-	}
 	if errors.Is(err, errCompleted) {
 		return &problem{Status: http.StatusConflict, Code: "AlreadyCompleted", Detail: errCompleted.Error()}
 	}

@@ -64,7 +64,7 @@ func (r *request) excludeFromDeadline(start time.Time) {
 
 // run sends the response, or returns an error without having sent anything.
 func (r *request) run() error {
-	if err := cmp.Or(r.readQuery(), r.checkGuards(), r.checkGuest()); err != nil {
+	if err := cmp.Or(r.readQuery(), r.checkGuards()); err != nil {
 		return err
 	}
 	defer func() {
@@ -86,9 +86,6 @@ func (r *request) run() error {
 			return err
 		}
 		defer release()
-		if r.crowdsItsTeam() {
-			return errCrowded
-		}
 		if err := r.readBody(); err != nil {
 			return err
 		}

@@ -34,7 +34,6 @@ type backend struct {
 	resources *resources
 	meter     *meter
 	tenants   *tenants
-	guests    *guests
 	scheduler *tenant.Scheduler
 	cluster   reporter
 }
@@ -65,7 +64,6 @@ type conn struct {
 	wake     chan struct{} // capacity 1: the writer has work
 	written  chan struct{} // closed when the writer exits
 
-	guest         atomic.Bool // see [guests]
 	lingers       atomic.Bool // drain input before closing: see lingerTimeout
 	done          atomic.Bool // mirrors out.Closed, for use without mu
 	backpressured atomic.Bool // the reader is blocked, so heartbeats may be waiting unread
@@ -176,7 +174,6 @@ func (c *conn) run() {
 	c.holder.Close()
 	c.logins.forget(&c.caller)
 	c.protocol.closed()
-	c.guests.forget(c)
 	c.conns.unregister(c)
 }
 

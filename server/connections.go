@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/guest"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/connlimit"
 	"github.com/coxswain-io/coxswain/server/overload"
@@ -309,21 +308,6 @@ func (cs *connections) usage() (sessions, perAddress, perUser int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return len(cs.bySession), cs.slots.MostPerAddress(), cs.byUser.Most()
-}
-
-// load returns the largest used fraction of any connection limit.
-func (cs *connections) load() float64 {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	limits := cs.limits.Load()
-	load := guest.Load(len(cs.entries), limits.ConnectionsMax)
-	if limit := limits.ConnectionsPerAddressMax; limit > 0 {
-		load = max(load, guest.Load(cs.slots.MostPerAddress(), limit))
-	}
-	if limit := limits.ConnectionsPerUserMax; limit > 0 {
-		load = max(load, guest.Load(cs.byUser.Most(), limit))
-	}
-	return load
 }
 
 // setStarting rejects new connections with the given reason, or admits them again if it is "".

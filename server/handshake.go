@@ -43,7 +43,7 @@ func (c *conn) handshake() bool {
 	if err != nil && !c.checkExcess() { // even a client without a Hello learns of the limit
 		return false
 	}
-	if !c.protocol.readHello(body, err) || !c.guests.admit(c) || !c.checkExcess() {
+	if !c.protocol.readHello(body, err) || !c.checkExcess() {
 		return false
 	}
 	if c.plaintextRefused() {
@@ -165,7 +165,7 @@ func (c *conn) welcomeStale() bool {
 	c.stale, c.established = true, true
 	c.welcome(&wire.Welcome{
 		Code: wire.CodeOK, Version: wire.StaleVersion, Server: c.me, TimeoutMS: c.hello.TimeoutMS, Zxid: c.replica.zxid(),
-		Capabilities: c.hello.Capabilities & wire.AsGuest, Limits: wire.DefaultLimits(), Cluster: c.replica.clusterID(),
+		Limits: wire.DefaultLimits(), Cluster: c.replica.clusterID(),
 	})
 	return true
 }
@@ -237,7 +237,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 	limits.Watches = int64(c.limits.Load().WatchesPerConnectionMax)
 	c.welcome(&wire.Welcome{
 		Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, SessionID: e.Session, Password: password,
-		Capabilities: c.hello.Capabilities & (wire.CanReportHidden | wire.AsGuest),
+		Capabilities: c.hello.Capabilities & wire.CanReportHidden,
 		TimeoutMS:    e.TimeoutMS, Zxid: e.Zxid, LastSeq: e.Last, Limits: limits, Cluster: c.replica.clusterID(),
 	})
 }

@@ -34,7 +34,6 @@ func (h *housekeeper) run(ctx context.Context) {
 		now := h.now()
 		h.proposer.WakeBlocked()
 		h.resources.measureMemory()
-		h.guests.check()
 		if due(&measured, now, diskEvery) {
 			h.resources.measureDisk()
 			h.resources.paceGC()

@@ -135,3 +135,8 @@ func openFiles() (uint64, error) {
 	}
 	return uint64(limit.Cur), nil
 }
+
+// GuestLoad returns 1, which means that the server admits no guests.
+//
+// Deprecated: A client that has moved is an ordinary client.
+func (s *Server) GuestLoad() float64 { return 1 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coxswain-io/coxswain/internal/guest"
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -82,15 +81,7 @@ func (c *nativeConn) serve(body []byte) bool {
 		c.disconnect(wire.CodeBusy, "the feature level was raised since the login; reconnect")
 		return false
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
-		if c.guests.mustLeave(c.conn, req) {
-			c.interrupt(wire.CodeBusy, guest.Crowded)
-			return false
-		}
 		if full := c.shed(req, len(body)); full != "" {
-			if c.guest.Load() { // its own server may accept the write
-				c.interrupt(wire.CodeBusy, guest.Crowded)
-				return false
-			}
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")
 		}
 		if c.needsSuperUser(req) {
@@ -153,11 +144,9 @@ func (c *nativeConn) appendGoodbye(out []byte, code wire.Code, detail string) []
 	if c.established {
 		return wire.AppendGoodbye(out, code, detail)
 	}
-	w := wire.Welcome{Code: code, Version: wire.ProtocolVersion, Server: c.me, Detail: detail, Cluster: c.replica.clusterID()}
-	if c.guest.Load() {
-		w.Capabilities = wire.AsGuest
-	}
-	return wire.AppendWelcome(out, &w)
+	return wire.AppendWelcome(out, &wire.Welcome{
+		Code: code, Version: wire.ProtocolVersion, Server: c.me, Detail: detail, Cluster: c.replica.clusterID(),
+	})
 }
 
 func (c *nativeConn) appendPong(out []byte, xid wire.Xid, delivered znode.Zxid) []byte {
@@ -181,10 +170,6 @@ func (c *nativeConn) appendWriteResult(out []byte, p *pending, e *state.Effect) 
 }
 
 func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool) {
-	if c.guests.mustLeave(c.conn, req) {
-		c.goodbyeLocked(wire.CodeBusy, guest.Crowded)
-		return out, wire.CodeOK, true
-	}
 	st := c.replica.locked()
 	if c.stale {
 		if st.emptied {

@@ -57,7 +57,6 @@ func newServer(e *env, ports *listeners) *Server {
 	s.resources = &resources{env: e, replica: s.replica, watches: s.watches, freshness: s.freshness, proposer: s.proposer}
 	s.attacher = &attacher{env: e, proposer: s.proposer, lease: s.lease, resources: s.resources}
 	s.tenants = &tenants{replica: s.replica, watches: s.watches, requests: &s.meter.requests}
-	s.guests = &guests{backend: &s.backend}
 	s.etcd.server = s
 	s.archive = s.newArchive()
 	s.monitor = &monitor{backend: &s.backend, ports: ports, archive: s.archive}

@@ -19,15 +19,11 @@ import (
 type watchClass struct {
 	priority budget.Priority
 	exempt   bool // from --max-watches and the namespace's watch limit
-	guest    bool // see [watch.Terms]
 }
 
 var (
 	newWatch      = watchClass{priority: budget.Ordinary}
 	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
-
-	// guestWatch is never rejected. If it crowds the server, no guest can add another.
-	guestWatch = watchClass{priority: budget.Always, exempt: true, guest: true}
 )
 
 // watchTable holds the watches of all connections.
@@ -96,9 +92,6 @@ func (w connWatches) with(f func(*watch.Table[*conn])) {
 func (w connWatches) add(class watchClass, f func(watch.Adder[*conn]) error) error {
 	if w.c.local { // it serves DNS, or a stream or wait that the gateway has already admitted
 		class.priority = max(class.priority, budget.Restore)
-	}
-	if w.c.guest.Load() {
-		class = guestWatch
 	}
 	w.c.inWatches = true
 	err := w.c.addWatches(class, f)
@@ -248,7 +241,7 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) (err error) {
 	c.watches.with(func(t *watch.Table[*conn]) {
 		err = f(t.Under(watch.Terms{
-			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt, Guest: class.guest,
+			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt,
 			Charge: func(bytes int) error { return c.chargeWatches(bytes, class.priority) },
 		}))
 	})

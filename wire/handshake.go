@@ -50,9 +50,10 @@ const CanReportHidden Capabilities = 1
 // place of the health report. Releases without it send that report.
 const CanListWatchers Capabilities = 2
 
-// AsGuest means that the client has left a working server for this one, and only asks for spare
-// capacity. A server without any rejects or disconnects it with [CodeBusy]. A server that admits it
-// sets the bit in its [Welcome], even in one that rejects the Hello for another reason.
+// AsGuest asked a server for spare capacity only. The bit must not be reused: some released clients
+// move to any nearer server that sets it.
+//
+// Deprecated: Servers ignore it.
 const AsGuest Capabilities = 4
 
 // Cluster is a cluster's random identity, or zero if it has none.

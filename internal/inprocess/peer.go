@@ -20,6 +20,4 @@ type Peer interface {
 	Granted(path string) bool
 	Visible(zxid znode.Zxid, events []wire.Event) (visible []bool, known bool)
 	Delegate() (net.Conn, error)
-	GuestLoad() float64
-	AddGuestWatch() (load float64, remove func())
 }

@@ -7,19 +7,14 @@ type Group struct {
 	Namespace string
 	Max       int64 // 0 is unlimited
 	count     int64
-	guests    int64 // the part of count that was added with [Terms].Guest
 }
 
 // Len returns the number of watches in the group.
 func (g *Group) Len() int64 { return g.count }
 
-func (g *Group) add(watches int, guest bool) {
-	if g == nil {
-		return
-	}
-	g.count += int64(watches)
-	if guest {
-		g.guests += int64(watches)
+func (g *Group) add(watches int) {
+	if g != nil {
+		g.count += int64(watches)
 	}
 }
 

@@ -40,7 +40,6 @@ type Table[W comparable] struct {
 	index  index[W]
 	owned  map[W]*owned[W] // the same watches by watcher, for Drop and the limits
 	count  int
-	guests int    // the part of count that was added with [Terms].Guest
 	change uint64 // see Notification.Change
 }
 

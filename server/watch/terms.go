@@ -7,8 +7,7 @@ type Terms struct {
 	Group  *Group // may be nil
 	Exempt bool   // from [Table].Max and the group's limit
 
-	// Guest keeps the watches from counting against those limits for other watchers. It must not
-	// change while the watcher has watches.
+	// Deprecated: Guest is ignored.
 	Guest bool
 
 	// Charge replaces [Table].Charge for the additions. It may be nil.
@@ -42,7 +41,6 @@ type Account struct {
 	watches   int
 	pathBytes int
 	group     *Group
-	guest     bool
 }
 
 // Len returns the number of watches.
@@ -64,24 +62,18 @@ func (a Adder[W]) Admit(account *Account, pathBytes, memory int) error {
 // Release undoes [Adder.Admit]. The caller lowers the charge.
 func (t *Table[W]) Release(account *Account, pathBytes int) { t.tally(account, -1, -pathBytes) }
 
-// AddGuests treats n more watches as if they had been added with [Terms].Guest, for a watcher that
-// serves guests and others. n may be negative, and group nil. It returns the numbers of guests' watches.
-func (t *Table[W]) AddGuests(group *Group, n int) (inTable int, inGroup int64) {
-	t.guests += n
-	if group == nil {
-		return t.guests, 0
-	}
-	group.guests += int64(n)
-	return t.guests, group.guests
-}
+// AddGuests does nothing and returns zeros.
+//
+// Deprecated: All watches count against the limits.
+func (t *Table[W]) AddGuests(*Group, int) (inTable int, inGroup int64) { return 0, 0 }
 
 // check moves account to the adder's group, and charges memory unless the further watches would exceed a
 // limit.
 func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error {
 	t, group := a.table, a.terms.Group
-	account.group.add(-account.watches, account.guest)
-	account.group, account.guest = group, a.terms.Guest
-	account.group.add(account.watches, account.guest)
+	account.group.add(-account.watches)
+	group.add(account.watches)
+	account.group = group
 
 	limit := cmp.Or(t.PerWatcher, MaxPerWatcher)
 	pathBytesMax := max(1, float64(limit)/MaxPerWatcher) * MaxPathBytesPerWatcher
@@ -89,10 +81,10 @@ func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error 
 	case account.watches+watches > limit || float64(account.pathBytes+pathBytes) > pathBytesMax:
 		return ErrTooMany
 	case a.terms.Exempt:
-	case group != nil && group.Max > 0 && group.count-group.guests+int64(watches) > group.Max:
+	case group != nil && group.Max > 0 && group.count+int64(watches) > group.Max:
 		return new(GroupFull(*group))
-	case t.Max > 0 && t.count-t.guests+watches > t.Max:
-		return &Full{t.count - t.guests, t.Max}
+	case t.Max > 0 && t.count+watches > t.Max:
+		return &Full{t.count, t.Max}
 	}
 	if a.terms.Charge == nil {
 		return nil
@@ -104,9 +96,6 @@ func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error 
 func (t *Table[W]) tally(account *Account, watches, pathBytes int) {
 	account.watches += watches
 	account.pathBytes += pathBytes
-	account.group.add(watches, account.guest)
+	account.group.add(watches)
 	t.count += watches
-	if account.guest {
-		t.guests += watches
-	}
 }

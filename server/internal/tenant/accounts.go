@@ -144,13 +144,6 @@ func (a *Account) Throttle(now time.Duration, rate int64, operations int) string
 	return fmt.Sprintf("namespace %s exceeded its write-rate limit (%d per second and server)", a.name, rate)
 }
 
-// WriteLoad returns the used fraction of the burst that the write rate allows.
-func (a *Account) WriteLoad(now time.Duration) float64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return max(a.writes.full-now, 0).Seconds()
-}
-
 // Probe reports whether a write that [Probes] fits their separate rate. If not, it is ordinary.
 func (a *Account) Probe(now time.Duration, rate int64) bool {
 	a.mu.Lock()
