@@ -73,7 +73,16 @@ func (r *replica) Apply(entries []consensus.Entry) {
 // replayTime returns how long the commands of the latest Apply took, which is about nine tenths of
 // their replay. Apply's own duration is a poor estimate, because for a small write most of it is
 // spent waiting for readers and waking clients.
-func (r *replica) replayTime() time.Duration { return r.stepTime }
+//
+// It returns 0 while a snapshot would omit the history, which is worth more than a short restart.
+func (r *replica) replayTime() time.Duration {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if !r.savesHistory() {
+		return 0
+	}
+	return r.stepTime
+}
 
 func (r *replica) applyEntry(entry []byte) {
 	header, commands := r.st.Begin(entry)

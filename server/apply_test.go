@@ -17,12 +17,14 @@ func TestReplayTimeCoversOnlyCommands(t *testing.T) {
 	s := newServer(newEnv(config), new(listeners))
 	r, replayTime := s.replica, s.logConfig(nil).ReplayTime
 
+	r.spareDisk = func() uint64 { return 1 << 40 }
 	var commands state.Batch
 	commands.Beat(1, false)
+	commands.Raise(state.LevelFirst, state.LevelNewest, state.ClusterID{1})
 	commands.Open(1, session.Secret{1}, 60_000, "", nil)
 	r.Apply([]consensus.Entry{{Index: 1, Cmd: commands.Entry(nil, state.Header{Server: 9, Boot: 1, Number: 1})}})
 	if replayTime() <= 0 {
-		t.Errorf("two commands took %v", replayTime())
+		t.Errorf("three commands took %v", replayTime())
 	}
 	r.Apply(nil)
 	if replayTime() != 0 {

@@ -22,24 +22,22 @@ const (
 // logGrowthBytes is what the log may grow by until the next snapshot has replaced a new one.
 const logGrowthBytes = 128 << 20
 
+// savedHistoryExtraBytes is how much larger than the nodes a snapshot's history may be. A follower
+// that needs a snapshot must receive both, and writes may be waiting for it. The value holds the
+// changes of the 20,000 small entries between two snapshots.
+const savedHistoryExtraBytes = 8 << 20
+
+// savedHistoryLimit bounds the history in a snapshot. The caller holds the state lock.
+func (r *replica) savedHistoryLimit() int64 { return r.treeBytes() + savedHistoryExtraBytes }
+
+// savedHistoryBytes estimates its size. The caller holds the state lock.
+func (r *replica) savedHistoryBytes() int64 { return min(r.st.history.Bytes(), r.savedHistoryLimit()) }
+
 // savesHistory reports whether a snapshot would include the history. That must not fill a disk which
 // is sized for the nodes, so two such snapshots must fit. The caller holds the state lock.
 func (r *replica) savesHistory() bool {
-	needed := 2*(r.treeBytes()+r.st.history.Bytes()) + logGrowthBytes
+	needed := 2*(r.treeBytes()+r.savedHistoryBytes()) + logGrowthBytes
 	return r.st.Level() >= state.LevelHeads && r.spareDisk() >= uint64(needed)
-}
-
-// needsReplay reports whether only a replay of the log could restore the history.
-func (r *replica) needsReplay() bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return !r.savesHistory() || !r.st.history.SavesWhole()
-}
-
-func (r *replica) beforeCompaction() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.st.history.MarkCompaction()
 }
 
 // fitHistory frees what the history has kept beyond its size for the watchers of a large transaction.
@@ -57,7 +55,9 @@ func (r *replica) saveHistory() *watch.Saver {
 	if !r.savesHistory() {
 		return nil
 	}
-	return r.st.history.Save(r.st.Zxid(), int64(r.now()))
+	saver := r.st.history.Save(r.st.Zxid(), int64(r.now()))
+	saver.Limit(r.savedHistoryLimit())
+	return saver
 }
 
 func (s *snapshot) writeHistory(w io.Writer, stop <-chan struct{}) error {

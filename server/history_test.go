@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -47,6 +48,38 @@ func capture(t *testing.T, s *Server) *snapshot {
 	return captured.(*snapshot)
 }
 
+func countsReplayTime(s *Server) bool {
+	synctest.Wait()
+	s.replica.update(func() { s.replica.stepTime = time.Second })
+	return s.logConfig(nil).ReplayTime() > 0
+}
+
+func TestSnapshotOfSmallTreeKeepsOnlyRecentHistory(t *testing.T) {
+	const valueBytes = 256 << 10
+	const recent = savedHistoryExtraBytes / valueBytes
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := startSlowLog(t, 0, withLargeDisk)
+		overwrite(t, s, 3*recent, valueBytes)
+		var file bytes.Buffer
+		n := capture(t, s)
+		if err := n.WriteTo(&file, nil); err != nil {
+			t.Fatal(err)
+		}
+		n.Close()
+		if limit := savedHistoryExtraBytes + 4*valueBytes; file.Len() > limit {
+			t.Errorf("the snapshot has %d bytes, want at most %d", file.Len(), limit)
+		}
+		if err := s.replica.Recover(&file); err != nil {
+			t.Fatal(err)
+		}
+		s.replica.read(func(st *store) {
+			if !st.history.Covers("/a", st.Zxid()-recent) {
+				t.Errorf("the loaded history begins at %v of %v", st.history.Floor(), st.Zxid())
+			}
+		})
+	})
+}
+
 func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 	const watermark, valueBytes, writes = 512 << 20, 1 << 20, 8
 	for spare, want := range map[uint64]bool{logGrowthBytes + 3*valueBytes: false, 2 * logGrowthBytes: true} {
@@ -59,8 +92,8 @@ func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 				if size := s.replica.snapshotBytes(); (size > 2*valueBytes) != want {
 					t.Errorf("a snapshot would have %d bytes; want the history: %t", size, want)
 				}
-				if needed := s.logConfig(nil).NeedsReplay(); needed == want {
-					t.Errorf("NeedsReplay = %t, want %t", needed, !want)
+				if counts := countsReplayTime(s); counts != want {
+					t.Errorf("replay time counts: %t, want %t", counts, want)
 				}
 			})
 		})
@@ -74,8 +107,8 @@ func TestReplayIsNeededUntilSnapshotsIncludeHistory(t *testing.T) {
 			if err := s.RaiseLevel(t.Context(), uint64(level)); err != nil {
 				t.Fatal(err)
 			}
-			if needed, want := s.logConfig(nil).NeedsReplay(), level < state.LevelHeads; needed != want {
-				t.Errorf("level %d: NeedsReplay = %t, want %t", level, needed, want)
+			if counts, want := countsReplayTime(s), level >= state.LevelHeads; counts != want {
+				t.Errorf("level %d: replay time counts: %t, want %t", level, counts, want)
 			}
 		}
 	})

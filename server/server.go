@@ -111,8 +111,7 @@ func (s *Server) logConfig(accept func()) consensus.Config {
 	c.DiskLow, c.MemoryTight, c.StateBytes = s.resources.lowDisk.Load, s.resources.memoryTight, s.replica.snapshotBytes
 	c.Report, c.Problems, c.Fatal, c.SetObserves = s.monitor.encodedReport, s.problems, s.fatal, s.setObserves
 	c.Watchers = s.monitor.encodedWatchers
-	c.ReplayTime, c.NeedsReplay = s.replica.replayTime, s.replica.needsReplay
-	c.BeforeCompaction = s.replica.beforeCompaction
+	c.ReplayTime = s.replica.replayTime
 	c.Level = func() uint64 { return uint64(s.replica.level()) }
 	c.LeaderRank, c.Revise = s.monitor.leaderRank, s.withdrawAbandoned
 	c.Observes = func(server uint64) bool {

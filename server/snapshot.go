@@ -82,7 +82,7 @@ func (r *replica) snapshotBytes() uint64 {
 	defer r.mu.RUnlock()
 	bytes := r.treeBytes()
 	if r.savesHistory() {
-		bytes += r.st.history.Bytes()
+		bytes += r.savedHistoryBytes()
 	}
 	return uint64(bytes)
 }

@@ -63,7 +63,7 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// SnapshotEntries is the number of entries between snapshots (default 20,000, or more for a
 	// large state). A snapshot is also due when the log has grown by 64 MiB or by the previous
-	// snapshot's size, whichever is larger. Further ones are written to shorten a restart.
+	// snapshot's size, whichever is larger, or when its replay would take long.
 	SnapshotEntries uint64
 	// QueueBytes bounds the entries that are held in memory until they are applied (default 256
 	// MiB). It must exceed the largest command.
@@ -97,9 +97,9 @@ type Config struct {
 	// Zero disables that.
 	OfferLevel uint64
 	// NeedsReplay reports whether a snapshot would now lack something that a replay rebuilds
-	// (default: false). While it does, no snapshot is written only to shorten a restart.
+	// (default: false). While it does, replay time does not count toward the next snapshot.
 	NeedsReplay func() bool
-	// BeforeCompaction is called before each snapshot that compacts the log. It may be nil.
+	// BeforeCompaction is called before each snapshot. It may be nil.
 	BeforeCompaction func()
 	// Revise is called before each copy of a submitted command leaves this replica. It returns the
 	// command to send from then on, or nil to keep it. resend is false until the second attempt. It
@@ -179,9 +179,6 @@ func (c Config) complete() (Config, error) {
 	}
 	if c.MemoryTight == nil {
 		c.MemoryTight = func() bool { return false }
-	}
-	if c.NeedsReplay == nil {
-		c.NeedsReplay = func() bool { return false }
 	}
 	if c.StateBytes == nil {
 		c.StateBytes = func() uint64 { return 0 }

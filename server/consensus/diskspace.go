@@ -35,9 +35,3 @@ func (c *Config) replaceableBytes() uint64 {
 	found, _ := disk.Survey(c.raftDir()) // a partial result will do
 	return found.ReplaceableBytes
 }
-
-// closedLogBytes estimates the size of all log files but the newest.
-func (c *Config) closedLogBytes() uint64 {
-	found, _ := disk.Survey(c.raftDir()) // a partial result will do
-	return found.ReplaceableBytes - found.SnapshotBytes
-}

@@ -139,10 +139,8 @@
 // retains up to [retainedIntervals] for connected followers that are catching up.
 //
 // Bytes do not bound the replay after a restart, because a small command can copy a whole subtree.
-// So an early snapshot is written once the replay would take two seconds (see [Config].ReplayTime),
-// and four times the working time of the previous snapshot. While the log is quiet, an eighth of
-// that suffices, as does growth by 8 MiB and a quarter of the uncompressed state. An early snapshot
-// neither compacts the log nor postpones the next compaction.
+// So a snapshot is also due once the replay would take four seconds (see [Config].ReplayTime), and
+// four times the working time of the previous snapshot.
 //
 // To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth
 // of the time. Its pauses shrink to nothing as the log and its replay time grow. It does not pause

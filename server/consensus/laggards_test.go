@@ -157,7 +157,7 @@ func TestSnapshotDiscardsAConflictingTail(t *testing.T) {
 		}
 		for _, n := range rest {
 			barrierOn(t, n)
-			n.log.snapshotWriter.write(true, false)
+			n.log.snapshotWriter.write(true)
 		}
 		old.start(t)
 		if barrierOn(t, old); old.machine.recoveries() == 0 {

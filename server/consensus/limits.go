@@ -12,9 +12,6 @@ const (
 	// full. Replaying it takes about two seconds.
 	snapshotBytesMin = 64 << 20
 
-	// quietBytesMax is how much a quiet log may grow within quietFor: about a hundred small writes.
-	quietBytesMax = 16 << 10
-
 	// snapshotGainMin is how much disk space a snapshot must free, by estimate, when the disk is
 	// nearly full.
 	snapshotGainMin = 1 << 20
@@ -42,9 +39,6 @@ const (
 	// replayWorkPerSnapshot is how many times a snapshot's working time the replay must take before
 	// a busy server writes an early one. It doubles if the next regular one is approaching.
 	replayWorkPerSnapshot = 4
-
-	// quietShare divides the thresholds for a snapshot while the log is quiet.
-	quietShare = 8
 
 	// lateEntries is how many snapshot intervals' worth of entries may arrive before a snapshot
 	// stops being throttled. Such entries are mostly small: replaying 100,000 takes a second or
@@ -181,13 +175,9 @@ const (
 	snapshotPauseMax = 200 * time.Millisecond
 	// snapshotIdleAfter is the time without writes or linearizable reads after which it stops pausing.
 	snapshotIdleAfter = 50 * time.Millisecond
-	// replayWorkMin is the least replay time after which a busy server writes an early snapshot. It
-	// matches snapshotBytesMin, so ordinary writes rarely cause one.
-	replayWorkMin = 2 * time.Second
-	// quietFor is how long the log must be nearly still to count as quiet, and quietWorkMax how much
-	// replay time it may gain meanwhile.
-	quietFor     = 200 * time.Millisecond
-	quietWorkMax = quietFor / 10
+	// replayWorkMin is the least replay time after which a snapshot is due. It is twice what
+	// snapshotBytesMin of ordinary writes take, so they rarely reach it, even on a slow CPU.
+	replayWorkMin = 4 * time.Second
 	// snapshotCheckEvery is how often the disk space is checked.
 	snapshotCheckEvery = time.Second
 	// snapshotRetryMax caps the backoff after a snapshot that fails or frees no space.

@@ -50,12 +50,14 @@ func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, 
 		}
 		l.reads.Publish(committed[n-1].Index) // before any effect is visible
 	}
-	l.snapshots.applying.Store(len(committed) > 0)
 	began := time.Now()
 	l.machine.Apply(r.entries)
 	work := time.Since(began)
 	if l.cfg.ReplayTime != nil {
 		work = l.cfg.ReplayTime()
+	}
+	if l.cfg.NeedsReplay != nil && l.cfg.NeedsReplay() {
+		work = 0
 	}
 	if started {
 		l.history.save(false)

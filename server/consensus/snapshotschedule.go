@@ -3,18 +3,16 @@ package consensus
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // snapshotSchedule triggers a snapshot when the log has grown by the previous snapshot's size, so
-// snapshots cost no more than the log. Early snapshots in between only shorten the next restart, and
-// leave the log to followers. It is safe for concurrent use.
+// snapshots cost no more than the log. It also triggers one when a replay would take long. It is
+// safe for concurrent use.
 type snapshotSchedule struct {
-	wake chan struct{} // a snapshot is due, or has become worthwhile
+	wake chan struct{} // a snapshot is due
 	// every is the configured number of entries between snapshots, or 0 for automatic.
-	every    uint64
-	applying atomic.Bool // set by the caller before it applies entries
+	every uint64
 
 	mu       sync.Mutex // guards all below
 	applied  position
@@ -26,10 +24,7 @@ type snapshotSchedule struct {
 	state    uint64     // its Config.StateBytes
 	failure  error      // why the snapshot in progress failed
 
-	took      time.Duration // to write or load it, without pauses and lock waits
-	compacted position      // of the latest snapshot that was not early
-	inherited uint64        // log from before the start that counts as applied since then
-	counted   bool          // that log has been inherited or compacted
+	took time.Duration // to write or load it, without pauses and lock waits
 }
 
 type position struct {
@@ -42,8 +37,6 @@ type position struct {
 func (s *snapshotSchedule) apply(index, bytes uint64, work time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.applying.Store(false)
-	waited := s.earlyLocked(true)
 	s.applied = position{index, s.applied.bytes + bytes, s.applied.work + work}
 	if last := len(s.recent) - 1; last < 0 || s.applied.bytes-s.recent[last].bytes >= s.bytesBetween()/64 {
 		s.recent = append(s.recent, s.applied)
@@ -52,7 +45,7 @@ func (s *snapshotSchedule) apply(index, bytes uint64, work time.Duration) {
 		s.recent = s.recent[1:]
 		s.trimmed = s.recent[0].index
 	}
-	if s.dueLocked() || !waited && s.earlyLocked(true) {
+	if s.dueLocked() {
 		trySend(s.wake, struct{}{})
 	}
 }
@@ -64,62 +57,13 @@ func (s *snapshotSchedule) due() bool {
 }
 
 func (s *snapshotSchedule) dueLocked() bool {
-	return s.applied.index-s.compacted.index > s.entriesBetween() || s.grown() >= s.bytesBetween()
+	return s.applied.index-s.newest.index > s.entriesBetween() ||
+		s.grown() >= s.bytesBetween() ||
+		s.applied.work-s.newest.work >= s.workBetween()
 }
 
-// grown returns the bytes that the log has gained since its compaction.
-func (s *snapshotSchedule) grown() uint64 { return s.applied.bytes - s.compacted.bytes + s.inherited }
-
-// inherit counts log files beyond what a compaction leaves. An early snapshot before the start hides
-// that they have grown.
-func (s *snapshotSchedule) inherit(fileBytes uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	const partialFileBytes = 64 << 20
-	s.inherited += fileBytes - min(fileBytes, s.grown()+s.bytesBetween()/4+partialFileBytes)
-	s.counted = true
-}
-
-// uncounted reports whether inherit is still to be called. After a compaction it would count files
-// that are about to be deleted.
-func (s *snapshotSchedule) uncounted() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.counted
-}
-
-// early reports whether a snapshot would save enough replay. A quiet server has time to save less.
-func (s *snapshotSchedule) early(quiet bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.earlyLocked(quiet)
-}
-
-func (s *snapshotSchedule) earlyLocked(quiet bool) bool {
-	work, workMax := s.applied.work-s.newest.work, s.workBetween()
-	bytes := s.applied.bytes - s.newest.bytes
-	if quiet {
-		uncompressed := max(s.size, s.state) // the log is not compressed either
-		return work >= workMax/quietShare || bytes >= max(snapshotBytesMin/quietShare, uncompressed/4)
-	}
-	if bytes >= s.bytesBetween()/4 { // the log is growing, and an early snapshot would delay the one that is due next
-		workMax *= 2
-	}
-	return work >= workMax
-}
-
-// watch returns a function that reports whether the log has been nearly still since the call. It is
-// never entirely still, because servers renew their leases.
-func (s *snapshotSchedule) watch() (quiet func() bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	before := s.applied
-	return func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return !s.applying.Load() && s.applied.bytes-before.bytes < quietBytesMax && s.applied.work-before.work < quietWorkMax
-	}
-}
+// grown returns the bytes that the log has gained since the latest snapshot.
+func (s *snapshotSchedule) grown() uint64 { return s.applied.bytes - s.newest.bytes }
 
 // urgency rises from 0 to 1 as the log grows during a snapshot. At 1, the snapshot is late.
 func (s *snapshotSchedule) urgency() float64 {
@@ -134,7 +78,7 @@ func (s *snapshotSchedule) urgency() float64 {
 	return min(max(byBytes, byEntries, byWork), 1)
 }
 
-// workBetween returns the replay time after which a busy server writes an early snapshot.
+// workBetween returns the replay time after which a snapshot is due.
 func (s *snapshotSchedule) workBetween() time.Duration {
 	return max(replayWorkMin, replayWorkPerSnapshot*s.took)
 }
@@ -188,13 +132,10 @@ func (s *snapshotSchedule) measure(took time.Duration) {
 }
 
 // finish records a completed snapshot file of size bytes.
-func (s *snapshotSchedule) finish(size, state uint64, early bool) {
+func (s *snapshotSchedule) finish(size, state uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.newest, s.size, s.state = s.captured, size, state
-	if !early {
-		s.compacted, s.inherited, s.counted = s.newest, 0, true
-	}
 }
 
 // recover records that a snapshot was loaded.
@@ -203,7 +144,6 @@ func (s *snapshotSchedule) recover(index, size, state uint64) {
 	defer s.mu.Unlock()
 	s.applied.index = max(s.applied.index, index)
 	s.newest, s.size, s.state = position{index, s.applied.bytes, s.applied.work}, size, state
-	s.compacted, s.inherited = s.newest, 0
 }
 
 // cost estimates a snapshot's size from the previous compression ratio.

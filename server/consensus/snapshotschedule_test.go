@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lni/dragonboat/v4"
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -57,174 +56,54 @@ func TestWhenASnapshotIsDue(t *testing.T) {
 }
 
 func TestSnapshotScheduleWeighsReplay(t *testing.T) {
-	const mib = 1 << 20
 	for name, c := range map[string]struct {
-		size, bytes uint64        // of the last snapshot, and of the log since then
-		took, work  time.Duration // likewise
-		state       uint64        // the snapshot's size before compression
-		busy, quiet bool
+		took, work time.Duration // of the last snapshot, and of the log since then
+		due        bool
 	}{
-		"little":                     {bytes: 7 * mib, work: 200 * time.Millisecond},
-		"a bulk load":                {bytes: 8 * mib, quiet: true},
-		"little for a large state":   {size: 100 * mib, bytes: 24 * mib},
-		"much for a large state":     {size: 100 * mib, bytes: 25 * mib, quiet: true},
-		"little before compression":  {size: 10 * mib, state: 100 * mib, bytes: 24 * mib},
-		"much before compression":    {size: 10 * mib, state: 100 * mib, bytes: 25 * mib, quiet: true},
-		"some work":                  {work: 250 * time.Millisecond, quiet: true},
-		"much work":                  {work: 2 * time.Second, busy: true, quiet: true},
-		"ordinary writes, slow CPU":  {bytes: 60 * mib, work: 3 * time.Second, quiet: true},
-		"much work among writes":     {bytes: 60 * mib, work: 4 * time.Second, busy: true, quiet: true},
-		"little for a slow snapshot": {took: 10 * time.Second, work: 4 * time.Second},
-		"some for a slow snapshot":   {took: 10 * time.Second, work: 39 * time.Second, quiet: true},
-		"much for a slow snapshot":   {took: 10 * time.Second, work: 40 * time.Second, busy: true, quiet: true},
+		"ordinary writes, slow CPU":  {work: 3 * time.Second},
+		"much work":                  {work: 4 * time.Second, due: true},
+		"little for a slow snapshot": {took: 10 * time.Second, work: 39 * time.Second},
+		"much for a slow snapshot":   {took: 10 * time.Second, work: 40 * time.Second, due: true},
 	} {
 		s := snapshotSchedule{wake: make(chan struct{}, 1)}
 		s.apply(1, 0, time.Hour)
 		<-s.wake
 		s.measure(c.took)
-		s.recover(2, c.size, c.state)
-		s.apply(3, c.bytes, c.work)
-		if s.due() || s.early(false) != c.busy || s.early(true) != c.quiet || len(s.wake) > 0 != c.quiet {
-			t.Errorf("%s: due = %t, early = %t while busy and %t while quiet", name, s.due(), s.early(false), s.early(true))
+		s.recover(2, 0, 0)
+		s.apply(3, snapshotBytesMin-1, c.work)
+		if woken := len(s.wake) > 0; s.due() != c.due || woken != c.due {
+			t.Errorf("%s: due = %t, woken = %t; want %t", name, s.due(), woken, c.due)
 		}
 	}
 }
 
-func TestSnapshotScheduleRecognizesQuietLog(t *testing.T) {
+func TestSnapshotFollowsReplayTime(t *testing.T) {
 	for name, c := range map[string]struct {
-		do    func(*snapshotSchedule)
-		quiet bool
+		configure func(*Config)
+		want      uint64
 	}{
-		"a lease renewal":    {func(s *snapshotSchedule) { s.apply(1, 50, time.Millisecond) }, true},
-		"many writes":        {func(s *snapshotSchedule) { s.apply(1, quietBytesMax, 0) }, false},
-		"a copy":             {func(s *snapshotSchedule) { s.apply(1, 50, quietWorkMax) }, false},
-		"an unfinished copy": {func(s *snapshotSchedule) { s.applying.Store(true) }, false},
+		"default":       {func(*Config) {}, 1},
+		"quick replay":  {func(c *Config) { c.ReplayTime = func() time.Duration { return time.Millisecond } }, 0},
+		"replay needed": {func(c *Config) { c.NeedsReplay = func() bool { return true } }, 0},
 	} {
-		var s snapshotSchedule
-		quiet := s.watch()
-		if c.do(&s); quiet() != c.quiet {
-			t.Errorf("%s: quiet = %t", name, !c.quiet)
-		}
-	}
-}
-
-func TestEarlySnapshotDoesNotPostponeCompaction(t *testing.T) {
-	var s snapshotSchedule
-	s.apply(1, snapshotBytesMin-1, 0)
-	s.capture()
-	s.finish(0, 0, true)
-	if s.due() || s.early(true) {
-		t.Error("another snapshot follows at once")
-	}
-	if s.apply(2, 1, 0); !s.due() {
-		t.Error("the log outgrows its interval")
-	}
-
-	var restarted snapshotSchedule
-	restarted.recover(1, 0, 0)
-	restarted.inherit(2 * snapshotBytesMin)
-	if restarted.apply(2, snapshotBytesMin/4, 0); !restarted.due() {
-		t.Error("the log outgrows its interval after a restart")
-	}
-	restarted.capture()
-	if restarted.finish(0, 0, false); restarted.due() {
-		t.Error("the inherited log counts after its compaction")
-	}
-}
-
-func TestScheduleInheritsNoLogThatItHasCompacted(t *testing.T) {
-	for _, early := range []bool{false, true} {
-		var s snapshotSchedule
-		s.capture()
-		s.finish(0, 0, early)
-		if s.uncounted() != early {
-			t.Errorf("after a snapshot with early = %t, uncounted = %t", early, s.uncounted())
-		}
-		if s.inherit(0); s.uncounted() {
-			t.Error("the log would be inherited twice")
-		}
-	}
-}
-
-func TestEarlySnapshotBoundsReplayAndKeepsLog(t *testing.T) {
-	const copyTime = 100 * time.Millisecond
-	for name, copies := range map[string]time.Duration{"quiet": replayWorkMin/quietShare/copyTime + 1, "busy": 3 * replayWorkMin / copyTime} {
 		runVirtually(t, name, func(t *testing.T) {
 			n := newNode(t, 1, freeAddrs(t, 1))
+			c.configure(&n.cfg)
 			n.startWith(t, func(entries []Entry) {
 				if len(entries) > 0 && string(entries[0].Cmd) == "copy" {
-					time.Sleep(copyTime)
-				}
-			})
-			for range copies {
-				if name == "quiet" {
-					submit(t, n, "copy")
-					continue
-				}
-				// A snapshot that waited for Dragonboat's lock during a sleep in Apply would stop virtual time.
-				submit(t, n, "cheap")
-				n.log.snapshots.apply(n.log.applied.Load(), 0, copyTime)
-				time.Sleep(copyTime)
-			}
-			created := n.log.stats.snapshotsCreated
-			if got := created.Get(); got > 0 != (name == "busy") || got > 3 {
-				t.Errorf("%d snapshots during the copies", got)
-			}
-			waitFor(t, "a snapshot", func() bool { return created.Get() > 0 })
-			if !n.log.raft.logSatisfies(func(log dragonboat.ReadonlyLogReader) bool {
-				first, _ := log.GetRange()
-				return first == 1
-			}) {
-				t.Error("the log was compacted")
-			}
-		})
-	}
-}
-
-func TestEarlySnapshotFollowsReplayTime(t *testing.T) {
-	for replay, want := range map[time.Duration]uint64{time.Millisecond: 0, replayWorkMin: 1} {
-		runVirtually(t, replay.String(), func(t *testing.T) {
-			n := newNode(t, 1, freeAddrs(t, 1))
-			var latest time.Duration
-			n.cfg.ReplayTime = func() time.Duration { return latest }
-			n.startWith(t, func(entries []Entry) {
-				latest = 0
-				if len(entries) > 0 && string(entries[0].Cmd) == "slow" {
 					time.Sleep(replayWorkMin)
-					latest = replay
 				}
 			})
-			submit(t, n, "slow")
+			submit(t, n, "copy")
 			time.Sleep(10 * snapshotCheckEvery) // virtual
-			if got := n.log.stats.snapshotsCreated.Get(); got != want {
-				t.Errorf("%d snapshots, want %d", got, want)
+			if got := n.log.stats.snapshotsCreated.Get(); got != c.want {
+				t.Errorf("%d snapshots, want %d", got, c.want)
 			}
 		})
 	}
 }
 
-func TestEarlySnapshotWaitsWhileReplayIsNeeded(t *testing.T) {
-	runVirtually(t, "one server", func(t *testing.T) {
-		n := newNode(t, 1, freeAddrs(t, 1))
-		var complete atomic.Bool
-		n.cfg.NeedsReplay = func() bool { return !complete.Load() }
-		n.cfg.BeforeCompaction = func() { t.Error("BeforeCompaction was called for an early snapshot") }
-		n.startWith(t, func(entries []Entry) {
-			if len(entries) > 0 && string(entries[0].Cmd) == "copy" {
-				time.Sleep(replayWorkMin)
-			}
-		})
-		submit(t, n, "copy")
-		time.Sleep(10 * snapshotCheckEvery) // virtual
-		if got := n.log.stats.snapshotsCreated.Get(); got > 0 {
-			t.Errorf("%d snapshots", got)
-		}
-		complete.Store(true)
-		waitFor(t, "a snapshot", func() bool { return n.log.stats.snapshotsCreated.Get() > 0 })
-	})
-}
-
-func TestRegularSnapshotAnnouncesCompaction(t *testing.T) {
+func TestSnapshotAnnouncesCompaction(t *testing.T) {
 	runVirtually(t, "one server", func(t *testing.T) {
 		n := newNode(t, 1, freeAddrs(t, 1))
 		var announced atomic.Bool

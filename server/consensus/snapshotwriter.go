@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"io"
-	"math"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -18,61 +17,43 @@ type snapshotWriter struct {
 	transport *transport.Transport
 }
 
-// run writes one snapshot at a time: when it is due, would free space on a nearly full disk, or would
-// shorten a restart.
+// run writes one snapshot at a time, when it is due or would free space on a nearly full disk.
 func (w *snapshotWriter) run() {
+	ticker := time.NewTicker(snapshotCheckEvery)
+	defer ticker.Stop()
 	var retry backoff
 	reported := false // the lack of disk space
 	for {
-		quiet := w.wait()
-		if w.isClosing() {
+		select {
+		case <-w.closing:
 			return
-		}
-		if w.ready.Load() && w.snapshots.uncounted() {
-			w.snapshots.inherit(w.cfg.closedLogBytes())
+		case <-w.snapshots.wake:
+		case <-ticker.C:
 		}
 		due, low := w.snapshots.due(), w.cfg.DiskLow()
-		early := !due && !low
-		if early && (!w.snapshots.early(quiet) || w.cfg.NeedsReplay()) {
-			if !w.snapshots.early(true) {
-				retry = backoff{}
-			}
+		if !due && !low {
+			retry = backoff{}
 			continue
 		}
 		cost := w.snapshots.cost(w.cfg.StateBytes())
-		if !due && low && w.cfg.replaceableBytes() < cost+max(cost/4, snapshotGainMin) || !retry.due(cost) {
+		if !due && w.cfg.replaceableBytes() < cost+max(cost/4, snapshotGainMin) || !retry.due(cost) {
 			continue
 		}
 		if free, err := disk.Free(w.cfg.DataDir); err == nil && !disk.LeavesSpace(cost, cost, free) {
-			if !reported && !early {
+			if !reported {
 				w.cfg.Log.Error().Uint64("snapshot_bytes", cost).Uint64("free_bytes", free).
 					Msg("no disk space for a snapshot, so the log keeps growing; delete nodes or free disk space")
 			}
-			reported = reported || !early
+			reported = true
 			continue
 		}
 		reported = false
-		if w.write(low, early) && !low {
+		if w.write(low) && !low {
 			retry = backoff{}
 		} else {
 			retry.later(cost)
 		}
 	}
-}
-
-// wait pauses until the next check, and reports whether the log was quiet meanwhile.
-func (w *snapshotWriter) wait() bool {
-	pause, quiet := snapshotCheckEvery, w.snapshots.watch()
-	if w.snapshots.early(true) {
-		pause = quietFor
-	}
-	select {
-	case <-time.After(pause):
-		return quiet()
-	case <-w.snapshots.wake:
-	case <-w.closing:
-	}
-	return false
 }
 
 // pauseRatio returns the ratio of pause to work for the snapshot in progress. It falls as the log
@@ -106,14 +87,10 @@ func (b *backoff) later(cost uint64) {
 
 // compaction returns how far to compact the log after a snapshot. A leader keeps what followers
 // need to catch up: one whose snapshot is outdated on arrival would otherwise start over for ever.
-// While the disk is nearly full, nothing is kept. An early snapshot keeps everything.
-func (w *snapshotWriter) compaction(low, early bool) dragonboat.SnapshotOption {
+// While the disk is nearly full, nothing is kept.
+func (w *snapshotWriter) compaction(low bool) dragonboat.SnapshotOption {
 	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: 1}
 	if low {
-		return option
-	}
-	if early {
-		option.CompactionOverhead = math.MaxUint64
 		return option
 	}
 	option.CompactionOverhead = w.snapshots.overhead()
@@ -126,11 +103,11 @@ func (w *snapshotWriter) compaction(low, early bool) dragonboat.SnapshotOption {
 }
 
 // write writes a snapshot and reports whether the newest one is up to date.
-func (w *snapshotWriter) write(low, early bool) bool {
-	if !early && w.cfg.BeforeCompaction != nil {
+func (w *snapshotWriter) write(low bool) bool {
+	if w.cfg.BeforeCompaction != nil {
 		w.cfg.BeforeCompaction()
 	}
-	request, err := w.raft.snapshot(w.compaction(low, early))
+	request, err := w.raft.snapshot(w.compaction(low))
 	if err != nil {
 		w.cfg.Log.Debug().Err(err).Msg("a snapshot is due and cannot be written yet")
 		return false
@@ -143,7 +120,7 @@ func (w *snapshotWriter) write(low, early bool) bool {
 	}
 	if result.Completed() {
 		w.stats.snapshotsCreated.Inc()
-		w.snapshots.finish(w.cfg.snapshotBytes(), w.cfg.StateBytes(), early)
+		w.snapshots.finish(w.cfg.snapshotBytes(), w.cfg.StateBytes())
 		w.cfg.Log.Debug().Uint64("index", result.SnapshotIndex()).Msg("snapshot written")
 		return true
 	}

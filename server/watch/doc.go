@@ -21,7 +21,7 @@
 // or there was a break in history since ([Ring.Break]), the watch gets a Gap event.
 //
 // Watches belong to a connection rather than a session, and are not replicated. Neither is the
-// ring, which holds changes that this server applied since it started or installed a snapshot.
+// ring, although a snapshot carries its newest changes ([Saver]).
 //
 // # Invariants
 //

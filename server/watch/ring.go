@@ -26,13 +26,10 @@ type Ring struct {
 	spare      *[chunkLen]entry // an empty chunk for reuse
 	base       uint64           // position of the first entry of chunks[0]
 	first, end uint64           // the positions that are held: [first, end)
-	compacted  uint64           // end at the latest MarkCompaction
 
 	floor  znode.Zxid // all later transactions are held
 	newest znode.Zxid // of what was appended
 	bytes  int64
-
-	repeated int64 // sum of [entry.repeatedBytes]
 
 	// evicted holds the newest evicted change of each namespace, by [slotOf], so that a busy team
 	// causes no gaps for quiet ones. Namespaces that share a slot only see more gaps.
@@ -212,7 +209,6 @@ func (r *Ring) Reset(zxid znode.Zxid) {
 	r.end++ // the changes in between count as one that was evicted
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
-	r.repeated = 0
 	for slot := range r.evicted {
 		r.evicted[slot] = zxid
 	}
@@ -232,7 +228,6 @@ func (r *Ring) push(e entry) {
 	r.chunks[i/chunkLen][i%chunkLen] = e
 	r.end++
 	r.bytes += e.weight()
-	r.repeated += e.repeatedBytes()
 }
 
 // evict removes the oldest transaction.
@@ -244,7 +239,6 @@ func (r *Ring) evict() {
 			break
 		}
 		r.bytes -= e.weight()
-		r.repeated -= e.repeatedBytes()
 		if slot, ok := slotOf(e.path); ok {
 			r.evicted[slot] = zxid
 		}

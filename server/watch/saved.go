@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"math"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/wire"
@@ -24,10 +25,9 @@ const (
 // and ACLs between versions, but each record repeats them, and they can be a hundred times larger.
 const savedBytesPerByte = 4
 
-// savedChangesMax bounds the time that a history adds to a restart, at about 1.5 µs per change. It scales
-// up with a ring above the default size. A default ring holds over a million creates, but fewer changes
-// than this if each overwrites 40 bytes or more. See also [Ring.MarkCompaction].
-const savedChangesMax = 1 << 18
+// savedChangesMax bounds the time that a history adds to a restart, at about 1.5 µs per change. It
+// scales up with a ring above the default size.
+const savedChangesMax = 1 << 16
 
 // Saver encodes a ring as it was at one zxid, in steps between which the ring may change.
 type Saver struct {
@@ -41,38 +41,29 @@ type Saver struct {
 	count  int64 // changes left
 }
 
-// MarkCompaction records that the log is dropping the changes so far. Later changes are saved
-// regardless of their number, so that an early snapshot loses none that a replay would restore.
-func (r *Ring) MarkCompaction() { r.compacted = r.end }
+// MarkCompaction does nothing.
+//
+// Deprecated: Every snapshot compacts the log.
+func (r *Ring) MarkCompaction() {}
 
-// SavesWhole reports whether the changes are sure to fit the byte limit of a saved history. Apart
-// from what its records repeat, a saved change takes less than twice its weight.
-func (r *Ring) SavesWhole() bool { return 2*r.bytes+r.repeated <= savedBytesPerByte*r.maxBytes }
-
-// repeatedBytes bounds the size of the paths and ACLs in e's records. Besides the data, which its
-// weight includes, they are the only fields of variable length.
-func (e *entry) repeatedBytes() (bytes int64) {
-	const aclEntryOverheadBytes = 8
-	for _, n := range [...]*znode.Node{e.old, e.new} {
-		if n == nil {
-			continue
-		}
-		bytes += int64(len(e.path))
-		for _, grant := range n.ACL() {
-			bytes += int64(aclEntryOverheadBytes + len(grant.ID.Scheme) + len(grant.ID.Name))
-		}
-	}
-	return bytes
+// SavesWhole reports whether [Ring.Save] would include every change. It encodes them to find out.
+func (r *Ring) SavesWhole() bool {
+	s := r.Save(r.newest, 0)
+	s.Append(nil, math.MaxInt)
+	return s.next == r.first
 }
 
 // Save returns a Saver for the current changes, or the newest that fit. zxid is that of the state.
 func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
-	count := max(savedChangesMax, savedChangesMax*r.maxBytes/RingBytes, int64(r.end-r.compacted))
+	count := max(savedChangesMax, savedChangesMax*r.maxBytes/RingBytes)
 	return &Saver{
 		ring: r, breaks: slices.Clone(r.breaks), broken: r.broken, next: r.end, zxid: zxid, nowMS: nowMS,
 		space: savedBytesPerByte * r.maxBytes, count: count,
 	}
 }
+
+// Limit omits the older changes once the newer ones have taken the given bytes.
+func (s *Saver) Limit(bytes int64) { s.space = min(s.space, bytes) }
 
 // Append appends values to b until it has the given size, and reports whether more follow. It
 // requires the shared state lock.

@@ -162,22 +162,10 @@ func TestSavedHistoryIsBoundedWithManyCreates(t *testing.T) {
 	tree := znode.NewTree()
 	_, create, _ := tree.Apply(znode.Txn{Zxid: 1}, []znode.Op{{Kind: znode.OpCreate, Path: "/a"}}, nil, nil)
 	const last = savedChangesMax + 10
-	for _, c := range []struct {
-		capacity         int64
-		compacted, floor znode.Zxid
-	}{
-		{RingBytes, last, 10},
-		{2 * RingBytes, last, 0},
-		{RingBytes, 4, 4},
-		{RingBytes, 0, 0},
-	} {
-		capacity, floor := c.capacity, c.floor
+	for capacity, floor := range map[int64]znode.Zxid{RingBytes: 10, 2 * RingBytes: 0} {
 		ring := NewRing(capacity, 1000)
 		for zxid := znode.Zxid(1); zxid <= last; zxid++ {
 			ring.Append(zxid, create, 0)
-			if zxid == c.compacted {
-				ring.MarkCompaction()
-			}
 		}
 		ring = reload(t, ring, tree)
 		if ring.Floor() != floor || ring.Len() != int(last-floor) {
