@@ -21,6 +21,8 @@ type Timing struct {
 	RecentElections int `json:"recent_elections"`
 	// Offers is set on a leader that lets its followers commit after one round trip.
 	Offers bool `json:"offers,omitempty"`
+	// OffersWithheld is set on a leader that would make offers if the cluster had no observer.
+	OffersWithheld bool `json:"offers_withheld,omitempty"`
 }
 
 // String formats t on one line.
@@ -35,6 +37,9 @@ func (t *Timing) String() string {
 	fmt.Fprintf(&b, "; election timeout %v; elections in the last minute: %d", rounded(t.ElectionTimeoutSeconds), t.RecentElections)
 	if t.Offers {
 		b.WriteString("; offers in use")
+	}
+	if t.OffersWithheld {
+		b.WriteString("; no offers, because the cluster has an observer")
 	}
 	return b.String()
 }

@@ -60,7 +60,7 @@ func (a *adapter) run() {
 		}
 		a.raft.timer.set(uint64(timeout/a.cfg.Tick), offset)
 		a.durable.SaveInBackground(c.SyncInBackground() || a.cfg.backgroundSync)
-		a.offerer.adapt(c)
+		a.offerer.adapt(c, a.roster.hasObserver.Load())
 
 		rank, fit := a.cfg.LeaderRank()
 		byDistance := fit && rank == 0 && a.chosenTerm.Load() != v.term
@@ -159,6 +159,7 @@ func (l *Log) Timing() *health.Timing {
 		ElectionTimeoutSeconds: l.pacer.electionTimeout().Seconds(),
 		RecentElections:        l.pacer.recentElections(),
 		Offers:                 l.offerer.inUse(),
+		OffersWithheld:         l.offerer.withheld.Load(),
 		PeerRTTSeconds:         map[uint64]float64{},
 	}
 	for _, p := range l.peers.responding(now) {

@@ -3,7 +3,9 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 )
 
 // checkObserves checks that the leader gives the replica no vote when it looks for new voters.
@@ -118,5 +120,37 @@ func TestAnObserverGetsAVoteOnRequest(t *testing.T) {
 			t.Errorf("a voter: %v", err)
 		}
 		submit(t, observer, "as a voter")
+	})
+}
+
+func TestOffersStopWhileClusterHasObserver(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 3, 0, func(c *Config) { c.OfferLevel = 1 })
+		for _, h := range hosts {
+			h.setDelay(20 * time.Millisecond)
+		}
+		leader := nodes[0]
+		awaitStatus := func(want string) {
+			waitFor(t, want, func() bool {
+				submit(t, leader, "write")
+				return strings.HasSuffix(leader.log.Timing().String(), want)
+			})
+		}
+		awaitStatus("offers in use")
+
+		observer := newJoiner(t, 4, func(c *Config) { c.Listen, c.Dial = leader.cfg.Listen, leader.cfg.Dial })
+		addBy(t, leader.log.AddObserver, observer)
+		awaitStatus("no offers, because the cluster has an observer")
+		before := leader.log.offerer.leader.Latest()
+		submit(t, nodes[1], "beside the observer")
+		if latest := leader.log.offerer.leader.Latest(); latest != before {
+			t.Errorf("the leader offered %+v", latest)
+		}
+
+		observer.stop(t)
+		if err := leader.log.RemoveMember(t.Context(), 4); err != nil {
+			t.Fatal(err)
+		}
+		awaitStatus("offers in use")
 	})
 }

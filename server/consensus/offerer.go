@@ -22,10 +22,11 @@ type offerer struct {
 	replica   offers.Replica
 	transport *transport.Transport
 
-	leader  offers.Leader
-	enabled atomic.Bool
-	synced  atomic.Pointer[syncedEntry] // the latest
-	wake    chan struct{}               // capacity 1
+	leader   offers.Leader
+	enabled  atomic.Bool
+	withheld atomic.Bool                 // only an observer prevents offers
+	synced   atomic.Pointer[syncedEntry] // the latest
+	wake     chan struct{}               // capacity 1
 }
 
 type syncedEntry struct {
@@ -33,10 +34,12 @@ type syncedEntry struct {
 	previous    uint64 // the index before the entries of its sync
 }
 
-// adapt starts or stops offers.
-func (o *offerer) adapt(c timing.Conditions) {
+// adapt starts or stops offers. An observer cannot use them, and its reads would wait for them.
+func (o *offerer) adapt(c timing.Conditions, hasObserver bool) {
 	allowed := o.cfg.OfferLevel != 0 && o.cfg.Level() >= o.cfg.OfferLevel
-	o.enabled.Store(allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay())
+	useful := allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay()
+	o.enabled.Store(useful && !hasObserver)
+	o.withheld.Store(useful && hasObserver)
 }
 
 // inUse reports whether a small write would be offered now.

@@ -33,6 +33,8 @@ type roster struct {
 	lag     atomic.Int64               // duration of the latest query
 	changed chan struct{}              // capacity 1
 	ended   chan error                 // capacity 1: why this replica must stop
+
+	hasObserver atomic.Bool // cached, because Config.Observes waits for Apply
 }
 
 // noteChange requests a refresh without blocking.
@@ -100,6 +102,7 @@ func (r *roster) run() {
 				stale = false
 			}
 		}
+		r.hasObserver.Store(len(r.observers()) > 0)
 		if leader == r.cfg.ReplicaID && !stale {
 			r.promote(r.newest.Load())
 		}

@@ -26,17 +26,22 @@ func (l *Log) SimBeforeOffer(f func()) {
 
 // SimIgnoreLag makes the leader offer entries however far its followers lag. Safety must not depend on that.
 func (l *Log) SimIgnoreLag(ignore bool) { l.offerer.simIgnoreLag = ignore }
+
+// SimIgnoreObservers makes the leader offer entries beside an observer, as it does until it notices one.
+func (l *Log) SimIgnoreObservers() { l.offerer.simIgnoreObservers = true }
 `
 
 // exported gives a simulation access to the steps of the log that its disk and network do not show.
 func exported() []Replacement {
 	const transport, deliver = "type Transport struct {", "func (t *Transport) deliver(m raftpb.Message) {"
 	const offerer, keepUp = "type offerer struct {", "func (o *offerer) followersKeepUp(index uint64) bool {"
+	const adapt = "hasObserver bool) {"
 	return []Replacement{
 		{File: "server/consensus/simexports.go", New: logExports},
 		{File: "server/consensus/transport/transport.go", Old: transport, New: transport + " SimOnDeliver func(raftpb.Message);"},
 		{File: "server/consensus/transport/leadership.go", Old: deliver, New: deliver + " if t.SimOnDeliver != nil { t.SimOnDeliver(m) };"},
-		{File: "server/consensus/offerer.go", Old: offerer, New: offerer + " simIgnoreLag bool;"},
+		{File: "server/consensus/offerer.go", Old: offerer, New: offerer + " simIgnoreLag, simIgnoreObservers bool;"},
+		{File: "server/consensus/offerer.go", Old: adapt, New: adapt + " hasObserver = hasObserver && !o.simIgnoreObservers;"},
 		{File: "server/consensus/offerer.go", Old: keepUp, New: keepUp + " if o.simIgnoreLag { return true };"},
 	}
 }

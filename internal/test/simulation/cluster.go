@@ -29,6 +29,7 @@ type cluster struct {
 	snapshotEntries     uint64
 	logFileBytes        int64
 	offers              bool
+	ignoresObservers    bool // offers continue beside them
 
 	peers     *network
 	nodes     []*node // by ID, from 1

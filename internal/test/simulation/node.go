@@ -89,6 +89,7 @@ type logExports interface {
 	SimOnDeliver(func(raftcheck.Message))
 	SimBeforeOffer(func())
 	SimIgnoreLag(bool)
+	SimIgnoreObservers()
 }
 
 func (in *instance) exports() logExports { return any(in.log).(logExports) }
@@ -183,6 +184,9 @@ func (in *instance) openLog(cfg consensus.Config, m consensus.Machine) (_ *conse
 	in.log, err = consensus.Open(cfg.WithFileSystem(n.disk), &witness{Machine: m, node: n})
 	if err == nil {
 		setLogFileBytes(in.log, c.logFileBytes)
+		if c.ignoresObservers {
+			in.exports().SimIgnoreObservers()
+		}
 		in.exports().SimOnDeliver(func(m raftcheck.Message) {
 			if !c.restored && !n.tampered {
 				c.raft.Injects(n.id, &m)

@@ -14,7 +14,7 @@ import (
 // strainOffers inflicts each of these faults on three voters and an observer, without any others.
 func (r *logRun) strainOffers() {
 	r.shrinkToThreeVoters()
-	r.offers = true
+	r.offers, r.ignoresObservers = true, true
 	r.peerDelay = max(r.peerDelay, trialDelay)
 	r.peers.SetDelay(r.peerDelay)
 	if !r.restartWithThreeVoters() {

@@ -41,10 +41,21 @@
 // A linearizable read waits until the offered entries are committed, and so for a follower's sync. It
 // cannot complete while writes are stalled. Offers may start and stop at any time, and the leader makes
 // none while a follower is down or lags, because reads would wait for it if the other one failed.
+// Nor does it make any while the cluster has an observer, whose reads would wait for the commit.
 //
 // # Checks
 //
 // offers.pml is a Spin model with elections, power loss, reads and membership changes. make test-model
-// explores it exhaustively, and finds a counterexample for each rule that is removed. The simulation
-// checks the implementation, and package planted has a bug for each rule.
+// finds a counterexample for each rule that is removed, and explores every state within these bounds:
+//
+//	servers               terms  entries  membership changes  fallbacks to ReadIndex
+//	3 voters              4      3        0                   0
+//	3 voters              2      3        0                   1
+//	3 voters, 1 observer  2      3        1                   0
+//	5 voters              2      4        2 removals          0
+//
+// The last search follows only one scenario, in which a new leader shrinks the cluster. The model
+// has one offer at a time, and omits timeouts, snapshots, delayed acknowledgements and merged read
+// rounds, so it says nothing about latency. The simulation checks the implementation, and package
+// planted has a bug for each rule.
 package offers
