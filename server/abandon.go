@@ -17,30 +17,50 @@ import (
 // Some programs write asynchronously and exit, and ZooKeeper and etcd apply those writes.
 const hangUpGrace = 200 * time.Millisecond
 
+// stallDrain is how long a server reads its sockets after a stall before it sends writes. Requests
+// have waited there for an unknown time, and a cancellation or hang-up may be right behind them.
+const stallDrain = 100 * time.Millisecond
+
+// drainAfterStall delays a sealed batch of writes until stallDrain after a stall, and denies the
+// grace to all writes that were read by then.
+func (h *housekeeper) drainAfterStall() {
+	now := h.now()
+	resumedAt := h.lease.checkStall(now)
+	wait := stallDrain - time.Duration(now-resumedAt)*time.Millisecond
+	if resumedAt == h.drainedStall || wait <= 0 {
+		return
+	}
+	time.Sleep(wait)
+	h.drainedStall = resumedAt
+	h.graceFrom.Store(int64(measure.Now()))
+}
+
 // fate decides whether the waiter's command is still sent (rule C-4). A native client that is still
 // interested resends a withdrawn write on its next connection.
-func (w waiter) fate(resend bool) state.Fate {
+func (w waiter) fate(inGrace bool) state.Fate {
 	switch {
-	case w.etcd != nil && w.etcd.abandoned() && (resend || w.pastGrace()):
+	case w.etcd != nil && w.etcd.abandoned() && !inGrace:
 		return state.Withdrawn
 	case w.conn == nil || w.hello || w.closes:
 		return state.Kept
 	case w.conn.local && w.conn.revoked.contains(w.seq):
 		return state.Refused
-	case w.conn.done.Load() && (resend || w.pastGrace()):
+	case w.conn.done.Load() && !inGrace:
 		return state.Withdrawn
 	}
 	return state.Kept
 }
 
-func (w waiter) pastGrace() bool { return measure.Now()-w.proposed >= hangUpGrace }
-
 // withdrawAbandoned implements [consensus.Config].Revise.
 func (s *Server) withdrawAbandoned(entry []byte, resend bool) []byte {
 	var fates []state.Fate
 	waiters := s.proposer.Waiters(state.HeaderOf(entry).Number)
+	graceFrom := measure.Now() - hangUpGrace
+	if drained := time.Duration(s.graceFrom.Load()); drained != 0 {
+		graceFrom = max(graceFrom, drained)
+	}
 	for i, w := range waiters {
-		if fate := w.fate(resend); fate != state.Kept {
+		if fate := w.fate(!resend && w.proposed > graceFrom); fate != state.Kept {
 			if fates == nil {
 				fates = make([]state.Fate, len(waiters))
 			}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -118,6 +119,59 @@ func TestCanceledEtcdWriteGetsOnePromptAttempt(t *testing.T) {
 				got, _, err := client.Do(t.Context(), &kv.Op{Kind: kv.Range, Span: kv.Span{Key: "canceled"}}, false, time.Second)
 				if err != nil || got.Count != want {
 					t.Errorf("after a stall of %v: got %+v, %v; want %d keys", stall, got, err, want)
+				}
+			})
+		})
+	}
+}
+
+// jumpingClock lets a server find that it was paused.
+type jumpingClock struct {
+	bubble.Clock
+	skipped atomic.Int64
+}
+
+func (k *jumpingClock) Now() time.Duration { return k.Clock.Now() + time.Duration(k.skipped.Load()) }
+
+func TestWriteThatWaitedDuringStallGetsNoGrace(t *testing.T) {
+	for name, c := range map[string]struct {
+		stall, since time.Duration
+		applies      bool
+	}{
+		"short pause":        {stall: 300 * time.Millisecond, applies: true},
+		"stall":              {stall: time.Second},
+		"long after a stall": {stall: time.Second, since: time.Second, applies: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}
+				s, _ := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.Clock, c.EtcdAddr = clock, "127.0.0.1:2379" })
+				etcd, leaving, staying := openEtcd(t, s), openJute(t, s), openJute(t, s)
+				clock.skipped.Add(int64(c.stall))
+				time.Sleep(c.since)
+
+				// The server reads both writes before it learns that they are abandoned.
+				call, cancel := context.WithCancel(t.Context())
+				go etcd.Do(call, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: "a"}}, false, time.Second)
+				request := createA
+				if err := leaving.Send(&request); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				cancel()
+				if err := leaving.Cut(); err != nil {
+					t.Fatal(err)
+				}
+
+				do(t, staying, jute.Request{Op: jute.OpCreate, Path: "/b", ACL: openToAll}, jute.CodeOK)
+				want := jute.CodeNoNode
+				if c.applies {
+					want = jute.CodeOK
+				}
+				do(t, staying, jute.Request{Op: jute.OpExists, Path: "/a"}, want)
+				got, _, err := etcd.Do(t.Context(), &kv.Op{Kind: kv.Range, Span: kv.Span{Key: "a"}}, false, time.Second)
+				if err != nil || (got.Count == 1) != c.applies {
+					t.Errorf("got %+v, %v; want the key: %t", got, err, c.applies)
 				}
 			})
 		})

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -22,6 +23,9 @@ const (
 type housekeeper struct {
 	*backend
 	leaseLapsed func()
+	graceFrom   *atomic.Int64 // see drainAfterStall
+
+	drainedStall session.Mono // owned by finishBatch
 }
 
 func (h *housekeeper) run(ctx context.Context) {
@@ -149,6 +153,9 @@ func (h *housekeeper) expireLoggedOut(now session.Mono) {
 
 // finishBatch encodes the periodic commands of a sealed batch.
 func (h *housekeeper) finishBatch(b *batch) {
+	if len(b.Waiters) > 0 {
+		h.drainAfterStall()
+	}
 	b.Commands.SetCapacity(h.resources.capacity())
 	if b.Periodic&proposer.Beat != 0 {
 		b.Commands.Beat(h.lease.beat(h.now()), h.resources.blocksWrites())

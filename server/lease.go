@@ -119,6 +119,13 @@ func (l *lease) tick(now session.Mono, count session.NodeCount) (expiries []sess
 	return l.host.TickWithin(now, count), l.host.Len() == 0 || l.host.Covered(now)
 }
 
+// checkStall returns when the server's latest stall ended, or 0.
+func (l *lease) checkStall(now session.Mono) session.Mono {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.host.CheckStall(now)
+}
+
 // refresh restarts all session timeouts.
 func (l *lease) refresh(now session.Mono) {
 	l.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/server/backup/archive"
@@ -36,6 +37,8 @@ type Server struct {
 	tasks     sync.WaitGroup
 	closeOnce sync.Once
 	closeErr  error
+
+	graceFrom atomic.Int64 // see [housekeeper.drainAfterStall]; by [measure.Now]
 }
 
 // newServer wires the components together, in dependency order. It starts nothing.
@@ -129,7 +132,7 @@ func (s *Server) logConfig(accept func()) consensus.Config {
 }
 
 func (s *Server) startTasks(ctx context.Context) {
-	keeper := &housekeeper{backend: &s.backend, leaseLapsed: s.monitor.stalls.leaseLapsed}
+	keeper := &housekeeper{backend: &s.backend, leaseLapsed: s.monitor.stalls.leaseLapsed, graceFrom: &s.graceFrom}
 	s.tasks.Go(func() {
 		err := s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.forProposer(s.replica.level))
 		if ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {

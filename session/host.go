@@ -13,10 +13,11 @@ type Host struct {
 	coverUntil Mono // the newest applied Beat covers [proposed, coverUntil)
 	covered    bool // coverUntil is set
 
-	tickedAt Mono
-	ticked   bool
-	freshAt  Mono // timeouts start no earlier than this
-	fresh    bool
+	tickedAt  Mono
+	ticked    bool
+	resumedAt Mono // see CheckStall
+	freshAt   Mono // timeouts start no earlier than this
+	fresh     bool
 
 	uncoveredAt Mono // time of the last Tick without lease coverage
 	uncovered   bool // uncoveredAt is set

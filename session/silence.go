@@ -18,9 +18,7 @@ func (h *Host) Tick(now Mono) []Expiry { return h.TickWithin(now, nil) }
 
 // TickWithin is like Tick, but stops once the sessions have [ExpireNodes] nodes.
 func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
-	if h.ticked && now-h.tickedAt > StallMS {
-		h.Refresh(now)
-	}
+	h.CheckStall(now)
 	if !h.Covered(now) {
 		if h.uncoveredAt, h.uncovered = now, true; h.ticked {
 			h.lapsed += now - h.tickedAt
@@ -55,6 +53,18 @@ func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
 		nodes += count.of(s.id)
 	}
 	return silent
+}
+
+// CheckStall detects a pause as Tick does, for callers that may run before the next Tick. It
+// returns when the latest pause ended, or 0.
+func (h *Host) CheckStall(now Mono) (resumedAt Mono) {
+	if h.ticked && now-h.tickedAt > StallMS {
+		h.Refresh(now)
+		if now-h.resumedAt > StallMS { // otherwise an earlier call has found this pause
+			h.resumedAt = now
+		}
+	}
+	return h.resumedAt
 }
 
 // Refresh restarts all session timeouts, for use when the server was too busy to read heartbeats.
