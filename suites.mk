@@ -18,7 +18,7 @@ TWICE ?= 20
 TESTS ?= .*
 FLAGS ?=
 SEED ?= 0
-SEEDS ?= 1-60
+SEEDS ?= 1-72
 CANDIDATE ?=
 FOR ?= 10m
 FSYNC ?= 0
@@ -53,7 +53,7 @@ suite.chaos-mixed = ./internal/test/chaos -run 'TestMixedProtocols$$' -timeout 0
 suite.chaos-memory = ./internal/test/chaos -run 'AtMemoryLimit$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
 ## compare 10 workloads at the memory limit with an earlier release (needs the git history)
 suite.memory-upgrade = ./internal/test/upgrade -run TestMemoryServes -timeout 0 -args -upgrade.required -upgrade.memory-seeds 0-9
-## compare applications in SEEDS=1-60 with the releases; CANDIDATE=commit tests a release (needs root, haproxy, python3, npm and the git history)
+## compare applications in SEEDS=1-72 with the releases; CANDIDATE=commit tests a release (needs root, haproxy, python3, npm and the git history)
 suite.releases = ./internal/test/upgrade -run TestServesWhatReleasesServed -timeout 0 -args -upgrade.required -upgrade.seeds $(SEEDS) -upgrade.candidate '$(CANDIDATE)'
 ## kill the leader ROUNDS=50 times under load
 suite.kills = ./server/process -run TestKillLeader -timeout 30m -args -kill.rounds $(ROUNDS)

@@ -4,6 +4,7 @@ package upgrade_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,6 +50,7 @@ func (s *site) newApplication(p program, root string) *application {
 	config := map[string]any{
 		"Library": p.Library, "Servers": servers, "CA": s.files.CA, "User": "", "Password": "", "Root": root,
 		"TimeoutMS": p.Timeout.Milliseconds(), "Clients": p.Clients, "Watches": p.Watches, "Burst": p.Burst, "Deletions": p.Nodes,
+		"SessionMS": cmp.Or(p.Session, 40*time.Second).Milliseconds(),
 	}
 	if p.BurstKiB > 0 {
 		config["BurstKiB"] = p.BurstKiB

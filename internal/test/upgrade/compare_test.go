@@ -18,7 +18,7 @@ var (
 )
 
 // comparedReleases are the releases that have every protocol and client library, newest first.
-var comparedReleases = []string{level11Release, level10Release}
+var comparedReleases = []string{level12Release, level11Release, level10Release}
 
 // TestServesWhatReleasesServed runs ordinary applications under ordinary conditions.
 func TestServesWhatReleasesServed(t *testing.T) {
@@ -37,10 +37,19 @@ func TestServesWhatReleasesServed(t *testing.T) {
 	for _, commit := range commits {
 		versions = append(versions, releasedVersion(t, commit))
 	}
-	undecided := compare(t, parseSeeds(t, *seedList), newScenario, versions[0], versions[1:])
+	undecided := compare(t, parseSeeds(t, *seedList), drawWorkload, versions[0], versions[1:])
 	if len(undecided) > 0 && *candidate == "" { // a release that failed by chance would hide a regression
 		t.Errorf("no version served seeds %v; fix this source or the scenarios", undecided)
 	}
+}
+
+// drawWorkload returns an incident for every second seed above 60. Lower seeds must stay the same,
+// because they reproduce regressions.
+func drawWorkload(seed uint64) runner {
+	if seed > 60 && seed%2 == 1 {
+		return newIncident(seed)
+	}
+	return newScenario(seed)
 }
 
 func parseSeeds(t *testing.T, list string) (seeds []uint64) {

@@ -37,10 +37,6 @@ func drawCrash(rng *rand.Rand, oneServer bool) crash {
 	return c
 }
 
-// allowsSnapshot reports whether a snapshot can hold the whole burst. Long keys exceed the limit of a
-// saved history.
-func (c crash) allowsSnapshot() bool { return c.HistoryMiB == 0 && !c.SmallDisk }
-
 // dataDir returns the parent of the servers' data directories.
 func (s *site) dataDir() string {
 	dir := s.t.TempDir()
@@ -69,14 +65,8 @@ func (s *site) resumeAfterCrash() error {
 	for i := range keys {
 		keys[i] = fmt.Sprintf("%s%0*d", prefix, s.Crash.KeyBytes, i%s.Crash.Keys)
 	}
-	snapshots := s.snapshotCounts()
 	if err := s.createKeys(keys); err != nil {
 		return fmt.Errorf("writing the burst: %w", err)
-	}
-	if s.Crash.allowsSnapshot() {
-		if err := s.awaitSnapshots(snapshots); err != nil {
-			return fmt.Errorf("waiting for a snapshot of the burst: %w", err)
-		}
 	}
 	if err := s.crashWhenIdle(); err != nil {
 		return err
@@ -115,7 +105,7 @@ func (s *site) restartAfterUpdates() error {
 		updates = append(updates, client.SetOp(path, []byte("value")))
 	}
 	usedMiB := func() int64 { return s.metric(s.running()[0], "coxswain_memory_used_bytes") >> 20 }
-	before, snapshots := usedMiB(), s.snapshotCounts()
+	before := usedMiB()
 	transactions := [][]client.Op{creates}
 	for range s.ACLUpdates / nodes {
 		transactions = append(transactions, updates)
@@ -125,7 +115,7 @@ func (s *site) restartAfterUpdates() error {
 			return fmt.Errorf("writing nodes with an ACL: %w", err)
 		}
 	}
-	if err := s.awaitSnapshots(snapshots); err != nil {
+	if err := s.forceSnapshots(); err != nil {
 		return fmt.Errorf("waiting for a snapshot of the updates: %w", err)
 	}
 	if err := s.crashWhenIdle(); err != nil {
@@ -170,20 +160,18 @@ func (s *site) snapshotCounts() map[int]int64 {
 	return counts
 }
 
-// awaitSnapshots waits until each server has written more snapshots than before, so that a restart
-// tests more than a replay. It returns at once for a version without early snapshots.
-func (s *site) awaitSnapshots(before map[int]int64) error {
-	if !s.snapshotsEarly {
-		return nil
-	}
-	return poll.Wait(s.ctx, func() bool {
-		for i, count := range s.snapshotCounts() {
-			if count == before[i] {
-				return false
+// forceSnapshots makes each server write a snapshot, so that a restart tests more than a replay.
+// Failed writes fill the log without displacing the history.
+func (s *site) forceSnapshots() error {
+	filler := make([]byte, 512<<10)
+	for i, before := range s.snapshotCounts() {
+		for s.snapshotCounts()[i] == before {
+			if _, err := s.writer.Set(s.ctx, "/absent", filler); !errors.Is(err, client.ErrNoNode) {
+				return fmt.Errorf("setting an absent node: %v", err)
 			}
 		}
-		return true
-	})
+	}
+	return nil
 }
 
 // awaitIdle waits until the servers have finished their housekeeping, which may include a snapshot.

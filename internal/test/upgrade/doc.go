@@ -26,6 +26,12 @@
 // Python and Node run short jobs and read slowly only from seed 51 on. The ZooKeeper, HTTP and DNS
 // applications know one server, so none is killed under them.
 //
+// Odd seeds above 60 draw an incident instead, during which the applications keep running:
+//
+//	flapping    the nearest of three servers hangs, recovers and hangs again
+//	observer    clients hold short locks at a distant observer, while another client writes
+//	restore     the server is restored from a current backup
+//
 // A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
 // memory. It measures no times, but calls have the deadlines that applications would set. Distance is
 // a delay in a relay, so no packet is lost or reordered.

@@ -23,11 +23,15 @@ const serverName = "coxswain.localhost"
 //
 // It returns the addresses that the program dials, and a command that must wrap the program.
 func (s *site) build(r route, protocol string) (servers, wrapper []string) {
-	for _, addr := range s.addrs[protocol] {
+	addrs := s.addrs[protocol]
+	if r.OnlyLast {
+		addrs = addrs[len(addrs)-1:]
+	}
+	for i, addr := range addrs {
 		if r.Proxy {
 			addr = s.startProxy(addr, protocol == "http")
 		}
-		if r.RTT > 0 || r.ReadKiB > 0 {
+		if local := r.NearFirst && i == 0; !local && (r.RTT > 0 || r.ReadKiB > 0) {
 			addr = s.startRelay(addr, r)
 		}
 		_, port, err := net.SplitHostPort(addr)

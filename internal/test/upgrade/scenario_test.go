@@ -28,7 +28,8 @@ func (w scenario) String() string {
 type deployment struct {
 	LimitMiB, DataMiB int // no limit if 0
 	IPv6, TLS         bool
-	Failover          bool // three servers, one of which is killed
+	Failover          bool          // three servers, one of which fails
+	PeerRTT           time.Duration // between the servers
 	Crash             crash
 	ACLUpdates        int // see restartAfterUpdates
 }
@@ -49,16 +50,19 @@ type program struct {
 	Nodes     int  // in the tree
 	NameBytes int  // of each node
 	Timeout   time.Duration
+	Session   time.Duration // its timeout; 40 s if 0
 	route
 }
 
 // A route is the way from a program to the servers.
 type route struct {
-	Address addressKind
-	Proxy   bool
-	RTT     time.Duration
-	SendKiB int // per second, shared by all connections to a server
-	ReadKiB int // per second on the slowest connection; others are up to four times as fast
+	Address   addressKind
+	Proxy     bool
+	RTT       time.Duration
+	NearFirst bool // the first server is local, and RTT applies to the others
+	OnlyLast  bool // the program knows only the last server
+	SendKiB   int  // per second, shared by all connections to a server
+	ReadKiB   int  // per second on the slowest connection; others are up to four times as fast
 }
 
 type addressKind string

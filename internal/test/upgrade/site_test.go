@@ -61,10 +61,7 @@ func (w scenario) run(t *testing.T, v version) error {
 			return fmt.Errorf("adding data: %w", err)
 		}
 	}
-	var apps []*application
-	for i, p := range w.Programs {
-		apps = append(apps, s.newApplication(p, fmt.Sprint("/app", i)))
-	}
+	apps := s.newApplications(w.Programs)
 	together(apps, (*application).prepare)
 	s.t.Logf("the server uses %d MiB", s.metric(0, "coxswain_memory_used_bytes")>>20)
 	if w.Failover {
@@ -77,7 +74,17 @@ func (w scenario) run(t *testing.T, v version) error {
 	together(apps[1:], (*application).disturb)
 	together(apps[:1], (*application).disturb)
 	together(apps, (*application).finish)
-	err := errors.Join(s.download(w.Downloads), s.checkServers(), s.resumeAfterCrash(), s.restartAfterUpdates())
+	return errors.Join(s.download(w.Downloads), s.checkServers(), s.resumeAfterCrash(), s.restartAfterUpdates(), failuresOf(apps))
+}
+
+func (s *site) newApplications(programs []program) (apps []*application) {
+	for i, p := range programs {
+		apps = append(apps, s.newApplication(p, fmt.Sprint("/app", i)))
+	}
+	return apps
+}
+
+func failuresOf(apps []*application) (err error) {
 	for _, a := range apps {
 		if a.err != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", a.Library, a.err))
@@ -109,25 +116,32 @@ func (s *site) write(name, content string) string {
 	return file
 }
 
+// addPlace chooses the addresses of a further server.
+func (s *site) addPlace() process.Place {
+	place := process.Place{Client: s.freeAddr(), Raft: ports.One(s.t), Admin: ports.One(s.t), Through: []string{"env"}}
+	if s.PeerRTT > 0 {
+		place.Advertise = s.startRelay(place.Raft, route{RTT: s.PeerRTT})
+	}
+	s.addrs["native"] = append(s.addrs["native"], place.Client)
+	for _, protocol := range []string{"zookeeper", "etcd", "http", "dns"} {
+		addr := s.freeAddr()
+		s.addrs[protocol] = append(s.addrs[protocol], addr)
+		place.Through = append(place.Through, "COXSWAIN_"+strings.ToUpper(protocol)+"_ADDR="+addr)
+	}
+	s.places = append(s.places, place)
+	return place
+}
+
 func (s *site) start() {
 	n := 1
 	if s.Failover {
 		n = 3
 	}
-	var err error
-	s.places, err = process.Loopback(n)
-	check(s.t, err)
 	s.addrs = map[string][]string{}
-	for i := range s.places {
-		place := &s.places[i]
-		place.Client, place.Through = s.freeAddr(), []string{"env"}
-		s.addrs["native"] = append(s.addrs["native"], place.Client)
-		for _, protocol := range []string{"zookeeper", "etcd", "http", "dns"} {
-			addr := s.freeAddr()
-			s.addrs[protocol] = append(s.addrs[protocol], addr)
-			place.Through = append(place.Through, "COXSWAIN_"+strings.ToUpper(protocol)+"_ADDR="+addr)
-		}
+	for range n {
+		s.addPlace()
 	}
+	var err error
 	flags := []string{"--super-user-file", s.write("super-user", superUser+":"+superPassword)}
 	if s.LimitMiB > 0 {
 		flags = append(flags, "--memory-limit", strconv.Itoa(s.LimitMiB<<20))

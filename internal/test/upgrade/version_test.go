@@ -17,8 +17,6 @@ type version struct {
 	app      string // package app
 	python   string // an interpreter that can import the wheel
 	script   string // app.mjs, in a directory where it can import the npm package
-
-	snapshotsEarly bool // writes a snapshot once it is idle after a burst
 }
 
 // releasedVersion builds a release. Its binaries and packages are cached.
@@ -31,9 +29,7 @@ func releasedVersion(t *testing.T, commit string) version {
 func todaysVersion(t *testing.T) version {
 	installed, err := packages.Install()
 	check(t, err)
-	v := newVersion(t, "this source", today(t), ".", installed)
-	v.snapshotsEarly = true
-	return v
+	return newVersion(t, "this source", today(t), ".", installed)
 }
 
 // newVersion compiles package app in the module at source. installed is the result of make clients.

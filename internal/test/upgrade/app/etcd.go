@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -10,12 +11,13 @@ import (
 
 type etcdSession struct {
 	*clientv3.Client
+	ttl   time.Duration
 	lease *concurrency.Session // nil without a lock
 }
 
 func dialEtcd(_ context.Context, cfg *config) (session, error) {
 	c, err := clientv3.New(clientv3.Config{Endpoints: cfg.Servers, TLS: cfg.tls})
-	return &etcdSession{Client: c}, err
+	return &etcdSession{Client: c, ttl: cfg.sessionTimeout()}, err
 }
 
 func (s *etcdSession) read(ctx context.Context, path string) error {
@@ -50,7 +52,7 @@ func (s *etcdSession) watch(ctx context.Context, path string, handle func(event)
 }
 
 func (s *etcdSession) lock(ctx context.Context, name string) (func(context.Context) error, error) {
-	lease, err := s.Grant(ctx, int64(sessionTimeout.Seconds()))
+	lease, err := s.Grant(ctx, int64(s.ttl.Seconds()))
 	if err != nil {
 		return nil, err
 	}

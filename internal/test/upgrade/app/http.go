@@ -104,13 +104,13 @@ func (s *httpSession) watch(ctx context.Context, path string, handle func(event)
 func (s *httpSession) header() http.Header { return http.Header{"Coxswain-Session": {s.token}} }
 
 func (s *httpSession) lock(ctx context.Context, name string) (func(context.Context) error, error) {
-	opened, err := s.call(ctx, http.MethodPost, "/v1/sessions?renew=requests&ttl="+sessionTimeout.String(), nil)
+	opened, err := s.call(ctx, http.MethodPost, "/v1/sessions?renew=requests&ttl="+s.sessionTimeout().String(), nil)
 	if err != nil {
 		return nil, err
 	}
 	s.token = opened.Session
 	go func() {
-		for range time.Tick(sessionTimeout / 3) {
+		for range time.Tick(s.sessionTimeout() / 3) {
 			_, _ = s.call(context.Background(), http.MethodPut, "/v1/session", s.header()) // the check finds an expiry
 		}
 	}()

@@ -33,11 +33,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-const (
-	sessionTimeout = 40 * time.Second
-	// concurrentClients is how many clients take a step at the same time.
-	concurrentClients = 8
-)
+// concurrentClients is how many clients take a step at the same time.
+const concurrentClients = 8
 
 type config struct {
 	Library            string
@@ -45,12 +42,15 @@ type config struct {
 	CA, User, Password string
 	Root               string
 	TimeoutMS          int // of each call
+	SessionMS          int
 	Clients            int
 	Watches            int // of each client
 	Burst, Deletions   int
 
 	tls *tls.Config
 }
+
+func (c *config) sessionTimeout() time.Duration { return time.Duration(c.SessionMS) * time.Millisecond }
 
 // A session is one client of a library.
 type session interface {

@@ -11,7 +11,7 @@ import (
 type nativeSession struct{ *client.Client }
 
 func dialNative(ctx context.Context, cfg *config) (session, error) {
-	c, err := client.Dial(ctx, client.Config{Servers: cfg.Servers, TLS: cfg.tls, SessionTimeout: sessionTimeout})
+	c, err := client.Dial(ctx, client.Config{Servers: cfg.Servers, TLS: cfg.tls, SessionTimeout: cfg.sessionTimeout()})
 	return nativeSession{c}, err
 }
 

@@ -41,7 +41,7 @@ func dialZooKeeper(ctx context.Context, cfg *config) (session, error) {
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { socket.Close() })()
-	request := jute.ConnectRequest{TimeoutMS: int32(sessionTimeout.Milliseconds()), Password: make([]byte, jute.PasswordBytes)}
+	request := jute.ConnectRequest{TimeoutMS: int32(cfg.sessionTimeout().Milliseconds()), Password: make([]byte, jute.PasswordBytes)}
 	if _, err := socket.Write(jute.AppendConnectRequest(nil, &request)); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func dialZooKeeper(ctx context.Context, cfg *config) (session, error) {
 	s := &zooKeeperSession{socket: socket, handle: func(event) {}}
 	go s.receive(frames)
 	go func() {
-		for range time.Tick(sessionTimeout / 3) {
+		for range time.Tick(cfg.sessionTimeout() / 3) {
 			s.send(jute.Request{Op: jute.OpPing})
 		}
 	}()

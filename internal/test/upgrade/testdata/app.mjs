@@ -5,7 +5,7 @@ import { Client, op } from "coxswain";
 
 const config = JSON.parse(process.argv[2] ?? "");
 const login = config.User ? { user: config.User, password: config.Password } : {};
-const options = { servers: config.Servers.join(","), ttlMs: 40_000, timeoutMs: config.TimeoutMS, ...login, ...(config.CA ? { ca: config.CA } : {}) };
+const options = { servers: config.Servers.join(","), ttlMs: config.SessionMS, timeoutMs: config.TimeoutMS, ...login, ...(config.CA ? { ca: config.CA } : {}) };
 const value = "x".repeat(1024 * (config.BurstKiB ?? 0));
 const clients = Array.from({ length: config.Clients }, () => new Client(options));
 /** @type {import("coxswain").Hold[]} */

@@ -25,7 +25,7 @@ class Session:
     def __init__(self) -> None:
         options = {name.lower(): CONFIG[name] for name in ("CA", "User", "Password") if CONFIG[name]}
         library: Any = coxswain if BLOCKING else aio
-        self.client = library.Client(",".join(CONFIG["Servers"]), ttl=40, timeout=CONFIG["TimeoutMS"] / 1000, **options)
+        self.client = library.Client(",".join(CONFIG["Servers"]), ttl=CONFIG["SessionMS"] / 1000, timeout=CONFIG["TimeoutMS"] / 1000, **options)
         self.locks = AsyncExitStack()
         self.hold: Any = None
 
