@@ -64,7 +64,7 @@ class Link:
         """probe is called on every tick with requests open."""
         self.url = url
         self.dialer = Dialer(url, resolver)
-        self.guest = False  # the client has chosen to move here
+        self.trial_end = -math.inf  # until then, a rejection undoes the move to this server
         self.quiet = math.inf  # seconds since the last response that needed a quorum
         self.answered = -math.inf  # when that was
         self.direct: Direct | None = None  # once an address has accepted a connection

@@ -1,9 +1,6 @@
 """The search for a better server: a preferred one or, if there are none, a nearer one.
 
 It has no timer. Requests start each survey and make each move, so an idle client does nothing.
-
-A client that has moved is a guest, and says so in each request. It returns to its home, the server that
-it first left, as soon as the new one responds with 429 or fails.
 """
 
 import asyncio
@@ -17,7 +14,9 @@ from ._settings import Settings
 MARGIN = 0.005  # how much nearer a server must be; the zones of a region differ by less
 PAUSE_MIN = 4.0  # the mean pause before a survey, which spares short-lived clients; it quadruples
 PAUSE_MAX = 60.0
-SENT_BACK_PAUSE = 300.0  # replaces it once, after a server has sent the client back
+AVOID_MIN = 300.0  # for which the client does not move to a failed server; it doubles with each failure
+AVOID_MAX = 4800.0
+TRIAL_MIN = 30.0  # for which a rejection undoes a move; or the TTL, so that it includes a renewal
 ROUNDS = 3  # in which a server must be better, which noise rarely achieves
 ROUND_PAUSE = 0.5
 PATIENCE = 2.0  # for which a move waits for the calls in flight
@@ -29,20 +28,41 @@ Measure = Callable[[str, float], Awaitable[float]]
 """Returns the round-trip time to a URL if that is below a limit and its server is usable, or infinity."""
 
 
-def rotation(settings: Settings) -> list[str]:
-    """Return the URLs in the order in which to try them."""
-    shuffled = _random.sample(settings.urls, len(settings.urls))
-    return sorted(shuffled, key=lambda url: url not in settings.preferred)
+class Rotation:
+    """The order in which to try the servers, and their failures."""
+
+    def __init__(self, settings: Settings) -> None:
+        shuffled = _random.sample(settings.urls, len(settings.urls))
+        self.urls = sorted(shuffled, key=lambda url: url not in settings.preferred)  # the first is in use
+        self._penalty = dict.fromkeys(self.urls, AVOID_MIN / 2)
+        self._failed_at = dict.fromkeys(self.urls, -math.inf)
+
+    def move_to(self, url: str) -> None:
+        """Use url. The next failover returns to the current server, which is known to work."""
+        self.urls.remove(url)
+        self.urls.insert(0, url)
+
+    def advance(self) -> None:
+        self.urls.append(self.urls.pop(0))
+
+    def avoids(self, url: str) -> bool:
+        return time.monotonic() < self._failed_at[url] + self._penalty[url]
+
+    def note_failure(self, url: str, had_recovered: bool = False) -> None:
+        """Avoid url. The retries during one outage count as one failure."""
+        if had_recovered or not self.avoids(url):
+            self._penalty[url] = min(2 * self._penalty[url], AVOID_MAX)
+        self._failed_at[url] = time.monotonic()
 
 
 class Survey:
     """Compares the other servers with the one in use."""
 
-    def __init__(self, url: str, settings: Settings, pause: float = 0) -> None:
+    def __init__(self, url: str, settings: Settings) -> None:
         self.rtt = math.inf  # the shortest round trip to url
         self.better: str | None = None
         self.due = math.inf  # when to run, or to move to better; on the monotonic clock
-        self.pause = max(pause, PAUSE_MIN)
+        self._pause = PAUSE_MIN
         self.url, self._preferred = url, settings.preferred
         self._others = [other for other in settings.preferred or settings.urls if other != url]
         if settings.relocate and self._others and url not in settings.preferred and settings.ttl >= TTL_MIN:
@@ -55,8 +75,8 @@ class Survey:
 
     def postpone(self) -> None:
         self.better = None
-        self.due = time.monotonic() + self.pause * _random.uniform(0.5, 1.5)
-        self.pause = min(4 * self.pause, PAUSE_MAX)
+        self.due = time.monotonic() + self._pause * _random.uniform(0.5, 1.5)
+        self._pause = min(4 * self._pause, PAUSE_MAX)
 
     async def run(self, measure: Measure) -> None:
         better = await self._find(measure)

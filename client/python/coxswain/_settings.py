@@ -33,9 +33,9 @@ class Options(TypedDict, total=False):
     password: str
     token: str
     preferred: str | Sequence[str]
-    """Those of the servers to try first."""
+    """Those of the servers to try first, and to return to."""
     relocate: bool
-    """Move to a preferred or else the nearest server while it has spare capacity. By default true."""
+    """Move to a preferred or else the nearest server. preferred or COXSWAIN_RELOCATE=1 implies it."""
     name: str
     """Identifies this process in cox sessions and cox why."""
     ttl: float
@@ -46,6 +46,13 @@ class Options(TypedDict, total=False):
 
 def _variable(name: str) -> str | None:
     return os.environ.get("COXSWAIN_" + name.upper()) or os.environ.get("COX_" + name.upper()) or None
+
+
+def _flag(name: str) -> bool:
+    value = os.environ.get(name, "").strip().lower()
+    if value not in ("", "0", "false", "1", "true"):
+        raise ValueError(f"{name} must be 1, true, 0 or false, not {os.environ[name]!r}")
+    return value in ("1", "true")
 
 
 class Settings:
@@ -73,7 +80,10 @@ class Settings:
         self.urls = self._urls(servers, bool(ca or cert))
         preferred = self._urls(options.get("preferred") or (), bool(ca or cert))
         self.preferred = [url for url in self.urls if url in preferred]
-        self.relocate = options.get("relocate", True)
+        if "relocate" in options:
+            self.relocate = options["relocate"]
+        else:
+            self.relocate = _flag("COXSWAIN_RELOCATE") or bool(self.preferred)
         if not self.urls:
             raise ValueError("the list of servers is empty")
         self.tls: ssl.SSLContext | None = None
@@ -118,8 +128,9 @@ class Settings:
         """Return a value that changes when reload finds new ones."""
         return self.authorization, self.tls
 
-    def reload(self) -> None:
-        self._reload_login()
+    def reload(self, login: bool = True) -> None:
+        if login:
+            self._reload_login()
         if any(url.startswith("https:") for url in self.urls):
             self._reload_tls()
 

@@ -2,7 +2,7 @@
 
 All requests go to one server at a time, because moving a session costs a write. When that server
 fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
-It moves to a better server in the same way.
+If asked to, it moves to a better server in the same way.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
 from ._exchange import Exchange, Failure, Lane
 from ._link import Link
-from ._nearest import PATIENCE, SENT_BACK_PAUSE, Survey, rotation
+from ._nearest import PATIENCE, TRIAL_MIN, Rotation, Survey
 from ._outcomes import after_failure, after_response
 from ._resolver import Resolver
 from ._runtime import Pacer, now
@@ -128,11 +128,8 @@ class Transport:
         self._pid = os.getpid()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._resolver = Resolver()
-        self._urls = rotation(settings)
-        self._turn = 0  # grows with each failover
-        self._survey = Survey(self._urls[0], settings)  # of the server in use
-        self._survey_pause = 0.0  # a move keeps it, in case the better server rejects the client
-        self._home: int | None = None  # the turn to return to, while the client is a guest
+        self._rotation = Rotation(settings)
+        self._survey = Survey(self._rotation.urls[0], settings)  # of the server in use
         self._moved = False
         self._link: Link | None = None
         self._concurrency = Concurrency()
@@ -336,8 +333,6 @@ class Transport:
         fields = {"Accept": "application/json", **request.headers}
         if self.settings.authorization:
             fields["Authorization"] = self.settings.authorization
-        if link.guest:
-            fields["Coxswain-Guest"] = "true"
         lane = Lane.LONG if stream or request.wait else request.lane
         if extra and lane is Lane.SHORT:
             lane = Lane.EXTRA
@@ -399,7 +394,8 @@ class Transport:
         request.was_uncertain |= request.uncertain
         if cause != "aborted" or self.last_failure == "no response":
             self.last_failure = f"{link.url}: {failure}"
-        renewed = cause in ("untrusted", "unreachable", "broken") and self._reload(credentials)
+        # The login stays until a server rejects it, because the file's new secret may not be valid yet.
+        renewed = cause in ("untrusted", "unreachable", "broken") and self._reload(credentials, login=False)
         tried_all = failures + 1 >= len(self.settings.urls)
         if cause == "untrusted" and tried_all and not self._reached and not renewed:
             raise _final(request, AuthFailed(self.last_failure))
@@ -415,17 +411,19 @@ class Transport:
         verdict = after_response(exchange.status, error.code, problem.get("outcome"), request.uncertain)
         request.uncertain = verdict.uncertain
         request.was_uncertain |= request.uncertain
-        if exchange.status == 429 and link is self._link and self._home is not None:
-            log.info("returning to the previous server: %s: %s", link.url, error)
-            self._move(link, self._home, SENT_BACK_PAUSE)
-        if exchange.status == 429 and request.has_fallback and not link.guest:
+        throttled_write = error.code == "Throttled" and "sequence" in request.query
+        if exchange.status in (401, 429) and not throttled_write and time.monotonic() < link.trial_end:
+            self.last_failure = f"{link.url}: {error}"
+            self._leave(link)
+            return
+        if exchange.status == 429 and request.has_fallback:
             raise _final(request, error)
         if verdict.action == "fail" or (verdict.action == "reload" and not self._reload(credentials)):
             if error.code and exchange.status in (404, 409, 412):  # the cluster has judged the request
                 self._after_success(link, request)
             raise _final(request, error)
         self.last_failure = f"{link.url}: {error}"
-        # A home server may have filled up while the client was away, and keeps no room for its session.
+        # A server that the client has left keeps no capacity for its session, and may have filled up.
         displaced = self._moved and exchange.status == 429 and request.path == "/v1/session"
         if verdict.action == "switch" or displaced:
             self._fail_over(link, silent=False)
@@ -451,11 +449,10 @@ class Transport:
 
     def _current_link(self) -> Link:
         if self._link is None:
-            self._resolver.prepare(map(host_of, self._urls))
-            url = self._urls[self._turn % len(self._urls)]
+            self._resolver.prepare(map(host_of, self._rotation.urls))
+            url = self._rotation.urls[0]
             self._link = Link(url, self.settings, self._resolver, self._probe_if_due)
-            self._link.guest = self._home is not None
-            self._survey = Survey(url, self.settings, self._survey_pause)
+            self._survey = Survey(url, self.settings)
         return self._link
 
     def _seek(self) -> None:
@@ -470,20 +467,19 @@ class Transport:
                 self.spawn(self._run_survey(survey))
         elif not (link.behind or link.taking) and (overdue >= PATIENCE or not link.calling):
             log.info("moving to a better server: %s", survey.better)
-            self._move(link, self._urls.index(survey.better), survey.pause)
+            self._move(link, survey.better)
         elif overdue >= PATIENCE:
             survey.postpone()
 
-    def _move(self, link: Link, turn: int, pause: float) -> None:
-        home = self._turn % len(self._urls) if self._home is None else self._home
-        self._home, self._moved = None if turn == home else home, True
-        self._turn, self._link, self._survey_pause = turn, None, pause
+    def _move(self, link: Link, url: str) -> None:
+        self._rotation.move_to(url)
+        self._moved = True
+        self._link = None
         link.close()
+        self._current_link().trial_end = time.monotonic() + max(TRIAL_MIN, self.settings.ttl)
 
     async def _run_survey(self, survey: Survey) -> None:
-        links = {url: Link(url, self.settings, self._resolver, lambda: None) for url in self._urls}
-        for url, link in links.items():
-            link.guest = url != survey.url
+        links = {url: Link(url, self.settings, self._resolver, lambda: None) for url in self.settings.urls}
         try:
             await survey.run(lambda url, limit: self._measure(links[url], limit))
         finally:
@@ -493,21 +489,22 @@ class Transport:
 
     async def _measure(self, link: Link, limit: float) -> float:
         """Implement Measure. It times requests, since the time to connect may be that of a proxy."""
+        is_candidate = link.url != self._survey.url
+        if is_candidate and self._rotation.avoids(link.url):
+            return math.inf
         try:
             # The index needs no login, so the server keeps nothing. The first request also connects.
-            first, _ = await self._time(link, "/")
-            second, headers = await self._time(link, "/")
-            rtt = min(first, second)
-            if not link.guest:
-                return rtt
-            if rtt >= limit or "coxswain-guest" not in headers:
+            rtt = min(await self._time(link, "/"), await self._time(link, "/"))
+            if rtt >= limit:
                 return math.inf
-            await self._time(link, "/v1/whoami", level="linearizable")
+            if is_candidate:
+                await self._time(link, "/v1/whoami", level="linearizable")
         except Failure:
+            self._rotation.note_failure(link.url)
             return math.inf
         return rtt
 
-    async def _time(self, link: Link, path: str, **query: str) -> tuple[float, Mapping[str, str]]:
+    async def _time(self, link: Link, path: str, **query: str) -> float:
         request = Request("GET", path, query, attempt_timeout=PROBE_INTERVAL)
         _, exchange, _, sent = self._new_attempt(link, request, stream=False, timeouts=0)
         link.start(exchange)
@@ -515,7 +512,7 @@ class Transport:
         link.finish(exchange)
         if not exchange.complete or exchange.status != 200:
             raise Failure("unreachable", "the server is not ready")
-        return now() - sent, exchange.headers
+        return now() - sent
 
     def _probe_if_due(self) -> None:
         if time.monotonic() >= self._probed + PROBE_INTERVAL and self._reached and self._prober is None:
@@ -549,10 +546,10 @@ class Transport:
         finally:
             self._recovery = None
 
-    def _reload(self, used: object) -> bool:
+    def _reload(self, used: object, login: bool = True) -> bool:
         """Reread the credentials' files, and report whether they differ from those that were used."""
         try:
-            self.settings.reload()
+            self.settings.reload(login)
         except (OSError, ValueError) as e:
             log.warning("cannot reload the credentials: %s", e)
         return self.settings.credentials() != used
@@ -567,11 +564,15 @@ class Transport:
         if not silent and len(self.settings.urls) == 1:  # behind a load balancer, other requests may be fine
             link.reconnect()
             return
+        self._leave(link)
+
+    def _leave(self, link: Link) -> None:
+        if link is not self._link:
+            return
         log.info("switching servers: %s", self.last_failure)
-        if link.answered > -math.inf:  # it has worked, so this is no failed move
-            self._survey_pause = 0
-        self._turn = self._turn + 1 if self._home is None else self._home
-        self._link = self._home = None
+        self._rotation.note_failure(link.url, had_recovered=link.answered > -math.inf)
+        self._rotation.advance()
+        self._link = None
         link.close()
 
 

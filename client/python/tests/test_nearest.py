@@ -2,10 +2,11 @@
 
 import asyncio
 import math
-import time
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
+from pathlib import Path
+from unittest import mock
 
 import pytest
 from conftest import Cluster, in_loop, start_cluster
@@ -13,13 +14,13 @@ from relay import Gate, relay
 
 import coxswain
 from coxswain import _link, _nearest, _transport, aio
-from coxswain._nearest import Survey
+from coxswain._nearest import Rotation, Survey
 from coxswain._settings import Options, Settings
 
 
 @pytest.fixture(autouse=True)
 def frequent_surveys(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in "PAUSE_MIN", "PAUSE_MAX", "ROUND_PAUSE":
+    for name in "PAUSE_MIN", "PAUSE_MAX", "ROUND_PAUSE", "AVOID_MIN":
         monkeypatch.setattr(_nearest, name, 0)
     monkeypatch.setattr(_link, "TICK_MAX", 0)  # a slow machine causes no failover
 
@@ -73,11 +74,12 @@ async def test_survey_choice(rtts: list[list[float]], options: Options, want: se
 @pytest.mark.parametrize(
     ("servers", "options"),
     [
-        ("a,b", {"relocate": False}),
+        ("a,b", {}),
+        ("a,b", {"preferred": "unknown"}),
         ("a,b", {"relocate": False, "preferred": "b"}),
-        ("a", {}),
+        ("a", {"relocate": True}),
         ("a,b", {"preferred": "a"}),
-        ("a,b", {"ttl": 2}),
+        ("a,b", {"relocate": True, "ttl": 2}),
     ],
 )
 def test_no_survey_is_due(servers: str, options: Options) -> None:
@@ -87,7 +89,7 @@ def test_no_survey_is_due(servers: str, options: Options) -> None:
 
 def test_preferred_servers_come_first() -> None:
     settings = Settings("a,b,c,d", {"preferred": ["b:7181", "c"]})
-    assert {_nearest.rotation(settings)[0] for _ in range(40)} == set(settings.urls[1:3])
+    assert {Rotation(settings).urls[0] for _ in range(40)} == set(settings.urls[1:3])
 
 
 @in_loop
@@ -96,7 +98,7 @@ async def test_move_keeps_holds_waiters_events_and_calls(cluster: Cluster) -> No
     async with (
         relay(cluster.addresses[0], distant) as far,
         relay(cluster.addresses[1], open_when(up)) as near,
-        aio.Client([far, near], ttl=60) as client,
+        aio.Client([far, near], relocate=True, ttl=60) as client,
         aio.Client(cluster.addresses[2], ttl=60) as other,
         asyncio.TaskGroup() as tasks,
     ):
@@ -202,35 +204,40 @@ def small_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]
 
 
 @in_loop
-async def test_guest_leaves_when_its_watches_crowd_the_server(small_cluster: Cluster) -> None:
+async def test_move_is_undone_if_the_watches_do_not_fit(
+    small_cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     up = asyncio.Event()
     async with (
         relay(small_cluster.addresses[0], open_when(up)) as better,
-        aio.Client([better, small_cluster.addresses[1]], preferred=better, ttl=60) as guest,
+        aio.Client([better, small_cluster.addresses[1]], preferred=better, ttl=60) as mover,
         aio.Client(small_cluster.addresses[0]) as bystander,
-        guest.lock("crowded") as hold,
+        mover.lock("crowded") as hold,
         AsyncExitStack() as stack,
     ):
-        up.set()
-        while not uses(guest, better):
-            await guest.incr("/calls")
-        states: list[str] = []
-        guest.add_listener(states.append)
+        monkeypatch.setattr(Rotation, "avoids", lambda *_: mover._transport._moved)  # one move only
         watches = []
-        for i, client in enumerate([guest] * 20 + [bystander] * 20):
+        for i, client in enumerate([mover] * 20 + [bystander] * 20):
             watches.append(await stack.enter_async_context(client.watch(f"/w{i}")))
             await anext(watches[i])
-        await hold.commit(*(coxswain.op.create(f"/w{i}", "new") for i in range(len(watches))))
-        assert [(await anext(watch)).nodes[0].text for watch in watches] == ["new"] * len(watches)
-        assert not uses(guest, better)
+            await client.create(f"/w{i}")
+            await anext(watches[i])  # its stream is now open
+        events = asyncio.gather(*(watch.next_within(None) for watch in watches))
+        states: list[str] = []
+        mover.add_listener(states.append)
+        up.set()
+        while not mover._transport._moved or uses(mover, better):
+            await mover.incr("/calls")
+        await hold.commit(*(coxswain.op.set(f"/w{i}", "new") for i in range(len(watches))))
+        assert [event.nodes[0].text for event in await events] == ["new"] * len(watches)
         assert states == []
 
 
 class Mock:
     """An HTTP port that records requests, and responds to each with the status that decide returns."""
 
-    def __init__(self, decide: Callable[[bytes], int | None], welcomes: bool = True) -> None:
-        self.decide, self.welcomes = decide, welcomes
+    def __init__(self, decide: Callable[[bytes], int | None], code: bytes = b"Busy") -> None:
+        self.decide, self.code = decide, code
         self.heads: list[bytes] = []
 
     def count(self, text: bytes) -> int:
@@ -241,9 +248,9 @@ class Mock:
             head = await reader.readuntil(b"\r\n\r\n")
             if status := self.decide(head):
                 self.heads.append(head)
-                fields = b"Coxswain-Guest: welcome\r\n" if self.welcomes else b""
-                fields += b"Connection: close\r\nContent-Length: 2\r\n"
-                writer.write(b"HTTP/1.1 %d \r\n%s\r\n{}" % (status, fields))
+                body = b'{"code": "%s", "detail": ""}' % self.code
+                fields = b"Connection: close\r\nContent-Length: %d\r\n" % len(body)
+                writer.write(b"HTTP/1.1 %d \r\n%s\r\n%s" % (status, fields, body))
 
     @asynccontextmanager
     async def listen(self) -> AsyncIterator[str]:
@@ -251,64 +258,89 @@ class Mock:
             yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
 
 
-def host(status: int, welcomes: bool = True) -> Mock:
-    """Return a server that is down for all but guests, and gives their calls that status."""
-
-    def decide(head: bytes) -> int | None:
-        if b"coxswain-guest" not in head.lower():
-            return None
-        return 200 if head.startswith((b"GET /?", b"GET /v1/whoami")) else status
-
-    return Mock(decide, welcomes)
-
-
 async def call(client: aio.Client, path: str = "/v1/nodes/") -> None:
     await client._transport.call(_transport.Request("GET", path))
 
 
-@in_loop
-async def test_client_avoids_server_that_ignores_guests() -> None:
-    old = host(200, welcomes=False)
-    async with (
-        old.listen() as better,
-        Mock(lambda _: 200).listen() as home,
-        aio.Client([better, home], preferred=better) as client,
-    ):
-        while len(old.heads) < 20:
-            await call(client)
-        assert old.count(b"/v1/") == 0
+def test_avoidance_doubles_with_each_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.undo()
+    clock = mock.Mock(return_value=0)
+    monkeypatch.setattr(_nearest, "time", mock.Mock(monotonic=clock))
+    rotation = Rotation(Settings("a,b", {}))
+    url = rotation.urls[0]
+    for minutes in 5, 10, 20, 40, 80, 80:
+        for _ in range(3):
+            rotation.note_failure(url)
+        clock.return_value += minutes * 60 - 1
+        assert rotation.avoids(url)
+        clock.return_value += 1
+        assert not rotation.avoids(url)
 
 
-@pytest.mark.parametrize("status", [429, 503])
+@pytest.mark.parametrize("status", [401, 429, 503, None])
 @in_loop
-async def test_guest_returns_home(status: int) -> None:
-    crowded, home, other = host(status), Mock(lambda _: 200), Mock(lambda _: 200)
+async def test_failed_move_is_not_repeated(status: int | None, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_nearest, "AVOID_MIN", 300)
+    failing = Mock(lambda head: status if b"/v1/nodes/" in head else 200)
+    previous, other = Mock(lambda _: 200), Mock(lambda _: 503)
     async with (
-        crowded.listen() as better,
-        home.listen() as first,
+        failing.listen() as better,
+        previous.listen() as first,
         other.listen() as second,
         aio.Client([better, first, second], preferred=better) as client,
     ):
-        client._transport._urls[1:] = f"http://{second}", f"http://{first}"
-        client._transport._turn = 2  # a failover from better would reach second
-        while not crowded.count(b"/v1/nodes/"):
+        client._transport._rotation.move_to(f"http://{first}")
+        while not client._transport._moved:
             await call(client)
-        assert not other.heads
-        assert b"coxswain-guest" not in home.heads[-1].lower()
-        if status == 429:
-            assert client._transport._survey.due > time.monotonic() + 60
+        failing.heads.clear()
+        for _ in range(20):
+            await call(client)
+        assert not failing.heads and not other.heads
+
+        failing.decide, previous.decide = previous.decide, other.decide
+        await call(client)
+        assert uses(client, better)  # a failover still reaches it
 
 
 @in_loop
-async def test_session_fails_over_from_full_home() -> None:
+async def test_throttled_write_does_not_undo_a_move() -> None:
+    statuses = [200, 429, 429]
+    async with (
+        Mock(lambda head: statuses.pop() if b"sequence" in head else 200, b"Throttled").listen() as better,
+        Mock(lambda _: 200).listen() as first,
+        aio.Client([better, first], preferred=better) as client,
+    ):
+        client._transport._rotation.advance()
+        while not uses(client, better):
+            await call(client)
+        await client._transport.write(_transport.Request("DELETE", "/v1/nodes/a"))
+        assert statuses == []
+
+
+@in_loop
+async def test_failover_keeps_the_accepted_secret(tmp_path: Path) -> None:
+    (tmp_path / "token").write_text("current")
+    working = Mock(lambda head: 200 if b"Bearer current" in head else 401)
+    async with (
+        Mock(lambda _: None).listen() as first,
+        working.listen() as second,
+        aio.Client([first, second], preferred=first, token_file=tmp_path / "token") as client,
+    ):
+        (tmp_path / "token").write_text("future")
+        await call(client)
+        assert working.count(b"future") == 0
+
+
+@in_loop
+async def test_session_fails_over_from_full_previous_server() -> None:
     crowded = Mock(lambda head: 429 if b"/v1/nodes/" in head else 200)
     async with (
         crowded.listen() as better,
         Mock(lambda head: 429 if b"/v1/session" in head else 200).listen() as home,
         aio.Client([better, home], preferred=better) as client,
     ):
-        client._transport._turn = 1
+        client._transport._rotation.advance()
         while not crowded.count(b"/v1/nodes/"):
             await call(client)
         await call(client, "/v1/session")
-        assert b"coxswain-guest" not in crowded.heads[-1].lower()
+        assert crowded.count(b"/v1/session") == 1

@@ -54,3 +54,14 @@ def test_namespace_of_the_native_list_applies_to_the_http_list(monkeypatch: pyte
     monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", "a:2")
     settings = Settings(None, {})
     assert (settings.urls, settings.namespace) == (["http://a:2"], "pay")
+
+
+def test_relocate_variable(monkeypatch: pytest.MonkeyPatch) -> None:
+    for value, want in ("1", True), (" True ", True), ("0", False), ("FALSE", False), ("", False):
+        monkeypatch.setenv("COXSWAIN_RELOCATE", value)
+        assert Settings("a,b", {}).relocate == want
+        assert Settings("a,b", {"relocate": not want}).relocate != want
+        assert Settings("a,b", {"preferred": "b"}).relocate
+    monkeypatch.setenv("COXSWAIN_RELOCATE", "yes")
+    with pytest.raises(ValueError, match="COXSWAIN_RELOCATE"):
+        Settings("a,b", {})

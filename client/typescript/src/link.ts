@@ -125,8 +125,8 @@ export class Link {
   readonly dialer: Dialer;
   /** Milliseconds since the last response that needed a quorum. */
   quiet = Infinity;
-  /** The client has chosen to move here. */
-  guest = false;
+  /** Until then, a rejection undoes the move to this server. */
+  trialEnd = -Infinity;
   readonly #pools: Record<Lane, Pool>;
   readonly #exchanges = new Set<Exchange>();
   readonly #shared = new Set<Shared>();

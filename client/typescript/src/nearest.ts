@@ -1,9 +1,6 @@
 // The search for a better server: a preferred one or, if there are none, a nearer one.
 //
 // It has no timer. Requests start each survey and make each move, so an idle client does nothing.
-//
-// A client that has moved is a guest, and says so in each request. It returns to its home, the server that
-// it first left, as soon as the new one responds with 429 or fails.
 
 import { randomInt } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
@@ -13,7 +10,9 @@ export const timing = {
   margin: 5, // how much nearer a server must be; the zones of a region differ by less
   pauseMin: 4000, // the mean pause before a survey, which spares short-lived clients; it quadruples
   pauseMax: 60_000,
-  sentBackPause: 300_000, // replaces it once, after a server has sent the client back
+  avoidMin: 300_000, // for which the client does not move to a failed server; it doubles with each failure
+  avoidMax: 4_800_000,
+  trialMin: 30_000, // for which a rejection undoes a move; or the TTL, so that it includes a renewal
   roundPause: 500,
   patience: 2000, // for which a move waits for the calls in flight
 };
@@ -29,9 +28,37 @@ function shuffled(urls: string[]): string[] {
   return result;
 }
 
-/** Returns the URLs in the order in which to try them. */
-export function rotation({ urls, preferred }: Settings): string[] {
-  return [...shuffled(preferred), ...shuffled(urls.filter((url) => !preferred.includes(url)))];
+/** The order in which to try the servers, and their failures. */
+export class Rotation {
+  /** The first is in use. */
+  readonly urls: string[];
+  readonly #failures = new Map<string, { at: number; penalty: number }>();
+
+  constructor({ urls, preferred }: Settings) {
+    this.urls = [...shuffled(preferred), ...shuffled(urls.filter((url) => !preferred.includes(url)))];
+  }
+
+  /** Uses url. The next failover returns to the current server, which is known to work. */
+  moveTo(url: string): void {
+    this.urls.splice(this.urls.indexOf(url), 1);
+    this.urls.unshift(url);
+  }
+
+  advance(): void {
+    this.urls.push(this.urls.shift()!);
+  }
+
+  avoids(url: string): boolean {
+    const last = this.#failures.get(url);
+    return last !== undefined && performance.now() < last.at + last.penalty;
+  }
+
+  /** Avoids url. The retries during one outage count as one failure. */
+  noteFailure(url: string, hadRecovered = false): void {
+    let penalty = this.#failures.get(url)?.penalty ?? timing.avoidMin / 2;
+    if (hadRecovered || !this.avoids(url)) penalty = Math.min(2 * penalty, timing.avoidMax);
+    this.#failures.set(url, { at: performance.now(), penalty });
+  }
 }
 
 /** Compares the other servers with the one in use. */
@@ -41,16 +68,14 @@ export class Survey {
   better?: string;
   /** When to run, or to move to better; on the clock of `performance.now`. */
   due = Infinity;
-  pause: number;
+  #pause = timing.pauseMin;
   readonly #byDistance: boolean;
   readonly #others: string[];
 
   constructor(
     readonly url: string,
     { urls, preferred, relocate, ttlMs }: Settings,
-    pause = 0,
   ) {
-    this.pause = Math.max(pause, timing.pauseMin);
     this.#byDistance = preferred.length === 0;
     this.#others = (this.#byDistance ? urls : preferred).filter((other) => other !== url);
     if (relocate && this.#others.length > 0 && !preferred.includes(url) && ttlMs >= ttlMin) this.postpone();
@@ -63,8 +88,8 @@ export class Survey {
 
   postpone(): void {
     this.better = undefined;
-    this.due = performance.now() + this.pause * (0.5 + Math.random());
-    this.pause = Math.min(4 * this.pause, timing.pauseMax);
+    this.due = performance.now() + this.#pause * (0.5 + Math.random());
+    this.#pause = Math.min(4 * this.#pause, timing.pauseMax);
   }
 
   async run(measure: Measure): Promise<void> {

@@ -16,9 +16,9 @@ export interface Options {
    * this machine. Port 7181, or none, stands for the HTTP port 7184.
    */
   servers?: string | readonly string[];
-  /** Those of the servers to try first. */
+  /** Those of the servers to try first, and to return to. */
   preferred?: string | readonly string[];
-  /** Move to a preferred or else the nearest server while it has spare capacity. By default true. */
+  /** Move to a preferred or else the nearest server. `preferred` or COXSWAIN_RELOCATE=1 implies it. */
   relocate?: boolean;
   namespace?: string;
   user?: string;
@@ -48,6 +48,13 @@ export interface Credentials {
 
 function variable(name: string): string | undefined {
   return process.env["COXSWAIN_" + name] || process.env["COX_" + name] || undefined;
+}
+
+function flag(name: string): boolean {
+  const value = (process.env[name] ?? "").trim().toLowerCase();
+  if (["", "0", "false"].includes(value)) return false;
+  if (["1", "true"].includes(value)) return true;
+  throw new RangeError(`${name} must be 1, true, 0 or false, not ${JSON.stringify(process.env[name])}`);
 }
 
 export class Settings {
@@ -85,7 +92,7 @@ export class Settings {
     this.urls = this.#urls(servers);
     const preferred = this.#urls(options.preferred ?? []);
     this.preferred = this.urls.filter((url) => preferred.includes(url));
-    this.relocate = options.relocate ?? true;
+    this.relocate = options.relocate ?? (flag("COXSWAIN_RELOCATE") || this.preferred.length > 0);
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
     this.reload();
   }
@@ -95,8 +102,8 @@ export class Settings {
   }
 
   /** Rereads the files. The TLS settings remain the same object unless they have changed. */
-  reload(): void {
-    this.#credentials = { ...this.#credentials, authorization: this.#readLogin() };
+  reload({ login } = { login: true }): void {
+    if (login) this.#credentials = { ...this.#credentials, authorization: this.#readLogin() };
     const files = Object.entries(this.#tlsFiles).filter(([, file]) => file);
     const tls = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file)]));
     if (isDeepStrictEqual(tls, this.#credentials.tls)) return;

@@ -2,7 +2,7 @@
 //
 // All requests go to one server at a time, because moving a session costs a write. When that server
 // fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
-// It moves to a better server in the same way.
+// If asked to, it moves to a better server in the same way.
 
 import { randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
@@ -12,7 +12,7 @@ import { Concurrency, type Limiter, type Slot, smallBytesMax } from "./concurren
 import { AuthFailedError, BadRequestError, ClosedError, CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
 import { Exchange, type Failure, type Lane } from "./exchange.js";
 import { Link, aborted } from "./link.js";
-import { Survey, rotation, timing } from "./nearest.js";
+import { Rotation, Survey, timing } from "./nearest.js";
 import { afterFailure, afterResponse } from "./outcomes.js";
 import { errorOf, parseProblem } from "./problem.js";
 import { Resolver } from "./resolver.js";
@@ -111,11 +111,8 @@ export class Transport {
   readonly #resolver = new Resolver();
   readonly #keys: [key: string, sequence: number][] = []; // idle idempotency keys
   readonly #concurrency = new Concurrency();
-  readonly #urls: string[];
-  #turn = 0; // grows with each failover
+  readonly #rotation: Rotation;
   #survey: Survey; // of the server in use
-  #surveyPause = 0; // a move keeps it, in case the better server rejects the client
-  #home?: number; // the turn to return to, while the client is a guest
   #moved = false;
   #link?: Link;
   #pausedStarts = 0;
@@ -127,8 +124,8 @@ export class Transport {
 
   constructor(readonly settings: Settings) {
     this.states = new States(settings.warn);
-    this.#urls = rotation(settings);
-    this.#survey = new Survey(this.#urls[0]!, settings);
+    this.#rotation = new Rotation(settings);
+    this.#survey = new Survey(this.#rotation.urls[0]!, settings);
   }
 
   get closed(): AbortSignal {
@@ -247,7 +244,6 @@ export class Transport {
       Accept: "application/json",
       ...request.headers,
       ...(credentials.authorization && { Authorization: credentials.authorization }),
-      ...(link.guest && { "Coxswain-Guest": "true" }),
     };
     const lane = stream || waitMs > 0 ? "long" : (request.lane ?? (extra ? "extra" : "short"));
     const limit = waitMs + (request.attemptMs ?? Math.min(attemptTimeout * 2 ** call.timeouts, 30_000));
@@ -297,7 +293,8 @@ export class Transport {
     if (uncertain) call.request.onUncertain?.();
     if (failure.cause === "silent") call.timeouts++;
     if (cause !== "aborted") this.lastFailure = `${link.url}: ${failure.message}`;
-    const renewed = ["untrusted", "unreachable", "broken"].includes(cause) && this.#reload(credentials);
+    // The login stays until a server rejects it, because the file's new secret may not be valid yet.
+    const renewed = ["untrusted", "unreachable", "broken"].includes(cause) && this.#reload(credentials, { login: false });
     const triedAll = call.failures + 1 >= this.settings.urls.length;
     if (cause === "untrusted" && triedAll && !this.#reached && !renewed) throw final(call, new AuthFailedError(this.lastFailure));
     if (action === "switch") this.#failOver(link, cause === "silent");
@@ -311,15 +308,16 @@ export class Transport {
     const { action, uncertain } = afterResponse(exchange.status, problem.code, problem.outcome, call.uncertain);
     call.uncertain = uncertain;
     if (uncertain) call.request.onUncertain?.();
-    if (exchange.status === 429 && link === this.#link && this.#home !== undefined) this.#move(link, this.#home, timing.sentBackPause);
-    if (exchange.status === 429 && call.request.hasFallback && !link.guest) throw final(call, error);
+    const throttledWrite = problem.code === "Throttled" && call.request.query?.sequence !== undefined;
+    if ([401, 429].includes(exchange.status) && !throttledWrite && performance.now() < link.trialEnd) return this.#leave(link);
+    if (exchange.status === 429 && call.request.hasFallback) throw final(call, error);
     if (action === "fail" || (action === "reload" && !this.#reload(credentials))) {
       const judged = problem.code && [404, 409, 412].includes(exchange.status); // by the cluster
       if (judged) this.#afterSuccess(link, call.request);
       throw final(call, error);
     }
     this.lastFailure = `${link.url}: ${error.message}`;
-    // A home server may have filled up while the client was away, and keeps no room for its session.
+    // A server that the client has left keeps no capacity for its session, and may have filled up.
     const displaced = this.#moved && exchange.status === 429 && call.request.path === "/v1/session";
     if (action === "switch" || displaced) this.#failOver(link, false);
   }
@@ -358,11 +356,10 @@ export class Transport {
 
   #currentLink(): Link {
     if (!this.#link) {
-      this.#resolver.prepare(this.#urls);
-      const url = this.#urls[this.#turn % this.#urls.length]!;
+      this.#resolver.prepare(this.#rotation.urls);
+      const url = this.#rotation.urls[0]!;
       this.#link = new Link(url, this.settings, this.#resolver, () => void this.#probeIfDue());
-      this.#link.guest = this.#home !== undefined;
-      this.#survey = new Survey(url, this.settings, this.#surveyPause);
+      this.#survey = new Survey(url, this.settings);
     }
     return this.#link;
   }
@@ -376,44 +373,46 @@ export class Transport {
       survey.due = Infinity;
       if (!survey.near) void this.#runSurvey(survey);
     } else if (!link.behind && !link.taking && (overdue >= timing.patience || !link.calling)) {
-      this.#move(link, this.#urls.indexOf(survey.better), survey.pause);
+      this.#move(link, survey.better);
     } else if (overdue >= timing.patience) {
       survey.postpone();
     }
   }
 
-  #move(link: Link, turn: number, pause: number): void {
-    const home = this.#home ?? this.#turn % this.#urls.length;
-    this.#home = turn === home ? undefined : home;
+  #move(link: Link, url: string): void {
+    this.#rotation.moveTo(url);
     this.#moved = true;
-    this.#turn = turn;
-    this.#surveyPause = pause;
     this.#link = undefined;
     link.close();
+    this.#currentLink().trialEnd = performance.now() + Math.max(timing.trialMin, this.settings.ttlMs);
   }
 
   async #runSurvey(survey: Survey): Promise<void> {
-    const links = new Map(this.#urls.map((url) => [url, new Link(url, this.settings, this.#resolver, () => {})]));
-    for (const [url, link] of links) link.guest = url !== survey.url;
+    const links = new Map(this.#rotation.urls.map((url) => [url, new Link(url, this.settings, this.#resolver, () => {})]));
     const close = () => links.forEach((link) => link.close());
     const forget = onAbort(this.closed, close);
-    await survey.run((url, limit) => this.#measure(links.get(url)!, limit).catch(() => Infinity));
+    await survey.run((url, limit) => this.#measure(links.get(url)!, limit));
     forget();
     close();
   }
 
   /** Implements Measure. It times requests, since the time to connect may be that of a proxy. */
   async #measure(link: Link, limit: number): Promise<number> {
-    // The index needs no login, so the server keeps nothing. The first request also connects.
-    const [first, second] = [await this.#time(link, "/"), await this.#time(link, "/")];
-    const rtt = Math.min(first.rtt, second.rtt);
-    if (!link.guest) return rtt;
-    if (rtt >= limit || !second.headers["coxswain-guest"]) return Infinity;
-    await this.#time(link, "/v1/whoami", { level: "linearizable" });
-    return rtt;
+    const isCandidate = link.url !== this.#survey.url;
+    if (isCandidate && this.#rotation.avoids(link.url)) return Infinity;
+    try {
+      // The index needs no login, so the server keeps nothing. The first request also connects.
+      const rtt = Math.min(await this.#time(link, "/"), await this.#time(link, "/"));
+      if (rtt >= limit) return Infinity;
+      if (isCandidate) await this.#time(link, "/v1/whoami", { level: "linearizable" });
+      return rtt;
+    } catch {
+      this.#rotation.noteFailure(link.url);
+      return Infinity;
+    }
   }
 
-  async #time(link: Link, path: string, query?: Query): Promise<{ rtt: number; headers: IncomingHttpHeaders }> {
+  async #time(link: Link, path: string, query?: Query): Promise<number> {
     this.closed.throwIfAborted();
     const request: Request = { method: "GET", path, query, attemptMs: probeInterval };
     const { exchange, sent } = this.#newAttempt(link, this.#newCall(request, false));
@@ -421,7 +420,7 @@ export class Transport {
     await exchange.response();
     link.finish(exchange);
     if (exchange.failure || exchange.status !== 200) throw new UnavailableError("the server is not ready");
-    return { rtt: sent.elapsed(), headers: exchange.headers };
+    return sent.elapsed();
   }
 
   async #probeIfDue(): Promise<void> {
@@ -448,9 +447,9 @@ export class Transport {
   }
 
   /** Rereads the credentials' files, and reports whether they differ from those that were used. */
-  #reload(used: Credentials): boolean {
+  #reload(used: Credentials, what?: { login: boolean }): boolean {
     try {
-      this.settings.reload();
+      this.settings.reload(what);
     } catch (error) {
       this.settings.warn(`cannot reload the credentials: ${error}`);
     }
@@ -468,9 +467,14 @@ export class Transport {
     link.dialer.avoidAddress();
     // Behind a load balancer, other requests may be fine.
     if (!silent && this.settings.urls.length === 1) return link.reconnect();
-    if (link.quiet < Infinity) this.#surveyPause = 0; // it has worked, so this is no failed move
-    this.#turn = this.#home ?? this.#turn + 1;
-    this.#link = this.#home = undefined;
+    this.#leave(link);
+  }
+
+  #leave(link: Link): void {
+    if (link !== this.#link) return;
+    this.#rotation.noteFailure(link.url, link.quiet < Infinity);
+    this.#rotation.advance();
+    this.#link = undefined;
     link.close();
   }
 }

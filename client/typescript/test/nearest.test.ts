@@ -3,13 +3,16 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { test } from "node:test";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeEach, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Client, type Options, type State, op } from "coxswain";
-import { Survey, rotation, timing } from "../dist/nearest.js";
+import { Rotation, Survey, timing } from "../dist/nearest.js";
 import { Settings } from "../dist/settings.js";
 import { Transport } from "../dist/transport.js";
 import { startCluster } from "./cluster.js";
@@ -18,7 +21,8 @@ import { relay } from "./relay.js";
 const servers = [...(await startCluster()).keys()] as [string, string, string];
 const distant = () => setTimeout(40, true);
 const timeout = 60_000;
-Object.assign(timing, { pauseMin: 0, pauseMax: 0, roundPause: 0 });
+const { avoidMin } = timing;
+beforeEach(() => Object.assign(timing, { pauseMin: 0, pauseMax: 0, roundPause: 0, avoidMin: 0 }));
 
 /** Starts a relay that breaks connections until up is set, and counts the requests of the application. */
 async function switchable(target: string) {
@@ -54,7 +58,8 @@ test("a survey picks among the nearest servers that are better in every round", 
 });
 
 test("no survey is due without relocate, with one server, at a preferred one or with a short TTL", () => {
-  for (const options of [{ relocate: false }, { relocate: false, preferred: "b" }, { servers: "a" }, { preferred: "a" }, { ttlMs: 2000 }]) {
+  const unasked = [{}, { preferred: "unknown" }, { relocate: false, preferred: "b" }];
+  for (const options of [...unasked, { relocate: true, servers: "a" }, { preferred: "a" }, { relocate: true, ttlMs: 2000 }]) {
     const settings = new Settings({ servers: "a,b", ...options });
     assert.equal(new Survey(settings.urls[0]!, settings).due, Infinity);
   }
@@ -62,13 +67,13 @@ test("no survey is due without relocate, with one server, at a preferred one or 
 
 test("preferred servers come first", () => {
   const settings = new Settings({ servers: "a,b,c,d", preferred: ["b:7181", "c"] });
-  assert.deepEqual(new Set(Array.from({ length: 40 }, () => rotation(settings)[0])), new Set(settings.urls.slice(1, 3)));
+  assert.deepEqual(new Set(Array.from({ length: 40 }, () => new Rotation(settings).urls[0])), new Set(settings.urls.slice(1, 3)));
 });
 
 test("a move keeps holds, waiters, events and calls", { timeout }, async () => {
   using far = await relay(servers[0], distant);
   using near = await switchable(servers[1]);
-  await using client = new Client({ servers: [far.address, near.address], ttlMs: 60_000 });
+  await using client = new Client({ servers: [far.address, near.address], relocate: true, ttlMs: 60_000 });
   await using other = new Client({ servers: servers[2], ttlMs: 60_000 });
   let count = await client.incr("/moves");
   await using hold = await client.acquire("moved");
@@ -136,96 +141,116 @@ test("a move waits for a take", { timeout }, async (t) => {
   while (calls === 0) await client.incr("/takes");
 });
 
-test("a guest leaves when its watches crowd the server", { timeout }, async () => {
-  const [small, home] = [...(await startCluster(3, ["--max-watches", "24"])).keys()] as [string, string];
-  using better = await switchable(small);
-  await using guest = new Client({ servers: [better.address, home], preferred: better.address, ttlMs: 60_000 });
-  await using bystander = new Client({ servers: small });
-  await using hold = await guest.acquire("crowded");
-  better.up = true;
-  while (better.increments === 0) await guest.incr("/calls");
-  const states: State[] = [];
-  guest.addListener((state) => states.push(state));
-  const watches = [];
-  for (let i = 0; i < 40; i++) {
-    watches.push((i < 20 ? guest : bystander).watch(`/w${i}`));
-    await watches[i]!.next();
+test("COXSWAIN_RELOCATE turns moves on, unless the program decides", (t) => {
+  t.after(() => delete process.env.COXSWAIN_RELOCATE);
+  const moves = (options?: Options) => new Settings({ servers: "a,b", ...options }).relocate;
+  for (const [value, want] of Object.entries({ "1": true, " True ": true, "0": false, FALSE: false, "": false })) {
+    process.env.COXSWAIN_RELOCATE = value;
+    assert.deepEqual([moves(), moves({ relocate: !want }), moves({ preferred: "b" })], [want, !want, true]);
   }
-  await hold.commit(...watches.map((_, i) => op.create(`/w${i}`, "new")));
-  for (const watch of watches) assert.equal((await watch.nextWithin(timeout)).nodes[0]!.text, "new");
-  better.increments = 0;
-  await guest.incr("/calls");
-  assert.equal(better.increments, 0);
-  assert.deepEqual(states, []);
+  process.env.COXSWAIN_RELOCATE = "yes";
+  assert.throws(moves, /COXSWAIN_RELOCATE/);
+});
+
+test("avoidance doubles with each outage", (t) => {
+  timing.avoidMin = avoidMin;
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const rotation = new Rotation(new Settings({ servers: "a,b" }));
+  const url = rotation.urls[0]!;
+  for (const minutes of [5, 10, 20, 40, 80, 80]) {
+    for (let i = 0; i < 3; i++) rotation.noteFailure(url);
+    now += minutes * 60_000 - 1;
+    assert.ok(rotation.avoids(url));
+    now++;
+    assert.ok(!rotation.avoids(url));
+  }
 });
 
 /** Starts an HTTP port that records requests, and responds with the status that decide returns. */
-async function mock(decide: (url: string, guest: boolean) => number | undefined, welcomes = true) {
-  const requests: { url: string; guest: boolean }[] = [];
+async function mock(decide: (url: string, authorization?: string) => number | undefined, code = "Busy") {
+  const requests: string[] = [];
   const server = createServer((request, response) => {
-    const [url, guest] = [request.url!, "coxswain-guest" in request.headers];
-    const status = decide(url, guest);
-    if (!status) return void response.destroy();
-    requests.push({ url, guest });
-    response.writeHead(status, welcomes ? { "Coxswain-Guest": "welcome" } : {}).end("{}");
+    requests.push(request.url!);
+    const status = decide(request.url!, request.headers.authorization);
+    if (status) response.writeHead(status).end(JSON.stringify({ code, detail: "" }));
+    else response.destroy();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   return {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
-    requests,
-    count: (prefix: string) => requests.filter(({ url }) => url.startsWith(prefix)).length,
+    count: (prefix = "/") => requests.filter((url) => url.startsWith(prefix)).length,
     [Symbol.dispose]: () => server.close().closeAllConnections(),
   };
 }
 
-/** Starts a server that is down for all but guests, and gives their calls that status. */
-function host(status: number, welcomes = true) {
-  return mock((url, guest) => (!guest ? undefined : url.startsWith("/v1/nodes/") ? status : 200), welcomes);
-}
-
-/** Returns a transport that prefers the first server. */
-function transportTo(...mocks: { address: string }[]) {
+/** Returns a transport that starts at the first server, and prefers the second. */
+function transportTo(mocks: { address: string }[], options?: Options) {
   const servers = mocks.map(({ address }) => address);
-  const transport = new Transport(new Settings({ servers, preferred: servers[0] }));
-  return { get: (path = "/v1/nodes/") => transport.call({ method: "GET", path }), [Symbol.dispose]: () => transport.close() };
+  const transport = new Transport(new Settings({ servers, preferred: servers[0], ...options }));
+  transport.settings.preferred[0] = transport.settings.urls[1]!;
+  return {
+    get: (path = "/v1/nodes/") => transport.call({ method: "GET", path }),
+    write: () => transport.write({ method: "DELETE", path: "/v1/nodes/a" }),
+    [Symbol.dispose]: () => transport.close(),
+  };
 }
 
-test("a client does not move to a server that ignores guests", { timeout }, async () => {
-  using old = await host(200, false);
-  using home = await mock(() => 200);
-  using transport = transportTo(old, home);
-  while (old.requests.length < 20) await transport.get();
-  assert.equal(old.count("/v1/"), 0);
-});
+for (const status of [401, 429, 503, undefined]) {
+  test(`a move that fails with ${status ?? "no response"} is not repeated`, { timeout }, async () => {
+    timing.avoidMin = avoidMin;
+    let swapped = false;
+    using previous = await mock(() => (swapped ? 503 : 200));
+    using failing = await mock((url) => (url.startsWith("/v1/nodes/") && !swapped ? status : 200));
+    using other = await mock(() => 503);
+    using transport = transportTo([previous, failing, other]);
+    while (failing.count("/v1/nodes/") === 0) await transport.get();
+    const before = failing.count();
+    for (let i = 0; i < 20; i++) await transport.get();
+    assert.deepEqual([failing.count(), other.count()], [before, 0]);
 
-for (const status of [429, 503]) {
-  test(`a guest returns home after status ${status}`, { timeout }, async () => {
-    let attempts = 0; // the first fails, so that home is not the next server after the crowded one
-    const decide = () => (attempts++ === 0 ? undefined : 200);
-    using crowded = await host(status);
-    using first = await mock(decide);
-    using second = await mock(decide);
-    using transport = transportTo(crowded, first, second);
-    while (crowded.count("/v1/nodes/") === 0) await transport.get();
-    assert.ok(first.requests.length === 0 || second.requests.length === 0);
-    assert.ok([...first.requests, ...second.requests].every(({ guest }) => !guest));
+    swapped = true;
+    await transport.get(); // a failover still reaches it
   });
 }
 
-test("a session fails over from a full home", { timeout }, async () => {
-  using crowded = await mock((url, guest) => (!url.startsWith("/v1/nodes/") ? 200 : guest ? 429 : undefined));
-  using home = await mock((url) => (url.startsWith("/v1/session") ? 429 : 200));
-  using transport = transportTo(crowded, home);
+test("a throttled write does not undo a move", { timeout }, async () => {
+  const statuses = [200, 429, 429];
+  using previous = await mock(() => 200);
+  using better = await mock((url) => (url.includes("sequence") ? statuses.pop() : 200), "Throttled");
+  using transport = transportTo([previous, better]);
+  while (better.count("/v1/nodes/") === 0) await transport.get();
+  await transport.write();
+  assert.deepEqual(statuses, []);
+});
+
+test("a failover keeps the accepted secret", { timeout }, async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "coxswain-"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const tokenFile = join(dir, "token");
+  writeFileSync(tokenFile, "current");
+  using broken = await mock(() => undefined);
+  using working = await mock((_, authorization) => (authorization === "Bearer current" ? 200 : 401));
+  using transport = transportTo([broken, working], { tokenFile });
+  writeFileSync(tokenFile, "future");
+  await transport.get();
+  assert.equal(working.count("/v1/nodes/"), 1);
+});
+
+test("a session fails over from a full previous server", { timeout }, async () => {
+  using previous = await mock((url) => (url.startsWith("/v1/session") ? 429 : 200));
+  using crowded = await mock((url) => (url.startsWith("/v1/nodes/") ? 429 : 200));
+  using transport = transportTo([previous, crowded]);
   while (crowded.count("/v1/nodes/") === 0) await transport.get();
   await transport.get("/v1/session");
-  assert.equal(crowded.requests.at(-1)!.guest, false);
+  assert.equal(crowded.count("/v1/session"), 1);
 });
 
 test("a survey does not keep the process alive", { timeout }, async () => {
   using far = await relay(servers[0], distant);
   const program = `
     Object.assign(require("./dist/nearest.js").timing, { pauseMin: 0, roundPause: 3_600_000 });
-    const client = new (require("coxswain").Client)({ servers: "${far.address},${servers[1]}" });
+    const client = new (require("coxswain").Client)({ servers: "${far.address},${servers[1]}", relocate: true });
     (async () => { for (let i = 0; i < 3; i++) await client.incr("/exits"); })();`;
   await Promise.all(Array.from({ length: 4 }, () => promisify(execFile)(process.execPath, ["-e", program]))); // each starts at a random server
 });
