@@ -1,22 +1,24 @@
 """Which acquisition of a shared object a release ends, and who may reenter it."""
 
 import asyncio
-import sys
+import itertools
+import math
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Generic, TypeVar
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet
 
 from ._blocks import Block
 from ._callsites import CallSite, call_site
-from ._owners import Owner, current_owner, running_owner, task_or_thread
+from ._owners import Owner, current_owner, pending_failures, running_owner, submitted_failures, task_or_thread
 
 T = TypeVar("T")
 
 _made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
+_order = itertools.count()  # of requests and failures
 
 
 class Caller:
@@ -27,6 +29,7 @@ class Caller:
     """
 
     def __init__(self) -> None:
+        self.order = next(_order)
         self.owner = current_owner()
         self.submitted = not self.owner.is_running
         self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
@@ -66,7 +69,8 @@ class Entries(Generic[T]):
 
     def __init__(self) -> None:
         self._all: list[Entry[T]] = []
-        self._failed: WeakSet[Owner] = WeakSet()  # their last acquire has failed
+        # The owners whose last acquire has failed. No hold up to that order can be theirs.
+        self._failed: WeakKeyDictionary[Owner, float] = WeakKeyDictionary()
         self._released: WeakSet[Owner] = WeakSet()  # they have released their last local acquire
 
     def values(self) -> list[T]:
@@ -75,7 +79,7 @@ class Entries(Generic[T]):
     def add(self, entry: Entry[T]) -> Entry[T]:
         self._all.append(entry)
         if not entry.in_block:
-            self._failed.discard(entry.caller.owner)
+            self._failed.pop(entry.caller.owner, None)
         return entry
 
     @contextmanager
@@ -88,7 +92,8 @@ class Entries(Generic[T]):
         except BaseException as e:
             caller.end()
             if not in_block:
-                self._failed.add(caller.owner)
+                # After a direct try, the owner may wait in a function that it gives to a pool.
+                self._failed[caller.owner] = math.inf if caller.submitted else next(_order)
             e.__dict__["_failed_to_acquire"] = id(self)
             raise
 
@@ -135,17 +140,28 @@ class Entries(Generic[T]):
         """List the entries that a release may end, the best first."""
         acquired, owner = [entry for entry in self._all[:] if not entry.in_block], current_owner()
         own = [entry for entry in acquired if entry.caller.owner is owner]
-        is_stray = owner in self._released or (owner in self._failed and not own)
         site = call_site()
         started = _started_at(site, acquired) if site else []
-        if any(entry.caller.local_owner is owner for entry in acquired):
-            self._released.add(owner)
-        elif acquired and is_stray and owner.is_running and not started:
+        is_local = any(entry.caller.local_owner is running_owner() for entry in acquired)
+        is_job = site is not None and site.in_pool and not owner.is_running  # its thread proves nothing
+        if acquired and (is_job or not (is_local or started)) and self._is_stray(owner, acquired):
             raise RuntimeError(
                 "cannot release a lock that this thread or task has already released or failed to acquire; "
                 "to release for another, call the hold's release()"
             )
+        if any(entry.caller.local_owner is owner for entry in acquired):
+            self._released.add(owner)
         return started[::-1] + own[::-1] if started else self._by_preference(acquired)
+
+    def _is_stray(self, owner: Owner, acquired: list[Entry[T]]) -> bool:
+        """Report whether a release follows a failed acquire or another release."""
+        holds = any(entry.caller.owner is owner for entry in acquired)
+        if owner.is_running:
+            return owner in self._released or (owner in self._failed and not holds)
+        if id(self) in pending_failures():  # threads that share a stored method also share its owner
+            return True
+        failed = all(entry.caller.order < self._failed.get(owner, 0) for entry in acquired)
+        return not holds and (failed or id(self) in submitted_failures())
 
     def release_value(self, value: T) -> None:
         """Remove the latest entry that acquire has made for value."""
@@ -160,7 +176,7 @@ class Entries(Generic[T]):
         # Threads may share a bound method, so a submitted call prefers the running thread's entries.
         own = [entry for entry in inherited if entry.caller.owner is owner or entry.caller.owner.is_running]
         own = own or [entry for entry in entries if entry.caller.owner is owner]
-        failed = self._failure_is_pending()  # as in try: lock.acquire(), finally: lock.release()
+        failed = id(self) in pending_failures()  # as in try: lock.acquire(), finally: lock.release()
         if not _has_several_values(entries):
             return (own or inherited)[::-1] + ([] if failed else entries)
         if not (own or failed):
@@ -171,12 +187,6 @@ class Entries(Generic[T]):
                 "call the hold's release()"
             )
         return own[::-1]
-
-    def _failure_is_pending(self) -> bool:
-        error = sys.exception()
-        # asyncio.wait_for and asyncio.timeout replace the cancellation with an error of their own.
-        errors = (error, error.__cause__) if error else ()
-        return any(getattr(each, "_failed_to_acquire", None) == id(self) for each in errors)
 
     def remove_first(self, entries: list[Entry[T]]) -> Entry[T]:
         for entry in entries:

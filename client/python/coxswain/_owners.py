@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import sys
 import threading
 import weakref
 from collections.abc import Callable
@@ -27,7 +28,7 @@ class Owner:
 
 
 _own: ContextVar[Owner | None] = ContextVar("own", default=None)
-_submitter: ContextVar[Owner | None] = ContextVar("submitter", default=None)
+_submitted: ContextVar["_Submittable | None"] = ContextVar("submitted", default=None)
 
 
 def running_owner() -> Owner:
@@ -40,20 +41,36 @@ def running_owner() -> Owner:
 
 def current_owner() -> Owner:
     """Return the owner that has submitted the current call to this thread, or else the running one."""
-    return _submitter.get() or running_owner()
+    call = _submitted.get()
+    return call.owner if call else running_owner()
+
+
+def pending_failures() -> list[object]:
+    """Identify the objects whose failure to acquire the running code is handling."""
+    error = sys.exception()
+    # asyncio.wait_for and asyncio.timeout replace the cancellation with an error of their own.
+    errors = (error, error.__cause__) if error else ()
+    return [getattr(each, "_failed_to_acquire", None) for each in errors]
+
+
+def submitted_failures() -> list[object]:
+    """Like pending_failures, for the code that has submitted the current call."""
+    call = _submitted.get()
+    return call.failures if call else []
 
 
 class _Submittable:
     def __init__(self, function: Callable[..., Any]) -> None:
         functools.update_wrapper(self, function)
-        self._function, self._owner = function, running_owner()
+        self._function, self.owner = function, running_owner()
+        self.failures = pending_failures()
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        token = _submitter.set(None if self._owner.is_running else self._owner)
+        token = _submitted.set(None if self.owner.is_running else self)
         try:
             return self._function(*args, **kwargs)
         finally:
-            _submitter.reset(token)
+            _submitted.reset(token)
 
     def __eq__(self, other: object) -> bool:  # for atexit.unregister
         return isinstance(other, _Submittable) and self._function is other._function

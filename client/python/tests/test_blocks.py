@@ -9,6 +9,7 @@ import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
 from unittest import mock
 
@@ -186,6 +187,65 @@ async def test_release_after_a_failed_acquire_leaves_the_holder_alone(cluster: C
         with pytest.raises(RuntimeError, match="failed to acquire"):
             await asyncio.create_task(contend())
         assert hold and hold.valid
+
+
+@pytest.mark.parametrize("how", ["submitted", "tried", "direct", "wrapped"])
+@in_loop
+async def test_submitted_release_after_a_failure_leaves_the_holder_alone(client: Client, how: str) -> None:
+    async def contend() -> None:
+        try:
+            if how == "direct":
+                lock.acquire(blocking=False)
+            elif how == "wrapped":
+                await asyncio.to_thread(lambda: lock.acquire())
+            else:
+                await asyncio.to_thread(lock.acquire, blocking=how != "tried")
+        finally:
+            await asyncio.to_thread(lock.release)
+
+    lock = client.lock("failed-submitted", timeout=0)
+    hold = await asyncio.to_thread(lock.acquire)
+    with pytest.raises(RuntimeError, match="failed to acquire"):
+        await asyncio.create_task(contend())
+    assert hold and hold.valid
+
+
+def test_jobs_with_one_frame_do_not_release_after_a_failure(client: Client) -> None:
+    lock = client.lock("failed-job")
+    with ThreadPool(1) as pool:
+        hold = contextvars.Context().run(lambda: pool.apply(lock.acquire))
+        assert pool.apply(lock.acquire, [False]) is None
+        with pytest.raises(RuntimeError, match="failed to acquire"):
+            pool.apply(lock.release)
+    assert hold and hold.valid
+
+
+def test_stored_release_depends_on_the_failure_of_its_own_thread(client: Client) -> None:
+    def contend() -> None:
+        try:
+            acquire(timeout=0)
+        finally:
+            release()
+
+    lock = client.lock("failed-stored")
+    acquire, release = lock.acquire, lock.release
+    with ThreadPoolExecutor(1) as holder, ThreadPoolExecutor(1) as other:
+        for take in (lambda: acquire()), (lambda: lock.acquire()):
+            holder.submit(take).result()
+            with pytest.raises(RuntimeError, match="failed to acquire"):
+                other.submit(contend).result()
+            holder.submit(lambda: release()).result()
+    assert not lock.locked()
+
+
+@in_loop
+async def test_submitted_release_follows_a_failed_try_and_a_wrapped_wait(client: Client) -> None:
+    lock = client.lock("slow-path")
+    with client.lock("slow-path"):
+        assert lock.acquire(blocking=False) is None
+    await asyncio.to_thread(lambda: lock.acquire())
+    await asyncio.to_thread(lock.release)
+    assert not lock.locked()
 
 
 def test_generator_releases_on_a_thread_that_has_released_before(client: Client) -> None:
