@@ -144,6 +144,15 @@ export class Hold {
     return this.#grant.signal;
   }
 
+  /**
+   * Aborts {@link signal}, although the hold remains valid.
+   *
+   * @internal
+   */
+  announceRelease(): void {
+    this.#scope.abort(this.#grant.error("its callback has ended"));
+  }
+
   /** @internal */
   get released(): boolean {
     return this.#released !== undefined;

@@ -2,8 +2,7 @@
 //
 // Everything that a callback starts inherits its asynchronous context, including work that runs
 // concurrently, such as the requests of a server. So the calls that reenter from one callback take turns,
-// unless they are readers. Waiting for a turn can make a call outlast the outermost callback, so the
-// release then waits for it.
+// unless they are readers. The release waits for calls that outlast the outermost callback.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { WaitTimeoutError } from "./errors.js";
@@ -29,7 +28,7 @@ class Level {
   readonly tenure: Tenure;
   #parent?: Level;
   readonly #queue = new Set<() => void>();
-  #taken = false;
+  #users = 0; // of the turn; only readers share it
   #ended = false;
 
   constructor(tenure: Tenure, parent?: Level) {
@@ -45,9 +44,9 @@ class Level {
     return level;
   }
 
-  tryTakeTurn(): boolean {
-    if (this.#taken) return false;
-    this.#taken = true;
+  tryTakeTurn(shared = false): boolean {
+    if (this.#users > 0 && !shared) return false;
+    this.#users++;
     return true;
   }
 
@@ -69,22 +68,22 @@ class Level {
   #returnTurn(): void {
     // A chain of calls that each start the next would otherwise grow without limit.
     while (this.#parent && this.#parent.#onlyRelays()) this.#parent = this.#parent.#parent;
-    if (this.#ended && !this.#taken && this.#parent) this.#parent.#passTurn();
+    if (this.#ended && this.#users === 0 && this.#parent) this.#parent.#passTurn();
   }
 
   /** Reports whether this level can only pass the turn on to its parent. */
   #onlyRelays(): boolean {
-    return this.#ended && this.#queue.size === 0 && this.#parent !== undefined;
+    return this.#ended && this.#users === 1 && this.#queue.size === 0 && this.#parent !== undefined;
   }
 
   #passTurn(): void {
     const [next] = this.#queue;
-    if (next) {
+    if (next && this.#users === 1) {
       this.#queue.delete(next);
       next();
       return;
     }
-    this.#taken = false;
+    this.#users--;
     this.#returnTurn();
   }
 }
@@ -107,16 +106,14 @@ export class Reentry {
     const level = this.#levels.getStore()?.get(key)?.running();
     if (!level || level.tenure.hold.released) return this.#runOutermost(key, await acquire(), work);
     const { hold } = level.tenure;
-    if (wait.shared) return hold.reenter(work);
-
     hold.check();
-    if (!level.tryTakeTurn()) await this.#awaitTurn(level, wait);
+    if (!level.tryTakeTurn(wait.shared)) await this.#awaitTurn(level, wait);
     return this.#enter(key, new Level(level.tenure, level), () => hold.reenter(work));
   }
 
   #runOutermost<T>(key: string, hold: Hold, work: Work<T>): Promise<T> {
     const level = new Level({ hold, waiting: 0 });
-    return hold.run(() => this.#enter(key, level, work).finally(() => this.#awaitDelayed(level)));
+    return hold.run(() => this.#enter(key, level, work).finally(() => this.#awaitCalls(level)));
   }
 
   async #enter<T>(key: string, level: Level, work: Work<T>): Promise<T> {
@@ -165,10 +162,12 @@ export class Reentry {
     );
   }
 
-  /** Lets delayed calls finish. The wait has a limit, because a background loop ends only with the hold. */
-  async #awaitDelayed(outermost: Level): Promise<void> {
+  /** Lets running calls finish. The wait has a limit, because a background loop may end only with the hold. */
+  async #awaitCalls(outermost: Level): Promise<void> {
     const { hold, delayed } = outermost.tenure;
-    if (!delayed || outermost.tryTakeTurn()) return;
+    if (outermost.tryTakeTurn()) return;
+    // This stops background loops. It would also fail calls that are late only because they had to wait.
+    if (!delayed) hold.announceRelease();
     const waiting = new Scope(hold.ended);
     const stop = waiting.abortAfter(longWaitMs, () => undefined);
     try {

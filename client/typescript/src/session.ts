@@ -56,15 +56,15 @@ export class Grant {
 
   /** Records a loss, also one that only the release has found. */
   refute(reason: string): void {
-    this.loss ??= this.#error(reason);
+    this.loss ??= this.error(reason);
   }
 
   end(): void {
     this.session.grants.delete(this);
-    if (!this.signal.aborted) this.#ended.abort(this.loss ?? this.#error("it was released"));
+    if (!this.signal.aborted) this.#ended.abort(this.loss ?? this.error("it was released"));
   }
 
-  #error(reason: string): HoldLostError {
+  error(reason: string): HoldLostError {
     const error = new HoldLostError(`${this.token} is no longer held: ${reason}`);
     error.commits = this.commits;
     return error;

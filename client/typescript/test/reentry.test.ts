@@ -126,7 +126,7 @@ test("the outermost call keeps the lock for the next step of a delayed task", as
   await last;
 });
 
-test("the outermost call does not wait for a background call if none was delayed", { timeout: 20_000 }, async (t) => {
+test("the outermost call aborts a background call if none was delayed", { timeout: 20_000 }, async (t) => {
   const client = connect();
   t.after(() => client.close());
   const locked = <T>(work: (hold: Hold) => Promise<T>) => client.lock("endless", work, { reentrant: true });
@@ -136,6 +136,42 @@ test("the outermost call does not wait for a background call if none was delayed
   });
   await ended;
 });
+
+for (const shared of [false, true]) {
+  test(`the lock outlasts running ${shared ? "readers" : "writers"} after its callback has failed`, { timeout: 20_000 }, async () => {
+    await using client = connect();
+    const locked = (work: (hold: Hold) => Promise<unknown>) => client.lock("outlasted", work, { reentrant: true, shared });
+    const fences: bigint[] = [];
+    const save = (steps: number) =>
+      locked(async (hold) => {
+        for (let i = 0; i < steps; i++) await hold.commit(op.incr("/outlasted"));
+        await locked(async (inner) => fences.push(inner.fence - hold.fence));
+      });
+    const lengths = shared ? [1, 5, 3] : [1];
+    await assert.rejects(locked(() => Promise.all([...lengths.map(save), Promise.reject(new RangeError())])), RangeError);
+    assert.deepEqual(fences, lengths.map(() => 0n));
+  });
+
+  test(`random trees of unawaited ${shared ? "readers" : "writers"} end before the release`, { timeout: 60_000 }, async () => {
+    await using client = connect();
+    for (let seed = 1; seed <= 30; seed++) {
+      let state = seed;
+      const random = (n: number) => (state = (state * 48271) % 2147483647) % n;
+      let held = 0;
+      const call = (depth: number): Promise<void> => client.lock("forest", (hold) => work(hold, depth), { reentrant: true, shared });
+      const work = async (hold: Hold, depth: number) => {
+        for (let i = 0; i < 2; i++) {
+          if (random(2) === 0) await setImmediate();
+          const child = depth < 4 && call(depth + 1);
+          if (random(3) === 0) await child;
+        }
+        if (hold.valid) held++;
+      };
+      await call(0);
+      assert.equal(held, 31, `seed ${seed}`);
+    }
+  });
+}
 
 test("a delayed background loop postpones the release by 30 s at most", { timeout: 20_000 }, async (t) => {
   const warnings: string[] = [];
