@@ -4,6 +4,7 @@ import asyncio
 import atexit
 import functools
 import inspect
+import math
 import os
 import threading
 import warnings
@@ -15,14 +16,12 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, Ty
 
 from . import aio
 from ._blocks import Block, adopt_block, block_exit
-from ._contender import Contender
 from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
 from ._owners import submittable
 from ._registration import Registering
 from ._runner import Runner
 from ._runtime import uses_gevent
-from ._session import Grant
 from ._settings import Options
 from ._state import State, log
 from ._values import Claim, Data, Node, _Payload
@@ -33,8 +32,6 @@ F = TypeVar("F", bound=Callable[..., Any])
 H = TypeVar("H", bound="Hold", covariant=True)
 P = ParamSpec("P")
 T = TypeVar("T")
-
-LONG_WAIT = 5.0  # seconds until a thread that waits for its own task causes a warning
 
 _open_clients: dict[aio.Client, dict[int, Runner]] = {}  # with their runners, by process
 
@@ -305,37 +302,22 @@ class Lock(_Decorator, Generic[H]):
 
     def _wait(self, timeout: float | None) -> Any:
         runner, contender = self._client._runner, self._inner._contender()
+        if self._inner._reentrant and timeout in (None, math.inf):
+            for hold in self._inner._entries.held_by_blocked_tasks():
+                if hold.valid and contender.query["shared"]:
+                    return hold
+                if hold.valid:
+                    raise RuntimeError(
+                        f"deadlock: a task of this thread holds {hold.node}, and cannot run while the thread "
+                        "waits; pass that task's hold, or use coxswain.aio.Client for independent tasks"
+                    )
         try:
-            grant = runner.run(self._await_grant(contender, timeout, threading.current_thread()))
+            grant = runner.run(contender.acquire(timeout))
             return self._inner._kind(contender, grant)
         except BaseException:
             with suppress(Closed):
                 runner.run(contender.release())
             raise
-
-    async def _await_grant(
-        self, contender: Contender, timeout: float | None, waiter: threading.Thread
-    ) -> Grant:
-        if not self._inner._reentrant:
-            return await contender.acquire(timeout)
-        timer = asyncio.get_running_loop().call_later(LONG_WAIT, self._warn_of_own_task, waiter)
-        try:
-            return await contender.acquire(timeout)
-        finally:
-            timer.cancel()
-
-    def _warn_of_own_task(self, waiter: threading.Thread) -> None:
-        """A waiting thread cannot run its tasks, and nothing else would reveal that deadlock."""
-        for entry in self._inner._entries.held_by_tasks(waiter):
-            if entry.value.valid:
-                log.warning(
-                    "thread %r has waited %g s for a reentrant lock that one of its own tasks holds as %r; "
-                    "pass that task's hold instead of locking again",
-                    waiter.name,
-                    LONG_WAIT,
-                    entry.value.node,
-                )
-                return
 
 
 class Client:

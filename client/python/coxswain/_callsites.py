@@ -21,6 +21,16 @@ class CallSite(NamedTuple):
     def in_pool(self) -> bool:
         return self.frame.f_globals.get("__name__") in POOLS
 
+    def is_movable(self) -> bool:
+        """Report whether a block that is starting belongs to a generator or ExitStack.
+
+        Another thread may end those. A contextmanager's generator stands for the code that enters it.
+        """
+        frame = self.frame
+        while frame.f_back and "__enter__" in (frame.f_code.co_name, frame.f_back.f_code.co_name):
+            frame = frame.f_back
+        return frame.f_code.co_name == "enter_context" or bool(frame.f_code.co_flags & inspect.CO_GENERATOR)
+
 
 def call_site() -> CallSite | None:
     """Return where the program has called this package, or None if no Python code has, as under atexit."""

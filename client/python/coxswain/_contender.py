@@ -18,6 +18,7 @@ from ._values import Json
 RELEASE_WAIT = 5.0  # after which a release continues in the background
 STEP_MIN = 0.25  # between requests, when a server at its limit does not let them wait
 LAST_ATTEMPT = 5.0  # beyond a timeout, for the response that says whether the wait succeeded
+LONG_WAIT = POLL - 1  # a waiter looks for a deadlock when its first full poll returns
 GONE = ("NotHeld", "HoldLost", "SessionExpired")  # the codes of a release that finds no node
 
 
@@ -41,7 +42,9 @@ class Contender:
     async def acquire(self, timeout: float | None) -> Grant:
         if timeout is not None and not timeout >= 0:
             raise ValueError(f"timeout must not be negative, not {timeout}")
-        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
+        started = time.monotonic()
+        check_at = math.inf if self.takes_item else started + LONG_WAIT
+        deadline = started + (math.inf if timeout is None else timeout)
         try:
             async with asyncio.timeout(None if timeout is None else timeout + LAST_ATTEMPT):
                 while True:
@@ -50,6 +53,9 @@ class Contender:
                     grant = await self._step(min(max(deadline - began, 0), POLL))
                     if grant or (self._session and time.monotonic() >= deadline):
                         break
+                    if time.monotonic() >= check_at:
+                        check_at = math.inf
+                        self._warn_of_own_holds(started)
                     await asyncio.sleep(min(began + STEP_MIN, deadline) - time.monotonic())
         except TimeoutError:
             reason = self.sessions.transport.last_failure
@@ -57,8 +63,21 @@ class Contender:
         if grant is None:
             raise WaitTimeout(f"{self.path} did not become available within {timeout:g} s")
         self.grant = grant
+        grant.resource = self.path
         grant.on_lost(lambda: grant.session.spawn(self._abandon(grant)))
         return grant
+
+    def _warn_of_own_holds(self, started: float) -> None:
+        """Report a possible deadlock once. A hold granted after started shows that the queue advances."""
+        grants = self._session.grants if self._session else set()
+        own = [grant for grant in grants if grant.resource == self.path]
+        if own and all(grant.since <= started and not grant.reported for grant in own):
+            own[0].reported = True
+            log.warning(
+                "still waiting for a lock that this client holds as %s; "
+                "if the holder waits for this caller, pass its hold instead of locking again",
+                own[0].node,
+            )
 
     async def _abandon(self, grant: Grant) -> None:
         """Remove the node of a lost hold, which a surviving session would keep until it is released.

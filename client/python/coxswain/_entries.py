@@ -33,8 +33,8 @@ class Caller:
         self.owner = current_owner()
         self.submitted = not self.owner.is_running
         self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
-        self.thread = threading.current_thread()
         self.site = call_site()
+        self.pinned_to = threading.current_thread() if self.site and not self.site.is_movable() else None
         # A job such as pool.submit(lock.acquire) only borrows its thread. A method that another thread
         # has stored, as threading.Condition does, also acts for the code that calls it.
         is_job = self.submitted and (self.site is None or self.site.in_pool)
@@ -115,10 +115,13 @@ class Entries(Generic[T]):
                 return None if any(isinstance(user, asyncio.Task) for user in users) else entry.value
         return None
 
-    def held_by_tasks(self, thread: threading.Thread) -> list[Entry[T]]:
-        """List the acquisitions that the tasks of thread have made."""
-        entries = [entry for entry in self._all[:] if entry.caller.thread is thread]
-        return [entry for entry in entries if isinstance(entry.caller.runner, asyncio.Task)]
+    def held_by_blocked_tasks(self) -> Iterator[T]:
+        """Yield the holds of the with blocks that cannot end while this thread waits."""
+        for entry in self._all[:]:
+            task = entry.caller.runner
+            is_unfinished = isinstance(task, asyncio.Task) and not task.done()
+            if entry.block and is_unfinished and entry.caller.pinned_to is threading.current_thread():
+                yield entry.value
 
     def end_block(self, block: Block) -> Entry[T]:
         """Remove the entry of block, or else the one that a bare __exit__ stands for."""

@@ -5,6 +5,7 @@ import json
 import os
 import socket
 import sys
+import time
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from urllib.parse import quote, unquote
@@ -32,6 +33,9 @@ class Grant:
         self.session, self.token = session, token
         path, _, fence = token.rpartition("@")
         self.node, self.fence = unquote(path), int(fence, 16)
+        self.since = time.monotonic()
+        self.resource: str | None = None  # the URL path through which it was acquired
+        self.reported = False  # a warning has named it as the cause of a long wait
         self.reason: str | None = None  # why it has ended
         self.was_lost = False  # rather than released
         self.lost = asyncio.Event()

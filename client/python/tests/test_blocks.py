@@ -8,7 +8,7 @@ import sys
 import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AsyncExitStack, ExitStack
+from contextlib import AsyncExitStack, ExitStack, contextmanager
 from multiprocessing.pool import ThreadPool
 from pathlib import Path
 from unittest import mock
@@ -16,7 +16,8 @@ from unittest import mock
 import pytest
 from conftest import Cluster, in_loop
 
-from coxswain import Client, Hold, HoldLost, Lock, Registration, WaitTimeout, aio, op
+from coxswain import Client, Hold, Lock, Registration, WaitTimeout, aio
+from coxswain._contender import Contender
 
 Block = Generator[Hold | None, None, None]
 
@@ -388,29 +389,69 @@ def queue_writer(client: Client, pool: ThreadPoolExecutor, name: str) -> None:
         assert not writer.done()
 
 
-@pytest.mark.parametrize("shared", [False, True])
-def test_each_long_wait_for_a_task_of_the_same_thread_warns(
-    client: Client, shared: bool, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+@in_loop
+async def test_long_wait_warns_once_for_each_hold_of_this_client(
+    cluster: Cluster, client: Client, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def start() -> Hold | None:
-        return lock.acquire()
+    for name in "LONG_WAIT", "POLL", "STEP_MIN":
+        monkeypatch.setattr(f"coxswain._contender.{name}", 0)
 
-    name = f"left-{shared}"
-    lock = client.lock(name, reentrant=True, shared=shared)
-    first = asyncio.run(start())
-    assert first
-    with ThreadPoolExecutor() as pool:
-        queue_writer(client, pool, name)
-        for long_wait, warnings in (3600, 0), (0, 1), (0, 2):
-            monkeypatch.setattr("coxswain._blocking.LONG_WAIT", long_wait)
-            with pytest.raises(WaitTimeout):
-                lock.acquire(timeout=0.01)
-            assert caplog.text.count("one of its own tasks") == warnings
-        client.delete(first.node)
-        with pytest.raises(HoldLost):
-            first.commit(op.check("/"))
-        with lock:
-            assert caplog.text.count("one of its own tasks") == 2  # a lost hold blocks nobody
+    async def wait(lock: aio.Lock[aio.Hold]) -> int:
+        with mock.patch.object(Contender, "_step", autospec=True, side_effect=Contender._step) as step:
+            waiter = asyncio.create_task(lock.acquire())
+            while step.call_count < 3:
+                await own.get("/")
+            waiter.cancel()
+            await asyncio.wait([waiter])
+        return caplog.text.count("a lock that this client holds")
+
+    async with aio.Client(cluster.addresses) as own, own.lock("long"), own.semaphore("long", 1):
+        with client.lock("foreign"):
+            assert await wait(own.lock("foreign")) == 0
+        assert await wait(own.lock("long", shared=True)) == 1
+        assert await wait(own.lock("long")) == 1
+        assert await wait(own.semaphore("long")) == 2
+
+
+async def fence_of(lock: Lock[Hold]) -> int:
+    with lock as hold:
+        return hold.fence
+
+
+@in_loop
+async def test_wait_that_would_freeze_the_holding_task_fails(client: Client) -> None:
+    lock = client.lock("frozen", reentrant=True)
+    for manager in lock, contextmanager(statement)(lock):
+        with manager, pytest.raises(RuntimeError, match="deadlock"):
+            await asyncio.create_task(fence_of(lock))
+    assert not lock.contenders()
+
+
+@in_loop
+async def test_reader_shares_the_hold_of_a_task_that_it_would_freeze(client: Client) -> None:
+    lock = client.lock("frozen-reader", reentrant=True, shared=True)
+    with ThreadPoolExecutor() as pool, lock as hold:
+        queue_writer(client, pool, "frozen-reader")
+        assert await asyncio.create_task(fence_of(lock)) == hold.fence
+        assert hold.valid
+
+
+@pytest.mark.parametrize("block", [statement, stacked, wrapped, acquired])
+@in_loop
+async def test_task_waits_for_a_hold_that_another_thread_ends(
+    client: Client, block: Callable[[Lock[Hold]], Block]
+) -> None:
+    def finish() -> None:
+        while len(lock.contenders()) < 2:
+            pass
+        list(started)
+
+    lock = client.lock("handed-over", reentrant=True)
+    started = block(lock)
+    hold = next(started)
+    finishing = asyncio.get_running_loop().run_in_executor(None, finish)
+    assert hold and await asyncio.create_task(fence_of(lock)) > hold.fence
+    await finishing
 
 
 def test_exit_handlers_release(cluster: Cluster, client: Client) -> None:

@@ -10,6 +10,7 @@ import type { Json } from "./values.js";
 
 const stepMin = 250; // between requests, when a server at its limit does not let them wait
 const lastAttempt = 5000; // beyond a timeout, for the response that says whether the wait succeeded
+export const timing = { longWait: poll - 1000 }; // a waiter looks for a deadlock when its first full poll returns
 
 export interface Target {
   path: string;
@@ -34,7 +35,9 @@ export class Contender {
 
   async acquire(timeoutMs = Infinity, signal?: AbortSignal): Promise<Grant> {
     if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs must not be negative, not ${timeoutMs}`);
-    const deadline = performance.now() + timeoutMs;
+    const started = performance.now();
+    const deadline = started + timeoutMs;
+    let checkAt = this.target.takesItem ? Infinity : started + timing.longWait;
     const scope = new Scope(signal);
     const unavailable = () => new UnavailableError(`gave up waiting for ${this.target.path}; last error: ${this.sessions.transport.lastFailure}`);
     const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
@@ -45,12 +48,17 @@ export class Contender {
         const grant = await this.#step(Math.min(Math.max(deadline - began, 0), poll), scope.signal);
         if (grant) {
           this.grant = grant;
+          grant.resource = this.target.path;
           onAbort(grant.signal, () => {
             if (grant.loss) this.#abandon(grant).catch(() => {}); // it throws when the session ends
           });
           return grant;
         }
         if (this.#session && performance.now() >= deadline) break;
+        if (performance.now() >= checkAt) {
+          checkAt = Infinity;
+          this.#warnOfOwnHolds(started);
+        }
         await sleep(Math.min(began + stepMin, deadline) - performance.now(), scope.signal);
       }
     } finally {
@@ -58,6 +66,17 @@ export class Contender {
       scope.detach();
     }
     throw new WaitTimeoutError(`${this.target.path} did not become available within ${timeoutMs} ms`);
+  }
+
+  /** Reports a possible deadlock once. A hold granted after started shows that the queue advances. */
+  #warnOfOwnHolds(started: number): void {
+    const own = [...(this.#session?.grants ?? [])].filter(({ resource }) => resource === this.target.path);
+    if (!own[0] || own.some(({ since, reported }) => since > started || reported)) return;
+    own[0].reported = true;
+    this.sessions.transport.settings.warn(
+      `still waiting for a lock that this client holds as ${own[0].node}; ` +
+        "if the holder waits for this caller, pass its hold instead of locking again",
+    );
   }
 
   /**

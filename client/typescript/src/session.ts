@@ -25,6 +25,11 @@ export class Grant {
   readonly signal: AbortSignal = this.#ended.signal;
   readonly node: string;
   readonly fence: bigint;
+  readonly since = performance.now();
+  /** The URL path through which it was acquired. */
+  resource?: string;
+  /** A warning has named it as the cause of a long wait. */
+  reported = false;
   /** Set if it was lost rather than released. */
   loss?: HoldLostError;
   /** Those that were applied, also through nested holds. */

@@ -4,7 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Client, type Hold, HoldLostError, WaitTimeoutError, op } from "coxswain";
+import { timing } from "../dist/contender.js";
 import { startCluster } from "./cluster.js";
+import { relay } from "./relay.js";
 
 const [server] = [...(await startCluster(1)).keys()] as [string];
 const connect = () => new Client({ servers: server, warn() {} });
@@ -269,4 +271,18 @@ test("random trees of reentrant calls all run, one branch at a time", { timeout:
     await Promise.all(calls);
     assert.equal(calls.length, 122, `seed ${seed}`);
   }
+});
+
+test("a reader that waits inside its own write lock causes a warning", { timeout: 60_000 }, async (t) => {
+  const { longWait } = timing;
+  timing.longWait = 0;
+  t.after(() => (timing.longWait = longWait));
+  using link = await relay(server, (data) => {
+    if (data.includes("wait=20000ms")) data.write("wait=00001ms", data.indexOf("wait=20000ms"));
+    return true;
+  });
+  const warned = new AbortController();
+  await using client = new Client({ servers: link.address, warn: (message) => warned.abort(new Error(message)) });
+  const read = () => client.lock("own", () => {}, { reentrant: true, shared: true, signal: warned.signal });
+  await assert.rejects(client.lock("own", read, { reentrant: true }), /a lock that this client holds/);
 });
