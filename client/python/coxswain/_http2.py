@@ -1,8 +1,10 @@
 """An HTTP/2 connection for waits and event streams. The package h2 does the framing."""
 
 import asyncio
-from collections.abc import Callable
-from contextlib import suppress
+import logging
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -24,6 +26,20 @@ SETTINGS_FRAME = b"\x04"  # the type of a server's first frame, which is its fou
 PING_AFTER = 1.0
 SUSPECT_AFTER = 2.0
 DEAD_AFTER = 4.0
+
+_may_log = ContextVar("may_log", default=True)
+for _name in "hpack.hpack", "hpack.table":
+    logging.getLogger(_name).addFilter(lambda _: _may_log.get())
+
+
+@contextmanager
+def _unlogged() -> Iterator[None]:
+    """Keep this client's headers, which contain secrets, out of hpack's debug log."""
+    token = _may_log.set(False)
+    try:
+        yield
+    finally:
+        _may_log.reset(token)
 
 
 @dataclass
@@ -85,7 +101,8 @@ class Http2(asyncio.Protocol):
         if stream.unsent:
             fields["content-length"] = str(len(stream.unsent))
             self._uploads[stream.id] = stream
-        self._h2.send_headers(stream.id, list(fields.items()), end_stream=not stream.unsent)
+        with _unlogged():
+            self._h2.send_headers(stream.id, list(fields.items()), end_stream=not stream.unsent)
         self._flush()
 
     def resume(self, exchange: Exchange, size: int) -> None:
@@ -133,7 +150,9 @@ class Http2(asyncio.Protocol):
         if self.closed:
             return
         try:
-            for event in self._h2.receive_data(data):
+            with _unlogged():
+                received = self._h2.receive_data(data)
+            for event in received:
                 self._receive(event)
             self._flush()
         except (H2Error, ValueError) as e:
