@@ -15,7 +15,8 @@ BATCH = 32  # callbacks that a Pacer runs in one iteration of the event loop
 now: Callable[[], float]
 """Seconds on a clock that is never set, and that keeps running while the machine is suspended."""
 if sys.platform == "linux":
-    now = functools.partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+    # Builds against old C libraries lack the name, but the kernel's number is fixed.
+    now = functools.partial(time.clock_gettime, getattr(time, "CLOCK_BOOTTIME", 7))
 elif sys.platform == "win32":
     now = time.monotonic
 else:

@@ -205,3 +205,8 @@ def test_asyncio_client_rejects_a_second_event_loop(cluster: Cluster) -> None:
         print(client.get("/loops").text)
     """
     assert run(cluster, program).split() == ["True", "True", "True", "0"]
+
+
+def test_python_without_the_name_of_the_boot_clock(cluster: Cluster) -> None:
+    prelude = "import time\nvars(time).pop('CLOCK_BOOTTIME', None)\n" + PRELUDE
+    assert run(cluster, "print(client.lock('boot').acquire().valid)", prelude) == "True\n"
