@@ -25,6 +25,7 @@ const headerBytesMax = 128 << 10; // Location repeats a path, escaped
 
 const streamWindow = 1 << 20; // the largest value, so that an event needs few round trips
 const connectionWindow = 1 << 30; // only the streams' windows limit the server
+const streamIdMax = 1 << 30; // after which the connection is replaced, well before its IDs run out
 
 // The silence after which an HTTP/2 connection is pinged, gets no new requests, and is closed.
 const pingAfter = 1000;
@@ -67,6 +68,10 @@ interface Shared {
   exchanges: Set<Exchange>;
   /** Milliseconds without headers, data or the response to a ping, as counted by the link. */
   silence: number;
+}
+
+function isUsable({ session, established, silence, exchanges, streamsMax }: Shared): boolean {
+  return established && silence < suspectAfter && exchanges.size < streamsMax && (session.state.nextStreamID ?? 0) < streamIdMax;
 }
 
 function countSilence(shared: Shared, ms: number): void {
@@ -298,7 +303,7 @@ export class Link {
 
   #multiplex(exchange: Exchange): void {
     const open = [...this.#shared].filter(({ session }) => !session.closed && !session.destroyed);
-    const shared = open.find((s) => s.established && s.silence < suspectAfter && s.exchanges.size < s.streamsMax);
+    const shared = open.find(isUsable);
     if (!shared) {
       this.#awaitingHttp2.add(exchange);
       if (!this.#dialingHttp2 && open.every((s) => s.established)) void this.#connectHttp2();
