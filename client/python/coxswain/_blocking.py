@@ -103,8 +103,30 @@ def _iterating(
     return watch
 
 
-class Cache(_Wrapper[aio.Cache]):
-    """A subtree that a watch keeps current. Reads never block. See coxswain.aio.Cache."""
+class Cache:
+    """A subtree that a watch keeps current. See coxswain.aio.Cache.
+
+    Reads never block, except that the first one in a forked child loads the subtree again.
+    """
+
+    def __init__(self, client: "Client", path: str) -> None:
+        self._client, self._path = client, path
+        self._closed = False
+        self._by_process: dict[int, aio.Cache] = {}
+        client._runner.run(self._load())
+
+    @property
+    def _inner(self) -> aio.Cache:
+        return self._by_process.get(os.getpid()) or self._client._runner.run(self._load())
+
+    async def _load(self) -> aio.Cache:
+        if self._closed:
+            raise Closed("the cache is closed")
+        loaded = await self._client._inner.cache(self._path)
+        chosen = self._by_process.setdefault(os.getpid(), loaded)
+        if chosen is not loaded or self._closed:  # another thread was faster
+            await loaded.close()
+        return chosen
 
     @property
     def zxid(self) -> int:
@@ -122,8 +144,9 @@ class Cache(_Wrapper[aio.Cache]):
         return self._inner.nodes()
 
     def close(self) -> None:
+        self._closed = True
         with suppress(Closed):
-            self._runner.run(self._inner.close())
+            self._client._runner.run(self._inner.close())
 
     def __enter__(self) -> Self:
         return self
@@ -391,7 +414,7 @@ class Client:
 
     def cache(self, path: str) -> Cache:
         """Load a subtree, which need not exist, and keep it current in memory until the cache is closed."""
-        return Cache(self, self._runner.run(self._inner.cache(path)))
+        return Cache(self, path)
 
     def lock(
         self,

@@ -11,12 +11,14 @@ from ._transport import Transport
 from ._values import Event, Node
 from ._watches import changes
 
+RELOAD_PAUSE = 5.0  # after a rejection, which lasts until a secret or permission changes
+
 
 class Cache:
     """A subtree that a watch keeps current. It lags behind the cluster, by any time in an outage.
 
-    Transactions appear whole and in order. Reads never block, and are safe in any thread. They raise
-    the error that has ended the watch, if one has.
+    Transactions appear whole and in order. Reads never block, and are safe in any thread. If the
+    server rejects the watch, they raise that error until the cache has loaded again.
     """
 
     def __init__(self, transport: Transport) -> None:
@@ -58,7 +60,7 @@ class Cache:
     async def _start(self, path: str) -> Self:
         events = changes(self._transport, path, recursive=True)
         self._apply([await anext(events)])
-        self._follower = self._transport.spawn(self._follow(events))
+        self._follower = self._transport.spawn(self._keep_current(path, events))
         return self
 
     def _check(self) -> None:
@@ -68,20 +70,27 @@ class Cache:
         if self._error:
             raise self._error.with_traceback(None)
 
+    async def _keep_current(self, path: str, events: AsyncGenerator[Event, None]) -> None:
+        try:
+            while True:
+                try:
+                    await self._follow(events)
+                except Exception as e:
+                    self._error = e
+                await asyncio.sleep(RELOAD_PAUSE)
+                events = changes(self._transport, path, recursive=True)
+        finally:
+            self._error = Closed("the cache is closed")
+
     async def _follow(self, events: AsyncGenerator[Event, None]) -> None:
         transaction: list[Event] = []
-        try:
-            async with aclosing(events):
-                async for event in events:
-                    transaction.append(event)
-                    if event.position >= event.zxid:  # only a transaction's last event advances it
-                        self._apply(transaction)
-                        transaction = []
-        except Exception as e:
-            self._error = e
-        except asyncio.CancelledError:
-            self._error = Closed("the cache is closed")
-            raise
+        async with aclosing(events):
+            async for event in events:
+                transaction.append(event)
+                if event.position >= event.zxid:  # only a transaction's last event advances it
+                    self._apply(transaction)
+                    self._error = None
+                    transaction = []
 
     def _apply(self, transaction: list[Event]) -> None:
         """Change each container in a single call, which other threads cannot see half done."""

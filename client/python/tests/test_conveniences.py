@@ -5,6 +5,7 @@ import os
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import pytest
 from conftest import Cluster, in_loop
@@ -91,6 +92,21 @@ def test_cache_shows_whole_transactions(client: Client) -> None:
         assert list(cache.nodes()) == ["/cached"] and cache.children("/cached") == []
     with pytest.raises(coxswain.Closed):
         cache.get("/cached")
+
+
+@in_loop
+async def test_cache_loads_again_after_a_rejection(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coxswain._cache.RELOAD_PAUSE", 0.01)
+    async with aio.Client(cluster.addresses) as client:
+        with mock.patch.object(client._transport, "events", side_effect=coxswain.AuthFailed("login failed")):
+            cache = await client.cache("/reloaded")
+            await client.get("/")
+            with pytest.raises(coxswain.AuthFailed):
+                cache.nodes()
+        written = await client.put("/reloaded", "new")
+        while cache.zxid < written.mzxid:
+            await client.get("/")
+        assert cache.nodes()["/reloaded"].text == "new"
 
 
 def test_dropped_client_warns_and_frees_its_thread(cluster: Cluster) -> None:

@@ -210,3 +210,23 @@ def test_asyncio_client_rejects_a_second_event_loop(cluster: Cluster) -> None:
 def test_python_without_the_name_of_the_boot_clock(cluster: Cluster) -> None:
     prelude = "import time\nvars(time).pop('CLOCK_BOOTTIME', None)\n" + PRELUDE
     assert run(cluster, "print(client.lock('boot').acquire().valid)", prelude) == "True\n"
+
+
+def test_cache_follows_changes_in_parent_and_child(cluster: Cluster) -> None:
+    program = """
+        import warnings
+        warnings.simplefilter("ignore", DeprecationWarning)  # for a fork with threads
+        cache, closed = client.cache("/forked-cache"), client.cache("/forked-cache")
+        closed.close()
+        if os.fork():
+            os.wait()
+        for text in "ab":
+            written = client.put("/forked-cache", text)
+            while cache.zxid < written.mzxid:
+                client.get("/")
+            print(cache.get("/forked-cache").text, end="")
+        with contextlib.suppress(coxswain.Closed):
+            print(closed.nodes())
+        cache.close()
+    """
+    assert run(cluster, program) == "abab"

@@ -1,27 +1,42 @@
 import { posix } from "node:path";
 import { ClosedError } from "./errors.js";
+import { Scope, sleep } from "./signals.js";
 import type { Node, WatchEvent } from "./values.js";
-import type { Watch } from "./watch.js";
+
+export const timing = { reloadPause: 5000 }; // after a rejection, which lasts until a secret or permission changes
+
+type Events = AsyncGenerator<WatchEvent, never>;
 
 /**
  * A subtree that a watch keeps current. It lags behind the cluster, by any time in an outage.
  *
- * Transactions appear whole and in order. Reads throw the error that has ended the watch, if one has.
+ * Transactions appear whole and in order. If the server rejects the watch, reads throw that error
+ * until the cache has loaded again.
  */
 export class Cache {
   readonly #nodes = new Map<string, Node>();
   readonly #children = new Map<string, Set<string>>();
-  readonly #watch: Watch<WatchEvent>;
-  readonly #clientClosed: AbortSignal;
+  readonly #closing: Scope;
+  #follower?: Promise<void>;
   #zxid = 0n;
   #failure?: { error: unknown };
 
   /** @internal */
-  constructor(watch: Watch<WatchEvent>, snapshot: WatchEvent, clientClosed: AbortSignal) {
-    this.#watch = watch;
-    this.#clientClosed = clientClosed;
-    this.#apply(snapshot);
-    this.#follow().catch((error: unknown) => (this.#failure ??= { error }));
+  constructor(clientClosed: AbortSignal, signal?: AbortSignal) {
+    this.#closing = new Scope(clientClosed, signal);
+  }
+
+  /** @internal */
+  async start(watch: (signal: AbortSignal) => Events): Promise<this> {
+    const events = watch(this.#closing.signal);
+    try {
+      this.#apply((await events.next()).value);
+    } catch (error) {
+      this.#closing.detach();
+      throw error;
+    }
+    this.#follower = this.#keepCurrent(events, watch).catch(() => this.#closing.detach());
+    return this;
   }
 
   /** The cache contains every change up to this transaction. */
@@ -48,8 +63,8 @@ export class Cache {
   }
 
   async close(): Promise<void> {
-    this.#failure = { error: new ClosedError("the cache is closed") };
-    await this.#watch.return();
+    this.#closing.abort(new ClosedError("the cache is closed"));
+    await this.#follower;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -57,16 +72,26 @@ export class Cache {
   }
 
   #check(): void {
-    this.#clientClosed.throwIfAborted();
+    this.#closing.signal.throwIfAborted();
     if (this.#failure) throw this.#failure.error;
   }
 
-  async #follow(): Promise<void> {
+  /** Rejects when the cache is closed. */
+  async #keepCurrent(events: Events, watch: (signal: AbortSignal) => Events): Promise<never> {
+    for (;;) {
+      await this.#follow(events).catch((error: unknown) => (this.#failure = { error }));
+      await sleep(timing.reloadPause, this.#closing.signal);
+      events = watch(this.#closing.signal);
+    }
+  }
+
+  async #follow(events: Events): Promise<void> {
     const transaction: WatchEvent[] = [];
-    for await (const event of this.#watch) {
+    for await (const event of events) {
       transaction.push(event);
       if (event.position < event.zxid) continue; // only a transaction's last event advances it
       for (const each of transaction.splice(0)) this.#apply(each);
+      this.#failure = undefined;
     }
   }
 

@@ -162,8 +162,8 @@ export class Client {
 
   /** Loads a subtree, which need not exist, and keeps it current in memory until it is closed or `signal` aborts. */
   async cache(path: string, options: CallOptions = {}): Promise<Cache> {
-    const watch = this.watch(path, { ...checkOptions(options, "signal"), recursive: true });
-    return new Cache(watch, (await watch.next()).value, this.#transport.closed);
+    const cache = new Cache(this.#transport.closed, checkOptions(options, "signal").signal);
+    return cache.start((signal) => changes(this.#transport, path, { recursive: true, signal }));
   }
 
   /**

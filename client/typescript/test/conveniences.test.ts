@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Client, ClosedError, type Item, op } from "coxswain";
+import { AuthFailedError, Client, ClosedError, type Item, op } from "coxswain";
+import { timing } from "../dist/cache.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
 
@@ -76,4 +77,27 @@ test("a cache shows whole transactions", async () => {
   assert.deepEqual([[...cache.nodes().keys()], cache.children("/cached")], [["/cached", "/cached/c"], ["c"]]);
   await cache.close();
   assert.throws(() => cache.get("/cached"), ClosedError);
+});
+
+test("a cache loads again after its watch was rejected", { timeout: 60_000 }, async () => {
+  timing.reloadPause = 10;
+  let rejecting = true;
+  let rejected = false;
+  using link = await relay(server, (data, source) => {
+    rejected ||= data.includes("GET /v1/watch");
+    if (!rejecting || !rejected) return true;
+    const problem = JSON.stringify({ code: "AuthFailed", detail: "login failed" });
+    source.end(`HTTP/1.1 401 Unauthorized\r\nConnection: close\r\nContent-Length: ${problem.length}\r\n\r\n${problem}`);
+    return false;
+  });
+  await using client = connect(link.address);
+  await using writer = connect();
+  await using cache = await client.cache("/reloaded");
+  await assert.rejects(async () => {
+    while (!cache.get("/reloaded")) await writer.get("/");
+  }, AuthFailedError);
+  const { mzxid } = await writer.put("/reloaded", "new");
+  rejecting = false;
+  while (cache.zxid < mzxid) await writer.get("/");
+  assert.equal(cache.get("/reloaded")?.text, "new");
 });
