@@ -85,8 +85,10 @@ type ClientFigures struct {
 // AppendWord appends the answer to a word. enabled are the words that may be answered, "*" for all.
 func AppendWord(out []byte, word string, enabled []string, f *Figures) []byte {
 	switch {
-	case !slices.Contains(Words, word) || !slices.Contains(enabled, word) && !slices.Contains(enabled, "*"):
+	case !slices.Contains(enabled, word) && !slices.Contains(enabled, "*"):
 		return fmt.Appendf(out, "%s is not executed because it is not in the whitelist.\n", word) // what tools look for
+	case !slices.Contains(Words, word):
+		return fmt.Appendf(out, "%s is not executed because it is not supported. The supported words are %s.\n", word, strings.Join(Words, ", "))
 	case word == "ruok":
 		return append(out, "imok"...)
 	case word == "conf":

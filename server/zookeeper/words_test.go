@@ -25,7 +25,7 @@ func TestFourLetterWords(t *testing.T) {
 
 	for word, want := range map[string]string{
 		"ruok": "imok", "isro": "rw", "wchs": "0 connections watching 0 paths\nTotal watches:0\n", "dirs": "datadir_size: 0\nlogdir_size: 0\n",
-		"kill": "kill is not executed because it is not in the whitelist.\n",
+		"dump": "dump is not executed because it is not supported. The supported words are " + strings.Join(Words, ", ") + ".\n",
 	} {
 		if got := answer(word, all); got != want {
 			t.Errorf("%s: %q", word, got)
