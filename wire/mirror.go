@@ -108,7 +108,7 @@ const (
 	MirrorReset   MirrorAction = 2 // likewise, but replaces any nodes and any mirror at the path
 	MirrorApply   MirrorAction = 3 // applies Batch; fails with Mismatch unless it starts at the checkpoint
 	MirrorReport  MirrorAction = 4 // stores Problem until the next batch
-	MirrorPromote MirrorAction = 5 // starts or continues a promotion: Force, SequenceGap
+	MirrorPromote MirrorAction = 5 // starts or continues a promotion: Force, SequenceGap, KeepVersions
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
 	MirrorShrink  MirrorAction = 7 // applies what frees space in Batch's listing, which is then copied again
 
@@ -139,7 +139,7 @@ func (a MirrorAction) String() string {
 // MirrorCommand is the body of a Mirror request.
 //
 //	[u action, s path, i requested ms, s problem, t force, i sequence gap, batch,
-//	 u settled, successor, i wait ms]
+//	 u settled, successor, i wait ms, t keep versions]
 type MirrorCommand struct {
 	Action      MirrorAction
 	Path        string // the standby subtree's root
@@ -160,6 +160,10 @@ type MirrorCommand struct {
 	Settled   znode.Zxid
 	Successor Successor
 	WaitMS    int64 // the longest timeout or TTL of a holder that the switch-over waits for
+
+	// KeepVersions applies SequenceGap only to sequence counters. Feature level 12 ignores it, and
+	// lower levels always keep versions.
+	KeepVersions bool
 }
 
 // MirrorPhase is the phase of a mirrored subtree. The values are stored.
@@ -181,7 +185,7 @@ const (
 //	mirror [s path, u phase, b16 source, s source path, [b16 upstream…], u fence, checkpoint,
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
 //	        i resyncs, i sequence gap, i rejected, i rejected at, u source level,
-//	        i promoted at, successor, t drained, t access]
+//	        i promoted at, successor, t drained, t access, t keep versions]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -203,8 +207,9 @@ type MirrorState struct {
 	Drained   bool      // a switch-over has promoted the subtree, and so no write was lost
 	Access    bool      // this mirror, and no other, copies the cluster's users, roles, quotas and namespaces
 
-	Unreleased  string // MirrorPromoting: the first node that is still to be promoted
-	SequenceGap int64
+	Unreleased   string // MirrorPromoting: the first node that is still to be promoted
+	SequenceGap  int64
+	KeepVersions bool // see [MirrorCommand]; absent if false
 
 	// Direct writes to the subtree are rejected and counted. The other fields describe the latest.
 	Rejected, RejectedMS       int64
@@ -368,13 +373,17 @@ func decodeMirrorKeys(d *Decoder) (keys []MirrorKey) {
 }
 
 func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
-	switches := c.Settled != 0 || c.Successor != Successor{} || c.WaitMS != 0
-	dst = AppendArray(dst, optional(mirrorCommandFields, 3, switches))
+	switches := c.Settled != 0 || c.Successor != Successor{} || c.WaitMS != 0 || c.KeepVersions
+	fields := optional(mirrorCommandFields, 3, switches)
+	dst = AppendArray(dst, optional(fields, 1, c.KeepVersions))
 	dst = AppendString(AppendUint(dst, uint64(c.Action)), c.Path)
 	dst = AppendString(AppendInt(dst, c.RequestedMS), cut(c.Problem, DetailBytesMax))
 	dst = AppendMirrorBatch(AppendInt(AppendBool(dst, c.Force), c.SequenceGap), &c.Batch)
 	if switches {
 		dst = AppendInt(appendSuccessor(AppendUint(dst, uint64(c.Settled)), c.Successor), c.WaitMS)
+	}
+	if c.KeepVersions {
+		dst = AppendBool(dst, true)
 	}
 	return dst
 }
@@ -391,6 +400,10 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 	if !r.NoSwitch && fields >= mirrorCommandFields+3 {
 		r.Mirror.Settled, r.Mirror.Successor, r.Mirror.WaitMS = znode.Zxid(d.Uint()), decodeSuccessor(d), d.Int()
 		fields -= 3
+		if !r.NoKeepVersions && fields > mirrorCommandFields {
+			r.Mirror.KeepVersions = d.Bool()
+			fields--
+		}
 	}
 	d.skipFields(fields - mirrorCommandFields)
 	return nil
@@ -413,6 +426,8 @@ func decodeChanges(d *Decoder, r *Request) {
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	extra := 0 // the optional fields, up to the last that is set
 	switch {
+	case m.KeepVersions:
+		extra = 6
 	case m.Successor != Successor{} || m.Drained || m.Access:
 		extra = 5
 	case m.PromotedMS != 0:
@@ -439,6 +454,9 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	if extra >= 5 {
 		dst = AppendBool(AppendBool(appendSuccessor(dst, m.Successor), m.Drained), m.Access)
 	}
+	if extra >= 6 {
+		dst = AppendBool(dst, m.KeepVersions)
+	}
 	return dst
 }
 
@@ -462,6 +480,10 @@ func (d *Decoder) MirrorState() MirrorState {
 	if fields >= mirrorStateFields+3 {
 		m.Successor, m.Drained, m.Access = decodeSuccessor(d), d.Bool(), d.Bool()
 		fields -= 3
+		if fields > mirrorStateFields {
+			m.KeepVersions = d.Bool()
+			fields--
+		}
 	}
 	d.skipFields(fields - mirrorStateFields)
 	return m

@@ -64,6 +64,9 @@ type Request struct {
 	// NoSwitch makes Decode skip the Settled, Successor and WaitMS of a [MirrorCommand]. Reset keeps it.
 	NoSwitch bool
 
+	// NoKeepVersions makes Decode skip the KeepVersions of a [MirrorCommand]. Reset keeps it.
+	NoKeepVersions bool
+
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
 	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
@@ -164,26 +167,27 @@ const requestKeepMax = 64
 // Reset clears r for reuse. It retains the capacity of short slices but no references to data.
 func (r *Request) Reset() {
 	*r = Request{
-		ShareData:    r.ShareData,
-		NoAccess:     r.NoAccess,
-		NoZooKeeper:  r.NoZooKeeper,
-		NoIncr:       r.NoIncr,
-		NoKeys:       r.NoKeys,
-		NoSequences:  r.NoSequences,
-		NoNamespaces: r.NoNamespaces,
-		NoMirror:     r.NoMirror,
-		NoBreaks:     r.NoBreaks,
-		NoCounters:   r.NoCounters,
-		NoSwitch:     r.NoSwitch,
-		ZooKeeper:    r.ZooKeeper,
-		Ops:          emptied(r.Ops),
-		Reads:        emptied(r.Reads),
-		DataPaths:    emptied(r.DataPaths),
-		ExistPaths:   emptied(r.ExistPaths),
-		ChildPaths:   emptied(r.ChildPaths),
-		If:           emptied(r.If),
-		Else:         emptied(r.Else),
-		WatchList:    emptied(r.WatchList),
+		ShareData:      r.ShareData,
+		NoAccess:       r.NoAccess,
+		NoZooKeeper:    r.NoZooKeeper,
+		NoIncr:         r.NoIncr,
+		NoKeys:         r.NoKeys,
+		NoSequences:    r.NoSequences,
+		NoNamespaces:   r.NoNamespaces,
+		NoMirror:       r.NoMirror,
+		NoBreaks:       r.NoBreaks,
+		NoCounters:     r.NoCounters,
+		NoSwitch:       r.NoSwitch,
+		NoKeepVersions: r.NoKeepVersions,
+		ZooKeeper:      r.ZooKeeper,
+		Ops:            emptied(r.Ops),
+		Reads:          emptied(r.Reads),
+		DataPaths:      emptied(r.DataPaths),
+		ExistPaths:     emptied(r.ExistPaths),
+		ChildPaths:     emptied(r.ChildPaths),
+		If:             emptied(r.If),
+		Else:           emptied(r.Else),
+		WatchList:      emptied(r.WatchList),
 	}
 }
 

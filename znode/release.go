@@ -58,7 +58,7 @@ func (txn *Txn) skipCounters(n *Node, gap int64) {
 	if txn.skipsSequence(n) {
 		x.created = min(x.created+gap, maxCounter)
 	}
-	if txn.SkipsVersions && n.Kind() != Ephemeral {
+	if txn.SkipsVersions && !txn.KeepsVersions && n.Kind() != Ephemeral {
 		n.version = min(n.version+gap, maxCounter)
 		if x.acl != nil || x.aversion > 0 {
 			x.aversion = min(x.aversion+gap, maxCounter)

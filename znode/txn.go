@@ -54,6 +54,9 @@ type Txn struct {
 	// items, as feature level 12 does.
 	SkipsVersions bool
 
+	// KeepsVersions leaves versions unchanged despite SkipsVersions.
+	KeepsVersions bool
+
 	// SparesReleases exempts deleting an ephemeral node, or the lease of one, from Veto, as feature
 	// level 12 does.
 	SparesReleases bool

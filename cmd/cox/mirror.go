@@ -31,7 +31,7 @@ func mirrorVerb() *verb {
 				parse.Setting("", "from-token-file", "FILE", "log in to the source with a token"),
 				parse.Flag("", "from-insecure-login", "allow sending credentials to the source without TLS"),
 				parse.Setting("", "max-lag", "DURATION", "status: exit with status 1 unless every standby is following within this lag"),
-				parse.Setting("", "sequence-gap", "N", "promote: sequence numbers to skip under each node (default 1000000)"),
+				parse.Setting("", "sequence-gap", "N", "promote: versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
 				parse.Flag("", "access", "run: keep users, roles, quotas and namespaces equal to the source's"),
 				parse.Flag("", "both-ways", "run: after a switch-over, continue in the other direction"),
 				parse.Setting("", "max-wait", "DURATION", "switch: the longest session timeout or lease TTL to wait for (default 1m)"),

@@ -70,6 +70,8 @@ func (c *call) promoteMirror(path string) (err error) {
 	if err := c.print(newMirrorsRecord(m)); err != nil {
 		return err
 	}
+	skippedVersions := m.PromotedMS != 0 && !m.KeepVersions // levels below 12 record no time
+	c.out.Note("%s", mirror.Skipped(m.SequenceGap, skippedVersions))
 	if withSource == nil {
 		if !m.Drained {
 			c.out.Note("the source may still accept writes; repeat this command with --from to make it read-only")

@@ -25,8 +25,7 @@ func extractCommand() *cli.Command {
 
    coxswain backup extract app.backup /app | cox import -
 
-Since feature level 12, the export includes versions and sequence counters,
-which skip the numbers that may have been issued since the backup.`,
+Since feature level 12, the export includes versions and sequence counters.`,
 		Flags:        []cli.Flag{sequenceGapFlag()},
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
@@ -39,7 +38,7 @@ which skip the numbers that may have been issued since the backup.`,
 				if st.Tree().Get(path) == nil {
 					return fmt.Errorf("the backup does not contain %s", nodepath.Printable(path))
 				}
-				gap, err := sequenceGap(c, st.Level())
+				gap, err := sequenceGap(c)
 				if err != nil {
 					return err
 				}
@@ -49,6 +48,9 @@ which skip the numbers that may have been issued since the backup.`,
 					counters = func(n *znode.Node) znode.Counters { return usedCounters(n, gap) }
 				}
 				ephemerals, err := writeExport(os.Stdout, st.Tree(), path, counters)
+				if gap > 0 {
+					fmt.Fprintf(os.Stderr, "coxswain: versions and sequence counters above 0 skip %d values\n", gap)
+				}
 				if ephemerals > 0 {
 					fmt.Fprintf(os.Stderr, "coxswain: ephemeral nodes skipped: %d\n", ephemerals)
 				}

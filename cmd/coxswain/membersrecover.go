@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
+	"github.com/coxswain-io/coxswain/internal/mirror"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server"
 )
@@ -48,7 +49,7 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			if len(survivor.Others) == 0 {
 				return fmt.Errorf("nothing was changed: server %d on %s is its cluster's only member and can start without recovery", survivor.ID, dir)
 			}
-			gap, err := sequenceGap(c, survivor.Level)
+			gap, err := sequenceGap(c)
 			if err != nil {
 				return err
 			}
@@ -75,7 +76,8 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 				return err
 			}
 			_, err = fmt.Printf("Server %d is a cluster of its own. Start it as before, and add others with coxswain members add.\n"+
-				"Its old log is in %s: delete it when all is well.\n", survivor.ID, old)
+				"Its old log is in %s: delete it when all is well.\n"+
+				"The nodes' %s.\n", survivor.ID, old, mirror.Skipped(gap, true))
 			return err
 		},
 	}

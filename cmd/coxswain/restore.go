@@ -96,7 +96,7 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if err != nil {
 		return err
 	}
-	gap, err := sequenceGap(c, st.Level())
+	gap, err := sequenceGap(c)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if err := server.RestoreState(config, st); err != nil {
 		return errors.Join(err, dir.moveDataBack())
 	}
-	return describeRestore(os.Stdout, config, header, dir.aside)
+	return describeRestore(os.Stdout, config, header, dir.aside, gap)
 }
 
 // restoreConfig returns the settings that the restored directory records.
@@ -176,7 +176,7 @@ func keepFences(st *state.State, replaced znode.Zxid, config server.Config) erro
 	return nil
 }
 
-func describeRestore(w io.Writer, config server.Config, header backup.Header, aside string) error {
+func describeRestore(w io.Writer, config server.Config, header backup.Header, aside string, gap int64) error {
 	text := fmt.Sprintf("%s has the data of %s (%s), for server %d: start it when all servers of the new cluster are restored\n",
 		config.DataDir, header.Time.Local().Format("2006-01-02 15:04:05"), nodesText(header.Nodes), config.ID)
 	if len(config.Members) > 1 {
@@ -187,23 +187,17 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, as
 	if aside != "" {
 		text += "The previous data is in " + aside + ".\n"
 	}
+	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n"
 	_, err := io.WriteString(w, text)
 	return err
 }
 
 func sequenceGapFlag() cli.Flag {
-	return &cli.StringFlag{Name: "sequence-gap", DefaultText: fmt.Sprintf("%d since feature level %d", mirror.SequenceGapDefault, state.LevelSkips),
-		Usage: "skip this `NUMBER` of versions and sequence numbers in each node, which lost writes may have issued; 0 keeps them"}
+	return &cli.StringFlag{Name: "sequence-gap", Value: "0", DefaultText: "0",
+		Usage: "skip this `NUMBER` of versions and sequence numbers in each node, which lost writes may have issued"}
 }
 
-// sequenceGap returns the gap for data at the given level. By default, older data stays as its release restored it.
-func sequenceGap(c *cli.Context, level state.Level) (int64, error) {
-	if !c.IsSet("sequence-gap") {
-		if level < state.LevelSkips {
-			return 0, nil
-		}
-		return mirror.SequenceGapDefault, nil
-	}
+func sequenceGap(c *cli.Context) (int64, error) {
 	gap, err := usertext.Int(c.String("sequence-gap"))
 	if err != nil || gap < 0 || gap > state.SequenceGapMax {
 		return 0, usageError{fmt.Errorf("--sequence-gap takes a number from 0 to %d, not %q", state.SequenceGapMax, c.String("sequence-gap"))}

@@ -55,6 +55,8 @@ func TestRestoreReplacesStoppedServersData(t *testing.T) {
 	if id, err := consensus.StoredID(kept[0]); id != 1 {
 		t.Errorf("the old data belongs to server %d: %v", id, err)
 	}
+	expectProgram(t, 0, "sequence numbers are unchanged", "restore", backups, "--data-dir", t.TempDir())
+	expectProgram(t, 0, "sequence numbers skip 7 values", "restore", backups, "--data-dir", t.TempDir(), "--sequence-gap", "7")
 }
 
 func TestRestoreKeepsDataWhileItWaitsForInput(t *testing.T) {

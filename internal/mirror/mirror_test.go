@@ -166,6 +166,9 @@ func TestPromotionWithFrozenMirrorAndSilentSource(t *testing.T) {
 		if next := create(t, p.to, root+"/job-", client.Sequential()); hold.Fence() <= fence || next <= job {
 			t.Errorf("fence %v and %s follow the source's %v and %s", hold.Fence(), next, fence, job)
 		}
+		if node, err := p.to.Get(t.Context(), root); err != nil || node.Stat.Version != 0 {
+			t.Errorf("a default promotion has changed the version: %+v, %v", node, err)
+		}
 		if err := p.start(t).wait(); !errors.Is(err, ErrPromoted) {
 			t.Errorf("a mirror that starts after the promotion: %v", err)
 		}

@@ -10,11 +10,24 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-const (
-	// SequenceGapDefault is how many sequence numbers a promotion skips under each node, to pass those
-	// that the source issued after the checkpoint. It covers 200 s at 5,000 creates per second.
-	SequenceGapDefault = 1_000_000
-)
+// SequenceGapDefault makes [Promote] skip defaultSequences sequence numbers and no versions, which
+// programs may store as data. Any other gap applies to both.
+const SequenceGapDefault = -1
+
+// defaultSequences passes the sequence numbers that the source issued under a node after the
+// checkpoint. It covers 200 s at 5,000 creates per second.
+const defaultSequences = 1_000_000
+
+// Skipped describes what a restore, recovery or promotion with the given gap has done to counters.
+func Skipped(gap int64, versions bool) string {
+	switch {
+	case gap == 0:
+		return "versions and sequence numbers are unchanged"
+	case versions:
+		return fmt.Sprintf("versions and sequence numbers skip %d values", gap)
+	}
+	return fmt.Sprintf("sequence numbers skip %d values, and versions are unchanged", gap)
+}
 
 // DirectWrites describes the writes to a standby that were rejected.
 func DirectWrites(m *wire.MirrorState) string {
@@ -26,9 +39,13 @@ func DirectWrites(m *wire.MirrorState) string {
 // source, and resumes a promotion that was interrupted. Unless force is set, it fails with
 // [client.ErrNotReached] during a resynchronization. timeout bounds each step.
 func Promote(ctx context.Context, c *client.Client, path string, sequenceGap int64, force bool, timeout time.Duration) (m wire.MirrorState, err error) {
+	command := wire.MirrorCommand{Action: wire.MirrorPromote, Path: path, SequenceGap: sequenceGap, Force: force}
+	if sequenceGap == SequenceGapDefault {
+		command.SequenceGap, command.KeepVersions = defaultSequences, true
+	}
 	for err == nil && m.Phase != wire.MirrorPromoted {
 		step, cancel := context.WithTimeout(ctx, timeout)
-		if err = c.Mirror(step, wire.MirrorCommand{Action: wire.MirrorPromote, Path: path, SequenceGap: sequenceGap, Force: force}); err == nil {
+		if err = c.Mirror(step, command); err == nil {
 			m, err = Find(step, c, path)
 		}
 		cancel()

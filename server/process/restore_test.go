@@ -25,8 +25,7 @@ func restoreAll(t *testing.T, places []process.Place, backups ...string) string 
 	}
 	for i := range places {
 		id := strconv.Itoa(i + 1)
-		_, err := coxswain(t, "restore", backups[i], "--data-dir", filepath.Join(dir, id), "--id", id, "--members", strings.Join(members, ","),
-			"--sequence-gap", "0") // the tests compare versions with children
+		_, err := coxswain(t, "restore", backups[i], "--data-dir", filepath.Join(dir, id), "--id", id, "--members", strings.Join(members, ","))
 		if err != nil {
 			t.Fatal(err)
 		}

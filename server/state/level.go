@@ -27,6 +27,7 @@ const (
 	LevelEtcd                         // etcd clients can write: see [Batch.Etcd]
 	LevelBreaks                       // guards and idempotency keys hold across a break in history: see breaks.go
 	LevelHeads                        // each etcd keyspace has its own revision: see etcdheads.go
+	LevelProgress                     // a watch can start at the revision of any etcd header: see etcdheads.go
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -54,7 +55,7 @@ const (
 
 	LevelOffers = LevelHeads // see package consensus/internal/offers
 
-	LevelNewest = LevelHeads // the newest one that this release knows
+	LevelNewest = LevelProgress // the newest one that this release knows
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -94,6 +95,9 @@ var changes = [LevelNewest + 1]string{
 		"sessions with many nodes expire a few at a time, large deletes are faster, " +
 		"anyone can set quotas in an open cluster that has no users and no super user, " +
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
+
+	LevelProgress: "a promotion keeps versions unless --sequence-gap is given, " +
+		"and an etcd watch can start at a header's revision after a restart or a break in history",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.

@@ -65,11 +65,13 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		}
 		m.Successor, m.Drained = wire.Successor{}, c.Settled != 0
 		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
+		m.KeepVersions = c.KeepVersions
 		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
 		if s.level >= LevelSkips {
 			m.PromotedMS = txn.TimeMS
 		}
 	}
+	txn.KeepsVersions = m.KeepVersions
 	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap)
 	s.commit(txn, nil)
 	s.recordMetadata(done.Before)

@@ -32,6 +32,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req.NoBreaks = s.level < LevelBreaks
 	req.NoCounters = s.level < LevelSkips
 	req.NoSwitch = s.level < LevelSwitch
+	req.NoKeepVersions = s.level < LevelProgress
 	var detail string
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)

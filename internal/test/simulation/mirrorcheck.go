@@ -143,10 +143,10 @@ func (m *mirrorChecker) checkIdentities(was wire.MirrorState, before image) {
 func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 	unskipped := maps.Clone(m.copy)
 	for path, n := range unskipped {
-		if n.Version == before[path].Version+m.record.SequenceGap {
+		if !m.record.KeepVersions && n.Version == before[path].Version+m.record.SequenceGap {
 			n.Version = before[path].Version
 		}
-		if n.Aversion == before[path].Aversion+m.record.SequenceGap {
+		if !m.record.KeepVersions && n.Aversion == before[path].Aversion+m.record.SequenceGap {
 			n.Aversion = before[path].Aversion
 		}
 		unskipped[path] = n
@@ -184,7 +184,7 @@ func (m *mirrorChecker) checkSequences(since []sourceState) {
 	for path, n := range m.copy {
 		mirrored := since[0].image[path]
 		for _, s := range since {
-			if later := s.image[path]; m.record.PromotedMS != 0 && later.Czxid == mirrored.Czxid && n.Version <= later.Version {
+			if later := s.image[path]; m.record.PromotedMS != 0 && !m.record.KeepVersions && later.Czxid == mirrored.Czxid && n.Version <= later.Version {
 				m.fail("M4: %s continues at version %d, but the source has reached %d", path, n.Version, later.Version)
 			}
 		}

@@ -268,7 +268,8 @@ func (f *failover) promote(ctx context.Context, force bool) bool {
 		if err != nil {
 			continue
 		}
-		if _, err := mirror.Promote(ctx, c, f.standby.root, mirror.SequenceGapDefault, force, callWithin); errors.Is(err, client.ErrNotReached) {
+		gap := oneOf[int64](f.rng, mirror.SequenceGapDefault, 1_000_000)
+		if _, err := mirror.Promote(ctx, c, f.standby.root, gap, force, callWithin); errors.Is(err, client.ErrNotReached) {
 			f.count("incomplete standby not promoted")
 		}
 		closeClient(c)

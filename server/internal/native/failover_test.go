@@ -183,3 +183,26 @@ func TestLateShrinkLeavesCompleteStandbyAlone(t *testing.T) {
 		t.Error("the standby differs from its source")
 	}
 }
+
+func TestPromotionKeepsVersionsSinceItsLevel(t *testing.T) {
+	const gap = 1000
+	for _, test := range []struct {
+		level   state.Level
+		keep    bool
+		version int64
+	}{{state.LevelBreaks, true, 0}, {state.LevelHeads, true, gap}, {state.LevelProgress, true, 0}, {state.LevelProgress, false, gap}} {
+		source, c := newCluster(t, 1, test.level), newCluster(t, 2, test.level)
+		source.fill("/app", 10_001) // more than one step promotes
+		c.follow(source)
+		first := wire.MirrorCommand{Action: wire.MirrorPromote, Path: "/app", SequenceGap: gap, KeepVersions: test.keep}
+		c.want("first step", c.send(wire.Request{Kind: wire.Mirror, Mirror: &first}), wire.CodeOK)
+		c.restart()
+		c.promote()
+		c.Tree().Walk("/app", "", func(n *znode.Node) bool {
+			if n.Stat().Version != test.version || n.Created() < gap {
+				t.Fatalf("%+v: %s has version %d and counter %d", test, n.Path(), n.Stat().Version, n.Created())
+			}
+			return true
+		})
+	}
+}
