@@ -117,7 +117,7 @@ func (r *replica) applyEntry(entry []byte) {
 			r.st.reattached += uint64(detached - r.st.Sessions().Detached())
 		}
 		if nodes := r.st.ReplacedACLs(); len(nodes) > 0 {
-			r.st.history.AppendACLs(r.st.Zxid(), nodes, int64(r.st.appliedAt))
+			r.st.history.AppendACLs(r.st.ReplacedAt(), nodes, int64(r.st.appliedAt))
 		}
 		r.observeLoad(effects)
 		r.st.failedStarts.observe(r.st.LastWrite().Mirror, effects, header.TimeMS)

@@ -52,11 +52,17 @@ func (r *replica) fitHistory() {
 
 // saveHistory returns the history for a snapshot, or nil. The caller holds the state lock.
 func (r *replica) saveHistory() *watch.Saver {
-	if !r.savesHistory() {
+	if r.st.Level() < state.LevelProgress && !r.savesHistory() {
 		return nil
 	}
 	saver := r.st.history.Save(r.st.Zxid(), int64(r.now()))
 	saver.Limit(r.savedHistoryLimit())
+	if !r.savesHistory() {
+		saver.Limit(0)
+	}
+	if r.st.Level() >= state.LevelProgress {
+		saver.IncludeHeads()
+	}
 	return saver
 }
 

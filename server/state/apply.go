@@ -189,6 +189,7 @@ func (s *State) Step() []Effect {
 	for range max(fields, want) - want {
 		d.Skip()
 	}
+	s.zxid = max(s.zxid, s.reserved)
 	return s.effects
 }
 

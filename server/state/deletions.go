@@ -35,7 +35,7 @@ func (s *State) recordDeletions(changes []znode.Change) {
 // recordMetadata records the earlier versions of the nodes whose ACLs or counters the newest
 // transaction has changed.
 func (s *State) recordMetadata(before []*znode.Node) {
-	s.replacedACLs = before
+	s.replacedACLs, s.replacedAt = before, s.zxid
 	if s.level < LevelBreaks {
 		return
 	}

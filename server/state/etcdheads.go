@@ -95,9 +95,18 @@ func rootAround(path string) string {
 	return ""
 }
 
-// startHeads starts at the current zxid, which clients may have seen in a header.
+// emptyRevision returns the head for a keyspace whose latest events the servers cannot keep. Since
+// [LevelProgress], that revision exists by the end of the command, so a watch can start there.
+func (s *State) emptyRevision() znode.Zxid {
+	if s.level >= LevelProgress && s.zxid > 0 { // a new cluster is at [kv.FirstRevision] already
+		s.reserved = s.zxid + 1
+	}
+	return s.zxid + 1
+}
+
+// startHeads starts after the current zxid, which clients may have seen in a header.
 func (s *State) startHeads() {
-	s.heads.others = s.zxid + 1
+	s.heads = heads{others: s.emptyRevision()}
 	if len(s.etcd.writes) > 0 {
 		s.zxid++ // or the next lease renewal would advance the header to that revision
 	}
@@ -108,9 +117,9 @@ func (s *State) breakHeads(path string) {
 	switch root := rootAround(path); {
 	case s.level < LevelHeads:
 	case nodepath.Within(access.NamespaceParent, path):
-		s.heads = heads{others: s.zxid + 1}
+		s.heads = heads{others: s.emptyRevision()}
 	case root != "" && nodepath.Overlap(path, keyspace.At(root).Keys):
-		s.heads.set(root, kv.Head{Revision: s.zxid + 1})
+		s.heads.set(root, kv.Head{Revision: s.emptyRevision()})
 	}
 }
 
@@ -121,7 +130,7 @@ func (s *State) advanceHeads(changes []znode.Change) {
 	}
 	var root string
 	var space keyspace.Space
-	deletedBytes := 0
+	deletedBytes, changeBytes := 0, 0
 	for i := range changes {
 		c := &changes[i]
 		if root == "" || !nodepath.Within(c.Path, root) {
@@ -140,18 +149,22 @@ func (s *State) advanceHeads(changes []znode.Change) {
 				head.Deleted = append(head.Deleted, c.Path)
 				deletedBytes += len(c.Path)
 			}
-			if deletedBytes > headBytesMax || c.New != nil && c.New.Stat().Mzxid != s.zxid {
-				head = kv.Head{Revision: s.zxid + 1}
+			if s.level >= LevelProgress {
+				changeBytes += keyspace.ChangeBytes(c.Old, c.New)
+			}
+			tooLarge := deletedBytes > headBytesMax || changeBytes > keyspace.HeadBytesMax
+			if tooLarge || c.New != nil && c.New.Stat().Mzxid != s.zxid {
+				head = kv.Head{Revision: s.emptyRevision()}
 			}
 			s.heads.set(root, head)
 		case parent == root && nodepath.Name(c.Path) == keyspace.CompactedName:
 			// Only an import or another protocol can compact beyond the header.
 			if v := s.Keyspace(root, nil); v.CompactedAt() > v.Header() {
-				s.heads.set(root, kv.Head{Revision: s.zxid + 1})
+				s.heads.set(root, kv.Head{Revision: s.emptyRevision()})
 			}
 		case parent == access.NamespaceParent && c.New == nil:
 			if _, known := s.heads.byRoot[root]; known {
-				s.heads.others = s.zxid + 1
+				s.heads.others = s.emptyRevision()
 				delete(s.heads.byRoot, root)
 			}
 		}

@@ -139,7 +139,7 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 	if from < LevelBreaks {
 		s.forgetDeletions("/")
 	}
-	if from < LevelHeads && to >= LevelHeads {
+	if from < LevelProgress && to >= LevelHeads {
 		s.startHeads()
 	}
 	if from < LevelIdentity {

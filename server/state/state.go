@@ -51,6 +51,8 @@ type State struct {
 	outcome  []byte
 
 	replacedACLs []*znode.Node
+	replacedAt   znode.Zxid
+	reserved     znode.Zxid // see emptyRevision
 }
 
 // Mark is the state's digest right after the cluster clock reached Clock. It must be the same on
@@ -82,6 +84,9 @@ func (s *State) Mark() Mark { return s.mark }
 // ReplacedACLs returns the nodes whose ACL the last [State.Step] set, or whose metadata a mirror
 // changed, as they were before it. Such changes fire no watches, so they are not among the effects.
 func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
+
+// ReplacedAt returns the transaction of [State.ReplacedACLs]. An empty one may have followed it.
+func (s *State) ReplacedAt() znode.Zxid { return s.replacedAt }
 
 // NeedsClock reports whether the cluster clock must run: there are sessions, containers, TTL nodes
 // or idempotency keys. Otherwise an idle cluster writes nothing to its log, and keeps session

@@ -35,6 +35,8 @@ type Ring struct {
 	// causes no gaps for quiet ones. Namespaces that share a slot only see more gaps.
 	evicted [namespaceSlots]znode.Zxid
 
+	heads heads
+
 	breaks []historyBreak // oldest first
 	broken uint64         // calls of Break
 }
@@ -209,6 +211,7 @@ func (r *Ring) Reset(zxid znode.Zxid) {
 	r.end++ // the changes in between count as one that was evicted
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
+	r.heads = heads{floor: zxid}
 	for slot := range r.evicted {
 		r.evicted[slot] = zxid
 	}
@@ -242,6 +245,7 @@ func (r *Ring) evict() {
 		if slot, ok := slotOf(e.path); ok {
 			r.evicted[slot] = zxid
 		}
+		r.heads.add(e)
 		*e = entry{} // release the nodes
 		r.first++
 		if r.first-r.base == chunkLen {

@@ -12,13 +12,15 @@ import (
 //
 //	[1, root, first]                 a break, oldest first
 //	[2, zxid, age, pzxid, old, new]  a change; old and new are records, or empty arrays
-//	[3, floor]                       the end
+//	[4, zxid, old, new]              a change of a head, with all data; see [Saver.IncludeHeads]
+//	[3, floor, floor of the heads]   the end; the last field is absent unless heads are included
 //
 // A new version lacks its data, which the next old version or the tree has.
 const (
 	savedBreak = iota + 1
 	savedChange
 	savedEnd
+	savedHead
 )
 
 // savedBytesPerByte bounds a saved history, relative to the ring's size limit. A ring shares paths
@@ -39,6 +41,8 @@ type Saver struct {
 	nowMS  int64
 	space  int64 // bytes left for changes
 	count  int64 // changes left
+
+	heads *headSaver // nil unless they are included
 }
 
 // MarkCompaction does nothing.
@@ -92,6 +96,9 @@ func (s *Saver) Append(b []byte, size int) (_ []byte, more bool) {
 	if s.ring.broken != s.broken { // the ring may have been replaced
 		floor = s.zxid
 	}
+	if s.heads != nil {
+		return s.heads.appendEnd(b, size, s.ring, floor)
+	}
 	return wire.AppendUint(wire.AppendUint(wire.AppendArray(b, 2), savedEnd), uint64(floor)), false
 }
 
@@ -120,6 +127,9 @@ type Loader struct {
 	earlier map[string]*znode.Node // by path: the version before the oldest entry, if there is one
 	floor   znode.Zxid
 	done    bool
+
+	heads    heads
+	hasHeads bool // heads is complete
 }
 
 // NewLoader returns a loader for the history of tree, which is at zxid, of up to maxBytes.
@@ -140,8 +150,14 @@ func (l *Loader) Add(values []byte) (more bool, err error) {
 			l.breaks = append(l.breaks, historyBreak{d.String(), znode.Zxid(d.Uint())})
 		case kind == savedChange && fields == 6:
 			l.change(&d)
-		case kind == savedEnd && fields == 2:
-			l.floor, l.done = znode.Zxid(d.Uint()), d.Err() == nil
+		case kind == savedHead && fields == 4:
+			l.headChange(&d)
+		case kind == savedEnd && fields <= 3:
+			l.floor, l.hasHeads = znode.Zxid(d.Uint()), fields == 3
+			if l.hasHeads {
+				l.heads.floor = max(l.heads.floor, znode.Zxid(d.Uint()))
+			}
+			l.done = d.Err() == nil
 		default:
 			d.Fail("an unknown value in a history")
 		}
@@ -242,6 +258,9 @@ func (r *Ring) Load(l *Loader) {
 				r.newest = e.zxid
 			}
 		}
+	}
+	if l.hasHeads {
+		r.heads = l.heads
 	}
 	r.breaks = l.breaks
 	r.broken++

@@ -202,6 +202,10 @@ func FuzzLoader(f *testing.F) {
 	h := newRandomHistory(1)
 	saved, _ := h.ring.Save(h.zxid, 0).Append(nil, 1<<20)
 	f.Add(saved)
+	key := znode.NewDetacher(h.tree).Version(znode.Record{Path: "/etcd/keys/a"}, nil)
+	heads := headSaver{found: true, floor: 1, entries: []entry{{zxid: 1, old: key}}}
+	saved, _ = heads.appendEnd(nil, 1<<20, h.ring, 1)
+	f.Add(saved)
 	f.Fuzz(func(t *testing.T, values []byte) {
 		loader, ring := NewLoader(h.tree, h.zxid, 1<<20, 0), NewRing(1<<20, 1000)
 		if _, err := loader.Add(values); err == nil {

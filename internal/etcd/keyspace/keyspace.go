@@ -43,6 +43,29 @@ func At(root string) Space {
 	return Space{root + "/" + KeysName}
 }
 
+// Of returns the keyspace that path names a key of, if any.
+func Of(path string) (s Space, ok bool) {
+	s.Keys = nodepath.Parent(path)
+	root, ok := strings.CutSuffix(s.Keys, "/"+KeysName)
+	return s, ok && IsRoot(root) && IsKey(nodepath.Name(path))
+}
+
+// HeadBytesMax bounds the [ChangeBytes] of a revision that response headers keep naming, because
+// servers must keep its events. It fits an overwrite of the largest value. Both are part of feature
+// level 13.
+const HeadBytesMax = 4 << 20
+
+// ChangeBytes estimates the size of a change to a key. Either version may be nil.
+func ChangeBytes(before, after *znode.Node) (bytes int) {
+	const versionBytes = 128
+	for _, n := range [...]*znode.Node{before, after} {
+		if n != nil {
+			bytes += versionBytes + len(n.Path()) + len(n.Data()) + int(n.ACLFootprint())
+		}
+	}
+	return bytes
+}
+
 // Leases returns the parent of all leases.
 func (s Space) Leases() string { return nodepath.Join(nodepath.Parent(s.Keys), znode.LeasesName) }
 

@@ -11,7 +11,7 @@ type Head struct {
 	Revision znode.Zxid
 
 	// Changed is set if Revision changed keys. Otherwise it is the revision after a change that
-	// cannot be described, such as a break in history, and may not exist yet.
+	// cannot be described, such as a break in history, and below feature level 13 may not exist yet.
 	Changed bool
 	Deleted []string // the paths of the keys that Revision deleted; immutable
 }
@@ -33,9 +33,9 @@ func (v *View) quietSince(revision znode.Zxid) bool {
 	return revision >= last || !v.Head.Changed && revision == last-1
 }
 
-// recoverStart derives the events of w's start revision from the tree, if the history has lost no
-// others for it, and moves w past them. Clients watch from the revision of a header, and the Go client
-// and jetcd resume there until the first event, so that revision can be far older than the watch.
+// recoverStart finds the events of w's start revision in the tree, if the history has lost no others
+// for it, and moves w past them. The Go client and jetcd resume at the header of a watch's creation
+// until its first event, however long ago. It fails if w needs a previous version, which the tree lacks.
 func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []Event, ok bool) {
 	in := w.interval
 	if !w.resumed || v.Head.Revision == 0 || start <= v.Floor {
@@ -54,7 +54,7 @@ func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []
 	detacher := znode.NewDetacher(v.Tree)
 	for _, path := range deleted {
 		if in.contains(path) {
-			events = append(events, Event{Revision: start, Old: detacher.Version(znode.Record{Path: path}, nil), Bare: true})
+			events = append(events, Event{Revision: start, Old: detacher.Version(znode.Record{Path: path}, nil)})
 		}
 	}
 	var written []*znode.Node
@@ -72,13 +72,23 @@ func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []
 	}
 	slices.SortFunc(written, FieldKey.compare)
 	for _, n := range written {
-		events = append(events, Event{Revision: start, New: n, Bare: true})
+		events = append(events, Event{Revision: start, New: n})
+	}
+	if slices.ContainsFunc(events, w.needsPrevious) {
+		return nil, false
 	}
 	w.next = max(start, v.History.Floor()) + 1
 	if len(was) == 0 {
 		w.next = v.Revision + 1
 	}
 	return events, true
+}
+
+func (w *Watch) needsPrevious(e Event) bool {
+	if e.New == nil {
+		return w.PreviousOfDeletes
+	}
+	return w.PreviousOfPuts && e.New.Stat().Czxid != e.Revision
 }
 
 // deletedAt returns the paths that a revision has deleted, at least those in an interval. was describes

@@ -183,7 +183,8 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 			}
 		}
 	}
-	return was, v.History.Covers(in.dir, revision) || v.unchanged(in, revision, v.History.Floor(), was, budget)
+	watchable := revision > 0 && v.History.CoversKeys(in.dir, revision-1) // so no later change is evicted
+	return was, watchable || v.History.Covers(in.dir, revision) || v.unchanged(in, revision, v.History.Floor(), was, budget)
 }
 
 // unchanged reports whether the tree proves that no key in an interval changed between a revision

@@ -20,6 +20,9 @@ const unknownLast znode.Zxid = math.MaxUint64
 
 // Watch follows a span of keys.
 type Watch struct {
+	// These say which events need the key's previous version. Set them before the next Poll.
+	PreviousOfPuts, PreviousOfDeletes bool
+
 	stream   *Stream
 	interval interval
 	slot     int // in its bucket of the index; removing another stream's watch can change it
@@ -49,11 +52,11 @@ type Batch struct {
 	Err *znode.Error
 }
 
-// Event is a change of a key. Old is nil if it was created, and New if it was deleted.
+// Event is a change of a key. Old is nil if it was created, and New if it was deleted. A
+// [Watch] that needs no previous version can rely only on the path of a deleted key.
 type Event struct {
 	Revision znode.Zxid
 	Old, New *znode.Node
-	Bare     bool // the previous version is unknown; Old has only the path of a deleted key
 }
 
 // Bytes estimates the memory of a response with b's events.
@@ -230,11 +233,11 @@ func (s *Stream) FarBehind(v *View) bool {
 // scansWithin reports whether w can catch up from at most *budget changes of the history, and takes
 // them off the budget.
 func (w *Watch) scansWithin(v *View, budget *int) bool {
-	if !v.History.Covers(w.interval.dir, w.next-1) {
+	if !v.History.CoversKeys(w.interval.dir, w.next-1) {
 		return false
 	}
-	for zxid, changes := range v.History.Since(w.next - 1) {
-		if zxid > w.last {
+	for zxid, changes := range v.History.KeysSince(w.interval.dir, w.next-1) {
+		if zxid > w.last || v.quietSince(zxid-1) {
 			break
 		}
 		for range changes {
@@ -294,8 +297,8 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 	}
 	w.resumed = false
 	bytes, start := 0, *scanned
-	for zxid, changes := range v.History.Since(w.next - 1) {
-		if zxid > w.last {
+	for zxid, changes := range v.History.KeysSince(w.interval.dir, w.next-1) {
+		if zxid > w.last || v.quietSince(zxid-1) {
 			break
 		}
 		if *scanned-start >= pollChangesMax || bytes >= pollBytesMax {
@@ -320,7 +323,7 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 // recover moves w past the changes that the history has evicted. It returns false if they may have
 // concerned w.
 func (w *Watch) recover(v *View, scanned *int) bool {
-	covered := v.History.Covers(w.interval.dir, w.next-1)
+	covered := v.History.CoversKeys(w.interval.dir, w.next-1)
 	if covered && (!w.resumed || w.scansWithin(v, new(shortScanMax))) {
 		return true
 	}

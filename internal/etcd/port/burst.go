@@ -42,7 +42,6 @@ type burstKey struct {
 	firstPath   string // includes the keyspace
 	first, last znode.Zxid
 	events      int
-	bare        bool // see [kv.Event]
 }
 
 // digestOf identifies the fields of r that select and shape events.
@@ -88,7 +87,7 @@ func (w *watchStream) sendBurst(ctx context.Context, watcher *watcher, batch *kv
 	first, last := batch.Events[0], batch.Events[len(batch.Events)-1]
 	b, isNew := w.bursts.get(burstKey{
 		request: watcher.digest, watchID: watcher.WatchId, json: isJSON(w.out.Context()),
-		firstPath: cmp.Or(first.New, first.Old).Path(), first: first.Revision, last: last.Revision, events: len(batch.Events), bare: first.Bare,
+		firstPath: cmp.Or(first.New, first.Old).Path(), first: first.Revision, last: last.Revision, events: len(batch.Events),
 	})
 	done := func() {}
 	if isNew {

@@ -103,7 +103,7 @@ func TestWatchFromHeaderOutlastsHistory(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		events, _ := watchFrom(ctx, e, "", must(e.Get(ctx, "a")).Header.Revision)
 		got := must(events.Recv()).Events
-		if len(got) != 2 || got[0].Type != clientv3.EventTypeDelete || string(got[0].Kv.Key) != "a" || got[0].PrevKv != nil ||
+		if len(got) != 2 || got[0].Type != clientv3.EventTypeDelete || string(got[0].Kv.Key) != "a" || got[0].PrevKv == nil || string(got[0].PrevKv.Value) != "1" ||
 			string(got[1].Kv.Value) != "2" || got[1].Kv.ModRevision != head {
 			t.Errorf("the events of revision %d are %v", head, got)
 		}
@@ -122,8 +122,8 @@ func TestWatchResumesAtFormerHeader(t *testing.T) {
 		"put":              {last: []clientv3.Op{put}, want: "PUT /app/a=2, PUT /app/a=3, "},
 		"delete":           {last: []clientv3.Op{remove}, want: "DELETE /app/a=, PUT /app/a=3, "},
 		"create, previous": {last: []clientv3.Op{clientv3.OpPut("/app/b", "2")}, prevKV: true, want: "PUT /app/b=2, PUT /app/a=3 (was 1), "},
-		"put, previous":    {last: []clientv3.Op{put}, prevKV: true, want: "PUT /app/a=2, PUT /app/a=3 (was 2), "},
-		"delete, previous": {last: []clientv3.Op{remove}, prevKV: true, want: "DELETE /app/a=, PUT /app/a=3, "},
+		"put, previous":    {last: []clientv3.Op{put}, prevKV: true, want: "compacted"},
+		"delete, previous": {last: []clientv3.Op{remove}, prevKV: true, want: "compacted"},
 		"delete, long key": {last: []clientv3.Op{clientv3.OpDelete(long + "1")}, want: "DELETE " + long + "1=, PUT /app/a=3, "},
 		"missed long key":  {last: []clientv3.Op{clientv3.OpDelete(long + "1")}, missed: []clientv3.Op{clientv3.OpDelete(long + "2")}, want: "compacted"},
 		"missed put":       {last: []clientv3.Op{remove}, missed: []clientv3.Op{put}, want: "compacted"},
@@ -165,6 +165,28 @@ func TestWatchResumesAtFormerHeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFollowerLoadsHeaderEventsWithSnapshot(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3, func(c *server.Config) { c.SnapshotEntries, c.HistoryAge = 20, time.Second })
+		away := c.Leader() // a leader would keep its log for a follower
+		other, _ := others(away)
+		e, behind, ctx := c.etcd(other), c.etcd(away), c.ctx
+		must(behind.Put(ctx, "key", "old"))
+		c.isolate(away)
+		must(e.Delete(ctx, "key"))
+		time.Sleep(2 * time.Second)
+		for range 200 {
+			must(e.Grant(ctx, 60))
+		}
+		c.Heal()
+		c.WaitReady(away)
+		events, _ := watchFrom(ctx, behind, "key", must(behind.Get(ctx, "key")).Header.Revision)
+		if got := must(events.Recv()); len(got.Events) != 1 || got.Events[0].PrevKv == nil || string(got.Events[0].PrevKv.Value) != "old" {
+			t.Errorf("a watch from the header got %v", got)
+		}
+	})
 }
 
 func TestFollowerLoadsHistoryWithSnapshot(t *testing.T) {

@@ -204,6 +204,8 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 		r.WatchId = w.nextID
 		w.nextID++
 	}
+	watcher.watch.PreviousOfPuts = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NOPUT)
+	watcher.watch.PreviousOfDeletes = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NODELETE)
 	r.Key, r.RangeEnd = nil, nil // only the backend's copy is charged
 	w.byID[r.WatchId], w.byWatch[watcher.watch] = watcher, watcher
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
@@ -322,7 +324,7 @@ func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event)
 		} else if before != nil {
 			before[path] = e
 		}
-		if w.PrevKv && !e.Bare && event.Kv.CreateRevision != event.Kv.ModRevision {
+		if w.PrevKv && event.Kv.CreateRevision != event.Kv.ModRevision {
 			event.PrevKv = keyValue(first.Old)
 		}
 		if !slices.Contains(w.Filters, filter) {

@@ -139,11 +139,6 @@ func (e *etcdChecker) checkEvents(w *etcdWatch, got []*mvccpb.Event, through int
 		return cmp.Or(cmp.Compare(a.Kv.ModRevision, b.Kv.ModRevision), bytes.Compare(a.Kv.Key, b.Kv.Key))
 	})
 	want := e.events(w.WatchCreateRequest, w.next, through)
-	for i := range min(len(got), len(want)) {
-		if got[i].PrevKv == nil && want[i].Kv.ModRevision == w.start { // they may come from the tree
-			want[i].PrevKv = nil
-		}
-	}
 	switch {
 	case w.next <= e.foreign:
 		e.fail("E3: the watch {%v} continues from a revision of another cluster", w.WatchCreateRequest)

@@ -166,7 +166,7 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 		m.count("promotion in steps")
 		return
 	}
-	m.promoted = m.zxid
+	m.promoted = m.zxid - 1 // an empty transaction follows a break
 	for path, n := range m.copy {
 		if n.Czxid < m.record.Fence {
 			m.fail("M7: %s keeps czxid %d, which an earlier holder may use as its guard", path, n.Czxid)

@@ -52,14 +52,14 @@ func (c *cluster) apply(b *state.Batch) (code wire.Code) {
 	for range commands {
 		effects := c.Step()
 		if nodes := c.ReplacedACLs(); len(nodes) > 0 {
-			c.history.AppendACLs(c.Zxid(), nodes, 0)
+			c.history.AppendACLs(c.ReplacedAt(), nodes, 0)
 		}
 		for _, e := range effects {
 			if e.Kind == state.Changed {
 				c.history.Append(e.Zxid, e.Changes, 0)
 			} else if e.Kind == state.Replied {
 				code, _ = e.Rejection()
-			} else if e.Kind == state.Demoted || e.Kind == state.Promoted {
+			} else if e.Kind == state.Demoted || e.Kind == state.Promoted || e.Kind == state.Imported || e.Kind == state.Refounded {
 				c.history.Break(e.Detail, e.Zxid)
 			}
 		}

@@ -1,0 +1,102 @@
+package watch
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// headsBytesMax bounds the heads of all keyspaces, which are not charged to the ring. It holds
+// thousands of ordinary ones.
+const headsBytesMax = 4 * keyspace.HeadBytesMax
+
+// heads holds, for each etcd keyspace, the last evicted transaction that changed its keys. Response
+// headers name that revision until the next such transaction, and clients watch from it, inclusive.
+// It therefore stays until the next one is evicted.
+type heads struct {
+	byDir map[string]head // by the parent of the keys
+	floor znode.Zxid      // the other keyspaces have no later evicted change
+	bytes int
+}
+
+type head struct {
+	zxid    znode.Zxid
+	entries []entry
+	bytes   int
+}
+
+// add takes the next evicted change.
+func (h *heads) add(e *entry) {
+	if e.new == nil && nodepath.Parent(e.path) == access.NamespaceParent {
+		h.drop(keyspace.At(keyspace.Root(nodepath.Name(e.path))).Keys)
+	}
+	space, isKey := keyspace.Of(e.path)
+	if !isKey || e.aclOnly() {
+		return
+	}
+	if h.byDir == nil {
+		h.byDir = map[string]head{}
+	}
+	last := h.byDir[space.Keys]
+	if last.zxid != e.zxid {
+		h.bytes -= last.bytes
+		last = head{zxid: e.zxid}
+	}
+	bytes := keyspace.ChangeBytes(e.old, e.new)
+	last.entries = append(last.entries, *e)
+	last.bytes += bytes
+	h.bytes += bytes
+	h.byDir[space.Keys] = last
+
+	incomplete := e.zxid <= h.floor
+	if incomplete || last.bytes > keyspace.HeadBytesMax {
+		h.drop(space.Keys)
+	}
+	for h.bytes > headsBytesMax {
+		h.drop(h.largest())
+	}
+}
+
+func (h *heads) drop(dir string) {
+	h.floor = max(h.floor, h.byDir[dir].zxid)
+	h.bytes -= h.byDir[dir].bytes
+	delete(h.byDir, dir)
+}
+
+func (h *heads) largest() string {
+	dirs := slices.Sorted(maps.Keys(h.byDir))
+	return slices.MaxFunc(dirs, func(a, b string) int { return h.byDir[a].bytes - h.byDir[b].bytes })
+}
+
+// CoversKeys reports whether [Ring.KeysSince] yields all changes after zxid to the etcd keys in dir.
+func (r *Ring) CoversKeys(dir string, zxid znode.Zxid) bool {
+	floor := r.heads.floor
+	if last, ok := r.heads.byDir[dir]; ok {
+		floor = last.zxid - 1
+	}
+	return zxid >= max(floor, r.Start(dir)) || r.Covers(dir, zxid)
+}
+
+// KeysSince is like [Ring.Since], but begins with transaction zxid+1 if that is the last evicted one
+// that changed the etcd keys in dir. Only its changes to those keys remain.
+func (r *Ring) KeysSince(dir string, zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Change]] {
+	return func(yield func(znode.Zxid, iter.Seq[znode.Change]) bool) {
+		if last := r.heads.byDir[dir]; last.zxid == zxid+1 && !yield(last.zxid, last.changes) {
+			return
+		}
+		r.Since(zxid)(yield)
+	}
+}
+
+func (h head) changes(yield func(znode.Change) bool) {
+	for i := range h.entries {
+		if !yield(h.entries[i].change()) {
+			return
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package watch
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// headScanMax bounds the changes that one [Saver.Append] searches for heads, to about 2 ms.
+const headScanMax = 1 << 14
+
+// headSaver encodes the heads that a ring would have if it had evicted the changes that are not saved.
+type headSaver struct {
+	heads heads
+	next  uint64 // the position of the next change to add to heads
+
+	found   bool
+	floor   znode.Zxid // of the saved history, once found
+	entries []entry    // still to be encoded
+}
+
+// IncludeHeads also saves what [Ring.KeysSince] needs. Releases without feature level 13 cannot load
+// the result.
+func (s *Saver) IncludeHeads() { s.heads = new(headSaver) }
+
+// find advances the search for the heads at floor, which must not decrease.
+func (s *headSaver) find(r *Ring, floor znode.Zxid) {
+	if s.next <= r.first {
+		s.heads, s.next = r.heads, r.first
+		s.heads.byDir = maps.Clone(r.heads.byDir)
+	}
+	end := r.after(floor)
+	for stop := min(end, s.next+headScanMax); s.next < stop; s.next++ {
+		s.heads.add(r.at(s.next))
+	}
+	if s.next < end {
+		return
+	}
+	for _, dir := range slices.Sorted(maps.Keys(s.heads.byDir)) {
+		if last := s.heads.byDir[dir]; last.zxid <= floor {
+			s.entries = append(s.entries, last.entries...)
+		} else { // the ring has evicted changes that follow the snapshot
+			s.heads.drop(dir)
+		}
+	}
+	s.found, s.floor = true, floor
+}
+
+// appendEnd continues [Saver.Append] after the last change.
+func (s *headSaver) appendEnd(b []byte, size int, r *Ring, floor znode.Zxid) (_ []byte, more bool) {
+	if !s.found {
+		s.find(r, floor)
+	}
+	for len(s.entries) > 0 && len(b) < size {
+		e := s.entries[0]
+		s.entries = s.entries[1:]
+		b = wire.AppendUint(wire.AppendUint(wire.AppendArray(b, 4), savedHead), uint64(e.zxid))
+		b = appendVersion(appendVersion(b, e.old, true), e.new, true)
+	}
+	if !s.found || len(s.entries) > 0 {
+		return b, true
+	}
+	b = wire.AppendUint(wire.AppendUint(wire.AppendArray(b, 3), savedEnd), uint64(s.floor))
+	return wire.AppendUint(b, uint64(min(s.heads.floor, s.floor))), false
+}
+
+func (l *Loader) headChange(d *wire.Decoder) {
+	e := entry{zxid: znode.Zxid(d.Uint())}
+	for _, version := range []**znode.Node{&e.old, &e.new} {
+		r := decodeVersion(d, new(znode.Record))
+		if r == nil || d.Err() != nil {
+			continue
+		}
+		current := l.tree.Get(r.Path) // its ACL also protects earlier versions
+		if current != nil && current.Stat().Czxid != r.Czxid {
+			current = nil
+		}
+		*version, e.path = l.detacher.Version(*r, current), r.Path
+	}
+	if e.path == "" || e.zxid > l.zxid {
+		d.Fail("an invalid head in a history")
+		return
+	}
+	l.heads.add(&e)
+}
