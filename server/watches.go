@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -174,6 +175,7 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 			if resuming {
 				w.c.fired++
 			}
+			visible.Update(w.c.access(), w.c.replica.locked().Tree(), &n)
 			if w.c.filterEvent(&n) {
 				deliver(n)
 			}

@@ -18,13 +18,17 @@ type List struct {
 	Data  []string // read with Get, or with Exists while the node was there
 	Exist []string // read with Exists while the node was absent
 	Child []string // read with Children
+
+	// History, if set, supplies the first event that each watch has missed, as far as it reaches
+	// back. It must be as new as the state.
+	History *Ring
 }
 
 // CatchUp restores the one-shot watches that w had on an earlier connection, where it last saw zxid
 // since. If a watched node has changed, the watch is not set, and its event is delivered
-// immediately, in zxid order (W-13). The event carries the zxid of the change, or since+1 for a
-// deletion, whose zxid is unknown. If some watches do not fit, CatchUp sets the others and returns
-// [ErrTooMany], a [*Full] or a [*GroupFull].
+// immediately, in zxid order (W-13). Without the history, the event carries the zxid of the latest
+// change, or since+1 for a deletion, whose zxid is unknown. If some watches do not fit, CatchUp
+// sets the others and returns [ErrTooMany], a [*Full] or a [*GroupFull].
 func (t *Table[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliver func(W, Notification)) error {
 	return t.adderFor(w).CatchUp(w, since, list, lookup, deliver)
 }
@@ -32,7 +36,7 @@ func (t *Table[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deli
 // CatchUp is like [Table.CatchUp].
 func (a Adder[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliver func(W, Notification)) error {
 	t := a.table
-	var missed []wire.Event
+	missed, list := list.replay(since, lookup)
 	deleted := map[string]struct{}{} // one Deleted event serves both kinds of watches
 	add := func(kind wire.WatchKind, path string, e wire.Event, fired bool) error {
 		if !fired {
@@ -44,7 +48,7 @@ func (a Adder[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliv
 			}
 			deleted[path] = struct{}{}
 		}
-		missed = append(missed, e)
+		missed = append(missed, Notification{Event: e})
 		return nil
 	}
 	var err error
@@ -60,10 +64,11 @@ func (a Adder[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliv
 		e, fired := missedChildren(since, path, lookup)
 		err = cmp.Or(err, add(wire.WatchChild, path, e, fired))
 	}
-	slices.SortStableFunc(missed, byZxid)
-	for _, e := range missed {
+	slices.SortStableFunc(missed, func(a, b Notification) int { return byZxid(a.Event, b.Event) })
+	for _, n := range missed {
 		t.change++
-		deliver(w, Notification{Event: e, Change: t.change})
+		n.Change = t.change
+		deliver(w, n)
 	}
 	return err
 }

@@ -12,8 +12,8 @@
 //	                              └──Past──▶ the tree at an earlier zxid
 //
 // A one-shot watch is removed when it fires (W-3). A reconnecting client sets its watches again.
-// [Table.CatchUp] compares the nodes with the client's last zxid, and delivers one event for each
-// watched node that has changed (W-12, W-13).
+// [Table.CatchUp] delivers the first event that each has missed since the client's last zxid. It
+// takes that from the [Ring] if it can, and otherwise from the node's current stat (W-12, W-13).
 //
 // A persistent watch has an ID, lasts until it is removed, and misses no change. A reconnecting
 // client states the zxid up to which it has all events. [Table.Step] replays the later ones from

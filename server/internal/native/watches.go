@@ -31,7 +31,7 @@ func (r *Responder) watch(kind wire.WatchKind, path string) bool {
 
 // setWatches restores one-shot watches after a reconnect and delivers their missed events.
 func (r *Responder) setWatches(req *wire.Request) {
-	list := watch.List{Data: req.DataPaths, Exist: req.ExistPaths, Child: req.ChildPaths}
+	list := watch.List{Data: req.DataPaths, Exist: req.ExistPaths, Child: req.ChildPaths, History: r.view.History}
 	if err := r.Watches.CatchUp(req.Since, list, r.appendEvent); err != nil {
 		r.fail(wire.CodeTooMany, &znode.Error{Detail: err.Error()})
 	} else {
