@@ -57,8 +57,8 @@ type core struct {
 	closed   chan struct{} // closed when the first Close returns
 	closeErr error         // what it returns; set before
 
-	dialer     *conn.Dialer // owned by that goroutine
-	usedSecret Secret       // at the last login; written by that goroutine, while there is no connection
+	dialer *conn.Dialer // owned by that goroutine
+	logins logins       // likewise
 
 	calls sync.Pool // of *machine.Call
 
@@ -87,6 +87,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	dialer := conn.NewDialer(cfg.Servers, cfg.DialContext)
 	dialer.TLS, dialer.Roots, dialer.Trace = cfg.TLS, cfg.roots, reach.TraceOf(ctx)
+	dialer.Nearest = cfg.Relocate
 	dialer.Prefer(cfg.Preferred)
 	return dial(ctx, cfg, dialer)
 }

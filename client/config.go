@@ -31,16 +31,21 @@ type Config struct {
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A
-	// client that falls back to another server returns when one of them has spare capacity.
+	// client that falls back to another server moves back later, as described for Relocate.
 	Preferred []string
 
-	// DisableRelocation keeps the client on its server for as long as that works.
+	// Relocate moves a client without Preferred servers to the nearest server, if that saves more
+	// than 5 ms per round trip. Setting the environment variable COXSWAIN_RELOCATE to 1 or true has
+	// the same effect. That server's limits must allow for all clients that are near it.
 	//
-	// By default it moves to a Preferred server or, if there are none, to the nearest, provided that
-	// this saves more than 5 ms per round trip. It checks within about ten seconds and then about
-	// once a minute. It stays only while that server has spare capacity, and otherwise moves back. A
-	// move keeps the session, its watches and pending calls, and the state stays [Connected].
-	// Sessions with a timeout below four seconds do not move.
+	// The client checks within about ten seconds and then about once a minute. It does not move to
+	// a server for five minutes after losing it, and for up to 80 after repeated failures. A move
+	// keeps the session, its watches and pending calls, and the state stays [Connected]. Sessions
+	// with a timeout below four seconds do not move.
+	Relocate bool
+
+	// DisableRelocation keeps the client on its server for as long as that works, regardless of
+	// Preferred, Relocate and COXSWAIN_RELOCATE.
 	DisableRelocation bool
 
 	// SessionTimeout is how long the session survives without contacting the service, which may
@@ -92,7 +97,8 @@ type Config struct {
 
 	// PasswordFile, TokenFile and CAFile supply Password, Token and TLS.RootCAs. They are reread
 	// for each connection, so they can be replaced while the client runs. While a file is
-	// unreadable, the previous value is used. CAFile enables TLS.
+	// unreadable, the previous value is used. If a changed secret is rejected, the client tries the
+	// last accepted one. CAFile enables TLS.
 	PasswordFile, TokenFile, CAFile string
 
 	// InsecureLogin allows sending Password or Token in plaintext to a remote host, exposing it to
@@ -108,7 +114,7 @@ type Config struct {
 
 	// DialContext optionally replaces the TCP dialer, for proxies and tests. It receives the
 	// address as written in Servers and must honor ctx. While a server is slow to respond, it is
-	// called concurrently for others. Unless DisableRelocation is set, it is also called while
+	// called concurrently for others. With Preferred or Relocate, it is also called while
 	// the client is connected. TLS is layered over the returned connection.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
@@ -155,6 +161,15 @@ func (cfg Config) validate() (Config, error) {
 	}
 	if len(cfg.Servers) == 0 {
 		cfg.Servers = []string{serverDefault}
+	}
+	if !cfg.Relocate && !cfg.DisableRelocation {
+		switch value := os.Getenv(relocateVariable); strings.ToLower(strings.TrimSpace(value)) {
+		case "1", "true":
+			cfg.Relocate = true
+		case "", "0", "false":
+		default:
+			return cfg, fmt.Errorf("environment variable %s: invalid value %q: use 1, true, 0 or false", relocateVariable, value)
+		}
 	}
 	cfg.SessionTimeout = cmp.Or(cfg.SessionTimeout, timeoutDefault)
 	if cfg.SessionTimeout < time.Millisecond {

@@ -141,10 +141,10 @@
 // Large uploads are allowed more time. After every server has failed, it backs off exponentially
 // from 20 ms to one second, with jitter.
 //
-// A server that accepts a connection but does not complete the handshake within 500 ms is probed
-// together with the others, and the client moves if another responds first. A server that only
-// waits for its quorum or disk responds to the probe. The handshake timeout doubles after each
-// attempt that times out.
+// A server that accepts a connection but is slow to complete the handshake is probed, and so are
+// the others after 500 ms and three round trips. The client fails over if another responds first. A
+// server that only waits for its quorum or disk responds to the probe. The handshake timeout
+// doubles after each attempt that times out.
 //
 // # Limitations
 //

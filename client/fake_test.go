@@ -34,7 +34,6 @@ type service struct {
 	reply     func(r *wire.Request) []byte            // answers instead of the service; nil: it does not
 	onFrame   func(p *peer, frame []byte) answer      // before it is sent: proceed or hangUp
 	horizon   znode.Zxid                              // persistent watches cannot be resumed from before it
-	noGuests  bool                                    // the servers ignore wire.AsGuest, like older releases
 	limits    wire.Limits
 	users     map[string]string // who may connect, with their passwords; nil: everybody
 	servers   map[string]session.Server
@@ -199,9 +198,6 @@ func (s *service) welcome(p *peer, h *wire.Hello) bool {
 	if h.LastZxid == math.MaxInt64 { // a readiness probe
 		cluster := cmp.Or(s.others[p.addr], s.cluster)
 		w := wire.Welcome{Version: wire.ProtocolVersion, Code: wire.CodeZxidAhead, Cluster: cluster}
-		if !s.noGuests {
-			w.Capabilities = h.Capabilities & wire.AsGuest
-		}
 		p.out <- wire.AppendWelcome(nil, &w)
 		return false
 	}

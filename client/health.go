@@ -89,7 +89,7 @@ func healthFrom[R any](ctx context.Context, c *core, server string, which wire.C
 	dialer := conn.NewDialer([]string{server}, c.cfg.DialContext)
 	defer dialer.Close()
 	dialer.TLS, dialer.Roots = c.cfg.TLS, c.cfg.roots
-	link, err := dialer.Connect(ctx, func(nc net.Conn, _ string, _ bool) (link *conn.Conn, final bool, err error) {
+	link, err := dialer.Connect(ctx, func(nc net.Conn, _ string) (link *conn.Conn, final bool, err error) {
 		link, a.report, err = askHealth[R](c, nc, which)
 		return link, errors.Is(err, wire.CodeAuthFailed), err
 	})
@@ -103,7 +103,7 @@ func healthFrom[R any](ctx context.Context, c *core, server string, which wire.C
 // askHealth asks the server at the other end of a fresh connection.
 func askHealth[R any](c *core, nc net.Conn, which wire.Capabilities) (*conn.Conn, *R, error) {
 	hello := &wire.Hello{Version: wire.ProtocolVersion, Capabilities: which, Name: c.cfg.Name, Health: true}
-	if err := c.logIn(hello, nc); err != nil {
+	if err := c.logIn(hello, nc, c.secret()); err != nil {
 		return nil, nil, err
 	}
 	link, welcome, err := conn.Handshake(nc, hello, healthPatience)

@@ -67,6 +67,13 @@ const (
 	// serverDefault is the address of a server on the same machine with default settings.
 	serverDefault = "127.0.0.1:7181"
 
+	// loginRejectionsMax allows for a changed secret, the previous one, and the changed one again,
+	// which may have become valid between the first two logins.
+	loginRejectionsMax = 3
+
+	// relocateVariable names the environment variable that sets Config.Relocate.
+	relocateVariable = "COXSWAIN_RELOCATE"
+
 	// serversVariable names the environment variable used when Config lists no servers.
 	serversVariable = "COXSWAIN_SERVERS"
 

@@ -123,7 +123,7 @@ func (cfg Config) loginFromEnvironment() (Config, error) {
 	return cfg, nil
 }
 
-// secret returns the password or token for the next login.
+// secret returns the configured password or token.
 func (c *core) secret() Secret {
 	switch {
 	case c.cfg.secret != nil:
@@ -134,10 +134,35 @@ func (c *core) secret() Secret {
 	return c.cfg.Password
 }
 
+// logins chooses the secret of each login. During a password change, the client's file may be ahead
+// of the cluster.
+type logins struct {
+	sent, accepted, rejected Secret // the latest of each
+	rejections               int    // since the latest success
+}
+
+// choose returns the configured secret, unless it was just rejected. A move always uses the
+// accepted one, which was valid until the client closed its connection.
+func (l *logins) choose(configured Secret, moving bool) Secret {
+	l.sent = configured
+	if moving || configured == l.rejected {
+		l.sent = l.accepted
+	}
+	return l.sent
+}
+
+func (l *logins) succeeded() { *l = logins{accepted: l.sent} }
+
+// failed records a rejection and reports whether another secret is worth trying.
+func (l *logins) failed(configured Secret) (retry bool) {
+	l.rejected = l.sent
+	l.rejections++
+	return !l.accepted.IsZero() && configured != l.accepted && l.rejections < loginRejectionsMax
+}
+
 // logIn adds the credentials to hello. Unless InsecureLogin is set, it refuses to send a secret
 // over a connection that is not private.
-func (c *core) logIn(hello *wire.Hello, nc net.Conn) error {
-	secret := c.secret()
+func (c *core) logIn(hello *wire.Hello, nc net.Conn, secret Secret) error {
 	if hello.User = c.cfg.User; secret.IsZero() {
 		return nil
 	}
@@ -148,8 +173,12 @@ func (c *core) logIn(hello *wire.Hello, nc net.Conn) error {
 	return nil
 }
 
-// loginFailed ends the client because a server has refused its user. Others would, too.
+// loginFailed ends the client because a server has refused its user, as others would too, unless
+// there is another secret to try.
 func (c *core) loginFailed(err error) {
+	if c.logins.failed(c.secret()) {
+		return
+	}
 	if c.cfg.User != "" {
 		err = fmt.Errorf("user %s: %w", c.cfg.User, err)
 	}

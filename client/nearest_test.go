@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -83,7 +85,7 @@ func TestClientsSpreadOverNearestServers(t *testing.T) {
 			s := newService("near:1", "near:2", "far:3", "far:4")
 			var clients []*Client
 			for range 100 {
-				clients = append(clients, connectOver(t, s, Config{SessionTimeout: time.Minute}, c.rtt))
+				clients = append(clients, connectOver(t, s, Config{Relocate: true, SessionTimeout: time.Minute}, c.rtt))
 			}
 			pass(30 * time.Second)
 			counts := make([]int, 4)
@@ -103,10 +105,10 @@ func TestClientMakesNoNeedlessProbes(t *testing.T) {
 		rtt   time.Duration
 		lives time.Duration
 	}{
-		"near":          {Config{}, time.Millisecond, 10 * time.Minute},
-		"short-lived":   {Config{}, 80 * time.Millisecond, time.Second},
+		"near":          {Config{Relocate: true}, time.Millisecond, 10 * time.Minute},
+		"short-lived":   {Config{Relocate: true}, 80 * time.Millisecond, time.Second},
 		"preferred":     {Config{Preferred: []string{"b:1"}}, 80 * time.Millisecond, 10 * time.Minute},
-		"short timeout": {Config{SessionTimeout: 2 * time.Second}, 80 * time.Millisecond, 10 * time.Minute},
+		"short timeout": {Config{Relocate: true, SessionTimeout: 2 * time.Second}, 80 * time.Millisecond, 10 * time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newService("a:1", "b:1", "c:1")
@@ -119,66 +121,112 @@ func TestClientMakesNoNeedlessProbes(t *testing.T) {
 	}
 }
 
-func TestDisableRelocation(t *testing.T) {
-	for _, preferred := range [][]string{nil, {"near:1"}} {
+// connectFar returns a client of near:1 and far:2 that starts at the latter.
+func connectFar(t *testing.T, s *service, cfg Config) *Client {
+	t.Helper()
+	s.refuse("near:1")
+	defer s.refuse()
+	return connectOver(t, s, cfg, regionRTT)
+}
+
+func TestClientMovesOnlyWhenAsked(t *testing.T) {
+	near := []string{"near:1"}
+	for name, c := range map[string]struct {
+		cfg      Config
+		variable string
+		moves    bool
+	}{
+		"default":            {Config{}, "", false},
+		"option":             {Config{Relocate: true}, "0", true},
+		"variable":           {Config{}, "1", true},
+		"variable as a word": {Config{}, " True\n", true},
+		"variable off":       {Config{}, "FALSE", false},
+		"preferred":          {Config{Preferred: near}, "0", true},
+		"unlisted preferred": {Config{Preferred: []string{"other:1"}}, "", false},
+		"disabled variable":  {Config{DisableRelocation: true}, "1", false},
+		"unread variable":    {Config{DisableRelocation: true}, "maybe", false},
+		"disabled options":   {Config{DisableRelocation: true, Relocate: true, Preferred: near}, "", false},
+	} {
+		t.Setenv(relocateVariable, c.variable)
 		synctest.Test(t, func(t *testing.T) {
 			s := newService("near:1", "far:2")
-			s.refuse("near:1")
-			c := connectOver(t, s, Config{Preferred: preferred, DisableRelocation: true}, regionRTT)
-			s.refuse()
+			client := connectFar(t, s, c.cfg)
 			before := s.dials()
-			pass(10 * time.Minute)
-			if got, probes := c.Session().Server, s.dials()-before; got != 2 || probes != 0 {
-				t.Errorf("preferring %v: at server %d after %d probes, want 2 and 0", preferred, got, probes)
+			pass(2 * time.Minute)
+			if got, dials := client.Session().Server, s.dials()-before; (got == 1) != c.moves || (dials > 0) != c.moves {
+				t.Errorf("%s: at server %d after %d more connections", name, got, dials)
 			}
 		})
 	}
 }
 
-func TestClientAvoidsServerThatIgnoresGuests(t *testing.T) {
+func TestDialRejectsInvalidRelocateVariable(t *testing.T) {
+	t.Setenv(relocateVariable, "maybe")
+	if _, err := Dial(t.Context(), newService("a:1").config()); err == nil || !strings.Contains(err.Error(), relocateVariable) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestClientAvoidsFailedServer(t *testing.T) {
+	for _, cfg := range []Config{{Relocate: true}, {Preferred: []string{"near:1"}}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService("near:1", "far:2")
+			cfg.SessionTimeout = time.Minute
+			c := connectFar(t, s, cfg)
+			wantAfter := func(d time.Duration, want int) {
+				t.Helper()
+				pass(d)
+				if got := int(c.Session().Server); got != want {
+					t.Fatalf("preferring %v: at server %d after %v, want %d", cfg.Preferred, got, d, want)
+				}
+			}
+			wantAfter(time.Minute, 1)
+			for _, minutes := range []int{5, 10, 20, 40, 80, 80} {
+				s.cut()
+				wantAfter(time.Duration(minutes)*time.Minute, 2)
+				wantAfter(2*time.Minute, 1)
+			}
+			pass(25 * time.Hour)
+			s.cut()
+			wantAfter(7*time.Minute, 1)
+
+			s.cut()
+			wantAfter(time.Minute, 2)
+			s.refuse("far:2")
+			s.cut()
+			wantAfter(time.Second, 1) // a failover ignores the penalty
+		})
+	}
+}
+
+func TestClientMovesToDistantPreferredServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService("near:1", "far:2")
-		s.noGuests = true
-		s.refuse("near:1")
-		c := connectOver(t, s, Config{}, regionRTT)
-		s.refuse()
-		pass(10 * time.Minute)
+		cfg := s.config()
+		cfg.Preferred, cfg.DialContext = []string{"far:2"}, s.dialFar(300*time.Millisecond)
+		c, err := Dial(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close(t.Context())
+		pass(time.Minute)
 		if got := c.Session().Server; got != 2 {
 			t.Errorf("at server %d, want 2", got)
 		}
 	})
 }
 
-func TestGuestReturnsHome(t *testing.T) {
-	for name, c := range map[string]struct {
-		goodbye wire.Code
-		stays   time.Duration
-	}{"crowded": {wire.CodeBusy, 2 * time.Minute}, "shutdown": {wire.CodeDraining, time.Second}} {
-		for range 10 { // the order of the servers is random
-			synctest.Test(t, func(t *testing.T) {
-				s := newService("near:1", "far:2", "far:3", "far:4")
-				s.refuse("near:1")
-				guest := connectOver(t, s, Config{}, regionRTT)
-				home := guest.Session().Server
-				s.refuse()
-				pass(30 * time.Second)
-				s.script(func() {
-					for p := range s.peers {
-						p.out <- wire.AppendGoodbye(nil, c.goodbye, "")
-					}
-				})
-				pass(c.stays)
-				var asGuest []bool
-				s.script(func() {
-					for _, h := range s.hellos {
-						asGuest = append(asGuest, h.Capabilities&wire.AsGuest != 0)
-					}
-				})
-				if got := guest.Session().Server; got != home || !slices.Equal(asGuest, []bool{false, true, false}) {
-					t.Errorf("%s: at server %d, want %d; hellos as a guest: %v", name, got, home, asGuest)
-				}
-			})
+// dialFar returns a dial function for which far:2 takes rtt to connect to, and for each request.
+func (s *service) dialFar(rtt time.Duration) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != "far:2" {
+			return s.dial(ctx, network, addr)
 		}
+		if err := sleep.For(ctx, rtt); err != nil {
+			return nil, err
+		}
+		nc, err := s.dial(ctx, network, addr)
+		return lateConn{nc, func() time.Duration { return rtt }}, err
 	}
 }
 
@@ -213,7 +261,7 @@ func TestClientRarelyRetriesServerThatRejectsIt(t *testing.T) {
 			rejected++
 			return hangUp
 		}
-		c := connectOver(t, s, Config{}, regionRTT)
+		c := connectOver(t, s, Config{Relocate: true}, regionRTT)
 		alive := c.SessionContext()
 		_, changed := c.State()
 		pass(10 * time.Minute)
@@ -223,7 +271,7 @@ func TestClientRarelyRetriesServerThatRejectsIt(t *testing.T) {
 		default:
 		}
 		s.script(func() {
-			if rejected < 2 || rejected > 25 || alive.Err() != nil {
+			if rejected < 2 || rejected > 3 || alive.Err() != nil {
 				t.Errorf("%d attempts in ten minutes; session: %v", rejected, context.Cause(alive))
 			}
 		})
@@ -235,7 +283,7 @@ func TestClientIgnoresNearServerOfOtherCluster(t *testing.T) {
 		s := newService("near:1", "far:2")
 		s.cluster, s.others = wire.Cluster{1}, map[string]wire.Cluster{"near:1": {2}}
 		s.refuse("near:1")
-		connectOver(t, s, Config{}, regionRTT)
+		connectOver(t, s, Config{Relocate: true}, regionRTT)
 		s.refuse()
 		pass(5 * time.Minute)
 		s.script(func() {
@@ -246,8 +294,20 @@ func TestClientIgnoresNearServerOfOtherCluster(t *testing.T) {
 	})
 }
 
-func TestClientDoesNotMoveDuringPasswordChange(t *testing.T) {
-	for next, want := range map[string]int{"old": 1, "new": 2} {
+func TestClientReconnectsDuringPasswordChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		move  bool
+		valid []string // the cluster's password at each login
+		sent  string
+		state State
+	}{
+		"move":                   {true, []string{"old"}, "old", Connected},
+		"changed during a move":  {true, []string{"new"}, "old old new", Connected},
+		"failover":               {false, []string{"old"}, "new old", Connected},
+		"changed":                {false, []string{"new"}, "new", Connected},
+		"changed between logins": {false, []string{"old", "new"}, "new old new", Connected},
+		"revoked":                {false, []string{"other"}, "new old new", Expired},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "password")
 			write := func(password string) {
@@ -257,14 +317,26 @@ func TestClientDoesNotMoveDuringPasswordChange(t *testing.T) {
 			}
 			write("old")
 			s := newService("near:1", "far:2")
-			s.refuse("near:1")
-			c := connectOver(t, s, Config{User: "app", PasswordFile: file, InsecureLogin: true}, regionRTT)
-			s.refuse()
-			write(next)
-			pass(time.Minute)
-			if got := int(c.Session().Server); got != want {
-				t.Errorf("with the %s password: at server %d, want %d", next, got, want)
+			client := connectFar(t, s, Config{Relocate: c.move, User: "app", PasswordFile: file, InsecureLogin: true})
+			write("new")
+			var sent []string
+			s.script(func() {
+				s.onHello = func(_ string, h *wire.Hello) answer {
+					s.users = map[string]string{"app": c.valid[min(len(sent), len(c.valid)-1)]}
+					sent = append(sent, string(h.Secret))
+					return proceed
+				}
+			})
+			if !c.move {
+				s.cut()
 			}
+			pass(time.Minute)
+			state, _ := client.State()
+			s.script(func() {
+				if got := strings.Join(sent, " "); got != c.sent || state != c.state {
+					t.Errorf("%s: %v after %q, want %v after %q", name, state, got, c.state, c.sent)
+				}
+			})
 		})
 	}
 }
@@ -277,7 +349,7 @@ func TestLastingSessionDoesNotMove(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.refuse("near:1")
-		c := connectOver(t, s, Config{Handover: h.Lasting()}, regionRTT)
+		c := connectOver(t, s, Config{Relocate: true, Handover: h.Lasting()}, regionRTT)
 		s.refuse()
 		pass(time.Minute)
 		if got := c.Session().Server; got != 2 {

@@ -14,6 +14,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+// errMoveRejected closes the connection to a better server that does not accept the session's
+// watches.
+var errMoveRejected = errors.New("the server rejected the session's watches")
+
 // run keeps the session attached to some server until ctx or the client ends.
 func (c *core) run(ctx context.Context) {
 	defer close(c.done)
@@ -35,8 +39,8 @@ func (c *core) run(ctx context.Context) {
 				c.dialer.Left(link)
 				continue
 			}
-			if link.SentBack(err) {
-				c.dialer.Return(link)
+			if errors.Is(err, errMoveRejected) {
+				c.dialer.Undo(link)
 				continue
 			}
 			c.dialer.Lost(link, time.Since(began), err)
@@ -93,18 +97,15 @@ func (c *core) elsewhere() error {
 }
 
 // attach does the handshake on a fresh connection.
-func (c *core) attach(nc net.Conn, addr string, guest bool) (link *conn.Conn, final bool, err error) {
+func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, err error) {
 	c.mu.Lock()
 	hello, timeout := c.session.Hello(time.Now()), c.session.Timeout()
+	moving := c.status.moving
 	c.deliver()
 	c.mu.Unlock()
-	if guest {
-		hello.Capabilities |= wire.AsGuest
-	}
-	if err := c.logIn(hello, nc); err != nil {
+	if err := c.logIn(hello, nc, c.logins.choose(c.secret(), moving)); err != nil {
 		return nil, false, err
 	}
-	c.usedSecret = NewSecret(string(hello.Secret))
 	link, welcome, err := conn.Handshake(nc, hello, c.dialer.Patience(machine.SilenceLimit(timeout), timeout/2))
 	if err != nil {
 		return nil, false, err
@@ -116,7 +117,8 @@ func (c *core) attach(nc net.Conn, addr string, guest bool) (link *conn.Conn, fi
 		rejection, ok := err.(*machine.Rejection)
 		return nil, ok && (rejection.Code.EndsSession() || rejection.Code == wire.CodeAuthFailed), err
 	}
-	link.Addr, link.Guest, c.conn = addr, guest, link
+	c.logins.succeeded()
+	link.Addr, c.conn = addr, link
 	c.deliver()
 	return link, false, nil
 }
@@ -143,12 +145,8 @@ func (c *core) movable() bool {
 	return c.session.Movable()
 }
 
-// leave lets the session end its connection in favor of a better server. A changed secret may
-// not be valid yet, so that must wait until the server asks for it by closing the connection.
+// leave lets the session end its connection in favor of a better server.
 func (c *core) leave() {
-	if c.secret() != c.usedSecret {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.session.Leave(time.Now())
@@ -180,6 +178,9 @@ func (c *core) received(link *conn.Conn, f *wire.ServerFrame, at time.Time) erro
 	defer c.mu.Unlock()
 	if c.conn != link {
 		return net.ErrClosed
+	}
+	if link.Moved && f.Code != wire.CodeOK && c.session.Restoring() {
+		return errMoveRejected
 	}
 	err := c.session.Step(f, at)
 	c.deliver()
@@ -229,7 +230,7 @@ func (c *core) disconnect(link *conn.Conn, err error) {
 		return
 	}
 	c.conn = nil
-	c.status.moving = errors.Is(err, machine.ErrLeaving) || link.SentBack(err)
+	c.status.moving = errors.Is(err, machine.ErrLeaving) || errors.Is(err, errMoveRejected)
 	c.session.Disconnected(fmt.Errorf("connection to %s lost: %w", link.Addr, err), time.Now())
 	c.deliver()
 }

@@ -374,6 +374,8 @@ func (c *clients) configOf(who caller) client.Config {
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return c.connect(who) },
+
+		DisableRelocation: true, // ignore the environment
 	}
 	if who.stale {
 		config.Level = client.Stale

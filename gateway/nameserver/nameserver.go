@@ -112,6 +112,8 @@ func (s *Server) Follow(connect func(path string) (net.Conn, error)) {
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: "DNS", Renew: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return connect(layout.ServicesRoot) },
+
+		DisableRelocation: true, // ignore the environment
 	}
 	s.running.Go(func() { s.retry(s.closing, func() error { return s.followClient(s.closing, config) }) })
 }

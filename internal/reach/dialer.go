@@ -64,12 +64,19 @@ type Race struct {
 type outcome struct {
 	Target
 	conn     net.Conn
+	took     time.Duration // to dial conn
 	resolved []Target
 	err      error
 }
 
 // Run returns the first connection that succeeds, or nil if all fail or ctx is done.
 func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
+	conn, t, _ := d.RunTimed(ctx, r)
+	return conn, t
+}
+
+// RunTimed is like Run, and also returns how long the winner's call of Dial took.
+func (d *Dialer) RunTimed(ctx context.Context, r Race) (net.Conn, Target, time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	outcomes := make(chan outcome)
 	var started, pending []Target
@@ -112,7 +119,7 @@ func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
 				for _, t := range pending[:i] {
 					fail(t, &net.OpError{Op: "dial", Net: "tcp", Err: ErrOvertaken})
 				}
-				return o.conn, o.Target
+				return o.conn, o.Target, o.took
 			}
 			if o.err != nil && ctx.Err() == nil {
 				fail(o.Target, o.err)
@@ -121,7 +128,7 @@ func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
 			due = due || o.Target == started[len(started)-1] || len(o.resolved) > 0
 		}
 	}
-	return nil, Target{}
+	return nil, Target{}, 0
 }
 
 // DialContext is like [net.Dialer.DialContext] for TCP. It races the addresses of one server.
@@ -151,7 +158,9 @@ func (d *Dialer) attempt(ctx context.Context, t Target, greet func(net.Conn, Tar
 		}
 		return o
 	}
+	began := time.Now()
 	conn, err := d.Dial(ctx, "tcp", t.Addr)
+	took := time.Since(began)
 	if err != nil {
 		return outcome{Target: t, err: err}
 	}
@@ -165,7 +174,7 @@ func (d *Dialer) attempt(ctx context.Context, t Target, greet func(net.Conn, Tar
 			return outcome{Target: t, err: err}
 		}
 	}
-	return outcome{Target: t, conn: conn}
+	return outcome{Target: t, conn: conn, took: took}
 }
 
 // Addresses returns the addresses of server in random order, except that those that failed come

@@ -17,14 +17,14 @@ import (
 
 // Conn is one connection to a server that has welcomed the client.
 type Conn struct {
-	Addr   string // as it was dialed; set by the Attach function before it shares the connection
-	Guest  bool   // likewise
-	server int    // index in the dialer's list
-	home   int    // where the client would be if it had never moved; server unless Guest is set
+	Addr     string // as it was dialed; set by the Attach function before it shares the connection
+	server   int    // index in the dialer's list
+	Moved    bool   // the client has left a working server for this one
+	previous int    // that server
 
 	cluster wire.Cluster
 	rtt     time.Duration // the shortest round trip to the server, at first that of the handshake
-	better  int           // the server that [Dialer.Seek] has found
+	better  candidate     // the server that [Dialer.Seek] has found
 
 	nc     net.Conn
 	frames *wire.FrameReader // owned by Receive
@@ -53,9 +53,6 @@ func (c *Conn) Close(err error) {
 		_ = c.nc.Close()
 	})
 }
-
-// SentBack reports whether err, which has ended c, means that the server has no room for guests.
-func (c *Conn) SentBack(err error) bool { return c.Guest && errors.Is(err, wire.CodeBusy) }
 
 // Err waits until the connection was closed and returns why.
 func (c *Conn) Err() error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/addr"
 	"github.com/coxswain-io/coxswain/internal/reach"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // Attempt is one address that was tried and did not become a connection.
@@ -24,9 +25,9 @@ type Attempt struct {
 	Err    error  // an [*addr.Error] if the server is no address
 }
 
-// An Attach function attaches a session to a new connection to addr, as a guest or not. It sets final
-// if the error ends the session, meaning that no other server would respond differently.
-type Attach func(nc net.Conn, addr string, guest bool) (c *Conn, final bool, err error)
+// An Attach function attaches a session to a new connection to addr. It sets final if the error
+// ends the session, meaning that no other server would respond differently.
+type Attach func(nc net.Conn, addr string) (c *Conn, final bool, err error)
 
 // A Dialer rotates through the servers and records why each failed. It races connections, but runs
 // one handshake at a time, because a hello opens or moves a session. It is not safe for concurrent
@@ -37,6 +38,7 @@ type Dialer struct {
 	Roots    func() *x509.CertPool // replaces TLS.RootCAs for each connection, unless nil
 	Trace    reach.Trace
 	Progress func() // if set, called during Connect whenever Failures has changed
+	Nearest  bool   // without preferred servers, Seek looks for the nearest
 
 	servers   []string
 	next      int // index of the server to try next
@@ -49,8 +51,9 @@ type Dialer struct {
 	backoff     Backoff     // after each round of failures
 	tried       [][]Attempt // per server, the newest failures
 
-	surveyPause time.Duration // see surveyPauseMin; a move keeps it, in case the better server rejects the client
-	better      *reach.Target // for the next Connect to try first
+	surveyPause time.Duration // see surveyPauseMin
+	better      *candidate    // for the next Connect to try first
+	penalties   []penalty     // per server
 }
 
 // NewDialer returns a dialer that tries the servers in a random order; dial is nil for plain TCP.
@@ -61,6 +64,7 @@ func NewDialer(servers []string, dial reach.DialFunc) *Dialer {
 		d.Dialer = reach.New(new(net.Dialer).DialContext)
 	}
 	d.Timeout = dialTimeout
+	d.penalties = make([]penalty, len(servers))
 	for _, server := range servers {
 		d.servers = append(d.servers, strings.TrimSpace(server)) // where a list was split at its commas
 	}
@@ -106,7 +110,7 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 	for handshakes := 1; ; handshakes++ {
 		// The head start grows so that a nearby server that rejects the client cannot hide a
 		// distant one forever.
-		nc, t := d.Run(ctx, reach.Race{Targets: d.rotation(), HeadStart: headStart(d.falseStarts), Failed: record})
+		nc, t, connectTime := d.RunTimed(ctx, reach.Race{Targets: d.rotation(), HeadStart: headStart(d.falseStarts), Failed: record})
 		if nc == nil {
 			if ctx.Err() == nil && d.Trace.Unreachable != nil && !d.Resolving() {
 				d.Trace.Unreachable()
@@ -115,10 +119,10 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 			return nil, ctx.Err()
 		}
 		d.advanceTo(t.Index)
-		c, final, responsive, err := d.handshake(ctx, nc, t, attach, false)
+		c, final, responsive, err := d.handshake(ctx, nc, t, attach, connectTime)
 		switch {
 		case err == nil:
-			c.server, c.home, d.tried[t.Index] = t.Index, t.Index, nil
+			c.server, d.tried[t.Index] = t.Index, nil
 			d.next = (t.Index + 1) % len(d.servers)
 			for _, other := range d.rotation()[:len(d.servers)-1] {
 				d.Prefetch(other.Server) // the name servers may be down when it is needed
@@ -175,16 +179,19 @@ func (d *Dialer) countFailures(n int) {
 
 // handshake runs attach on nc. If t turns out to be frozen, it gives up early and returns a target
 // that responds.
-func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, attach Attach, guest bool) (c *Conn, final bool, responsive *reach.Target, err error) {
+func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, attach Attach, connectTime time.Duration) (c *Conn, final bool, responsive *reach.Target, err error) {
 	if d.Trace.Connected != nil {
 		d.Trace.Connected(t.Server)
 	}
+	rtt := func() time.Duration { return connectTime }
 	if d.TLS != nil {
-		nc = d.secure(nc, t.Server)
+		timed := &timedConn{Conn: nc, opened: time.Now()}
+		rtt = func() time.Duration { return max(connectTime, timed.firstResponse()) }
+		nc = d.secure(timed, t.Server)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	stopProbing := d.probeIfSlow(ctx, t, func() { _ = nc.Close() })
-	c, final, err = attach(nc, t.Addr, guest)
+	stopProbing := d.probeIfSlow(ctx, t, rtt, func() { _ = nc.Close() })
+	c, final, err = attach(nc, t.Addr)
 	responsive = stopProbing()
 	stop()
 	if err == nil {
@@ -222,15 +229,15 @@ func (d *Dialer) Patience(usual, most time.Duration) time.Duration {
 func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 	d.Demote(c.Addr)
 	d.surveyPause = 0
-	switch {
-	case c.Guest:
-		d.next = c.home
-	case lived >= steadyAfter:
+	if !errors.Is(err, wire.CodeSessionExpired) {
+		d.penalties[c.server].add(time.Now())
+	}
+	if lived >= steadyAfter {
 		d.resetFailures()
 		if d.preferred > 0 && c.server >= d.preferred {
 			d.next = 0 // they may be back
 		}
-	default:
+	} else {
 		d.countFailures(1)
 	}
 	d.tried[c.server] = []Attempt{{d.servers[c.server], c.Addr, err}}
@@ -239,12 +246,13 @@ func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 // Left records that c was closed in favor of the server that [Dialer.Seek] has found.
 func (d *Dialer) Left(c *Conn) {
 	d.resetFailures()
-	d.next, d.better = c.home, &reach.Target{Server: d.servers[c.better], Index: c.better}
+	d.next, d.better = c.server, new(c.better)
 }
 
-// Return records that the server of c has sent the client back.
-func (d *Dialer) Return(c *Conn) {
-	d.next, d.surveyPause = c.home, sentBackPause
+// Undo records that c was closed because the move to its server could not be completed.
+func (d *Dialer) Undo(c *Conn) {
+	d.penalties[c.server].add(time.Now())
+	d.next = c.previous
 }
 
 func (d *Dialer) resetFailures() {

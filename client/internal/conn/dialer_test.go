@@ -60,7 +60,7 @@ func TestPatienceGrowsAfterHandshakeTimeout(t *testing.T) {
 	near, far := net.Pipe()
 	defer far.Close()
 	d := NewDialer([]string{"one:1", "two:1"}, func(context.Context, string, string) (net.Conn, error) { return near, nil })
-	_, err := d.Connect(t.Context(), func(net.Conn, string, bool) (*Conn, bool, error) { return nil, false, os.ErrDeadlineExceeded })
+	_, err := d.Connect(t.Context(), func(net.Conn, string) (*Conn, bool, error) { return nil, false, os.ErrDeadlineExceeded })
 	if got := d.Patience(2*time.Second, 5*time.Second); got != 4*time.Second || err != nil {
 		t.Errorf("patience %v, error %v", got, err)
 	}

@@ -6,7 +6,8 @@
 //	  └────── close reason, connection lifetime ───┘  TryWrite ◀── a lone caller's request
 //
 // The first server is a random one, so connecting waits for no measurement. Dialer.Seek can then
-// look for a better one in the background, where the client is a guest: see package guest.
+// look for a better one in the background. It passes over servers that have recently failed the
+// client, but the rotation does not, because any server is better than none.
 //
 // It is unaware of sessions: package session decides what to send and interprets what arrives.
 //

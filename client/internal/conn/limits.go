@@ -34,8 +34,16 @@ const (
 	surveyPauseMax          = time.Minute
 	surveyPausePerHandshake = 20
 
-	// sentBackPause is the mean pause before the next survey after a server has sent the client back.
-	sentBackPause = 5 * time.Minute
+	// A client does not move to a server for penaltyMin after its failure. That doubles with each
+	// further failure up to penaltyMax, and starts over after penaltyMemory without one. Failures
+	// within sameOutage count once, since a client may reconnect several times during an election.
+	penaltyMin    = 5 * time.Minute
+	penaltyMax    = 80 * time.Minute
+	penaltyMemory = 24 * time.Hour
+	sameOutage    = 10 * time.Second
+
+	// probeRoundTrips is what a probe takes: one round trip each for TCP, TLS and the hello.
+	probeRoundTrips = 3
 
 	// A server must be better in surveyRounds rounds in a row, which noise rarely achieves.
 	surveyRounds     = 3

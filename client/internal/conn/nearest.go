@@ -13,10 +13,10 @@ import (
 )
 
 // Seek surveys the servers while c is open, and calls leave whenever it finds a better one: a
-// preferred server or, if there are none, a nearer one. It returns when c's server cannot be improved
-// on or ctx is done. No other method may be called meanwhile.
+// preferred server or, if there are none and Nearest is set, a nearer one. It returns when c's
+// server cannot be improved on or ctx is done. No other method may be called meanwhile.
 func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func()) {
-	if len(d.servers) == 1 || c.server < d.preferred {
+	if len(d.servers) == 1 || c.server < d.preferred || d.preferred == 0 && !d.Nearest {
 		return
 	}
 	// A slow handshake may mean that many clients are connecting, and probes would add to the load.
@@ -40,17 +40,23 @@ func (d *Dialer) visit(ctx context.Context, attach Attach) *Conn {
 	if d.better == nil {
 		return nil
 	}
-	better, home := *d.better, d.rotation()[0]
+	better := reach.Target{Server: d.servers[d.better.server], Index: d.better.server}
+	previous := d.rotation()[0]
+	race := reach.Race{Targets: []reach.Target{better, previous}, HeadStart: reach.HeadStart + d.better.rtt}
 	d.better = nil
-	nc, t := d.Run(ctx, reach.Race{Targets: []reach.Target{better, home}, HeadStart: reach.HeadStart})
-	if nc == nil {
+	var c *Conn
+	nc, t, connectTime := d.RunTimed(ctx, race)
+	if nc != nil {
+		c, _, _, _ = d.handshake(ctx, nc, t, attach, connectTime)
+	}
+	moved := c != nil && t.Index == better.Index
+	if !moved {
+		d.penalties[better.Index].add(time.Now())
+	}
+	if c == nil {
 		return nil
 	}
-	c, _, _, err := d.handshake(ctx, nc, t, attach, t.Index != home.Index)
-	if err != nil {
-		return nil
-	}
-	c.server, c.home = t.Index, home.Index
+	c.server, c.Moved, c.previous = t.Index, moved, previous.Index
 	d.next = (t.Index + 1) % len(d.servers)
 	return c
 }
@@ -63,23 +69,23 @@ type candidate struct {
 
 // survey returns a server that is ready and better than that of c in every round. It picks at random
 // among the nearest, which spreads the clients of a region over its servers.
-func (d *Dialer) survey(ctx context.Context, c *Conn) (server int, ok bool) {
+func (d *Dialer) survey(ctx context.Context, c *Conn) (candidate, bool) {
 	var candidates []candidate
 	for i := range d.servers {
-		if i != c.server && (d.preferred == 0 || i < d.preferred) {
+		if i != c.server && (d.preferred == 0 || i < d.preferred) && !d.penalties[i].active(time.Now()) {
 			candidates = append(candidates, candidate{i, unreachable})
 		}
 	}
 	for round := range surveyRounds {
 		if round > 0 && sleep.For(ctx, surveyRoundPause) != nil {
-			return 0, false
+			return candidate{}, false
 		}
 		limit := unreachable
 		if d.preferred == 0 {
 			rtt := d.distance(ctx, reach.Target{Server: d.servers[c.server], Addr: c.Addr})
 			c.rtt = min(c.rtt, rtt)
 			if rtt == unreachable || c.rtt <= nearMargin {
-				return 0, false
+				return candidate{}, false
 			}
 			limit = c.rtt - nearMargin
 		}
@@ -91,7 +97,7 @@ func (d *Dialer) survey(ctx context.Context, c *Conn) (server int, ok bool) {
 			}
 		}
 		if candidates = better; len(candidates) == 0 {
-			return 0, false
+			return candidate{}, false
 		}
 	}
 	nearest := unreachable
@@ -99,7 +105,7 @@ func (d *Dialer) survey(ctx context.Context, c *Conn) (server int, ok bool) {
 		nearest = min(nearest, other.rtt)
 	}
 	candidates = slices.DeleteFunc(candidates, func(other candidate) bool { return other.rtt > nearest+nearMargin })
-	return candidates[rand.N(len(candidates))].server, true
+	return candidates[rand.N(len(candidates))], true
 }
 
 // unreachable is the distance of a server that does not respond.
@@ -115,12 +121,11 @@ func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
 	return rtt
 }
 
-// ready reports whether t belongs to cluster, admits guests and is in contact with a quorum. It
-// claims to have seen a future transaction, which a server denies only after a read barrier, but
-// before any login.
+// ready reports whether t belongs to cluster and is in contact with a quorum. It claims to have
+// seen a future transaction, which a server denies only after a read barrier, but before any login.
 func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) bool {
-	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, Capabilities: wire.AsGuest, LastZxid: math.MaxInt64})
-	return welcome != nil && welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster && welcome.Capabilities&wire.AsGuest != 0
+	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, LastZxid: math.MaxInt64})
+	return welcome != nil && welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
 }
 
 // ask sends hello on a connection of its own. It returns the response, or nil, and its round trip.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync/atomic"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/internal/sleep"
@@ -18,23 +20,34 @@ var errFrozen = fmt.Errorf("waiting for the welcome: %w", os.ErrDeadlineExceeded
 // kernel accepts connections for both. If the handshake with t is slow, it races a probe of t
 // against probes of all other addresses, and calls abort if one of those wins. The returned
 // function stops probing and returns that winner, or nil.
-func (d *Dialer) probeIfSlow(ctx context.Context, t reach.Target, abort func()) (stop func() *reach.Target) {
+//
+// rtt estimates the round-trip time to t, whose probe must not lose merely because t is distant.
+func (d *Dialer) probeIfSlow(ctx context.Context, t reach.Target, rtt func() time.Duration, abort func()) (stop func() *reach.Target) {
 	if len(d.servers) == 1 && t.Siblings == 1 {
 		return func() *reach.Target { return nil }
 	}
-	race := reach.Race{Targets: append([]reach.Target{t}, d.rotation()...), HeadStart: headStart(d.timeouts), Greet: d.probe}
+	targets, patience := append([]reach.Target{t}, d.rotation()...), headStart(d.timeouts)
 	ctx, cancel := context.WithCancel(ctx)
 	winner := make(chan *reach.Target, 1)
 	go func() {
 		defer close(winner)
-		if sleep.For(ctx, race.HeadStart) != nil {
+		if sleep.For(ctx, patience) != nil {
 			return
 		}
-		if nc, first := d.Run(ctx, race); nc != nil {
+		for {
+			assumed := rtt()
+			nc, first := d.Run(ctx, reach.Race{Targets: targets, HeadStart: patience + probeRoundTrips*assumed, Greet: d.probe})
+			if nc == nil {
+				return
+			}
 			_ = nc.Close()
-			if first != t && ctx.Err() == nil {
+			if first == t || ctx.Err() != nil {
+				return
+			}
+			if rtt() == assumed { // otherwise t has responded meanwhile, and is farther away
 				winner <- &first
 				abort()
+				return
 			}
 		}
 	}()
@@ -53,3 +66,22 @@ func (d *Dialer) probe(nc net.Conn, t reach.Target) error {
 	_, _, err := Handshake(nc, &wire.Hello{}, dialTimeout)
 	return err
 }
+
+// A timedConn measures the first round trip of a TLS handshake. Unlike the time to connect, that
+// includes the distance behind a TCP proxy.
+type timedConn struct {
+	net.Conn
+	opened time.Time
+	first  atomic.Int64
+}
+
+func (c *timedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && c.first.Load() == 0 {
+		c.first.Store(int64(time.Since(c.opened)))
+	}
+	return n, err
+}
+
+// firstResponse returns how long the first bytes took to arrive, or 0 if none have.
+func (c *timedConn) firstResponse() time.Duration { return time.Duration(c.first.Load()) }

@@ -44,3 +44,9 @@ func (s *Session) mayLeave() bool {
 	left, _ := s.ValidFor(s.now)
 	return left >= s.timeout/2
 }
+
+// Restoring reports whether the server has yet to accept watches of the previous connection.
+func (s *Session) Restoring() bool {
+	cl := s.queue.head()
+	return s.link.restoring > 0 || cl != nil && len(cl.adds) > 0 && cl.adds[0].added
+}

@@ -120,6 +120,7 @@ func (s *servers) newResident(ctx context.Context, home *node, cfg client.Config
 	host := s.newClientHost()
 	s.clients.setDelay(farDelay, host, hosts(s.nodes...)...)
 	s.clients.setDelay(nearDelay, host, home.host())
+	cfg.Relocate = true
 	c, err := s.dial(ctx, host, cfg)
 	r := &resident{Client: c, home: home}
 	if err == nil && cfg.Level != client.Stale {
@@ -204,10 +205,10 @@ func TestClientsUseTheirOwnRegion(t *testing.T) {
 			time.Sleep(8 * time.Second)
 			s.settle()
 		}
-		awaitHome("after a rolling restart", 100*time.Second)
 		stop.Store(true)
 		work.Wait()
-		time.Sleep(time.Second) // for the last events
+		awaitHome("after a rolling restart", 12*time.Minute) // a client may have lost its server twice
+		time.Sleep(time.Second)                              // for the last events
 		for i, r := range all[:6] {
 			if r.alive.Err() != nil || int64(r.watch.events) != writes.Load() {
 				s.fail("client %d has %d events for %d writes; session: %v", i, r.watch.events, writes.Load(), context.Cause(r.alive))

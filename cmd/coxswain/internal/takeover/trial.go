@@ -111,6 +111,8 @@ func fill(ctx context.Context, s *server.Server, nodes *zookeeper.Copy) error {
 	c, err := client.Dial(ctx, client.Config{
 		Servers:     []string{"127.0.0.1:1"}, // never dialed
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return s.ConnectAdministrator() },
+
+		DisableRelocation: true, // ignore the environment
 	})
 	if err != nil {
 		return err
