@@ -405,7 +405,7 @@
 // zxid are then missing, except possibly the leading events of the first transaction after from.
 // The watch continues after zxid, and the client should reread whatever it needs. Active watches
 // also receive a gap when the server catches up from a snapshot; one-shot watches then fire as they
-// would after SetWatches.
+// would after SetWatches without a history.
 //
 // # Resuming watches
 //
@@ -430,9 +430,10 @@
 // was set, and exist paths name nodes that did not. since is the highest zxid that was complete for
 // all of these watches or, if the previous connection broke with a SetWatches outstanding, the
 // since of that request. For each node that changed after since, the server sends the event before
-// the reply and drops the watch; it sets the remaining watches. The event for a deleted node has
-// zxid since+1. A request may contain at most 4096 paths; further watches go in additional requests
-// with the same since.
+// the reply and drops the watch; it sets the remaining watches. The event is the first that the
+// watch missed. If the history does not reach back to since, it is derived from the node's stat,
+// and that of a deleted node has zxid since+1. A request may contain at most 4096 paths; further
+// watches go in additional requests with the same since.
 //
 // It restores persistent watches with AddWatches, passing each watch's complete zxid so that no
 // event is lost. Only the newest transaction can be incomplete. Its events are redelivered, in the
