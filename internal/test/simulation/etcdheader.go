@@ -22,18 +22,18 @@ func (e *etcdChecker) currentHeader() int64 {
 func (e *etcdChecker) followHeader(step *step) {
 	last, header := e.headers[len(e.headers)-1].header, e.currentHeader()
 	changed := slices.ContainsFunc(step.changes, func(c znode.Change) bool { return nodepath.Parent(c.Path) == etcdSpace.Keys })
-	if header < last || changed && header != e.revision() || !changed && header != last && e.headerIsExact && !breaksHistory(step) {
+	if header < last || changed && header != e.revision() || !changed && header != last && e.headerIsExact && !resetsHeader(step) {
 		e.fail("E5: the header goes from revision %d to %d at revision %d (keys changed: %t)", last, header, e.revision(), changed)
 	}
 	if header != last {
 		e.headers = append(e.headers, headerSpan{header, e.revision()})
 	}
-	e.headerIsExact = e.truth.st.Level() >= state.LevelHeads && (changed || e.headerIsExact) && !breaksHistory(step)
+	e.headerIsExact = e.truth.st.Level() >= state.LevelHeads && (changed || e.headerIsExact) && !resetsHeader(step)
 }
 
-func breaksHistory(step *step) bool {
+func resetsHeader(step *step) bool {
 	return slices.ContainsFunc(step.effects, func(e state.Effect) bool {
-		return slices.Contains([]state.EffectKind{state.Imported, state.Refounded, state.Demoted, state.Promoted}, e.Kind)
+		return slices.Contains([]state.EffectKind{state.Imported, state.Refounded, state.Demoted, state.Promoted, state.Raised}, e.Kind)
 	})
 }
 
