@@ -146,10 +146,10 @@ func (c *core) movable() bool {
 }
 
 // leave lets the session end its connection in favor of a better server.
-func (c *core) leave() {
+func (c *core) leave(can wire.Capabilities) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.session.Leave(time.Now())
+	c.session.Leave(can, time.Now())
 	c.deliver()
 }
 

@@ -237,7 +237,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 	limits.Watches = int64(c.limits.Load().WatchesPerConnectionMax)
 	c.welcome(&wire.Welcome{
 		Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, SessionID: e.Session, Password: password,
-		Capabilities: c.hello.Capabilities & wire.CanReportHidden,
+		Capabilities: c.hello.Capabilities&wire.CanReportHidden | wire.CanReplayOneShots,
 		TimeoutMS:    e.TimeoutMS, Zxid: e.Zxid, LastSeq: e.Last, Limits: limits, Cluster: c.replica.clusterID(),
 	})
 }

@@ -26,7 +26,8 @@ func TestMoveIsUndoneIfWatchesAreRejected(t *testing.T) {
 			})
 			prefer := func(c *client.Config) { c.Preferred = cluster.Addrs()[:1] }
 			cluster.RefuseClients(0)
-			c, idle := cluster.Client(t, prefer), cluster.Client(t, prefer)
+			c, light := cluster.Client(t, prefer), cluster.Client(t, prefer)
+			watchOnce(t, light, "/absent")
 			first := c.Session().Server
 			_, changed := c.State()
 			var watches []interface{ C() <-chan client.Event }
@@ -43,11 +44,11 @@ func TestMoveIsUndoneIfWatchesAreRejected(t *testing.T) {
 			}
 			cluster.AdmitClients(0)
 			time.Sleep(15 * time.Second) // virtual
-			if got, other := c.Session().Server, idle.Session().Server; got != first || other != 1 {
+			if got, other := c.Session().Server, light.Session().Server; got != first || other != 1 {
 				t.Errorf("the clients are at servers %d and %d, want %d and 1", got, other, first)
 			}
 			for i, w := range watches {
-				if _, _, err := idle.Create(t.Context(), fmt.Sprint("/", i), nil); err != nil {
+				if _, _, err := light.Create(t.Context(), fmt.Sprint("/", i), nil); err != nil {
 					t.Fatal(err)
 				}
 				if e := <-w.C(); e.Type != client.EventCreated {

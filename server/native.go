@@ -146,6 +146,7 @@ func (c *nativeConn) appendGoodbye(out []byte, code wire.Code, detail string) []
 	}
 	return wire.AppendWelcome(out, &wire.Welcome{
 		Code: code, Version: wire.ProtocolVersion, Server: c.me, Detail: detail, Cluster: c.replica.clusterID(),
+		Capabilities: wire.CanReplayOneShots,
 	})
 }
 

@@ -76,7 +76,8 @@
 // version is 1 or StaleVersion, and must fit in 32 bits. A server that does not support the version
 // ignores the remaining fields and responds with VersionMismatch and its own version. capabilities
 // is a bit set of optional features. A feature is enabled if both sides set its bit, and unknown
-// bits are ignored. A session can use 1, CanReportHidden. The value 4 is reserved.
+// bits are ignored. A session can use 1, CanReportHidden. The value 4 is reserved, and only
+// servers set 8, CanReplayOneShots.
 //
 // A nonzero code rejects the client, and the server closes the connection. The code's class tells
 // the client what to do, and detail explains why. zxid is the zxid of the attachment, and is at

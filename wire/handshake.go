@@ -56,6 +56,10 @@ const CanListWatchers Capabilities = 2
 // Deprecated: Servers ignore it.
 const AsGuest Capabilities = 4
 
+// CanReplayOneShots means that [SetWatches] takes missed events from the history. A server sets it
+// regardless of the Hello, even in a [Welcome] that rejects the client.
+const CanReplayOneShots Capabilities = 8
+
 // Cluster is a cluster's random identity, or zero if it has none.
 type Cluster [16]byte
 

@@ -23,6 +23,7 @@ type Conn struct {
 	previous int    // that server
 
 	cluster wire.Cluster
+	can     wire.Capabilities
 	rtt     time.Duration // the shortest round trip to the server, at first that of the handshake
 	better  candidate     // the server that [Dialer.Seek] has found
 

@@ -15,7 +15,9 @@ import (
 // Seek surveys the servers while c is open, and calls leave whenever it finds a better one: a
 // preferred server or, if there are none and Nearest is set, a nearer one. It returns when c's
 // server cannot be improved on or ctx is done. No other method may be called meanwhile.
-func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func()) {
+//
+// leave receives the capabilities that both servers have, since a failed move returns to the first.
+func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func(wire.Capabilities)) {
 	if len(d.servers) == 1 || c.server < d.preferred || d.preferred == 0 && !d.Nearest {
 		return
 	}
@@ -29,7 +31,7 @@ func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func()) {
 		d.surveyPause = min(4*pause, surveyPauseMax)
 		if better, ok := d.survey(ctx, c); ok {
 			c.better = better
-			leave()
+			leave(c.can & better.can)
 		}
 	}
 }
@@ -65,6 +67,7 @@ func (d *Dialer) visit(ctx context.Context, attach Attach) *Conn {
 type candidate struct {
 	server int
 	rtt    time.Duration
+	can    wire.Capabilities
 }
 
 // survey returns a server that is ready and better than that of c in every round. It picks at random
@@ -73,7 +76,7 @@ func (d *Dialer) survey(ctx context.Context, c *Conn) (candidate, bool) {
 	var candidates []candidate
 	for i := range d.servers {
 		if i != c.server && (d.preferred == 0 || i < d.preferred) && !d.penalties[i].active(time.Now()) {
-			candidates = append(candidates, candidate{i, unreachable})
+			candidates = append(candidates, candidate{server: i, rtt: unreachable})
 		}
 	}
 	for round := range surveyRounds {
@@ -92,8 +95,12 @@ func (d *Dialer) survey(ctx context.Context, c *Conn) (candidate, bool) {
 		var better []candidate
 		for _, other := range candidates {
 			t := reach.Target{Server: d.servers[other.server]}
-			if rtt := d.distance(ctx, t); rtt < limit && d.ready(ctx, t, c.cluster) {
-				better = append(better, candidate{other.server, min(other.rtt, rtt)})
+			rtt := d.distance(ctx, t)
+			if rtt >= limit {
+				continue
+			}
+			if can, ok := d.ready(ctx, t, c.cluster); ok {
+				better = append(better, candidate{other.server, min(other.rtt, rtt), can})
 			}
 		}
 		if candidates = better; len(candidates) == 0 {
@@ -123,9 +130,12 @@ func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
 
 // ready reports whether t belongs to cluster and is in contact with a quorum. It claims to have
 // seen a future transaction, which a server denies only after a read barrier, but before any login.
-func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) bool {
+func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) (wire.Capabilities, bool) {
 	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, LastZxid: math.MaxInt64})
-	return welcome != nil && welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
+	if welcome == nil {
+		return 0, false
+	}
+	return welcome.Capabilities, welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
 }
 
 // ask sends hello on a connection of its own. It returns the response, or nil, and its round trip.

@@ -19,12 +19,16 @@ func (s *Session) Movable() bool { return !s.lasting() && s.timeout >= leaveTime
 // That moment is a reply: unlike a pong, it follows the events before it, so the next server has
 // little to replay. The first that leaves no call in flight is best. A client that always has calls
 // in flight resends them, as after any lost connection.
-func (s *Session) Leave(now time.Time) {
+//
+// can describes the next server. If it cannot replay one-shot watches, a watch on an absent node
+// cancels the move, because the node could come and go unnoticed.
+func (s *Session) Leave(can wire.Capabilities, now time.Time) {
 	s.at(now)
 	if !s.link.up {
 		return
 	}
 	s.link.leaveBy = s.now.Add(leavePatience)
+	s.link.nextCan = can
 	kind := wire.Sync
 	if s.config.Stale { // it has no events, and may not sync
 		kind = wire.Ping
@@ -39,6 +43,10 @@ func (s *Session) mayLeave() bool {
 	}
 	late := s.now.Sub(s.link.leaveBy)
 	if late < 0 && len(s.queue.inFlight) > 0 || late > leavePatience {
+		return false
+	}
+	if s.link.nextCan&wire.CanReplayOneShots == 0 && s.watches.anyAbsent() {
+		s.link.leaveBy = time.Time{}
 		return false
 	}
 	left, _ := s.ValidFor(s.now)

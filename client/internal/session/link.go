@@ -20,7 +20,8 @@ type link struct {
 
 	ageMS int64 // how old the next reply is at most; without a session
 
-	leaveBy time.Time // until when [Session.Leave] waits for the calls in flight; zero if it was not called
+	leaveBy time.Time         // until when [Session.Leave] waits for the calls in flight; zero if it was not called
+	nextCan wire.Capabilities // as passed to it
 
 	replays   int  // calls that replay events and are not answered yet
 	deferring bool // the last calls in flight wait for those: see [Session.send]
