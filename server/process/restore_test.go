@@ -184,7 +184,7 @@ func TestRecoverALostMajority(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "nothing was changed: add --yes") || !strings.Contains(out, "Servers 1, 2 can never be used again") {
 		t.Errorf("without --yes: %v\n%s", err, out)
 	}
-	if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes"); err != nil {
+	if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes", "--sequence-gap", "1000"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes"); err == nil || !strings.Contains(err.Error(), "is its cluster's only member") {
