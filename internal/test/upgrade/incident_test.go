@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
 // An incident is a workload in which something happens to the cluster while small applications run.
@@ -42,7 +44,7 @@ func newIncident(seed uint64) incident {
 		script.OnlyLast, script.Session = true, 2*time.Second
 	case 1:
 		w.Kind, w.inflict, w.TLS = "flapping", (*site).flapNearest, true
-		service.RTT, service.NearFirst, service.Session, service.Clients = rtt, true, 4*time.Second, 16
+		service.RTT, service.NearFirst, service.Session, service.Clients = 3*rtt/2, true, 4*time.Second, 16
 		script.route, script.Session = service.route, 6*time.Second
 	default:
 		w.Kind, w.inflict = "restore", (*site).restoreUnder
@@ -75,7 +77,7 @@ func (s *site) operate(args ...string) {
 // flapNearest starts the programs while their nearest server hangs. They have no reason to use it,
 // so its next hang must not affect them.
 func (s *site) flapNearest(programs []program) ([]*application, error) {
-	const healthyFor, hangsFor = 12 * time.Second, 6 * time.Second
+	const healthyFor, hangsFor = 30 * time.Second, 6 * time.Second
 	if err := s.cluster.Transfer(s.ctx, 1, 1); err != nil {
 		return nil, fmt.Errorf("moving the leader: %w", err)
 	}
@@ -119,6 +121,10 @@ func (s *site) addObserver() error {
 	check(s.t, os.RemoveAll(s.cluster.DataDir(i)))
 	s.cluster.Move(i, s.addPlace())
 	check(s.t, s.cluster.Run(i))
+	poll.Eventually(s.t, "the observer listens", func() bool {
+		socket, err := net.Dial("tcp", s.places[i].Raft)
+		return err == nil && socket.Close() == nil
+	})
 	s.operate("members", "add", "--observer", fmt.Sprintf("%d=%s", i+1, s.cluster.RaftAddr(i)))
 	return s.cluster.WaitReady(s.ctx, i)
 }
