@@ -24,11 +24,15 @@ const logGrowthBytes = 128 << 20
 
 // savedHistoryExtraBytes is how much larger than the nodes a snapshot's history may be. A follower
 // that needs a snapshot must receive both, and writes may be waiting for it. The value holds the
-// changes of the 20,000 small entries between two snapshots.
+// changes of the 20,000 small entries between two snapshots. It scales up with a history above the
+// default size.
 const savedHistoryExtraBytes = 8 << 20
 
 // savedHistoryLimit bounds the history in a snapshot. The caller holds the state lock.
-func (r *replica) savedHistoryLimit() int64 { return r.treeBytes() + savedHistoryExtraBytes }
+func (r *replica) savedHistoryLimit() int64 {
+	scale := max(1, r.st.history.MaxBytes()/watch.RingBytes)
+	return r.treeBytes() + scale*savedHistoryExtraBytes
+}
 
 // savedHistoryBytes estimates its size. The caller holds the state lock.
 func (r *replica) savedHistoryBytes() int64 { return min(r.st.history.Bytes(), r.savedHistoryLimit()) }
