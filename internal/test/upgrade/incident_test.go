@@ -58,7 +58,7 @@ func newIncident(seed uint64) incident {
 }
 
 func (w incident) run(t *testing.T, v version) error {
-	ctx, cancel := context.WithTimeout(t.Context(), runWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute+runWithin) // the incident itself takes that minute
 	defer cancel()
 	s := &site{deployment: w.deployment, version: v, t: t, ctx: ctx, host: "127.0.0.1"}
 	s.start()
@@ -119,7 +119,9 @@ func (s *site) addObserver() error {
 	// Add starts the server at addresses of its own choice.
 	check(s.t, s.cluster.Kill(i))
 	check(s.t, os.RemoveAll(s.cluster.DataDir(i)))
-	s.cluster.Move(i, s.addPlace())
+	place := s.addPlace()
+	place.Through = append(place.Through, "COXSWAIN_JOIN=true")
+	s.cluster.Move(i, place)
 	check(s.t, s.cluster.Run(i))
 	poll.Eventually(s.t, "the observer listens", func() bool {
 		socket, err := net.Dial("tcp", s.places[i].Raft)
