@@ -26,13 +26,13 @@ const stallDrain = 100 * time.Millisecond
 func (h *housekeeper) drainAfterStall() {
 	now := h.now()
 	resumedAt := h.lease.checkStall(now)
-	wait := stallDrain - time.Duration(now-resumedAt)*time.Millisecond
-	if resumedAt == h.drainedStall || wait <= 0 {
+	if resumedAt == h.drainedStall {
 		return
 	}
-	time.Sleep(wait)
 	h.drainedStall = resumedAt
-	h.graceFrom.Store(int64(measure.Now()))
+	wait := stallDrain - time.Duration(now-resumedAt)*time.Millisecond // negative if it is over
+	h.graceFrom.Store(int64(measure.Now() + wait))
+	time.Sleep(wait)
 }
 
 // fate decides whether the waiter's command is still sent (rule C-4). A native client that is still

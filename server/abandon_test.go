@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
@@ -176,4 +178,24 @@ func TestWriteThatWaitedDuringStallGetsNoGrace(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWriteBehindSlowCommitGetsNoGraceAfterStall(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}
+		s, log := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.Clock = clock })
+		leaving := openJute(t, s)
+		log.stall()
+		s.proposer.Schedule(proposer.Beat)
+		synctest.Wait()
+		clock.skipped.Add(int64(time.Second))
+		s.lease.checkStall(s.now())
+		request := createA
+		if err := errors.Join(leaving.Send(&request), leaving.Cut()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep((stallDrain + hangUpGrace) / 2)
+		log.resume()
+		do(t, openJute(t, s), jute.Request{Op: jute.OpExists, Path: "/a"}, jute.CodeNoNode)
+	})
 }
