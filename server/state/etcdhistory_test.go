@@ -87,15 +87,15 @@ func (m *historyModel) native(r wire.Request) {
 	m.step(func(b *Batch) { b.Write(session.ID(m.s.Zxid()), wire.CodeOK, wire.AppendRequest(nil, &r)[4:]) })
 }
 
-// restart loads a snapshot with a random part of the history.
+// restart loads a snapshot with a random part of the history, which may not fit.
 func (m *historyModel) restart() {
 	saver := m.history.Save(m.s.Zxid(), m.header.TimeMS)
-	saver.Limit(m.rng.Int64N(600))
+	saver.Limit(m.rng.Int64N(2000))
 	if m.s.Level() >= LevelProgress {
 		saver.IncludeHeads()
 	}
 	m.restoreFromSnapshot()
-	loader := watch.NewLoader(m.s.Tree(), m.s.Zxid(), m.history.MaxBytes(), m.header.TimeMS)
+	loader := watch.NewLoader(m.s.Tree(), m.s.Zxid(), m.rng.Int64N(m.history.MaxBytes()), m.header.TimeMS)
 	for more := true; more; {
 		var block []byte
 		block, more = saver.Append(nil, 1)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -84,4 +85,29 @@ func (l *Loader) headChange(d *wire.Decoder) {
 		return
 	}
 	l.heads.add(&e)
+}
+
+// A cutHead is a keyspace's newest transaction among those that a loader omits from the ring. It
+// supersedes the saved head.
+type cutHead struct {
+	zxid znode.Zxid
+	lost bool // not all of its changes could be loaded
+}
+
+// needsForHead reports whether e, the next change beyond the cut, belongs to a cutHead.
+func (l *Loader) needsForHead(path string, e *entry) bool {
+	space, isKey := keyspace.Of(path)
+	if !isKey || e.aclOnly() {
+		return false
+	}
+	if _, found := l.cutHeads[space.Keys]; !found {
+		l.cutHeads[space.Keys] = cutHead{zxid: e.zxid}
+	}
+	return l.cutHeads[space.Keys].zxid == e.zxid
+}
+
+func (l *Loader) loseHead(path string, zxid znode.Zxid) {
+	if space, isKey := keyspace.Of(path); isKey {
+		l.cutHeads[space.Keys] = cutHead{zxid: zxid, lost: true}
+	}
 }
