@@ -139,7 +139,7 @@
 // retains up to [retainedIntervals] for connected followers that are catching up.
 //
 // Bytes do not bound the replay after a restart, because a small command can copy a whole subtree.
-// So a snapshot is also due once the replay would take four seconds (see [Config].ReplayTime), and
+// So a snapshot is also due once the replay would take eight seconds (see [Config].ReplayTime), and
 // four times the working time of the previous snapshot.
 //
 // To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth

@@ -175,9 +175,9 @@ const (
 	snapshotPauseMax = 200 * time.Millisecond
 	// snapshotIdleAfter is the time without writes or linearizable reads after which it stops pausing.
 	snapshotIdleAfter = 50 * time.Millisecond
-	// replayWorkMin is the least replay time after which a snapshot is due. It is twice what
+	// replayWorkMin is the least replay time after which a snapshot is due. It is four times what
 	// snapshotBytesMin of ordinary writes take, so they rarely reach it, even on a slow CPU.
-	replayWorkMin = 4 * time.Second
+	replayWorkMin = 8 * time.Second
 	// snapshotCheckEvery is how often the disk space is checked.
 	snapshotCheckEvery = time.Second
 	// snapshotRetryMax caps the backoff after a snapshot that fails or frees no space.

@@ -60,8 +60,8 @@ func TestSnapshotScheduleWeighsReplay(t *testing.T) {
 		took, work time.Duration // of the last snapshot, and of the log since then
 		due        bool
 	}{
-		"ordinary writes, slow CPU":  {work: 3 * time.Second},
-		"much work":                  {work: 4 * time.Second, due: true},
+		"ordinary writes, slow CPU":  {work: 7 * time.Second},
+		"much work":                  {work: 8 * time.Second, due: true},
 		"little for a slow snapshot": {took: 10 * time.Second, work: 39 * time.Second},
 		"much for a slow snapshot":   {took: 10 * time.Second, work: 40 * time.Second, due: true},
 	} {
