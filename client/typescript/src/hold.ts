@@ -54,6 +54,7 @@ export class Hold {
   readonly #scope: Scope;
   readonly #outer = (enclosing.getStore() ?? []).filter((grant) => grant.loss || !grant.signal.aborted);
   #released?: Promise<void>;
+  #releasing?: Error;
   /** @internal */
   endedByWrite = false;
 
@@ -69,12 +70,13 @@ export class Hold {
 
   /** Whether the hold is certain. It reads the clock, and never becomes true again. */
   get valid(): boolean {
-    return this.#grant.valid();
+    return this.#grant.valid() && !this.#releasing;
   }
 
   /** Throws a HoldLostError unless the hold is valid. */
   check(): void {
-    if (!this.valid) this.#grant.signal.throwIfAborted();
+    this.checkGrant();
+    if (this.#releasing) throw this.#releasing;
   }
 
   /** Sleeps, by default forever, and rejects as soon as {@link signal} aborts. */
@@ -115,7 +117,7 @@ export class Hold {
     try {
       result = await enclosing.run([...this.#outer, this.#grant], work, this);
     } catch (thrown) {
-      const wasValid = this.valid;
+      const wasValid = this.#grant.valid();
       await this.#end();
       throw (!wasValid && this.#verdict(thrown)) || this.#passOn(thrown);
     }
@@ -129,9 +131,9 @@ export class Hold {
    * @internal
    */
   async reenter<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
-    this.check();
+    this.checkGrant();
     const result = await work(this);
-    if (!this.valid && !this.endedByWrite) throw this.#verdict() ?? this.#grant.signal.reason;
+    if (!this.#grant.valid() && !this.endedByWrite) throw this.#verdict() ?? this.#grant.signal.reason;
     return result;
   }
 
@@ -145,12 +147,18 @@ export class Hold {
   }
 
   /**
-   * Aborts {@link signal}, although the hold remains valid.
+   * Makes {@link signal}, {@link valid} and {@link check} report the end. Running calls can still commit.
    *
    * @internal
    */
   announceRelease(): void {
-    this.#scope.abort(this.#grant.error("its callback has ended"));
+    this.#releasing = this.#grant.error("its callback has ended");
+    this.#scope.abort(this.#releasing);
+  }
+
+  /** @internal */
+  checkGrant(): void {
+    if (!this.#grant.valid()) this.#grant.signal.throwIfAborted();
   }
 
   /** @internal */
@@ -180,7 +188,7 @@ export class Hold {
 
   async #write<T>(send: (grant: Grant) => Promise<T>, ops: Op[]): Promise<T> {
     const grant = this.#grant;
-    this.check();
+    this.checkGrant();
     const involved = new Set([grant, ...this.#outer, ...(enclosing.getStore() ?? [])]);
     for (const each of involved) each.unsettled++;
     try {

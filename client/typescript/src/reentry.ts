@@ -106,7 +106,7 @@ export class Reentry {
     const level = this.#levels.getStore()?.get(key)?.running();
     if (!level || level.tenure.hold.released) return this.#runOutermost(key, await acquire(), work);
     const { hold } = level.tenure;
-    hold.check();
+    hold.checkGrant();
     if (!level.tryTakeTurn(wait.shared)) await this.#awaitTurn(level, wait);
     return this.#enter(key, new Level(level.tenure, level), () => hold.reenter(work));
   }
@@ -154,7 +154,7 @@ export class Reentry {
 
   /** Calls that wait for each other never get their turn, and nothing else would reveal why. */
   #warnOfLongWait(tenure: Tenure): void {
-    if (tenure.warned || !tenure.hold.valid) return;
+    if (tenure.warned || tenure.hold.ended.aborted) return;
     tenure.warned = true;
     this.#warn(
       `a reentrant call has waited ${longWaitMs / 1000} s for its turn under ${tenure.hold.node}; ` +
@@ -173,7 +173,7 @@ export class Reentry {
     try {
       await outermost.awaitTurn(waiting.signal);
     } catch {
-      if (hold.valid) this.#warn(`releasing ${hold.node}, although its reentrant calls are still running; await them in the callback`);
+      if (!hold.ended.aborted) this.#warn(`releasing ${hold.node}, although its reentrant calls are still running; await them in the callback`);
     } finally {
       stop();
       waiting.detach();

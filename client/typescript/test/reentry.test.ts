@@ -139,6 +139,19 @@ test("the outermost call aborts a background call if none was delayed", { timeou
   await ended;
 });
 
+test("a background call that polls its hold ends with the callback", { timeout: 20_000 }, async () => {
+  await using client = connect();
+  const locked = (work: (hold: Hold) => unknown) => client.lock("polled", work, { reentrant: true });
+  let background: Promise<unknown> | undefined;
+  await locked(() => {
+    background = locked(async (hold) => {
+      while (hold.valid) await setImmediate();
+      assert.throws(() => hold.check(), HoldLostError);
+    });
+  });
+  await background;
+});
+
 for (const shared of [false, true]) {
   test(`the lock outlasts running ${shared ? "readers" : "writers"} after its callback has failed`, { timeout: 20_000 }, async () => {
     await using client = connect();
@@ -167,7 +180,8 @@ for (const shared of [false, true]) {
           const child = depth < 4 && call(depth + 1);
           if (random(3) === 0) await child;
         }
-        if (hold.valid) held++;
+        await hold.commit(op.incr("/forest"));
+        held++;
       };
       await call(0);
       assert.equal(held, 31, `seed ${seed}`);
