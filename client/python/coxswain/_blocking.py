@@ -328,7 +328,9 @@ class Lock(_Decorator, Generic[H]):
         if self._inner._reentrant and timeout in (None, math.inf):
             for hold in self._inner._entries.held_by_blocked_tasks():
                 if hold.valid and contender.query["shared"]:
-                    return hold
+                    with suppress(WaitTimeout):
+                        return self._wait(0)
+                    return hold  # the writer ahead waits for it
                 if hold.valid:
                     raise RuntimeError(
                         f"deadlock: a task of this thread holds {hold.node}, and cannot run while the thread "
