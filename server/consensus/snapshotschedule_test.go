@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -89,9 +90,10 @@ func TestSnapshotFollowsReplayTime(t *testing.T) {
 		runVirtually(t, name, func(t *testing.T) {
 			n := newNode(t, 1, freeAddrs(t, 1))
 			c.configure(&n.cfg)
+			copyOnce := sync.OnceFunc(func() { time.Sleep(replayWorkMin) }) // Submit resends meanwhile
 			n.startWith(t, func(entries []Entry) {
 				if len(entries) > 0 && string(entries[0].Cmd) == "copy" {
-					time.Sleep(replayWorkMin)
+					copyOnce()
 				}
 			})
 			submit(t, n, "copy")
