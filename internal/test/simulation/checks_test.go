@@ -5,14 +5,19 @@ package simulation
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // inCluster calls f in a bubble with three servers.
-func inCluster(t *testing.T, f func(*testing.T, *servers)) {
+func inCluster(t *testing.T, f func(*testing.T, *servers)) { inClusterFor(t, 0, f) }
+
+// inClusterFor is like inCluster, for a test that lets extra time pass on purpose.
+func inClusterFor(t *testing.T, extra time.Duration, f func(*testing.T, *servers)) {
 	overSeeds(t, 1, func(t *testing.T, cfg Config) *Result {
+		cfg.Extra = extra
 		return simulate(t, cfg, func(t *testing.T, c *cluster) {
 			if s := newServers(c, state.New()); c.found(3) {
 				f(t, s)

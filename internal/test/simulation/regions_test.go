@@ -139,7 +139,8 @@ func (s *servers) newResident(ctx context.Context, home *node, cfg client.Config
 func (r *resident) atHome() bool { return r.Session().Server == r.home.id }
 
 func TestClientsUseTheirOwnRegion(t *testing.T) {
-	inCluster(t, func(t *testing.T, s *servers) {
+	const avoidance = 12 * time.Minute // of a server that a client has lost twice
+	inClusterFor(t, avoidance, func(t *testing.T, s *servers) {
 		s.historyAge = 0 // a short one can cause a gap at any failover
 		for _, n := range s.nodes {
 			n.shutDown(false)
@@ -207,8 +208,8 @@ func TestClientsUseTheirOwnRegion(t *testing.T) {
 		}
 		stop.Store(true)
 		work.Wait()
-		awaitHome("after a rolling restart", 12*time.Minute) // a client may have lost its server twice
-		time.Sleep(time.Second)                              // for the last events
+		awaitHome("after a rolling restart", avoidance)
+		time.Sleep(time.Second) // for the last events
 		for i, r := range all[:6] {
 			if r.alive.Err() != nil || int64(r.watch.events) != writes.Load() {
 				s.fail("client %d has %d events for %d writes; session: %v", i, r.watch.events, writes.Load(), context.Cause(r.alive))

@@ -15,10 +15,11 @@ import (
 // Config configures a run.
 type Config struct {
 	Seed       uint64
-	Operations int       // approximate number of client operations
-	Watchful   bool      // most operations set watches
-	Trace      io.Writer // if set, receives every event
-	Verbose    io.Writer // if set, receives the faults and the log's messages
+	Operations int           // approximate number of client operations
+	Watchful   bool          // most operations set watches
+	Extra      time.Duration // added to the time after which the run counts as hung
+	Trace      io.Writer     // if set, receives every event
+	Verbose    io.Writer     // if set, receives the faults and the log's messages
 }
 
 // Result is the outcome of a run.
@@ -37,7 +38,7 @@ func (w *world) hung() {
 		stacks := make([]byte, 64<<20)
 		w.verbose.Write(stacks[:runtime.Stack(stacks, true)])
 	}
-	fmt.Printf("P12: the run has not ended after %v; earlier violations: %q\n", runMax, w.result.Violations)
+	fmt.Printf("P12: the run has not ended after %v; earlier violations: %q\n", time.Since(w.trace.start), w.result.Violations)
 	os.Exit(1)
 }
 
@@ -54,7 +55,7 @@ func simulate(t *testing.T, cfg Config, run func(*testing.T, *cluster)) (result 
 	}()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(cfg, result)
-		defer time.AfterFunc(runMax, w.hung).Stop()
+		defer time.AfterFunc(runMax+cfg.Extra, w.hung).Stop()
 		run(t, w.newCluster(""))
 		result.Trace, result.Counts["events"] = w.trace.end()
 		w.close()
