@@ -65,12 +65,17 @@ func TestInteropTimedOutWriteStaysFailed(t *testing.T) {
 func TestInteropFollowerCatchesUpFromSnapshot(t *testing.T) {
 	onBoth(t, func(t *testing.T, s servers, clients []*clientv3.Client, leader int) {
 		away := (leader + 1) % 3
-		first := put(t, clients[away], "key", "1")
-		must(0, s.Kill(away))
-		put(t, clients[leader], "key", "2")
-		for range 140 { // twice the log that makes coxswain take a snapshot
-			put(t, clients[leader], "other", strings.Repeat("x", 1<<20))
+		write := func(mib int) {
+			for range mib {
+				put(t, clients[leader], "other", strings.Repeat("x", 1<<20))
+			}
 		}
+		// coxswain takes a snapshot every 64 MiB, which here holds the newest 64 MiB of history.
+		must(0, s.Kill(away))
+		write(90)
+		first := put(t, clients[leader], "key", "1")
+		put(t, clients[leader], "key", "2")
+		write(50)
 		must(0, s.Run(away))
 		put(t, clients[away], "later", "")
 		if r := <-clients[away].Watch(t.Context(), "key", clientv3.WithRev(first+1)); len(r.Events) != 1 || string(r.Events[0].Kv.Value) != "2" {
