@@ -205,7 +205,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			r.closeSessions(wire.CodeNoLease, "this server was cut off from the quorum and its lease has expired; try another server")
 		}
 	case state.Ticked:
-		r.st.clockAt = r.st.appliedAt
+		r.timekeeper.Applied(r.st.Sessions(), r.st.appliedAt)
 		r.st.history.Trim(int64(r.st.appliedAt))
 	case state.Diverged:
 		r.fatal(fmt.Errorf("this replica's state differs from another's: %s. Stop, keep a copy of both data directories, "+

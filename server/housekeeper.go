@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	periodicEvery = 100 * time.Millisecond // lease renewal and session expiry
-	advanceEvery  = 500 * time.Millisecond // cluster clock steps
-	diskEvery     = time.Second            // free disk space measurements
+	periodicEvery   = 100 * time.Millisecond // lease renewal and session expiry
+	standstillEvery = 500 * time.Millisecond // decisions to pause the cluster clock
+	diskEvery       = time.Second            // free disk space measurements
 )
 
 // housekeeper runs the server's timers. All its changes go through the log, so it is harmless if
@@ -29,7 +29,7 @@ type housekeeper struct {
 }
 
 func (h *housekeeper) run(ctx context.Context) {
-	var advanced, aged, measured, checked, probed, ticked session.Mono
+	var aged, measured, checked, probed, ticked session.Mono
 	var still standstill
 	var grace freezeGrace
 	paused := false // see standstill
@@ -49,7 +49,7 @@ func (h *housekeeper) run(ctx context.Context) {
 		if due(&probed, now, ageEvery) {
 			h.freshness.probe(now)
 		}
-		if elapsed := now - checked; due(&checked, now, advanceEvery) {
+		if elapsed := now - checked; due(&checked, now, standstillEvery) {
 			h.replica.read(func(st *store) { paused = still.check(st.reattached, st.Sessions().Detached(), elapsed) })
 			paused = grace.check(h.replica.migration().Phase, elapsed) || paused
 		}
@@ -64,7 +64,7 @@ func (h *housekeeper) run(ctx context.Context) {
 		}
 		leader := h.raft.IsLeader()
 		h.replica.read(func(st *store) {
-			if leader && !paused && (due(&advanced, now, advanceEvery) || st.Sessions().Overdue()) {
+			if leader && !paused && h.replica.timekeeper.Due(now, st.Sessions().Overdue()) {
 				next |= proposer.Advance
 			}
 			// An idle cluster applies clock steps. After a pause, Apply may run before this tick.
@@ -170,10 +170,13 @@ func (h *housekeeper) finishBatch(b *batch) {
 	if b.Periodic&proposer.Advance != 0 {
 		// If several servers propose a step from the same value, only one takes effect.
 		h.replica.read(func(st *store) {
-			if step := min(session.Clock(h.now()-st.clockAt), session.MaxStepMS); step > 0 && st.NeedsClock() {
-				from := st.Sessions().Clock()
-				b.Commands.Advance(from, from+step, st.Mark())
+			step, slack := h.replica.timekeeper.Step(st.Sessions(), h.now())
+			if step <= 0 || !st.NeedsClock() {
+				h.replica.timekeeper.Cancel()
+				return
 			}
+			from := st.Sessions().Clock()
+			b.Commands.AdvanceWithSlack(from, from+step, slack, st.Mark())
 		})
 	}
 	if b.Periodic&proposer.Reap != 0 {

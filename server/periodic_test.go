@@ -129,6 +129,26 @@ func TestWritesTakeNoRoomFromTime(t *testing.T) {
 	})
 }
 
+func TestClusterClockKeepsTimeWithSlowCommits(t *testing.T) {
+	const span, tolerance = 2 * time.Minute, 2 * time.Second
+	for _, commit := range []time.Duration{80 * time.Millisecond, 800 * time.Millisecond} {
+		bubble.Run(t, commit.String(), func(t *testing.T) {
+			s, _ := startSlowLog(t, commit)
+			p := open(t, s)
+			p.ask(wire.Request{Kind: wire.Create, Ops: []znode.Op{
+				{Kind: znode.OpCreate, Path: "/t", Mode: znode.ModePersistentTTL, TTLMS: time.Hour.Milliseconds()},
+			}})
+			p.want("1 OK")
+			time.Sleep(10 * time.Second) // virtual; the slack adapts
+			before := s.Status().ClockMS
+			time.Sleep(span)
+			if gained := time.Duration(s.Status().ClockMS-before) * time.Millisecond; (gained - span).Abs() > tolerance {
+				t.Errorf("the clock gained %v in %v", gained, span)
+			}
+		})
+	}
+}
+
 // barrierless is a log without a leader, as a read barrier sees it.
 type barrierless struct {
 	Log

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/reaper"
+	"github.com/coxswain-io/coxswain/server/internal/timekeeper"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -25,7 +26,6 @@ type store struct {
 	emptied    bool         // the nodes were freed for an incoming snapshot
 	index      uint64       // of the last applied entry
 	appliedAt  session.Mono // when the latest Apply began
-	clockAt    session.Mono // when the cluster clock last advanced
 	reattached uint64       // detached sessions that were attached again
 
 	failedStarts failedStarts
@@ -52,6 +52,7 @@ type replica struct {
 	expiryLog  zerolog.BurstSampler
 	relogins   principal.Relogins
 	reaper     reaper.Reaper
+	timekeeper timekeeper.Keeper
 	turns      turnScheduler
 	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 

@@ -108,7 +108,8 @@ func (r *replica) Recover(from io.Reader) error {
 	r.update(func() {
 		before := r.st
 		st.Replace(before.State)
-		r.st.State, r.st.emptied, r.st.clockAt = st, false, r.now()
+		r.st.State, r.st.emptied = st, false
+		r.timekeeper.Loaded(st.Sessions(), r.now())
 		r.st.history.Load(history)
 		r.budget.AbandonAll()
 		r.watches.etcd.Rewind(before.Zxid())

@@ -9,9 +9,13 @@ type Advanced struct {
 	Expired     []ID     // removed, in (deadline, id) order; at most ExpirePerAdvance
 }
 
-// Advance moves the cluster clock forward by to-from, capped at [MaxStepMS] (the clock rule). It
-// does nothing unless from is the current value. to-from is the time elapsed on the proposer's
-// monotonic clock since it applied from; underestimating it is always safe. Advance then ends
+// Slack returns how much time from before this moment the clock may still count. It pads every
+// deadline, and limits the next step. The sum of the clock and its slack never decreases.
+func (t *Table) Slack() Clock { return MaxStepMS + t.extraSlack }
+
+// Advance moves the cluster clock forward by to-from, capped at [Table.Slack] (the clock rule). It
+// does nothing unless from is the current value. to-from is time that has elapsed on the proposer's
+// monotonic clock and is not counted yet; underestimating it is always safe. Advance then ends
 // expired leases and detaches those servers' sessions, removes detached sessions that are past
 // their deadline, and drops old tombstones.
 func (t *Table) Advance(from, to Clock) Advanced { return t.AdvanceWithin(from, to, nil) }
@@ -28,10 +32,17 @@ func (count NodeCount) of(id ID) int {
 
 // AdvanceWithin is like Advance, but stops removing sessions once they have [ExpireNodes] nodes.
 func (t *Table) AdvanceWithin(from, to Clock, count NodeCount) Advanced {
+	return t.AdvanceWithSlack(from, to, MaxStepMS, count)
+}
+
+// AdvanceWithSlack is like AdvanceWithin, and sets the slack to the nearest allowed value.
+func (t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advanced {
 	if from != t.clock || to <= from || from >= ClockMax {
 		return Advanced{}
 	}
-	t.clock = from + min(to-from, MaxStepMS)
+	step := min(to-from, t.Slack())
+	t.clock = from + step
+	t.extraSlack = min(max(slack, t.Slack()-step, MaxStepMS), SlackMaxMS) - MaxStepMS
 	a := Advanced{Applied: true}
 	for {
 		h, ok := t.leases.Min()
@@ -65,7 +76,7 @@ type Beat struct {
 	LowDisk bool   // the server is low on disk space or memory
 }
 
-// Beat extends b.Server's lease to LeaseMS+MaxStepMS from now and reports whether it did. It
+// Beat extends b.Server's lease to LeaseMS plus the slack from now and reports whether it did. It
 // ignores duplicates and Beats superseded by a later Beat or boot. The first Beat of a new boot
 // detaches the previous boot's sessions, because that process has exited.
 func (t *Table) Beat(b Beat) bool {
@@ -90,7 +101,7 @@ func (t *Table) Beat(b Beat) bool {
 		t.endLease(h)
 	}
 	h.beats, h.lowDisk = b.Number, b.LowDisk
-	h.live, h.leaseEnd = true, t.clock+LeaseMS+t.slack
+	h.live, h.leaseEnd = true, t.clock+LeaseMS+t.slack+t.extraSlack
 	t.leases.Set(h)
 	if h.lowDisk {
 		t.lowDisk++
@@ -121,7 +132,7 @@ func (t *Table) detachAll(h *replica) {
 // detach gives a session a deadline. The caller unlinks it.
 func (t *Table) detach(e *entry, grace Clock) {
 	e.attached = false
-	e.deadline = t.clock + Clock(e.timeoutMS) + t.slack + grace
+	e.deadline = t.clock + Clock(e.timeoutMS) + t.slack + t.extraSlack + grace
 	t.deadlines.Set(e)
 	t.seal(e)
 }

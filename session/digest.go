@@ -12,7 +12,7 @@ import (
 func (t *Table) Digest() uint64 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:], uint64(t.clock))
-	binary.LittleEndian.PutUint64(b[8:], t.sum)
+	binary.LittleEndian.PutUint64(b[8:], t.sum+uint64(t.extraSlack))
 	return xxhash.Sum64(b[:])
 }
 

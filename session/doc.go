@@ -17,9 +17,10 @@
 // once and in order. See [Table.Admit].
 //
 // Clock rule. Only [Table.Advance] moves the cluster clock. A server proposes a step from the
-// clock's current value, by the time elapsed on its monotonic clock since it applied that value.
-// The cluster clock thus never runs faster than the servers' clocks. It stops while nothing can
-// commit, so an outage does not expire sessions.
+// clock's current value, by time that has elapsed on its monotonic clock and is not counted yet.
+// From any commit on, the cluster clock gains at most the elapsed time plus [Table.Slack]; see
+// package server/internal/timekeeper. It stops while nothing can commit, so an outage does not
+// expire sessions.
 //
 // Server-lease rule. Heartbeats are not logged. Instead, each session is attached to one server,
 // which renews its own lease in the log with a [Beat]. The server replies to its sessions only
@@ -40,11 +41,11 @@
 //     the client's bound cannot move later.
 //   - Its server's lease ends. At h the lease was covered: the newest applied Beat had been
 //     proposed, and therefore committed, less than one lease earlier. On the cluster clock the
-//     lease ends one lease plus MaxStepMS after that commit, where MaxStepMS compensates for an
+//     lease ends one lease plus the slack after that commit, where the slack compensates for an
 //     Advance that counts time from before the commit. The lease therefore ends after h, and the
 //     session's deadline is T after that.
 //   - Its server restarts. The old process has exited by then, so h is in the past. The deadline is
-//     T + MaxStepMS later, for the same reason.
+//     T plus the slack later, for the same reason.
 //
 // After a session moves to another server, the old server may keep replying until it learns of the
 // move. The client ignores those replies, because it counts only replies on its newest connection.

@@ -32,10 +32,11 @@ const (
 	// change or a slow disk. When a server dies, its sessions take that much longer to expire.
 	LeaseMS = 3_000
 
-	// MaxStepMS is the maximum step of the cluster clock, twice the usual interval between
-	// Advances. Lease ends and deadlines are padded by this amount, because the next Advance may
-	// count time from before they were set.
+	// MaxStepMS is the default and least [Table.Slack], twice the usual interval between Advances.
 	MaxStepMS = 1_000
+
+	// SlackMaxMS is the largest slack. It covers two commits that are too slow to keep a lease.
+	SlackMaxMS = 4_000
 
 	// ExpirePerAdvance limits the sessions removed by one Advance, because their ephemeral nodes
 	// are deleted under the state lock. Later Advances remove the rest.

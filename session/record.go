@@ -65,8 +65,15 @@ func (t *Table) Snapshot() (clock Clock, servers []ServerRecord, sessions []Reco
 // Restore rebuilds a table, with the same digest, from a snapshot. It retains the reply slices. An
 // invalid record means that the snapshot is corrupt, and the error names the record.
 func Restore(clock Clock, servers []ServerRecord, sessions []Record, tombstones []Grave) (*Table, error) {
+	return RestoreWithSlack(clock, MaxStepMS, servers, sessions, tombstones)
+}
+
+// RestoreWithSlack is like [Restore], for a table with the given [Table.Slack].
+func RestoreWithSlack(clock, slack Clock, servers []ServerRecord, sessions []Record, tombstones []Grave) (*Table, error) {
 	t := NewTable()
 	switch {
+	case slack < MaxStepMS || slack > SlackMaxMS:
+		return nil, fmt.Errorf("clock slack %d is outside [%d, %d]", slack, MaxStepMS, SlackMaxMS)
 	case clock < 0 || clock > ClockMax+MaxStepMS:
 		return nil, fmt.Errorf("cluster clock %d is outside [0, %d]", clock, ClockMax+MaxStepMS)
 	case len(servers) > ServersMax:
@@ -74,7 +81,7 @@ func Restore(clock Clock, servers []ServerRecord, sessions []Record, tombstones 
 	case len(sessions) > SessionsMax:
 		return nil, fmt.Errorf("%d sessions, the limit is %d", len(sessions), SessionsMax)
 	}
-	t.clock = clock
+	t.clock, t.extraSlack = clock, slack-MaxStepMS
 	for i := range servers {
 		if err := t.restoreServer(&servers[i]); err != nil {
 			return nil, fmt.Errorf("server %d: %w", servers[i].Server, err)
@@ -102,7 +109,7 @@ func (t *Table) restoreServer(r *ServerRecord) error {
 		return errors.New("duplicate record")
 	case r.Beats == 0:
 		return errors.New("it has never sent a Beat")
-	case r.Live && (r.LeaseEnd <= t.clock || r.LeaseEnd > t.clock+LeaseMS+MaxStepMS):
+	case r.Live && (r.LeaseEnd <= t.clock || r.LeaseEnd > t.clock+LeaseMS+t.Slack()):
 		return fmt.Errorf("its live lease ends at %d, the clock is %d", r.LeaseEnd, t.clock)
 	case !r.Live && (r.LeaseEnd != 0 || r.LowDisk):
 		return errors.New("it has no live lease, yet its lease end or low-disk flag is set")
@@ -135,7 +142,7 @@ func (t *Table) restoreSession(r *Record) error {
 		return fmt.Errorf("its server %d is unknown", r.Server)
 	case r.Attached && (!h.live || h.boot != r.Boot || r.Deadline != 0):
 		return fmt.Errorf("attached to boot %d of server %d without a live lease, or with a deadline", r.Boot, r.Server)
-	case !r.Attached && (r.Boot > h.boot || r.Deadline <= 0 || r.Deadline > t.clock+Clock(r.TimeoutMS)+MaxStepMS+r.graceMax()):
+	case !r.Attached && (r.Boot > h.boot || r.Deadline <= 0 || r.Deadline > t.clock+Clock(r.TimeoutMS)+t.Slack()+r.graceMax()):
 		return fmt.Errorf("detached from boot %d of server %d with deadline %d at clock %d", r.Boot, r.Server, r.Deadline, t.clock)
 	case len(r.Name) > NameBytesMax:
 		return fmt.Errorf("its name has %d bytes, the limit is %d", len(r.Name), NameBytesMax)

@@ -28,6 +28,8 @@ type Table struct {
 	// slack is MaxStepMS: the first Advance after an event may count that much time from before it.
 	// It is a field so that a test can show that it is needed.
 	slack Clock
+	// extraSlack is added while commits are slow.
+	extraSlack Clock
 
 	replyBytes    int // of all sessions
 	replyBytesMax int // WindowsBytes; a field so that tests can lower it

@@ -121,11 +121,15 @@ func (s *State) Step() []Effect {
 		if fields > want {
 			want, revision = 6, d.Uint()
 		}
+		slack := session.Clock(session.MaxStepMS)
+		if fields > want && s.level >= LevelProgress {
+			want, slack = 7, session.Clock(d.Int())
+		}
 		if revision != Revision {
 			mark = Mark{Clock: -1} // not compared: the state of another release may differ
 		}
 		if d.Err() == nil && s.serves() {
-			s.advance(from, to, mark)
+			s.advance(from, to, slack, mark)
 		}
 	case commandReap:
 		want = 5
@@ -207,12 +211,14 @@ func decodeName(d *wire.Decoder) string {
 	return string(b[:min(len(b), session.NameBytesMax)])
 }
 
-// txn returns the next transaction, which is committed only if something changes. Its clock is
-// session.MaxStepMS ahead of the cluster clock, because the next Advance may include that much time
-// from before the transaction and a TTL must never expire early (M-9).
+// paddedClock returns the cluster time from which a TTL counts. Later steps may include time from
+// before this moment, and a TTL must never expire early (M-9).
+func (s *State) paddedClock() session.Clock { return s.sessions.Clock() + s.sessions.Slack() }
+
+// txn returns the next transaction, which is committed only if something changes.
 func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
-		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.sessions.Clock() + session.MaxStepMS), Owner: uint64(owner),
+		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.paddedClock()), Owner: uint64(owner),
 		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
 		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths, SkipsVersions: s.level >= LevelSkips,
 		SparesReleases: s.level >= LevelSwitch, SharesParents: s.level >= LevelBulkDeletes,
@@ -316,13 +322,13 @@ func (s *State) beat(number uint64, lowDisk bool) {
 }
 
 // advance moves the cluster clock and expires the sessions whose deadline has passed.
-func (s *State) advance(from, to session.Clock, mark Mark) {
+func (s *State) advance(from, to, slack session.Clock, mark Mark) {
 	mine := s.mark
 	var count session.NodeCount
 	if s.level >= LevelBoundedExpiry {
 		count = s.EphemeralCount
 	}
-	advanced := s.sessions.AdvanceWithin(from, to, count)
+	advanced := s.sessions.AdvanceWithSlack(from, to, slack, count)
 	if !advanced.Applied {
 		return
 	}

@@ -2,7 +2,6 @@ package state
 
 import (
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
-	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -34,7 +33,7 @@ func (s *State) AwaitsElected(term uint64) bool {
 
 func (s *State) elected(term uint64) {
 	if s.AwaitsElected(term) {
-		s.election = election{term, int64(s.sessions.Clock() + session.MaxStepMS)}
+		s.election = election{term, int64(s.paddedClock())}
 	}
 }
 

@@ -182,8 +182,17 @@ func (b *Batch) Beat(number uint64, lowDisk bool) {
 }
 
 // Advance adds a step of the cluster clock. mark is [State.Mark] as of clock value from.
-func (b *Batch) Advance(from, to session.Clock, mark Mark) {
-	b.begin(commandAdvance, 5)
+func (b *Batch) Advance(from, to session.Clock, mark Mark) { b.advance(from, to, mark, 5) }
+
+// AdvanceWithSlack is like Advance, and sets [session.Table.Slack]. Below [LevelProgress], the slack
+// is ignored.
+func (b *Batch) AdvanceWithSlack(from, to, slack session.Clock, mark Mark) {
+	b.advance(from, to, mark, 6)
+	b.commands = wire.AppendInt(b.commands, int64(slack))
+}
+
+func (b *Batch) advance(from, to session.Clock, mark Mark, fields int) {
+	b.begin(commandAdvance, fields)
 	b.commands = wire.AppendInt(b.commands, int64(from))
 	b.commands = wire.AppendInt(b.commands, int64(to))
 	b.commands = wire.AppendInt(b.commands, int64(mark.Clock))

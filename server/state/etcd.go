@@ -60,7 +60,7 @@ func (b *Batch) Etcd(number uint64, client session.ID, who *access.Identity, roo
 func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	v := kv.View{
 		Space: keyspace.At(root), Tree: s.tree, Deletions: s.Deletions(), Caller: caller,
-		Revision: max(s.zxid, kv.FirstRevision), Epoch: s.etcd.epoch, ClockMS: int64(s.sessions.Clock()),
+		Revision: max(s.zxid, kv.FirstRevision), Epoch: s.etcd.epoch, ClockMS: int64(s.paddedClock()),
 		Head: s.heads.of(root), ElectedMS: s.election.clockMS,
 	}
 	for i := range s.mirrors {

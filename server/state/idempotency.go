@@ -123,7 +123,7 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 }
 
 func (s *State) keyExpiry() session.Clock {
-	return s.sessions.Clock() + session.MaxStepMS + keyRetentionMS
+	return s.paddedClock() + keyRetentionMS
 }
 
 // keyLimit returns the limit on a reply that is stored under one of user's keys. Capacity is scarce

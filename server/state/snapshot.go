@@ -33,6 +33,7 @@ type Snapshot struct {
 	level      Level
 	cluster    ClusterID
 	clock      session.Clock
+	extraSlack session.Clock // beyond session.MaxStepMS
 	servers    []session.ServerRecord
 	sessions   []session.Record
 	tombstones []session.Grave
@@ -57,6 +58,7 @@ type Snapshot struct {
 func (s *State) Snapshot() *Snapshot {
 	n := &Snapshot{tree: s.tree.Snapshot(), zxid: s.zxid, mark: s.mark, digest: s.Digest(), level: s.level, cluster: s.cluster}
 	n.clock, n.servers, n.sessions, n.tombstones = s.sessions.Snapshot()
+	n.extraSlack = s.sessions.Slack() - session.MaxStepMS
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.positions = slices.Clone(s.positions)
@@ -114,6 +116,7 @@ const (
 	sectionDeletion   = 19 // [19, prefix, newest, previous]: see [deletions.Entry]
 	sectionHead       = 20 // [20, root, revision, changed, [path, …]]: see heads
 	sectionElection   = 21 // [21, term, clock]
+	sectionSlack      = 22 // [22, ms]: the clock's slack beyond the default, if any
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It holds shared only while
@@ -212,6 +215,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	n.heads.write(out)
 	if n.election != (election{}) {
 		out.end(n.election.appendTo(out.begin(electionFields, sectionElection)))
+	}
+	if n.extraSlack > 0 {
+		out.end(wire.AppendInt(out.begin(2, sectionSlack), int64(n.extraSlack)))
 	}
 	nodes, copied := 0, 0
 	for shard := range n.tree.Shards() {
@@ -336,6 +342,7 @@ type restorer struct {
 
 	state      State
 	clock      session.Clock
+	extraSlack session.Clock // beyond session.MaxStepMS
 	servers    []session.ServerRecord
 	sessions   []session.Record
 	tombstones []session.Grave
@@ -427,6 +434,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		l.state.heads.decode(d)
 	case section == sectionElection && l.state.level >= LevelHeads:
 		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
+	case section == sectionSlack && l.state.level >= LevelProgress:
+		want, l.extraSlack = 2, session.Clock(d.Int())
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
 			want++
@@ -474,7 +483,7 @@ func (l *restorer) finish() (*State, error) {
 	if e != nil {
 		return nil, &Damaged{e.Error()}
 	}
-	table, err := session.Restore(l.clock, l.servers, l.sessions, l.tombstones)
+	table, err := session.RestoreWithSlack(l.clock, session.MaxStepMS+l.extraSlack, l.servers, l.sessions, l.tombstones)
 	if err != nil {
 		return nil, &Damaged{err.Error()}
 	}

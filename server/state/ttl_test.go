@@ -32,3 +32,26 @@ func TestATTLIsNeverCutShort(t *testing.T) {
 		t.Error("not due after its TTL and a step")
 	}
 }
+
+func TestSlackPadsTTLSinceLevelProgress(t *testing.T) {
+	const ttl, slack = 200, 3000
+	for level, want := range map[Level]session.Clock{LevelProgress - 1: session.MaxStepMS, LevelProgress: slack} {
+		r := newReplicaAt(t, level)
+		id := r.open(10_000)
+		from := r.s.Sessions().Clock()
+		r.do(func(b *Batch) { b.AdvanceWithSlack(from, from+1, slack, r.s.Mark()) })
+		r.do(func(b *Batch) { b.Beat(100, false) })
+		r.load(r.save())
+		r.write(id, wire.Create, 1, znode.Op{Kind: znode.OpCreate, Path: "/t", Mode: znode.ModePersistentTTL, TTLMS: ttl})
+		deadline := int64(r.s.Sessions().Clock() + want + ttl)
+		if len(r.s.Tree().Expired(deadline, 1)) != 0 || len(r.s.Tree().Expired(deadline+1, 1)) != 1 {
+			t.Errorf("level %d: the TTL is not padded by %d ms", level, want)
+		}
+		padded := r.s.paddedClock()
+		r.advance(1) // asks for the default slack
+		if r.s.paddedClock() < padded {
+			t.Errorf("level %d: the padded clock went from %d to %d", level, padded, r.s.paddedClock())
+		}
+		r.load(r.save())
+	}
+}

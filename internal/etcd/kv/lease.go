@@ -5,7 +5,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
-	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -60,9 +59,8 @@ func (e *evaluation) useLease(op *Op, r *Result) *znode.Error {
 	if op.Kind == Renew {
 		return e.do(znode.Op{Kind: znode.OpSet, Path: n.Path(), Data: n.Data()})
 	}
-	// The deadline is padded by one clock step.
 	deadline, _ := LeaseDeadline(n, e.ElectedMS)
-	r.Remaining = min(max(deadline-session.MaxStepMS-e.ClockMS-1, 0)/1000, r.TTL)
+	r.Remaining = min(max(deadline-e.ClockMS-1, 0)/1000, r.TTL)
 	if !op.Query.CountOnly {
 		r.Nodes = e.Tree.Leased(n.Path())
 	}

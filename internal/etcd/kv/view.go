@@ -26,7 +26,7 @@ type View struct {
 	Head      Head       // zero below feature level 12
 	Epoch     znode.Zxid // only Deletions knows whether earlier revisions may be another cluster's
 	Floor     znode.Zxid // earlier revisions count as compacted
-	ClockMS   int64      // the cluster clock
+	ClockMS   int64      // the cluster clock, padded like the touch time of a node
 	ElectedMS int64      // see [LeaseDeadline]
 }
 

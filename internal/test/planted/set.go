@@ -172,7 +172,7 @@ var coreBugs = []Bug{
 		Breaks: "the cluster clock never runs faster than time: steps that two servers have measured of the same time both count",
 		Edits: []overlay.Replacement{
 			edit("session/clock.go", "if from != t.clock || to <= from || from >= ClockMax {", "if to <= from || from >= ClockMax {"),
-			edit("session/clock.go", "t.clock = from + min(to-from, MaxStepMS)", "t.clock += min(to-from, MaxStepMS)"),
+			edit("session/clock.go", "t.clock = from + step", "t.clock += step"),
 		},
 		Suite: Suite{Package: "./session", Run: "Model|Script|Clock|Lease", Args: []string{"-rapid.nofailfile"}, Words: `clock|believe|expired`},
 	},

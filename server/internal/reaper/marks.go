@@ -17,7 +17,7 @@ const (
 )
 
 // marks record when the leader had applied which transactions, oldest first. They time a TTL more
-// precisely than the cluster clock, which is padded, moves in steps and runs slow under load.
+// precisely than the cluster clock, which is padded and moves in steps.
 type marks []mark
 
 type mark struct {

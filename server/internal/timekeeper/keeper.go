@@ -1,0 +1,92 @@
+package timekeeper
+
+import (
+	"sync"
+
+	"github.com/coxswain-io/coxswain/session"
+)
+
+const (
+	// stepEveryMS is the interval between steps, unless their commits take longer.
+	stepEveryMS = 500
+
+	// marginMS is the slack beyond a step and its commit. It absorbs the caller's tick and variation
+	// between commits. What remains admits a renewal that is slightly late.
+	marginMS = 450
+
+	// riseMaxMS limits what one step adds to the slack, so that a single stall delays later
+	// expiries only a little.
+	riseMaxMS = 500
+
+	// fallDivisor makes unused slack shrink by 10 ms per second, so that it still covers slow
+	// commits that recur.
+	fallDivisor = 100
+)
+
+// A Keeper is one server's view of the cluster clock. Its zero value suits a new table. It is safe
+// for concurrent use; the mutex is a leaf.
+type Keeper struct {
+	mu      sync.Mutex
+	clock   session.Clock // as last applied
+	slack   session.Clock // likewise
+	counted session.Mono  // the local time up to which clock has counted
+
+	dueAt   session.Mono  // of this server's latest step
+	pending bool          // that step has not been applied
+	commit  session.Clock // how long the latest applied step took, or 0 for another server's
+}
+
+// Loaded records that t has been loaded from a snapshot.
+func (k *Keeper) Loaded(t *session.Table, now session.Mono) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.clock, k.slack, k.counted = t.Clock(), t.Slack(), now
+	k.pending, k.commit = false, 0
+}
+
+// Applied records that a step of any server has been applied to t.
+func (k *Keeper) Applied(t *session.Table, now session.Mono) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	step := session.Mono(t.Clock() - k.clock)
+	from := max(k.counted, now-session.Mono(k.slack))
+	k.clock, k.slack, k.counted = t.Clock(), t.Slack(), min(from+step, now)
+	k.commit = 0
+	if k.pending {
+		k.commit = session.Clock(now - k.dueAt)
+	}
+	k.pending = false
+}
+
+// Due reports whether the leader should propose a step, for which it must then call Step or Cancel.
+// It calls Due about every 100 ms. urgent skips the usual interval.
+func (k *Keeper) Due(now session.Mono, urgent bool) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	waited := now - k.dueAt
+	if k.pending && waited < session.SlackMaxMS { // a second step from the same value has no effect
+		return false
+	}
+	if !urgent && waited < stepEveryMS {
+		return false
+	}
+	k.dueAt, k.pending = now, true
+	return true
+}
+
+// Cancel records that the step which was due is not proposed.
+func (k *Keeper) Cancel() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.pending = false
+}
+
+// Step returns how far to advance t's clock, and the slack that it should have afterwards.
+func (k *Keeper) Step(t *session.Table, now session.Mono) (step, slack session.Clock) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	step = min(session.Clock(now-k.counted), t.Slack())
+	needed := max(stepEveryMS, k.commit) + k.commit + marginMS
+	lowest, highest := t.Slack()-step/fallDivisor, t.Slack()+riseMaxMS
+	return step, min(max(needed, lowest), highest)
+}
