@@ -103,6 +103,9 @@ const (
 	// participantsMax is the participant limit of a [TwoPhase]. The commit checks every vote and
 	// writes the decision in one transaction, which allows 1000 operations.
 	participantsMax = 990
+
+	// decisionPollInterval is how often a [TwoPhase] rereads a node that it cannot watch.
+	decisionPollInterval = time.Second
 )
 
 // Partitioner
@@ -116,6 +119,11 @@ const (
 const (
 	// rememberMax is the longest a [Once] can retain a result: the maximum node TTL, 34 years.
 	rememberMax = (1<<40 - 1) * time.Millisecond
+
+	// storeRetryPause is the delay between attempts to store a result that a limit has refused. After
+	// storeWaitMax, which outlasts a burst, the caller gets the refusal.
+	storeRetryPause = time.Second
+	storeWaitMax    = 10 * time.Second
 )
 
 // Explain

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
 // Once runs a step once per key across all processes and retains the result for a fixed time.
@@ -60,6 +62,11 @@ func NewOnce(c *client.Client, path string, remember time.Duration) *Once {
 // the step, and Do fails once the step returns. After a later cancellation the result may still be
 // stored for the next call.
 //
+// At a full quota or cluster, Do fails before it runs the step. If a limit refuses the result of a
+// finished step, Do keeps the lock and retries. It returns the refusal after ten seconds or when
+// ctx is done, and continues in the background for the retention time or until the lock is lost.
+// The data of the step's operations must therefore not be modified.
+//
 // Errors from step are returned but not retained. If the lock or session is lost during the step,
 // Do writes nothing and returns [ErrLost] or [client.ErrSessionExpired]. An out-of-range retention
 // time fails immediately with [client.ErrBadArguments]. Do can also return [client.ErrTooLarge] or
@@ -83,7 +90,12 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 		return nil, false, err
 	}
 	// A failed release does not affect the result; the lock is freed once the service is reachable.
-	defer func() { _ = h.Release(ctx) }()
+	release := true
+	defer func() {
+		if release {
+			_ = h.Release(ctx)
+		}
+	}()
 	result, there, err := o.remembered(ctx, path) // written by the last holder of the lock
 	if there || err != nil {
 		return result, false, err
@@ -98,11 +110,38 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	if err != nil {
 		return nil, false, err
 	}
-	ops = append(ops[:len(ops):len(ops)], client.CreateOp(path, result, client.TTL(o.remember), client.Parents()))
-	if _, err := h.Commit(ctx, ops...); err != nil {
+	ops = append(ops[:len(ops):len(ops)], client.CreateOp(path, bytes.Clone(result), client.TTL(o.remember), client.Parents()))
+	if _, err = h.Commit(ctx, ops...); atLimit(err) {
+		release = false
+		stored := make(chan error, 1)
+		go func() { stored <- o.storeAndRelease(h, ops) }()
+		select {
+		case err = <-stored:
+		case <-time.After(storeWaitMax):
+		case <-ctx.Done():
+			err = fmt.Errorf("%w: %w", contextError(ctx), err)
+		}
+	}
+	if err != nil {
 		return nil, false, err
 	}
 	return result, true, nil
+}
+
+func atLimit(err error) bool { return isFull(err) || errors.Is(err, client.ErrThrottled) }
+
+// storeAndRelease retries a commit that a limit has refused. Releasing the lock first would let the
+// next caller repeat the step. Once the result would have expired, that is permitted.
+func (o *Once) storeAndRelease(h *Hold, ops []client.Op) error {
+	defer func() { _ = h.Release(h.Context()) }()
+	for began := time.Now(); ; {
+		if sleep.For(h.Context(), storeRetryPause) != nil {
+			return h.Err()
+		}
+		if _, err := h.Commit(h.Context(), ops...); !atLimit(err) || time.Since(began) > o.remember {
+			return err
+		}
+	}
 }
 
 // remembered returns the result of a key, and whether there is one.

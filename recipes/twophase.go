@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -46,7 +47,8 @@ import (
 // transaction.
 //
 // Begin and the decision cost one write each, Vote a read and a write, and Done two reads and a
-// write. Await uses one watch and wakes once; Decide wakes at most once per vote.
+// write. Await uses one watch and wakes once; Decide wakes at most once per vote. At a watch limit
+// they poll once a second. Begin reserves the space for the decision.
 //
 // A TwoPhase is stateless and safe for concurrent use. Unlike the recipe in ZooKeeper's
 // documentation, it includes recovery.
@@ -78,6 +80,9 @@ var (
 // Names and data of the votes' nodes.
 const votePrefix, yesVote, noVote = "vote-", "yes", "no"
 
+// decisionBytes is the padding of an undecided record, so that a decision needs no more space.
+const decisionBytes = len(`,"decision":""`) + len(Committed)
+
 // transactionRecord is the data of a transaction's node, with its path and zxids.
 type transactionRecord struct {
 	Participants []string `json:"participants"`
@@ -107,6 +112,7 @@ func (t *TwoPhase) Begin(ctx context.Context, id string, participants []string, 
 	if err != nil {
 		return failed("begin", path, err)
 	}
+	data = append(data, strings.Repeat(" ", decisionBytes)...)
 	ops := []client.Op{client.CreateOp(path, data, client.ContainerParents())}
 	if len(payload) > 0 {
 		ops = append(ops, client.CreateOp(nodepath.Join(path, "payload"), payload))
@@ -185,9 +191,11 @@ func (t *TwoPhase) Decide(ctx context.Context, id string) (Decision, error) {
 // which is retained until it calls Done. Await returns ctx's cause if ctx is done first, and
 // otherwise fails like [TwoPhase.Decide].
 func (t *TwoPhase) Await(ctx context.Context, id string) (Decision, error) {
-	d, err := t.awaitDecision(ctx, t.transaction(id), func(ctx context.Context, _ transactionRecord, changed *client.Watch) error {
+	d, err := t.awaitDecision(ctx, t.transaction(id), func(ctx context.Context, _ transactionRecord, changed wakeup) error {
 		select {
-		case <-changed.C():
+		case <-changed.events:
+			return nil
+		case <-changed.poll:
 			return nil
 		case <-ctx.Done():
 			return contextError(ctx)
@@ -200,14 +208,17 @@ func (t *TwoPhase) Await(ctx context.Context, id string) (Decision, error) {
 // awaitDecision calls step, which returns when another read is worthwhile. If the watch on the
 // transaction ends with its session, the next read reports the state.
 func (t *TwoPhase) awaitDecision(
-	ctx context.Context, path string, step func(context.Context, transactionRecord, *client.Watch) error,
+	ctx context.Context, path string, step func(context.Context, transactionRecord, wakeup) error,
 ) (Decision, error) {
 	var first origin
 	for {
-		var changed *client.Watch
-		p, err := t.read(ctx, path, client.WithWatch(&changed))
+		var p transactionRecord
+		n, changed, err := t.getAndWatch(ctx, path)
+		if err == nil {
+			p, err = proposalOf(path, n.Data, n.Stat)
+		}
 		if err != nil {
-			closeWatch(changed)
+			closeWatch(changed.watch)
 			if readAgain(ctx, t.c, err) {
 				continue
 			}
@@ -218,7 +229,7 @@ func (t *TwoPhase) awaitDecision(
 		} else if p.Decision == Undecided {
 			err = step(ctx, p, changed)
 		}
-		changed.Close()
+		closeWatch(changed.watch)
 		if readAgain(ctx, t.c, err) { // also for a write whose reply was lost with the session
 			continue
 		}
@@ -230,7 +241,7 @@ func (t *TwoPhase) awaitDecision(
 
 // decide aborts on a no vote and commits if all votes are yes. If a vote is missing, it waits for
 // that vote or for another process to decide.
-func (t *TwoPhase) decide(ctx context.Context, p transactionRecord, changed *client.Watch) error {
+func (t *TwoPhase) decide(ctx context.Context, p transactionRecord, changed wakeup) error {
 	var checks []client.Op
 	for _, participant := range p.Participants {
 		path := vote(p.path, participant)
@@ -247,29 +258,27 @@ func (t *TwoPhase) decide(ctx context.Context, p transactionRecord, changed *cli
 }
 
 // awaitVote returns the vote of a participant; "" if the transaction has changed first.
-func (t *TwoPhase) awaitVote(ctx context.Context, path string, changed *client.Watch) (string, error) {
+func (t *TwoPhase) awaitVote(ctx context.Context, path string, changed wakeup) (string, error) {
 	for {
-		var voted *client.Watch
-		n, err := t.c.Get(ctx, path, linearizable, client.WithWatch(&voted))
+		n, voted, err := t.getAndWatch(ctx, path)
 		if err != nil && !errors.Is(err, client.ErrNoNode) {
 			return "", err
 		}
 		if len(n.Data) > 0 {
-			voted.Close()
+			closeWatch(voted.watch)
 			return string(n.Data), nil
 		}
-		var c <-chan client.Event // nil if the vote is deleted: that participant is done, so the transaction has changed
-		if voted != nil {
-			c = voted.C()
-		}
 		select {
-		case <-c:
+		case <-voted.events: // nil if the vote is deleted: that participant is done, so the transaction has changed
 			continue
-		case <-changed.C():
+		case <-voted.poll:
+			continue
+		case <-changed.events:
+		case <-changed.poll:
 		case <-ctx.Done():
 			err = contextError(ctx)
 		}
-		closeWatch(voted)
+		closeWatch(voted.watch)
 		if errors.Is(err, client.ErrNoNode) {
 			err = nil
 		}
@@ -277,10 +286,30 @@ func (t *TwoPhase) awaitVote(ctx context.Context, path string, changed *client.W
 	}
 }
 
+// A wakeup says when to read a node again: at an event, or else when it is time to poll.
+type wakeup struct {
+	watch  *client.Watch
+	events <-chan client.Event
+	poll   <-chan time.Time
+}
+
+// getAndWatch reads a node. A transaction that has begun must end even if no watch can be set.
+func (t *TwoPhase) getAndWatch(ctx context.Context, path string) (client.Node, wakeup, error) {
+	var w wakeup
+	n, err := t.c.Get(ctx, path, linearizable, client.WithWatch(&w.watch))
+	if errors.Is(err, client.ErrTooMany) {
+		n, err = t.c.Get(ctx, path, linearizable)
+		w.poll = time.After(decisionPollInterval)
+	} else if w.watch != nil {
+		w.events = w.watch.C()
+	}
+	return n, w, err
+}
+
 // Abort aborts the transaction if it is undecided and returns the final decision. A [Committed]
 // result must still be applied. It fails like [TwoPhase.Decide].
 func (t *TwoPhase) Abort(ctx context.Context, id string) (Decision, error) {
-	d, err := t.awaitDecision(ctx, t.transaction(id), func(ctx context.Context, p transactionRecord, _ *client.Watch) error {
+	d, err := t.awaitDecision(ctx, t.transaction(id), func(ctx context.Context, p transactionRecord, _ wakeup) error {
 		return ignoreConflict(t.writeDecision(ctx, p, Aborted))
 	})
 	return d, failed("abort", t.transaction(id), err)
@@ -349,8 +378,8 @@ func (t *TwoPhase) removeParticipant(ctx context.Context, p transactionRecord, p
 	return done.Held, err
 }
 
-func (t *TwoPhase) read(ctx context.Context, path string, options ...client.ReadOption) (transactionRecord, error) {
-	n, err := t.c.Get(ctx, path, append(options, linearizable)...)
+func (t *TwoPhase) read(ctx context.Context, path string) (transactionRecord, error) {
+	n, err := t.c.Get(ctx, path, linearizable)
 	if err != nil {
 		return transactionRecord{}, err
 	}
