@@ -359,6 +359,9 @@ func TestInstanceTurnsCriticalAtAQuota(t *testing.T) {
 		must(t, err)
 		_, _, err = record.Put(ctx, recipes.InstanceSpec{Address: "127.0.0.1:2", Health: recipes.HealthPassing}, c.Multi)
 		must(t, cmp.Or(err, admin.ChangeQuota(ctx, c, "/s", func(q *access.Quota) { q.Bytes.Hard = 1 })))
+		for err == nil { // use up the headroom
+			_, _, err = c.Create(ctx, "/s/leak-", make([]byte, 4096), client.Ephemeral(), client.Sequential())
+		}
 		instance.Fail("no database")
 		must(t, record.SetHealth(ctx, recipes.HealthCritical, "no database", c.Multi))
 		poll.Eventually(t, "both instances are critical", func() bool {

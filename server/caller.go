@@ -152,6 +152,9 @@ func (c *caller) throttle(req *wire.Request, size int) string {
 	if key := req.Idempotency.Key; key != "" {
 		c.replica.read(func(st *store) {
 			keys, replay = st.KeyRefusal(m.User, key), rate > 0 && st.Replays(m.User, req.Idempotency)
+			if keys != "" && st.FitsKeyHeadroom(m.User, req) {
+				keys = ""
+			}
 		})
 	}
 	if overload == "" && keys == "" && rate == 0 {

@@ -64,6 +64,7 @@ func TestFullObserverStopsOnlyItsOwnWrites(t *testing.T) {
 		})
 		p.ask(create("/a"))
 		p.want("1 NoSpace /a")
+		p.done(wire.Request{Kind: wire.Create, Ops: []znode.Op{{Kind: znode.OpCreate, Path: "/lock", Mode: znode.ModeEphemeral}}})
 	})
 }
 

@@ -69,7 +69,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 			overQuota, over.Index = over, i
 		}
 	}
-	if err := cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), overQuota, txn.checkResults(done[len(results):])); err != nil {
+	if err := cmp.Or(t.checkLimits(&txn, ops, t.aclBytes-aclBytes, overQuota), txn.checkResults(done[len(results):])); err != nil {
 		t.rollBack()
 		return results, changes, err
 	}

@@ -28,7 +28,7 @@
 //   - Every node but the root has a parent; ephemeral nodes have no children.
 //   - A node's number of children is the number of places in its directory.
 //     [Node.Created], the source of sequential suffixes, never decreases.
-//   - Everything else in a [Tree] follows from the [Record]s of its nodes: counts,
+//   - All else but the [Overdraft]s follows from the [Record]s of the nodes: counts,
 //     digest, owners, deadlines, directories. One function, put, maintains all of
 //     it, and also undoes a step.
 //   - Results depend only on the tree and the arguments: there is no clock, no
@@ -53,6 +53,19 @@
 // copied too, so the copy does not give a sequential name again that the original
 // has given; and a container that is empty after having had children is reaped
 // soon, like the original. An ephemeral node can be moved but not copied.
+//
+// # Headroom
+//
+// Freeing space takes space: a consumer claims an item before it deletes it. With [Txn].Headroom,
+// each limit therefore has headroom that new data cannot use. A transaction that exceeds a limit is
+// ranked by its shape, and its rank says how much of the headroom may be in use afterwards. A
+// producer whose writes have some rank thus leaves a quarter for each higher one.
+//
+// The headroom in use is counted as an [Overdraft], because usage does not reveal it: a disk can
+// fill at any size of the tree, and a quota can be set below its usage. Whatever is freed under a
+// limit repays its overdraft. So usage never exceeds the limit, or else its own lowest value since
+// it was last within the limit, by more than the headroom. A full cluster has an overdraft for each
+// namespace, and forgets them at the first transaction that finds space.
 //
 // # Concurrency
 //

@@ -20,7 +20,7 @@ func (t *Tree) Edit(txn Txn, changes []Change, run func(*Editor) *Error) ([]Chan
 	e, aclBytes := &Editor{tree: t, txn: txn, changes: changes}, t.aclBytes
 	err := run(e)
 	if err == nil {
-		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(e.last, txn.Metadata))
+		err = t.checkLimits(&txn, nil, t.aclBytes-aclBytes, t.quotas.check(e.last, txn.Metadata))
 	}
 	if err == nil && txn.Veto != nil {
 		err = t.veto(&txn, nil, e.changes[len(changes):])

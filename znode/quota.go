@@ -136,20 +136,21 @@ func (t *quotas) note(q *quota) {
 
 // exceeded returns the error of an operation on the node at path that crosses a hard limit.
 func (q *quota) exceeded(path string, metadata bool) *Error {
-	fail := func(what string, limit, before, use int64) *Error {
-		return &Error{Code: CodeQuotaExceeded, Path: path, Detail: "the quota of " + nodepath.Printable(q.Path) + " is " +
-			strconv.FormatInt(limit, 10) + " " + what + "; it has " + strconv.FormatInt(before, 10) + " and would have " +
-			strconv.FormatInt(use, 10) + ": delete some, or raise the quota"}
-	}
 	switch {
 	case q.Nodes.Hard > 0 && q.UsedNodes > max(q.Nodes.Hard, q.before.UsedNodes):
-		return fail("nodes", q.Nodes.Hard, q.before.UsedNodes, q.UsedNodes)
+		return q.refusal(path, "nodes", q.Nodes.Hard, q.before.UsedNodes, q.UsedNodes)
 	case q.Bytes.Hard > 0 && q.UsedBytes > max(q.Bytes.Hard, q.before.UsedBytes):
-		return fail("bytes of data", q.Bytes.Hard, q.before.UsedBytes, q.UsedBytes)
+		return q.refusal(path, "bytes of data", q.Bytes.Hard, q.before.UsedBytes, q.UsedBytes)
 	case metadata && q.Bytes.Hard > 0 && q.metadata > max(q.Allowance(), q.metadataBefore):
-		return fail("bytes of long paths and ACLs", q.Allowance(), q.metadataBefore, q.metadata)
+		return q.refusal(path, "bytes of long paths and ACLs", q.Allowance(), q.metadataBefore, q.metadata)
 	}
 	return nil
+}
+
+func (q *quota) refusal(path, what string, limit, before, use int64) *Error {
+	return &Error{Code: CodeQuotaExceeded, Path: path, Detail: "the quota of " + nodepath.Printable(q.Path) + " is " +
+		strconv.FormatInt(limit, 10) + " " + what + "; it has " + strconv.FormatInt(before, 10) + " and would have " +
+		strconv.FormatInt(use, 10) + ": delete some, or raise the quota"}
 }
 
 // SetQuotas takes over quotas, one after the other; one without limits ends the quota of its path. The use of new quotas is counted in one
@@ -166,6 +167,9 @@ func (t *Tree) SetQuotas(changed []access.Quota) {
 			fresh.byPath[c.Path] = q
 		}
 		q.Quota = c
+		for _, g := range q.gauges() { // a higher limit covers what was overdrawn
+			t.SetOverdraft(t.overdraft(g, 0))
+		}
 		t.quotas.byPath[c.Path] = q
 		if c.None() {
 			delete(t.quotas.byPath, c.Path)

@@ -103,7 +103,11 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 		p.count(&r.Deltas[i])
 	}
 	if err == nil {
-		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), t.quotas.check(r.Root, txn.Metadata))
+		overQuota := t.quotas.check(r.Root, txn.Metadata)
+		if overQuota != nil && txn.Headroom && t.overdrawQuotas(rankHold) { // the source may have done so
+			overQuota = nil
+		}
+		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), overQuota)
 	}
 	if err != nil {
 		t.rollBack()

@@ -76,10 +76,19 @@ func (t *Tree) checkSpace(txn *Txn, aclBytes int64) *Error {
 	if !txn.Full && !t.exceedsCapacity(txn, 0) {
 		return nil
 	}
-	var grown, rewritten int64
+	grown, rewritten := t.growth(txn)
 	if txn.Metadata {
-		grown = aclBytes
+		grown += aclBytes
 	}
+	if grown > 0 || grown == 0 && rewritten > fullRewriteBytesMax {
+		return txn.noSpace()
+	}
+	return nil
+}
+
+// growth returns the weight that the transaction in progress adds, and the bytes of non-ephemeral
+// data that it replaces.
+func (t *Tree) growth(txn *Txn) (grown, rewritten int64) {
 	for _, s := range t.undo {
 		if access.Reserved(cmp.Or(s.new, s.old).at.path) && !txn.LimitReserved {
 			continue
@@ -89,10 +98,7 @@ func (t *Tree) checkSpace(txn *Txn, aclBytes int64) *Error {
 			rewritten += s.new.data.len()
 		}
 	}
-	if grown > 0 || grown == 0 && rewritten > fullRewriteBytesMax {
-		return txn.noSpace()
-	}
-	return nil
+	return grown, rewritten
 }
 
 // exceedsCapacity reports whether the tree would exceed txn.Capacity with extra more bytes.

@@ -139,13 +139,18 @@ func (t *Tree) do(s step) {
 
 // keep ends the transaction in progress: what it did stays.
 func (t *Tree) keep() {
+	t.settleOverdrafts()
+	t.endTransaction()
+}
+
+func (t *Tree) endTransaction() {
 	clear(t.undo) // let go of the versions that were replaced
 	t.undo = t.undo[:0]
 	if cap(t.undo) > 4*MaxTreeNodes { // only an etcd range delete needs more
 		t.undo = nil
 	}
 	t.quotas.settle("")
-	t.spent = budget{}
+	t.spent, t.overdrawn = budget{}, nil
 }
 
 // rollBack ends the transaction in progress: what it did is undone, newest first.
@@ -154,7 +159,7 @@ func (t *Tree) rollBack() {
 		s := t.undo[i]
 		t.put(step{in: s.in, old: s.new, new: s.old})
 	}
-	t.keep()
+	t.endTransaction()
 }
 
 // link creates n below parent, whose current version that is.

@@ -24,6 +24,9 @@ type Tree struct {
 	snapshots []*Snapshot        // open ones
 	undo      []step             // the steps of the current transaction
 
+	overdrafts map[overdraftKey]int64 // the headroom in use; no value is zero
+	overdrawn  []Overdraft            // those that the current transaction raises
+
 	// MaxNodesWithCopies and MaxDataWithCopies; fields so that tests can lower them.
 	maxNodes, maxData int64
 	spent             budget // of the current transaction
@@ -41,7 +44,7 @@ func NewTree() *Tree {
 // emptyTree returns a tree without even a root.
 func emptyTree() *Tree {
 	return &Tree{
-		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{},
+		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{}, overdrafts: map[overdraftKey]int64{},
 		deadlines: newDeadlines(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
 	}
 }

@@ -32,6 +32,12 @@ type Txn struct {
 	// Capacity, if not zero, does the same if the transaction grows [Tree.Footprint] beyond it.
 	Capacity int64
 
+	// Headroom lets coordination exceed Full, Capacity and quotas by a bounded amount, as feature
+	// level 13 does. See the package comment.
+	Headroom bool
+	// Conditional says that the caller has checked a guard, which counts like one on each set.
+	Conditional bool
+
 	// Metadata enables the rules of feature level 9: paths and ACLs count as growth for Full and
 	// Capacity, and against the [access.Quota.Allowance] of quotas with a hard byte limit. Imported
 	// counters must leave headroom for later writes.

@@ -42,6 +42,11 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 	}
 	for name, change := range map[string]func(*testing.T, *client.Client, *Mirror){
 		"move": func(t *testing.T, from *client.Client, _ *Mirror) { move(t, from) },
+		"overdrawn source": func(t *testing.T, from *client.Client, _ *Mirror) {
+			_, _, err := from.Create(t.Context(), root+"/lease", []byte("holder"), client.TTL(time.Hour))
+			must(t, err)
+			move(t, from)
+		},
 		"move and back": func(t *testing.T, from *client.Client, _ *Mirror) {
 			move(t, from)
 			_, _, err := from.MoveTree(t.Context(), root+"/a", root+"/z")

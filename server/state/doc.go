@@ -54,7 +54,8 @@
 //
 // A full cluster judges a transaction by its net growth, counting paths in steps of 64 bytes.
 // Beyond 1 MiB of outcomes or keys in a namespace, large results and keyed writes that change
-// nothing count as growth too.
+// nothing count as growth too. Since [LevelProgress], claims have 8 MiB, and the tree has the
+// headroom that package znode describes.
 //
 // # Zxids after a break in history
 //

@@ -185,7 +185,13 @@ type resultLimit struct {
 
 // reserveSpent reports whether the cluster is full and a has used what it is granted for repairs.
 func (s *State) reserveSpent(a account) bool {
-	return s.sessions.LowDisk() && a.used >= fullReserveBytes
+	if !s.sessions.LowDisk() {
+		return false
+	}
+	if s.level >= LevelProgress && acquires(&s.request) {
+		return a.used >= fullClaimReserveBytes
+	}
+	return a.used >= fullReserveBytes
 }
 
 // replyLimit returns the limit on the next reply of a session.

@@ -97,6 +97,7 @@ var changes = [LevelNewest + 1]string{
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 
 	LevelProgress: "a promotion keeps versions unless --sequence-gap is given, " +
+		"locks, elections and queue consumers keep working at a full quota, memory or disk, " +
 		"and an etcd watch can start at a header's revision after a restart or a break in history",
 }
 

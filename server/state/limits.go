@@ -56,6 +56,9 @@ const (
 	// fullReserveBytes of replies, and as much of keys, let a namespace drain a full cluster.
 	fullReserveBytes = 1 << 20
 
+	// fullClaimReserveBytes replaces it for a claim, whose reply contains a queue item of up to 1 MiB.
+	fullClaimReserveBytes = 8 << 20
+
 	// changesKeepMax is the number of changes for which memory is kept between two commands.
 	changesKeepMax = 1024
 

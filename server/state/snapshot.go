@@ -51,6 +51,7 @@ type Snapshot struct {
 	deletions  []deletions.Entry
 	heads      heads
 	election   election
+	overdrafts []znode.Overdraft
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -61,6 +62,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.extraSlack = s.sessions.Slack() - session.MaxStepMS
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = s.keys.all(), s.refounding
+	n.overdrafts = s.tree.Overdrafts()
 	n.positions = slices.Clone(s.positions)
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
 	n.forgotten, n.inherited = slices.Clone(s.forgotten), s.inherited.all()
@@ -117,6 +119,7 @@ const (
 	sectionHead       = 20 // [20, root, revision, changed, [path, …]]: see heads
 	sectionElection   = 21 // [21, term, clock]
 	sectionSlack      = 22 // [22, ms]: the clock's slack beyond the default, if any
+	sectionOverdraft  = 23 // [23, path, limit, amount]: see [znode.Overdraft]
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It holds shared only while
@@ -218,6 +221,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	if n.extraSlack > 0 {
 		out.end(wire.AppendInt(out.begin(2, sectionSlack), int64(n.extraSlack)))
+	}
+	for _, o := range n.overdrafts {
+		out.end(appendOverdraft(out.begin(overdraftFields, sectionOverdraft), o))
 	}
 	nodes, copied := 0, 0
 	for shard := range n.tree.Shards() {
@@ -346,6 +352,7 @@ type restorer struct {
 	servers    []session.ServerRecord
 	sessions   []session.Record
 	tombstones []session.Grave
+	overdrafts []znode.Overdraft
 	nodes      NodeLoader
 	count      uint64
 	digest     uint64
@@ -436,6 +443,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
 	case section == sectionSlack && l.state.level >= LevelProgress:
 		want, l.extraSlack = 2, session.Clock(d.Int())
+	case section == sectionOverdraft && l.state.level >= LevelProgress:
+		want, l.overdrafts = overdraftFields, append(l.overdrafts, decodeOverdraft(d))
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
 			want++
@@ -491,6 +500,9 @@ func (l *restorer) finish() (*State, error) {
 	s.tree, s.sessions = tree, table
 	if s.level >= LevelAccess {
 		s.load()
+	}
+	for _, o := range l.overdrafts {
+		tree.SetOverdraft(o)
 	}
 	s.recount()
 	if got := s.Digest(); got != l.digest {

@@ -142,6 +142,9 @@ func (s *State) Digest() uint64 {
 	if s.level >= LevelHeads {
 		b = s.election.appendTo(wire.AppendUint(b, s.heads.digest()))
 	}
+	for _, o := range s.tree.Overdrafts() {
+		b = appendOverdraft(b, o)
+	}
 	if s.refounding {
 		b = wire.AppendBool(b, true)
 	}

@@ -153,7 +153,7 @@ func failure(failed *znode.Error) outcome {
 // operate applies operations as one transaction and leaves their results in s.results.
 func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode.Error {
 	txn := s.txn(id)
-	txn.ZooKeeper = s.request.ZooKeeper
+	txn.ZooKeeper, txn.Conditional = s.request.ZooKeeper, conditional(&s.request)
 	s.limitSpace(&txn)
 	if len(s.mirrors) > 0 {
 		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id)}
@@ -184,6 +184,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 
 // limitSpace sets the limits on the growth of the tree.
 func (s *State) limitSpace(txn *znode.Txn) {
+	txn.Headroom = s.level >= LevelProgress
 	if txn.Strict {
 		txn.Full, txn.Capacity = s.sessions.LowDisk(), s.capacity
 	}

@@ -100,7 +100,7 @@ func TestLimitsKeepGuarantees(t *testing.T) {
 		s.created = stat.Czxid
 	}
 	create := func(ctx context.Context, c *client.Client) error {
-		_, _, err := c.Create(ctx, root+"/"+rand.Text(), []byte("data"), client.Ephemeral())
+		_, _, err := c.Create(ctx, root+"/"+rand.Text(), make([]byte, 5000), client.Ephemeral()) // too large for the headroom
 		return err
 	}
 	limits := []struct {
@@ -130,11 +130,13 @@ func TestLimitsKeepGuarantees(t *testing.T) {
 			s.created = s.change()
 			var clients []Client
 			var holds []Hold
+			var locks []string
 			var watchers []*watcher
 			for i, p := range Protocols {
 				c := s.dial(p, Options{Endpoints: deployment.From(i), Token: config.Token, TTL: long})
 				lock, _, err := s.operator.Create(ctx, LockRoot+"/"+rand.Text(), nil)
 				s.ok("create", err)
+				locks = append(locks, lock)
 				hold, err := c.Lock(ctx, lock, long)
 				s.ok(p.Name+": lock", err)
 				clients, holds, watchers = append(clients, c), append(holds, hold), append(watchers, s.watch(c))
@@ -185,6 +187,10 @@ func TestLimitsKeepGuarantees(t *testing.T) {
 				s.ok(name+": release", c.Release(ctx, holds[i]))
 				if _, exists, err := s.operator.Exists(ctx, holds[i].Node); exists || err != nil {
 					s.Fatalf("%s: the released node exists: %v, %v", name, exists, err)
+				}
+				if limit.want == client.ErrQuotaExceeded {
+					_, err := c.Lock(ctx, locks[i], long)
+					s.ok(name+": lock in the headroom", err)
 				}
 				s.ok(name+": close", c.Close(ctx))
 			}

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// HeadroomNodes and HeadroomBytes are the headroom of a small quota.
+const HeadroomNodes, HeadroomBytes = 4, 80
+
 // KeyRetention is how long a deterministic build keeps idempotency keys.
 const KeyRetention = 6 * time.Second
 
@@ -35,6 +38,8 @@ func scaled() []Replacement {
 		scale("session/limits.go", "ExpirePerAdvance", 2),
 		scale("session/limits.go", "Window", 8),
 		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
+		scale("znode/headroom.go", "quotaHeadroomBytesMin", HeadroomBytes),
+		scale("znode/headroom.go", "quotaHeadroomNodesMin", HeadroomNodes),
 		scale("znode/release.go", "releaseNodesMax", 4),
 		scale("znode/replicate.go", "replicateDeletesMax", 8),
 		{ // the real budget exceeds the depth of any tree, so it always reaches a first leaf

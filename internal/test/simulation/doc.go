@@ -44,7 +44,7 @@
 //	W1  A native connection carries an event before any response that reflects its change.
 //	K1  A write with an idempotency key is applied once while the key is retained.
 //	K2  Its repetitions get the first result.
-//	Q1  A subtree stays within its quota, whose usage is exact.
+//	Q1  Data stays within its quota, and coordination within the headroom. The usage is exact.
 //	E1  Each change of etcd's keys is an expiry, or the effect of a request that has no other.
 //	    A server repeats a lease renewal only if a snapshot has hidden its result.
 //	E2  Each response to an etcd request is the model's at the revision in its header.

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/test/overlay"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -29,12 +30,18 @@ func (s *servers) limitSubtree(ctx context.Context, c *client.Client) error {
 		if !slices.ContainsFunc(step.changes, func(c znode.Change) bool { return nodepath.Within(c.Path, quotaPath) }) {
 			return
 		}
-		var nodes, bytes int64
+		var nodes, bytes, persistentNodes, persistentBytes int64
 		for n := range walk(s.truth.st.Tree(), quotaPath) {
 			nodes++
 			bytes += int64(len(n.Data()))
+			if n.Kind() == znode.Persistent {
+				persistentNodes++
+				persistentBytes += int64(len(n.Data()))
+			}
 		}
-		if use := s.truth.st.Tree().Quota(quotaPath); nodes > quotaNodes || bytes > quotaBytes || use.UsedNodes != nodes || use.UsedBytes != bytes {
+		exceeded := persistentNodes > quotaNodes || persistentBytes > quotaBytes ||
+			nodes > quotaNodes+overlay.HeadroomNodes || bytes > quotaBytes+overlay.HeadroomBytes
+		if use := s.truth.st.Tree().Quota(quotaPath); exceeded || use.UsedNodes != nodes || use.UsedBytes != bytes {
 			s.fail("Q1: %s holds %d nodes with %d bytes, under the quota %+v", quotaPath, nodes, bytes, use)
 		}
 	})

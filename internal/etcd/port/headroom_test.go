@@ -1,0 +1,35 @@
+package port
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server"
+)
+
+func TestHeadroomServesLocksAndElectionsAfterLeasedKeys(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, func(c *server.Config) { c.DiskWatermark = 1 << 60 })
+		e, ctx := c.etcd(0), c.ctx
+		poll.Eventually(t, "the disk is low", func() bool { return errorOf(e.Put(ctx, "data", "x")) != nil })
+		lease := clientv3.WithLease(must(e.Grant(ctx, 600)).ID)
+		var err error
+		for i := 0; i < 200 && err == nil; i++ {
+			_, err = e.Put(ctx, fmt.Sprint("events/", i), strings.Repeat("x", 4000), lease)
+		}
+		c.wantError(err, rpctypes.ErrNoSpace)
+		for range 2 { // the second session succeeds the first
+			s := must(concurrency.NewSession(e, concurrency.WithTTL(2)))
+			must(0, concurrency.NewMutex(s, "lock").Lock(ctx))
+			must(0, concurrency.NewElection(s, "leader").Campaign(ctx, strings.Repeat("x", 4000)))
+			s.Orphan()
+		}
+	})
+}

@@ -1,0 +1,42 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const overdraftFields = 4 // in a snapshot, including the section
+
+func appendOverdraft(b []byte, o znode.Overdraft) []byte {
+	return wire.AppendInt(wire.AppendUint(wire.AppendString(b, o.Path), uint64(o.Limit)), o.Amount)
+}
+
+func decodeOverdraft(d *wire.Decoder) znode.Overdraft {
+	return znode.Overdraft{Path: d.String(), Limit: d.Uint8(), Amount: d.Int()}
+}
+
+// conditional reports whether req is a Txn that compares a node with what its client has read.
+func conditional(req *wire.Request) bool {
+	return req.Kind == wire.Txn && slices.ContainsFunc(req.If, func(op znode.Op) bool { return op.Guard != znode.Guard{} })
+}
+
+// acquires reports whether req creates an ephemeral node, and adds nothing else that it does not
+// need for that, such as a semaphore's own node.
+func acquires(req *wire.Request) bool {
+	addsData := func(op znode.Op) bool {
+		if op.Kind == znode.OpCreate {
+			return !createsEphemeral(op) && op.Flags&znode.CreateIfAbsent == 0
+		}
+		return op.Kind != znode.OpCheck && op.Kind != znode.OpRead && op.Kind != znode.OpDelete
+	}
+	return slices.ContainsFunc(req.Ops, createsEphemeral) && !slices.ContainsFunc(req.Ops, addsData) && !slices.ContainsFunc(req.Else, addsData)
+}
+
+// FitsKeyHeadroom reports whether user may record a key for req despite a [State.KeyRefusal].
+// Acquisitions get about half of what lies between that refusal and the limit for releases.
+func (s *State) FitsKeyHeadroom(user string, req *wire.Request) bool {
+	a := s.account(user, heldKeys)
+	return s.level >= LevelProgress && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9
+}

@@ -1,0 +1,219 @@
+package znode
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+)
+
+// These values are part of feature level 13. The package comment explains the headroom.
+const (
+	// A quota's headroom is its hard limit divided by quotaHeadroomDivisor. The minimums fit a
+	// hundred locks with their parents, and sixteen nodes of smallNodeBytes.
+	quotaHeadroomDivisor  = 8
+	quotaHeadroomNodesMin = 256
+	quotaHeadroomBytesMin = 64 << 10
+
+	// A full cluster's headroom is the tree's footprint divided by clusterHeadroomDivisor, which is
+	// 2% of the memory limit. The minimum is a sixteenth of the lowest such limit.
+	clusterHeadroomDivisor  = 32
+	clusterHeadroomBytesMin = 4 << 20
+)
+
+// A limitKind is a limit that has headroom. The numbers are part of the snapshot format.
+type limitKind = uint8
+
+const (
+	clusterSpace  limitKind = 0 // see [Txn].Full and [Txn].Capacity
+	quotaNodes    limitKind = 1
+	quotaBytes    limitKind = 2
+	quotaMetadata limitKind = 3
+)
+
+// An Overdraft is the headroom in use beyond one limit. It does not follow from the nodes, so it
+// must be stored with them.
+type Overdraft struct {
+	Path   string // the root of the quota or namespace; "/" also stands for no namespace
+	Limit  uint8  // which of its limits
+	Amount int64  // nodes or bytes
+}
+
+type overdraftKey struct {
+	path  string
+	limit limitKind
+}
+
+// Overdrafts returns the headroom in use, ordered by path and limit.
+func (t *Tree) Overdrafts() (all []Overdraft) {
+	for key, amount := range t.overdrafts {
+		all = append(all, Overdraft{key.path, key.limit, amount})
+	}
+	slices.SortFunc(all, func(a, b Overdraft) int {
+		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Limit, b.Limit))
+	})
+	return all
+}
+
+// SetOverdraft restores one of [Tree.Overdrafts]. The quotas must be set first.
+func (t *Tree) SetOverdraft(o Overdraft) {
+	if o.Amount > 0 {
+		t.overdrafts[overdraftKey{strings.Clone(o.Path), o.Limit}] = o.Amount
+	} else {
+		delete(t.overdrafts, overdraftKey{o.Path, o.Limit})
+	}
+}
+
+// A gauge is one hard limit of a quota, with its use before the transaction in progress and now.
+type gauge struct {
+	overdraftKey
+	hard, before, used, headroomMin int64
+}
+
+func (q *quota) gauges() [3]gauge {
+	return [...]gauge{
+		{overdraftKey{q.Path, quotaNodes}, q.Nodes.Hard, q.before.UsedNodes, q.UsedNodes, quotaHeadroomNodesMin},
+		{overdraftKey{q.Path, quotaBytes}, q.Bytes.Hard, q.before.UsedBytes, q.UsedBytes, quotaHeadroomBytesMin},
+		{overdraftKey{q.Path, quotaMetadata}, q.use().Metadata.Limit, q.metadataBefore, q.metadata, quotaHeadroomBytesMin},
+	}
+}
+
+// overdraft returns g's overdraft after its use has grown by the given amount, which may be
+// negative. It is less than the excess over the limit only if the limit was set below the use.
+func (t *Tree) overdraft(g gauge, grown int64) Overdraft {
+	o := Overdraft{Path: g.path, Limit: g.limit}
+	if g.hard > 0 {
+		o.Amount = min(t.overdrafts[g.overdraftKey]+grown, g.used-g.hard)
+	}
+	return o
+}
+
+// checkLimits decides whether the transaction in progress, which consists of ops, fits into the
+// cluster and its quotas. It has added aclBytes to [Tree.ACLFootprint], and overQuota is its error
+// at the hard limits of quotas.
+func (t *Tree) checkLimits(txn *Txn, ops []Op, aclBytes int64, overQuota *Error) *Error {
+	noSpace := t.checkSpace(txn, aclBytes)
+	if !txn.Headroom {
+		return cmp.Or(noSpace, overQuota)
+	}
+	if len(t.overdrafts) > 0 && !txn.Full && !t.exceedsCapacity(txn, 0) {
+		maps.DeleteFunc(t.overdrafts, func(key overdraftKey, _ int64) bool { return key.limit == clusterSpace })
+	}
+	if noSpace == nil && overQuota == nil {
+		return t.checkOnce()
+	}
+	r := t.rank(txn, ops)
+	switch {
+	case noSpace != nil && !t.overdrawCluster(txn, r):
+		return noSpace
+	case overQuota != nil && !t.overdrawQuotas(r):
+		return overQuota
+	}
+	return nil
+}
+
+// overdrawQuotas reports whether the transaction in progress fits into r's share of the headroom
+// of its quotas. If so, [Tree.keep] charges it.
+func (t *Tree) overdrawQuotas(r rank) bool {
+	for _, q := range t.quotas.charged {
+		for _, g := range q.gauges() {
+			if g.used <= g.before {
+				continue
+			}
+			o := t.overdraft(g, g.used-g.before)
+			if o.Amount > r.share(max(g.hard/quotaHeadroomDivisor, g.headroomMin)) {
+				return false
+			}
+			t.overdrawn = append(t.overdrawn, o)
+		}
+	}
+	return true
+}
+
+// overdrawCluster is like [Tree.overdrawQuotas] for a full cluster. A namespace's headroom is half
+// of what the others have left, so it cannot exhaust theirs.
+func (t *Tree) overdrawCluster(txn *Txn, r rank) bool {
+	if _, rewritten := t.growth(txn); r == rankData || rewritten > fullRewriteBytesMax {
+		return false
+	}
+	left := max(t.Footprint()/clusterHeadroomDivisor, clusterHeadroomBytesMin)
+	for key, amount := range t.overdrafts {
+		if key.limit == clusterSpace {
+			left -= amount
+		}
+	}
+	grown, _ := t.growthByNamespace()
+	for _, root := range slices.Sorted(maps.Keys(grown)) {
+		if grown[root] <= 0 {
+			continue
+		}
+		own := t.overdrafts[overdraftKey{root, clusterSpace}]
+		if own+grown[root] > r.share((left+own)/2) {
+			return false
+		}
+		left -= grown[root]
+		t.overdrawn = append(t.overdrawn, Overdraft{root, clusterSpace, own + grown[root]})
+	}
+	return true
+}
+
+// settleOverdrafts charges what the transaction in progress has overdrawn, and credits what it has
+// freed.
+func (t *Tree) settleOverdrafts() {
+	for _, o := range t.overdrawn {
+		t.SetOverdraft(o)
+	}
+	if len(t.overdrafts) == 0 {
+		return
+	}
+	for _, q := range t.quotas.charged {
+		for _, g := range q.gauges() {
+			if g.used < g.before {
+				t.SetOverdraft(t.overdraft(g, g.used-g.before))
+			}
+		}
+	}
+	grown, total := t.growthByNamespace()
+	for root, bytes := range grown {
+		if freed := min(-bytes, -total); freed > 0 { // a move to another namespace frees nothing
+			t.SetOverdraft(Overdraft{root, clusterSpace, t.overdrafts[overdraftKey{root, clusterSpace}] - freed})
+		}
+	}
+}
+
+// growthByNamespace returns the memory that the transaction in progress adds below each namespace
+// root, and in total.
+func (t *Tree) growthByNamespace() (grown map[string]int64, total int64) {
+	grown = map[string]int64{}
+	for _, s := range t.undo {
+		if bytes := s.growth(); bytes != 0 {
+			grown[namespaceRoot(cmp.Or(s.new, s.old).at.path)] += bytes
+			total += bytes
+		}
+	}
+	return grown, total
+}
+
+// growth estimates the memory that s adds, as if no ACL were shared.
+func (s step) growth() int64 {
+	size := func(n *Node) int64 {
+		if n == nil {
+			return 0
+		}
+		return NodeFootprint(n.at.path, n.data.len()) + n.ACLFootprint()
+	}
+	return size(s.new) - size(s.old)
+}
+
+// namespaceRoot returns the root of the namespace that would contain path, or "/".
+func namespaceRoot(path string) string {
+	const prefix = access.NamespaceParent + "/"
+	rest, inside := strings.CutPrefix(path, prefix)
+	if !inside {
+		return "/"
+	}
+	name, _, _ := strings.Cut(rest, "/")
+	return path[:len(prefix)+len(name)]
+}

@@ -1,0 +1,163 @@
+package znode
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// These values are part of feature level 13.
+const (
+	// smallNodeBytes of data, long path and ACL fit a candidate's value or a service instance.
+	smallNodeBytes = 4 << 10
+
+	// smallUpdateBytes is the growth of a vote, a decision, a counter or a token bucket.
+	smallUpdateBytes = 64
+
+	// sessionLeaseMS is the longest lease that counts as a session: the longest session timeout.
+	sessionLeaseMS = 10 * 60 * 1000
+)
+
+// A rank is how many quarters of the headroom a transaction may fill. Clients do not say what a
+// write is for, so the more it resembles a producer's, the earlier it is refused.
+type rank int64
+
+const (
+	rankData    rank = iota // everything else
+	rankRecord              // a fenced write, or a small node that expires
+	rankOutcome             // a write that ends a hold, or a small conditional update
+	rankPrelude             // what precedes a hold: an empty container or an etcd lease
+	rankHold                // a small ephemeral node
+)
+
+func (r rank) share(headroom int64) int64 { return headroom / int64(rankHold) * int64(r) }
+
+// traits are the properties of a transaction that rank its steps.
+type traits struct {
+	acquires    bool     // it creates an ephemeral node
+	releases    bool     // it deletes an earlier one
+	fenced      bool     // it checks one, or the czxid of any node
+	lines       []string // the parents of the ephemeral nodes that it checks
+	conditional bool     // it increments, or sets under a guard
+}
+
+func (t *Tree) traits(txn *Txn, ops []Op) traits {
+	tr := traits{conditional: txn.Conditional}
+	for _, s := range t.undo {
+		switch {
+		case s.old == nil && s.new.Kind() == Ephemeral:
+			tr.acquires = true
+		case s.new == nil && s.old.Kind() == Ephemeral && s.old.czxid != txn.Zxid:
+			tr.releases = true
+		}
+	}
+	for i := range ops {
+		switch op := &ops[i]; {
+		case op.Kind == OpIncr, op.Kind == OpSet && op.Guard != (Guard{}):
+			tr.conditional = true
+		case op.Kind == OpCheck:
+			if n := t.Get(op.Path); n != nil && n.Kind() == Ephemeral {
+				tr.fenced, tr.lines = true, append(tr.lines, nodepath.Parent(op.Path))
+			} else if _, ok := op.Guard.Czxid(); ok {
+				tr.fenced = true
+			}
+		}
+	}
+	slices.Sort(tr.lines)
+	return tr
+}
+
+// rank ranks the transaction in progress, which consists of ops, by the lowest rank of what it adds.
+func (t *Tree) rank(txn *Txn, ops []Op) rank {
+	if t.startsOnce() != "" {
+		return rankData
+	}
+	tr, lowest := t.traits(txn, ops), rankHold
+	for _, s := range t.undo {
+		if s.growth() > 0 {
+			lowest = min(lowest, tr.rank(s))
+		}
+	}
+	switch {
+	case tr.releases:
+		return max(lowest, rankOutcome)
+	case tr.fenced:
+		return max(lowest, rankRecord)
+	}
+	return lowest
+}
+
+// rank ranks a step that creates or enlarges a node.
+func (tr *traits) rank(s step) rank {
+	n := s.new
+	if n.data.len()+n.metadata() > smallNodeBytes {
+		return rankData
+	}
+	created, empty := s.old == nil, n.data.len() == 0
+	isParent := created && n.Newest().children() > 0
+	switch kind := n.Kind(); {
+	case n.isHold(), kind == Container && empty && isParent, created && tr.marksHold(n):
+		return rankHold
+	case kind == Container && empty, n.isSessionLease():
+		return rankPrelude
+	case !created && tr.conditional && s.growth() <= smallUpdateBytes:
+		return rankOutcome
+	case kind == TTL, n.Lease() != 0, isParent && (empty || tr.acquires):
+		return rankRecord
+	}
+	return rankData
+}
+
+// isHold reports whether n belongs to a session, or is named after its lease as the keys of etcd's
+// locks and elections are.
+func (n *Node) isHold() bool {
+	return n.Kind() == Ephemeral && (n.Lease() == 0 || strings.HasSuffix(n.at.path, strconv.FormatInt(n.Lease(), 16)))
+}
+
+func (n *Node) isSessionLease() bool {
+	return n.Kind() == TTL && n.data.len() == 0 && n.rare().ttlMS <= sessionLeaseMS &&
+		nodepath.Name(nodepath.Parent(n.at.path)) == LeasesName
+}
+
+// marksHold reports whether n is the marker that the holder of a lock with a lock-delay creates.
+func (tr *traits) marksHold(n *Node) bool {
+	_, inLine := slices.BinarySearch(tr.lines, nodepath.Parent(n.at.path))
+	return inLine && n.Name() == "held"
+}
+
+// startsOnce returns the path of the lock if the transaction in progress starts a step of the Once
+// recipe, and otherwise "". That lock counts as the result that will follow: a step must not start
+// unless it can be recorded, because released clients would repeat it.
+func (t *Tree) startsOnce() (lock string) {
+	const keyPrefix = "key-"
+	for _, s := range t.undo {
+		if s.old != nil || s.new.Kind() != Container || !strings.HasPrefix(s.new.Name(), keyPrefix) {
+			continue
+		}
+		if root, ok := strings.CutSuffix(s.in.path, "/locks"); ok {
+			t.Children(root+"/results", "", func(name string, result *Node) bool {
+				if result.Kind() == TTL && strings.HasPrefix(name, keyPrefix) {
+					lock = s.new.at.path
+				}
+				return false
+			})
+		}
+	}
+	return lock
+}
+
+// checkOnce applies [Tree.startsOnce] to byte quotas, which the empty lock itself never exceeds.
+func (t *Tree) checkOnce() *Error {
+	for _, q := range t.quotas.charged {
+		if q.Bytes.Hard == 0 || q.UsedBytes < q.Bytes.Hard {
+			continue
+		}
+		if lock := t.startsOnce(); lock != "" {
+			return q.refusal(lock, "bytes of data", q.Bytes.Hard, q.UsedBytes, q.UsedBytes+1)
+		}
+		break
+	}
+	return nil
+}
