@@ -55,7 +55,7 @@ func (k *clock) drift() skew {
 }
 
 // skewSince returns how much the clock has gained since t, and how much it has lost. Servers take a
-// leap beyond clockStepMax for a suspension, so it counts only as the given duration.
+// leap beyond clockStepMax for a suspension, so it counts as at most the given duration.
 func (k *clock) skewSince(t time.Time, suspension time.Duration) (gained, lost time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -64,7 +64,7 @@ func (k *clock) skewSince(t time.Time, suspension time.Duration) (gained, lost t
 			continue
 		}
 		if s.from.Equal(s.to) && s.by > clockStepMax {
-			s.by = suspension
+			s.by = min(s.by, suspension)
 		}
 		if s.from.Before(t) {
 			s.by = time.Duration(float64(s.by) * float64(s.to.Sub(t)) / float64(s.to.Sub(s.from)))

@@ -30,7 +30,8 @@
 //	V1  Voters change as the operator has asked, and a removal leaves a running majority.
 //	V2  A member refuses to start on lost or outdated data, or at its former address.
 //	S1  Late commands have no effect, and attaching needs a lease and the password.
-//	S2  The cluster clock is no faster than the servers' clocks, and a server's lease lasts its time.
+//	S2  From any moment on, the cluster clock gains at most its slack on the servers' clocks.
+//	    A server's lease lasts its time.
 //	S3  A session lasts for its timeout after its last request, and after it was detached.
 //	    Time without a quorum does not count.
 //	S4  A server responds only while its lease covers the request, less the margin for drift.

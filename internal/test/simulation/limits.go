@@ -130,7 +130,7 @@ const (
 	// zooKeeperClients is the most that a run has.
 	zooKeeperClients = 2
 	// sessionOverWithin bounds the expiry of a silent session while a majority works: the lease of
-	// a server that died with it, two steps of the cluster clock, the timeout, and an election.
+	// a server that died with it, twice the clock's default slack, the timeout, and an election.
 	sessionOverWithin = (session.LeaseMS+2*session.MaxStepMS)*time.Millisecond + sessionTimeout + time.Second
 	// emptyWithin bounds the life of abandoned sessions after the faults.
 	emptyWithin = sessionOverWithin + 2*time.Second

@@ -178,7 +178,8 @@ func (s *servers) inSessions(ctx context.Context, think time.Duration, step func
 // empties checks that sessions and their nodes disappear soon after all clients have gone.
 func (s *servers) empties() {
 	began := time.Now()
-	for deadline := began.Add(emptyWithin); !s.failed(); time.Sleep(pollEvery) {
+	extraSlack := s.model.slack - clockStepMax // it pads a server's lease, and then its sessions
+	for deadline := began.Add(emptyWithin + 2*extraSlack); !s.failed(); time.Sleep(pollEvery) {
 		clockStopped := time.Since(s.model.ticked) > clockStepMax
 		if clockStopped && s.truth.st.Sessions().Detached() >= standstillSessions && time.Since(began) < standstillMax {
 			deadline = deadline.Add(pollEvery)

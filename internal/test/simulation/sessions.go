@@ -15,8 +15,9 @@ import (
 // mistake in the service's constants.
 const (
 	serverLease  = 3 * time.Second
-	clockStepMax = time.Second // of the cluster clock
-	driftMargin  = 8           // clients and servers give up this fraction of an interval
+	clockStepMax = time.Second // of the cluster clock, unless slow commits have raised its slack
+	slackMax     = 4 * time.Second
+	driftMargin  = 8 // clients and servers give up this fraction of an interval
 	// rounding is the only fixed tolerance: the service counts in milliseconds.
 	rounding = 3 * time.Millisecond
 )
@@ -27,12 +28,10 @@ const (
 // lost meanwhile.
 type sessionModel struct {
 	*servers
+	clockModel
 	leases   map[session.Server]*modelLease
 	sessions map[session.ID]*modelSession
 	touched  map[string]time.Time // TTL nodes, by path
-	clock    session.Clock
-	ticked   time.Time
-	gains    []skew // the steps of the cluster clock that were longer than the true time
 }
 
 type modelLease struct {
@@ -54,7 +53,7 @@ type modelSession struct {
 func newSessionModel(s *servers) *sessionModel {
 	m := &sessionModel{
 		servers: s, leases: map[session.Server]*modelLease{}, sessions: map[session.ID]*modelSession{}, touched: map[string]time.Time{},
-		clock: s.truth.st.Sessions().Clock(),
+		clockModel: newClockModel(s.truth.st.Sessions()),
 	}
 	s.truth.observe(m.follow)
 	return m
@@ -72,21 +71,10 @@ func (c *cluster) lasted(t time.Time, d, suspension time.Duration, servers ...se
 	return time.Since(t) >= d-rounding
 }
 
-// elapsed reports whether the cluster clock can have measured d since t. It does not allow for a step
-// that began before t, because the service must pad its deadlines for that one.
-func (m *sessionModel) elapsed(t time.Time, d time.Duration) bool {
-	for _, gain := range m.gains {
-		if !gain.from.Before(t) {
-			d -= gain.by
-		}
-	}
-	return time.Since(t) >= d-rounding
-}
-
 func (m *sessionModel) follow(s *step) {
 	if slices.ContainsFunc(s.effects, func(e state.Effect) bool { return e.Kind == state.Ticked }) {
 		m.sampleClients()
-		m.tick() // before the expiries that it causes
+		m.tick(m.cluster, m.truth.st.Sessions()) // before the expiries that it causes
 	}
 	for i := range s.effects {
 		switch e := &s.effects[i]; e.Kind {
@@ -170,14 +158,15 @@ func (m *sessionModel) attach(e *state.Effect) {
 func (m *sessionModel) expire(id session.ID, zxid znode.Zxid) {
 	m.sampleClients()
 	m.noneBelieves(id, zxid)
-	s := m.sessions[id]
+	s, suspension := m.sessions[id], clockStepMax
 	if s.detached.IsZero() {
 		m.count("attached session expired")
 	} else {
 		m.count("detached session expired")
+		suspension = m.slackSince(s.reliedOn)
 	}
 	switch {
-	case !m.lasted(s.reliedOn, s.timeout, clockStepMax, s.server):
+	case !m.lasted(s.reliedOn, s.timeout, suspension, s.server):
 		m.fail("S3: session %v expires %v after a request that its client relies on; the timeout is %v", id, time.Since(s.reliedOn), s.timeout)
 	case !m.elapsed(s.detached, s.timeout):
 		m.fail("S3: session %v expires %v after it was detached; the timeout is %v", id, time.Since(s.detached), s.timeout)
@@ -229,19 +218,6 @@ func (m *sessionModel) rely(id session.ID, server session.Server, sent time.Time
 	if late := sent.Sub(lease.renewed); late > serverLease-serverLease/driftMargin+lost+rounding {
 		m.fail("S4: session %v relies on a request sent %v after the lease of server %d was last renewed", id, late, server)
 	}
-}
-
-// tick checks that the cluster clock is no faster than the servers' clocks.
-func (m *sessionModel) tick() {
-	clock := m.truth.st.Sessions().Clock()
-	step := time.Duration(clock-m.clock) * time.Millisecond
-	if step <= 0 || step > clockStepMax || !m.lasted(m.ticked, step, clockStepMax) {
-		m.fail("S2: the cluster clock advances by %v after %v", step, time.Since(m.ticked))
-	}
-	if gain := step - time.Since(m.ticked); gain > 0 {
-		m.gains = append(m.gains, skew{m.ticked, time.Now(), gain})
-	}
-	m.clock, m.ticked = clock, time.Now()
 }
 
 // followTTL checks that no TTL node or etcd lease expires early.
