@@ -33,6 +33,8 @@
 //   - Hung or isolated client ([Cluster.HoldSession], [Cluster.ReleaseSession]): responses stop and
 //     the session may expire.
 //   - Slow network ([Cluster.Delay]): responses are delayed but otherwise unchanged.
+//   - Slow commits ([Cluster.DelayPeers]): writes and linearizable reads take longer, so more of
+//     them overlap.
 //   - Lost reply to a write ([Cluster.DropReply], [Cluster.DropReplyOf]): no visible effect; the
 //     client retries the write and receives the recorded reply.
 //   - Session expiry ([Cluster.ExpireSession]): the session enters the Expired state and its

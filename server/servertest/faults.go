@@ -134,10 +134,24 @@ func (c *Cluster) Delay(d time.Duration, servers ...int) {
 	})
 }
 
+// DelayPeers adds latency d, in each direction, to all data between servers. A commit then takes at
+// least twice d, as it does across regions. A zero d removes the delay. The cluster must have been
+// started with [StartVirtual] and have several servers.
+func (c *Cluster) DelayPeers(d time.Duration) {
+	c.t.Helper()
+	if c.between.memory == nil || c.Len() == 1 {
+		c.t.Fatal("DelayPeers needs several servers that were started with StartVirtual")
+	}
+	c.between.change(func() { c.between.delay = d })
+}
+
 // liftAll lifts all faults. It does not restart stopped servers.
 func (c *Cluster) liftAll() {
 	c.Heal()
-	c.between.change(func() { clear(c.between.paused) })
+	c.between.change(func() {
+		clear(c.between.paused)
+		c.between.delay = 0
+	})
 	c.clients.change(func() {
 		clear(c.clients.held)
 		c.clients.drops = nil

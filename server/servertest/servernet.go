@@ -26,6 +26,7 @@ type serverNet struct {
 	index   map[string]int // of the server with that raft address
 	group   []int          // of each server: those of different groups cannot reach each other
 	blocked map[way]bool
+	delay   time.Duration // one way; only in memory
 	paused  []bool
 	dead    []bool // killed: its connections are closed, new ones are refused
 	links   map[*link]struct{}
@@ -56,7 +57,9 @@ func (n *serverNet) change(f func()) {
 	f()
 	for from := 0; n.memory != nil && from < len(n.group); from++ {
 		for to := range n.group {
-			if p := (memnet.Path{From: strconv.Itoa(from), To: strconv.Itoa(to)}); n.open(way{from, to}) {
+			p := memnet.Path{From: strconv.Itoa(from), To: strconv.Itoa(to)}
+			n.memory.SetPathDelay(p, n.delay)
+			if n.open(way{from, to}) {
 				n.memory.Release(p)
 			} else {
 				n.memory.Stall(p)

@@ -76,6 +76,7 @@ func (fatalPanics) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 func TestMisuseFailsTest(t *testing.T) {
 	for want, misuse := range map[string]func(testing.TB){
 		"use StartVirtual": func(t testing.TB) { servertest.Start(t, 1) },
+		"several servers":  func(t testing.TB) { servertest.StartVirtual(t, 1).DelayPeers(time.Second) },
 		"unknown four-letter word": func(t testing.TB) {
 			servertest.StartVirtual(t, 2, func(c *server.Config) {
 				if c.ID == 2 {
