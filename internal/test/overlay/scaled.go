@@ -8,8 +8,15 @@ import (
 // HeadroomNodes and HeadroomBytes are the headroom of a small quota.
 const HeadroomNodes, HeadroomBytes = 4, 80
 
-// KeyRetention is how long a deterministic build keeps idempotency keys.
-const KeyRetention = 6 * time.Second
+// The limits of a deterministic build that checks depend on.
+const (
+	// KeyRetention is how long idempotency keys are kept.
+	KeyRetention = 6 * time.Second
+	// ExpireNodes is the number of ephemeral nodes that ends a step of session expiry.
+	ExpireNodes = 3
+	// ReaperMarks is the number of ticks with writes for which the leader times TTLs itself.
+	ReaperMarks = 100
+)
 
 // scaled shrinks the product's constants, so that a run of a few hundred small writes fills
 // windows, evicts history, and needs several steps for work that is done in parts.
@@ -36,6 +43,12 @@ func scaled() []Replacement {
 		scale("server/watch/limits.go", "RingBytes", 24<<10),
 		scale("server/watch/limits.go", "StepChangesMax", 16),
 		scale("session/limits.go", "ExpirePerAdvance", 2),
+		scale("session/limits.go", "ExpirePerTick", 2),
+		scale("session/limits.go", "ExpireNodes", ExpireNodes),
+		scale("server/internal/reaper/marks.go", "marksMax", ReaperMarks),
+		scale("server/history.go", "historyBlockBytes", 512),
+		scale("server/history.go", "historyLongBlockBytes", 1<<10),
+		{File: "server/watch/saved.go", Old: "const savedChangesMax = ", New: "const savedChangesMax = 48 // "},
 		scale("session/limits.go", "Window", 8),
 		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
 		scale("znode/headroom.go", "quotaHeadroomBytesMin", HeadroomBytes),

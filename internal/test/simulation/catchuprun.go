@@ -55,7 +55,7 @@ func RunCatchUp(t *testing.T, cfg Config) *Result {
 func (r *catchUpRun) round(root string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
 	defer cancel()
-	n := oneOf(r.rng, slices.DeleteFunc(r.members(), func(n *node) bool { return n == r.leader })...)
+	n := r.anyFollower()
 	var err error
 	if r.writer, err = r.logInAt(ctx, r.leader); err != nil {
 		return err

@@ -145,6 +145,10 @@ func (c *cluster) members() []*node {
 
 func (c *cluster) anyNode() *node { return oneOf(c.rng, c.present()...) }
 
+func (c *cluster) anyFollower() *node {
+	return oneOf(c.rng, slices.DeleteFunc(c.members(), func(n *node) bool { return n == c.leader })...)
+}
+
 // victim returns a node, preferably the leader.
 func (c *cluster) victim() *node {
 	if c.leader != nil && !c.leader.retired && c.rng.IntN(3) == 0 {

@@ -11,12 +11,13 @@
 // operator adds, promotes and removes members. [RunStandby] runs two clusters with a mirror between
 // them, a standby of the standby, a cluster that is restored from a backup, and switch-overs.
 // [RunCatchUp] makes followers load snapshots while their clients stay connected, and then cuts off
-// clients until their sessions expire.
+// clients until their sessions expire. [RunExpiry] times each kind of expiry with slow
+// links and disks.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
 // raises the level under faults in 20%, and stays at an older one in 5%. TestStandby and
-// TestCatchUp run half as many seeds, and TestSharedSession a tenth.
+// TestCatchUp run half as many seeds, and TestSharedSession and TestExpiry a tenth.
 //
 // # Checks
 //
@@ -41,6 +42,10 @@
 //	    Until then it is not reported as lost.
 //	S8  A server that has caught up serves neither a killed session nor a revoked login.
 //	S9  An etcd lease lasts for its TTL after an election.
+//	U1  Sessions of any size, TTL nodes, etcd leases, containers and idempotency keys
+//	    expire within their bounds.
+//	U2  A client that renews on time loses nothing.
+//	U3  No call fails within the supported range of links and disks.
 //	A1  A write that has failed on a partitioned server does not apply when that server returns.
 //	W1  A native connection carries an event before any response that reflects its change.
 //	K1  A write with an idempotency key is applied once while the key is retained.
@@ -122,6 +127,6 @@
 //   - There are no namespace logins and no HTTP gateway, and clients are not preempted. They are
 //     anonymous, apart from one administrator and one revoked user.
 //   - Users change, members move and disks are rolled back only outside the random faults.
-//   - A watch gap or an etcd compaction error is accepted even if the server still has the history.
+//   - A watch gap or a compaction error is accepted even if the server has the history.
 //   - No server reaches its memory limit. Other tests cover that.
 package simulation

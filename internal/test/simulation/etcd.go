@@ -76,6 +76,11 @@ func (e *etcdClient) conn(n *node) *grpc.ClientConn {
 func (e *etcdClient) call(ctx context.Context, n *node, request proto.Message) bool {
 	ctx, cancel := context.WithTimeout(ctx, oneOf(e.rng, callWithin/8, callWithin))
 	defer cancel()
+	return e.callUntil(ctx, n, request) == nil
+}
+
+// callUntil is like call, but waits until ctx is done.
+func (e *etcdClient) callUntil(ctx context.Context, n *node, request proto.Message) error {
 	r := etcdRequest{Message: request, sent: e.revision()}
 	loads := n.loads
 	response, err := e.send(ctx, e.conn(n), request)
@@ -84,10 +89,10 @@ func (e *etcdClient) call(ctx context.Context, n *node, request proto.Message) b
 	}
 	if err != nil {
 		e.checkError(r, err)
-		return false
+		return err
 	}
 	e.checkResponse(r, response)
-	return true
+	return nil
 }
 
 // mayRenewAgain permits one repetition of a renewal for each snapshot that its server has loaded during

@@ -153,6 +153,22 @@ const (
 	abandonedTimeout = time.Second
 )
 
+// Runs that time expiries.
+const (
+	// Snapshots and new log files take several syncs, so they must not be much more frequent than
+	// in production.
+	expirySnapshotEntries, expiryLogFileBytes = 1000, 256 << 10
+	// adaptWithin is how long servers get to adapt to slow commits.
+	adaptWithin = 15 * time.Second
+	// expirySessions are abandoned together. Each may need a step of its own, every expiryStepEvery.
+	expirySessions  = 5
+	expiryStepEvery = 100 * time.Millisecond
+	expiryTimeout   = 10 * time.Second
+	expiryRenewals  = 5
+	// inheritedTTL is long enough to show a clock that loses one commit per step.
+	inheritedTTL = 30 * time.Second
+)
+
 // Checks.
 const (
 	// healthyWithin bounds each step of the recovery after the faults. Faults can raise the

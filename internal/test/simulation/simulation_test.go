@@ -59,6 +59,11 @@ func TestStandby(t *testing.T) {
 	overSeeds(t, (*runs+1)/2, RunStandby, standbySituations...)
 }
 
+// TestExpiry checks that everything expires on time, at each pace.
+func TestExpiry(t *testing.T) {
+	overSeeds(t, max(*runs/10, len(paces)), RunExpiry)
+}
+
 // resultPrefix begins the line on which a child process reports.
 const resultPrefix = "result "
 
