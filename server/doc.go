@@ -86,6 +86,12 @@
 //
 // With [Config].TuneGC, the heap grows between collections by 35% of the tree and 75% of the rest.
 //
+// # Time
+//
+// Each server times its own sessions. Server leases, detached sessions, TTLs, idempotency keys and
+// tombstones expire on the cluster clock, which the leader advances through the log. Package
+// timekeeper chooses the steps, so that the clock keeps time with slow commits but stops in an outage.
+//
 // # Overload
 //
 // At the in-flight limits, a namespace that has less than an eighth of the load can still write.

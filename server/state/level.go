@@ -98,6 +98,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelProgress: "a promotion keeps versions unless --sequence-gap is given, " +
 		"locks, elections and queue consumers keep working at a full quota, memory or disk, " +
+		"TTLs keep time when commits take longer than 400 ms, " +
 		"and an etcd watch can start at a header's revision after a restart or a break in history",
 }
 
