@@ -43,6 +43,9 @@ func RunCatchUp(t *testing.T, cfg Config) *Result {
 			}
 		}
 		r.etcd.close()
+		if err := r.readLoadedHistory(); err != nil {
+			r.fail("P12: a call fails while a history is loaded: %v", err)
+		}
 		r.loseClients()
 		oneOf(r.rng, r.renewWithWrites, r.outlastOutage)()
 		oneOf(r.rng, r.abandonWrites, r.abandonWrites, r.renewLate)()

@@ -46,6 +46,7 @@
 //	    expire within their bounds.
 //	U2  A client that renews on time loses nothing.
 //	U3  No call fails within the supported range of links and disks.
+//	H1  A history from a snapshot has the recent changes, and yields the original stats and data.
 //	A1  A write that has failed on a partitioned server does not apply when that server returns.
 //	W1  A native connection carries an event before any response that reflects its change.
 //	K1  A write with an idempotency key is applied once while the key is retained.
@@ -127,6 +128,6 @@
 //   - There are no namespace logins and no HTTP gateway, and clients are not preempted. They are
 //     anonymous, apart from one administrator and one revoked user.
 //   - Users change, members move and disks are rolled back only outside the random faults.
-//   - A watch gap or a compaction error is accepted even if the server has the history.
+//   - Except in H1, a watch gap or a compaction error is accepted even if the server has the history.
 //   - No server reaches its memory limit. Other tests cover that.
 package simulation

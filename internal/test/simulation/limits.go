@@ -151,6 +151,8 @@ const (
 	catchUpStreams, catchUpRequests = 4, 10
 	// abandonedTimeout is the timeout of the sessions that are left to expire.
 	abandonedTimeout = time.Second
+	// historyChangesMin is how many small changes fit into the scaled history and its snapshots.
+	historyChangesMin = 20
 )
 
 // Runs that time expiries.

@@ -46,7 +46,7 @@ var catchUpSituations = []string{
 	"reads overlap on a connection", "late response extends a session", "applied write looked up after expiry",
 	"session moved after an unseen write", "read behind a pending write", "detached session's write looked up",
 	"read on a freed tree", "write outlasts a renewal", "session outlasts an outage", "shared session's write lost",
-	"writes abandoned in a partition", "lease outlasts an election",
+	"writes abandoned in a partition", "lease outlasts an election", "history read from a snapshot", "start of a loaded history",
 }
 
 var standbySituations = []string{
