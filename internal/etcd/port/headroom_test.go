@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -27,9 +28,10 @@ func TestHeadroomServesLocksAndElectionsAfterLeasedKeys(t *testing.T) {
 		c.wantError(err, rpctypes.ErrNoSpace)
 		for range 2 { // the second session succeeds the first
 			s := must(concurrency.NewSession(e, concurrency.WithTTL(2)))
-			must(0, concurrency.NewMutex(s, "lock").Lock(ctx))
+			must(0, concurrency.NewMutex(s, "lock").TryLock(ctx))
 			must(0, concurrency.NewElection(s, "leader").Campaign(ctx, strings.Repeat("x", 4000)))
 			s.Orphan()
+			time.Sleep(6 * time.Second) // virtual; a clientv3 watch would stop that clock
 		}
 	})
 }
