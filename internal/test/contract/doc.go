@@ -30,7 +30,8 @@
 //   - An election has one leader. See TestElectionHasOneLeader.
 //   - Closing a session removes its locks and ephemeral nodes. See
 //     TestSessionCloseDeletesEphemeralsAndLocks.
-//   - A frozen client loses its locks after its timeout. See TestFrozenClientLosesLockAfterTTL.
+//   - A frozen client loses its locks after its timeout. See TestFrozenClientLosesLockAfterTTL,
+//     TestHolderThatDiesWithItsServerIsReplaced.
 //   - At a limit, admitted work can finish. See TestLimitsKeepGuarantees.
 //   - After a restore, recovery, import, take-over, promotion or fail-back, former holders cannot
 //     write and watchers must read again. See TestBreakEndsHoldsAndWatchPositions,

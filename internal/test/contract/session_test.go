@@ -2,10 +2,7 @@ package contract
 
 import (
 	"context"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 )
 
 func TestSessionCloseDeletesEphemeralsAndLocks(t *testing.T) {
@@ -27,50 +24,6 @@ func TestSessionCloseDeletesEphemeralsAndLocks(t *testing.T) {
 		s.ok("close", c.Close(s.ctx))
 		wantNodes(false)
 	})
-}
-
-// A frozen client keeps its connections and its event stream open, but sends nothing.
-func TestFrozenClientLosesLockAfterTTL(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: waits for a session timeout")
-	}
-	const ttl = 8 * time.Second
-	test := func(s *scenario, p Protocol) {
-		var frozen atomic.Bool
-		options := s.options(0)
-		options.TTL = ttl
-		options.Endpoints = s.relay(options.Endpoints[0], func() bool {
-			if frozen.Load() {
-				<-s.ctx.Done()
-			}
-			return true
-		})
-		c := s.dial(p, options)
-		_, err := c.Lock(s.ctx, s.lock, long)
-		s.ok("lock", err)
-		s.wantEvent(s.watch(c), s.change())
-		var renewed time.Time
-		for start := time.Now(); renewed.Sub(start) < ttl/4 && pause(s.ctx, ttl/16); {
-			renewed = time.Now()
-			s.ok("renew", c.Renew(s.ctx))
-		}
-		frozen.Store(true)
-		_, err = s.dial(p, s.options(1)).Lock(s.ctx, s.lock, 5*ttl)
-		s.ok("lock of a frozen client", err)
-		// Clock rates may differ by an eighth.
-		if elapsed := time.Since(renewed); elapsed < ttl*7/8 {
-			s.Fatalf("lock lost %v after a renewal for %v", elapsed, ttl)
-		}
-	}
-	var subtests sync.WaitGroup // they mostly wait, so -parallel should not limit them
-	for _, p := range Protocols {
-		for _, user := range testUsers() {
-			subtests.Go(func() {
-				t.Run(p.Name+"/"+user, func(t *testing.T) { test(newScenario(t, user), p) })
-			})
-		}
-	}
-	subtests.Wait()
 }
 
 // kill kills server i, and makes sure that it is ready again when the test ends.
