@@ -11,7 +11,7 @@
 // operator adds, promotes and removes members. [RunStandby] runs two clusters with a mirror between
 // them, a standby of the standby, a cluster that is restored from a backup, and switch-overs.
 // [RunCatchUp] makes followers load snapshots while their clients stay connected, and then cuts off
-// clients until their sessions expire. [RunExpiry] times each kind of expiry with slow
+// clients until their sessions expire. [RunExpiry] and [RunLongTTL] time each kind of expiry with slow
 // links and disks.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
@@ -42,7 +42,7 @@
 //	    Until then it is not reported as lost.
 //	S8  A server that has caught up serves neither a killed session nor a revoked login.
 //	S9  An etcd lease lasts for its TTL after an election.
-//	U1  Sessions of any size, TTL nodes, etcd leases, containers and idempotency keys
+//	U1  Sessions of any size, TTL nodes, etcd leases, containers, idempotency keys and tombstones
 //	    expire within their bounds.
 //	U2  A client that renews on time loses nothing.
 //	U3  No call fails within the supported range of links and disks.

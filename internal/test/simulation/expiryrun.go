@@ -92,6 +92,36 @@ func RunExpiry(t *testing.T, cfg Config) *Result {
 	})
 }
 
+// RunLongTTL checks that lateness does not grow with a TTL, which must outlast a tombstone.
+func RunLongTTL(t *testing.T, cfg Config, p Pace, ttl time.Duration) *Result {
+	cfg.Extra = ttl
+	return simulate(t, cfg, func(t *testing.T, c *cluster) {
+		r := newExpiryRun(t.Context(), c, p)
+		if r == nil {
+			return
+		}
+		r.at(r.anyNode(), expiryTimeout, func(c *client.Client) {
+			r.create(c, "/long", client.TTL(ttl))
+			r.create(c, "/held", client.Ephemeral())
+			c.Detach()
+		})
+		r.awaitDeletion("session", "/held", time.Now().Add(expiryTimeout), sessionBound)
+		dropped := func() bool { return r.truth.st.Sessions().Graves() == 0 }
+		r.awaitExpiry("tombstone", dropped, time.Now().Add(tombstoneRetention), clockBound)
+		due := r.changed["/long"].Add(ttl)
+		r.at(r.leader, expiryTimeout, r.overwriteMarks)
+		r.awaitDeletion("long TTL", "/long", due, bound{fixed: min(clockBound.at(p), longTTLLateMax)})
+	})
+}
+
+// overwriteMarks writes until the leader has forgotten when it applied any earlier transaction.
+func (r *expiryRun) overwriteMarks(c *client.Client) {
+	for range overlay.ReaperMarks {
+		r.create(c, "/written-", client.Sequential())
+		time.Sleep(2 * pollEvery)
+	}
+}
+
 func (r *expiryRun) ok(err error) bool {
 	if err != nil {
 		r.fail("U3: a call fails at %+v: %v", r.pace, err)

@@ -168,7 +168,9 @@ const (
 	expiryTimeout   = 10 * time.Second
 	expiryRenewals  = 5
 	// inheritedTTL is long enough to show a clock that loses one commit per step.
-	inheritedTTL = 30 * time.Second
+	inheritedTTL       = 30 * time.Second
+	tombstoneRetention = 10 * time.Minute
+	longTTLLateMax     = 5 * time.Second
 )
 
 // Checks.

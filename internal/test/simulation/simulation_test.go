@@ -64,6 +64,13 @@ func TestExpiry(t *testing.T) {
 	overSeeds(t, max(*runs/10, len(paces)), RunExpiry)
 }
 
+func TestLongTTLOnSlowLinks(t *testing.T) { testLongTTL(t, SlowLinks) }
+func TestLongTTLOnSlowDisks(t *testing.T) { testLongTTL(t, SlowDisks) }
+
+func testLongTTL(t *testing.T, p Pace) {
+	overSeeds(t, 1+*runs/500, func(t *testing.T, cfg Config) *Result { return RunLongTTL(t, cfg, p, time.Hour) })
+}
+
 // resultPrefix begins the line on which a child process reports.
 const resultPrefix = "result "
 
