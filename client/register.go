@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -39,6 +40,8 @@ type Registration struct {
 	retryFor time.Duration // for how long the first create is retried if it is throttled
 
 	setting chan struct{} // held by the caller of Set, so that the newest data are written last
+
+	failures retrylog.Streak // owned by the registrar
 
 	// guarded by Client.mu
 	path       string // of the node, in its view; the newest one if it is sequential

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -85,6 +86,11 @@ func (r *Registration) conclude(s *registerCall) {
 			_, stat, err = wire.DecodeChildren(s.cl.Result, func(wire.Entry) {})
 		}
 		err = c.decoded(s.cl, s.name, s.path, err)
+	}
+	if errors.Is(err, ErrNodeExists) { // it will wait for that node's deletion, not retry
+		r.failures = retrylog.Streak{}
+	} else {
+		r.failures.Note("register", s.path, err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

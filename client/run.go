@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -22,6 +23,7 @@ var errMoveRejected = errors.New("the server rejected the session's watches")
 func (c *core) run(ctx context.Context) {
 	defer close(c.done)
 	defer c.dialer.Close()
+	var rejections retrylog.Streak
 	for ctx.Err() == nil {
 		link, err := c.dialer.Connect(ctx, c.attach)
 		c.endMove()
@@ -33,6 +35,7 @@ func (c *core) run(ctx context.Context) {
 			c.loginFailed(err)
 			continue
 		case link != nil:
+			rejections = retrylog.Streak{}
 			began := time.Now()
 			err := c.serve(ctx, link)
 			if errors.Is(err, machine.ErrLeaving) {
@@ -54,10 +57,25 @@ func (c *core) run(ctx context.Context) {
 			continue
 		}
 		c.unreached()
+		if err := c.rejectedAtLimit(); err != nil {
+			rejections.Note("reconnect", "/", err)
+		}
 		if pause := c.dialer.Backoff(); pause > 0 {
 			_ = sleep.For(ctx, pause)
 		}
 	}
+}
+
+// rejectedAtLimit returns an error if a limit keeps the client from reconnecting or renewing its
+// session, which stalls all its recipes. [Dial] reports on the first connection.
+func (c *core) rejectedAtLimit() error {
+	err := dialError(c.dialer.Failures())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.status.state != Connecting && (errors.Is(err, wire.CodeTooMany) || errors.Is(err, wire.CodeBusy)) {
+		return err
+	}
+	return nil
 }
 
 // expire ends the session because of err, which is no server's fault.

@@ -2,9 +2,13 @@ package recipes
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
@@ -26,4 +30,20 @@ func (b *backoff) wait(ctx context.Context) (slept bool, err error) {
 	}
 	b.began, b.window = time.Now(), min(backoffFactor*max(b.window, attempt, time.Microsecond), backoffMax)
 	return slept, nil
+}
+
+// retryThrottled repeats the step of a waiter whose turn has come while the service throttles it.
+// Failing would cost the waiter its place. If wait is false, step runs once.
+func retryThrottled(ctx context.Context, op, path string, wait bool, step func() error) error {
+	var failures retrylog.Streak
+	for {
+		err := step()
+		if !wait || !errors.Is(err, client.ErrThrottled) {
+			return err
+		}
+		failures.Note(op, path, err)
+		if sleep.For(ctx, rereadPause) != nil {
+			return fmt.Errorf("%w; last error: %w", contextError(ctx), err)
+		}
+	}
 }

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 )
 
 // listUntilComplete lists the tree, publishes it, and applies the events received in the meantime.
 // It starts over if the watch overflowed, the service compacted its history, or the session was
 // renewed. Retries back off, because the tree may be changing faster than it can be listed.
 func (f *follower) listUntilComplete(ctx context.Context) error {
+	var failures retrylog.Streak
 	for pause := relistPause; ; pause = min(2*pause, relistPauseMax) {
 		err := f.list(ctx)
 		switch {
@@ -22,6 +24,7 @@ func (f *follower) listUntilComplete(ctx context.Context) error {
 		default:
 			return err
 		}
+		failures.Note("cache", f.cache.path, err)
 		if err := f.skipEvents(ctx, pause); err != nil {
 			return err
 		}

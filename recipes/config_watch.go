@@ -84,7 +84,7 @@ func (w *ConfigWatch[T]) Close() {
 
 // run publishes each new value until the watch ends.
 func (w *ConfigWatch[T]) run() {
-	readAfterEvents(w.ctx, w.events, func(newest client.Event) error {
+	readAfterEvents(w.ctx, w.config.path, w.events, func(newest client.Event) error {
 		err := w.look(w.ctx, client.AtLeast(max(newest.Zxid, w.seen)))
 		if err != nil && w.ctx.Err() == nil && w.events.Err() == nil && !errors.Is(err, client.ErrSessionExpired) {
 			w.show(Versioned[T]{}, failed("watch", w.config.path, err))

@@ -132,7 +132,7 @@ func (b *DoubleBarrier) wait(ctx context.Context, me barrierMember) (*Hold, erro
 		if me.early {
 			err = b.await(ctx, own, nil)
 		} else {
-			err = b.advance(ctx, me.name, own)
+			err = retryThrottled(ctx, "enter", b.path, true, func() error { return b.advance(ctx, me.name, own) })
 		}
 		own.Close()
 		if err != nil {

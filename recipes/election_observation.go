@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
@@ -102,11 +103,13 @@ func (o *Observation) start(ctx context.Context, last *Term) (err error) {
 // reload reads the current line, retrying if the session is renewed or the history is compacted
 // during the listing.
 func (o *Observation) reload(ctx context.Context, fresh client.ReadOption) (client.Zxid, error) {
+	var failures retrylog.Streak
 	for pause := relistPause; ; pause = min(2*pause, relistPauseMax) {
 		at, err := o.tracker.load(ctx, o.c, fresh)
 		if err == nil || !readAgain(ctx, o.c, err) {
 			return at, err
 		}
+		failures.Note("observe", o.tracker.path, err)
 		if sleep.For(ctx, pause) != nil {
 			return 0, contextError(ctx)
 		}

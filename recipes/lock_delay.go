@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -19,8 +20,8 @@ import (
 //	/locks/a/held              persistent, from grant to release; contains the holder's fence
 //	/locks/a/delay             a TTL node; the lock is not granted while it exists
 const (
-	markName  = "held"
-	delayName = "delay"
+	markName  = layout.MarkName
+	delayName = layout.DelayName
 )
 
 // LockDelay keeps a lock unavailable for at least d after its holder's session expires or closes or
@@ -40,6 +41,10 @@ func (n node) mark() []byte { return strconv.AppendUint(nil, uint64(n.czxid), 10
 // reader sets no mark, because losing a reader causes no delay. If wait is false it returns
 // [ErrHeld] instead of waiting.
 func (l *Lock) passLockDelay(ctx context.Context, contenders []contender, wait, reader bool) error {
+	return retryThrottled(ctx, "lock", l.name(), wait, func() error { return l.delayAndMark(ctx, contenders, wait, reader) })
+}
+
+func (l *Lock) delayAndMark(ctx context.Context, contenders []contender, wait, reader bool) error {
 	for {
 		for _, me := range contenders {
 			if mine, err := l.awaitDelay(ctx, me, wait); mine || err != nil {

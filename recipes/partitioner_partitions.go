@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 )
 
 // Partitions delivers the partitions assigned to one [Partitioner] member. It runs one goroutine,
@@ -38,6 +39,8 @@ type Partitions struct {
 	listed  client.Zxid // members reflects all changes up to it
 	held    map[string]*assignment
 	ready   []*Partition // owned partitions that the user has not received yet
+
+	readFailures, lockFailures retrylog.Streak
 }
 
 // assignment is a partition that this member waits for or owns.
@@ -95,6 +98,8 @@ func (p *Partitions) C() <-chan *Partition { return p.out }
 // Err returns nil while the member is active. Afterward it returns [client.ErrClosed] if p or the
 // client was closed, [client.ErrSessionExpired] without [client.Config].Renew, or [ErrLost] if the
 // member's node was deleted. All partitions are then revoked and must still be released.
+//
+// A member whose requests are rejected stays active. It retries, and warns on [log/slog.Default].
 func (p *Partitions) Err() error {
 	select {
 	case <-p.done:
@@ -224,10 +229,12 @@ func (p *Partitions) readAssigned(ctx context.Context) (map[string]bool, error) 
 		if err == nil {
 			members[unescapeName(child.Name)] = true
 		} else if !errors.Is(err, client.ErrNoNode) {
+			p.readFailures.Note("assign", p.of.membersPath(), err)
 			return nil, err
 		}
 		listed = cmp.Or(listed, at) // of the first page
 	}
+	p.readFailures = retrylog.Streak{}
 	p.members, p.listed = members, listed
 	return p.assigned(), nil
 }
@@ -285,6 +292,9 @@ func (p *Partitions) dropReady(useless func(*Partition) bool) {
 
 // handle applies an event of an assignment.
 func (p *Partitions) handle(e assignmentEvent) {
+	if e.own != nil || e.err != nil {
+		p.lockFailures.Note("assign", p.of.path, e.err)
+	}
 	if e.own == nil {
 		delete(p.held, e.name)
 		return

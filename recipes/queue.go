@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 )
 
 // A Queue is a work queue with at-least-once delivery. Each item is delivered to one consumer at a
@@ -54,8 +56,8 @@ type Queue struct {
 
 const (
 	itemsName       = "items"
-	claimName       = "claim"
-	consumersName   = "consumers"
+	claimName       = layout.ClaimName
+	consumersName   = layout.ConsumersName
 	priorityDefault = 500
 	priorityMax     = 999
 )
@@ -153,7 +155,11 @@ func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	}
 	defer changes.Close()
 	for {
-		d, err := q.take(ctx)
+		var d *Delivery
+		err := retryThrottled(ctx, "take", q.path, q.commit == nil, func() (err error) {
+			d, err = q.take(ctx)
+			return err
+		})
 		if err != nil || d != nil {
 			return d, err
 		}
@@ -185,15 +191,18 @@ func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) 
 	waiter.Go(func() { first <- me.wait(waiting, q.c, waitForPrevious) })
 	poll := time.NewTicker(queuePollInterval)
 	defer poll.Stop()
+	var failures retrylog.Streak
 	for {
 		select {
 		case err := <-first:
 			return nil, err
 		case <-poll.C:
 			// An outage does not fail a waiting Take.
-			if d, err := q.take(patience.Endless(ctx)); d != nil || err != nil && !client.Retryable(err) {
+			d, err := q.take(patience.Endless(ctx))
+			if d != nil || err != nil && !client.Retryable(err) {
 				return d, err
 			}
+			failures.Note("take", q.path, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -17,7 +18,7 @@ import (
 // Tickets only avoid collisions; the claim node alone decides who owns an item.
 const (
 	ticketsName  = "tickets"
-	ticketPrefix = "ticket-"
+	ticketPrefix = layout.TicketPrefix
 )
 
 // take claims the first item that is neither claimed nor about to be, or returns nil if there is none.

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 )
 
 // ErrUnhealthy means that an instance was removed after staying critical beyond [DeregisterAfter].
@@ -234,6 +235,7 @@ func (i *Instance) run(ctx context.Context, written assessment) {
 	defer close(i.ended)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var failures retrylog.Streak
 	for {
 		o, left, over := i.nextAction(time.Now())
 		if over {
@@ -241,9 +243,12 @@ func (i *Instance) run(ctx context.Context, written assessment) {
 			return
 		}
 		if o != written {
-			switch err := i.write(ctx, o); {
-			case ctx.Err() != nil:
+			err := i.write(ctx, o)
+			if ctx.Err() != nil {
 				return
+			}
+			failures.Note("report", i.node.Path(), err)
+			switch {
 			case err == nil:
 				written = o
 				continue // it may have taken a while

@@ -8,12 +8,13 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 // The parts of a semaphore.
 const (
-	queueName    = "queue"
+	queueName    = layout.WaitersName
 	permitsName  = "permits"
 	permitPrefix = "permit-"
 )
@@ -119,7 +120,11 @@ func (s *Semaphore) acquire(ctx context.Context, n int, wait bool) (*Hold, error
 	if err != nil {
 		return nil, err
 	}
-	permit, err := r.awaitPermits(ctx, s.c, wait)
+	var permit contender
+	err = retryThrottled(ctx, "semaphore", s.path, wait, func() (err error) {
+		permit, err = r.awaitPermits(ctx, s.c, wait)
+		return err
+	})
 	if err != nil {
 		withdraw(ctx, s.c, []contender{r.contender})
 		return nil, err

@@ -72,7 +72,7 @@ func (w *ValueWatch[T]) Close() {
 // that sent an event has already applied the change.
 func (w *ValueWatch[T]) follow(ctx context.Context) {
 	defer close(w.ended)
-	readAfterEvents(ctx, w.events, func(client.Event) error { return w.read(ctx, local) })
+	readAfterEvents(ctx, w.value.node.path, w.events, func(client.Event) error { return w.read(ctx, local) })
 	err := w.events.Err()
 	if ctx.Err() != nil {
 		err = ErrReleased

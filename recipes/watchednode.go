@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
@@ -11,13 +12,16 @@ import (
 // precedes any read that reflects its change, so the read after the last event sees the last
 // change. A failed read is retried after a delay, unless ctx or the watch has ended, since the
 // session may be renewing or the service temporarily rejecting requests.
-func readAfterEvents(ctx context.Context, watch *client.PersistentWatch, read func(newest client.Event) error) {
+func readAfterEvents(ctx context.Context, path string, watch *client.PersistentWatch, read func(newest client.Event) error) {
 	for event := range watch.C() {
+		var failures retrylog.Streak
 		for {
 			event = newestOf(event, watch.C())
-			if read(event) == nil || ctx.Err() != nil || watch.Err() != nil {
+			err := read(event)
+			if err == nil || ctx.Err() != nil || watch.Err() != nil {
 				break
 			}
+			failures.Note("watch", path, err)
 			_ = sleep.For(ctx, rereadPause)
 		}
 	}

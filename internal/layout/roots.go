@@ -9,3 +9,13 @@ const (
 	QueuesRoot     = "/queues"
 	ConfigRoot     = "/config"
 )
+
+// Names within recipes by which servers recognize work that is under way.
+const (
+	WaitersName   = "queue"     // of a semaphore
+	ConsumersName = "consumers" // of a queue
+	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
+	ClaimName     = "claim"     // of a queue item
+	MarkName      = "held"      // of a lock with a lock-delay
+	DelayName     = "delay"     // likewise
+)

@@ -41,6 +41,7 @@ RESPONSIVE = 1.0  # a server that has responded this recently is slow rather tha
 STREAM_SILENCE = 20.0  # a server sends at least a comment every 15 s
 START_RETRY_RATE = 200  # per second; many watches that are rejected pause for longer
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
+REFUSALS_QUIET = 5.0  # for which refusals at a limit go unreported; a pause as long ends their streak
 
 
 @dataclass
@@ -137,6 +138,7 @@ class Transport:
         self._reached = False  # a server has responded
         self._probed = 0.0  # when a server last responded, or a probe began
         self._warned = -math.inf
+        self._first_refusal = self._last_refusal = -math.inf
         self._keys: list[tuple[str, int]] = []  # idle idempotency keys and their last sequence numbers
         self._tasks: set[asyncio.Task[Any]] = set()
         self._prober: asyncio.Task[None] | None = None
@@ -423,10 +425,25 @@ class Transport:
                 self._after_success(link, request)
             raise _final(request, error)
         self.last_failure = f"{link.url}: {error}"
+        if exchange.status == 429 and request.persistent:
+            self._note_refusal()
         # A server that the client has left keeps no capacity for its session, and may have filled up.
         displaced = self._moved and exchange.status == 429 and request.path == "/v1/session"
         if verdict.action == "switch" or displaced:
             self._fail_over(link, silent=False)
+
+    def _note_refusal(self) -> None:
+        """Track refusals across requests, because a refused wait is replayed as a poll that succeeds."""
+        at = time.monotonic()
+        if at - self._last_refusal > REFUSALS_QUIET:
+            self._first_refusal = at
+        self._last_refusal = at
+        self._warn_after(self._first_refusal + min(REFUSALS_QUIET, self.settings.timeout))
+
+    def _warn_after(self, due: float) -> None:
+        if time.monotonic() >= max(due, self._warned + WARNING_INTERVAL):
+            log.warning("still retrying: %s", self.last_failure)
+            self._warned = time.monotonic()
 
     async def _pause(self, request: Request, failures: int) -> None:
         give_up, allowed = self._give_up(request), self._allowed(request)
@@ -436,9 +453,7 @@ class Transport:
             raise _final(
                 request, Unavailable(f"gave up after {allowed:g} s; last error: {self.last_failure}")
             )
-        if time.monotonic() >= max(request.created + allowed, self._warned + WARNING_INTERVAL):
-            log.warning("still retrying: %s", self.last_failure)
-            self._warned = time.monotonic()
+        self._warn_after(request.created + allowed)
         self._paused_starts += request.starts_watch
         try:
             await asyncio.sleep(random.uniform(pause / 2, pause))

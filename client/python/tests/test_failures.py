@@ -91,6 +91,20 @@ def test_waiter_at_a_limit_does_not_spin() -> None:
     assert len(requests) < 12
 
 
+def test_waiter_at_a_limit_warns_and_keeps_waiting(caplog: pytest.LogCaptureFixture) -> None:
+    def respond(request: str, _: bytes) -> Reply:
+        if "/sessions" in request:
+            return SESSION
+        if "stream limit" in caplog.text:
+            return 200, {"ticket": "t", "hold": "/a@0x1"}
+        if "wait=" in request:
+            return 429, {"code": "TooMany", "detail": "stream limit"}
+        return 202, {"ticket": "t"}
+
+    with scripted(respond) as address, Client(address) as client, client.lock("a", timeout=25):
+        assert caplog.text.count("still retrying") == 1
+
+
 def test_commit_outlasts_the_timeout_while_the_hold_is_valid() -> None:
     commits: list[Reply] = [(200, {"held": True, "results": []})] * 2 + [UNKNOWN] * 7  # with the release
 

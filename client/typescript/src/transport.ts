@@ -27,6 +27,7 @@ const responsive = 1000; // a server that has responded this recently is slow ra
 const streamSilence = 20_000; // a server sends at least a comment every 15 s
 const startRetryRate = 200; // per second; many watches that are rejected pause for longer
 const warningInterval = 30_000; // while persistent requests keep failing
+const refusalsQuiet = 5000; // for which refusals at a limit go unreported; a pause as long ends their streak
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
@@ -121,6 +122,8 @@ export class Transport {
   #probing = false;
   #recovering = false;
   #warned = -Infinity;
+  #firstRefusal = -Infinity;
+  #lastRefusal = -Infinity;
 
   constructor(readonly settings: Settings) {
     this.states = new States(settings.warn);
@@ -317,9 +320,24 @@ export class Transport {
       throw final(call, error);
     }
     this.lastFailure = `${link.url}: ${error.message}`;
+    if (exchange.status === 429 && call.request.persistent) this.#noteRefusal();
     // A server that the client has left keeps no capacity for its session, and may have filled up.
     const displaced = this.#moved && exchange.status === 429 && call.request.path === "/v1/session";
     if (action === "switch" || displaced) this.#failOver(link, false);
+  }
+
+  /** Tracks refusals across requests, because a refused wait is replayed as a poll that succeeds. */
+  #noteRefusal(): void {
+    const now = performance.now();
+    if (now - this.#lastRefusal > refusalsQuiet) this.#firstRefusal = now;
+    this.#lastRefusal = now;
+    this.#warnAfter(this.#firstRefusal + Math.min(refusalsQuiet, this.settings.timeoutMs));
+  }
+
+  #warnAfter(due: number): void {
+    if (performance.now() < Math.max(due, this.#warned + warningInterval)) return;
+    this.settings.warn(`still retrying: ${this.lastFailure}`);
+    this.#warned = performance.now();
   }
 
   async #pause(call: Call): Promise<void> {
@@ -330,10 +348,7 @@ export class Transport {
     if (!this.#endless(request) && performance.now() + pause >= giveUp) {
       throw final(call, new UnavailableError(`gave up after ${this.#allowed(request)} ms; last error: ${this.lastFailure}`));
     }
-    if (performance.now() >= Math.max(giveUp, this.#warned + warningInterval)) {
-      this.settings.warn(`still retrying: ${this.lastFailure}`);
-      this.#warned = performance.now();
-    }
+    this.#warnAfter(giveUp);
     this.#pausedStarts += starts;
     await this.#sleep(pause, request).catch(() => {}); // the next round reports why
     this.#pausedStarts -= starts;

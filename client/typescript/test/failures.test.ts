@@ -59,6 +59,18 @@ test("a waiter at a limit does not spin", async (t) => {
   assert.ok(requests < 14, `${requests} requests`);
 });
 
+test("a waiter at a limit warns and keeps waiting", async (t) => {
+  const warnings: string[] = [];
+  const respond = (request: string): Reply => {
+    if (request.includes("/sessions")) return session;
+    if (warnings.length > 0) return held;
+    return request.includes("wait=") ? [429, { code: "TooMany", detail: "stream limit" }] : [202, { ticket: "t" }];
+  };
+  const client = await scripted(t, respond, { warn: (message) => warnings.push(message) });
+  await client.lock("a", () => {}, { timeoutMs: 25_000 });
+  assert.match(warnings.join("\n"), /^still retrying.*stream limit.*$/);
+});
+
 test("a waiter gives up if an outage keeps it from opening a session", async (t) => {
   const client = await scripted(t, (request) => (request.includes("/sessions") ? [503, { code: "NoQuorum", detail: "" }] : [200, { held: true, results: [] }]));
   await client.transaction([op.incr("/a")]); // only a cluster that was reached before is waited for
