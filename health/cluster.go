@@ -119,6 +119,7 @@ func (c *Cluster) Complete() {
 	c.addSilent(time.Now())
 	c.addNotReady(time.Now())
 	c.addFailoverRisk(time.Now())
+	c.suggestStopping()
 	Sort(c.Problems)
 	for i := range c.Servers {
 		s := &c.Servers[i]
@@ -194,6 +195,35 @@ func (c *Cluster) addFailoverRisk(now time.Time) {
 				What: fmt.Sprintf("server %d has clients that take %d MiB, and if it fails, the other servers have memory for only %d MiB", s.ID, needed>>20, others>>20),
 				Do:   "raise --memory-limit, add an observer, or reduce watches and data",
 			})
+		}
+	}
+}
+
+// suggestStopping extends the advice for the only full voter, if the others form a quorum without
+// it. A server blocks the cluster's writes only while it runs.
+func (c *Cluster) suggestStopping() {
+	isFull := func(p Problem) bool { return p.Code == DiskFull || p.Code == MemoryFull }
+	var full []uint64
+	voters, healthy := 0, 0
+	for _, s := range c.Servers {
+		if s.Role != "leader" && s.Role != "voter" {
+			continue
+		}
+		voters++
+		switch {
+		case s.Report == nil:
+		case slices.ContainsFunc(s.Report.Problems, isFull):
+			full = append(full, s.ID)
+		case s.Report.Ready && !slices.ContainsFunc(s.Report.Problems, func(p Problem) bool { return p.Code == MemoryLow }):
+			healthy++
+		}
+	}
+	if len(full) != 1 || healthy <= voters/2 {
+		return
+	}
+	for i := range c.Problems {
+		if p := &c.Problems[i]; isFull(*p) && p.Server == full[0] {
+			p.Do += fmt.Sprintf("; to resume writes now, stop server %d, which leaves %d of %d voters", p.Server, healthy, voters)
 		}
 	}
 }

@@ -106,3 +106,28 @@ func TestFailoverRiskNamesServersThatOthersCannotReplace(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppingIsSuggestedOnlyIfAQuorumRemains(t *testing.T) {
+	for states, want := range map[string]bool{
+		"full ready ready": true, "full ready ready ready down": true,
+		"full": false, "full ready": false, "full ready down": false, "full full ready": false, "full ready observer": false,
+	} {
+		var c health.Cluster
+		for i, state := range strings.Fields(states) {
+			s := health.Server{ID: uint64(i + 1), Role: "voter", Report: &health.Report{Ready: true}}
+			switch state {
+			case "full":
+				s.Report.Problems = []health.Problem{{Code: health.DiskFull, Server: s.ID}}
+			case "down":
+				s.Report = nil
+			case "observer":
+				s.Role = state
+			}
+			c.Servers = append(c.Servers, s)
+		}
+		c.Complete()
+		if advice := c.Problems[0].Do; strings.Contains(advice, "stop server 1") != want {
+			t.Errorf("%s: the advice is %q", states, advice)
+		}
+	}
+}

@@ -73,6 +73,8 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 	case len(a.Problems) > 0:
 	case a.Migration != nil && !a.Migration.Serving:
 		o.Printf("The cluster does not serve clients in this migration phase.\n")
+	case slices.ContainsFunc(a.Notices, func(p health.Problem) bool { return p.Code == health.QuotaReached }):
+		o.Printf("The servers are healthy, but some clients have reached a limit.\n")
 	default:
 		o.Printf("All is well.\n")
 	}

@@ -1,10 +1,19 @@
 package main
 
 import (
+	"cmp"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -26,5 +35,30 @@ func TestStatusShowsMigrationPhaseAndLag(t *testing.T) {
 	if strings.Contains(out, "All is well") ||
 		!strings.Contains(out, "ZooKeeper migration: following, lag ") || !strings.Contains(out, "next: make sure that ZooKeeper") {
 		t.Errorf("cox status prints:\n%s", out)
+	}
+}
+
+func TestMemberDiagnosesASessionLimit(t *testing.T) {
+	t.Parallel()
+	ctx, super, tokenFile := t.Context(), filepath.Join(t.TempDir(), "super"), filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+	spec := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Sessions: 1}}
+	setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), admin.UsersOf(root).Put(ctx, "bob", "pay"))
+	token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
+	if err := cmp.Or(setup, err, os.WriteFile(tokenFile, []byte(token.Reveal()), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	cluster.Client(t, func(c *client.Config) { c.Token, c.Name = token, "leaker" })
+
+	if status, out := start(t, cluster, "--token-file", tokenFile, "-n", "pay", "sessions").ended(); status != 0 || !strings.Contains(out, "leaker") {
+		t.Errorf("cox sessions exits with %d:\n%s", status, out)
+	}
+	poll.Eventually(t, "a notice", func() bool { return len(cluster.Server(0).Cluster(ctx).Notices) > 0 })
+	if status, out := start(t, cluster, "status").ended(); status != 0 || strings.Contains(out, "All is well") || !strings.Contains(out, "cox namespace set") {
+		t.Errorf("cox status exits with %d:\n%s", status, out)
 	}
 }
