@@ -48,8 +48,10 @@ type runningCheck struct {
 	who     caller          // who has registered the instance
 	shared  *shared         // the client that has the session here: the check ends with it
 	reports chan assessment // has the newest report
+	began   time.Time
 	stop    context.CancelFunc
 	written *assessment // the last one, unless the instance has reported itself since; nil: none
+	settled bool        // written is too recent for the previous server to have overwritten it
 }
 
 // assessment is the health of an instance, and why it is critical.
@@ -115,7 +117,7 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	}
 	ctx, stop := context.WithCancel(c.closing)
 	// What the check writes does not keep the session alive.
-	k = &runningCheck{sessionPath: of, plan: *plan, who: who.withoutSession(), shared: s, reports: make(chan assessment, 1), stop: stop}
+	k = &runningCheck{sessionPath: of, plan: *plan, who: who.withoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
 	c.mu.Lock()
 	if old := c.running[of]; old != nil {
 		old.stop()
@@ -244,11 +246,7 @@ func (c *checks) load(ctx context.Context, s *shared, who caller, path string) {
 // run checks an instance until it is gone, or its session has expired or moved. If the session's
 // login is revoked, the client has until the next check to use the session with another.
 func (c *checks) run(ctx context.Context, k *runningCheck) {
-	first := time.Duration(0)
-	if k.plan.Reports {
-		first = k.plan.Every
-	}
-	timer := time.NewTimer(first)
+	timer := time.NewTimer(k.firstDelay())
 	defer timer.Stop()
 	for {
 		state, changed := k.shared.client.State()
@@ -272,7 +270,7 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 		case <-timer.C:
 		}
 		next, last := k.plan.Every, k.loggedOut()
-		if err := c.write(ctx, k, c.assess(ctx, k)); isOver(err) || last && err == nil {
+		if err := c.write(ctx, k, c.assess(ctx, k, last)); isOver(err) || last && err == nil {
 			return
 		} else if err != nil {
 			next = min(next, checkRetry)
@@ -281,16 +279,24 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 	}
 }
 
+// firstDelay gives an instance that reports its own health a full TTL.
+func (k *runningCheck) firstDelay() time.Duration {
+	if k.plan.Reports {
+		return k.plan.Every
+	}
+	return 0
+}
+
 // loggedOut reports whether the credentials that attached the session are no longer valid.
 func (k *runningCheck) loggedOut() bool {
 	return errors.Is(k.shared.client.Err(), client.ErrAuthFailed)
 }
 
 // assess returns the health of an instance that has to be probed, or should have reported it.
-func (c *checks) assess(ctx context.Context, k *runningCheck) assessment {
+func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) assessment {
 	var wrong string
 	switch {
-	case k.loggedOut():
+	case loggedOut:
 		wrong = "the credentials of its session are no longer valid"
 	case k.plan.Reports:
 		wrong = "no report for " + k.plan.Every.String()
@@ -308,7 +314,7 @@ func (c *checks) assess(ctx context.Context, k *runningCheck) assessment {
 // write writes the health of an instance if it has changed. If its user cannot, for whatever
 // reason, the gateway itself marks it critical, but never passing.
 func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) error {
-	if ctx.Err() != nil || k.written != nil && *k.written == health {
+	if ctx.Err() != nil || k.written != nil && *k.written == health && k.settled {
 		return nil
 	}
 	err := c.writeAsUser(ctx, k, health)
@@ -316,14 +322,16 @@ func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) 
 		ctx, cancel := context.WithTimeout(ctx, answerMax)
 		defer cancel()
 		err = c.asGateway(ctx, func(cl *client.Client) error {
-			if err := k.checkAttachedHere(ctx, cl); err != nil {
+			// A client that was logged out is not told that its session has moved.
+			here := func(e client.SessionEntry) bool { return e.Server == cl.Session().Server }
+			if err := k.checkSession(ctx, cl, here); err != nil {
 				return err
 			}
-			return k.setHealth(ctx, cl, health)
+			return k.setHealth(ctx, cl, health, cl.Multi)
 		})
 	}
 	if err == nil {
-		k.written = &health
+		k.written, k.settled = &health, time.Since(k.began) > handoverMax
 	}
 	return err
 }
@@ -343,7 +351,7 @@ func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assess
 		return err
 	}
 	defer release()
-	return k.setHealth(ctx, writer.client, health)
+	return k.setHealth(ctx, writer.client, health, writer.client.Multi)
 }
 
 func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) error {
@@ -355,11 +363,10 @@ func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) er
 	return f(s.client)
 }
 
-// checkAttachedHere fails if the session has moved to another server, which continues its checks.
-// A client that was logged out is not told about the move.
-func (k *runningCheck) checkAttachedHere(ctx context.Context, cl *client.Client) error {
+// checkSession fails if the session has ended, or ours reports that another server checks it now.
+func (k *runningCheck) checkSession(ctx context.Context, cl *client.Client, ours func(client.SessionEntry) bool) error {
 	for e, err := range cl.SessionsAfter(ctx, k.session-1) {
-		if err != nil || e.ID == k.session && e.Server == cl.Session().Server {
+		if err != nil || e.ID == k.session && ours(e) {
 			return err
 		}
 		break
@@ -367,13 +374,18 @@ func (k *runningCheck) checkAttachedHere(ctx context.Context, cl *client.Client)
 	return recipes.ErrNotRegistered
 }
 
-func (k *runningCheck) setHealth(ctx context.Context, cl *client.Client, health assessment) error {
+func (k *runningCheck) setHealth(ctx context.Context, cl *client.Client, health assessment, commit recipes.CommitFunc) error {
 	service := nodepath.Parent(k.path)
 	record, err := recipes.NewRegistry(cl, nodepath.Parent(service)).Record(nodepath.Name(service), nodepath.Name(k.path), k.session)
 	if err != nil {
 		return err
 	}
-	return record.SetHealth(ctx, health.health, health.note, cl.Multi)
+	return record.SetHealth(ctx, health.health, health.note, func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+		if len(ops) == 0 {
+			return nil, nil
+		}
+		return commit(ctx, ops...)
+	})
 }
 
 // isOver reports whether a check has no instance to write any more.

@@ -17,7 +17,8 @@
 // checks. The server confirms the permissions of each follower of a feed.
 //
 // Health checks fail closed: they verify the credentials that were last used with the session, and
-// mark a failing instance critical even if its user may no longer write it.
+// mark a failing instance critical even if its user may no longer write it. A [Listener] also runs
+// the checks of sessions that have lost their server: see orphans.go.
 //
 // # Limits
 //

@@ -15,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -95,7 +96,11 @@ func (l *Listener) Addr() string { return l.addr.String() }
 
 // Started serves the data of the server s from now on. The prober is as for [New].
 func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
-	l.gateway.Store(newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8)))
+	g := newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8))
+	if s, ok := s.(inprocess.OrphanLister); ok {
+		g.clients.work.Go(func() { g.adoptOrphans(s) })
+	}
+	l.gateway.Store(g)
 }
 
 // ServeHTTP implements [http.Handler].

@@ -132,6 +132,9 @@ func (t *Table) NewestBoot(s Server) Boot {
 	return 0
 }
 
+// Live reports whether a server has a live lease.
+func (t *Table) Live(s Server) bool { return t.servers[s] != nil && t.servers[s].live }
+
 // LowDisk reports whether any server with a live lease is low on disk space or memory. Servers
 // without a lease are ignored so that a dead server cannot block writes.
 func (t *Table) LowDisk() bool { return t.lowDisk > 0 }

@@ -1,0 +1,91 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
+	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+)
+
+// Only its client can attach a session that has lost its server. Until it does, or the session
+// expires, a gateway runs the session's checks and writes their results in its own name.
+const (
+	// adoptEvery is how often a gateway looks for orphans. It is the shortest interval of a check.
+	adoptEvery = time.Second
+
+	// handoverMax is how long after a check has started a write of its previous server may land.
+	handoverMax = 2 * answerMax
+)
+
+// adoptOrphans checks the orphans that the server lists, until the gateway closes.
+func (g *Gateway) adoptOrphans(s inprocess.OrphanLister) {
+	var adopted map[inprocess.Orphan]context.CancelFunc
+	for sleep.For(g.closing, adoptEvery) == nil {
+		previous := adopted
+		adopted = map[inprocess.Orphan]context.CancelFunc{}
+		for _, o := range s.OrphanedInstances() {
+			if stop := previous[o]; stop != nil {
+				adopted[o] = stop
+				delete(previous, o)
+			} else if !g.checks.has(sessionPath{o.Session, o.Path}) {
+				adopted[o] = g.adopt(o)
+			}
+		}
+		for _, stop := range previous {
+			stop()
+		}
+	}
+}
+
+func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
+	ctx, stop := context.WithCancel(g.closing)
+	g.clients.work.Go(func() {
+		holder := g.pool().NewHolder("", nil)
+		defer holder.Close()
+		_ = holder.Charge(checkBytes, budget.Always) // its registration was admitted
+		g.checks.runOrphan(ctx, o)
+	})
+	return stop
+}
+
+// runOrphan checks o until ctx is done. It leaves an instance alone if this server cannot probe it.
+func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
+	var spec healthcheck.Spec
+	if json.Unmarshal([]byte(o.Check), &spec) != nil {
+		return
+	}
+	plan, err := c.accept(&spec)
+	if err != nil {
+		return
+	}
+	k := &runningCheck{sessionPath: sessionPath{o.Session, o.Path}, plan: plan}
+	for next := k.firstDelay(); sleep.For(ctx, next) == nil; {
+		next = plan.Every
+		if c.writeOrphan(ctx, k, c.assess(ctx, k, !o.Authorized)) != nil {
+			next = min(next, checkRetry)
+		}
+	}
+}
+
+// writeOrphan writes an instance's health if it has changed and the session is still detached.
+func (c *checks) writeOrphan(ctx context.Context, k *runningCheck, health assessment) error {
+	if ctx.Err() != nil { // it may have interrupted the probe
+		return ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	defer cancel()
+	return c.asGateway(ctx, func(cl *client.Client) error {
+		return k.setHealth(ctx, cl, health, func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+			if err := k.checkSession(ctx, cl, func(e client.SessionEntry) bool { return !e.Attached }); err != nil {
+				return nil, err
+			}
+			return cl.Multi(patience.Droppable(ctx), ops...)
+		})
+	})
+}

@@ -1,0 +1,16 @@
+package inprocess
+
+import "github.com/coxswain-io/coxswain/session"
+
+// An Orphan is a service instance with a health check, whose session has lost its server.
+type Orphan struct {
+	Session session.ID
+	Path    string
+	Check   string // in JSON
+
+	// Authorized reports whether the session's latest login could still write the instance.
+	Authorized bool
+}
+
+// An OrphanLister is a server that lists the orphans that it must check.
+type OrphanLister interface{ OrphanedInstances() []Orphan }
