@@ -16,6 +16,10 @@ type Identity struct {
 	// Credential identifies the password or token that User logged in with, so that revoking it
 	// takes effect in log order. It is empty for other logins. See [UserRecord.HasCredential].
 	Credential string
+
+	// Pooled marks a session that a gateway keeps for User's requests. It does not count against
+	// session limits. Servers set it since feature level 13.
+	Pooled bool
 }
 
 // Caller is an identity together with the grants of its roles. A nil Caller is the service itself

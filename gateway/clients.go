@@ -36,6 +36,7 @@ type caller struct {
 	session client.Handover // in which the request acts; zero: in one that the requests of the caller share
 	token   string          // of that session
 	strict  bool            // the session was opened with renew=requests
+	pooled  bool            // the session is the gateway's; set by [clients.join]
 	stale   bool            // it reads without a session, so without a quorum, too
 
 	priority budget.Priority // of its request; a connection has at least [budget.Connect]
@@ -221,6 +222,7 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 		}
 		s = &shared{key: k, opened: make(chan struct{}), lasting: !who.session.IsZero(), reader: who.isReader()}
 		c.open[k] = s
+		who.pooled = !s.lasting
 		c.work.Go(func() {
 			if s.dial(c.closing, c.recordPeer(s, c.configOf(who)), pause); s.lasting && s.err == nil {
 				c.resume(s, who)

@@ -33,6 +33,11 @@ type administeredServer interface {
 	ConnectAdministrator() (net.Conn, error)
 }
 
+// poolingServer exempts the gateway's own sessions from its callers' limits.
+type poolingServer interface {
+	ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
+}
+
 // Gateway is an [http.Handler] for the data of a cluster.
 type Gateway struct {
 	clients     clients

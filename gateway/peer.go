@@ -58,7 +58,11 @@ func (c *clients) connect(who caller) (net.Conn, error) {
 	if s, ok := c.server.(administeredServer); ok && who.gateway {
 		return s.ConnectAdministrator()
 	}
-	conn, err := c.server.Connect(who.from, who.certificate)
+	connect := c.server.Connect
+	if s, ok := c.server.(poolingServer); ok && who.pooled {
+		connect = s.ConnectPooled
+	}
+	conn, err := connect(who.from, who.certificate)
 	if end, ok := conn.(peer); ok {
 		end.SetPriority(who.priority)
 	}

@@ -31,7 +31,7 @@ var semaphoreRoutes = []route{
 	},
 	{
 		method: "DELETE", path: semaphorePath, summary: "release permits, or withdraw a request for them", session: true,
-		id: "releasePermits", answer: deleteSemaphore, params: []param{leaveParam},
+		id: "releasePermits", answer: deleteSemaphore, params: []param{leaveParam}, guards: []string{keyHeader},
 		returns: []response{noContent},
 	},
 }

@@ -34,8 +34,9 @@ type caller struct {
 	holder     *budget.Holder
 	fixedBytes int // the charge without watches
 
-	chargedWatches int         // in bytes; guarded by the watch table's lock
-	sessionEnded   atomic.Bool // so its watches will not return
+	chargedWatches  int         // in bytes; guarded by the watch table's lock
+	admittedWatches int         // the most that it has held without headroom; guarded likewise
+	sessionEnded    atomic.Bool // so its watches will not return
 
 	// Owned by the goroutine that logs in.
 	admitted          bool
@@ -173,9 +174,10 @@ func (c *caller) throttle(req *wire.Request, size int) string {
 		return ""
 	}
 	reason := m.Account.Throttle(measure.Now(), rate, operations(req))
-	if reason != "" {
-		c.refusedInNamespace(tenant.WriteRate, reason)
+	if reason == "" || tenant.Continues(req, size, c.lookup) && m.Account.Continue(measure.Now(), rate, operations(req)) {
+		return ""
 	}
+	c.refusedInNamespace(tenant.WriteRate, reason)
 	return reason
 }
 

@@ -57,6 +57,7 @@ type conn struct {
 	send     sender
 
 	local       bool         // the client is in this process, and has reserved the memory for what it sends and reads
+	pooled      bool         // see [Server.ConnectPooled]
 	minPriority atomic.Int32 // see [localConn.SetPriority]
 	revoked     revokedWrites
 

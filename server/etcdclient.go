@@ -8,7 +8,9 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/login"
@@ -218,7 +220,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 		return nil, home.err
 	}
 	root, body := home.root, op.Append(make([]byte, 0, 64+len(op.Key)+len(op.Value)))
-	outline, cost := outlineOf(op, root)
+	outline, cost := c.outlineOf(op, root)
 	if full := c.shed(outline, len(body)); full != "" {
 		return nil, etcdError(wire.CodeThrottled, full)
 	}
@@ -264,13 +266,15 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 
 // outlineOf describes a write in native terms for the limits, which exempt what only frees memory or
 // keeps a lock. It also returns the write's [proposer.Cost].
-func outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
+func (c *etcdClient) outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
 	outline = &wire.Request{Kind: wire.Multi}
 	op.Each(func(op *kv.Op) {
 		switch op.Kind {
 		case kv.Delete, kv.Revoke, kv.Renew:
 			outline.Ops = append(outline.Ops, znode.Op{Kind: znode.OpDelete, Path: root})
-		case kv.Put, kv.Grant, kv.Compact:
+		case kv.Put:
+			outline.Ops = append(outline.Ops, c.outlinePut(op, root))
+		case kv.Grant, kv.Compact:
 			outline.Ops = append(outline.Ops, znode.Op{Kind: znode.OpCreate, Path: root})
 		}
 		if op.Kind == kv.Delete && op.End != "" {
@@ -278,6 +282,17 @@ func outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
 		}
 	})
 	return outline, cost
+}
+
+// outlinePut describes a put as a set if its key exists. It reads the state only if a limit applies.
+func (c *etcdClient) outlinePut(op *kv.Op, root string) znode.Op {
+	limited := c.principal.Membership().Namespace.WriteRate > 0 || c.work.Full() != ""
+	if limited && !op.KeepValue {
+		if path := nodepath.Join(keyspace.At(root).Keys, keyspace.Name(op.Key)); c.lookup(path) != nil {
+			return znode.Op{Kind: znode.OpSet, Path: path, Data: op.Value}
+		}
+	}
+	return znode.Op{Kind: znode.OpCreate, Path: root}
 }
 
 // abandoned reports whether the client has stopped waiting for w.

@@ -27,6 +27,9 @@ func (c *conn) identify(purpose loginPurpose) bool {
 	if who != nil && c.principal.Fixed != nil {
 		who.Super = c.principal.Fixed.Super
 	}
+	if who != nil && who.User != "" {
+		who.Pooled = c.pooled && c.replica.level() >= state.LevelProgress
+	}
 	c.principal.SetIdentity(who)
 	return true
 }
@@ -49,10 +52,14 @@ func (c *conn) checkUserLimits(user string, opensSession bool, priority budget.P
 	if user == "" {
 		return true
 	}
-	if limit := c.limits.Load().SessionsPerUserMax; limit > 0 && opensSession {
+	if limit := c.limits.Load().SessionsPerUserMax; limit > 0 && opensSession && !c.pooled {
 		var n int
 		c.replica.read(func(st *store) { n = st.SessionsOf(user) })
-		if n >= limit {
+		allowed := limit
+		if c.hello.SessionID != 0 && priority >= budget.Resume {
+			allowed *= 2 // a ZooKeeper session is not counted between reconnecting and logging in again
+		}
+		if n >= allowed {
 			reason := fmt.Sprintf("user %s has %d sessions in the cluster, and the limit is %d (--max-sessions-per-user): close one first", user, n, limit)
 			c.refused("sessions_per_user", reason)
 			c.disconnect(wire.CodeTooMany, reason)

@@ -14,14 +14,22 @@ import (
 // treated as a client port connection from that address with that verified certificate, which may
 // be nil.
 func (s *Server) Connect(from net.Addr, certificate *x509.Certificate) (net.Conn, error) {
-	return s.connect(from, certificate, nil, "")
+	return s.connect(from, certificate, localOptions{})
+}
+
+// ConnectPooled is like Connect, for the session in which a gateway serves a remote client's
+// requests and lock waits. The gateway must open it again after a restart or an idle period, so
+// session limits do not apply, nor do watch limits to its one-shot watches. The gateway must bound
+// both.
+func (s *Server) ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error) {
+	return s.connect(from, certificate, localOptions{pooled: true})
 }
 
 // ConnectReader opens an in-process connection for a component that publishes a subtree, such as
 // the DNS server. It can read path and its descendants without a login, regardless of their ACLs.
 // It can also read the namespace records and that path in each namespace, but nothing else.
 func (s *Server) ConnectReader(path string) (net.Conn, error) {
-	return s.connect(thisServer, nil, access.NamespacesReader(path), "")
+	return s.connect(thisServer, nil, localOptions{caller: access.NamespacesReader(path)})
 }
 
 // ConnectAdministrator opens an in-process connection with every permission, for a component that
@@ -31,7 +39,8 @@ func (s *Server) ConnectAdministrator() (net.Conn, error) {
 }
 
 func (s *Server) connectAdministrator(payer string) (net.Conn, error) {
-	return s.connect(thisServer, nil, new(access.Table).StrictCaller(access.Identity{Super: true}), payer)
+	super := new(access.Table).StrictCaller(access.Identity{Super: true})
+	return s.connect(thisServer, nil, localOptions{caller: super, payer: payer})
 }
 
 // MemoryBudget returns the memory for clients, for the use of package gateway.
@@ -47,16 +56,22 @@ func (s *Server) pipe(from net.Addr, certificate *x509.Certificate) (net.Conn, *
 	return client, clientport.NewInside(socket, from, certificate), nil
 }
 
-// connect charges the connection to the namespace of the user payer, unless the client logs in.
-func (s *Server) connect(from net.Addr, certificate *x509.Certificate, caller *access.Caller, payer string) (net.Conn, error) {
+// localOptions describe an in-process connection.
+type localOptions struct {
+	caller *access.Caller // fixed permissions; nil if they follow from the login
+	payer  string         // the user whose namespace is charged, unless the client logs in
+	pooled bool
+}
+
+func (s *Server) connect(from net.Addr, certificate *x509.Certificate, o localOptions) (net.Conn, error) {
 	client, socket, err := s.pipe(from, certificate)
 	if err != nil {
 		return nil, err
 	}
 	c := newConn(&s.backend, socket, newNativeConn)
-	c.principal.Fixed, c.local, c.fixedBytes = caller, true, localConnectionBytes
-	if payer != "" {
-		_ = c.charge(payer, budget.Always)
+	c.principal.Fixed, c.local, c.pooled, c.fixedBytes = o.caller, true, o.pooled, localConnectionBytes
+	if o.payer != "" {
+		_ = c.charge(o.payer, budget.Always)
 	}
 	// Close drains before it waits, so no task can start after the wait has begun.
 	if !s.conns.unlessDraining(func() { s.tasks.Go(func() { c.accept()() }) }) {

@@ -20,10 +20,16 @@ import (
 type watchClass struct {
 	priority budget.Priority
 	exempt   bool // from --max-watches and the namespace's watch limit
+
+	// held counts the client's watches. If it is nil, the change neither earns nor uses headroom.
+	held func(*watch.Table[*conn]) int
+	// headroom is called at a limit, and may be nil. See watchheadroom.go.
+	headroom func() (watches int, eligible bool)
 }
 
 var (
 	newWatch      = watchClass{priority: budget.Ordinary}
+	ownWatch      = watchClass{priority: budget.Resume, exempt: true}
 	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
 )
 
@@ -114,9 +120,9 @@ func (w connWatches) resuming() bool {
 // do not fit, it sets conn.unrestored, and the protocol decides whether to close the connection.
 func (w connWatches) restore(f func(watch.Adder[*conn]) error) error {
 	if !w.resuming() {
-		return w.add(newWatch, f)
+		return w.add(w.counted(newWatch), f)
 	}
-	err := w.add(restoredWatch, f)
+	err := w.add(w.counted(restoredWatch), f)
 	if _, full := err.(*budget.Full); full {
 		w.c.unrestored = err
 	}
@@ -128,16 +134,21 @@ func (w connWatches) restore(f func(watch.Adder[*conn]) error) error {
 // The gateway watches on behalf of other sessions.
 func (w connWatches) Add(kind wire.WatchKind, path string) error {
 	c := w.c
-	class := newWatch
-	if c.fired > 0 && !w.Has(kind, path) {
+	replaces := c.fired > 0 && !w.Has(kind, path)
+	class := w.counted(newWatch)
+	class.exempt = c.pooled
+	class.headroom = func() (int, bool) { return w.headroom(), replaces || w.waitsFor(path) }
+	if replaces {
 		c.fired--
 		class.priority = budget.Restore
 	}
 	add := func(a watch.Adder[*conn]) error { return a.Add(c, kind, path) }
-	if owner := w.ownerOf(path); owner != 0 && (owner == c.id || c.local) {
-		return w.add(watchClass{priority: budget.Resume, exempt: owner == c.id}, add)
-	}
-	if c.restoresByReading && w.resuming() {
+	switch owner := w.ownerOf(path); {
+	case owner != 0 && owner == c.id:
+		class = ownWatch
+	case owner != 0 && c.local:
+		class.priority = budget.Resume
+	case c.restoresByReading && w.resuming():
 		return w.restore(add)
 	}
 	return w.add(class, add)
@@ -218,7 +229,9 @@ func (w connWatches) Begin(specs []wire.WatchSpec) error {
 	if slices.ContainsFunc(specs, func(s wire.WatchSpec) bool { return !s.FromNow }) {
 		return w.restore(begin)
 	}
-	return w.add(newWatch, begin)
+	class := w.counted(newWatch)
+	class.headroom = func() (int, bool) { return w.headroom(), len(specs) == 1 && w.waitsFor(specs[0].Path) }
+	return w.add(class, begin)
 }
 
 func (w connWatches) Replaying() bool { return w.c.replay != nil }
@@ -242,10 +255,21 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 // addWatches calls f with the watch table locked, and reports a rejection.
 func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) (err error) {
 	c.watches.with(func(t *watch.Table[*conn]) {
-		err = f(t.Under(watch.Terms{
+		terms := watch.Terms{
 			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt,
 			Charge: func(bytes int) error { return c.chargeWatches(bytes, class.priority) },
-		}))
+		}
+		switch err = f(t.Under(terms)); err.(type) {
+		case nil:
+			if class.held != nil {
+				c.admittedWatches = max(c.admittedWatches, class.held(t))
+			}
+		case *watch.Full, *watch.GroupFull:
+			if c.fitsWatchHeadroom(t, class) {
+				terms.Exempt = true
+				err = f(t.Under(terms))
+			}
+		}
 	})
 	switch err.(type) {
 	case *watch.Full:

@@ -81,7 +81,8 @@ func (d *Decoder) acl(entriesMax int) (l access.List) {
 // AppendIdentity appends a client's authenticated identity, as stored in the log and snapshots:
 // [user, super, [scheme, name]…].
 func AppendIdentity(dst []byte, i *access.Identity) []byte {
-	dst = AppendArray(dst, optional(2+len(i.IDs), 1, i.Credential != ""))
+	fields := optional(2+len(i.IDs), 1, i.Credential != "")
+	dst = AppendArray(dst, optional(fields, 1, i.Pooled))
 	dst = AppendString(dst, i.User)
 	dst = AppendBool(dst, i.Super)
 	for _, id := range i.IDs {
@@ -90,12 +91,18 @@ func AppendIdentity(dst []byte, i *access.Identity) []byte {
 	if i.Credential != "" {
 		dst = appendID(AppendArray(dst, 2), access.ID{Scheme: credentialScheme, Name: i.Credential})
 	}
+	if i.Pooled {
+		dst = appendID(AppendArray(dst, 2), access.ID{Scheme: pooledScheme})
+	}
 	return dst
 }
 
 // credentialScheme encodes an identity's credential as one of its IDs. Older releases would treat
 // it as a real ID, so it appears only in logs and snapshots since feature level 7.
 const credentialScheme = "credential"
+
+// pooledScheme encodes [access.Identity].Pooled in the same way, since feature level 13.
+const pooledScheme = "pooled"
 
 // identitiesMax is the maximum number of fields in an identity.
 const identitiesMax = 64
@@ -117,9 +124,12 @@ func (d *Decoder) Identity() (i access.Identity) {
 		if d.Err() != nil {
 			return access.Identity{}
 		}
-		if id.Scheme == credentialScheme {
+		switch id.Scheme {
+		case credentialScheme:
 			i.Credential = id.Name
-		} else {
+		case pooledScheme:
+			i.Pooled = true
+		default:
 			i.IDs = append(i.IDs, id)
 		}
 	}

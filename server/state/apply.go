@@ -251,7 +251,7 @@ func (s *State) endSession(id session.ID, why wire.Code, detail string) {
 }
 
 func (s *State) open(number uint64, o session.Open, who access.Identity) {
-	full := s.sessionLimit(who.User, "")
+	full := s.openLimit(&who)
 	txn := s.txn(0)
 	if s.migration.Phase == migration.Serving {
 		for s.sessions.Used(session.ID(txn.Zxid)) { // by ZooKeeper, whose IDs are not zxids

@@ -20,7 +20,7 @@ import (
 type callers struct {
 	table  access.Table
 	known  map[session.ID]*caller // sessions without an identity are not in it
-	byUser map[string]int         // number of sessions of each user
+	byUser map[string]int         // number of sessions of each user, without pooled ones
 	digest uint64                 // sum of the hashes of all known identities
 	nobody caller                 // shared by sessions without an identity
 }
@@ -64,7 +64,7 @@ func (c *callers) identify(id session.ID, i access.Identity, owner string) {
 	k := &caller{identity: i, owner: owner, hash: xxhash.Sum64(hashed)}
 	c.known[id] = k
 	c.digest += k.hash
-	if i.User != "" {
+	if i.User != "" && !i.Pooled {
 		if c.byUser == nil {
 			c.byUser = map[string]int{}
 		}
@@ -84,6 +84,9 @@ func (c *callers) forget(id session.ID) {
 	if k := c.known[id]; k != nil {
 		c.digest -= k.hash
 		delete(c.known, id)
+		if k.identity.Pooled {
+			return
+		}
 		if user := k.identity.User; c.byUser[user] > 1 {
 			c.byUser[user]--
 		} else {
@@ -140,7 +143,7 @@ func (s *State) ActsAs(id session.ID, who access.Identity) bool {
 	return bytes.Equal(wire.AppendIdentity(nil, &k.identity), wire.AppendIdentity(nil, &who))
 }
 
-// SessionsOf returns how many sessions a user has in the cluster.
+// SessionsOf returns how many sessions a user has in the cluster, without pooled ones.
 func (s *State) SessionsOf(user string) int { return s.callers.byUser[user] }
 
 // MostSessions returns the highest session count of any user.

@@ -42,6 +42,15 @@ func (s *State) SessionsIn(n access.Namespace) (sessions int64) {
 	return sessions
 }
 
+// openLimit returns why who cannot open a session, or "". A pooled session serves clients that may
+// have been admitted long ago, so only its memory is limited, and later than that of others.
+func (s *State) openLimit(who *access.Identity) string {
+	if who.Pooled {
+		return s.sessionMemoryFull(who.User, 2)
+	}
+	return s.sessionLimit(who.User, "")
+}
+
 // sessionLimit returns why a session cannot be charged to user's namespace, or "". previous is the
 // session's current user, if any.
 func (s *State) sessionLimit(user, previous string) string {
@@ -58,6 +67,11 @@ func (s *State) sessionsFull(user string, times int64) string {
 	if home.Sessions > 0 && s.SessionsIn(home)/times >= home.Sessions {
 		return fmt.Sprintf("namespace %s reached its session limit (%d); close a session, or raise --sessions with cox namespace set", home.Name, home.Sessions)
 	}
+	return s.sessionMemoryFull(user, times)
+}
+
+// sessionMemoryFull is like sessionsFull, but ignores the number of sessions.
+func (s *State) sessionMemoryFull(user string, times int64) string {
 	if a := s.account(user, heldSessions); s.level >= LevelAccounts && a.namespace != "" && a.used/times >= a.limit {
 		return a.describe() + "; close a session"
 	}

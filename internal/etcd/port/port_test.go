@@ -160,11 +160,15 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 			}
 		}
 
+		must(e.Put(ctx, "shrinks", "value"))
 		must(e.Put(ctx, "range1", ""))
 		must(e.Delete(ctx, "range", clientv3.WithPrefix()))
 
 		must(0, spaces.Change(ctx, "pay", func(n *admin.NamespaceSpec) { n.WriteRate = 1 }))
 		poll.Eventually(t, "the write rate applies", func() bool { return errorOf(e.Put(ctx, "b", "")) == rpctypes.ErrTooManyRequests })
+		must(e.Put(ctx, "shrinks", "v"))
+		c.wantError(errorOf(e.Put(ctx, "shrinks", "w")), rpctypes.ErrTooManyRequests)
+		c.wantError(errorOf(e.Put(ctx, "absent", "")), rpctypes.ErrTooManyRequests)
 		must(e.KeepAliveOnce(ctx, lease))
 		must(e.Revoke(ctx, lease))
 		synctest.Wait()

@@ -59,7 +59,7 @@ func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 		caller = table.Caller(access.Identity{User: req.User})
 	}
 	info := wire.AccessInfo{Identity: caller.Identity, Required: table.Required()}
-	info.Identity.Super, info.Identity.Credential = caller.Administrator(), ""
+	info.Identity.Super, info.Identity.Credential, info.Identity.Pooled = caller.Administrator(), "", false
 	if req.Want == 0 {
 		user, _ := table.User(caller.User)
 		info.Roles, info.Namespaces = user.Roles, caller.Namespaces()

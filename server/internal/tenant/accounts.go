@@ -37,8 +37,8 @@ type Account struct {
 	requests, latency atomic.Int64 // totals; latency is in nanoseconds
 	traffic           traffic      // guarded by Accounts.mu
 
-	mu             sync.Mutex
-	writes, probes bucket
+	mu                        sync.Mutex
+	writes, probes, continued bucket
 }
 
 // Of returns the account of a namespace, creating it if necessary.
@@ -149,4 +149,13 @@ func (a *Account) Probe(now time.Duration, rate int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.probes.take(now, rate, 1)
+}
+
+// Continue reports whether a write that [Continues] fits their separate rate. A step takes a few
+// operations, and counts as one so that steps keep up with the writes that lead to them.
+func (a *Account) Continue(now time.Duration, rate int64, operations int) bool {
+	const stepOperations = 4
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.continued.take(now, rate, operations/stepOperations)
 }

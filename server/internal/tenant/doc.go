@@ -20,7 +20,7 @@
 //   - A transaction may exceed the write rate's burst. Smaller writes resume at once, at the rate.
 //     The next one that exceeds the burst is throttled until the first is paid for.
 //   - Setting an absent node and replaying an idempotency key have a separate rate of the same
-//     size.
+//     size. So has a write that [Continues], once the ordinary rate is used up.
 //   - A reconnecting session keeps its watches even above the limit, whereas a resumed HTTP stream
 //     is told to retry.
 //   - A ZooKeeper client logs in again after reconnecting, and keeps its session up to twice the

@@ -3,8 +3,10 @@ package tenant
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -70,6 +72,30 @@ func EffectOf(req *wire.Request, size int, lookup func(path string) *znode.Node)
 	}
 	return effect
 }
+
+// Continues reports whether a write of the given encoded size is a later step of work that an
+// earlier write began: it exchanges or ends a hold, claims a queue item, or passes a lock-delay.
+// Any client can make such writes, so they are not exempt, but have a write rate of their own.
+func Continues(req *wire.Request, size int, lookup func(path string) *znode.Node) bool {
+	isEphemeral := func(path string) bool {
+		n := lookup(path)
+		return n != nil && n.Kind() == znode.Ephemeral
+	}
+	return size <= ReleaseBytesMax && slices.ContainsFunc(req.Ops, func(op znode.Op) bool {
+		switch op.Kind {
+		case znode.OpDelete, znode.OpMoveTree:
+			return isEphemeral(op.Path)
+		case znode.OpDeleteTree:
+			return isEphemeral(nodepath.Join(op.Path, layout.ClaimName))
+		case znode.OpCreate:
+			return slices.Contains(laterSteps, nodepath.Name(op.Path))
+		}
+		return false
+	})
+}
+
+// laterSteps are the nodes that a waiter creates when its turn has come.
+var laterSteps = []string{layout.TicketPrefix, layout.ClaimName, layout.MarkName, layout.DelayName}
 
 // relievedBy reports whether replacing n's value by data shrinks it, renews its lease or marks it
 // unhealthy.

@@ -1,0 +1,63 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/watch"
+)
+
+// At --max-watches or a namespace's watch limit, a client can still replace a watch that has fired,
+// and wait for its turn in a queue. The headroom for that is counted per client, from the most
+// watches that it was admitted with. A shared one would be used up by the watches that a leaking
+// client restores after a failover.
+const (
+	// watchesPerContender covers a semaphore's waiter, which watches its own node, its
+	// predecessor, the permits and their total.
+	watchesPerContender = 4
+)
+
+// fitsWatchHeadroom reports whether c may add one watch beyond a limit. The caller has locked t.
+func (c *caller) fitsWatchHeadroom(t *watch.Table[*conn], class watchClass) bool {
+	if class.headroom == nil {
+		return false
+	}
+	headroom, eligible := class.headroom()
+	return eligible && class.held(t) < c.admittedWatches+headroom
+}
+
+// counted returns class with the count of the connection's watches.
+func (w connWatches) counted(class watchClass) watchClass {
+	class.held = w.held
+	return class
+}
+
+func (w connWatches) held(t *watch.Table[*conn]) int {
+	watches, _ := t.Usage(w.c)
+	return watches
+}
+
+func (w connWatches) headroom() int {
+	return watchesPerContender * int(w.c.replica.locked().Tree().EphemeralCount(uint64(w.c.id)))
+}
+
+// waitsFor reports whether the session is in a queue whose contenders watch path.
+func (w connWatches) waitsFor(path string) bool {
+	parent := nodepath.Parent(path)
+	return slices.ContainsFunc([]string{
+		path, parent,
+		nodepath.Join(path, layout.WaitersName), nodepath.Join(parent, layout.WaitersName),
+		nodepath.Join(path, layout.ConsumersName),
+	}, w.queuedIn)
+}
+
+// queuedIn reports whether the session's first node below queue is a sequential child of it.
+func (w connWatches) queuedIn(queue string) (queued bool) {
+	w.c.replica.locked().Tree().Ephemerals(uint64(w.c.id), queue, "", func(own string) bool {
+		_, sequence := layout.SplitSequence(nodepath.Name(own))
+		queued = sequence != "" && nodepath.Parent(own) == queue
+		return false
+	})
+	return queued
+}
