@@ -2,6 +2,7 @@ package recipes_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -120,6 +121,11 @@ var limitColumns = map[string]struct {
 		})
 	}},
 	"sessions": {spec: admin.NamespaceSpec{Namespace: access.Namespace{Sessions: 1}}, fill: func(*limitedTeam) {}},
+	"watches": {spec: admin.NamespaceSpec{Namespace: access.Namespace{Watches: 1}}, fill: func(t *limitedTeam) {
+		t.exhaust(client.ErrTooMany, func(ctx context.Context) error {
+			return errorOf(t.producer.AddWatch(ctx, teamRoot+"/"+rand.Text()))
+		})
+	}},
 	"write rate": {spec: admin.NamespaceSpec{Namespace: access.Namespace{WriteRate: 20}}, fill: func(t *limitedTeam) {
 		t.fill(client.ErrThrottled, "n", 1)
 	}},
