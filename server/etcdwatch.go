@@ -84,14 +84,19 @@ func (c *etcdClient) within(d time.Duration, since session.Mono) bool {
 	return int64(c.now()-since) < d.Milliseconds()
 }
 
-// add returns the error of a limit as full. No watch is exempt from the watch limits, because a
-// resumed one looks like a new one that follows a read.
+// add returns the error of a limit as full. A resumed watch is not exempt from the watch limits,
+// because it looks like a new one that follows a read.
 func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priority) (w *kv.Watch, now znode.Zxid, full, err error) {
 	c := s.client
 	err = s.view(c.replica.read, func(v *kv.View) (failed *znode.Error) {
 		now = v.Header()
 		keyBytes := len(keyspace.Name(span.Key)) + len(keyspace.Name(span.End))
-		full = c.addWatches(watchClass{priority: priority}, func(a watch.Adder[*conn]) error {
+		class := watchClass{
+			priority: priority,
+			held:     func(*watch.Table[*conn]) int { return c.watched.Len() },
+			headroom: func() (int, bool) { return etcdWaitsMax, isEtcdContender(v, span) },
+		}
+		full = c.addWatches(class, func(a watch.Adder[*conn]) error {
 			return a.Admit(&c.watched, keyBytes, c.watchBytes()+etcdWatchBytes+keyBytes)
 		})
 		if full != nil {

@@ -2,7 +2,10 @@ package server
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -16,6 +19,10 @@ const (
 	// watchesPerContender covers a semaphore's waiter, which watches its own node, its
 	// predecessor, the permits and their total.
 	watchesPerContender = 4
+
+	// etcdWaitsMax is the headroom of an etcd client, in watches. It is fixed, because leases
+	// belong to no connection.
+	etcdWaitsMax = 256
 )
 
 // fitsWatchHeadroom reports whether c may add one watch beyond a limit. The caller has locked t.
@@ -60,4 +67,11 @@ func (w connWatches) queuedIn(queue string) (queued bool) {
 		return false
 	})
 	return queued
+}
+
+// isEtcdContender reports whether span is one key that is named after a lease, as those of etcd's
+// locks and elections are.
+func isEtcdContender(v *kv.View, span kv.Span) bool {
+	lease, err := strconv.ParseInt(span.Key[strings.LastIndexByte(span.Key, '/')+1:], 16, 64)
+	return span.End == "" && err == nil && v.Tree.Get(v.Space.Lease(lease)) != nil
 }

@@ -160,6 +160,13 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 			}
 		}
 
+		waiter := must(pb.NewWatchClient(e.ActiveConnection()).Watch(ctx))
+		predecessor := &pb.WatchCreateRequest{Key: fmt.Appendf(nil, "lock/%x", lease)}
+		must(0, waiter.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: predecessor}}))
+		if created := must(waiter.Recv()); created.Canceled {
+			t.Errorf("a lock's waiter cannot watch its predecessor: %v", created)
+		}
+
 		must(e.Put(ctx, "shrinks", "value"))
 		must(e.Put(ctx, "range1", ""))
 		must(e.Delete(ctx, "range", clientv3.WithPrefix()))
