@@ -15,6 +15,6 @@
 // took beyond the slack is therefore never counted, which also stops the clock during an outage.
 //
 // The default slack covers commits of about 400 ms. Since feature level 13, the leader raises it
-// while commits are slower, and lowers it gradually afterwards. The cost of slow commits is thus a
+// with the commit time, and lowers it gradually afterwards. The cost of slow commits is thus a
 // fixed delay, whatever the length of a TTL.
 package timekeeper

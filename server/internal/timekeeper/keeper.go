@@ -10,9 +10,13 @@ const (
 	// stepEveryMS is the interval between steps, unless their commits take longer.
 	stepEveryMS = 500
 
-	// marginMS is the slack beyond a step and its commit. It absorbs the caller's tick and variation
-	// between commits. What remains admits a renewal that is slightly late.
-	marginMS = 450
+	// slackCommits is how many times the latest commit's duration the slack covers. On a slow disk,
+	// an occasional commit takes several times as long as the others.
+	slackCommits = 4
+
+	// marginMS is the slack beyond that. It absorbs the caller's tick, and admits a renewal that is
+	// slightly late.
+	marginMS = 400
 
 	// riseMaxMS limits what one step adds to the slack, so that a single stall delays later
 	// expiries only a little.
@@ -86,7 +90,7 @@ func (k *Keeper) Step(t *session.Table, now session.Mono) (step, slack session.C
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	step = min(session.Clock(now-k.counted), t.Slack())
-	needed := max(stepEveryMS, k.commit) + k.commit + marginMS
+	needed := stepEveryMS + slackCommits*k.commit + marginMS
 	lowest, highest := t.Slack()-step/fallDivisor, t.Slack()+riseMaxMS
 	return step, min(max(needed, lowest), highest)
 }
