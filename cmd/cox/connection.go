@@ -97,7 +97,7 @@ func (s *shell) dial(ctx context.Context, config client.Config) (*client.Client,
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var reached, unreachable atomic.Bool
-	began, patient, optional := time.Now(), s.patient, s.sessionOptional
+	began, patient := time.Now(), s.patient
 	giveUp := func() {
 		if !patient && !reached.Load() && unreachable.Load() && time.Since(began) >= reachMax {
 			cancel(errUnreachable)
@@ -107,11 +107,6 @@ func (s *shell) dial(ctx context.Context, config client.Config) (*client.Client,
 	ctx = reach.WithTrace(ctx, reach.Trace{
 		Connected:   func(server string) { reached.Store(true); s.address.Store(server) },
 		Unreachable: func() { unreachable.Store(true); giveUp() },
-		Failed: func(err error) {
-			if optional && errors.Is(err, client.ErrTooMany) {
-				cancel(err)
-			}
-		},
 	})
 	c, err := client.Dial(ctx, config)
 	if err != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -42,13 +41,7 @@ are "unknown", or null in JSON.
 
 // runSessions prints the sessions while it reads them, because there may be many, unless it must sort them.
 func runSessions(c *call) error {
-	c.shell.sessionOptional = true
 	cl, options, err := c.read(nil)
-	c.shell.sessionOptional = false
-	if open, ok := errors.AsType[*openError](err); ok && errors.Is(open.ended, client.ErrTooMany) {
-		c.ReadStale() // the list is needed most at a session limit, and a stale read needs no session
-		cl, options, err = c.read(nil)
-	}
 	if err != nil {
 		return err
 	}

@@ -41,16 +41,13 @@ type shell struct {
 	tlsVariables []string // for programs that cox runs
 	login        login    // login may change it
 	timeout      time.Duration
-	timeoutText  string // timeout as the user wrote it; empty: the default
-	patient      bool   // wait for a server as long as timeout allows
-	stale        bool   // reads are at level stale unless the command says otherwise
-
-	sessionOptional bool // dial fails at a session limit instead of waiting
-
-	interrupt context.Context // ended by signals; nil in the interactive shell
-	verbs     []*verb
-	in        io.Reader
-	out       *render.Output
+	timeoutText  string          // timeout as the user wrote it; empty: the default
+	patient      bool            // wait for a server as long as timeout allows
+	stale        bool            // reads are at level stale unless the command says otherwise
+	interrupt    context.Context // ended by signals; nil in the interactive shell
+	verbs        []*verb
+	in           io.Reader
+	out          *render.Output
 
 	// The session.
 	client         *client.Client  // sees what is below root; nil until a command needs it, and after close

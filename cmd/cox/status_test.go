@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -54,7 +56,14 @@ func TestMemberDiagnosesASessionLimit(t *testing.T) {
 	}
 	cluster.Client(t, func(c *client.Config) { c.Token, c.Name = token, "leaker" })
 
-	if status, out := start(t, cluster, "--token-file", tokenFile, "-n", "pay", "sessions").ended(); status != 0 || !strings.Contains(out, "leaker") {
+	member, cancel := context.WithCancel(ctx)
+	defer cancel()
+	member = reach.WithTrace(member, reach.Trace{Failed: func(error) { cancel() }})
+	_, err = client.Dial(member, client.Config{Servers: cluster.Addrs(), Token: token})
+	if f := new(shell).describeOpenError(&openError{cause: err, reached: true}); !strings.Contains(f.Hint, "sessions --level stale") {
+		t.Errorf("the rejection is described as %+v", f)
+	}
+	if status, out := start(t, cluster, "--token-file", tokenFile, "-n", "pay", "sessions", "--level", "stale").ended(); status != 0 || !strings.Contains(out, "leaker") {
 		t.Errorf("cox sessions exits with %d:\n%s", status, out)
 	}
 	poll.Eventually(t, "a notice", func() bool { return len(cluster.Server(0).Cluster(ctx).Notices) > 0 })

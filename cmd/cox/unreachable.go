@@ -60,6 +60,8 @@ func (s *shell) describeOpenError(e *openError) render.Failure {
 	case !e.reached:
 		f.Message = "no server reachable: " + reasons
 		f.Hint = "is coxswain serve running there? -s HOST:PORT,… or COXSWAIN_SERVERS selects other servers"
+	case errors.Is(e.cause, client.ErrTooMany):
+		f.Hint = "cox sessions --level stale needs no session, and shows who has them"
 	case errors.Is(e.cause, client.ErrNoQuorum) || onlyTimeouts(e.cause):
 		f.Name, f.Message = "NoQuorum", "no quorum: a server accepts connections but cannot open a session: "+reasons
 		f.Hint = "check that a majority of servers is running and connected; reads with --level stale work without a quorum"
