@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
@@ -114,7 +116,7 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	if _, err = h.Commit(ctx, ops...); atLimit(err) {
 		release = false
 		stored := make(chan error, 1)
-		go func() { stored <- o.storeAndRelease(h, ops) }()
+		go func() { stored <- o.storeAndRelease(h, path, ops) }()
 		select {
 		case err = <-stored:
 		case <-time.After(storeWaitMax):
@@ -132,15 +134,23 @@ func atLimit(err error) bool { return isFull(err) || errors.Is(err, client.ErrTh
 
 // storeAndRelease retries a commit that a limit has refused. Releasing the lock first would let the
 // next caller repeat the step. Once the result would have expired, that is permitted.
-func (o *Once) storeAndRelease(h *Hold, ops []client.Op) error {
-	defer func() { _ = h.Release(h.Context()) }()
+func (o *Once) storeAndRelease(h *Hold, path string, ops []client.Op) (err error) {
+	defer func() {
+		if err != nil { // Do may have returned
+			slog.Warn("coxswain: a finished step was not recorded and may run again", "path", path, "error", err)
+		}
+		_ = h.Release(h.Context())
+	}()
+	var failures retrylog.Streak
 	for began := time.Now(); ; {
 		if sleep.For(h.Context(), storeRetryPause) != nil {
 			return h.Err()
 		}
-		if _, err := h.Commit(h.Context(), ops...); !atLimit(err) || time.Since(began) > o.remember {
+		_, err := h.Commit(h.Context(), ops...)
+		if !atLimit(err) || time.Since(began) > o.remember {
 			return err
 		}
+		failures.Note("once", path, err)
 	}
 }
 
