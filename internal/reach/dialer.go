@@ -69,14 +69,9 @@ type outcome struct {
 	err      error
 }
 
-// Run returns the first connection that succeeds, or nil if all fail or ctx is done.
-func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target) {
-	conn, t, _ := d.RunTimed(ctx, r)
-	return conn, t
-}
-
-// RunTimed is like Run, and also returns how long the winner's call of Dial took.
-func (d *Dialer) RunTimed(ctx context.Context, r Race) (net.Conn, Target, time.Duration) {
+// Run returns the first connection that succeeds, with the duration of its call of Dial. It returns
+// nil if all fail or ctx is done.
+func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target, time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	outcomes := make(chan outcome)
 	var started, pending []Target
@@ -134,7 +129,7 @@ func (d *Dialer) RunTimed(ctx context.Context, r Race) (net.Conn, Target, time.D
 // DialContext is like [net.Dialer.DialContext] for TCP. It races the addresses of one server.
 func (d *Dialer) DialContext(ctx context.Context, _, server string) (net.Conn, error) {
 	var first error
-	conn, _ := d.Run(ctx, Race{
+	conn, _, _ := d.Run(ctx, Race{
 		Targets: []Target{{Server: server}}, HeadStart: HeadStart,
 		Failed: func(_ Target, err error) { first = cmp.Or(first, err) },
 	})

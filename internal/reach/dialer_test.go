@@ -54,7 +54,7 @@ func TestRaceFindsAnyWorkingAddress(t *testing.T) {
 				race.Targets = append(race.Targets, Target{Server: strconv.Itoa(kinds[i]), Index: i})
 			}
 			began := time.Now()
-			conn, winner := d.Run(t.Context(), race)
+			conn, winner, _ := d.Run(t.Context(), race)
 			switch first := slices.Index(kinds, works); {
 			case slices.Max(kinds) < slow:
 				if conn != nil || failures != len(kinds) {

@@ -22,7 +22,7 @@ func TestLateFailureLeavesTheNextAttemptItsHeadStart(t *testing.T) {
 			return conn, nil
 		}}
 		race := Race{Targets: []Target{{Server: "fails"}, {Server: "second"}, {Server: "third"}}, HeadStart: HeadStart}
-		if _, winner := d.Run(t.Context(), race); winner.Server != "second" {
+		if _, winner, _ := d.Run(t.Context(), race); winner.Server != "second" {
 			t.Errorf("%q won, want the second server", winner.Server)
 		}
 	})

@@ -110,7 +110,7 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 	for handshakes := 1; ; handshakes++ {
 		// The head start grows so that a nearby server that rejects the client cannot hide a
 		// distant one forever.
-		nc, t, connectTime := d.RunTimed(ctx, reach.Race{Targets: d.rotation(), HeadStart: headStart(d.falseStarts), Failed: record})
+		nc, t, connectTime := d.Run(ctx, reach.Race{Targets: d.rotation(), HeadStart: headStart(d.falseStarts), Failed: record})
 		if nc == nil {
 			if ctx.Err() == nil && d.Trace.Unreachable != nil && !d.Resolving() {
 				d.Trace.Unreachable()

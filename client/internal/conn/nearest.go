@@ -47,7 +47,7 @@ func (d *Dialer) visit(ctx context.Context, attach Attach) *Conn {
 	race := reach.Race{Targets: []reach.Target{better, previous}, HeadStart: reach.HeadStart + d.better.rtt}
 	d.better = nil
 	var c *Conn
-	nc, t, connectTime := d.RunTimed(ctx, race)
+	nc, t, connectTime := d.Run(ctx, race)
 	if nc != nil {
 		c, _, _, _ = d.handshake(ctx, nc, t, attach, connectTime)
 	}
@@ -140,7 +140,7 @@ func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster
 
 // ask sends hello on a connection of its own. It returns the response, or nil, and its round trip.
 func (d *Dialer) ask(ctx context.Context, t reach.Target, hello *wire.Hello) (*wire.Welcome, time.Duration) {
-	nc, t := d.Run(ctx, reach.Race{Targets: []reach.Target{t}, HeadStart: reach.HeadStart})
+	nc, t, _ := d.Run(ctx, reach.Race{Targets: []reach.Target{t}, HeadStart: reach.HeadStart})
 	if nc == nil {
 		return nil, 0
 	}

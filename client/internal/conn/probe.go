@@ -36,7 +36,7 @@ func (d *Dialer) probeIfSlow(ctx context.Context, t reach.Target, rtt func() tim
 		}
 		for {
 			assumed := rtt()
-			nc, first := d.Run(ctx, reach.Race{Targets: targets, HeadStart: patience + probeRoundTrips*assumed, Greet: d.probe})
+			nc, first, _ := d.Run(ctx, reach.Race{Targets: targets, HeadStart: patience + probeRoundTrips*assumed, Greet: d.probe})
 			if nc == nil {
 				return
 			}
