@@ -52,6 +52,9 @@ func (s *site) newApplication(p program, root string) *application {
 		"TimeoutMS": p.Timeout.Milliseconds(), "Clients": p.Clients, "Watches": p.Watches, "Burst": p.Burst, "Deletions": p.Nodes,
 		"SessionMS": cmp.Or(p.Session, 40*time.Second).Milliseconds(),
 	}
+	if p.Steady {
+		config["Steady"] = true
+	}
 	if p.BurstKiB > 0 {
 		config["BurstKiB"] = p.BurstKiB
 	}

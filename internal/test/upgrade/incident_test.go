@@ -44,7 +44,8 @@ func newIncident(seed uint64) incident {
 		script.OnlyLast, script.Session = true, 2*time.Second
 	case 1:
 		w.Kind, w.inflict, w.TLS = "flapping", (*site).flapNearest, true
-		service.RTT, service.NearFirst, service.Session, service.Clients = 3*rtt/2, true, 4*time.Second, 16
+		service.RTT, service.NearFirst, service.Session, service.Clients = 3*rtt/2, true, 6*time.Second, 16
+		service.Steady = true // whether a suspension costs the lock is a matter of chance
 		script.route, script.Session = service.route, 6*time.Second
 	default:
 		w.Kind, w.inflict = "restore", (*site).restoreUnder

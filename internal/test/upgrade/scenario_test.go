@@ -44,6 +44,7 @@ type program struct {
 	Watches   int  // of each client, all on one tree
 	Abandons  bool // each client gives up a further watch
 	Locks     bool // each client holds one
+	Steady    bool // a Go client must stay connected while it holds its lock
 	Pauses    bool // the process is stopped while the tree is deleted
 	Burst     int  // concurrent writes
 	BurstKiB  int  // of each such write, in Python and JavaScript

@@ -46,6 +46,7 @@ type config struct {
 	Clients            int
 	Watches            int // of each client
 	Burst, Deletions   int
+	Steady             bool // a native lock holder must stay connected
 
 	tls *tls.Config
 }

@@ -2,17 +2,21 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-type nativeSession struct{ *client.Client }
+type nativeSession struct {
+	*client.Client
+	steady bool
+}
 
 func dialNative(ctx context.Context, cfg *config) (session, error) {
 	c, err := client.Dial(ctx, client.Config{Servers: cfg.Servers, TLS: cfg.tls, SessionTimeout: cfg.sessionTimeout()})
-	return nativeSession{c}, err
+	return nativeSession{c, cfg.Steady}, err
 }
 
 func (s nativeSession) read(ctx context.Context, path string) error {
@@ -44,7 +48,15 @@ func (s nativeSession) watch(ctx context.Context, path string, handle func(event
 
 func (s nativeSession) lock(ctx context.Context, name string) (func(context.Context) error, error) {
 	hold, err := recipes.NewLock(s.Client, "/locks/"+name).Acquire(ctx)
+	_, changed := s.State()
 	return func(ctx context.Context) error {
+		select {
+		case <-changed:
+			if s.steady {
+				return errors.New("the holder was suspended")
+			}
+		default:
+		}
 		_, err := hold.Commit(ctx, client.CheckOp("/"))
 		return err
 	}, err
