@@ -32,11 +32,16 @@ func (count NodeCount) of(id ID) int {
 
 // AdvanceWithin is like Advance, but stops removing sessions once they have [ExpireNodes] nodes.
 func (t *Table) AdvanceWithin(from, to Clock, count NodeCount) Advanced {
-	return t.AdvanceWithSlack(from, to, MaxStepMS, count)
+	return t.advance(from, to, MaxStepMS, GraveKeepMS, count)
 }
 
-// AdvanceWithSlack is like AdvanceWithin, and sets the slack to the nearest allowed value.
+// AdvanceWithSlack is like AdvanceWithin, and sets the slack to the nearest allowed value. It
+// pads the retention of tombstones with the largest slack, so that none is dropped early.
 func (t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advanced {
+	return t.advance(from, to, slack, GraveKeepMS+SlackMaxMS, count)
+}
+
+func (t *Table) advance(from, to, slack, retention Clock, count NodeCount) Advanced {
 	if from != t.clock || to <= from || from >= ClockMax {
 		return Advanced{}
 	}
@@ -64,7 +69,7 @@ func (t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advance
 		a.Expired = append(a.Expired, e.id)
 		nodes += count.of(e.id)
 	}
-	t.dropOldTombstones()
+	t.dropOldTombstones(retention)
 	return a
 }
 

@@ -107,12 +107,12 @@ func (t *Table) dropTombstone(g *tombstone) {
 	g.Replies = nil // see keepTombstone
 }
 
-// dropOldTombstones removes tombstones that are older than GraveKeepMS, at most GravesPerAdvance of
+// dropOldTombstones removes tombstones that are older than retention, at most GravesPerAdvance of
 // them.
-func (t *Table) dropOldTombstones() {
+func (t *Table) dropOldTombstones(retention Clock) {
 	for range GravesPerAdvance {
 		g, ok := t.tombstonesByEnd.Min()
-		if !ok || g.Buried+GraveKeepMS > t.clock {
+		if !ok || g.Buried+retention > t.clock {
 			return
 		}
 		t.dropTombstone(g)

@@ -294,3 +294,20 @@ func TestAdvanceForgetsABoundedNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestTombstoneRetentionExcludesEarlierTime(t *testing.T) {
+	table := NewTable()
+	table.AdvanceWithSlack(0, 1, SlackMaxMS, nil)
+	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
+	table.Open(1, Open{Server: 1, Boot: 1, Number: 1})
+	table.Kill(1)
+	for due := table.Clock() + table.Slack() + GraveKeepMS; table.Clock() < due; {
+		if table.Graves() != 1 {
+			t.Fatalf("the tombstone is gone %d ms early", due-table.Clock())
+		}
+		table.AdvanceWithSlack(table.Clock(), table.Clock()+MaxStepMS, MaxStepMS, nil)
+	}
+	if table.Graves() != 0 {
+		t.Error("the tombstone outlives its retention")
+	}
+}

@@ -328,7 +328,12 @@ func (s *State) advance(from, to, slack session.Clock, mark Mark) {
 	if s.level >= LevelBoundedExpiry {
 		count = s.EphemeralCount
 	}
-	advanced := s.sessions.AdvanceWithSlack(from, to, slack, count)
+	var advanced session.Advanced
+	if s.level >= LevelProgress {
+		advanced = s.sessions.AdvanceWithSlack(from, to, slack, count)
+	} else {
+		advanced = s.sessions.AdvanceWithin(from, to, count)
+	}
 	if !advanced.Applied {
 		return
 	}

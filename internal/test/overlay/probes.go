@@ -39,7 +39,7 @@ var probes = []struct{ situation, file, function, condition string }{
 	},
 	{
 		"late clock step", "session/clock.go",
-		"(t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advanced", "from < t.clock",
+		"(t *Table) advance(from, to, slack, retention Clock, count NodeCount) Advanced", "from < t.clock",
 	},
 	{
 		"request without a lease", "session/host.go",

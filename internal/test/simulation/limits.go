@@ -169,7 +169,7 @@ const (
 	expiryRenewals  = 5
 	// inheritedTTL is long enough to show a clock that loses one commit per step.
 	inheritedTTL       = 30 * time.Second
-	tombstoneRetention = 10 * time.Minute
+	tombstoneRetention = 10*time.Minute + 4*time.Second // padded with the largest slack
 	longTTLLateMax     = 5 * time.Second
 )
 
