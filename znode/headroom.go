@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 // These values are part of feature level 13. The package comment explains the headroom.
@@ -80,6 +81,8 @@ func (q *quota) gauges() [3]gauge {
 	}
 }
 
+func (g gauge) headroom() int64 { return max(g.hard/quotaHeadroomDivisor, g.headroomMin) }
+
 // overdraft returns g's overdraft after its use has grown by the given amount, which may be
 // negative. It is less than the excess over the limit only if the limit was set below the use.
 func (t *Tree) overdraft(g gauge, grown int64) Overdraft {
@@ -100,6 +103,9 @@ func (t *Tree) checkLimits(txn *Txn, ops []Op, aclBytes int64, overQuota *Error)
 	}
 	if len(t.overdrafts) > 0 && !txn.Full && !t.exceedsCapacity(txn, 0) {
 		maps.DeleteFunc(t.overdrafts, func(key overdraftKey, _ int64) bool { return key.limit == clusterSpace })
+	}
+	if err := t.checkRelease(txn, ops); err != nil {
+		return cmp.Or(noSpace, overQuota, err)
 	}
 	if noSpace == nil && overQuota == nil {
 		return t.checkOnce()
@@ -123,7 +129,7 @@ func (t *Tree) overdrawQuotas(r rank) bool {
 				continue
 			}
 			o := t.overdraft(g, g.used-g.before)
-			if o.Amount > r.share(max(g.hard/quotaHeadroomDivisor, g.headroomMin)) {
+			if o.Amount > r.share(g.headroom()) {
 				return false
 			}
 			t.overdrawn = append(t.overdrawn, o)
@@ -138,12 +144,7 @@ func (t *Tree) overdrawCluster(txn *Txn, r rank) bool {
 	if _, rewritten := t.growth(txn); r == rankData || rewritten > fullRewriteBytesMax {
 		return false
 	}
-	left := max(t.Footprint()/clusterHeadroomDivisor, clusterHeadroomBytesMin)
-	for key, amount := range t.overdrafts {
-		if key.limit == clusterSpace {
-			left -= amount
-		}
-	}
+	left := t.clusterHeadroomLeft()
 	grown, _ := t.growthByNamespace()
 	for _, root := range slices.Sorted(maps.Keys(grown)) {
 		if grown[root] <= 0 {
@@ -157,6 +158,66 @@ func (t *Tree) overdrawCluster(txn *Txn, r rank) bool {
 		t.overdrawn = append(t.overdrawn, Overdraft{root, clusterSpace, own + grown[root]})
 	}
 	return true
+}
+
+func (t *Tree) clusterHeadroomLeft() int64 {
+	left := max(t.Footprint()/clusterHeadroomDivisor, clusterHeadroomBytesMin)
+	for key, amount := range t.overdrafts {
+		if key.limit == clusterSpace {
+			left -= amount
+		}
+	}
+	return left
+}
+
+// checkRelease holds a transaction to its share of the headroom if it fills the space of ephemeral
+// nodes that it deletes. Such a transaction need not grow anything, but a series of claims and
+// acknowledgements would otherwise turn the share of holds into data.
+func (t *Tree) checkRelease(txn *Txn, ops []Op) *Error {
+	if len(t.overdrafts) == 0 || !slices.ContainsFunc(t.undo, step.releases) {
+		return nil
+	}
+	r := t.rank(txn, ops)
+	if r == rankHold {
+		return nil
+	}
+	for _, q := range t.quotas.charged {
+		released := t.releasedWithin(q.Path)
+		for _, g := range q.gauges() {
+			grown := g.used - g.before
+			if grown+released[g.limit] > 0 && t.overdraft(g, grown).Amount > r.share(g.headroom()) {
+				return &Error{Code: CodeQuotaExceeded, Path: q.Path,
+					Detail: "the quota is exceeded, and its remaining headroom is reserved for locks: delete some data, or raise the quota"}
+			}
+		}
+	}
+	growth, _ := t.growthByNamespace()
+	kept := maps.Clone(growth)
+	for _, s := range t.undo {
+		if s.releases() {
+			kept[namespaceRoot(s.old.at.path)] -= s.growth()
+		}
+	}
+	for root, grown := range growth {
+		own := t.overdrafts[overdraftKey{root, clusterSpace}]
+		if own > 0 && kept[root] > 0 && own+grown > r.share((t.clusterHeadroomLeft()+own)/2) {
+			return txn.noSpace()
+		}
+	}
+	return nil
+}
+
+// releasedWithin returns, for each limit of the quota at root, the use of the ephemeral nodes that
+// the transaction in progress deletes.
+func (t *Tree) releasedWithin(root string) (use [quotaMetadata + 1]int64) {
+	for _, s := range t.undo {
+		if s.releases() && nodepath.Within(s.old.at.path, root) {
+			use[quotaNodes]++
+			use[quotaBytes] += s.old.data.len()
+			use[quotaMetadata] += s.old.metadata()
+		}
+	}
+	return use
 }
 
 // settleOverdrafts charges what the transaction in progress has overdrawn, and credits what it has
@@ -195,6 +256,9 @@ func (t *Tree) growthByNamespace() (grown map[string]int64, total int64) {
 	}
 	return grown, total
 }
+
+// releases reports whether s deletes an ephemeral node.
+func (s step) releases() bool { return s.new == nil && s.old.Kind() == Ephemeral }
 
 // growth estimates the memory that s adds, as if no ACL were shared.
 func (s step) growth() int64 {

@@ -106,6 +106,18 @@ func TestHeadroomIsBoundedAndKeptForHolds(t *testing.T) {
 				check()
 				f.CloseOwner(f.txn, 2, nil)
 			}
+			// Each acknowledgement leaves a result that is no larger than its claim.
+			claim := sized(root+"/"+long+"0123456789", ModeEphemeral, holdBytes)
+			release := Op{Kind: OpDelete, Path: claim.Path}
+			for refused := false; !refused; check() {
+				if err := f.try(claim); err != nil {
+					t.Fatalf("%s, seed %d: after acknowledgements, a consumer gets %.200v", name, seed, err)
+				}
+				refused = f.try(release, sized(root+"/"+long, ModePersistentSequential, holdBytes-int(seed))) != nil
+			}
+			if err := f.try(release); err != nil {
+				t.Fatalf("%s, seed %d: a release gets %.200v", name, seed, err)
+			}
 			var step int64
 			for before := l.used(f); f.try(hold) == nil; before = l.used(f) {
 				step = l.used(f) - before

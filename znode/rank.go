@@ -44,12 +44,12 @@ type traits struct {
 }
 
 func (t *Tree) traits(txn *Txn, ops []Op) traits {
-	tr := traits{conditional: txn.Conditional}
+	tr := traits{conditional: txn.Conditional, fenced: txn.Fenced}
 	for _, s := range t.undo {
 		switch {
 		case s.old == nil && s.new.Kind() == Ephemeral:
 			tr.acquires = true
-		case s.new == nil && s.old.Kind() == Ephemeral && s.old.czxid != txn.Zxid:
+		case s.releases() && s.old.czxid != txn.Zxid:
 			tr.releases = true
 		}
 	}

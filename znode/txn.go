@@ -38,6 +38,9 @@ type Txn struct {
 	// Conditional says that the caller has checked a guard, which counts like one on each set.
 	Conditional bool
 
+	// Fenced says that the caller has checked the czxid of a node, which counts like an OpCheck.
+	Fenced bool
+
 	// Metadata enables the rules of feature level 9: paths and ACLs count as growth for Full and
 	// Capacity, and against the [access.Quota.Allowance] of quotas with a hard byte limit. Imported
 	// counters must leave headroom for later writes.

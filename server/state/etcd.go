@@ -178,6 +178,7 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	txn.Caller = s.CallerOf(who)
 	view := s.Keyspace(root, txn.Caller)
 	txn.Zxid = view.Revision + 1
+	txn.Conditional, txn.Fenced = len(op.If) > 0, op.Fenced()
 	s.limitSpace(&txn)
 	if len(s.mirrors) > 0 {
 		txn.Veto = directWriter{s, txn.Caller, who.User}

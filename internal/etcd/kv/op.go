@@ -127,3 +127,14 @@ func (op *Op) Writes() (writes bool) {
 
 // Renews reports whether op is a batch of lease renewals.
 func (op *Op) Renews() bool { return len(op.Then) > 0 && op.Then[0].Kind == Renew }
+
+// Fenced reports whether op compares the creation revision of an existing key, as the holder of a
+// lock does.
+func (op *Op) Fenced() bool {
+	for _, c := range op.If {
+		if c.Field == FieldCreate && c.Equal && c.Number > 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -35,3 +35,21 @@ func TestHeadroomServesLocksAndElectionsAfterLeasedKeys(t *testing.T) {
 		}
 	})
 }
+
+func TestHeadroomServesGuardedPuts(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, func(c *server.Config) { c.DiskWatermark = 1 << 60 })
+		e, ctx := c.etcd(0), c.ctx
+		poll.Eventually(t, "the disk is low", func() bool { return errorOf(e.Put(ctx, "data", "x")) != nil })
+		s := must(concurrency.NewSession(e))
+		defer s.Orphan()
+		m := concurrency.NewMutex(s, "lock")
+		must(0, m.TryLock(ctx))
+		putIf := func(guard clientv3.Cmp, key, value string) error {
+			return errorOf(e.Txn(ctx).If(guard).Then(clientv3.OpPut(key, value)).Commit())
+		}
+		must(0, putIf(m.IsOwner(), "count", "9"))
+		must(0, putIf(clientv3.Compare(clientv3.Value("count"), "=", "9"), "count", "10"))
+		c.wantError(putIf(clientv3.Compare(clientv3.CreateRevision("new"), "=", 0), "new", "x"), rpctypes.ErrNoSpace)
+	})
+}
