@@ -1,6 +1,7 @@
 package timekeeper
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/session"
@@ -25,6 +26,11 @@ const (
 	// fallDivisor makes unused slack shrink by 10 ms per second, so that it still covers slow
 	// commits that recur.
 	fallDivisor = 100
+
+	// spareMaxMS limits the slack beyond what the latest recentCommits needed, so that failovers
+	// are prompt again a few seconds after a slow spell.
+	spareMaxMS    = 500
+	recentCommits = 10
 )
 
 // A Keeper is one server's view of the cluster clock. Its zero value suits a new table. It is safe
@@ -38,6 +44,9 @@ type Keeper struct {
 	dueAt   session.Mono  // of this server's latest step
 	pending bool          // that step has not been applied
 	commit  session.Clock // how long the latest applied step took, or 0 for another server's
+
+	recent  [recentCommits]session.Clock // a ring of the latest values of commit
+	applied uint                         // the number of steps, which indexes recent
 }
 
 // Loaded records that t has been loaded from a snapshot.
@@ -59,6 +68,8 @@ func (k *Keeper) Applied(t *session.Table, now session.Mono) {
 	if k.pending {
 		k.commit = session.Clock(now - k.dueAt)
 	}
+	k.recent[k.applied%recentCommits] = k.commit
+	k.applied++
 	k.pending = false
 }
 
@@ -90,7 +101,10 @@ func (k *Keeper) Step(t *session.Table, now session.Mono) (step, slack session.C
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	step = min(session.Clock(now-k.counted), t.Slack())
-	needed := stepEveryMS + slackCommits*k.commit + marginMS
-	lowest, highest := t.Slack()-step/fallDivisor, t.Slack()+riseMaxMS
-	return step, min(max(needed, lowest), highest)
+	kept := min(t.Slack()-step/fallDivisor, slackFor(slices.Max(k.recent[:]))+spareMaxMS)
+	return step, min(max(slackFor(k.commit), kept), t.Slack()+riseMaxMS)
+}
+
+func slackFor(commit session.Clock) session.Clock {
+	return stepEveryMS + slackCommits*commit + marginMS
 }

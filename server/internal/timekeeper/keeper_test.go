@@ -175,3 +175,12 @@ func TestOutageStopsClockAndBarelyRaisesSlack(t *testing.T) {
 		t.Errorf("the slack is still %d ms after a minute", c.truth.Slack())
 	}
 }
+
+func TestSlackFallsSoonAfterSlowSpell(t *testing.T) {
+	c := newCluster(t)
+	c.run(15_000, func() int { return 800 })
+	c.run(10_000, func() int { return 5 })
+	if got := c.truth.Slack(); got > 1500 {
+		t.Errorf("the slack is still %d ms", got)
+	}
+}
