@@ -79,6 +79,18 @@ func TestWaitersFinishBesideALeak(t *testing.T) {
 	}
 }
 
+func TestKazooSemaphoreWaitsAtTheWatchLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, root, pay := withNamespaces(t, 1)
+		ctx := t.Context()
+		wantError(t, errorOf(pay.AddWatch(ctx, "/leak")), nil)
+		wantError(t, admin.NamespacesOf(root).Change(ctx, "pay", func(s *admin.NamespaceSpec) { s.Watches = 1 }), nil)
+		wantError(t, errorOf(pay.AddWatch(ctx, "/s")), client.ErrTooMany)
+		created(t, pay, "/s-__lock__/id__lock__", "", client.Ephemeral(), client.Sequential())
+		wantError(t, errorOf(pay.AddWatch(ctx, "/s")), nil)
+	})
+}
+
 // A contender sets and fires watches at random. It can replace what has fired, but never exceeds
 // its headroom.
 func TestWatchHeadroomIsBounded(t *testing.T) {
