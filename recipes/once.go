@@ -64,9 +64,11 @@ func NewOnce(c *client.Client, path string, remember time.Duration) *Once {
 // the step, and Do fails once the step returns. After a later cancellation the result may still be
 // stored for the next call.
 //
-// At a full quota or cluster, Do fails before it runs the step. If a limit refuses the result of a
-// finished step, Do keeps the lock and retries. It returns the refusal after ten seconds or when
-// ctx is done, and continues in the background for the retention time or until the lock is lost.
+// At a full quota or cluster, Do fails before it runs the step, provided that an earlier result is
+// retained. A step that has started can store its result in a quarter of the limit's headroom, which
+// is at least 16 KiB. If the result is refused nevertheless, Do keeps the lock, retries and logs.
+// It returns the refusal after ten seconds or when ctx is done, and continues in the background for
+// the retention time or until the lock is lost. If the process exits first, the step runs again.
 // The data of the step's operations must therefore not be modified.
 //
 // Errors from step are returned but not retained. If the lock or session is lost during the step,
