@@ -64,6 +64,17 @@ func TestSlowUserGetsEverythingAndHoldsUpNobody(t *testing.T) {
 	})
 }
 
+func TestBacklogDrainsBesideAnUnreadOne(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *service, c *Client) {
+		burst(s, observe(t, s, c, "/a"), 2*eventsBuffer)
+		later := observe(t, s, c, "/a")
+		want := burst(s, later, 2*eventsBuffer)
+		want[0] = "1 DataChanged /a"
+		synctest.Wait()
+		later.tells(t, want...)
+	})
+}
+
 func TestBacklogBeyondItsBoundBecomesOneGap(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *service, c *Client) {
 		w := observe(t, s, c, "/a")

@@ -42,6 +42,30 @@ func TestAbandonedWriteIsNotResent(t *testing.T) {
 	}
 }
 
+func TestAbandonedWaitBlocksNobody(t *testing.T) {
+	for _, path := range []string{"/v1/locks/l", "/v1/elections/e"} {
+		bubble.Run(t, path, func(t *testing.T) {
+			s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+			holder, quitter, next := s.open(t, "?ttl=10m"), s.open(t, "?ttl=10m"), s.open(t, "?ttl=10m")
+			s.expect(t, 200, "POST "+path, "", holder)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			r, err := http.NewRequestWithContext(ctx, "POST", s.url+path+"?wait=1m", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			name, value, _ := strings.Cut(quitter, ": ")
+			r.Header.Set(name, value)
+			if response, err := s.transport.RoundTrip(r); err == nil {
+				t.Fatalf("the request did not wait: %s", response.Status)
+			}
+			time.Sleep(time.Second) // virtual
+			s.expect(t, 200, "DELETE /v1/session", "", holder)
+			s.expect(t, 200, "POST "+path+"?wait=1s", "", next)
+		})
+	}
+}
+
 func TestLongPath(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -120,6 +121,12 @@ func TestCheckOutlivesItsServer(t *testing.T) {
 			c := startTeam(t, 3, access.Namespace{}, 0)
 			follower := (c.Leader() + 1) % 3
 			s := serve(t, c.Cluster, follower)
+			earlier := client.CreateOp("/namespaces/pay/services/api/i", nil, client.Sequential(), client.Parents())
+			for range 3 { // the instance is not on the registry's first page
+				if _, err := c.root.Multi(t.Context(), slices.Repeat([]client.Op{earlier}, 700)...); err != nil {
+					t.Fatal(err)
+				}
+			}
 			s.expect(t, 201, "PUT /v1/services/web/a?namespace=pay", `{"address":"127.0.0.1:80","check":{"ttl":"5s"}}`, c.login, c.open(t, s))
 			s.stop(t, c.Cluster, follower)
 			if name == "revocation" {
