@@ -70,10 +70,15 @@ func TestSmallResponsesPassSteadyReaders(t *testing.T) {
 		}
 		began := time.Now()
 		var readers sync.WaitGroup
-		for range 500 { // several times the allowance
+		for i := range 500 { // several times the allowance
 			readers.Go(func() {
 				h := p.NewHolder("a", nil)
-				defer h.Close()
+				if i%2 == 0 {
+					defer h.Close()
+				} else { // the connection stays open
+					t.Cleanup(h.Close)
+					defer h.Release(Output)
+				}
 				h.Await(nil, Output, 100<<10)
 				time.Sleep(time.Millisecond)
 			})

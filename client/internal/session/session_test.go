@@ -169,3 +169,18 @@ func TestPositionSkipsWhatItHasHad(t *testing.T) {
 		t.Error("an event of a transaction that a gap covers is new")
 	}
 }
+
+func TestBusySessionLeavesAfterItsPatience(t *testing.T) {
+	h := connected(t)
+	began := h.now
+	h.Leave(wire.CanReplayOneShots, began)
+	var err error
+	for err == nil && h.now.Sub(began) < 2*leavePatience {
+		h.call(wire.Sync, 1) // so that no reply is the last
+		h.now = h.now.Add(leavePatience / 10)
+		err = h.Step(&wire.ServerFrame{Kind: wire.Reply, Xid: h.queue.head().xid}, h.now)
+	}
+	if waited := h.now.Sub(began); err != ErrLeaving || waited != leavePatience {
+		t.Errorf("got %v after %v", err, waited)
+	}
+}

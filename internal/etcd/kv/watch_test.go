@@ -182,6 +182,31 @@ func TestWatchModel(t *testing.T) {
 	}
 }
 
+func TestPollContinuesPastUnrelatedChanges(t *testing.T) {
+	w := newWorld()
+	w.History.Resize(watch.RingBytes)
+	for _, key := range []string{"x", "y", "z", "a"} {
+		w.transact(func(e *znode.Editor) (err *znode.Error) {
+			for i := 0; i < pollChangesMax && err == nil; i++ {
+				_, err = w.Write(&Op{Kind: Put, Span: Span{Key: fmt.Sprint(key, i)}}, 0, editor{e})
+			}
+			return err
+		})
+	}
+	woken, events := false, 0
+	stream := &Stream{Wake: func() { woken = true }}
+	w.index.Add(&w.View, stream, Span{Key: "a", End: "b"}, FirstRevision+1)
+	for woken {
+		woken = false
+		for _, b := range stream.Poll(&w.View) {
+			events += len(b.Events)
+		}
+	}
+	if events != pollChangesMax {
+		t.Errorf("the stream sleeps after %d of %d events", events, pollChangesMax)
+	}
+}
+
 func TestPollStopsAfterLastEvent(t *testing.T) {
 	w := newWorld()
 	w.History.Resize(watch.RingBytes)

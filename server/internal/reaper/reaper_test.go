@@ -122,6 +122,32 @@ func TestLanesDoNotWaitForEachOther(t *testing.T) {
 	}
 }
 
+func TestLanesWithSimilarNamesAreAllServed(t *testing.T) {
+	l := newLeader(t, state.LevelNewest)
+	names := []string{"pay", "pay-eu", "pay.x", "pay0", "pay_x", "payx"}
+	for _, name := range names {
+		l.write(-2000, leases("/namespaces/"+name+"/due-", 1)...)
+		l.write(60_000, leases("/namespaces/"+name+"/later-", 1)...)
+	}
+	if deleted := l.sweep(); deleted != int64(len(names)) {
+		t.Errorf("deleted %d nodes in %d namespaces", deleted, len(names))
+	}
+}
+
+func TestNewContainerInheritsNoTiming(t *testing.T) {
+	for _, earlier := range []use{zooKeeper, kazoo} {
+		l := newLeader(t, state.LevelNewest)
+		l.Timing = Timing{GraceMS: 60_000}
+		l.write(0, emptied("/lock", 1, 1)...)
+		l.mark(l.st.Tree().Get("/lock0"), earlier)
+		l.write(0, znode.Op{Kind: znode.OpDelete, Path: "/lock0"})
+		l.write(0, emptied("/lock", 1, 1)...)
+		if l.sweep() != 1 {
+			t.Errorf("a native container lingers after use %d of its path", earlier)
+		}
+	}
+}
+
 func TestNothingIsProposedDuringImport(t *testing.T) {
 	l := newLeader(t, state.LevelNewest)
 	var open state.Batch

@@ -30,3 +30,16 @@ func TestBackoffRetriesFailedTransfersSoon(t *testing.T) {
 		}
 	}
 }
+
+func TestHandoffIsOnTimeWhileTheBestPeerChanges(t *testing.T) {
+	var h Handoff
+	for second := range uint64(handoffAfter/time.Second) + 1 {
+		peers := []Peer{{ID: 2, RTT: ms, Sync: ms}, {ID: 3, RTT: ms, Sync: ms}}
+		peers[second%2].Sync = 2 * ms
+		c := Conditions{Leader: 1, Voters: 3, Sync: 100 * ms, Peers: peers}
+		if h.Successor(epoch.Add(time.Duration(second)*time.Second), 1, c, 10*second) != 0 {
+			return
+		}
+	}
+	t.Errorf("no handoff within %v", handoffAfter)
+}
