@@ -94,6 +94,9 @@ func (c *call) run(ctx context.Context) error {
 		c.ctx, cancel = context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 	}
+	if editor, ok := c.shell.lines.(*lineEditor); ok && c.Program != nil {
+		editor.state.suspendPaste() // the program may read /dev/tty, as sudo does
+	}
 	return c.finish(c.verb.run(c))
 }
 

@@ -7,9 +7,12 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 
 	"github.com/peterh/liner"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/paste"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 )
 
@@ -18,7 +21,8 @@ var errAborted = errors.New("interrupted")
 
 // lineEditor reads lines from a terminal, with editing, history and completion.
 type lineEditor struct {
-	state *liner.State
+	state *terminal
+	quote rune           // left open by the command's earlier lines; 0 if none
 	lines chan typedLine // of a prompt on the screen; nil if there is none
 }
 
@@ -28,17 +32,17 @@ type typedLine struct {
 	err  error
 }
 
-func newLiner() *liner.State {
-	giveColumns()
-	state := liner.NewLiner()
-	state.SetCtrlCAborts(true)
-	return state
-}
-
 func newLineEditor(s *shell) *lineEditor {
-	e := &lineEditor{state: newLiner()}
+	e := &lineEditor{state: newTerminal()}
 	e.state.SetTabCompletionStyle(liner.TabPrints)
-	e.state.SetWordCompleter(s.complete)
+	e.state.SetWordCompleter(func(line string, pos int) (string, []string, string) {
+		runes := []rune(line)
+		left, right := string(runes[:pos]), string(runes[pos:])
+		if parse.OpenQuote(e.quote, paste.Decode(left)) != 0 { // not every terminal marks a paste
+			return left, []string{paste.Encode("\t")}, right
+		}
+		return s.complete(line, pos)
+	})
 	for _, line := range s.history.earlier {
 		e.state.AppendHistory(line)
 	}
@@ -51,7 +55,7 @@ func (e *lineEditor) next(ctx context.Context, prompt string) (string, error) {
 	if e.lines == nil {
 		e.lines = make(chan typedLine, 1)
 		go func(lines chan<- typedLine) {
-			text, err := e.state.Prompt(prompt)
+			text, err := e.readCommand(prompt)
 			lines <- typedLine{text, err}
 		}(e.lines)
 	} else {
@@ -73,6 +77,29 @@ func (e *lineEditor) next(ctx context.Context, prompt string) (string, error) {
 			}
 		}
 	}
+}
+
+// readCommand reads a line, and further lines while a quote is open.
+func (e *lineEditor) readCommand(prompt string) (string, error) {
+	var lines []string
+	e.quote = 0
+	for {
+		line, err := e.state.Prompt(prompt)
+		if errors.Is(err, io.EOF) && e.quote != 0 {
+			fmt.Fprintln(os.Stdout)
+			break // the parser reports the missing quote
+		}
+		if err != nil {
+			return "", err
+		}
+		lines = append(lines, line)
+		e.quote = parse.OpenQuote(e.quote, line)
+		if e.quote == 0 {
+			break
+		}
+		prompt = "quote> "
+	}
+	return strings.Join(lines, "\n"), nil
 }
 
 func (l typedLine) result() (string, error) {

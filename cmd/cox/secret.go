@@ -89,14 +89,14 @@ var errNoTerminal = errors.New("cannot prompt for a password without a terminal"
 
 // askSecret asks for a secret, which is not shown.
 func (s *shell) askSecret(prompt string) (client.Secret, error) {
-	var state *liner.State
+	var state *terminal
 	if editor, ok := s.lines.(*lineEditor); ok {
 		state = editor.state
 	} else {
 		if !render.IsTerminal(s.in) || !s.out.Terminal {
 			return client.Secret{}, errNoTerminal
 		}
-		state = newLiner()
+		state = newTerminal()
 		defer state.Close()
 	}
 	text, err := state.PasswordPrompt(parse.Escape(prompt))

@@ -191,6 +191,46 @@ func TestInteractive(t *testing.T) {
 	}
 }
 
+func TestPaste(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	c := cluster.Client(t)
+	cmd := exec.Command("cox")
+	cmd.Env = append(os.Environ(), "TERM=xterm", "XDG_STATE_HOME="+t.TempDir(), "COXSWAIN_SERVERS="+cluster.Addrs()[0])
+	u := openTerminal(t, cmd)
+	const modeOn, modeOff = "\x1b[?2004h", "\x1b[?2004l"
+	pasted := func(text string) string { return "\x1b[200~" + text + "\x1b[201~\r" }
+	u.expects(modeOn)
+	u.types("create /a\rcreate /another\r")
+	u.expects("Created /another")
+	for _, tt := range []struct{ keys, shown, value string }{
+		{pasted("\tset\t/a\t'a\tb\x1b[A␉'"), "Set /a ", "a\tb\x1b[A␉"},
+		{pasted("set /a 'x \r\n\r\n\tquit\r\n# y'"), "Set /a ", "x \n\n\tquit\n# y"},
+		{"\x1b[A\r", "Set /a ", "x \n\n\tquit\n# y"}, // recalled from the history
+		{"set /a 'not\tmarked\r\t\t'\r", "Set /a ", "not\tmarked\n\t\t"},
+		{pasted("multi\r\tset /a '\rend\r'\rend"), "Set /a ", "\nend\n"},
+		{pasted("set /a 'C:\\dir\rit's\rdelete /a\r'"), "unknown escape", "\nend\n"},
+		{"set /a 'open\r\x04", "the closing ' is missing", "\nend\n"},
+	} {
+		u.types(tt.keys)
+		u.expects(tt.shown)
+		if node, err := c.Get(t.Context(), "/a"); err != nil || string(node.Data) != tt.value {
+			t.Errorf("%q stored %q, %v; want %q", tt.keys, node.Data, err, tt.value)
+		}
+	}
+
+	// Neither a program nor the parent shell inherits the mode.
+	u.types("lock l -- echo started\r")
+	u.expects(modeOff)
+	u.expects("started")
+	u.expects(modeOn)
+	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	u.expects(modeOff)
+	_ = cmd.Wait() // TestSignalsAtThePrompt checks the status
+}
+
 // Long lines are wrapped between words.
 func TestNarrowTerminal(t *testing.T) {
 	t.Parallel()
@@ -291,6 +331,18 @@ func TestPasswordPrompt(t *testing.T) {
 		t.Errorf("the terminal shows %q", shown)
 	}
 	if err := one.Wait(); err != nil {
+		t.Error(err)
+	}
+
+	// After the prompt, the terminal's input goes to the program.
+	program := command("--timeout", "1m", "--user", "bob", "lock", "l", "--", "sh", "-c", "echo started; read line; echo got $line")
+	u = openTerminal(t, program)
+	u.expects("password of bob: ")
+	u.types("\x1b[200~bobpass\x1b[201~\r")
+	u.expects("started")
+	u.types("input\r")
+	u.expects("got input")
+	if err := program.Wait(); err != nil {
 		t.Error(err)
 	}
 

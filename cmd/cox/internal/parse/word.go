@@ -72,8 +72,7 @@ func Split(line string) ([]Word, error) {
 			if err != nil {
 				return nil, err
 			}
-			// The ";" that ends an operation of a multi may follow without a space.
-			if r, _ := utf8.DecodeRuneInString(rest); rest != "" && r != ';' && !unicode.IsSpace(r) {
+			if !endsWord(rest) {
 				return nil, fmt.Errorf("a space is missing after the closing %c", quote)
 			}
 			words, line = append(words, Word{text, false}), rest

@@ -1,0 +1,20 @@
+//go:build !unix
+
+package paste
+
+import (
+	"errors"
+	"os"
+)
+
+// A Relay is unavailable here, because the editor reads console events instead of bytes.
+type Relay struct{ Input *os.File }
+
+// NewRelay returns [errors.ErrUnsupported].
+func NewRelay() (*Relay, error) { return nil, errors.ErrUnsupported }
+
+// Start does nothing.
+func (*Relay) Start() (stop func()) { return func() {} }
+
+// Restore does nothing.
+func (*Relay) Restore() {}

@@ -1,0 +1,91 @@
+//go:build unix
+
+package paste
+
+import (
+	"errors"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// These sequences switch the terminal's bracketed paste mode.
+const (
+	modeOn  = "\x1b[?2004h"
+	modeOff = "\x1b[?2004l"
+)
+
+// A Relay copies standard input, which must be a terminal, to a line editor.
+type Relay struct {
+	Input *os.File // for the editor to read
+
+	editor       *os.File // the other end of Input
+	wake, waking *os.File // a pipe that interrupts the wait for a key
+	wakeFD       int
+	filter       filter
+	pending      []byte // filtered but not yet written
+}
+
+// NewRelay returns an idle relay.
+func NewRelay() (*Relay, error) {
+	input, editor, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	wake, waking, err := os.Pipe()
+	if err != nil {
+		return nil, errors.Join(err, input.Close(), editor.Close())
+	}
+	return &Relay{Input: input, editor: editor, wake: wake, waking: waking, wakeFD: int(wake.Fd())}, nil
+}
+
+// Start relays input until stop is called. It must not read after that, because a program may use
+// the terminal next. If the terminal or a pipe fails, the editor reads EOF.
+func (r *Relay) Start() (stop func()) {
+	_, _ = os.Stdout.WriteString(modeOn) // each time, because the parent shell resets it after Ctrl-Z
+	_ = r.editor.SetWriteDeadline(time.Time{})
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := r.copy(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			_ = r.editor.Close()
+		}
+	}()
+	return func() {
+		var token [1]byte
+		_ = r.editor.SetWriteDeadline(time.Now()) // a long paste fills the pipe
+		_, _ = r.waking.Write(token[:])
+		<-done
+		_, _ = r.wake.Read(token[:])
+	}
+}
+
+func (r *Relay) copy() error {
+	buffer := make([]byte, 4096)
+	for {
+		n, err := r.editor.Write(r.pending)
+		r.pending = r.pending[n:]
+		if err != nil {
+			return err
+		}
+		var ready unix.FdSet // macOS cannot poll every terminal
+		ready.Set(unix.Stdin)
+		ready.Set(r.wakeFD)
+		_, err = unix.Select(r.wakeFD+1, &ready, nil, nil, nil)
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if err != nil || ready.IsSet(r.wakeFD) {
+			return err
+		}
+		if n, err = os.Stdin.Read(buffer); err != nil {
+			return err
+		}
+		r.pending = r.filter.append(r.pending, buffer[:n])
+	}
+}
+
+// Restore switches bracketed paste off. It stays on between prompts, for text that is pasted while
+// a command runs.
+func (r *Relay) Restore() { _, _ = os.Stdout.WriteString(modeOff) }

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"os"
+
+	"github.com/peterh/liner"
+
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/paste"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+)
+
+// terminal is a liner that preserves pasted text.
+type terminal struct {
+	*liner.State
+	relay *paste.Relay // nil if bracketed paste is unavailable
+}
+
+func newTerminal() *terminal {
+	giveColumns()
+	t := &terminal{}
+	if liner.TerminalSupported() && render.IsTerminal(os.Stdout) {
+		t.relay, _ = paste.NewRelay() // without one, tabs in quotes are still preserved
+	}
+	if t.relay != nil {
+		// liner has no input option: it keeps the os.Stdin that it finds at its creation.
+		stdin := os.Stdin
+		os.Stdin = t.relay.Input
+		defer func() { os.Stdin = stdin }()
+	}
+	t.State = liner.NewLiner()
+	t.SetCtrlCAborts(true)
+	return t
+}
+
+func (t *terminal) Prompt(prompt string) (string, error) { return t.read(t.State.Prompt, prompt) }
+
+func (t *terminal) PasswordPrompt(prompt string) (string, error) {
+	return t.read(t.State.PasswordPrompt, prompt)
+}
+
+func (t *terminal) read(ask func(string) (string, error), prompt string) (string, error) {
+	if t.relay != nil {
+		stop := t.relay.Start()
+		defer stop()
+	}
+	line, err := ask(prompt)
+	return paste.Decode(line), err
+}
+
+func (t *terminal) AppendHistory(line string) { t.State.AppendHistory(paste.Encode(line)) }
+
+// suspendPaste switches bracketed paste off until the next prompt.
+func (t *terminal) suspendPaste() {
+	if t.relay != nil {
+		t.relay.Restore()
+	}
+}
+
+func (t *terminal) Close() error {
+	t.suspendPaste()
+	return t.State.Close()
+}
