@@ -8,7 +8,7 @@ import (
 func deleteVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "delete", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Name: "delete", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "version",
 			Options: parse.Guards,
 		},
 		aliases: []string{"del", "rm"}, group: "Nodes",

@@ -13,7 +13,7 @@ import (
 func getVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "get", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Name: "get", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "watch",
 			Options: slices.Concat([]parse.Option{
 				parse.Stat, parse.Watch,
 				parse.Flag("b", "base64", "print the data in base64"),

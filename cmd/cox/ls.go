@@ -15,7 +15,7 @@ import (
 func lsVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "ls", Args: "[PATH]", ArgsMax: 1, Paths: 1,
+			Name: "ls", Args: "[PATH]", ArgsMax: 1, Paths: 1, Trailing: "watch",
 			Options: slices.Concat([]parse.Option{
 				parse.Stat, parse.Watch,
 				parse.Flag("R", "recursive", "list the whole subtree, one path per line"),

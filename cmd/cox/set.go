@@ -11,7 +11,7 @@ import (
 func setVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "set", Args: "PATH DATA", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+			Name: "set", Args: "PATH DATA", ArgsMin: 1, ArgsMax: 2, Paths: 1, Trailing: "version",
 			Options: slices.Concat([]parse.Option{parse.Stat}, parse.Guards, []parse.Option{parse.DataFile}),
 		},
 		group:   "Nodes",

@@ -14,7 +14,7 @@ import (
 func setACLVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "setAcl", Args: "PATH ACL", ArgsMin: 2, ArgsMax: 2, Paths: 1,
+			Name: "setAcl", Args: "PATH ACL", ArgsMin: 2, ArgsMax: 2, Paths: 1, Trailing: "version",
 			Options: []parse.Option{
 				parse.Stat,
 				parse.Flag("R", "recursive", "apply to the whole subtree, in batches of 1000"),

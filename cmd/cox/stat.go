@@ -11,7 +11,7 @@ import (
 func statVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "stat", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Name: "stat", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "watch",
 			Options: slices.Concat([]parse.Option{parse.Watch}, parse.Freshness),
 		},
 		group:   "Nodes",

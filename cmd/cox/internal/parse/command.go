@@ -67,10 +67,10 @@ func (c *Command) Increment() (int64, error) {
 	return by, nil
 }
 
-// Version returns the value of -v, and whether it was given.
+// Version returns the value of -v, and whether it names a particular version.
 func (c *Command) Version() (int64, bool, error) {
 	text, ok := c.Values[version.Long]
-	if !ok {
+	if !ok || text == anyVersion {
 		return 0, false, nil
 	}
 	n, err := usertext.Uint(text)

@@ -1,6 +1,31 @@
 package parse
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/internal/usertext"
+)
+
+// anyVersion is ZooKeeper's version for an unconditional write.
+const anyVersion = "-1"
+
+// takeTrailing sets the [Syntax].Trailing option from an extra argument, as in "delete /a 3" or
+// "ls /a true". It reports whether arg is valid for that option.
+func (c *Command) takeTrailing(arg string) bool {
+	option := c.syntax.Trailing
+	_, err := usertext.Uint(arg)
+	switch {
+	case c.Has(option):
+		return false
+	case option == version.Long && (err == nil || arg == anyVersion):
+		c.Values[option] = arg
+		return true
+	case option == Watch.Long && (arg == "true" || arg == "watch"):
+		c.Values[option] = ""
+		return true
+	}
+	return option == Watch.Long && arg == "false"
+}
 
 // subtreeOptions are the options by which other shells include all nodes below another.
 var subtreeOptions = []string{"r", "R", "rf", "fr", "Rf", "recurse", "recursive", "prefix", "from-key"}

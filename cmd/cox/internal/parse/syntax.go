@@ -20,6 +20,7 @@ type Syntax struct {
 	Paths     int      // that many arguments are paths,
 	FirstPath int      // beginning with this one
 	Program   bool     // what follows "--" is a program with its arguments
+	Trailing  string   // long name of the option that zkCli also accepts as a last argument
 	Options   []Option // without [JSON] and [Timeout], which all commands have
 	Global    []Option // that precede the command, for hints
 }
@@ -87,6 +88,9 @@ func (s *Syntax) Parse(words []Word) (Command, error) {
 		if w.Bare && w.Text == "--" {
 			c.Args = append(c.Args, Texts(words[i+1:])...)
 			break
+		}
+		if w.Bare && len(c.Args) == s.ArgsMax && c.takeTrailing(w.Text) {
+			continue
 		}
 		if !w.IsOption() {
 			if err := s.checkDash(w); err != nil {
