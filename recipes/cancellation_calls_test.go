@@ -108,7 +108,7 @@ var blockingCalls = []subject{
 		s.check(config.Set(s.ctx, 1))
 		s.check(config.Set(s.ctx, 2))
 		return config
-	}, calls{"Get": {}, "Set": {3}, "Update": {increment}, "Rollback": {1}, "At": {1}, "History": {}, "Watch": {}}},
+	}, calls{"Get": {}, "Set": {3}, "Update": {increment}, "Rollback": {1}, "At": {1}, "History": {}, "Watch": {}, "Delete": {}}},
 	{"Counter", func(s *scene) any { return recipes.NewCounter(s.c, "/r") }, calls{"Get": {}, "Add": {1}, "CompareAndSet": {0, 1}, "Set": {1}}},
 	{"DoubleBarrier/alone", func(s *scene) any { return recipes.NewDoubleBarrier(s.c, "/r", 1) }, calls{"Enter": {}}},
 	{"DoubleBarrier/incomplete", func(s *scene) any { return recipes.NewDoubleBarrier(s.c, "/r", 2) }, calls{"Enter": {}}},

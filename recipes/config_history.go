@@ -9,14 +9,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// versionPrefix begins the names of a config's versions.
-const versionPrefix = "v-"
+const versionPrefix = layout.VersionPrefix
 
 // versionRecord is the data of a version's node.
 type versionRecord struct {
@@ -130,6 +129,14 @@ func (ch configChange) allowed(r *revision) error {
 	return fmt.Errorf("%w: the current version is %d, with zxid %v", client.ErrMismatch, r.version, present)
 }
 
+// committer returns the function that writes the change.
+func (ch configChange) committer(c *client.Client) CommitFunc {
+	if ch.commit != nil && *ch.commit != nil {
+		return *ch.commit
+	}
+	return c.Multi
+}
+
 // replace writes data as the next version, in one transaction with its guards. overtaken reports
 // that the config has changed since r was read.
 func (r *revision) replace(ctx context.Context, c *client.Client, path string, data []byte, ch configChange, keep int,
@@ -159,11 +166,7 @@ func (r *revision) replace(ctx context.Context, c *client.Client, path string, d
 			ops = append(ops, client.DeleteTreeOp(versionPath(path, number)))
 		}
 	}
-	commit := CommitFunc(c.Multi)
-	if ch.commit != nil && *ch.commit != nil {
-		commit = *ch.commit
-	}
-	results, err := commit(ctx, ops...)
+	results, err := ch.committer(c)(ctx, ops...)
 	switch {
 	case err == nil:
 		return results[0].Stat, false, nil
@@ -192,7 +195,7 @@ func readHistory(ctx context.Context, c *client.Client, path string) ([]keptVers
 		} else if err != nil {
 			return nil, err
 		}
-		if number := versionOf(child.Name); number > 0 {
+		if number := layout.ParseVersion(child.Name); number > 0 {
 			if isUnreadable(child) {
 				return nil, unreadableError(path)
 			}
@@ -203,29 +206,16 @@ func readHistory(ctx context.Context, c *client.Client, path string) ([]keptVers
 	return all, nil
 }
 
-// versionPath returns the path of a version, padded like a sequential node.
+// versionPath returns the path of a version.
 func versionPath(path string, number int64) string {
-	return nodepath.Join(path, fmt.Sprintf("%s%010d", versionPrefix, number))
-}
-
-// versionOf returns the version that a child keeps, 0 if it is another node.
-func versionOf(name string) int64 {
-	digits, ok := strings.CutPrefix(name, versionPrefix)
-	if !ok || len(digits) < 10 {
-		return 0
-	}
-	number, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || number < 1 || fmt.Sprintf("%010d", number) != digits {
-		return 0
-	}
-	return number
+	return nodepath.Join(path, layout.VersionName(number))
 }
 
 // numbers returns the versions among the names of children, ascending.
 func numbers(names []string) []int64 {
 	var found []int64
 	for _, name := range names {
-		if number := versionOf(name); number > 0 {
+		if number := layout.ParseVersion(name); number > 0 {
 			found = append(found, number)
 		}
 	}

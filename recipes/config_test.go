@@ -323,3 +323,33 @@ func TestConfigCallsEndWithTheirContext(t *testing.T) {
 		}
 	})
 }
+
+func TestConfigDeleteKeepsConcurrentNestedConfig(t *testing.T) {
+	cf, c := configs(t, recipes.WithHistory[limits](1000))
+	history := []client.Op{client.CreateOp("/c", []byte(`{"rate":1}`))}
+	for i := range 250 { // needs three transactions
+		history = append(history, client.CreateOp(fmt.Sprintf("/c/v-%010d", i+1), nil))
+	}
+	if _, err := c.Multi(within(t), history...); err != nil {
+		t.Fatal(err)
+	}
+	commits := 0
+	commit := func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+		commits++
+		if commits == 3 {
+			if _, err := recipes.NewConfig[int](c, "/c/nested").Set(ctx, 1); err != nil {
+				return nil, err
+			}
+		}
+		return c.Multi(ctx, ops...)
+	}
+	if err := cf.Delete(within(t), recipes.CommitWith(commit)); err != nil {
+		t.Fatal(err)
+	}
+	if names, _, err := c.Children(within(t), "/c"); err != nil || !slices.Equal(names, []string{"nested"}) {
+		t.Errorf("children: %q, %v", names, err)
+	}
+	if err := cf.Delete(within(t)); !errors.Is(err, recipes.ErrNoVersion) {
+		t.Errorf("second delete: %v", err)
+	}
+}

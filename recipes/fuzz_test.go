@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 )
 
 // Anybody can write anything into the nodes that the recipes read: whatever is there gives an error or is left out, and what
@@ -60,7 +61,7 @@ func FuzzNumbers(f *testing.F) {
 		if n := permitsOf(data); n < 0 || n > 0 && string(formatNumber(int64(n))) != string(data) {
 			t.Errorf("the permits %q are %d", data, n)
 		}
-		if n := versionOf(string(data)); n < 0 || n > 0 && versionPath("/c", n) != "/c/"+string(data) {
+		if n := layout.ParseVersion(string(data)); n < 0 || n > 0 && versionPath("/c", n) != "/c/"+string(data) {
 			t.Errorf("%q keeps version %d, which is kept in %s", data, n, versionPath("/c", n))
 		}
 	})

@@ -55,7 +55,7 @@ type Queue struct {
 }
 
 const (
-	itemsName       = "items"
+	itemsName       = layout.ItemsName
 	claimName       = layout.ClaimName
 	consumersName   = layout.ConsumersName
 	priorityDefault = 500

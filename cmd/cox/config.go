@@ -18,26 +18,29 @@ import (
 func configVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "config", Args: "get|set|history|rollback|watch NAME [VALUE|VERSION]", ArgsMin: 2, ArgsMax: 3, Paths: 2,
+			Name: "config", Args: "get|set|history|rollback|watch|list|delete [NAME] [VALUE|VERSION]", ArgsMin: 1, ArgsMax: 3, Paths: 2,
 			Options: []parse.Option{
 				parse.Setting("v", "version", "VERSION", "get: read this version instead of the latest"),
 				parse.Setting("m", "comment", "TEXT", "set, rollback: comment to store with the version"),
-				parse.Setting("", "if-zxid", "ZXID", "set, rollback: require that this transaction wrote the current value; 0 requires no value"),
+				parse.Setting("", "if-zxid", "ZXID", "set, rollback, delete: require that this transaction wrote the current value; 0 requires no value"),
 				parse.DataFile,
 				usersOption,
 			},
 		},
-		timeoutPerRequest: true, actions: []string{"get", "set", "history", "rollback", "watch"}, group: "Coordination",
+		timeoutPerRequest: true, actions: []string{"get", "set", "history", "rollback", "watch", "list", "delete"}, group: "Coordination",
 		summary: "manage versioned JSON configuration",
 		details: `set stores a JSON value and retains the last 50 versions; use - as VALUE to read standard input.
 rollback saves an earlier value as a new version. history lists versions, newest first. watch prints
 the current value and every update until Ctrl-C. A relative NAME is resolved under /config.
 
+list shows the configurations under /config, or under NAME. delete removes a value and its history,
+but keeps nested configurations: deleting pay does not affect pay/limits.
+
   config set limits '{"rate": 100}' -m "for the sale"
   cox config get limits | jq .rate
   config history limits
   config rollback limits 7`,
-		run: runConfig, readOnly: actionIs("get", "history"),
+		run: runConfig, readOnly: actionIs("get", "history", "list"),
 	}
 }
 
@@ -107,7 +110,7 @@ func (r *configHistoryRecord) PrintText(o *render.Output) {
 
 func runConfig(c *call) error {
 	action := c.Args[0]
-	path, err := c.pathOf(c.Args[1], layout.ConfigRoot)
+	path, err := c.recipePath(layout.ConfigRoot)
 	if err != nil {
 		return err
 	}
@@ -129,8 +132,12 @@ func runConfig(c *call) error {
 		return c.configRollback(path, options)
 	case "watch":
 		return c.configWatch(path)
+	case "list":
+		return c.configList(path)
+	case "delete":
+		return c.configDelete(path, options)
 	}
-	return c.Misuse("config subcommand must be get, set, history, rollback or watch, not %q", action)
+	return c.Misuse("config subcommand must be get, set, history, rollback, watch, list or delete, not %q", action)
 }
 
 func (c *call) configOptions(action string) (options []recipes.ConfigSetOption, err error) {
@@ -139,8 +146,10 @@ func (c *call) configOptions(action string) (options []recipes.ConfigSetOption, 
 	switch {
 	case err != nil:
 		return nil, err
-	case !writes && (guarded || c.Has("comment")):
-		return nil, c.Misuse("--comment and --if-zxid apply only to config set and rollback")
+	case !writes && c.Has("comment"):
+		return nil, c.Misuse("--comment applies only to config set and rollback")
+	case !writes && action != "delete" && guarded:
+		return nil, c.Misuse("--if-zxid applies only to config set, rollback and delete")
 	case action != "history" && c.Has(usersOption.Long):
 		return nil, c.Misuse("--users applies only to config history")
 	case action != "get" && c.Has("version"):
@@ -248,6 +257,19 @@ func (c *call) configRollback(path string, options []recipes.ConfigSetOption) er
 		return err
 	}
 	return c.print(newConfigRecord(path, "rollback", v))
+}
+
+func (c *call) configDelete(path string, options []recipes.ConfigSetOption) error {
+	config, _, err := c.config(path)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	if err := config.Delete(ctx, options...); err != nil {
+		return err
+	}
+	return c.print(&deletedRecord{path})
 }
 
 func (c *call) configWatch(path string) error {

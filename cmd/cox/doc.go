@@ -76,7 +76,8 @@
 //	elect                 {"path", "node", "fence", "value"}, likewise
 //	observe               {"term", "session", "node", "at", "missed", "data", "encoding"} for each; without a term nobody leads
 //	barrier               {"path", "raised"}
-//	queue                 put {"path"}; length {"path", "length"}; take {"path", "attempt", "data", "encoding"}
+//	queue                 put {"path"}; length {"path", "length"}; take {"path", "attempt", "data", "encoding"};
+//	                      list {"queues": [{"name", "path", "length", "waiting"}, …]}
 //	group                 join {"path", "member", "session"}; list {"path", "members": [MEMBER, …]}; watch {"event", "member":
 //	                      MEMBER}, event being Joined, Changed or Left, a MEMBER {"name", "session", "joined", "data",
 //	                      "encoding"}
@@ -84,7 +85,8 @@
 //	                      watch {"event", "instance": INSTANCE}, event being passing, critical or gone, an INSTANCE {"id",
 //	                      "address", "health", "note", "tags", "metadata", "session"}; deregister {"service", "id", "deleted"}
 //	config                {"path", "version", "value", "zxid", "time_ms", "by", "user", "comment", "error"}, the last four in a history,
-//	                      which is {"path", "versions"}; value is the JSON itself, and absent if it is none
+//	                      which is {"path", "versions"}; value is the JSON itself, and absent if it is none;
+//	                      list {"configs": [{"name", "path", "time_ms"}, …]}; delete {"path"}
 //	why                   {"path", "purpose", "zxid", "stat", "claims", "permits", "left_ms"} for each path, a claim being {"path",
 //	                      "holds", "shared", "permits", "waits_for", "fence", "since_ms", "session", "ended", "lease", "data",
 //	                      "encoding"}, its session as sessions prints it; and {"circle": claims} for each circle

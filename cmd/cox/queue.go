@@ -27,15 +27,16 @@ var queueOptions = map[string][]parse.Option{
 	"put":    {priorityOption, delayOption, parse.DataFile},
 	"take":   {parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no item"), waitOption, retryAfterOption, sessionOption},
 	"length": nil,
+	"list":   nil,
 }
 
 func queueVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "queue", Args: "put|take|length NAME [DATA]", ArgsMin: 2, ArgsMax: 3, Program: true, Paths: 2,
+			Name: "queue", Args: "put|take|length|list [NAME] [DATA]", ArgsMin: 1, ArgsMax: 3, Program: true, Paths: 2,
 			Options: append(queueOptions["put"], queueOptions["take"]...),
 		},
-		timeoutPerRequest: true, actions: []string{"put", "take", "length"}, group: "Coordination",
+		timeoutPerRequest: true, actions: []string{"put", "take", "length", "list"}, group: "Coordination",
 		summary: "add to a work queue, or process its next item",
 		details: `take waits for an item and runs PROGRAM with it on standard input. If PROGRAM succeeds the item is
 removed; otherwise, or if cox dies, it returns to the queue. PROGRAM receives COXSWAIN_PATH,
@@ -45,13 +46,14 @@ terminated. Without a program, take prints the item and then removes it.
 A delayed item does not hold up the others. --retry-after changes an item's path; COXSWAIN_ITEM is
 always the path that put printed.
 
-length includes claimed and delayed items. A relative NAME is resolved under /queues.
+length includes claimed and delayed items. A relative NAME is resolved under /queues. list shows
+the queues under /queues, or under NAME, that have items or waiting consumers.
 
   cox queue put thumbnails photo-17.jpg
   cox queue put reminders order-9 --delay 1h
   while cox queue take thumbnails -- ./resize; do :; done
   queue length thumbnails`,
-		run: runQueue, readOnly: actionIs("length"),
+		run: runQueue, readOnly: actionIs("length", "list"),
 	}
 }
 
@@ -87,12 +89,12 @@ func (r *itemRecord) PrintText(o *render.Output) {
 
 func runQueue(c *call) error {
 	action := c.Args[0]
-	path, err := c.pathOf(c.Args[1], layout.QueuesRoot)
+	path, err := c.recipePath(layout.QueuesRoot)
 	switch _, known := queueOptions[action]; {
 	case err != nil:
 		return err
 	case !known:
-		return c.Misuse("queue subcommand must be put, take or length, not %q", action)
+		return c.Misuse("queue subcommand must be put, take, length or list, not %q", action)
 	case action != "put" && len(c.Args) > 2:
 		return c.Misuse("queue %s takes no DATA", action)
 	case action != "take" && c.Program != nil:
@@ -110,6 +112,8 @@ func runQueue(c *call) error {
 		return c.putItem(path)
 	case "take":
 		return c.takeItem(path)
+	case "list":
+		return c.queueList(path)
 	}
 	cl, err := c.client()
 	if err != nil {

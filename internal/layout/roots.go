@@ -13,6 +13,7 @@ const (
 // Names within recipes by which servers recognize work that is under way.
 const (
 	WaitersName   = "queue"     // of a semaphore
+	ItemsName     = "items"     // of a queue
 	ConsumersName = "consumers" // of a queue
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
 	ClaimName     = "claim"     // of a queue item
