@@ -48,6 +48,8 @@ def failure_of(error: BaseException | None, otherwise: Cause) -> Failure:
         return Failure("untrusted", message)
     if isinstance(error, OSError) and not isinstance(error, ssl.SSLError) and error.errno in LOCAL_ERRORS:
         return Failure("local", message)
+    if isinstance(error, ConnectionRefusedError):
+        message += " (is the server running, with --http-addr?)"
     return Failure(otherwise, message)
 
 

@@ -41,6 +41,7 @@ RESPONSIVE = 1.0  # a server that has responded this recently is slow rather tha
 STREAM_SILENCE = 20.0  # a server sends at least a comment every 15 s
 START_RETRY_RATE = 200  # per second; many watches that are rejected pause for longer
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
+FIRST_CONTACT_QUIET = 2.0  # before a client that has never reached a server warns; one may be starting
 REFUSALS_QUIET = 5.0  # for which refusals at a limit go unreported; a pause as long ends their streak
 
 
@@ -453,7 +454,8 @@ class Transport:
             raise _final(
                 request, Unavailable(f"gave up after {allowed:g} s; last error: {self.last_failure}")
             )
-        self._warn_after(request.created + allowed)
+        none_reached = not self._reached and failures + 1 >= len(self.settings.urls)
+        self._warn_after(request.created + (FIRST_CONTACT_QUIET if none_reached else allowed))
         self._paused_starts += request.starts_watch
         try:
             await asyncio.sleep(random.uniform(pause / 2, pause))

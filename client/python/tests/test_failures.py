@@ -105,6 +105,13 @@ def test_waiter_at_a_limit_warns_and_keeps_waiting(caplog: pytest.LogCaptureFixt
         assert caplog.text.count("still retrying") == 1
 
 
+def test_first_refused_connection_names_the_flag(caplog: pytest.LogCaptureFixture) -> None:
+    with Client(free_addresses(1), timeout=4) as client, pytest.raises(coxswain.Unavailable) as raised:
+        client.put("/a", "")
+    assert "--http-addr" in str(raised.value)
+    assert caplog.text.count("--http-addr") == 1
+
+
 def test_commit_outlasts_the_timeout_while_the_hold_is_valid() -> None:
     commits: list[Reply] = [(200, {"held": True, "results": []})] * 2 + [UNKNOWN] * 7  # with the release
 

@@ -24,7 +24,8 @@ export function failureOf({ code = "", message }: NodeJS.ErrnoException, otherwi
   let cause = otherwise;
   if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNKNOWN_CA/.test(code)) cause = "untrusted";
   else if (["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"].includes(code)) cause = "local";
-  return { cause, message: message || code };
+  const hint = code === "ECONNREFUSED" ? " (is the server running, with --http-addr?)" : "";
+  return { cause, message: (message || code) + hint };
 }
 
 export interface Message {

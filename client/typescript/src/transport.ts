@@ -27,6 +27,7 @@ const responsive = 1000; // a server that has responded this recently is slow ra
 const streamSilence = 20_000; // a server sends at least a comment every 15 s
 const startRetryRate = 200; // per second; many watches that are rejected pause for longer
 const warningInterval = 30_000; // while persistent requests keep failing
+const firstContactQuiet = 2000; // before a client that has never reached a server warns; one may be starting
 const refusalsQuiet = 5000; // for which refusals at a limit go unreported; a pause as long ends their streak
 
 export type Query = Record<string, string | number | boolean | undefined>;
@@ -348,7 +349,9 @@ export class Transport {
     if (!this.#endless(request) && performance.now() + pause >= giveUp) {
       throw final(call, new UnavailableError(`gave up after ${this.#allowed(request)} ms; last error: ${this.lastFailure}`));
     }
-    this.#warnAfter(giveUp);
+    const noneReached = !this.#reached && call.failures + 1 >= this.settings.urls.length;
+    const began = giveUp - this.#allowed(request);
+    this.#warnAfter(noneReached ? began + firstContactQuiet : giveUp);
     this.#pausedStarts += starts;
     await this.#sleep(pause, request).catch(() => {}); // the next round reports why
     this.#pausedStarts -= starts;

@@ -71,6 +71,12 @@ test("a waiter at a limit warns and keeps waiting", async (t) => {
   assert.match(warnings.join("\n"), /^still retrying.*stream limit.*$/);
 });
 
+test("a first refused connection names the flag before the call fails", async () => {
+  const warned = new AbortController();
+  await using client = new Client({ servers: await freeAddresses(1), warn: (message) => warned.abort(new Error(message)) });
+  await assert.rejects(client.get("/a", { signal: warned.signal }), /still retrying.*--http-addr/);
+});
+
 test("a waiter gives up if an outage keeps it from opening a session", async (t) => {
   const client = await scripted(t, (request) => (request.includes("/sessions") ? [503, { code: "NoQuorum", detail: "" }] : [200, { held: true, results: [] }]));
   await client.transaction([op.incr("/a")]); // only a cluster that was reached before is waited for
