@@ -43,7 +43,7 @@ help:
 run: binaries ## start a server on loopback and open the shell (make run < FILE runs a script)
 	@bin/coxdemo run
 
-demo: binaries ## tour a three-server cluster and kill its leader under load
+demo: binaries ## tour a three-server cluster, kill its leader under load, and keep it up until Ctrl-C
 	@bin/coxdemo tour
 
 test: ## run the short unit and in-process tests, or those of PACKAGES=./znode
@@ -96,7 +96,7 @@ cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
-PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py')
+PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'deploy/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py')
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
@@ -229,7 +229,7 @@ kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
 	@manifest=$$(helm template coxswain deploy/chart) && \
 		printf '# Generated from deploy/chart by make kubernetes. See docs/install.md#kubernetes.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
-release: ## build archives, Debian packages, the client packages and SHA256SUMS into dist/
+release: ## build archives, Debian packages, wheels, npm packages and SHA256SUMS into dist/
 	@NFPM=$(NFPM) deploy/release
 
 CLIENT_VERSIONS = client/python/pyproject.toml client/typescript/package.json

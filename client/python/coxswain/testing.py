@@ -8,6 +8,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from importlib import metadata
 from pathlib import Path
 
 START_TIMEOUT = 60.0
@@ -18,12 +19,15 @@ START_ATTEMPTS = 3  # another process may take a free port first
 def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
     """Run an empty server on loopback, and yield its HTTP address once it is ready.
 
-    program defaults to COXSWAIN_BINARY, and then to the coxswain on PATH.
+    program defaults to COXSWAIN_BINARY, then to the coxswain-server wheel, and then to the coxswain on PATH.
     """
-    name = program or os.environ.get("COXSWAIN_BINARY") or "coxswain"
+    name = program or os.environ.get("COXSWAIN_BINARY") or _packaged_program() or "coxswain"
     found = shutil.which(name)
     if found is None:
-        raise FileNotFoundError(f"cannot find the server {name}; run make install, or set COXSWAIN_BINARY")
+        raise FileNotFoundError(
+            f"cannot find the server {name}; install a release's coxswain_server wheel, "
+            "or set COXSWAIN_BINARY"
+        )
     # The server reads every flag from such a variable, and a test must not join a real cluster.
     environment = {k: v for k, v in os.environ.items() if not k.startswith(("COXSWAIN_", "COX_"))}
     for _ in range(START_ATTEMPTS):
@@ -43,6 +47,19 @@ def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
                 process.wait()
             reason = log.read_text(errors="replace")[-2000:]
     raise RuntimeError(f"the server did not start:\n{reason}")
+
+
+def _packaged_program() -> str | None:
+    """Find the server wheel's program, even in a virtual environment that is not activated."""
+    try:
+        wheel = metadata.distribution("coxswain-server")
+    except metadata.PackageNotFoundError:
+        return None
+    recorded = [str(file) for file in wheel.files or [] if file.name == "coxswain"]
+    for path in ["bin/coxswain", *recorded]:  # pip install --target uses the first, but records another
+        if found := shutil.which(str(wheel.locate_file(path))):
+            return found
+    return None
 
 
 def _free_addresses() -> list[str]:

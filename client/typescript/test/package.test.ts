@@ -33,7 +33,12 @@ test("CommonJS projects compile", (t) => {
   mkdirSync(join(project, "node_modules"));
   symlinkSync(resolve("."), join(project, "node_modules/coxswain"));
   const main = join(project, "main.ts");
-  writeFileSync(main, 'import { Client } from "coxswain";\nexport const sum: Promise<number> = new Client().incr("/a");\n');
+  const source = [
+    'import { Client } from "coxswain";',
+    'export { startServer } from "coxswain/testing";',
+    'export const sum: Promise<number> = new Client().incr("/a");',
+  ];
+  writeFileSync(main, source.join("\n"));
   for (const module of [ts.ModuleKind.CommonJS, ts.ModuleKind.Node16]) {
     const program = ts.createProgram([main], { ...options, module });
     assert.deepEqual(program.getSemanticDiagnostics(program.getSourceFile(main)).map((d) => d.messageText), []);
