@@ -74,7 +74,7 @@ func manual(t *testing.T) []page {
 		t.Fatal("there are no pages in docs", err)
 	}
 	var pages []page
-	for _, name := range append(names, "README.md", "CHANGELOG.md", "bench/README.md") {
+	for _, name := range append(names, "README.md", "CHANGELOG.md", "bench/README.md", "examples/README.md") {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
