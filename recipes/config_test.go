@@ -326,7 +326,7 @@ func TestConfigCallsEndWithTheirContext(t *testing.T) {
 
 func TestConfigDeleteKeepsConcurrentNestedConfig(t *testing.T) {
 	cf, c := configs(t, recipes.WithHistory[limits](1000))
-	history := []client.Op{client.CreateOp("/c", []byte(`{"rate":1}`))}
+	history := []client.Op{client.CreateOp("/c", []byte(`{"rate":1}`), client.Parents())}
 	for i := range 250 { // needs three transactions
 		history = append(history, client.CreateOp(fmt.Sprintf("/c/v-%010d", i+1), nil))
 	}
