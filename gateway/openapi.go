@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -94,6 +95,12 @@ func (r *route) describeParameters() []object {
 	}
 	for _, name := range r.guards {
 		add("header", param{name, guardDescriptions[name], stringSchema}, false)
+	}
+	if slices.ContainsFunc(r.returns, func(success response) bool { return success.media == mediaBinary }) {
+		// Generators that derive Accept from the responses ignore this parameter, as OpenAPI requires.
+		// Others send no Accept without it, and then parse the raw value as JSON.
+		schema := object{"type": "string", "default": mediaJSON}
+		add("header", param{"Accept", "without this header or the as parameter, the response is the raw value", schema}, false)
 	}
 	if r.has(sinceParam.name) {
 		add("header", param{"Last-Event-ID", "resume the stream after this event; overrides since", stringSchema}, false)

@@ -51,6 +51,15 @@ func TestTheDescriptionHasAllRoutes(t *testing.T) {
 	}
 }
 
+// Some generators parse a node as JSON, but only ask for JSON if a parameter tells them to.
+func TestDescriptionAsksForNodesAsJSON(t *testing.T) {
+	i := slices.IndexFunc(nodeRoutes, func(r route) bool { return r.id == "getNode" })
+	asks := func(p object) bool { return p["name"] == "Accept" && p["schema"].(object)["default"] == mediaJSON }
+	if !slices.ContainsFunc(nodeRoutes[i].describeParameters(), asks) {
+		t.Error("getNode has no Accept parameter that defaults to JSON")
+	}
+}
+
 // FuzzTransaction: whatever a body is, it gives operations that mean what it says, or a problem; a text in it is never changed.
 func FuzzTransaction(f *testing.F) {
 	for _, body := range []string{
