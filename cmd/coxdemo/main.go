@@ -1,7 +1,8 @@
 // Command coxdemo is run by make run and make demo.
 //
 //	coxdemo run     starts a durable server on loopback and the shell on it; when the shell ends, the server stops
-//	coxdemo tour    starts three servers, shows what they can do, and kills their leader under load
+//	coxdemo tour    starts three servers, shows what they can do, and kills their leader under load;
+//	                on a terminal, they then run until Ctrl-C
 //
 // Both use the binaries in its own directory.
 package main
@@ -13,6 +14,8 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+
+	"github.com/mattn/go-isatty"
 )
 
 func main() {
@@ -30,8 +33,9 @@ func main() {
 	case "run":
 		os.Exit(run(bin))
 	case "tour":
-		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		err := tour(ctx, filepath.Join(bin, "coxswain"))
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+		onTerminal := isatty.IsTerminal(os.Stdin.Fd()) && isatty.IsTerminal(os.Stdout.Fd())
+		err := tour(ctx, filepath.Join(bin, "coxswain"), onTerminal)
 		stop()
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "\ncoxdemo:", err)

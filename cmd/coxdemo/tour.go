@@ -26,9 +26,10 @@ type guide struct {
 	a, b    *client.Client
 }
 
-// tour starts three servers in a temporary directory and shows what they can do.
-func tour(ctx context.Context, binary string) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, tourMax)
+// tour starts three servers in a temporary directory and shows what they can do. If stay is set, they
+// then keep running until interrupt is done.
+func tour(interrupt context.Context, binary string, stay bool) (err error) {
+	ctx, cancel := context.WithTimeout(interrupt, tourMax)
 	defer cancel()
 	dir, err := os.MkdirTemp(".", ".coxdemo-")
 	if err != nil {
@@ -38,11 +39,11 @@ func tour(ctx context.Context, binary string) (err error) {
 
 	title("Three servers, each a process with its own disk")
 	start := time.Now()
-	places, err := process.Loopback(3)
+	ground, err := newPlayground(3)
 	if err != nil {
 		return err
 	}
-	cluster, err := process.StartAt(ctx, binary, dir, places)
+	cluster, err := process.StartAt(ctx, binary, dir, ground.places)
 	if err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func tour(ctx context.Context, binary string) (err error) {
 		return err
 	}
 	say("%s are ready after %d ms; server %d leads.", strings.Join(cluster.Addrs(), ", "), time.Since(start).Milliseconds(), leader+1)
-	say("During the tour, the console is at http://%s/console/", places[0].Admin)
+	say("During the tour, the console is at http://%s/console/", ground.places[0].Admin)
 
 	g := &guide{ctx: ctx, cluster: cluster}
 	if g.a, err = client.Dial(ctx, client.Config{Servers: cluster.Addrs()[:1], Name: "client A"}); err != nil {
@@ -66,9 +67,16 @@ func tour(ctx context.Context, binary string) (err error) {
 			return err
 		}
 	}
+	if err := g.a.Close(ctx); err != nil {
+		return err
+	}
+	if stay {
+		ground.invite(cluster)
+		<-interrupt.Done()
+	}
 	say("\nThat was the tour. Everything it made is removed.")
 	say("To explore on your own, use make run and open %s", consoleURL)
-	return g.a.Close(ctx)
+	return nil
 }
 
 func title(text string)               { fmt.Printf("\n== %s\n", text) }
