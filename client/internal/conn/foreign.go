@@ -13,7 +13,7 @@ import (
 
 // Errors for servers of other protocols.
 var (
-	errHTTP = errors.New("speaks HTTP: is it the admin port? Clients connect to --client-addr")
+	errHTTP = errors.New("speaks HTTP: is it the HTTP or admin port? cox and Go clients connect to --client-addr")
 	errTLS  = errors.New("expects TLS; set the CA with --ca (Go: Config.TLS)")
 )
 

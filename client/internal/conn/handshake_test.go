@@ -40,7 +40,7 @@ func TestWrongPortIsExplained(t *testing.T) {
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
 	for _, other := range []struct{ name, addr, want string }{
-		{"admin port", web.Listener.Addr().String(), "speaks HTTP: is it the admin port? Clients connect to --client-addr"},
+		{"admin port", web.Listener.Addr().String(), "speaks HTTP: is it the HTTP or admin port? cox and Go clients connect to --client-addr"},
 		{"raft port", answering(t, ""), "EOF: is it the raft port, the ZooKeeper port, or another service? Clients connect to --client-addr"},
 		{"TLS", answering(t, "\x15\x03\x01\x00\x02\x02\x28"), "expects TLS"},
 	} {
