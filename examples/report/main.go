@@ -31,15 +31,24 @@ func report(ctx context.Context, day string, work func(context.Context) ([]byte,
 	defer held.Release(context.WithoutCancel(ctx))
 
 	path := "/reports/" + day
-	if _, done, err := c.Exists(ctx, path); done || err != nil {
+	_, done, err := c.Exists(ctx, path)
+	if err != nil {
 		return err
+	}
+	if done {
+		log.Printf("%s already exists", path)
+		return nil
 	}
 	result, err := work(held.Context()) // ends before another process can get the lock
 	if err != nil {
 		return err
 	}
 	_, err = held.Commit(ctx, client.CreateOp(path, result, client.Parents())) // if the lock is still held
-	return err
+	if err != nil {
+		return err
+	}
+	log.Printf("wrote %s: %s", path, result)
+	return nil
 }
 
 func count(context.Context) ([]byte, error) {
