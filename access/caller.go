@@ -63,6 +63,27 @@ func (c *Caller) GrantCreates(path, target string) bool {
 	})
 }
 
+// ReadableBelow returns the patterns of c's read grants that can match a descendant of path, each
+// relative to path: "/*/db" for the grant "/app/*/db" and the path "/app".
+func (c *Caller) ReadableBelow(path string) (patterns []string) {
+	if c == nil {
+		return nil
+	}
+	for _, g := range c.grants {
+		pattern, rest, matches := g.Pattern, strings.TrimSuffix(path, "/"), g.Perms&Read != 0
+		for matches && rest != "" && pattern != "" {
+			var want, have string
+			want, pattern = firstName(pattern)
+			have, rest = firstName(rest)
+			matches = want == "*" || want == have
+		}
+		if matches && len(pattern) > 1 {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
+}
+
 // turnedAway reports whether c is anonymous although login is required. No ACL, not even
 // world:anyone, admits such a caller.
 func (c *Caller) turnedAway() bool { return !c.open && c.User == "" }

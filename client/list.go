@@ -33,10 +33,24 @@ type ListPage struct {
 // snapshot aged out of the servers' history. Earlier entries are still correct, but the listing
 // must be restarted.
 func (c *Client) List(ctx context.Context, path string, opts ...ReadOption) iter.Seq2[Entry, error] {
+	return c.list(ctx, wire.Request{Kind: wire.List, Path: path}, opts)
+}
+
+// Find is like [Client.List] for a selection of the subtree, at a cost that does not grow with the
+// number of persistent nodes. It suffices that a role grants read permission somewhere below path.
+// Entries have stats; that of an unreadable node is zero, as is that of a new cluster's root.
+// Package wire describes the result.
+//
+// Find also fails with [ErrTooMany], or with [ErrUnimplemented] if the server's release predates it.
+func (c *Client) Find(ctx context.Context, path string, selection wire.Selection, opts ...ReadOption) iter.Seq2[Entry, error] {
+	return c.list(ctx, wire.Request{Kind: wire.Find, Path: path, Select: selection}, opts)
+}
+
+func (c *Client) list(ctx context.Context, request wire.Request, opts []ReadOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		o := c.readOptions(opts)
 		for after := ""; ; {
-			page, err := c.listPage(ctx, path, after, 0, &o)
+			page, err := c.listPage(ctx, request, after, &o)
 			if err != nil {
 				yield(Entry{}, err)
 				return
@@ -66,19 +80,19 @@ func (c *Client) ListPage(ctx context.Context, path, after string, limit int, op
 	if err := checkLimit(name, path, limit); err != nil {
 		return ListPage{}, err
 	}
-	return c.listPage(ctx, path, after, limit, &o)
+	return c.listPage(ctx, wire.Request{Kind: wire.List, Path: path, Limit: limit}, after, &o)
 }
 
-func (c *Client) listPage(ctx context.Context, path, after string, limit int, o *readOptions) (ListPage, error) {
-	const name = "list"
+func (c *Client) listPage(ctx context.Context, request wire.Request, after string, o *readOptions) (ListPage, error) {
+	name, path := request.Kind.String(), request.Path
 	if after != "" {
 		real, err := c.root.path(after)
 		if err != nil {
 			return ListPage{}, invalid(name, err)
 		}
-		after = real
+		request.After = real
 	}
-	cl, err := c.read(ctx, name, &wire.Request{Kind: wire.List, Path: path, After: after, Limit: limit}, o)
+	cl, err := c.read(ctx, name, &request, o)
 	if err != nil {
 		return ListPage{}, err
 	}

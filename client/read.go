@@ -357,7 +357,7 @@ func (o *readOptions) wrong(kind wire.Kind) string {
 		return "unknown level; use Linearizable or Session"
 	case o.watch != nil && !watchable:
 		return "this read cannot set a watch; use Get, Exists or Children"
-	case o.asOf != 0 && kind != wire.List:
+	case o.asOf != 0 && kind != wire.List && kind != wire.Find:
 		return "only List and ListPage support historical reads"
 	case o.withACL && kind != wire.List:
 		return "only List and ListPage take WithACLs"

@@ -35,7 +35,7 @@ func (p *pending) isWrite() bool {
 
 // replays reports whether the response needs the change history.
 func (p *pending) replays() bool {
-	return p.read != nil && (p.read.Kind == wire.AddWatches || p.read.Kind == wire.Changes || p.read.Kind == wire.List && p.read.AsOf != 0)
+	return p.read != nil && (p.read.Kind == wire.AddWatches || p.read.Kind == wire.Changes || (p.read.Kind == wire.List || p.read.Kind == wire.Find) && p.read.AsOf != 0)
 }
 
 // expensive reports whether the response may take milliseconds to build. The state lock is released
@@ -47,7 +47,7 @@ func (p *pending) expensive() bool {
 // bulky reports whether the response to a read may need a large buffer of its own.
 func bulky(req *wire.Request) bool {
 	switch req.Kind {
-	case wire.Children, wire.List, wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage,
+	case wire.Children, wire.List, wire.Find, wire.Ephemerals, wire.OwnedBy, wire.Sessions, wire.Namespaces, wire.Usage,
 		wire.MultiRead, wire.Outcomes, wire.SetWatches, wire.Changes, wire.Mirrors:
 		return true
 	}

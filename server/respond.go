@@ -177,6 +177,8 @@ func (c *conn) estimateResponse(tree *znode.Tree, req *wire.Request, written int
 			return head + wire.PageBytesMax + wire.DataMax
 		}
 		return size(req.Kind, req.Path)
+	case wire.Find:
+		return head + wire.PageBytesMax + wire.DataMax
 	case wire.MultiRead:
 		total := 0
 		for i := range req.Reads {

@@ -136,6 +136,7 @@
 //	48 Usage        [u level, s path, u at least]
 //	49 Changes      [s path, b16 cluster, checkpoint]   always linearizable; see MirrorBatch
 //	50 Mirrors      [u level, s path, s after, u limit, u at least]   overlapping path
+//	51 Find         [u level, s path, u at least, u as of, s after, u selection]
 //	64 Ping         []
 //	65 SetWatches   [u since zxid, [s data path…], [s exist path…], [s child path…]]
 //	66 RemoveWatch  [u watch kind 1 data|2 child|3 persistent, s path, u watch id]
@@ -252,6 +253,13 @@
 // those pages by undoing newer changes from its history. If the history does not go back far
 // enough, the request fails with Compacted and the client must restart the listing. NoNode means
 // that the node did not exist at that zxid. Level 1 is sufficient for later pages.
+//
+// Find is paginated like List and has the same result, but returns only a [Selection] of the
+// subtree, whose root need not be readable. Contenders and other ephemeral nodes come with their
+// parent, and with their semaphore if they have one. Entries have a stat, and data if the node is
+// ephemeral or has at most 32 bytes. An unreadable node is replaced by the path, without a stat, of
+// its nearest ancestor-or-self whose parent is readable, or else of the root. An unknown selection
+// fails with Unimplemented.
 //
 // # Replies
 //

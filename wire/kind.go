@@ -51,6 +51,7 @@ const (
 	Usage       Kind = 48
 	Changes     Kind = 49
 	Mirrors     Kind = 50
+	Find        Kind = 51
 
 	Ping        Kind = 64
 	SetWatches  Kind = 65
@@ -62,7 +63,7 @@ var kindNames = [...]string{
 	Create: "create", Delete: "delete", Set: "set", Multi: "multi", CloseSession: "close session",
 	Get: "get", Exists: "exists", Children: "children", Descendants: "descendants", Ephemerals: "ephemerals",
 	DeleteTree: "delete tree", CopyTree: "copy tree", MoveTree: "move tree", Txn: "transaction", KillSession: "kill session",
-	MultiRead: "multi-read", Sync: "sync", List: "list", Sessions: "sessions", Outcomes: "outcomes",
+	MultiRead: "multi-read", Sync: "sync", List: "list", Find: "find", Sessions: "sessions", Outcomes: "outcomes",
 	Import: "import", Incr: "incr", SetACL: "set acl", GetACL: "get acl", Access: "access", Quotas: "quotas",
 	RotateToken: "rotate token", Namespaces: "namespaces", Usage: "usage", Mirror: "mirror", Changes: "changes", Mirrors: "mirrors",
 	OwnedBy: "owned by", AddWatches: "add watches", Ping: "ping", SetWatches: "set watches", RemoveWatch: "remove watch",

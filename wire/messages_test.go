@@ -150,6 +150,7 @@ func requestMessages() []message {
 		requestMessage("namespaces", Request{Kind: Namespaces, Xid: 47, Path: "/", After: "ads", Limit: 50}),
 		requestMessage("usage", Request{Kind: Usage, Xid: 48, Level: Session, Path: "/namespaces/pay"}),
 		requestMessage("changes", Request{Kind: Changes, Xid: 50, Path: "/app", Source: Cluster{1, 15: 2}, Since: 7, After: "/b"}),
+		requestMessage("find", Request{Kind: Find, Xid: 52, Path: "/a", After: "/a/b", AsOf: 0x1233, Select: FindContenders}),
 		requestMessage("mirrors", Request{Kind: Mirrors, Xid: 51, Path: "/", After: "/app", Limit: 50}),
 		requestMessage("mirror", Request{Kind: Mirror, Xid: 52, Seq: 4, Mirror: &MirrorCommand{
 			Action: MirrorApply, Path: "/standby", RequestedMS: 80, Batch: MirrorBatch{

@@ -94,10 +94,11 @@ type Request struct {
 	Else []znode.Op // Txn
 
 	AtLeast  znode.Zxid // reads at level AtLeast: the minimum zxid
-	AsOf     znode.Zxid // List: the zxid returned with the first page; 0 means now
+	AsOf     znode.Zxid // List, Find: the zxid returned with the first page; 0 means now
 	WithData bool       // Children, List: include each node's data
 	Leaves   bool       // Children: the server may omit children that have children
 	WithACL  bool       // List: include each node's stat, data and ACL
+	Select   Selection  // Find
 
 	Target    session.ID  // KillSession, Outcomes, OwnedBy: the other session
 	Password  Password    // Outcomes: Target's password

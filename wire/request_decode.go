@@ -187,8 +187,14 @@ func decodeRead(d *Decoder, r *Request) error {
 	if r.Kind == Children && f.Next() {
 		r.Leaves = d.Bool()
 	}
-	if r.Kind == List && f.Next() {
+	if (r.Kind == List || r.Kind == Find) && f.Next() {
 		r.AsOf = znode.Zxid(d.Uint())
+	}
+	if r.Kind == Find && f.Next() {
+		r.After = d.String()
+	}
+	if r.Kind == Find && f.Next() {
+		r.Select = Selection(d.Choice())
 	}
 	if r.Kind == List && !r.NoAccess && f.Next() {
 		r.WithACL = d.Bool()

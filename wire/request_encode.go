@@ -101,6 +101,8 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 			dst = AppendBool(dst, true)
 		}
 		return dst
+	case Find:
+		return appendFind(dst, r)
 	case List:
 		dst = AppendArray(dst, optional(8, 1, r.WithACL))
 		dst = AppendUint(dst, uint64(r.Level))

@@ -13,6 +13,8 @@ const (
 // Names within recipes by which servers recognize work that is under way.
 const (
 	WaitersName   = "queue"     // of a semaphore
+	PermitsName   = "permits"   // likewise
+	PermitPrefix  = "permit-"   // a child of PermitsName
 	ItemsName     = "items"     // of a queue
 	ConsumersName = "consumers" // of a queue
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item

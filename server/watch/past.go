@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
@@ -139,4 +140,21 @@ func (p *Past) Get(tree *znode.Tree, path string) *znode.Node {
 		return p.nodes[i].node
 	}
 	return tree.Get(path)
+}
+
+// Rewind converts current nodes to earlier ones. It yields those of current that have not changed,
+// and then the earlier version of every node that has.
+func (p *Past) Rewind(current iter.Seq[*znode.Node]) iter.Seq[*znode.Node] {
+	return func(yield func(*znode.Node) bool) {
+		for n := range current {
+			if _, changed := p.find(n.Path()); !changed && !yield(n) {
+				return
+			}
+		}
+		for _, was := range p.nodes {
+			if was.node != nil && !yield(was.node) {
+				return
+			}
+		}
+	}
 }

@@ -99,6 +99,27 @@ func LeaseOf(path string, id int64) string {
 	return ""
 }
 
+// LockOf returns the path that stands for the etcd lock or election in which the node at path
+// contends, or "" if there is none. etcd's clients name such a key PREFIX/LEASE, with the ID of its
+// own lease in hexadecimal. The result is the path of the key "PREFIX/", which need not exist.
+func LockOf(path string, lease int64) string {
+	var digits [17]byte
+	lock, ok := strings.CutSuffix(path, string(strconv.AppendInt(digits[:0], lease, 16)))
+	if !ok || lease == 0 || !IsLock(lock) {
+		return ""
+	}
+	return lock
+}
+
+// IsLock reports whether path has the form that [LockOf] returns.
+func IsLock(path string) bool {
+	if !strings.HasSuffix(path, slash) {
+		return false
+	}
+	_, ok := Of(path)
+	return ok
+}
+
 // Transient reports whether copies of the data must leave a node out. That includes a lease: its
 // holder could otherwise renew it, although the keys that it holds are gone.
 func Transient(path string, kind znode.Kind) bool {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/server/internal/visible"
+	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -79,12 +80,8 @@ func (r *Responder) appendEntry(out []byte, name string, n *znode.Node, req *wir
 
 // list serves one page of a subtree, as of the zxid of the first page.
 func (r *Responder) list(tree *znode.Tree, req *wire.Request) {
-	asOf := req.AsOf
-	if asOf == 0 {
-		asOf = r.zxid
-	}
-	if asOf > r.zxid {
-		r.notReached(asOf)
+	past, asOf, ok := r.snapshot(tree, req)
+	if !ok {
 		return
 	}
 	nodes, _ := tree.Descendants(req.Path) // only an estimate if asOf is in the past
@@ -108,12 +105,6 @@ func (r *Responder) list(tree *znode.Tree, req *wire.Request) {
 	if asOf == r.zxid {
 		exists = tree.Walk(req.Path, req.After, func(n *znode.Node) bool { return visit(n.Path(), n) })
 	} else {
-		past, ok := r.view.History.Past(tree, req.Path, asOf, r.zxid)
-		if !ok {
-			r.fail(wire.CodeCompacted, &znode.Error{Path: req.Path, Detail: fmt.Sprintf(
-				"the listing started at zxid %v, but this server's history begins at %v; restart the listing", asOf, max(r.view.History.Floor(), r.view.History.Start(req.Path)))})
-			return
-		}
 		exists = past.Walk(tree, req.Path, req.After, visit)
 	}
 	switch {
@@ -126,4 +117,21 @@ func (r *Responder) list(tree *znode.Tree, req *wire.Request) {
 		return
 	}
 	r.out = wire.EndFrame(wire.EndListResult(out, list, p.entries, p.more, asOf), frame)
+}
+
+// snapshot returns the version of the subtree that req asks for, or responds with an error.
+func (r *Responder) snapshot(tree *znode.Tree, req *wire.Request) (past *watch.Past, asOf znode.Zxid, ok bool) {
+	if req.AsOf == 0 || req.AsOf == r.zxid {
+		return new(watch.Past), r.zxid, true
+	}
+	if req.AsOf > r.zxid {
+		r.notReached(req.AsOf)
+		return nil, 0, false
+	}
+	history := r.view.History
+	if past, ok = history.Past(tree, req.Path, req.AsOf, r.zxid); !ok {
+		r.fail(wire.CodeCompacted, &znode.Error{Path: req.Path, Detail: fmt.Sprintf(
+			"the listing started at zxid %v, but this server's history begins at %v; restart the listing", req.AsOf, max(history.Floor(), history.Start(req.Path)))})
+	}
+	return past, req.AsOf, ok
 }

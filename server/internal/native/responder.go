@@ -86,6 +86,8 @@ func (r *Responder) dispatch(tree *znode.Tree, req *wire.Request) (complete bool
 		r.ephemerals(tree, req, req.Target)
 	case wire.List:
 		r.list(tree, req)
+	case wire.Find:
+		r.find(tree, req)
 	case wire.GetACL:
 		r.acl(tree, req)
 	case wire.Access:
