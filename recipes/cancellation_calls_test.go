@@ -62,7 +62,7 @@ var blockingCalls = []subject{
 		"Ephemerals": {"/"}, "EphemeralsOf": {spareSession, "/"}, "Exists": {"/node"}, "Get": {"/node"}, "List": {"/"},
 		"ListPage": {"/", "", 1}, "May": {"", access.Read, "/node"}, "MultiRead": {[]client.ReadOp{client.ExistsOf("/node")}},
 		"Ping": {}, "Quotas": {"/"}, "Sessions": {}, "SessionsAfter": {1}, "Sync": {}, "Usage": {}, "WhoAmI": {},
-		"Mirrors": {"/"}, "MirrorBatch": {"/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
+		"Find": {"/", wire.FindTransient}, "Mirrors": {"/"}, "MirrorBatch": {"/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
 		"AddWatch": {"/node"}, "WatchTransactions": {"/node"}, "Namespace": {"none", rejected{}},
 		"Outcome": {late(func(s *scene) any {
 			ctx, cancel := context.WithTimeout(s.ctx, time.Nanosecond) // shorter than a round trip
@@ -94,6 +94,7 @@ var blockingCalls = []subject{
 
 	{"recipes", nil, calls{
 		"NewCache": {recipes.NewCache, sceneClient, "/node"}, "Explain": {recipes.Explain, sceneClient, late(heldLock)},
+		"FindQueues":  {recipes.FindQueues, sceneClient, "/"},
 		"ExplainTree": {recipes.ExplainTree, sceneClient, late(heldLock)}, "Tickets": {recipes.Tickets, sceneClient, late(heldLock)},
 	}},
 	{"recipes/ticket", nil, calls{"FindTicket": {recipes.FindTicket, sceneClient, late(heldLock), "/r/lock-0000000000", client.Zxid(1), rejected{}}}},
@@ -193,7 +194,7 @@ var blockingCalls = []subject{
 	{"Partition", func(s *scene) any {
 		return s.keep(<-s.keep(onePartition(s).Join(s.ctx, "me")).(*recipes.Partitions).C(), nil)
 	}, calls{"Release": {}}},
-	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "TryTake": {}}},
+	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {}}},
 	{"Queue/claimed", func(s *scene) any { return filledQueue(s) }, calls{
 		"Claimed": {late(func(s *scene) any {
 			return s.keep(recipes.NewQueue(s.c, "/r").Take(s.ctx)).(*recipes.Delivery).Fence()

@@ -33,6 +33,10 @@ const (
 	// PurposeUnreadable marks a node in an [ExplainTree] whose children are not all readable, so
 	// its holders are unknown.
 	PurposeUnreadable Purpose = "unreadable"
+
+	// PurposeTruncated marks the root of an [ExplainTree] that has too many members and leases to
+	// list. Its locks, elections and semaphores are still complete.
+	PurposeTruncated Purpose = "truncated"
 )
 
 // An Explanation is a snapshot of a node's holders and waiters. Session details are read
@@ -96,14 +100,20 @@ func (e Explanation) claims(hold bool) (some []Claim) {
 // Explain reports the purpose, holders and waiters of the node at path, using a few reads and no
 // writes. A missing node is not an error.
 //
-// It fails with [client.ErrTooMany] if the subtree exceeds 10,000 nodes, [client.ErrNoAuth] if a
-// child is unreadable, or an error from [client.Client.List] or [client.Client.Sessions].
+// It fails with [client.ErrTooMany] if the node has no contenders and its subtree exceeds 10,000
+// nodes, [client.ErrNoAuth] if a child is unreadable, or an error from [client.Client.List] or
+// [client.Client.Sessions].
 func Explain(ctx context.Context, c *client.Client, path string) (Explanation, error) {
 	e, err := explain(ctx, c, path)
 	return e, failed("explain", path, err)
 }
 
 func explain(ctx context.Context, c *client.Client, path string) (Explanation, error) {
+	if keyspace.IsLock(path) {
+		if e, found, err := findLock(ctx, c, nodepath.Parent(path), path); found || err != nil {
+			return e, err
+		}
+	}
 	absent := Explanation{Path: path, Purpose: PurposeAbsent}
 	stat, there, err := c.Exists(ctx, path, client.WithZxid(&absent.Zxid))
 	if err != nil || !there {
@@ -117,6 +127,11 @@ func explain(ctx context.Context, c *client.Client, path string) (Explanation, e
 		return !deep || parent == queueName || parent == permitsName
 	}
 	tree, missing, zxid, err := listNodes(ctx, c, path, near)
+	if errors.Is(err, client.ErrTooMany) {
+		if e, found, err := findLock(ctx, c, path, path); found || err != nil {
+			return e, err
+		}
+	}
 	if errors.Is(err, client.ErrNoNode) {
 		return absent, nil
 	} else if err != nil {
@@ -149,20 +164,6 @@ func explainEphemeral(ctx context.Context, c *client.Client, path string, stat c
 	}
 	all := []Explanation{e}
 	return e, addSessions(ctx, c, all)
-}
-
-// ExplainTree explains every recipe or session-owned node in a single snapshot of the subtree,
-// sorted by path. Pass the result to [Circles] to find deadlocks. It fails with [client.ErrNoNode],
-// [client.ErrTooMany] above 10,000 nodes, or another error listed at [Explain].
-func ExplainTree(ctx context.Context, c *client.Client, path string) ([]Explanation, error) {
-	tree, missing, zxid, err := listNodes(ctx, c, path, nil)
-	if err != nil {
-		return nil, failed("explain", path, err)
-	}
-	all := slices.DeleteFunc(explainTree(tree, missing, zxid), func(e Explanation) bool {
-		return e.Purpose == PurposeNode || e.Purpose == PurposeIdle || e.Purpose == PurposeConfig
-	})
-	return all, failed("explain", path, addSessions(ctx, c, all))
 }
 
 // listNodes reads the node at path and its descendants, or only those whose relative names satisfy
@@ -204,7 +205,7 @@ func addSessions(ctx context.Context, c *client.Client, all []Explanation) error
 	for i := range all {
 		for j := range all[i].Claims {
 			claim := &all[i].Claims[j]
-			if id := client.SessionID(claim.Stat.Owner); id != 0 {
+			if id := client.SessionID(claim.Stat.Owner); id != 0 && claim.Lease == "" {
 				claim.Session.ID, claim.Ended = id, true
 				claims[id] = append(claims[id], claim)
 				last = max(last, id)
@@ -243,7 +244,7 @@ func markLeased(ctx context.Context, c *client.Client, all []Explanation) (err e
 		for j := range all[i].Claims {
 			claim := &all[i].Claims[j]
 			lease := keyspace.LeaseOf(claim.Path, int64(claim.Stat.Owner))
-			if lease == "" {
+			if lease == "" || claim.Lease != "" {
 				continue
 			}
 			if !claim.Ended && !exists[lease] {

@@ -11,37 +11,47 @@ import (
 
 // Circles returns cycles in the wait-for graph of sessions. Each claim in a cycle waits for the
 // next claim's session, and the last waits for the first. A cycle of length one is a session
-// waiting for itself.
+// waiting for itself. In an etcd lock, the lease takes the place of the session.
 //
 // If each session runs a single task, a cycle is a deadlock until a waiter gives up. A session with
 // concurrent tasks may still break it. Pass the result of one [ExplainTree] call; mixing snapshots
 // can produce cycles that never existed.
 func Circles(all ...Explanation) [][]Claim {
-	g := waitGraph{owner: map[string]client.SessionID{}, out: map[client.SessionID][]Claim{}, path: map[client.SessionID]int{}}
+	g := waitGraph{owner: map[string]claimant{}, out: map[claimant][]Claim{}, path: map[claimant]int{}}
 	for _, e := range all {
+		holders := e.Holders()
 		for _, c := range e.Claims {
-			if c.Session.ID != 0 {
-				g.owner[c.Path] = c.Session.ID
+			id := claimant{c.Session.ID, c.Lease}
+			// etcd service registrations look like candidates, but do not wait.
+			if id == (claimant{}) || c.Lease != "" && e.Purpose == PurposeElection {
+				continue
+			}
+			g.owner[c.Path] = id
+			if c.WaitsFor = e.blockedBy(c, holders); c.WaitsFor != "" {
+				g.out[id] = append(g.out[id], c)
 			}
 		}
 	}
-	for _, e := range all {
-		for _, c := range e.Claims {
-			if c.WaitsFor = e.blockedBy(c); c.WaitsFor != "" && c.Session.ID != 0 {
-				g.out[c.Session.ID] = append(g.out[c.Session.ID], c)
-			}
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(g.out)) {
+	for _, id := range slices.SortedFunc(maps.Keys(g.out), claimant.compare) {
 		g.visit(id)
 	}
 	return g.circles
 }
 
+// A claimant is the session or etcd lease that owns a claim.
+type claimant struct {
+	session client.SessionID
+	lease   string
+}
+
+func (a claimant) compare(b claimant) int {
+	return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.lease, b.lease))
+}
+
 // blockedBy returns the node that c is waiting for, or "". The head of a semaphore's queue is
 // blocked by a specific holder only if there is exactly one; otherwise any of them could release.
-func (e Explanation) blockedBy(c Claim) string {
-	switch holders := e.Holders(); {
+func (e Explanation) blockedBy(c Claim, holders []Claim) string {
+	switch {
 	case c.Holds:
 		return ""
 	case e.Purpose != PurposeSemaphore || c.WaitsFor != nodepath.Join(e.Path, permitsName):
@@ -54,16 +64,16 @@ func (e Explanation) blockedBy(c Claim) string {
 
 // waitGraph is the graph of sessions that wait for sessions, during a depth-first search.
 type waitGraph struct {
-	owner   map[string]client.SessionID
-	out     map[client.SessionID][]Claim
-	path    map[client.SessionID]int // the position of a session in the current path, from 1; -1: finished
-	claims  []Claim                  // the current path
+	owner   map[string]claimant
+	out     map[claimant][]Claim
+	path    map[claimant]int // the position of a session in the current path, from 1; -1: finished
+	claims  []Claim          // the current path
 	circles [][]Claim
 }
 
 // visit continues the search from session id. A claim that waits for a session on the current path
 // completes a cycle.
-func (g *waitGraph) visit(id client.SessionID) {
+func (g *waitGraph) visit(id claimant) {
 	if g.path[id] != 0 {
 		return
 	}

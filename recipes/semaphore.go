@@ -15,8 +15,8 @@ import (
 // The parts of a semaphore.
 const (
 	queueName    = layout.WaitersName
-	permitsName  = "permits"
-	permitPrefix = "permit-"
+	permitsName  = layout.PermitsName
+	permitPrefix = layout.PermitPrefix
 )
 
 // A Semaphore is a distributed counting semaphore. Permits are held until released and are never

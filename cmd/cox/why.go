@@ -34,6 +34,8 @@ sessions does work concurrently. Separate paths are read in turn, not as one sna
 nested cox lock commands are not detected, because each has its own session. --json prints one
 object per path, then one per cycle.
 
+why -r / finds the locks that you may read in a tree of any size, including ZooKeeper and etcd locks.
+
   why backup
   why -r /locks
   kill-session 0x1f          force a release; see help kill-session`,

@@ -42,10 +42,14 @@ func (r *explanation) PrintText(o *Output) {
 }
 
 func claimRow(e recipes.Explanation, c recipes.Claim) []string {
+	dir := e.Path
+	if c.Lease != "" && c.Path != e.Path { // the keys of an etcd lock are not its children
+		dir = nodepath.Parent(c.Path)
+	}
 	state := "holds"
 	switch {
 	case !c.Holds:
-		state = "waits for " + nodepath.Relative(c.WaitsFor, e.Path)
+		state = "waits for " + nodepath.Relative(c.WaitsFor, dir)
 	case e.Purpose == recipes.PurposeElection:
 		state = "leads"
 	case e.Purpose == recipes.PurposeMembers || e.Purpose == recipes.PurposeEphemeral:
@@ -59,7 +63,7 @@ func claimRow(e recipes.Explanation, c recipes.Claim) []string {
 	}
 	since := time.UnixMilli(c.Stat.CtimeMS)
 	return []string{
-		state, nodepath.Relative(c.Path, e.Path), since.Format(time.DateTime) + " (" + age(since) + ")", strconv.FormatUint(uint64(c.Stat.Czxid), 10),
+		state, nodepath.Relative(c.Path, dir), since.Format(time.DateTime) + " (" + age(since) + ")", strconv.FormatUint(uint64(c.Stat.Czxid), 10),
 		sessionID(c), clientName(c), sessionEnd(c), shorten(string(c.Data), labelMax),
 	}
 }
@@ -151,6 +155,10 @@ func (r *deadlock) PrintText(o *Output) {
 	}
 	o.Printf("DEADLOCK, unless a session does several things at a time: %s:\n", who)
 	for _, c := range r.claims {
+		if c.Lease != "" {
+			o.Printf("  lease %s by %s waits for %s\n", c.Lease, c.Path, c.WaitsFor)
+			continue
+		}
 		o.Printf("  session %s (%s) by %s waits for %s\n", c.Session.ID, clientName(c), c.Path, c.WaitsFor)
 	}
 }

@@ -25,14 +25,21 @@ func describePurpose(e recipes.Explanation) string {
 		return "there is no such node: nobody holds it, nobody waits"
 	case recipes.PurposeUnreadable:
 		return "holders unknown: no permission to read all of its children"
+	case recipes.PurposeTruncated:
+		return "too many members and leases to list; showing only locks, elections and semaphores"
 	case recipes.PurposeLock:
 		if len(hold) > 0 && hold[0].Shared {
 			state = "held by " + Count(int64(len(hold)), "reader")
+		} else if len(hold) == 0 && wait > 0 && e.Claims[0].Lease != "" {
+			state = "blocked by an etcd lock below its prefix"
 		} else if len(hold) == 0 {
 			state = "kept from everybody by its lock-delay for about another " + timeLeft(e)
 		}
 		return "a lock, " + state + waiting
 	case recipes.PurposeElection:
+		if hold[0].Lease != "" {
+			return "an election, led by the lease " + hold[0].Lease + waiting
+		}
 		return fmt.Sprintf("an election, led by %s (session %s)%s", clientName(hold[0]), sessionID(hold[0]), waiting)
 	case recipes.PurposeSemaphore:
 		taken := 0

@@ -1,0 +1,56 @@
+package recipes
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// explainEtcdLocks explains the etcd locks and elections in a tree, and returns its other nodes.
+// Their contenders are siblings of all other keys, so one unreadable key leaves all holders unknown.
+func explainEtcdLocks(tree []client.Entry, missing missingChildren, zxid client.Zxid) (locks []Explanation, rest []client.Entry) {
+	var keys []client.Entry
+	paths := map[string]bool{}
+	for i, n := range tree {
+		if lock := etcdLockOf(n); lock != "" && i > 0 && missing[nodepath.Parent(lock)] == 0 {
+			keys = append(keys, n)
+			paths[lock] = true
+		} else {
+			rest = append(rest, n)
+		}
+	}
+	for path := range paths {
+		locks = append(locks, explainEtcdLock(path, keys, zxid))
+	}
+	return locks, rest
+}
+
+func etcdLockOf(n client.Entry) string { return keyspace.LockOf(n.Path, int64(n.Stat.Owner)) }
+
+// explainEtcdLock explains one lock, given the sorted contenders of all. A contender waits for the
+// latest earlier key with the lock's prefix, so the lock "a" also waits for the lock "a/b".
+func explainEtcdLock(path string, keys []client.Entry, zxid client.Zxid) Explanation {
+	var line []client.Entry
+	i, _ := slices.BinarySearchFunc(keys, path, func(n client.Entry, path string) int { return nodepath.Compare(n.Path, path) })
+	for ; i < len(keys) && strings.HasPrefix(keys[i].Path, path); i++ {
+		line = append(line, keys[i])
+	}
+	slices.SortStableFunc(line, func(a, b client.Entry) int { return cmp.Compare(a.Stat.Czxid, b.Stat.Czxid) })
+	e := Explanation{Path: path, Purpose: PurposeLock, Zxid: zxid}
+	ahead := ""
+	for _, n := range line {
+		if etcdLockOf(n) == path {
+			lease := keyspace.LeaseOf(n.Path, int64(n.Stat.Owner))
+			e.Claims = append(e.Claims, Claim{Path: n.Path, Stat: n.Stat, Data: n.Data, Holds: ahead == "", WaitsFor: ahead, Lease: lease})
+		}
+		ahead = n.Path
+	}
+	if first := e.Claims[0]; first.Holds && len(first.Data) > 0 { // only candidates have a value
+		e.Purpose = PurposeElection
+	}
+	return e
+}

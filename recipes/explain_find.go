@@ -1,0 +1,98 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// ExplainTree explains every recipe or session-owned node in a single snapshot of the subtree,
+// sorted by path. That includes ZooKeeper and etcd locks. Pass the result to [Circles] to find
+// deadlocks. The cost does not grow with the number of persistent nodes. The caller needs read
+// permission somewhere in the subtree; [PurposeUnreadable] and [PurposeTruncated] mark omissions.
+//
+// Above 10,000 nodes, ExplainTree skips TTL nodes that have children, and locks whose contenders
+// are all persistent nodes. No recipe creates either.
+//
+// It fails with [client.ErrNoNode], [client.ErrTooMany] above 100,000 holders and waiters (10,000
+// nodes if the server predates [client.Client.Find]), or another error listed at [Explain].
+func ExplainTree(ctx context.Context, c *client.Client, path string) ([]Explanation, error) {
+	tree, missing, zxid, err := findNodes(ctx, c, path, wire.FindTransient)
+	truncated := errors.Is(err, client.ErrTooMany)
+	if truncated {
+		tree, missing, zxid, err = findNodes(ctx, c, path, wire.FindContenders)
+	} else if errors.Is(err, client.ErrUnimplemented) {
+		tree, missing, zxid, err = listNodes(ctx, c, path, nil)
+	}
+	if err != nil {
+		return nil, failed("explain", path, err)
+	}
+	all := explainUsed(tree, missing, zxid)
+	if truncated {
+		all = slices.DeleteFunc(all, func(e Explanation) bool { return e.Purpose == PurposeMembers })
+		all = slices.Insert(all, 0, Explanation{Path: path, Purpose: PurposeTruncated, Stat: tree[0].Stat, Zxid: zxid})
+	}
+	return all, failed("explain", path, addSessions(ctx, c, all))
+}
+
+// explainUsed explains the nodes of a tree that are or may be in use, sorted by path.
+func explainUsed(tree []client.Entry, missing missingChildren, zxid client.Zxid) []Explanation {
+	all, rest := explainEtcdLocks(tree, missing, zxid)
+	for _, e := range explainTree(rest, missing, zxid) {
+		if e.Purpose != PurposeNode && e.Purpose != PurposeIdle && e.Purpose != PurposeConfig && !isItemDelay(e.Path) {
+			all = append(all, e)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Explanation) int { return nodepath.Compare(a.Path, b.Path) })
+	return all
+}
+
+// findLock explains the lock, election or semaphore at path from the contenders below root.
+func findLock(ctx context.Context, c *client.Client, root, path string) (e Explanation, found bool, err error) {
+	tree, missing, zxid, err := findNodes(ctx, c, root, wire.FindContenders)
+	if errors.Is(err, client.ErrUnimplemented) {
+		tree, missing, zxid, err = listNodes(ctx, c, root, nil)
+	}
+	if errors.Is(err, client.ErrNoNode) {
+		return Explanation{}, false, nil
+	} else if err != nil {
+		return Explanation{}, false, err
+	}
+	for _, e := range explainUsed(tree, missing, zxid) {
+		switch {
+		case e.Path == root && e.Purpose == PurposeUnreadable:
+			return Explanation{}, false, unreadableError(root)
+		case e.Path == path && e.Purpose != PurposeMembers:
+			return e, true, addSessions(ctx, c, []Explanation{e})
+		}
+	}
+	return Explanation{}, false, nil
+}
+
+// findNodes is like listNodes for a selection of the subtree.
+func findNodes(
+	ctx context.Context, c *client.Client, path string, selection wire.Selection,
+) (tree []client.Entry, missing missingChildren, zxid client.Zxid, err error) {
+	missing = missingChildren{}
+	for e, err := range c.Find(ctx, path, selection, client.WithZxid(&zxid)) {
+		switch {
+		case err != nil:
+			return nil, nil, 0, err
+		case e.Stat == client.Stat{} && e.Path != path:
+			missing[nodepath.Parent(e.Path)]++
+		default:
+			tree = append(tree, e)
+		}
+	}
+	if tree[0].Stat == (client.Stat{}) { // unreadable, or the root of a new cluster
+		if _, _, err = c.Exists(ctx, path); errors.Is(err, client.ErrNoAuth) {
+			missing[path]++
+			err = nil
+		}
+	}
+	return tree, missing, zxid, err
+}

@@ -1,0 +1,190 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// This file interprets the queue layout for operators' tools, which must not depend on it.
+
+// An ItemState tells whether consumers can take a queue item.
+type ItemState string
+
+const (
+	ItemReady   ItemState = "ready"   // consumers can take it
+	ItemClaimed ItemState = "claimed" // a consumer is processing it
+	ItemDelayed ItemState = "delayed" // it is not due yet
+	ItemBlocked ItemState = "blocked" // it has a child node that is unreadable or not the queue's own
+)
+
+// An ItemInfo describes an item in a queue.
+type ItemInfo struct {
+	Name     string      // identifies the item to [Queue.DueOps] and [Queue.CancelOps]
+	Path     string      // of the node that holds the data
+	Stat     client.Stat // of that node
+	State    ItemState
+	Priority int
+	Attempts int64 // deliveries so far, including a current one
+
+	Due     time.Time        // when a delayed item becomes ready, approximately
+	Claimed time.Time        // when a claimed item was taken
+	Session client.SessionID // that took it
+}
+
+// Items iterates over a snapshot of the queue's items, sorted by name. Its last element is
+// [client.ErrNoAuth] if an item was unreadable, or another error from [client.Client.List].
+func (q *Queue) Items(ctx context.Context) iter.Seq2[ItemInfo, error] {
+	return func(yield func(ItemInfo, error) bool) {
+		var item ItemInfo // yielded once its children have been listed
+		var unlisted int64
+		items := q.items()
+		for n, err := range q.c.List(ctx, items, client.WithStats()) {
+			if err != nil {
+				if !errors.Is(err, client.ErrNoNode) {
+					yield(ItemInfo{}, failed("list", q.path, err))
+				}
+				return
+			}
+			switch nodepath.Parent(n.Path) {
+			case q.path:
+				unlisted = n.Stat.NumChildren
+			case item.Path:
+				item.addChild(n)
+			case items:
+				unlisted--
+				if sequence(n.Path) == "" { // consumers ignore it
+					continue
+				}
+				if item.Path != "" && !yield(item, nil) {
+					return
+				}
+				item = newItemInfo(n)
+			}
+		}
+		if item.Path != "" && !yield(item, nil) {
+			return
+		}
+		if unlisted > 0 {
+			yield(ItemInfo{}, failed("list", q.path, unreadableError(items)))
+		}
+	}
+}
+
+func newItemInfo(n client.Entry) ItemInfo {
+	item := ItemInfo{Name: nodepath.Name(n.Path), Path: n.Path, Stat: n.Stat, State: ItemReady}
+	priority, _, _ := strings.Cut(item.Name, "-")
+	item.Priority, _ = strconv.Atoi(priority)
+	if n.Stat.NumChildren > 0 {
+		item.State = ItemBlocked
+	}
+	atNextClaim := client.Stat{Cversion: n.Stat.Cversion + n.Stat.NumChildren + 1}
+	item.Attempts = attemptOf(n.Path, atNextClaim) - 1
+	return item
+}
+
+func (i *ItemInfo) addChild(child client.Entry) {
+	switch stat := child.Stat; nodepath.Name(child.Path) {
+	case claimName:
+		i.State, i.Claimed, i.Session = ItemClaimed, time.UnixMilli(stat.CtimeMS), client.SessionID(stat.Owner)
+	case notDueName:
+		i.State, i.Due = ItemDelayed, time.UnixMilli(stat.MtimeMS+stat.TTLMS)
+	}
+}
+
+// isItemDelay reports whether the TTL node at path delays a queue item.
+func isItemDelay(path string) bool {
+	return nodepath.Name(path) == notDueName && isItem(nodepath.Parent(path))
+}
+
+// isItem reports whether path has the form of a queue item's path.
+func isItem(path string) bool {
+	priority, _, _ := strings.Cut(nodepath.Name(path), "-")
+	return nodepath.Name(nodepath.Parent(path)) == itemsName && sequence(path) != "" &&
+		len(priority) == 3 && strings.Trim(priority, "0123456789") == ""
+}
+
+// Consumers returns the number of consumers that are waiting for an item.
+func (q *Queue) Consumers(ctx context.Context) (int64, error) {
+	stat, _, err := q.c.Exists(ctx, nodepath.Join(q.path, consumersName))
+	return stat.NumChildren, failed("consumers", q.path, err)
+}
+
+// DueOps returns the operations that end the delay of the item with the given [ItemInfo.Name].
+// Their transaction fails with [client.ErrNoNode] if the item is gone or not delayed.
+func (q *Queue) DueOps(name string) ([]client.Op, error) {
+	path, err := q.itemPath("make due", name)
+	if err != nil {
+		return nil, err
+	}
+	return []client.Op{client.DeleteOp(nodepath.Join(path, notDueName))}, nil
+}
+
+// CancelOps returns the operations that remove the item with the given [ItemInfo.Name], which must
+// still have the czxid of its [ItemInfo.Stat], because a queue reuses names after it was empty.
+// Their transaction fails with [client.ErrNoNode] or [client.ErrMismatch] if the item is gone, and
+// with [client.ErrNodeExists] if it is claimed.
+func (q *Queue) CancelOps(name string, czxid client.Zxid) ([]client.Op, error) {
+	path, err := q.itemPath("cancel", name)
+	if err != nil {
+		return nil, err
+	}
+	return []client.Op{client.AbsentOp(nodepath.Join(path, claimName)), client.DeleteTreeOp(path, client.IfCzxid(czxid))}, nil
+}
+
+func (q *Queue) itemPath(op, name string) (string, error) {
+	if sequence(name) == "" || strings.Contains(name, "/") {
+		return "", &Error{Op: op, Path: q.path, Err: client.ErrBadArguments, Detail: "invalid item name " + strconv.Quote(name)}
+	}
+	return nodepath.Join(q.items(), name), nil
+}
+
+const (
+	queueSearchMax  = 20_000 // nodes, not counting items
+	queueSearchPage = 100    // small, because the items on a page are wasted
+)
+
+// FindQueues returns the paths of the queues at or below root that have items or waiting consumers.
+// complete is false if nodes were unreadable, or if the search stopped after 20,000 nodes other than
+// items. It fails like [client.Client.List], except that root need not exist.
+func FindQueues(ctx context.Context, c *client.Client, root string) (paths []string, complete bool, err error) {
+	found, missing := map[string]bool{}, missingChildren{}
+	var asOf client.Zxid
+	for after, searched := "", 0; searched < queueSearchMax; {
+		page, err := c.ListPage(ctx, root, after, queueSearchPage, client.WithStats(), client.AsOf(asOf))
+		if err != nil && !errors.Is(err, client.ErrNoNode) {
+			return nil, false, failed("find queues", root, err)
+		}
+		asOf = page.Zxid
+		for _, n := range page.Entries {
+			if nodepath.Compare(n.Path, after) <= 0 {
+				continue
+			}
+			searched++
+			after = n.Path
+			part := nodepath.Parent(n.Path)
+			inQueue := nodepath.Name(part) == consumersName && strings.HasPrefix(nodepath.Name(n.Path), takePrefix)
+			if isItem(n.Path) {
+				inQueue = true
+				after = nodepath.Join(part, ":") // skips all names that start with a digit
+				delete(missing, part)
+			} else {
+				missing.add(&n)
+			}
+			if queue := nodepath.Parent(part); inQueue && !found[queue] {
+				found[queue] = true
+				paths = append(paths, queue)
+			}
+		}
+		if !page.More {
+			return paths, len(missing) == 0, nil
+		}
+	}
+	return paths, false, nil
+}
