@@ -6,9 +6,16 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 var accessRoutes = []route{
+	{
+		method: "GET", path: "/v1/roots", summary: "list where the caller can start browsing: / if it is readable, else the top nodes of the caller's grants",
+		id: "listRoots", answer: getRoots, params: []param{staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, rootsJSON{}}},
+	},
 	{
 		method: "GET", path: "/v1/may/{path...}", summary: "get the caller's permissions (cdrwa) on a node, with the reason for each denial",
 		id: "getPermissions", answer: getPermissions, params: []param{staleParam},
@@ -25,6 +32,37 @@ var accessRoutes = []route{
 		id:     "setACL", answer: putACL, guards: []string{holdHeader, keyHeader, ifMatch}, accepts: aclUpdateJSON{},
 		returns: []response{{http.StatusOK, mediaJSON, aclJSON{}}},
 	},
+}
+
+type rootsJSON struct {
+	Roots []string `json:"roots"`
+}
+
+func getRoots(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
+	roots, err := r.readableRoots()
+	if err != nil {
+		return err
+	}
+	return r.reply(http.StatusOK, rootsJSON{roots})
+}
+
+// readableRoots returns the roots of the disjoint subtrees in which the caller can start reading.
+func (r *request) readableRoots() ([]string, error) {
+	roots := []string{}
+	for e, err := range r.client.Find(r.ctx, "/", wire.FindRoots) {
+		if errors.Is(err, client.ErrNoAuth) { // no role grants anything
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if len(roots) == 0 || !nodepath.Within(e.Path, roots[len(roots)-1]) {
+			roots = append(roots, e.Path)
+		}
+	}
+	return roots, nil
 }
 
 type permissionsJSON struct {

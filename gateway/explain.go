@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 var explainRoutes = []route{{
@@ -31,7 +32,9 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := r.expectSubtree(r.node()); err != nil {
+	// An explanation reads only a part of a large subtree.
+	nodes, bytes := r.shared.peer().SubtreeBytes(r.absolute(r.node()))
+	if err := r.expect(min(nodes, wire.FindTransientMax) * (entryBytes + bytes/max(nodes, 1))); err != nil {
 		return err
 	}
 	var found []recipes.Explanation

@@ -61,6 +61,9 @@ var walk = []walkStep{
 	{"releaseLock", "DELETE /v1/locks/y", "", 200, "", true},
 	{"acquirePermits", "POST /v1/semaphores/y?permits=1", "", 200, `"/semaphores/y/`, true},
 	{"putItem", "POST /v1/queues/y", "inside", 201, `"/queues/y/`, true},
+	{"listQueues", "GET /v1/queues", "", 200, `"/queues/y"`, false},
+	{"listItems", "GET /v1/queues/y/items", "", 200, "inside", true},
+	{"listRoots", "GET /v1/roots", "", 200, `["/"]`, false},
 	{"takeItem", "POST /v1/queues/y/take", "", 200, "inside", true},
 	{"campaign", "POST /v1/elections/y", "", 200, "", true},
 	{"proclaim", "PUT /v1/elections/y", "v", 204, "", true},
@@ -76,6 +79,7 @@ var walk = []walkStep{
 // a hold, and are in TestQueueInNamespace.
 var notInWalk = []string{
 	"getIndex", "getOpenAPI", "getCluster", "openSession", "renewSession", "closeSession", "rotateToken",
+	"makeItemDue", "cancelItem", // in TestQueueIsOperatedInNamespace
 	"ackItem", "releaseItem", "releasePermits",
 }
 

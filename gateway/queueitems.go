@@ -1,0 +1,263 @@
+package gateway
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	queuesListedMax = 1000
+	itemsCountedMax = 100_000 // in one list of queues
+	itemsPerState   = 50      // in one page of items
+	payloadBytesMax = 4 << 10 // so that a page's payloads fit one MultiRead
+)
+
+var queueItemRoutes = []route{
+	{
+		method: "GET", path: "/v1/queues", summary: "list the queues below /queues, or below a confined caller's grants",
+		id: "listQueues", answer: getQueues, params: []param{staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, queuesJSON{}}},
+	},
+	{
+		method: "GET", path: queuePath + "/items", summary: "count a queue's items by state, and list up to 50 in each state",
+		id: "listItems", answer: getItems,
+		params:  []param{{"after", "pagination cursor: a state's entry in the next field of the previous page", stringSchema}, staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, itemsJSON{}}},
+	},
+	{
+		method: "POST", path: queuePath + "/items/{item}/due", summary: "end an item's delay",
+		id: "makeItemDue", answer: postDue, guards: writeGuards,
+		returns: []response{noContent},
+	},
+	{
+		method: "DELETE", path: queuePath + "/items/{item}", summary: "remove an item that is not claimed",
+		id: "cancelItem", answer: deleteItem, guards: writeGuards,
+		params:  []param{{"czxid", "the listed item's czxid, because names are reused", stringSchema}},
+		returns: []response{noContent},
+	},
+}
+
+type itemCountsJSON struct {
+	Ready    int64 `json:"ready"`
+	Claimed  int64 `json:"claimed"`
+	Delayed  int64 `json:"delayed"`
+	Blocked  int64 `json:"blocked"`
+	OldestMS int64 `json:"oldest_ms,omitempty"` // when the oldest ready item was added or retried
+}
+
+func (c *itemCountsJSON) add(item recipes.ItemInfo) {
+	switch item.State {
+	case recipes.ItemReady:
+		c.Ready++
+		c.OldestMS = min(cmp.Or(c.OldestMS, item.Stat.CtimeMS), item.Stat.CtimeMS)
+	case recipes.ItemClaimed:
+		c.Claimed++
+	case recipes.ItemDelayed:
+		c.Delayed++
+	default:
+		c.Blocked++
+	}
+}
+
+type queuesJSON struct {
+	Queues  []queueSummaryJSON `json:"queues"`
+	Partial bool               `json:"partial,omitempty"` // there may be more
+}
+
+type queueSummaryJSON struct {
+	queueJSON
+	Consumers  int64           `json:"consumers"`
+	Counts     *itemCountsJSON `json:"counts,omitempty"`     // absent beyond itemsCountedMax
+	Unreadable bool            `json:"unreadable,omitempty"` // the numbers are unknown
+}
+
+func getQueues(r *request) error {
+	if err := cmp.Or(r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
+		return err
+	}
+	roots, err := r.readableRoots()
+	if err != nil {
+		return err
+	}
+	if len(roots) == 0 || slices.Contains(roots, "/") {
+		roots = []string{layout.QueuesRoot}
+	}
+	answer := queuesJSON{Queues: []queueSummaryJSON{}}
+	var paths []string
+	for _, root := range roots {
+		found, complete, err := recipes.FindQueues(r.ctx, r.client, root)
+		if err != nil {
+			return err
+		}
+		paths = append(paths, found...)
+		answer.Partial = answer.Partial || !complete || len(paths) > queuesListedMax
+	}
+	countable := int64(itemsCountedMax)
+	for _, path := range slices.Compact(paths[:min(len(paths), queuesListedMax)]) {
+		summary, err := r.summarizeQueue(path, countable)
+		summary.Unreadable = errors.Is(err, client.ErrNoAuth)
+		if err != nil && !summary.Unreadable {
+			return err
+		}
+		if summary.Counts != nil {
+			countable -= summary.Length
+		}
+		answer.Queues = append(answer.Queues, summary)
+	}
+	return r.reply(http.StatusOK, answer)
+}
+
+// summarizeQueue describes a queue, and counts its items by state if it has at most countable.
+func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJSON, err error) {
+	s.Queue = path
+	queue := recipes.NewQueue(r.client, path)
+	if s.Consumers, err = queue.Consumers(r.ctx); err != nil {
+		return s, err
+	}
+	if s.Length, err = queue.Len(r.ctx); err != nil || s.Length > countable {
+		return s, err
+	}
+	var counts itemCountsJSON
+	for item, err := range queue.Items(r.ctx) {
+		if err != nil {
+			return s, err
+		}
+		counts.add(item)
+	}
+	s.Counts = &counts
+	return s, nil
+}
+
+type itemsJSON struct {
+	Queue   string            `json:"queue"`
+	Counts  itemCountsJSON    `json:"counts"`
+	Items   []listedItemJSON  `json:"items"`
+	Next    map[string]string `json:"next"`              // by state, if it has more items
+	Partial bool              `json:"partial,omitempty"` // other items are unreadable
+}
+
+type listedItemJSON struct {
+	Name      string `json:"name"`
+	Path      string `json:"path"`
+	Czxid     string `json:"czxid"`
+	State     string `json:"state"`
+	Priority  int    `json:"priority"`
+	Attempts  int64  `json:"attempts"`
+	AddedMS   int64  `json:"added_ms"`
+	DueMS     int64  `json:"due_ms,omitempty"`
+	ClaimedMS int64  `json:"claimed_ms,omitempty"`
+	Session   string `json:"session,omitempty"`
+	Bytes     int64  `json:"bytes"`
+	valueJSON        // absent above payloadBytesMax, or if the item has just been removed
+}
+
+func newListedItem(i recipes.ItemInfo) listedItemJSON {
+	item := listedItemJSON{
+		Name: i.Name, Path: i.Path, Czxid: i.Stat.Czxid.String(), State: string(i.State), Priority: i.Priority,
+		Attempts: i.Attempts, AddedMS: i.Stat.CtimeMS, Bytes: i.Stat.DataLength,
+	}
+	switch i.State {
+	case recipes.ItemDelayed:
+		item.DueMS = i.Due.UnixMilli()
+	case recipes.ItemClaimed:
+		item.ClaimedMS, item.Session = i.Claimed.UnixMilli(), i.Session.String()
+	}
+	return item
+}
+
+func getItems(r *request) error {
+	path, err := r.queue()
+	if err := cmp.Or(r.queryLevel(), err); err != nil {
+		return err
+	}
+	if err := r.expectPage(path, 0, true); err != nil {
+		return err
+	}
+	answer := itemsJSON{Queue: path, Items: []listedItemJSON{}, Next: map[string]string{}}
+	listed, after := map[recipes.ItemState][]string{}, r.query.Get("after")
+	for item, err := range recipes.NewQueue(r.client, path).Items(r.ctx) {
+		if errors.Is(err, client.ErrNoAuth) && answer.Counts != (itemCountsJSON{}) {
+			answer.Partial = true
+			break
+		} else if err != nil {
+			return err
+		}
+		answer.Counts.add(item)
+		if names := listed[item.State]; len(names) == itemsPerState {
+			answer.Next[string(item.State)] = names[len(names)-1]
+		} else if item.Name > after {
+			listed[item.State] = append(names, item.Name)
+			answer.Items = append(answer.Items, newListedItem(item))
+		}
+	}
+	if err := r.addPayloads(answer.Items); err != nil {
+		return err
+	}
+	return r.reply(http.StatusOK, answer)
+}
+
+func (r *request) addPayloads(items []listedItemJSON) error {
+	var small []*listedItemJSON
+	var reads []client.ReadOp
+	for i, item := range items {
+		if item.Bytes <= payloadBytesMax {
+			small = append(small, &items[i])
+			reads = append(reads, client.GetOf(item.Path))
+		}
+	}
+	results, _, err := r.client.MultiRead(r.ctx, reads)
+	for i, result := range results {
+		if result.Err == nil && result.Stat.Czxid.String() == small[i].Czxid {
+			small[i].valueJSON = newValue(result.Data)
+		}
+	}
+	return err
+}
+
+func postDue(r *request) error {
+	path, err := r.queue()
+	if err != nil {
+		return err
+	}
+	ops, err := recipes.NewQueue(r.client, path).DueOps(r.PathValue("item"))
+	if err != nil {
+		return err
+	}
+	if _, err := r.write(nil, ops, nil); errors.Is(err, client.ErrNoNode) {
+		return problemOf(wire.CodeNoNode, "the item is not delayed, or has left the queue")
+	} else if err != nil {
+		return err
+	}
+	return r.replyEmpty(http.StatusNoContent)
+}
+
+func deleteItem(r *request) error {
+	path, err := r.queue()
+	if err != nil {
+		return err
+	}
+	czxid, _, err := r.number("czxid")
+	if err != nil || czxid == 0 {
+		return badRequest("czxid: want the item's czxid from GET /v1/queues/NAME/items")
+	}
+	ops, err := recipes.NewQueue(r.client, path).CancelOps(r.PathValue("item"), client.Zxid(czxid))
+	if err != nil {
+		return err
+	}
+	switch _, err := r.write(nil, ops, nil); {
+	case errors.Is(err, client.ErrNodeExists):
+		return problemOf(wire.CodeNodeExists, "a consumer has claimed the item; wait for it, or end its session first")
+	case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrMismatch):
+		return problemOf(wire.CodeNoNode, "the item has left the queue, or was retried under a new name")
+	case err != nil:
+		return err
+	}
+	return r.replyEmpty(http.StatusNoContent)
+}
