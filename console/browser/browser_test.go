@@ -55,7 +55,7 @@ func run(m *testing.M) (code int, err error) {
 	}
 	binary = filepath.Join(binaries.Prebuild("cmd/coxswain"), "coxswain")
 	defer binaries.Remove()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	places, err := process.Loopback(1)
 	if err != nil {
@@ -129,6 +129,8 @@ func create(t *testing.T, c *client.Client, path, data string, options ...client
 		t.Fatal(err)
 	}
 }
+
+func errorOf[T any](_ T, err error) error { return err }
 
 // tab is a tab of the browser.
 type tab struct {

@@ -3,7 +3,6 @@ package browser
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -97,7 +96,7 @@ func TestALockMovesAndASessionIsEnded(t *testing.T) {
 		got <- err
 	}()
 	p := open(t, "")
-	// The headline is the second one while another test's tree is too large to search.
+	// The headline is the second one while another test has unreadable nodes.
 	p.until(`/All is well|No problems found/.test(document.querySelector("h1")?.innerText)`)
 	p.shows("Longest waits", "/locks/report", "stuck-worker")
 	p.click("/locks/report")
@@ -116,11 +115,7 @@ func TestALockMovesAndASessionIsEnded(t *testing.T) {
 func TestEtcdKeyLinksToItsLease(t *testing.T) {
 	t.Parallel()
 	for _, call := range [][2]string{{"lease/grant", `{"ID":255,"TTL":600}`}, {"kv/put", `{"key":"L2FwcC9hIMOk","lease":255}`}} {
-		r, err := http.Post(etcd+"/v3/"+call[0], "application/json", strings.NewReader(call[1]))
-		must(t, err)
-		if r.Body.Close(); r.StatusCode != http.StatusOK {
-			t.Fatalf("%s: %s", call[0], r.Status)
-		}
+		callEtcd(t, call[0], call[1])
 	}
 	p := open(t, "#/nodes/etcd/keys/.~app.~a!20%7Dc3%7Da4")
 	p.shows("/app/a ä")
@@ -272,13 +267,14 @@ func TestAccessibility(t *testing.T) {
 		t.Fatal(err)
 	}
 	create(t, c, "/config/checked", `{"a":1}`)
+	must(t, errorOf(recipes.NewQueue(c, "/queues/checked").PutAfter(t.Context(), patience, []byte("job"))))
 	id := c.Session().ID.String()
 	p := open(t, "")
 	if _, err := chromedp.Call(p.ctx, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true}); err != nil { // axe is no script of the page
 		t.Fatal(err)
 	}
 	p.do(chromedp.Reload())
-	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/queues", "#/sessions", "#/sessions/" + id, "#/services", "#/config", "#/config/checked", "#/nodes/none"} {
+	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/queues", "#/queues/queues/checked", "#/config/checked?edit", "#/sessions", "#/sessions/" + id, "#/services", "#/config", "#/config/checked", "#/nodes/none"} {
 		p.visit(address)
 		p.until(`document.querySelector("h1") && !document.body.innerText.includes("Reading…")`)
 		found, err := chromedp.Run(p.ctx, chromedp.Evaluate[[]string](`if (!window.axe) { `+string(axe)+` }

@@ -9,20 +9,30 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-func TestQueuesShowItemStates(t *testing.T) {
+func TestQueueIsOperated(t *testing.T) {
 	t.Parallel()
-	queue := recipes.NewQueue(connect(t, "mailer"), "/queues/mail")
-	for _, delay := range []time.Duration{0, 0, time.Hour} {
-		_, err := queue.PutAfter(t.Context(), delay, []byte("letter"))
-		must(t, err)
+	queue := recipes.NewQueue(connect(t, "mailer"), "/queues/mail/eu")
+	for i := range 60 {
+		must(t, errorOf(queue.PutAfter(t.Context(), time.Hour, fmt.Appendf(nil, `{"remind":"user%d@example.org"}`, i))))
 	}
-	_, err := queue.Take(t.Context())
-	must(t, err)
+	for _, payload := range []string{"welcome", "<b>receipt</b>"} {
+		must(t, errorOf(queue.Put(t.Context(), []byte(payload))))
+	}
+	must(t, errorOf(queue.Take(t.Context())))
 	p := open(t, "#/queues")
-	p.until(`/\/queues\/mail\s+3\s+0/.test(document.body.innerText)`)
-	p.click("/queues/mail")
-	p.shows("delayed until about", "claimed by", "ready")
+	p.until(`/mail.eu\s+62\s+1\s+1\s+60/.test(document.body.innerText)`)
+	p.click("/queues/mail/eu")
+	p.shows("due in", "claimed by", "<b>receipt</b>", "50 of 60")
 	p.fits("queue")
+	p.clickOn("[data-key=ready] button")
+	p.clickOn("dialog .danger")
+	p.until(`!document.body.innerText.includes("receipt")`)
+	p.click("Next page")
+	p.shows("10 of 60")
+	p.click("Make due")
+	p.clickOn("dialog .primary")
+	p.shows("9 of 59")
+	must(t, errorOf(queue.TryTake(t.Context())))
 }
 
 func TestTreeScrollsToNodeBelowLongList(t *testing.T) {

@@ -82,13 +82,14 @@ func troubledTeam(t *testing.T) (client.Secret, *recipes.Config[json.RawMessage]
 	return token, config
 }
 
-// fits fails if the page scrolls sideways on a phone or a desktop. It saves screenshots in the
+// fits fails if the page or its menu scrolls sideways on a phone or a desktop. It saves screenshots in the
 // directory that CONSOLE_SCREENSHOTS names, if any.
 func (p *tab) fits(name string) {
 	p.Helper()
 	for _, width := range []int64{390, 1280} {
 		p.do(chromedp.EmulateViewport(width, 900))
-		overflow, err := chromedp.Run(p.ctx, chromedp.Evaluate[int]("document.documentElement.scrollWidth - innerWidth"))
+		overflow, err := chromedp.Run(p.ctx, chromedp.Evaluate[int](`Math.ceil(Math.max(document.documentElement.scrollWidth,
+			document.querySelector("#pages a:last-child").getBoundingClientRect().right)) - innerWidth`))
 		if must(p.T, err); overflow > 0 {
 			p.Errorf("%s is %d px too wide at %d px", name, overflow, width)
 		}
@@ -113,8 +114,8 @@ func TestTeamMemberSeesProblemsAndRollsBack(t *testing.T) {
 	p.click("Config")
 	p.click("limits")
 	p.click("Edit")
-	p.do(chromedp.SetValue(chromedp.CSS("dialog textarea"), secondLimits))
-	p.clickOn("dialog .primary")
+	p.do(chromedp.SetValue(chromedp.CSS("textarea"), secondLimits))
+	p.click("Save")
 	p.shows("Current value, version 2", `-   "rate": 100,`, `+   "rate": 5,`)
 	p.fits("config")
 	p.click("Roll back")

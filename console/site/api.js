@@ -1,4 +1,5 @@
 // Requests to the service.
+import {follow, noteContact, noteQuorum, refresh, untilSilent} from "./live.js";
 import {scoped} from "./namespace.js";
 import {encodePath, setClock} from "./text.js";
 
@@ -11,16 +12,42 @@ export class Problem extends Error {
 	}
 }
 
-let zxid; // up to which answers have shown the data
+const deadlineMS = 15000; // longer than the gateway's own
+const heartbeatMS = 1000;
+const lagMaxMS = 2000; // a server confirms every second that it is current
 
-// latestZxid returns a transaction after which nothing was missed, if changes are followed from there.
-export const latestZxid = () => zxid;
+// exchange is fetch with a deadline. It fails with status 0 if there is no complete response.
+export async function exchange(url, {method = "GET", signal, ...options} = {}) {
+	const limit = AbortSignal.any([AbortSignal.timeout(deadlineMS), signal, method === "GET" && untilSilent()].filter(Boolean));
+	try {
+		const answer = await fetch(url, {method, ...options, signal: limit, cache: "no-store"});
+		noteContact(true);
+		if (answer.headers.has("Date")) setClock(answer.headers.get("Date"));
+		return {answer, text: await answer.text()};
+	} catch (error) {
+		if (signal?.aborted) throw error;
+		if (!limit.aborted) noteContact(false);
+		throw new Problem(0, {title: method === "GET"
+			? "Cannot reach the server. Check that it is running and that you are connected."
+			: "The server did not respond. The request may still take effect."});
+	}
+}
+
+// watchServer keeps checking that the server responds and has a quorum.
+export function watchServer() {
+	const check = async () => {
+		const {answer, text} = await exchange("../v1/may/?level=stale"); // needs no permission
+		const lagMS = Date.parse(answer.headers.get("Date")) - Date.parse(answer.headers.get("Coxswain-Up-To-Date"));
+		noteQuorum(answer.ok ? lagMS <= lagMaxMS : !text.includes("NoQuorum"));
+	};
+	follow(new AbortController().signal, check, () => {}, heartbeatMS);
+}
 
 let token; // for changes: only pages of this console can read it
 
 async function changeToken() {
-	const answer = await fetch("token");
-	token = answer.ok ? await answer.text() : "";
+	const {answer, text} = await exchange("token");
+	token = answer.ok ? text : "";
 	return token;
 }
 
@@ -35,16 +62,8 @@ export async function call(method, resource, {path = "", query, body, headers: m
 		const headers = {Accept: "application/json", ...more};
 		if (method !== "GET") headers["Coxswain-Console"] = token ?? await changeToken();
 		if (body instanceof Uint8Array) headers["Content-Type"] = "application/octet-stream";
-		let answer;
-		try {
-			answer = await fetch(url, {method, headers, body, signal, cache: "no-store"});
-		} catch (error) {
-			if (error.name === "AbortError") throw error;
-			throw new Problem(0, {title: "Cannot reach the server. Check that it is running and that you are connected."});
-		}
-		if (answer.headers.has("Date")) setClock(answer.headers.get("Date"));
-		zxid = answer.headers.get("Coxswain-Zxid") ?? zxid;
-		const text = await answer.text();
+		const {answer, text} = await exchange(url, {method, headers, body, signal});
+		if (method !== "GET") refresh();
 		const isJSON = /json/.test(answer.headers.get("Content-Type"));
 		if (answer.ok && raw) return text;
 		if (answer.ok) return isJSON && text ? JSON.parse(text) : null;
@@ -58,54 +77,18 @@ export async function call(method, resource, {path = "", query, body, headers: m
 	}
 }
 
-const quorumRetryMS = 10000;
-let quorumLostAt = -Infinity;
+// get reads this server's copy of a resource, which never waits for a quorum and includes the
+// console's own writes. watchServer reports when that copy lags.
+export const get = (resource, options = {}) =>
+	call("GET", resource, resource === "cluster" ? options : {...options, query: {...options.query, level: "stale"}});
 
-// get reads a resource. Without a quorum it reads this server's copy, and shows a notice.
-export async function get(resource, options = {}) {
-	if (resource === "cluster") return call("GET", resource, options); // it needs no quorum
-	const notice = document.getElementById("stale");
-	if (performance.now() - quorumLostAt > quorumRetryMS) {
-		try {
-			const data = await call("GET", resource, options);
-			notice.hidden = true;
-			return data;
-		} catch (error) {
-			if (error.code !== "NoQuorum") throw error;
-			quorumLostAt = performance.now();
-		}
-	}
-	notice.hidden = false;
-	return call("GET", resource, {...options, query: {...options.query, level: "stale"}});
-}
-
-// allowed returns what the user may do with a node, as letters of cdrwa. Nothing, if that cannot be found out.
-export const allowed = async (path, signal) => {
-	try {
-		return (await get("may", {path, signal})).allowed;
-	} catch {
-		return "";
-	}
+// ignoring returns a catch handler that turns errors with the given codes into undefined.
+export const ignoring = (...codes) => (error) => {
+	if (!codes.includes(error.code)) throw error;
 };
 
-// follow loads something again and again while the page is looked at, and shows it. It waits longer if loading is expensive.
-export async function follow(signal, everyMS, load, show) {
-	while (!signal.aborted) {
-		const start = performance.now();
-		let data, error;
-		try {
-			data = await load(signal);
-		} catch (problem) {
-			error = problem;
-		}
-		if (signal.aborted) return;
-		show(data, error);
-		await pause(Math.max(everyMS, 10 * (performance.now() - start)), signal);
-		while (document.hidden && !signal.aborted) await pause(everyMS, signal);
-	}
-}
+// allowed returns what the user may do with a node, as letters of cdrwa.
+export const allowed = async (path, signal) => (await get("may", {path, signal})).allowed;
 
-const pause = (ms, signal) => new Promise((resolve) => {
-	const timer = setTimeout(resolve, ms);
-	signal.addEventListener("abort", () => { clearTimeout(timer); resolve(); }, {once: true});
-});
+// readRoots returns ["/"], or the top nodes of a confined user's grants.
+export const readRoots = async (signal) => (await get("roots", {signal})).roots;

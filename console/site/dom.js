@@ -71,6 +71,12 @@ export function table(label, columns, rows) {
 		h("tbody", {role: "rowgroup"}, rows.map(({key, cells, style}) => h("tr", {role: "row", "data-key": key, class: style}, cells.map(cell)))));
 }
 
+// failure shows an error, if there is one.
+export const failure = (error) => error && h("p", {class: "error", role: "alert"}, error.message);
+
+// remark returns a paragraph of secondary text.
+export const remark = (...content) => h("p", {class: "muted"}, content);
+
 // announce says something to screen readers.
 export function announce(text) {
 	document.getElementById("status").textContent = text;

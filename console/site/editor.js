@@ -1,10 +1,7 @@
-import {call, get} from "./api.js";
-import {h, patch} from "./dom.js";
-import {holdsKeys} from "./etcd.js";
-import {editable, forms, fromBase64, textOf} from "./formats.js";
-import {bytes, parentOf, since} from "./text.js";
-
-const nodeBytesMax = 1 << 20, etcdBytesMax = 3 << 19;
+import {diff} from "./diff.js";
+import {announce, h, patch} from "./dom.js";
+import {editable, forms, indentJSON, isJSON, textOf} from "./formats.js";
+import {bytes, since} from "./text.js";
 
 const indentedMax = 1 << 18; // bytes: editors of browsers are slow with many lines
 
@@ -12,27 +9,38 @@ const drafts = new Map(); // by path: what was typed and not saved, for those wh
 
 addEventListener("beforeunload", (event) => { if (drafts.size) event.preventDefault(); });
 
-// editor edits the data of a node in one form. Data are saved only if nobody has changed the node since it was read. If somebody has, both
-// versions are shown, and saving replaces the one that was shown. end is called after the node was saved, or the changes were discarded.
-export function editor({node, form, end}) {
-	if (form === "json" && node.data.length > indentedMax) form = "text";
-	if (form !== "hex" && !editable(textOf(node.data))) form = "hex";
-	const draft = drafts.get(node.path) ?? {form, stat: node.stat, data: node.data, text: forms[form].read(node.data)};
+// editor edits the value of a node or a configuration in one form, starting from the revision base:
+// {data, zxid, version, timeMS}. store(data, base, comment) must fail if base is no longer the latest
+// revision. The editor then shows the result of latest() too, and the next save replaces that one.
+// With reviewed, it previews the changes and asks for a comment. end is called after a save or discard.
+export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = false, latest, store, end}) {
+	if (form === "json" && base.data.length > indentedMax) form = "text";
+	if (form !== "hex" && !editable(textOf(base.data))) form = "hex";
+	const key = noun + path;
+	const draft = drafts.get(key) ?? {form, base, text: forms[form].read(base.data), comment: ""};
+	base = draft.base;
+	const original = base.data;
 	const {read, write} = forms[draft.form];
 	const text = h("textarea", {spellcheck: "false", "aria-label": "Your data as " + forms[draft.form].name, dir: draft.form === "text" ? "auto" : "ltr"});
 	text.value = draft.text;
 	const yours = h("h3", {hidden: true}, "Yours");
 	const message = h("div", {role: "alert"}), theirs = h("div", {class: "theirs", hidden: true}), save = h("button", {class: "primary", onclick: submit}, "Save");
 	const columns = h("div", {class: "versions"}, h("div", null, yours, text), theirs);
-	text.oninput = () => drafts.set(node.path, {...draft, text: text.value});
-	text.onkeydown = (event) => {
+	const preview = h("div"), comment = h("input", {name: "comment", autocomplete: "off", value: draft.comment});
+	const showChanges = () => reviewed && patch(preview, diff(read(base.data), draft.form === "json" && isJSON(text.value) ? indentJSON(text.value) : text.value));
+	text.oninput = comment.oninput = () => {
+		drafts.set(key, {...draft, text: text.value, comment: comment.value});
+		showChanges();
+	};
+	showChanges();
+	text.onkeydown = comment.onkeydown = (event) => {
 		if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) submit();
-		if (event.key === "Escape" && text.value === read(draft.data)) finish(false);
+		if (event.key === "Escape" && text.value === read(original)) finish();
 	};
 
-	function finish(saved) {
-		drafts.delete(node.path);
-		end(saved);
+	function finish() {
+		drafts.delete(key);
+		end();
 	}
 
 	function complain(problem) {
@@ -41,22 +49,23 @@ export function editor({node, form, end}) {
 	}
 
 	async function submit() {
+		if (save.disabled) return;
 		patch(message);
 		let data;
 		try {
-			data = write(text.value, draft.data);
+			data = write(text.value, original);
 		} catch (error) {
 			return complain((draft.form === "json" ? "This is not valid JSON: " : "") + error.message);
 		}
-		const lengthMax = holdsKeys(parentOf(node.path)) ? etcdBytesMax : nodeBytesMax;
-		if (data.length > lengthMax) return complain(`The data is ${bytes(data.length)}; the limit is ${bytes(lengthMax)}.`);
+		if (data.length > bytesMax) return complain(`The data is ${bytes(data.length)}; the limit is ${bytes(bytesMax)}.`);
 		save.disabled = true;
 		try {
-			await call("PUT", "nodes", {path: node.path, headers: {"If-Match": `"${draft.stat.mzxid}"`}, body: data});
-			return finish(true);
+			await store(data, base, comment.value);
+			announce("Saved");
+			return finish();
 		} catch (error) {
-			if (error.code === "Mismatch") await showTheirs();
-			else complain(error.code === "NoNode" ? "This node was deleted. Copy your text if you need it." : error.message);
+			if (["Mismatch", "NodeExists"].includes(error.code)) await showTheirs();
+			else complain(error.code === "NoNode" ? `This ${noun} was deleted. Copy your text if you need it.` : error.message);
 		} finally {
 			save.disabled = false;
 		}
@@ -66,25 +75,27 @@ export function editor({node, form, end}) {
 	async function showTheirs() {
 		let found;
 		try {
-			found = await get("nodes", {path: node.path, query: {as: "base64"}});
+			found = await latest();
 		} catch (error) {
 			return complain(error.message);
 		}
-		const {stat} = found, data = fromBase64(found.base64), other = forms[draft.form].fits(data) ? read(data) : forms.hex.read(data);
-		patch(message, h("div", {class: "critical note"}, h("strong", null, "Not saved: this node was changed while you edited it."),
-			h("p", null, `You edited version ${draft.stat.version}. The latest is version ${stat.version}, saved `, since(stat.mtime_ms, " ago"), ". Review the differences before overwriting it.")));
-		patch(theirs, h("h3", null, `Theirs, version ${stat.version}`), h("pre", {tabindex: "0", "aria-label": "Their data"}, marked(other.split("\n"), text.value.split("\n"))));
+		const {data, version, timeMS} = found, other = [forms[draft.form], forms.text, forms.hex].find((f) => f.fits(data)).read(data);
+		patch(message, h("div", {class: "critical note"}, h("strong", null, `Not saved: this ${noun} was changed while you edited it.`),
+			h("p", null, `You edited version ${base.version}. The latest is version ${version}, saved `, since(timeMS, " ago"), ". Review the differences before overwriting it.")));
+		patch(theirs, h("h3", null, `Theirs, version ${version}`), h("pre", {tabindex: "0", "aria-label": "Their data"}, marked(other.split("\n"), text.value.split("\n"))));
 		theirs.hidden = yours.hidden = false;
 		columns.classList.add("two");
-		draft.stat = stat;
-		save.textContent = `Save over version ${stat.version}`;
+		base = found;
+		showChanges();
+		save.textContent = `Save over version ${version}`;
 		text.focus();
 	}
 
 	return {
 		focus: () => text.focus(),
 		element: h("section", {"aria-label": "Editor", class: "editor"}, message, columns,
-			h("div", {class: "actions"}, save, h("button", {onclick: () => finish(false)}, "Discard"), h("span", {class: "muted"}, forms[draft.form].name + " · Ctrl+Enter saves"))),
+			reviewed && [h("h2", null, "Changes"), preview, h("label", null, "Comment", comment)],
+			h("div", {class: "actions"}, save, h("button", {onclick: finish}, "Discard"), h("span", {class: "muted"}, forms[draft.form].name + " · Ctrl+Enter saves"))),
 	};
 }
 

@@ -3,6 +3,7 @@
 import {get} from "./api.js";
 import {h, table} from "./dom.js";
 import {selectedNamespace} from "./namespace.js";
+import {listServices} from "./services.js";
 import {address, bytes, count, nodeLink, user} from "./text.js";
 
 /**
@@ -36,7 +37,9 @@ export async function readServices(signal) {
 	let partial = others.length > namespacesScanned;
 	for (const namespace of [selected, ...others.slice(0, namespacesScanned).map((n) => n.name)]) {
 		try {
-			for (const service of (await get("services", {query: {instances: true, namespace}, signal})).services) {
+			const found = await (namespace === selected ? listServices(signal) : get("services", {query: {instances: true, namespace}, signal}));
+			partial ||= Boolean(found.partial);
+			for (const service of found.services) {
 				services.push({...service, namespace});
 				partial ||= Boolean(service.unreadable);
 			}

@@ -1,4 +1,4 @@
-import {resetToken} from "./api.js";
+import {exchange, resetToken} from "./api.js";
 import {ask, h} from "./dom.js";
 
 let asking = false;
@@ -15,8 +15,8 @@ export async function logIn(then) {
 		body: [field("User", {name: "user", autocomplete: "username", autofocus: true}),
 			field("Password or token", {name: "password", type: "password", autocomplete: "current-password"})],
 		act: async (form) => {
-			const answer = await fetch("login", {method: "POST", body: new URLSearchParams(form)});
-			if (!answer.ok) throw new Error((await answer.text()).trim());
+			const {answer, text} = await exchange("login", {method: "POST", body: new URLSearchParams(form)});
+			if (!answer.ok) throw new Error(text.trim());
 		},
 	});
 	asking = false;

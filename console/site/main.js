@@ -1,7 +1,8 @@
 // The address of a page is in the fragment of the URL: #/nodes/app/db?as=hex. So links can be shared, and no server's log has them.
-import {get, Problem} from "./api.js";
+import {get, ignoring, watchServer} from "./api.js";
 import {configs} from "./configs.js";
 import {h, patch} from "./dom.js";
+import {follow, refresh} from "./live.js";
 import {logIn, logOut} from "./login.js";
 import {locks} from "./locks.js";
 import {namespaceMenu, selectDefault} from "./namespace.js";
@@ -54,17 +55,16 @@ function notFound(main) {
 	main.append(h("h1", null, "There is no such page"), h("p", null, h("a", {href: "#/"}, "Go to the overview")));
 }
 
+async function readUser() {
+	const query = {namespace: ""}, lowLevel = ignoring("Unimplemented");
+	const who = await get("whoami", {query}).catch(lowLevel) ?? {login_required: false};
+	const listed = (await get("namespaces", {query}).catch(lowLevel))?.namespaces ?? [];
+	return {who, names: [...new Set([...listed.map((n) => n.name), ...who.namespaces ?? []])]};
+}
+
 // showUser shows who is logged in, and how to change that.
-async function showUser() {
-	let who = {}, names = [];
-	try {
-		const query = {namespace: ""};
-		who = await get("whoami", {query});
-		names = [...new Set([...(await get("namespaces", {query})).namespaces.map((n) => n.name), ...who.namespaces ?? []])];
-	} catch (error) {
-		if (!(error instanceof Problem)) throw error;
-		if (error.code === "Unimplemented") who = {login_required: false}; // by the feature level of the cluster
-	}
+function showUser({who, names} = {who: {}, names: []}) {
+	if (who.user && asked) return restart(); // another tab has logged in
 	if (!who.administrator && selectDefault(names)) return restart();
 	document.body.dataset.user = who.user ?? "";
 	document.body.classList.toggle("administers", who.administrator || who.login_required === false);
@@ -78,7 +78,7 @@ function restart() {
 	shown?.controller.abort();
 	shown = undefined;
 	navigate();
-	showUser();
+	refresh();
 }
 
 addEventListener("hashchange", navigate);
@@ -100,4 +100,6 @@ document.getElementById("skip").onclick = (event) => {
 	event.preventDefault();
 	main.focus();
 };
-restart();
+navigate();
+watchServer();
+follow(new AbortController().signal, readUser, showUser);

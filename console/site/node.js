@@ -1,9 +1,10 @@
-import {allowed, call, get} from "./api.js";
+import {allowed, call, get, ignoring, readRoots} from "./api.js";
 import {configAddress} from "./configs.js";
-import {announce, ask, h, patch} from "./dom.js";
+import {announce, ask, failure, h, patch, remark} from "./dom.js";
 import {editor} from "./editor.js";
-import {displayName} from "./etcd.js";
+import {displayName, holdsKeys} from "./etcd.js";
 import {bestForm, dumpLines, forms, fromBase64, textOf} from "./formats.js";
+import {follow} from "./live.js";
 import {claims} from "./locks.js";
 import {sessionLink} from "./sessions.js";
 import {address, bytes, count, join, lasted, nameOf, nodeLink, parentOf, plain, since, user} from "./text.js";
@@ -11,41 +12,61 @@ import {address, bytes, count, join, lasted, nameOf, nodeLink, parentOf, plain, 
 // Nodes with more children are not explained: that would read all of them.
 const explainedMax = 1000;
 
-// nodeView shows one node in an element. show goes to a node, refresh reads it again.
+const nodeBytesMax = 1 << 20, etcdBytesMax = 3 << 19;
+
+async function readValue(path, signal) {
+	const {base64, stat} = await get("nodes", {path, query: {as: "base64"}, signal});
+	return {data: fromBase64(base64), stat};
+}
+
+// readNode reads what a node's page shows. It reuses the expensive parts of last that have not changed.
+async function readNode(path, last, signal) {
+	let stat;
+	try {
+		({stat} = await get("children", {path, query: {names: true, limit: 1}, signal}));
+	} catch (error) {
+		if (error.code === "NoNode") return {path, absent: true, above: await allowed(parentOf(path), signal)};
+		const roots = error.code === "NoAuth" ? await readRoots(signal) : [];
+		if (!roots.length || roots[0] === "/") throw error;
+		return {path, roots};
+	}
+	const unused = stat.pzxid === last?.stat?.pzxid && !last.use?.claims.length && !last.use?.permits;
+	const [value, may, above, list, use] = await Promise.all([
+		stat.mzxid === last?.stat?.mzxid ? {data: last.data, stat} : readValue(path, signal),
+		allowed(path, signal), allowed(parentOf(path), signal), get("acl", {path, signal}).catch(ignoring("NoAuth", "Unimplemented")),
+		unused ? last.use : explain(path, stat, signal)]);
+	return {path, ...value, may, above, list, use};
+}
+
+async function explain(path, stat, signal) {
+	if (stat.kind !== "ephemeral" && (!stat.num_children || stat.num_children > explainedMax)) return undefined;
+	return (await get("explain", {path, signal}).catch(ignoring("NoAuth", "TooMany")))?.explanations[0];
+}
+
+const revisionOf = ({data, stat}) => ({data, zxid: stat.mzxid, version: stat.version, timeMS: stat.mtime_ms});
+
+// nodeView shows one node in an element. show goes to a node.
 export function nodeView(element, signal, leave) {
-	let path, form, node, editing, error;
+	let path, form, node, editing, error, following;
+	let drawn; // the data in body, which is expensive to draw again
 	const head = h("div"), body = h("div"), below = h("div");
 	element.append(head, body, below);
 
-	async function read() {
-		const wanted = path;
-		const current = () => !signal.aborted && path === wanted;
-		try {
-			const {base64, stat} = await get("nodes", {path, query: {as: "base64"}, signal});
-			if (!current()) return;
-			node = {...node, path, data: fromBase64(base64), stat};
-			error = undefined;
-			draw();
-			const [may, above, list, use] = await Promise.all([allowed(wanted, signal), allowed(parentOf(wanted), signal), readACL(wanted), explain(wanted, stat)]);
-			if (current()) Object.assign(node, {may, above, list, use});
-		} catch (problem) {
-			if (!current()) return;
+	// load starts following the node afresh, and calls then once it is shown.
+	function load(then) {
+		following?.abort();
+		following = new AbortController();
+		follow(AbortSignal.any([signal, following.signal]), (signal) => readNode(path, node, signal), (found, problem) => {
+			node = found;
 			error = problem;
-			if (problem.status === 404) node = {path, above: await allowed(parentOf(wanted), signal)};
-		}
-		if (current()) draw();
-	}
-
-	const readACL = (path) => get("acl", {path, signal}).catch(() => undefined);
-
-	async function explain(path, stat) {
-		if (stat.kind !== "ephemeral" && (!stat.num_children || stat.num_children > explainedMax)) return undefined;
-		const found = await get("explain", {path, signal}).catch(() => undefined);
-		return found?.explanations[0];
+			draw();
+			then?.();
+			then = undefined;
+		});
 	}
 
 	function draw() {
-		const there = node?.stat && !(error?.status === 404);
+		const there = node?.stat;
 		const {may = "", above = ""} = node ?? {};
 		patch(head, crumbs(path),
 			h("div", {class: "title"}, h("h1", null, path === "/" ? "/" : user(displayName(parentOf(path), nameOf(path)))),
@@ -53,23 +74,31 @@ export function nodeView(element, signal, leave) {
 					there && may.includes("w") && !editing && h("button", {onclick: edit}, "Edit"),
 					there && may.includes("c") && node.stat.kind !== "ephemeral" && h("button", {onclick: () => create(path)}, "New child"),
 					there && path !== "/" && above.includes("d") && h("button", {class: "quiet", onclick: remove}, "Delete"))),
-			error && (error.status === 404
-				? h("p", {class: "muted"}, "This node does not exist. ", above.includes("c") && h("button", {onclick: () => create(parentOf(path), nameOf(path))}, "Create it"))
-				: h("p", {class: "error", role: "alert"}, error.message)));
-		if (!node) return;
-		if (!editing) patch(body, there && dataView(node, form));
+			failure(error),
+			node?.absent && remark("This node does not exist. ", above.includes("c") && h("button", {onclick: () => create(parentOf(path), nameOf(path))}, "Create it")),
+			node?.roots && [remark("You may not read this node. Your grants start at:"), h("ul", {class: "plain"}, node.roots.map((root) => h("li", null, nodeLink(root))))]);
+		if (!editing && (!drawn || drawn !== node?.data)) {
+			drawn = node?.data;
+			patch(body, there && dataView(node, form));
+		}
 		patch(below, there && details(node, protect));
 	}
 
 	function edit() {
 		if (historyOf(node)) return location.assign(historyOf(node)); // a direct write would bypass the history
-		const shown = form ?? bestForm(node.data);
-		editing = editor({node, form: shown, end: (saved) => {
-			editing = undefined;
-			body.replaceChildren();
-			if (saved) announce("Saved");
-			read().then(() => head.querySelector("button")?.focus());
-		}});
+		const edited = path;
+		editing = editor({
+			noun: "node", path, base: revisionOf(node), form: form ?? bestForm(node.data),
+			bytesMax: holdsKeys(parentOf(path)) ? etcdBytesMax : nodeBytesMax,
+			latest: () => readValue(edited).then(revisionOf),
+			store: (data, base) => call("PUT", "nodes", {path: edited, headers: {"If-Match": `"${base.zxid}"`}, body: data}),
+			end: () => {
+				if (path !== edited) return;
+				editing = drawn = undefined;
+				body.replaceChildren();
+				load(() => head.querySelector("button")?.focus());
+			},
+		});
 		body.replaceChildren(editing.element);
 		draw();
 		editing.focus();
@@ -86,19 +115,17 @@ export function nodeView(element, signal, leave) {
 				await call("PUT", "nodes", {path: made, query: {parents: true}, headers: {"If-None-Match": "*"}, body: new TextEncoder().encode(fields.get("data").replaceAll("\r\n", "\n"))});
 			},
 		});
-		if (done && made === path) read();
-		else if (done) location.hash = address("nodes", made);
+		if (done) location.hash = address("nodes", made);
 	}
 
 	async function protect() {
 		const {path, list} = node;
-		const done = await ask({
+		await ask({
 			title: "Edit access control list", action: "Save",
 			body: [h("label", null, "Entries, one per line", h("textarea", {name: "acl", rows: "5", spellcheck: "false", autofocus: true}, list.acl.join("\n"))),
 				h("p", {class: "muted"}, "For example, user:alice:rw or world:anyone:r. Permissions: create children (c), delete children (d), read (r), write (w), change this list (a). If the list is empty, roles apply.")],
 			act: (fields) => call("PUT", "acl", {path, query: {version: list.aversion}, body: JSON.stringify({acl: fields.get("acl").split(/\r?\n/).map((line) => line.trim()).filter(Boolean)})}),
 		});
-		if (done) read();
 	}
 
 	async function remove() {
@@ -116,9 +143,9 @@ export function nodeView(element, signal, leave) {
 	}
 
 	return {
-		refresh: read,
 		show(to, as) {
 			form = forms[as] && as;
+			drawn = undefined;
 			if (to === path) return draw();
 			path = to;
 			node = error = editing = undefined;
@@ -126,7 +153,7 @@ export function nodeView(element, signal, leave) {
 			body.replaceChildren();
 			below.replaceChildren();
 			draw();
-			read();
+			load();
 		},
 	};
 }

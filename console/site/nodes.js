@@ -1,4 +1,3 @@
-import {Changes} from "./changes.js";
 import {h} from "./dom.js";
 import {nodeView} from "./node.js";
 import {searchInto} from "./subtree.js";
@@ -9,20 +8,13 @@ import {Tree} from "./tree.js";
 export function nodes(main, route, signal) {
 	const filter = h("input", {type: "search", placeholder: "Filter names, or /path", "aria-label": "Filter names, or go to a path that begins with a slash"});
 	const details = h("section", {class: "node", "aria-label": "Node"});
-	const tree = new Tree(signal, () => follow());
+	const tree = new Tree(signal);
 	const view = nodeView(details, signal, () => tree.element.focus());
 	const matches = h("div", {class: "matches"});
 	const search = searchInto(matches, (path) => !tree.branch(parentOf(path)), signal);
 	main.append(h("section", {class: "side", "aria-label": "Tree"}, filter, tree.element, matches), details);
 
 	let path;
-	const changes = new Changes(signal, (changed) => {
-		changed.forEach((path) => tree.refresh(path));
-		if (changed.includes(path)) view.refresh();
-	});
-	// What a page shows are the node, the ones above it, and the children of what is open.
-	const follow = () => changes.follow([...new Set([path, ...tree.openBranches()])]);
-
 	filter.oninput = () => {
 		const text = filter.value.startsWith("/") ? "" : filter.value;
 		tree.setFilter(text);
@@ -43,7 +35,6 @@ export function nodes(main, route, signal) {
 		if (to !== path) tree.select(to);
 		path = to;
 		view.show(path, query.get("as"));
-		follow();
 	};
 	go(route);
 	return go;

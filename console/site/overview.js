@@ -1,9 +1,10 @@
-import {follow, get} from "./api.js";
+import {get} from "./api.js";
 import {trafficCharts} from "./charts.js";
-import {announce, h, none, patch, table} from "./dom.js";
+import {announce, h, none, patch, remark, table} from "./dom.js";
 import {limitFindings, namespaceTable, quotaFindings, readServices, serviceFindings} from "./findings.js";
-import {client, contended, deadlockTitle, deadlockWaits, readLocks} from "./locks.js";
-import {address, bytes, count, sentence, since, user} from "./text.js";
+import {follow, freshness} from "./live.js";
+import {client, contended, deadlockTitle, deadlockWaits, lockLink, readLocks} from "./locks.js";
+import {bytes, count, sentence, since, user} from "./text.js";
 
 // Codes of problems for which requests of clients fail.
 const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "memory-full", "writes-refused", "audit-log-failing",
@@ -14,11 +15,11 @@ const unavailable = "Server unavailable";
 
 // The overview's sources load independently, so that cluster problems show without a quorum.
 const sources = {
-	cluster: [2000, (signal) => get("cluster", {signal})],
-	locks: [5000, readLocks],
-	services: [5000, readServices],
-	quotas: [5000, (signal) => get("usage", {signal})],
-	namespaces: [5000, (signal) => get("namespaces", {signal})],
+	cluster: (signal) => get("cluster", {signal}),
+	locks: readLocks,
+	services: readServices,
+	quotas: (signal) => get("usage", {signal}),
+	namespaces: (signal) => get("namespaces", {signal}),
 };
 
 export function overview(main, _, signal) {
@@ -26,9 +27,9 @@ export function overview(main, _, signal) {
 	let before;
 	const show = () => {
 		// The data from before an outage would show healthy servers.
-		if (errors.cluster?.status === 0 || errors.cluster?.status >= 500) {
+		if (freshness() === "silent" || errors.cluster?.status >= 500) {
 			patch(main, h("h1", {class: "bad"}, unavailable), h("div", null, problemList([{
-				key: "unavailable", severity: "critical", what: errors.cluster.message,
+				key: "unavailable", severity: "critical", what: errors.cluster?.message ?? "Cannot reach the server.",
 				detail: "The whole cluster may be down. Open another server's console, or run cox status."}])));
 			if (before !== unavailable) announce(unavailable);
 			before = unavailable;
@@ -39,10 +40,11 @@ export function overview(main, _, signal) {
 		const error = errors.cluster ?? errors.namespaces;
 		let verdict = unchecked.length ? "No problems found" : "All is well";
 		if (data.cluster?.notices?.some((p) => p.code === "quota-reached")) verdict = "Some clients have reached a limit";
-		if (loading || error) verdict = "Overview";
+		if (loading || error || freshness() !== "current") verdict = "Overview";
 		if (found.length) verdict = count(found.length, "problem");
 		patch(main, h("h1", {class: found.length ? "bad" : "good"}, verdict), [
 			[error && h("p", {class: "error", role: "alert"}, error.message), problemList(found),
+				found.length > problemsShown && remark(`Only the first ${problemsShown} problems are shown.`),
 				loading && h("p", {class: "muted"}, "Reading…"),
 				unchecked.length > 0 && h("p", {class: "muted"}, `Not fully checked: ${unchecked.join(", ")}.`)],
 			data.locks && longestWaits(data.locks), data.quotas && trafficCharts(data.quotas.traffic),
@@ -52,9 +54,10 @@ export function overview(main, _, signal) {
 		if (!loading) before = verdict;
 	};
 	show();
-	for (const [name, [everyMS, load]] of Object.entries(sources)) {
-		follow(signal, everyMS, load, (loaded, error) => {
-			data[name] = loaded ?? data[name];
+	addEventListener("freshness", show, {signal});
+	for (const [name, load] of Object.entries(sources)) {
+		follow(signal, load, (loaded, error) => {
+			data[name] = loaded;
 			errors[name] = error;
 			show();
 		});
@@ -75,14 +78,15 @@ const problemList = (found) => h("ul", {class: "problems", hidden: !found.length
 		h("span", {class: "what"}, f.what), f.sinceMS && h("span", {class: "muted"}, "for ", since(f.sinceMS)), h("div", null, f.detail))));
 
 function longestWaits(found) {
-	const all = contended(found.explanations).slice(0, locksShown);
-	return h("section", null, h("h2", null, "Longest waits"), all.length
+	const waited = contended(found.explanations), all = waited.slice(0, locksShown);
+	return h("section", null, h("h2", null, "Longest waits",
+		waited.length > all.length && h("a", {href: "#/locks", class: "count"}, `${all.length} of ${count(waited.length)}`)), all.length
 		? table("Longest waits", [["Lock or semaphore"], ["Held by"], ["Held for", "number"], ["Waiting", "number"], ["Longest wait", "number"]], all.map((e) => ({
-			key: e.path, cells: [h("a", {href: address("locks", e.path), class: "path"}, user(e.path)),
+			key: e.path, cells: [lockLink(e.path),
 				e.holder ? client(e.holder) : "nobody", e.holder ? since(e.holder.since_ms) : none,
 				count(e.waiters.length), since(e.waiters[0].since_ms)],
 		})))
-		: h("p", {class: "muted"}, found.partial || found.explanations.some((e) => e.purpose === "unreadable")
+		: h("p", {class: "muted"}, found.partial
 			? "No waiters were found, but part of the tree could not be read." : "No clients are waiting for a lock or semaphore."));
 }
 

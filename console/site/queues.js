@@ -1,102 +1,117 @@
 // @ts-check
-import {follow, get} from "./api.js";
-import {h, none, patch, table} from "./dom.js";
+// The gateway interprets a queue's nodes, so nothing here depends on their layout.
+import {allowed, call, get} from "./api.js";
+import {ask, failure, h, none, patch, remark, table} from "./dom.js";
+import {follow} from "./live.js";
 import {sessionLink} from "./sessions.js";
-import {address, count, join, nameOf, nodeLink, parentOf, plain, since, user} from "./text.js";
-
-const root = "/queues";
-const queuesMax = 200;
-const nodesMax = 500; // of one queue's page: its first items, and their claims and delays
+import {address, bytes, count, nodeLink, plain, since, until, user} from "./text.js";
 
 /**
- * @typedef {{num_children: number, ctime_ms: number, data_length: number, owner?: string, ttl_ms?: number}} Stat
- * @typedef {{path: string, stat: Stat}} Node
+ * @typedef {"claimed" | "blocked" | "ready" | "delayed"} State
+ * @typedef {Record<State, number> & {oldest_ms?: number}} Counts
+ * @typedef {{queue: string, length: number, consumers: number, counts?: Counts, unreadable?: boolean}} Summary
+ * @typedef {{name: string, path: string, czxid: string, state: State, priority: number, attempts: number, added_ms: number,
+ *   due_ms?: number, claimed_ms?: number, session?: string, bytes: number, text?: string, base64?: string}} Item
+ * @typedef {{counts: Counts, items: Item[], next: Partial<Record<State, string>>, partial?: boolean}} Page
  */
 
+/** @type {[State, string][]} */
+const states = [["claimed", "Claimed"], ["blocked", "Blocked"], ["ready", "Ready"], ["delayed", "Delayed"]];
+const previewLength = 120;
+
+/** @type {(queue: string, item?: Item) => string} */
+const resource = (queue, item) => `queues/${encodeURIComponent(queue)}/items` + (item ? "/" + encodeURIComponent(item.name) : "");
+
+/** @type {(counts?: Counts) => unknown} */
+const oldestWait = (counts) => (counts?.oldest_ms ? since(counts.oldest_ms) : none);
+
 /**
- * Shows the queues below /queues, or the queue at the route's path.
+ * Shows all queues, or the queue at the route's path.
  * @param {HTMLElement} main
- * @param {{path: string}} route
+ * @param {{path: string, query: URLSearchParams}} route
  * @param {AbortSignal} signal
  */
-export function queues(main, route, signal) {
-	const view = h("div", null, h("p", {class: "muted"}, "Reading…")), listing = route.path === "/";
+export function queues(main, {path, query}, signal) {
+	const view = h("div", null, remark("Reading…")), listing = path === "/";
 	if (listing) main.append(h("h1", null, "Queues"), view);
-	else main.append(h("p", null, h("a", {href: "#/queues"}, "Queues")), h("h1", {class: "path"}, user(route.path)), view);
-	if (!listing) document.title = plain(route.path) + " · coxswain";
-	follow(signal, 2000, () => (listing ? queueList(signal) : itemList(route.path, signal)), (/** @type {unknown} */ content, /** @type {Error} */ error) =>
-		patch(view, error ? h("p", {class: "error", role: "alert"}, error.message) : content));
-}
-
-/**
- * Reads a page of a list, or returns undefined if the node does not exist.
- * @param {string} resource
- * @param {string} path
- * @param {number} limit
- * @param {AbortSignal} signal
- */
-async function readPage(resource, path, limit, signal) {
-	try {
-		return await get(resource, {path, query: {limit}, signal});
-	} catch (error) {
-		if (/** @type {{code?: string}} */ (error).code !== "NoNode") throw error;
-	}
+	else main.append(h("p", null, h("a", {href: "#/queues"}, "Queues")), h("h1", {class: "path"}, user(path)), view);
+	if (!listing) document.title = plain(path) + " · coxswain";
+	follow(signal, () => (listing ? queueList(signal) : itemList(path, query, signal)), (content, error) => patch(view, failure(error), content));
 }
 
 /** @param {AbortSignal} signal */
 async function queueList(signal) {
-	const page = await readPage("children", root, queuesMax, signal);
-	const rows = await Promise.all((page?.children ?? []).map((/** @type {{name: string}} */ {name}) => queueRow(join(root, name), signal)));
-	if (!rows.length) return h("p", {class: "muted"}, `No queue below ${root} has items or waiting consumers.`);
-	return [table("Queues", [["Queue"], ["Items", "number"], ["Idle consumers", "number"]], rows),
-		page.next && h("p", {class: "muted"}, `Only the first ${count(rows.length)} queues are shown.`)];
+	/** @type {{queues: Summary[], partial?: boolean}} */
+	const {queues, partial} = await get("queues", {signal});
+	const columns = [["Queue"], ...["Items", "Ready", "Claimed", "Delayed", "Oldest wait", "Idle consumers"].map((name) => [name, "number"])];
+	return [
+		queues.length > 0 && table("Queues", columns, queues.map(queueRow)),
+		partial ? remark("This list may be incomplete: some nodes are unreadable, or there are too many.")
+			: !queues.length && remark("No queue below /queues, or below your grants, has items or waiting consumers."),
+	];
+}
+
+/** @param {Summary} summary */
+function queueRow({queue, length, consumers, counts, unreadable}) {
+	const link = h("a", {href: address("queues", queue), class: "path"}, user(queue));
+	if (unreadable) return {key: queue, cells: [link, "not visible to you", none, none, none, none, none]};
+	const byState = counts ? [counts.ready, counts.claimed, counts.delayed].map((n) => count(n)) : ["open to count", none, none];
+	return {key: queue, cells: [link, count(length), ...byState, oldestWait(counts), count(consumers)]};
 }
 
 /**
- * @param {string} path
+ * @param {string} queue
+ * @param {URLSearchParams} query selects a later page of one state
  * @param {AbortSignal} signal
  */
-async function queueRow(path, signal) {
-	const link = h("a", {href: address("queues", path), class: "path"}, user(path));
-	try {
-		/** @type {{name: string, stat: Stat | null}[]} */
-		const parts = (await readPage("children", path, queuesMax, signal))?.children ?? [];
-		const size = (/** @type {string} */ name) => {
-			const part = parts.find((each) => each.name === name);
-			return part?.stat === null ? "not visible to you" : count(part?.stat.num_children ?? 0);
-		};
-		return {key: path, cells: [link, size("items"), size("consumers")]};
-	} catch (error) {
-		if (/** @type {{code?: string}} */ (error).code !== "NoAuth") throw error;
-		return {key: path, cells: [link, "not visible to you", none]};
-	}
+async function itemList(queue, query, signal) {
+	/** @type {Page} */
+	const {counts, items, next, partial} = await get(resource(queue), {query: {after: query.get("after") ?? ""}, signal});
+	const operable = items.length > 0 && (await allowed(items[0].path, signal)).includes("d");
+	const facts = [["Ready", count(counts.ready)], ["Claimed", count(counts.claimed)], ["Delayed", count(counts.delayed)], ["Oldest wait", oldestWait(counts)]];
+	const columns = [["Payload"], ["State", "wide"], ["Attempts", "number"], ["Priority", "number"], ["Age", "number"], ["Action", "number action wide"]];
+	return [
+		h("dl", {class: "facts"}, facts.map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value)))),
+		partial && remark("Only the items that you may read are counted and listed."),
+		query.has("state") && h("p", null, h("a", {href: address("queues", queue)}, "First page")),
+		states.filter(([state]) => counts[state] > 0 && state === (query.get("state") ?? state)).map(([state, title]) => {
+			const shown = items.filter((item) => item.state === state), after = next[state];
+			return h("section", {"data-key": state, class: "items"},
+				h("h2", null, title, shown.length < counts[state] && h("span", {class: "muted count"}, `${shown.length} of ${count(counts[state])}`),
+					after && h("a", {class: "count", href: address("queues", queue, "?" + new URLSearchParams({state, after}))}, "Next page")),
+				table(title + " items", columns, shown.map((item) => ({key: item.name, cells: [
+					payload(item), describe(item), count(item.attempts), String(item.priority), since(item.added_ms), operable ? actions(queue, item) : ""]}))));
+		}),
+	];
 }
 
-/**
- * @param {string} path
- * @param {AbortSignal} signal
- */
-async function itemList(path, signal) {
-	const parent = join(path, "items"), page = await readPage("tree", parent, nodesMax, signal);
-	/** @type {Node[]} */
-	const nodes = page?.nodes ?? [];
-	const items = nodes.filter((node) => parentOf(node.path) === parent);
-	if (page?.next) items.pop(); // its child may be on the next page
-	if (!items.length) return h("p", {class: "muted"}, "This queue has no items that you can read.");
-	const childOf = new Map(nodes.map((node) => [parentOf(node.path), node]));
-	const rows = items.map(({path, stat}) => ({key: path, cells: [
-		nodeLink(path, nameOf(path)), state(stat, childOf.get(path)), user(nameOf(path).split("-")[0] ?? ""), since(stat.ctime_ms), count(stat.data_length)]}));
-	return [table("Items", [["Item"], ["State"], ["Priority", "number"], ["Age", "number"], ["Bytes", "number"]], rows),
-		page.next && h("p", {class: "muted"}, `Only the first ${count(items.length, "item")} are shown.`)];
+/** @param {Item} item */
+function payload({path, text, base64, bytes: size}) {
+	if (!text) return nodeLink(path, `(${bytes(size)}${base64 ? ", binary" : ""})`);
+	return nodeLink(path, text.length > previewLength ? text.slice(0, previewLength) + "…" : text);
 }
 
-/**
- * @param {Stat} item
- * @param {Node | undefined} child its claim or delay
- */
-function state(item, child) {
-	if (!item.num_children) return "ready";
-	if (child?.stat.ttl_ms) return "delayed until about " + new Date(child.stat.ctime_ms + child.stat.ttl_ms).toLocaleString();
-	if (child?.stat.owner) return ["claimed by ", sessionLink(child.stat.owner), " for ", since(child.stat.ctime_ms)];
-	return h("span", {class: "bad"}, "blocked by a child node");
+/** @param {Item} item */
+function describe(item) {
+	if (item.state === "delayed") return ["due in ", until(item.due_ms)];
+	if (item.state === "claimed") return ["claimed by ", sessionLink(item.session), " for ", since(item.claimed_ms)];
+	return item.state === "ready" ? "ready" : h("span", {class: "bad"}, "blocked by a child node");
+}
+
+/** @type {(queue: string, item: Item) => unknown} */
+function actions(queue, item) {
+	/** @param {string} effect */
+	const body = (effect) => [h("p", null, payload(item)), h("p", null, effect)];
+	const makeDue = () => ask({
+		title: "Make this item due?", action: "Make due", danger: false, body: body("A consumer can take it at once."),
+		act: () => call("POST", resource(queue, item) + "/due"),
+	});
+	const guard = {path: "", query: {czxid: item.czxid}};
+	const cancel = () => ask({
+		title: "Cancel this item?", action: "Remove item", danger: true, body: body("It is removed from the queue and cannot be restored."),
+		act: () => call("DELETE", resource(queue, item), guard),
+	});
+	return item.state === "claimed" ? "" : [
+		item.state === "delayed" && h("button", {class: "inline", onclick: makeDue}, "Make due"),
+		h("button", {class: "inline", onclick: cancel}, "Cancel item")];
 }

@@ -1,11 +1,23 @@
-import {follow, get} from "./api.js";
-import {h, none, patch, table} from "./dom.js";
+import {get, ignoring, readRoots} from "./api.js";
+import {h, none, patch, remark, table} from "./dom.js";
+import {follow} from "./live.js";
 import {sessionLink} from "./sessions.js";
-import {address, count, since, user} from "./text.js";
+import {address, count, nameOf, parentOf, since, user} from "./text.js";
 
 const healthFilters = {All: () => true, Failing: (s) => s.failing > 0, Passing: (s) => !s.failing && !s.unreadable};
 
 const failing = (instance) => instance.health !== "passing";
+
+// listServices reads a namespace's services, or those that a confined user's grants name.
+export async function listServices(signal) {
+	const all = await get("services", {query: {instances: true}, signal}).catch(ignoring("NoAuth"));
+	if (all) return all;
+	const services = [];
+	for (const name of (await readRoots(signal)).filter((path) => parentOf(path) === "/services").map(nameOf)) {
+		services.push({name, instances: (await get("services", {path: "/" + name, signal})).instances});
+	}
+	return {services, partial: true};
+}
 
 export function services(main, route, signal) {
 	if (route.path !== "/") return service(main, route.path.slice(1), signal);
@@ -22,11 +34,11 @@ export function services(main, route, signal) {
 			.filter(matches).filter(healthFilters[health.value]).sort((a, b) => b.failing - a.failing || (a.name < b.name ? -1 : 1));
 		patch(list, error && h("p", {class: "error", role: "alert"}, error.message),
 			some.length > 0 && table("Services", [["Service"], ["Health"], ["Tags"]], some.map(row)),
-			found && !some.length && h("p", {class: "muted"}, found.services.length ? "No services match the filter." : "No services are registered."));
+			found?.partial ? remark("Only the services that you may read are listed.") : found && !some.length && h("p", {class: "muted"}, found.services.length ? "No services match the filter." : "No services are registered."));
 	};
 	filter.oninput = health.onchange = show;
-	follow(signal, 2000, (signal) => get("services", {query: {instances: true}, signal}), (data, problem) => {
-		found = data ?? found;
+	follow(signal, listServices, (data, problem) => {
+		found = data;
 		error = problem;
 		show();
 	});
@@ -42,13 +54,14 @@ function row({name, instances, failing, unreadable}) {
 function service(main, name, signal) {
 	const view = h("div");
 	main.append(h("p", null, h("a", {href: "#/services"}, "Services")), h("h1", null, user(name)), view);
-	let instances;
-	follow(signal, 2000, (signal) => get("services", {path: "/" + name, signal}), (data, error) => {
-		instances = data?.instances.sort((a, b) => failing(b) - failing(a)) ?? instances;
+	follow(signal, (signal) => get("services", {path: "/" + name, signal}), (data, error) => {
+		const instances = data?.instances.sort((a, b) => failing(b) - failing(a));
 		patch(view, error && h("p", {class: "error", role: "alert"}, error.message),
 			instances?.length === 0 && h("p", {class: "muted"}, "No instances are registered."),
-			instances?.length > 0 && table("Instances", [["Instance"], ["Health"], ["Address", "wide"], ["Tags"], ["Since", "number"], ["Session"]], instances.map((i) => ({
+			instances?.length > 0 && table("Instances", [["Instance"], ["Health"], ["Address", "wide"], ["Tags"], ["Metadata", "wide"], ["Since", "number"], ["Session"]], instances.map((i) => ({
 				key: i.id, cells: [user(i.id), failing(i) ? h("span", {class: "bad"}, i.health, i.note && [": ", user(i.note)]) : "passing",
-					user(i.address, {class: "path"}), i.tags ? user(i.tags.join(", ")) : "", i.since_ms ? since(i.since_ms) : none, i.session ? sessionLink(i.session) : "persistent"]}))));
+					user(i.address, {class: "path"}), i.tags ? user(i.tags.join(", ")) : "",
+					i.metadata ? Object.entries(i.metadata).map(([key, value]) => h("div", {class: "path"}, user(key), "=", user(value))) : "",
+					i.since_ms ? since(i.since_ms) : none, i.session ? sessionLink(i.session) : "persistent"]}))));
 	});
 }

@@ -1,5 +1,6 @@
-import {call, follow, get} from "./api.js";
+import {call, get} from "./api.js";
 import {ask, h, none, patch, table} from "./dom.js";
+import {follow} from "./live.js";
 import {count, lasted, nodeLink, sessionAddress, user} from "./text.js";
 
 const rowsShown = 200, readMax = 20000;
@@ -52,8 +53,8 @@ export function sessions(main, route, signal) {
 			all.length > rows && h("button", {onclick: () => { rows *= 4; show(); }}, "Show more"));
 	};
 	filter.oninput = show;
-	follow(signal, 3000, readSessions, (data, problem) => {
-		found = data ?? found;
+	follow(signal, readSessions, (data, problem) => {
+		found = data;
 		error = problem;
 		show();
 	});
@@ -64,7 +65,7 @@ const state = (s) => s.attached ? "connected to server " + s.server : h("span", 
 function session(main, id, signal) {
 	const view = h("div");
 	main.append(h("p", null, h("a", {href: "#/sessions"}, "Sessions")), view);
-	follow(signal, 2000, (signal) => get("sessions/" + encodeURIComponent(id), {signal}), (s, error) => {
+	follow(signal, (signal) => get("sessions/" + encodeURIComponent(id), {signal}), (s, error) => {
 		if (error) {
 			patch(view, h("h1", {class: "path"}, id), h("p", {class: error.status === 404 ? "muted" : "error", role: "alert"}, error.status === 404 ? "This session has ended." : error.message));
 			return;

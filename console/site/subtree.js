@@ -1,7 +1,8 @@
 // @ts-check
-import {get} from "./api.js";
-import {h, patch} from "./dom.js";
+import {get, ignoring, readRoots} from "./api.js";
+import {h, patch, remark} from "./dom.js";
 import {displayName} from "./etcd.js";
+import {follow} from "./live.js";
 import {count, nameOf, nodeLink, parentOf} from "./text.js";
 
 const nodesMax = 20000;
@@ -9,20 +10,27 @@ const matchesShown = 50;
 const typingMS = 300;
 
 /**
- * Lists the first nodesMax paths of a subtree.
+ * Lists the first nodesMax paths of a subtree, or of a confined user's grants.
  * @param {string} path
  * @param {AbortSignal} signal
  * @returns {Promise<{paths: string[], note: HTMLElement | false}>} note reports a truncated list
  */
 export async function readSubtree(path, signal) {
-	const paths = [];
-	let after = "";
-	do {
-		const page = await get("tree", {path, query: {after}, signal});
-		for (const node of page.nodes) paths.push(node.path);
-		after = page.next;
-	} while (after && paths.length < nodesMax);
-	return {paths, note: Boolean(after) && h("p", {class: "muted"}, `Only the first ${count(paths.length)} nodes were searched.`)};
+	const paths = [], roots = await readRoots(signal), confined = roots[0] !== "/";
+	let unlisted = 0; // children of listed nodes
+	for (const root of confined ? roots : [path]) {
+		let after = "";
+		do {
+			if (paths.length >= nodesMax) return {paths, note: remark(`Only the first ${count(paths.length)} nodes were searched.`)};
+			const page = await get("tree", {path: root, query: {after}, signal}).catch(ignoring("NoNode"));
+			for (const node of page?.nodes ?? []) {
+				paths.push(node.path);
+				unlisted += node.stat.num_children - (node.path === root ? 0 : 1);
+			}
+			after = page?.next;
+		} while (after);
+	}
+	return {paths, note: (confined || unlisted > 0) && remark("Only the nodes that you may read were searched.")};
 }
 
 /**
@@ -41,13 +49,12 @@ export function searchInto(element, isHidden, pageSignal) {
 		patch(element);
 		if (!text) return;
 		await new Promise((resolve) => setTimeout(resolve, typingMS));
-		try {
-			const {paths, note} = await readSubtree("/", signal);
-			const matches = paths.filter((path) => displayName(parentOf(path), nameOf(path)).toLowerCase().includes(text.toLowerCase()) && isHidden(path));
-			patch(element, matches.length > 0 && h("p", {class: "muted"}, count(matches.length, "match", "matches") + " in closed branches"),
-				matches.slice(0, matchesShown).map((path) => h("div", null, nodeLink(path))), note);
-		} catch (error) {
-			if (!signal.aborted) patch(element, h("p", {class: "muted"}, "Closed branches were not searched: " + /** @type {Error} */ (error).message));
-		}
+		follow(signal, () => readSubtree("/", signal), (found, error) => {
+			if (!found) return patch(element, remark("Closed branches were not searched: " + error?.message));
+			const matches = found.paths.filter((path) => displayName(parentOf(path), nameOf(path)).toLowerCase().includes(text.toLowerCase()) && isHidden(path));
+			const cut = matches.length > matchesShown ? `The first ${matchesShown} of ` : "";
+			patch(element, matches.length > 0 && remark(cut + count(matches.length, "match", "matches") + " in closed branches"),
+				matches.slice(0, matchesShown).map((path) => h("div", null, nodeLink(path))), found.note);
+		});
 	};
 }

@@ -1,6 +1,7 @@
 // How values are written for people.
 import {h} from "./dom.js";
 import {displayName} from "./etcd.js";
+import {freshness} from "./live.js";
 
 // Characters that have no picture or change the order of the others. Joiners (U+200C, U+200D) are part of words and emoji.
 const unseen = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb\ufffd]/g;
@@ -76,6 +77,9 @@ export function setClock(date) {
 
 const exact = new Intl.DateTimeFormat("sv", {dateStyle: "short", timeStyle: "medium"});
 
+// until returns the time left before a moment, with the exact time on hover.
+export const until = (ms) => h("span", {title: exact.format(ms)}, lasted(ms - Date.now() - ahead));
+
 // since returns how long ago a moment was, which goes on by itself, with the exact time on hover.
 export function since(ms, suffix = "") {
 	const when = new Date(ms);
@@ -83,6 +87,7 @@ export function since(ms, suffix = "") {
 }
 
 setInterval(() => {
+	if (freshness() !== "current") return; // a running clock would suggest live data
 	for (const time of document.querySelectorAll("time[data-suffix]")) {
 		const text = lasted(Date.now() + ahead - Date.parse(time.dateTime)) + time.dataset.suffix;
 		if (time.textContent !== text) time.textContent = text;

@@ -1,6 +1,7 @@
-import {get} from "./api.js";
+import {get, ignoring, readRoots} from "./api.js";
 import {announce, h, patch} from "./dom.js";
 import {displayName} from "./etcd.js";
+import {follow} from "./live.js";
 import {address, count, join, nameOf, parentOf, user} from "./text.js";
 
 const rowPX = 26, // as in console.css
@@ -14,6 +15,7 @@ class Branch {
 	branches = new Map(); // by name, the children that are open
 	stats = new Map(); // by name, of the children that were visible
 	error;
+	version; // of the list in names, unless it could not be read
 
 	constructor(path) {
 		this.path = path;
@@ -29,19 +31,18 @@ export class Tree {
 	filter = "";
 	#segments = []; // runs of rows with one parent: {branch, from, length, level, start}
 	#rows = 0;
+	#drawn = []; // the rows in the document
 	#typed = "";
 	#typedAt = 0;
 
-	// changed is called when other branches are open than before.
-	constructor(signal, changed) {
+	constructor(signal) {
 		this.signal = signal;
-		this.changed = changed;
 		this.list = h("div", {role: "presentation", class: "rows"});
 		this.space = h("div", {role: "presentation", class: "space"}, this.list);
 		this.element = h("div", {role: "tree", tabindex: "0", "aria-label": "Nodes", class: "tree", onkeydown: (event) => this.#key(event)}, this.space);
 		this.element.addEventListener("scroll", () => this.#draw(), {passive: true});
 		new ResizeObserver(() => this.#draw()).observe(this.element);
-		this.#read(this.root);
+		follow(signal, () => this.#refresh(), () => this.#draw());
 	}
 
 	// branch returns the open branch of a path, if it is open.
@@ -49,14 +50,6 @@ export class Tree {
 		let at = this.root;
 		for (const name of path.split("/").slice(1)) if (name && at) at = at.branches.get(name);
 		return at;
-	}
-
-	// openBranches returns the paths of all nodes whose children are shown.
-	openBranches() {
-		const all = [];
-		const add = (branch) => { all.push(branch.path); branch.branches.forEach(add); };
-		add(this.root);
-		return all;
 	}
 
 	// select marks a node, and opens it and those above it.
@@ -71,7 +64,7 @@ export class Tree {
 			readings.push(at.reading);
 		}
 		this.#layout();
-		await Promise.all(readings);
+		await Promise.allSettled(readings);
 		if (this.selected === path) this.#reveal(path);
 	}
 
@@ -83,51 +76,45 @@ export class Tree {
 		if (text) announce(count(matches, "name"));
 	}
 
-	// refresh reads what may have changed of a node: its stat, and its children if they are shown.
-	refresh(path) {
-		if (path !== "/") this.branch(parentOf(path))?.stats.delete(nameOf(path));
-		const branch = this.branch(path);
-		if (branch) this.#read(branch);
-		else this.#draw();
+	// refresh brings the open branches and the visible rows up to date.
+	async #refresh() {
+		const branches = [this.root];
+		for (const branch of branches) {
+			await this.#read(branch);
+			branches.push(...branch.branches.values());
+		}
+		await this.#readStats(this.#drawn.filter((row) => row.branch));
 	}
 
 	#open(parent, name) {
 		const branch = new Branch(join(parent.path, name));
 		parent.branches.set(name, branch);
-		this.#read(branch);
-		this.changed();
+		this.#read(branch).catch(() => {}); // refresh retries
 	}
 
 	toggle(path) {
 		if (path === "/") return;
 		const parent = this.branch(parentOf(path)), name = nameOf(path);
 		if (!parent.branches.delete(name)) this.#open(parent, name);
-		else this.changed();
 		this.#layout();
 	}
 
-	// read reads the names of all children. Large lists that change all the time are read with pauses.
+	// read updates the names of a branch's children. It fails if the server does not respond.
 	#read(branch) {
-		if (branch.reading) {
-			branch.again = true;
-			return;
-		}
-		branch.reading = this.#readPages(branch).finally(() => {
-			branch.reading = undefined;
-			if (!branch.again || this.signal.aborted) return;
-			branch.again = false;
-			setTimeout(() => this.#read(branch), Math.max(100, 5 * branch.took));
-		});
+		return branch.reading ??= this.#readNames(branch).finally(() => { branch.reading = undefined; });
 	}
 
-	async #readPages(branch) {
-		const start = performance.now(), first = !branch.names.length;
-		let names = [];
+	async #readNames(branch) {
+		const read = (query) => get("children", {path: branch.path, query: {names: true, ...query}, signal: this.signal});
+		const versionOf = ({stat}) => `${stat.pzxid} ${stat.num_children}`;
+		const first = !branch.names.length;
+		let names = [], version;
 		try {
-			for (let after; ;) {
-				const page = await get("children", {path: branch.path, query: {names: true, limit: pageSize, ...(after && {after})}, signal: this.signal});
+			if (branch.version && branch.version === versionOf(await read({limit: 1}))) return;
+			for (let after = ""; ;) {
+				const page = await read({limit: pageSize, after});
 				names = names.concat(page.names);
-				branch.total = page.stat.num_children;
+				version ??= versionOf(page);
 				after = page.next;
 				if (!after) break;
 				if (first) { // the beginning is there to be looked at
@@ -137,19 +124,23 @@ export class Tree {
 			}
 			branch.error = undefined;
 		} catch (error) {
-			if (this.signal.aborted) return;
-			branch.error = error.code === "NoAuth" ? "not readable" : error.message;
-			names = [...branch.branches.keys()]; // by their addresses people may reach nodes below one that they may not list
+			if (this.signal.aborted || error.status === 0) throw error;
+			const granted = error.code === "NoAuth" ? await this.#granted(branch.path) : [];
+			branch.error = error.code !== "NoAuth" ? error.message : granted.length ? "your grants only" : "not readable";
+			names = [...new Set([...granted, ...branch.branches.keys()])].sort(); // a link can lead below a node that the user may not list
+			version = undefined;
 		}
-		branch.took = performance.now() - start;
-		branch.names = names;
-		const there = names.length <= pageSize ? new Set(names) : undefined;
-		if (!names.length && branch !== this.root) { // nothing to open
-			this.branch(parentOf(branch.path))?.branches.delete(nameOf(branch.path));
-			this.changed();
-		}
-		for (const name of branch.branches.keys()) if (there && !there.has(name)) branch.branches.delete(name);
+		Object.assign(branch, {names, version});
+		const parent = this.branch(parentOf(branch.path));
+		if (!names.length && (!branch.error || !parent?.version)) parent?.branches.delete(nameOf(branch.path)); // nothing to open
+		for (const name of branch.branches.keys()) if (!names.includes(name)) branch.branches.delete(name);
 		this.#layout();
+	}
+
+	// granted returns the children of an unreadable node that lead to the user's grants.
+	async #granted(path) {
+		const prefix = join(path, "");
+		return (await readRoots(this.signal)).filter((root) => root.startsWith(prefix) && root !== path).map((root) => root.slice(prefix.length).split("/")[0]);
 	}
 
 	// layout computes which rows there are: a few runs, however many nodes.
@@ -213,12 +204,13 @@ export class Tree {
 		const active = this.list.querySelector(".active");
 		if (active) this.element.setAttribute("aria-activedescendant", active.id);
 		else this.element.removeAttribute("aria-activedescendant");
+		this.#drawn = rows;
 		clearTimeout(this.drawn);
-		this.drawn = setTimeout(() => this.#readStats(rows.filter((row) => row.branch && row.stat === undefined)), 40);
+		this.drawn = setTimeout(() => this.#readStats(rows.filter((row) => row.branch && row.stat === undefined)).catch(() => {}), 40); // refresh retries
 	}
 
 	#element({path, name, level, position, size, stat, open, branch}) {
-		const children = open || (stat?.num_children ?? 0) > 0, failed = open && this.branch(path)?.error;
+		const children = open || stat === null || stat?.num_children > 0, failed = open && this.branch(path)?.error;
 		return h("a", {
 			role: "treeitem", id: "node:" + path, href: address("nodes", path), tabindex: "-1", "data-key": path, draggable: "false",
 			class: path === this.active ? "active" : null, "aria-selected": path === this.selected ? "true" : "false",
@@ -233,14 +225,14 @@ export class Tree {
 	async #readStats(rows) {
 		const wanted = Map.groupBy(rows, (row) => row.branch);
 		await Promise.all([...wanted].flatMap(([branch, missing]) => {
-			if (this.filter) return missing.map(async ({name, path}) => {
-				const {stat} = await get("children", {path, query: {names: true, limit: 1}, signal: this.signal});
-				branch.stats.set(name, stat);
+			if (this.filter || branch.error) return missing.map(async ({name, path}) => {
+				const page = await get("children", {path, query: {names: true, limit: 1}, signal: this.signal}).catch(ignoring("NoAuth", "NoNode"));
+				branch.stats.set(name, page?.stat ?? null);
 			});
 			const first = missing[0].at, query = {limit: missing.at(-1).at - first + 1};
 			if (first > 0) query.after = branch.names[first - 1];
 			return get("children", {path: branch.path, query, signal: this.signal}).then(({children}) => children.forEach(({name, stat}) => branch.stats.set(name, stat)));
-		})).catch(() => {}); // a node that is gone, or that nobody may read: the row stays as it is
+		})).catch(ignoring("NoAuth", "NoNode")); // the next refresh removes those rows
 		if (rows.length && !this.signal.aborted && rows.some((row) => row.branch.stats.has(row.name))) this.#draw();
 	}
 

@@ -1,0 +1,31 @@
+package browser
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+func TestConfigIsCreatedAndKeepsItsDraft(t *testing.T) {
+	t.Parallel()
+	config := recipes.NewConfig[[]int](connect(t, "rival"), "/config/drafts/new")
+	p := open(t, "#/config")
+	p.click("New configuration")
+	p.fill("dialog input", "drafts/new")
+	p.click("Continue")
+	p.fill("textarea", "[1]")
+	p.fill("input[name=comment]", "my reason")
+	p.press(kb.Escape)
+	p.click("Locks")
+	p.shows("Locks")
+	must(t, errorOf(config.Set(t.Context(), []int{2})))
+	p.visit("#/config/drafts/new")
+	p.click("Edit")
+	p.click("Save")
+	p.shows("Not saved: this configuration was changed", "Theirs, version 1")
+	p.fits("conflict")
+	p.click("Save over version 1")
+	p.shows("Current value, version 2", "my reason", "+   1")
+}

@@ -1,0 +1,40 @@
+package browser
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func callEtcd(t *testing.T, method, body string) {
+	t.Helper()
+	r, err := http.Post(etcd+"/v3/"+method, "application/json", strings.NewReader(body))
+	must(t, err)
+	defer r.Body.Close()
+	if r.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s", method, r.Status)
+	}
+}
+
+// Not parallel: a deadlock changes the overview.
+func TestEtcdDeadlockIsFound(t *testing.T) {
+	for _, lease := range []int{0xa1, 0xb2} {
+		callEtcd(t, "lease/grant", fmt.Sprintf(`{"ID":%d,"TTL":600}`, lease))
+		defer callEtcd(t, "lease/revoke", fmt.Sprintf(`{"ID":%d}`, lease))
+	}
+	for _, c := range []struct {
+		lock  string
+		lease int
+	}{{"/jobs/x", 0xa1}, {"/jobs/y", 0xb2}, {"/jobs/x", 0xb2}, {"/jobs/y", 0xa1}} {
+		key := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%s/%x", c.lock, c.lease))
+		callEtcd(t, "kv/put", fmt.Sprintf(`{"key":%q,"lease":%d}`, key, c.lease))
+	}
+	p := open(t, "#/locks")
+	p.shows("Deadlock", "etcd lease 00000000000000a1 waits for /jobs/y")
+	p.click("/jobs/y (in /etcd)")
+	p.shows("revoke one of these leases")
+	p.until(`document.querySelector("tr.holds")?.innerText.includes("/jobs/y/b2")`)
+	p.fits("etcd")
+}
