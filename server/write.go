@@ -39,6 +39,7 @@ type proposal struct {
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
 // false if c is closing.
 func (c *conn) handleWrite(p pending, body []byte) bool {
+	cost := max(proposer.Cost(c.request.Ops, c.isSmallTree), proposer.Cost(c.request.Else, c.isSmallTree))
 	c.mu.Lock()
 	if c.queue.reads > readsBeforeWriteMax || c.queue.reads > 0 && c.queue.lastBulky > c.queue.estimated {
 		c.mu.Unlock()
@@ -58,7 +59,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 		w.code = p.rejection.code
 	} else if c.request.Mirror != nil {
 		w.cost, p.dataBytes = proposer.TreeCost, wire.DataMax // it may delete or promote a subtree
-	} else if w.cost = max(proposer.Cost(c.request.Ops), proposer.Cost(c.request.Else)); w.cost == proposer.TreeCost {
+	} else if w.cost = cost; cost == proposer.TreeCost {
 		p.dataBytes = wire.DataMax
 	}
 	w.closes = c.request.Kind == wire.CloseSession
@@ -79,6 +80,14 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	}
 	c.writeDeferred = w.delay > 0
 	return c.propose(&w)
+}
+
+func (c *conn) isSmallTree(path string) (small bool) {
+	c.replica.read(func(st *store) {
+		below, exists := st.Tree().Descendants(path)
+		small = exists && below < proposer.SmallTreeNodes
+	})
+	return small
 }
 
 // canQueueWrite reports whether a write may be proposed. Watch replays must finish first. The

@@ -70,10 +70,20 @@ func (b *Batch[W]) reset() {
 // fill a batch.
 const TreeCost = BatchBytesMax / 2
 
+// A subtree of at most SmallTreeNodes, such as a queue item with its claim, costs smallTreeCost to
+// delete. That is more than its share, because it may grow before the delete is applied.
+const (
+	SmallTreeNodes = 16
+	smallTreeCost  = TreeCost / 64
+)
+
 // Cost returns the extra bytes charged for ops, in proportion to the nodes that they may change.
-func Cost(ops []znode.Op) (bytes int) {
-	for i := range ops {
+// isSmall reports whether there is a subtree of at most [SmallTreeNodes] at a path.
+func Cost(ops []znode.Op, isSmall func(path string) bool) (bytes int) {
+	for i := 0; i < len(ops) && bytes < TreeCost; i++ {
 		switch op := &ops[i]; {
+		case op.Kind == znode.OpDeleteTree && isSmall(op.Path):
+			bytes += smallTreeCost
 		case op.Kind == znode.OpDeleteTree || op.Kind == znode.OpCopyTree || op.Kind == znode.OpMoveTree:
 			return TreeCost
 		case op.Flags&(znode.CreateParents|znode.CreateContainers) != 0:
