@@ -38,6 +38,14 @@ func WithKeySequence(ctx context.Context, n uint64) context.Context {
 	return context.WithValue(ctx, sequenceContextKey{}, n)
 }
 
+// IdempotencyKeyOf returns the key and sequence number of the writes that are made with ctx, if any.
+// A write that needs a unique name can derive it from them, so that a retry is the same write.
+func IdempotencyKeyOf(ctx context.Context) (key string, sequence uint64) {
+	id, _ := ctx.Value(idempotencyContextKey{}).(wire.Idempotency)
+	sequence, _ = ctx.Value(sequenceContextKey{}).(uint64)
+	return id.Key, sequence
+}
+
 // Once is like [WithIdempotencyKey] for a read-modify-write operation, whose write differs between
 // attempts. request identifies the operation; a different request with the same key fails with
 // [ErrKeyReused].

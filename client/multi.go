@@ -41,6 +41,14 @@ func IncrOp(path string, delta int64, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpIncr, Path: path, Delta: delta}, opts)
 }
 
+// DrawOp takes n tokens from the token bucket of a recipes.RateLimiter. bucket is what the caller
+// would store if nobody else had drawn since its read. The service subtracts what others have drawn,
+// and returns the stored bucket in [Result].Data. It fails with [ErrMismatch] if too few tokens remain
+// or the limit has changed, and with [ErrUnimplemented] below feature level 13.
+func DrawOp(path string, bucket []byte, n int64, opts ...WriteOption) Op {
+	return guarded(znode.Op{Kind: znode.OpDraw, Path: path, Data: bucket, Delta: n}, opts)
+}
+
 // WithCounters returns a copy of a create or set operation after which the node has at least the given
 // version, and gives its next sequential child at least the given number. It is for programs that copy
 // nodes. Clusters below feature level 12 ignore the counters, which shows in the result's stat.
@@ -107,7 +115,7 @@ type Result struct {
 	Path    string // node's final path; the destination for a copy or move
 	Stat    Stat   // as of this operation; zero for deletes, checks and missing nodes
 	Existed bool   // whether GetOp, IncrOp or CreateOp with [IfAbsent] found the node
-	Data    []byte // for GetOp; nil if empty; owned by the caller
+	Data    []byte // for GetOp and DrawOp; nil if empty; owned by the caller
 	Count   int64  // node count for DeleteTreeOp, CopyTreeOp and MoveTreeOp; sum for IncrOp
 }
 

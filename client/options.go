@@ -209,6 +209,7 @@ type readOptions struct {
 	withData bool
 	withACL  bool
 	leaves   bool
+	ready    bool
 
 	stale bool // the client has level Stale
 	mixed bool // and the call another one, or the other way round
@@ -256,6 +257,12 @@ func WithData() ReadOption { return readOption(func(o *readOptions) { o.withData
 // ChildrenSeq results. It only saves bytes: the server may include any of them, as older ones do, so
 // check each child's stat. Other reads ignore it.
 func PreferLeaves() ReadOption { return readOption(func(o *readOptions) { o.leaves = true }) }
+
+// PreferReadyItems makes ChildrenPage return the next items of a recipes.Queue, in the order of
+// delivery and as a single page. Older servers treat it as [PreferLeaves].
+func PreferReadyItems() ReadOption {
+	return readOption(func(o *readOptions) { o.leaves, o.ready = true, true })
+}
 
 // AsOf makes List or ListPage read the tree as of transaction z. The call fails with [ErrCompacted]
 // if z predates the retained history, or [ErrNotReached] if z is in the future.

@@ -119,7 +119,8 @@
 //	20 Sequenced    [s key, s operation, u sequence, u kind, body]; see Idempotency
 //	32 Get          [u level, s path, t watch, u at least]
 //	33 Exists       [u level, s path, t watch, u at least]
-//	34 Children     [u level, s path, t watch, s after, u limit, t with stat, u at least, t with data]
+//	34 Children     [u level, s path, t watch, s after, u limit, t with stat, u at least, t with data,
+//	                 t leaves, t ready]
 //	35 Descendants  [u level, s path, u at least]
 //	36 Ephemerals   [u level, s prefix, s after, u limit, u at least]
 //	37 MultiRead    [u level, [[u kind 32|33|34, s path]…], u at least]
@@ -218,6 +219,9 @@
 // If flag 4 is set and the guard is nil, a missing node is created as by Create, with the value
 // delta; otherwise a missing node fails with NoNode. Clusters below the feature level that
 // introduced Incr reply with Unimplemented.
+//
+// Since feature level 13, operation 21 of a transaction, [s path, b bucket, i tokens, guard], draws
+// from a token bucket; see client.DrawOp. Its result has the node's stat and data.
 //
 // KillSession ends another session as if it had expired. Its ephemeral nodes are deleted before the
 // reply is sent, and its client is sent SessionExpired. A client that misses this goodbye keeps

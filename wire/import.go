@@ -82,6 +82,9 @@ const recordFieldsMin = 15
 
 // RecordFields returns the number of values that [AppendRecord] appends for r.
 func RecordFields(r *znode.Record) int {
+	if r.DueZxid != 0 {
+		return recordFieldsMin + 3
+	}
 	if r.Leased {
 		return recordFieldsMin + 2
 	}
@@ -106,11 +109,15 @@ func AppendRecord(dst []byte, r *znode.Record) []byte {
 	dst = AppendUint(dst, uint64(r.Kind))
 	dst = AppendInt(dst, r.TTLMS)
 	dst = AppendInt(dst, r.NumChildren)
-	if r.ACL != nil || r.Leased {
+	more := RecordFields(r) - recordFieldsMin
+	if more >= 1 {
 		dst = AppendACL(dst, r.ACL)
 	}
-	if r.Leased {
-		dst = AppendBool(dst, true)
+	if more >= 2 {
+		dst = AppendBool(dst, r.Leased)
+	}
+	if more >= 3 {
+		dst = AppendUint(dst, uint64(r.DueZxid))
 	}
 	return dst
 }
@@ -121,7 +128,10 @@ func (d *Decoder) Record(fields int) znode.Record {
 	const fieldsWithACL = recordFieldsMin + 1
 	r := d.record(min(fields, fieldsWithACL), storedACLEntriesMax)
 	r.Leased = fields > fieldsWithACL && d.Bool()
-	for range fields - fieldsWithACL - 1 {
+	if fields > fieldsWithACL+1 {
+		r.DueZxid = znode.Zxid(d.Uint())
+	}
+	for range fields - fieldsWithACL - 2 {
 		d.Skip()
 	}
 	return r

@@ -53,6 +53,9 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 		return AppendACL(appendGuard(dst, op.Guard), op.ACL)
 	case znode.OpRead:
 		return AppendString(AppendArray(dst, 1), op.Path)
+	case znode.OpDraw:
+		dst = AppendBytes(AppendString(AppendArray(dst, 4), op.Path), op.Data)
+		return appendGuard(AppendInt(dst, op.Delta), op.Guard)
 	case znode.OpIncr:
 		dst = AppendString(AppendArray(dst, optional(3, 4, op.Flags != 0)), op.Path)
 		dst = appendGuard(AppendInt(dst, op.Delta), op.Guard)
@@ -174,6 +177,8 @@ func knownOp(k znode.OpKind, r *Request) bool {
 		return !r.NoAccess
 	case znode.OpIncr:
 		return !r.NoIncr
+	case znode.OpDraw:
+		return !r.NoDraw
 	case znode.OpCreate, znode.OpDelete, znode.OpSet, znode.OpCheck, znode.OpDeleteTree, znode.OpCopyTree, znode.OpMoveTree, znode.OpRead:
 		return true
 	}
@@ -238,6 +243,12 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 	}
 	if (op.Kind == znode.OpCopyTree || op.Kind == znode.OpMoveTree) && f.Next() {
 		op.To = d.String()
+	}
+	if op.Kind == znode.OpDraw && f.Next() {
+		op.Data = d.BytesCopy()
+		if f.Next() {
+			op.Delta = d.Int()
+		}
 	}
 	if op.Kind == znode.OpIncr {
 		if f.Next() {

@@ -58,6 +58,9 @@ type Request struct {
 	// NoBreaks makes Decode skip the Level and Keys of a [MirrorBatch]. Reset keeps it.
 	NoBreaks bool
 
+	// NoDraw makes Decode treat [znode.OpDraw] as unknown. Reset keeps it.
+	NoDraw bool
+
 	// NoCounters makes Decode skip the [znode.Counters] of a create or set. Reset keeps it.
 	NoCounters bool
 
@@ -97,6 +100,7 @@ type Request struct {
 	AsOf     znode.Zxid // List, Find: the zxid returned with the first page; 0 means now
 	WithData bool       // Children, List: include each node's data
 	Leaves   bool       // Children: the server may omit children that have children
+	Ready    bool       // Children: list the first ready queue items instead; see [znode.Tree.ReadyItems]
 	WithACL  bool       // List: include each node's stat, data and ACL
 	Select   Selection  // Find
 
@@ -172,6 +176,7 @@ func (r *Request) Reset() {
 		NoAccess:       r.NoAccess,
 		NoZooKeeper:    r.NoZooKeeper,
 		NoIncr:         r.NoIncr,
+		NoDraw:         r.NoDraw,
 		NoKeys:         r.NoKeys,
 		NoSequences:    r.NoSequences,
 		NoNamespaces:   r.NoNamespaces,

@@ -187,6 +187,9 @@ func decodeRead(d *Decoder, r *Request) error {
 	if r.Kind == Children && f.Next() {
 		r.Leaves = d.Bool()
 	}
+	if r.Kind == Children && f.Next() {
+		r.Ready = d.Bool()
+	}
 	if (r.Kind == List || r.Kind == Find) && f.Next() {
 		r.AsOf = znode.Zxid(d.Uint())
 	}

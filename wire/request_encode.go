@@ -87,17 +87,22 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 		dst = AppendString(dst, r.Path)
 		return appendAtLeast(AppendBool(dst, r.Watch), r)
 	case Children:
-		dst = AppendArray(dst, optional(optional(6, 2, r.AtLeast != 0 || r.WithData || r.Leaves), 1, r.Leaves))
+		hasLeaves := r.Leaves || r.Ready
+		hasData := r.AtLeast != 0 || r.WithData || hasLeaves
+		dst = AppendArray(dst, optional(optional(optional(6, 2, hasData), 1, hasLeaves), 1, r.Ready))
 		dst = AppendUint(dst, uint64(r.Level))
 		dst = AppendString(dst, r.Path)
 		dst = AppendBool(dst, r.Watch)
 		dst = AppendString(dst, r.After)
 		dst = AppendUint(dst, uint64(r.Limit))
 		dst = AppendBool(dst, r.WithStat)
-		if r.AtLeast != 0 || r.WithData || r.Leaves {
+		if hasData {
 			dst = AppendBool(AppendUint(dst, uint64(r.AtLeast)), r.WithData)
 		}
-		if r.Leaves {
+		if hasLeaves {
+			dst = AppendBool(dst, r.Leaves)
+		}
+		if r.Ready {
 			dst = AppendBool(dst, true)
 		}
 		return dst

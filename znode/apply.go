@@ -28,6 +28,7 @@ import (
 //	set:    path · CodeTooLarge data · guard · CodeNoNode · CodeBadVersion · CodeMismatch
 //	incr:   mode, TTL, flags and path as create · guard · CodeNoNode · CodeBadVersion · CodeMismatch · CodeNotNumber ·
 //	        CodeOverflow; if it creates the node, as create
+//	draw:   as set · CodeBadArguments bucket · CodeMismatch
 //	check:  path · guard · CodeNodeExists if it is to be absent · CodeNoNode · CodeBadVersion · CodeMismatch
 //	delete tree: as delete, and CodeTooMany instead of CodeNotEmpty
 //	copy tree, move tree: both paths · guard · CodeNoNode, CodeBadVersion, CodeMismatch original ·
@@ -192,6 +193,8 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return result, append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next}), nil
 	case OpIncr:
 		return t.increment(txn, op, n, changes)
+	case OpDraw:
+		return t.draw(txn, op, n, changes)
 	case OpDeleteTree:
 		return t.deleteTree(txn, op, n, changes)
 	case OpCopyTree, OpMoveTree:

@@ -69,7 +69,7 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 	if err := t.bind(n, op.Lease); err != nil {
 		return Result{}, nil, err
 	}
-	changes = append(changes, t.link(txn.Zxid, parent, n))
+	changes = append(changes, t.link(txn.Zxid, t.keepPlace(&txn, parent), n))
 	return Result{Path: path, Kind: OpCreate, Stat: n.Stat()}, changes, nil
 }
 

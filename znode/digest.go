@@ -46,5 +46,5 @@ func (n *Node) metaHash() uint64 {
 	} {
 		binary.LittleEndian.PutUint64(b[i*8:], v)
 	}
-	return xxhash.Sum64(b[:]) + x.acl.hash(n.at.path)
+	return xxhash.Sum64(b[:]) + x.acl.hash(n.at.path) + uint64(x.dueZxid)
 }

@@ -50,6 +50,7 @@ func (l *Loader) Add(r Record) *Error {
 		t.list(n)
 		t.deadlines.move(nil, n)
 	}
+	t.ready.move(nil, n)
 	if r.NumChildren > 0 {
 		l.parents = append(l.parents, n)
 	}

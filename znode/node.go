@@ -52,6 +52,7 @@ type extra struct {
 	pzxid    Zxid  // 0 if it equals czxid
 	created  int64 // C of rule S-1: children ever created; the next sequential suffix
 	children int64 // children now
+	dueZxid  Zxid  // see [Record].DueZxid
 }
 
 // ordinary stands for the extra of the nodes that have none.

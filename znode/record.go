@@ -23,6 +23,7 @@ type Record struct {
 	NumChildren int64       // children now; the loader checks it
 	ACL         access.List // nil for none
 	Leased      bool        // Owner is a lease; see [Node.Lease]
+	DueZxid     Zxid        // of a queue item that was claimed after a delay: the end of that delay; else 0
 }
 
 // Record returns the content of n. It may be called without a lock.
@@ -47,6 +48,7 @@ func (n *Node) Record() Record {
 		NumChildren: n.children(),
 		ACL:         n.ACL(),
 		Leased:      x.leased,
+		DueZxid:     x.dueZxid,
 	}
 }
 
@@ -63,7 +65,7 @@ func nodeWithACL(r *Record, list *acl) *Node {
 	}
 	n.setExtra(extra{
 		owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, leased: r.Leased, acl: list,
-		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren,
+		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren, dueZxid: r.DueZxid,
 	})
 	n.hash = n.contentHash() + n.metaHash()
 	return n

@@ -1,11 +1,5 @@
 package znode
 
-import (
-	"strings"
-
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-)
-
 // These values are part of feature level 9.
 const (
 	// releaseNodesMax bounds the nodes that one [Tree.Release] rewrites, to about 20 ms.
@@ -84,20 +78,6 @@ func (txn *Txn) skipsSequence(n *Node) bool {
 	return !txn.Breaks || !isQueueItem(n.at.path)
 }
 
-// isQueueItem reports whether path has the form QUEUE/items/500-0000000007, as in recipes.Queue.
-func isQueueItem(path string) bool {
-	priority, sequence, _ := strings.Cut(nodepath.Name(path), "-")
-	return nodepath.Name(nodepath.Parent(path)) == "items" &&
-		len(priority) == 3 && len(sequence) >= 10 && strings.Trim(priority+sequence, "0123456789") == ""
-}
-
-// withoutDelay removes what recipes.Queue appends to the name of a delayed item.
-func withoutDelay(path string) string {
-	name, _, _ := strings.Cut(nodepath.Name(path), "-delayed-")
-	name, _, _ = strings.Cut(name, "-retry-")
-	return strings.TrimSuffix(path, nodepath.Name(path)) + name
-}
-
 // RenumberTTLNodes gives every TTL node the zxid z, so that guards on its earlier zxids fail. It
 // reports no changes, so nothing may be watching the tree.
 func (t *Tree) RenumberTTLNodes(z Zxid) {
@@ -125,5 +105,7 @@ func (t *Tree) rewrite(root string, selected func(*Node) bool, change func(*Node
 // renumber sets all zxids of n, which must not be in the tree yet.
 func (n *Node) renumber(z Zxid) {
 	n.czxid, n.mzxid = z, z
-	n.setChildren(z, n.Created(), n.children())
+	x := *n.rare()
+	x.pzxid, x.dueZxid = z, 0
+	n.setExtra(x)
 }

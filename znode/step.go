@@ -49,6 +49,7 @@ func (t *Tree) put(s step) {
 			unpin(t.deadlines.set, &t.expired, n)
 		}
 	}
+	t.ready.move(s.old, s.new)
 	t.aclBytes += t.acls.move(s.old, s.new)
 	nodes, bytes := int64(0), int64(0)
 	if s.old != nil {

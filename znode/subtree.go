@@ -149,7 +149,6 @@ func checkFencesStayDistinct(op *Op, from []*place) *Error {
 	if op.Kind != OpMoveTree {
 		return nil
 	}
-	const sequenceDigits = 10
 	contended := map[string]bool{}
 	for _, p := range from {
 		if p.node.Kind() != Ephemeral || len(p.path)-len(strings.TrimRight(p.path, "0123456789")) < sequenceDigits {

@@ -19,10 +19,11 @@ type Tree struct {
 	expiring  int64              // container and TTL nodes
 	deadlines deadlines          // those of them that expire by the clock
 	expired   pinned             // by deadlines
-	acls      acls               // the access control lists that nodes have
-	quotas    quotas             // limits of parts of the tree, with their use
-	snapshots []*Snapshot        // open ones
-	undo      []step             // the steps of the current transaction
+	ready     readyItems
+	acls      acls        // the access control lists that nodes have
+	quotas    quotas      // limits of parts of the tree, with their use
+	snapshots []*Snapshot // open ones
+	undo      []step      // the steps of the current transaction
 
 	overdrafts map[overdraftKey]int64 // the headroom in use; no value is zero
 	overdrawn  []Overdraft            // those that the current transaction raises
@@ -45,7 +46,7 @@ func NewTree() *Tree {
 func emptyTree() *Tree {
 	return &Tree{
 		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{}, overdrafts: map[overdraftKey]int64{},
-		deadlines: newDeadlines(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
+		deadlines: newDeadlines(), ready: newReadyItems(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
 	}
 }
 

@@ -66,6 +66,9 @@ type Txn struct {
 	// KeepsVersions leaves versions unchanged despite SkipsVersions.
 	KeepsVersions bool
 
+	// KeepsPlaces records [Record].DueZxid, as feature level 13 does.
+	KeepsPlaces bool
+
 	// SparesReleases exempts deleting an ephemeral node, or the lease of one, from Veto, as feature
 	// level 12 does.
 	SparesReleases bool
@@ -135,6 +138,7 @@ const (
 	OpRead       OpKind = 12 // returns the data and stat of a node at this point of the transaction; the node may be absent
 	OpSetACL     OpKind = 13 // replaces the access control list of a node
 	OpIncr       OpKind = 15 // adds to the number in a node, which are its data in decimal digits; no data are 0
+	OpDraw       OpKind = 21 // takes tokens from the token bucket in a node, without conflicting with other draws
 )
 
 // String returns the name of the operation in lower case.
@@ -160,6 +164,8 @@ func (k OpKind) String() string {
 		return "set acl"
 	case OpIncr:
 		return "incr"
+	case OpDraw:
+		return "draw"
 	}
 	return "op(" + strconv.Itoa(int(k)) + ")"
 }
@@ -182,7 +188,7 @@ const (
 type Op struct {
 	Kind  OpKind
 	Path  string      // of the node; for a sequential create, without the digits
-	Data  []byte      // OpCreate, OpSet; empty and nil are the same
+	Data  []byte      // OpCreate, OpSet, OpDraw; empty and nil are the same
 	Null  bool        // OpCreate, OpSet: there are no data, not even empty ones; Data is ignored. See [Node.Null]
 	Mode  Mode        // OpCreate, and OpIncr with CreateIfAbsent
 	TTLMS int64       // as Mode: 1 to MaxTTLMS for the TTL modes, else 0
@@ -190,7 +196,7 @@ type Op struct {
 	Guard Guard       // all but OpCreate and OpRead; for OpCopyTree and OpMoveTree of the original; for OpSetACL of the list
 	To    string      // OpCopyTree, OpMoveTree: the path of the copy
 	ACL   access.List // OpSetACL; as Mode, also for the parents that are made. Nil: the node has no list
-	Delta int64       // OpIncr: what is added
+	Delta int64       // OpIncr: what is added. OpDraw: the number of tokens
 
 	// Lease, unless nil, makes an OpCreate or OpSet bind the node to that lease, or to none for 0.
 	// See [Node.Lease]. The native protocol does not carry it.
@@ -207,7 +213,7 @@ type Result struct {
 	Kind OpKind
 
 	Existed bool   // OpIncr, and OpCreate with CreateIfAbsent: the node existed before. OpRead: it exists
-	Data    []byte // OpRead; shared, must not be modified
+	Data    []byte // OpRead, OpDraw; shared, must not be modified
 	Count   int64  // OpDeleteTree, OpCopyTree, OpMoveTree: number of nodes deleted or created. OpIncr: the sum
 }
 

@@ -47,8 +47,8 @@ func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 				Detail: "only the version of the access control list can be expected; put a check in front of this operation"}
 		}
 		return nil
-	case OpSet:
-		if err := validateWritePath(op.Path, false, admin, pathMax); err != nil {
+	case OpSet, OpDraw:
+		if err := validateWritePath(op.Path, false, admin && op.Kind == OpSet, pathMax); err != nil {
 			return err
 		}
 		if err := op.validateData(etcdMax); err != nil {

@@ -98,6 +98,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelProgress: "a promotion keeps versions unless --sequence-gap is given, " +
 		"locks, elections and queue consumers keep working at a full quota, memory or disk, " +
+		"rate limiters take tokens without conflicts, a released queue item keeps the place that it got after a delay, " +
 		"TTLs keep time when commits take longer than 400 ms, " +
 		"the HTTP gateway's own sessions do not count against session limits, " +
 		"and an etcd watch can start at a header's revision after a restart or a break in history",

@@ -48,12 +48,12 @@ func (r *Responder) children(tree *znode.Tree, n *znode.Node, req *wire.Request)
 		return
 	}
 	stat := n.Stat()
-	r.out = r.Grow(r.out, stat.NumChildren)
+	p := newPage(req.Limit)
+	r.out = r.Grow(r.out, min(stat.NumChildren, int64(p.limit)))
 	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
 	out, list := wire.BeginChildrenResult(out)
-	p, start := newPage(req.Limit), len(out)
-	skipped := 0
-	tree.Children(req.Path, req.After, func(name string, child *znode.Node) bool {
+	start, skipped := len(out), 0
+	visit := func(name string, child *znode.Node) bool {
 		if req.Leaves && skipped < skipMax && child.Stat().NumChildren > 0 && visible.Node(r.view.Caller, child) {
 			skipped++
 			return true
@@ -63,7 +63,17 @@ func (r *Responder) children(tree *znode.Tree, n *znode.Node, req *wire.Request)
 		}
 		out = r.appendEntry(out, name, child, req)
 		return true
-	})
+	}
+	if req.Ready {
+		for item := range tree.ReadyItems(req.Path) {
+			if !visit(item.Name(), item) {
+				break
+			}
+		}
+		p.more = false // a name is no position in this order
+	} else {
+		tree.Children(req.Path, req.After, visit)
+	}
 	r.out = wire.EndFrame(wire.EndChildrenResult(out, list, p.entries, p.more, &stat), frame)
 }
 

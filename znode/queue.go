@@ -1,0 +1,131 @@
+package znode
+
+import (
+	"cmp"
+	"iter"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// This file holds what the tree knows of recipes.Queue. An item is ready while it has no child,
+// which would be a claim or a delay. A delayed item is always a new node, whose first child is its
+// only delay.
+
+const (
+	itemsName      = "items"
+	priorityDigits = 3
+	sequenceDigits = 10
+)
+
+// isQueueItem reports whether path has the form QUEUE/items/500-0000000007.
+func isQueueItem(path string) bool {
+	priority, sequence, _ := strings.Cut(nodepath.Name(path), "-")
+	return nodepath.Name(nodepath.Parent(path)) == itemsName &&
+		len(priority) == priorityDigits && len(sequence) >= sequenceDigits && isDigits(priority) && isDigits(sequence)
+}
+
+func isDigits(s string) bool { return strings.Trim(s, "0123456789") == "" }
+
+// withoutDelay removes what recipes.Queue appends to the name of a delayed item.
+func withoutDelay(path string) string {
+	name := nodepath.Name(path)
+	kept, _, _ := strings.Cut(name, "-delayed-")
+	kept, _, _ = strings.Cut(kept, "-retry-")
+	return path[:len(path)-len(name)+len(kept)]
+}
+
+// isDeliverable reports whether consumers take the node at path for an item. Other programs may
+// choose their own names, which only need a sequence number.
+func isDeliverable(path string) bool {
+	slash := strings.LastIndexByte(path, '/')
+	if !strings.HasSuffix(path[:slash], "/"+itemsName) {
+		return false
+	}
+	sequence := path[strings.LastIndexByte(path, '-')+1:]
+	return len(sequence) >= sequenceDigits && isDigits(sequence)
+}
+
+// hasBecomeDue reports whether n is a delayed item whose delay has ended, and that has not been
+// claimed since.
+func (n *Node) hasBecomeDue() bool {
+	path := n.at.path
+	return n.Created() == 1 && n.children() == 0 && isDeliverable(path) && withoutDelay(path) != path
+}
+
+// availableSince returns the transaction that first made the item n ready.
+func (n *Node) availableSince() Zxid {
+	if n.hasBecomeDue() {
+		return n.pzxid()
+	}
+	return max(n.czxid, n.rare().dueZxid)
+}
+
+// keepPlace returns the version of n that is to get a child. A claim overwrites the pzxid of an
+// item, so that is recorded first: the item must keep its place if it is released.
+func (t *Tree) keepPlace(txn *Txn, n *Node) *Node {
+	if !txn.KeepsPlaces || !n.hasBecomeDue() {
+		return n
+	}
+	next, x := *n, *n.extra
+	x.dueZxid = n.pzxid()
+	next.extra = &x
+	next.hash = n.hash - n.metaHash() + next.metaHash()
+	t.do(step{old: n, new: &next})
+	return &next
+}
+
+// readyItems indexes the ready items of all queues in the order of delivery.
+type readyItems struct {
+	set  *btree.BTreeG[readyItem]
+	gone pinned
+}
+
+type readyItem struct {
+	queue    string // the path of the parent
+	priority string // such as "500-"; the whole name if it has another form
+	since    Zxid
+	at       *place
+}
+
+func newReadyItems() readyItems {
+	return readyItems{set: btree.NewBTreeGOptions(func(a, b readyItem) bool {
+		order := cmp.Or(strings.Compare(a.queue, b.queue), strings.Compare(a.priority, b.priority), cmp.Compare(a.since, b.since))
+		return order < 0 || order == 0 && before(a.at, b.at)
+	}, btree.Options{NoLocks: true})}
+}
+
+func readyItemOf(n *Node) readyItem {
+	item := readyItem{queue: nodepath.Parent(n.at.path), priority: n.Name(), since: n.availableSince(), at: n.at}
+	if isQueueItem(withoutDelay(n.at.path)) {
+		item.priority = item.priority[:priorityDigits+len("-")]
+	}
+	return item
+}
+
+// move follows a node from version old to version next, either of which may be nil.
+func (r *readyItems) move(old, next *Node) {
+	if !isDeliverable(cmp.Or(old, next).at.path) {
+		return
+	}
+	if old != nil && old.children() == 0 {
+		r.set.Delete(readyItemOf(old))
+	}
+	if next == nil {
+		unpin(r.set, &r.gone, old)
+	} else if next.children() == 0 {
+		r.set.Set(readyItemOf(next))
+	}
+}
+
+// ReadyItems iterates over the childless queue items directly below parent, by priority and then in
+// the order in which they became available. Its cost does not depend on the other items.
+func (t *Tree) ReadyItems(parent string) iter.Seq[*Node] {
+	return func(yield func(*Node) bool) {
+		t.ready.set.Ascend(readyItem{queue: parent}, func(item readyItem) bool {
+			return item.queue == parent && yield(item.at.node)
+		})
+	}
+}
