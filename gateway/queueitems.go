@@ -37,9 +37,9 @@ var queueItemRoutes = []route{
 		returns: []response{noContent},
 	},
 	{
-		method: "DELETE", path: queuePath + "/items/{item}", summary: "remove an item that is not claimed",
-		id: "cancelItem", answer: deleteItem, guards: writeGuards,
-		params:  []param{{"czxid", "the listed item's czxid, because names are reused", stringSchema}},
+		method: "POST", path: queuePath + "/cancel", summary: "remove an item that is not claimed",
+		body: "the item's id, and optionally the data or czxid that it must have", accepts: cancelJSON{},
+		id: "cancelItem", answer: postCancel, guards: writeGuards,
 		returns: []response{noContent},
 	},
 }
@@ -238,25 +238,40 @@ func postDue(r *request) error {
 	return r.replyEmpty(http.StatusNoContent)
 }
 
-func deleteItem(r *request) error {
+type cancelJSON struct {
+	ID string `json:"id" api:"required"`
+	valueJSON
+	Czxid string `json:"czxid" api:"guard"`
+}
+
+func (c *cancelJSON) guards() ([]client.WriteOption, error) {
+	guards, err := (&guardJSON{Czxid: c.Czxid}).guards()
+	if err != nil {
+		return nil, err
+	}
+	data, err := c.bytes()
+	if data != nil {
+		guards = append(guards, client.IfData(data))
+	}
+	return guards, err
+}
+
+func postCancel(r *request) error {
+	var body cancelJSON
 	path, err := r.queue()
+	if err := cmp.Or(err, r.readJSON(&body)); err != nil {
+		return err
+	}
+	guards, err := body.guards()
 	if err != nil {
 		return err
 	}
-	czxid, _, err := r.number("czxid")
-	if err != nil || czxid == 0 {
-		return badRequest("czxid: want the item's czxid from GET /v1/queues/NAME/items")
-	}
-	ops, err := recipes.NewQueue(r.client, path).CancelOps(r.PathValue("item"), client.Zxid(czxid))
-	if err != nil {
-		return err
-	}
-	switch _, err := r.write(nil, ops, nil); {
-	case errors.Is(err, client.ErrNodeExists):
+	_, err = r.once(func(commit recipes.CommitFunc) error {
+		return recipes.NewQueue(r.client, path).CancelThrough(r.ctx, commit, body.ID, guards...)
+	})
+	if errors.Is(err, recipes.ErrHeld) {
 		return problemOf(wire.CodeNodeExists, "a consumer has claimed the item; wait for it, or end its session first")
-	case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrMismatch):
-		return problemOf(wire.CodeNoNode, "the item has left the queue, or was retried under a new name")
-	case err != nil:
+	} else if err != nil {
 		return err
 	}
 	return r.replyEmpty(http.StatusNoContent)

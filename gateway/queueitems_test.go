@@ -42,7 +42,7 @@ func TestQueueIsOperatedInNamespace(t *testing.T) {
 	}
 	cancel := func(status int, item listedItem) {
 		t.Helper()
-		s.expect(t, status, "DELETE /v1/queues/q/items/"+item.Name+in+"&czxid="+item.Czxid, "", login)
+		s.expect(t, status, "POST /v1/queues/q/cancel"+in, `{"id":"`+item.Name+`","czxid":"`+item.Czxid+`"}`, login)
 	}
 	s.expect(t, 201, "POST /v1/queues/q"+in, "job", login)
 	for attempts := range 2 {
@@ -56,7 +56,7 @@ func TestQueueIsOperatedInNamespace(t *testing.T) {
 	}
 	item := only("ready", 2)
 	cancel(400, listedItem{Name: item.Name})
-	cancel(400, listedItem{Name: "a%2F" + item.Name, Czxid: item.Czxid})
+	cancel(400, listedItem{Name: "a/" + item.Name, Czxid: item.Czxid})
 	cancel(404, listedItem{Name: item.Name, Czxid: "1"})
 	cancel(204, item)
 	cancel(404, item)

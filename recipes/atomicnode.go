@@ -16,10 +16,15 @@ type atomicNode struct {
 
 // content is what a node holds after one transaction.
 type content struct {
-	data    []byte
-	mzxid   client.Zxid // the transaction that wrote the data, which identifies them; 0: there is no node
-	czxid   client.Zxid // the transaction that created the node
-	mtimeMS int64       // server timestamp of mzxid
+	data     []byte
+	mzxid    client.Zxid // the transaction that wrote the data, which identifies them; 0: there is no node
+	czxid    client.Zxid // the transaction that created the node
+	mtimeMS  int64       // server timestamp of mzxid
+	children int64
+}
+
+func contentOf(data []byte, stat client.Stat) content {
+	return content{data: data, mzxid: stat.Mzxid, czxid: stat.Czxid, mtimeMS: stat.MtimeMS, children: stat.NumChildren}
 }
 
 // read returns the present content; options may allow an older one.
@@ -28,7 +33,7 @@ func (x atomicNode) read(ctx context.Context, opts ...client.ReadOption) (conten
 	if errors.Is(err, client.ErrNoNode) {
 		return content{}, nil
 	}
-	return content{data: n.Data, mzxid: n.Stat.Mzxid, czxid: n.Stat.Czxid, mtimeMS: n.Stat.MtimeMS}, err
+	return contentOf(n.Data, n.Stat), err
 }
 
 // compareAndSet replaces the data if the node's mzxid is old (0 for a missing node) and the
@@ -69,7 +74,7 @@ func (x atomicNode) write(ctx context.Context, txn client.Txn, data []byte) (now
 		return content{}, false, err
 	}
 	result := r.Results[0]
-	now = content{data: result.Data, mzxid: result.Stat.Mzxid, czxid: result.Stat.Czxid, mtimeMS: result.Stat.MtimeMS}
+	now = contentOf(result.Data, result.Stat)
 	if r.Held {
 		now.data = data
 	}

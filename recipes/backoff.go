@@ -14,6 +14,7 @@ import (
 
 // backoff spreads the retries of a compare-and-set. One writer wins per round trip, so n writers
 // that retry at once need n/2 attempts each. With a growing random delay they need about log n.
+// After the longest delay a writer starts over, or it would get ever fewer chances than newcomers.
 type backoff struct {
 	began  time.Time     // of the current attempt
 	window time.Duration // the next delay is below it; 0 before the first conflict
@@ -27,6 +28,10 @@ func (b *backoff) wait(ctx context.Context) (slept bool, err error) {
 	attempt := time.Since(b.began)
 	if slept = b.window > 0; slept && sleep.For(ctx, rand.N(b.window)) != nil {
 		return false, contextError(ctx)
+	}
+	if b.window == backoffMax {
+		*b = newBackoff()
+		return slept, nil
 	}
 	b.began, b.window = time.Now(), min(backoffFactor*max(b.window, attempt, time.Microsecond), backoffMax)
 	return slept, nil

@@ -55,10 +55,13 @@ func (b *Barrier) Wait(ctx context.Context) error {
 // awaitAbsence waits until the node created at czxid no longer exists at path. A zero czxid means
 // the first node found there.
 func awaitAbsence(ctx context.Context, c *client.Client, path string, czxid client.Zxid) error {
-	first := origin{czxid: czxid}
+	first, level := origin{czxid: czxid}, linearizable
 	for {
+		if first.czxid != 0 { // the client has seen the node, so its absence is no outdated state
+			level = local
+		}
 		var w *client.Watch
-		stat, there, err := c.Exists(ctx, path, linearizable, client.WithWatch(&w))
+		stat, there, err := c.Exists(ctx, path, level, client.WithWatch(&w))
 		if readAgain(ctx, c, err) {
 			continue
 		}

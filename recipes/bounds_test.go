@@ -185,19 +185,6 @@ func TestDelaysEndOnTime(t *testing.T) {
 	})
 }
 
-func TestRateLimiterReachesLowRateWithSlowCommits(t *testing.T) {
-	onDistantServers(t, func(t *testing.T, d *distant) {
-		const perSecond, seconds = 5, 10
-		counts := d.compete(3, func(c *client.Client) workStep {
-			l := recipes.NewRateLimiter(c, "/r", perSecond, perSecond)
-			return func(ctx context.Context) error { return l.Wait(ctx, 1) }
-		}, sleeping(seconds*time.Second))
-		if total := counts[0] + counts[1] + counts[2]; total < perSecond*(seconds-2) || total > perSecond*(seconds+1) {
-			t.Errorf("tokens in %d s: %v", seconds, counts)
-		}
-	})
-}
-
 func TestRateLimiterAllowDoesNotWaitForTokens(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		l := recipes.NewRateLimiter(d.dial(), "/r", 0.01, 2)
@@ -260,9 +247,9 @@ func TestCounterStarvesNobody(t *testing.T) {
 
 func TestQueueWorkersAllProgress(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
-		const workers, jobsEach = 6, 5
+		const workers, jobsEach = 60, 5
 		c := d.dial()
-		must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{recipes.NewQueue(c, "/q").PutOp(nil)}, 200)...)))
+		must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{recipes.NewQueue(c, "/q").PutOp(nil)}, 1000)...)))
 		counts := d.compete(workers, func(c *client.Client) workStep {
 			q := recipes.NewQueue(c, "/q")
 			return func(ctx context.Context) error {
@@ -272,7 +259,7 @@ func TestQueueWorkersAllProgress(t *testing.T) {
 				}
 				return errorOf(job.Ack(ctx))
 			}
-		}, sleeping(jobsEach*6*slowCommit))
+		}, sleeping(jobsEach*2*slowCommit))
 		if slices.Min(counts) < jobsEach {
 			t.Errorf("jobs: %v", counts)
 		}

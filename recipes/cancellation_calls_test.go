@@ -194,7 +194,10 @@ var blockingCalls = []subject{
 	{"Partition", func(s *scene) any {
 		return s.keep(<-s.keep(onePartition(s).Join(s.ctx, "me")).(*recipes.Partitions).C(), nil)
 	}, calls{"Release": {}}},
-	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {}}},
+	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{
+		"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {},
+		"Cancel": {"500-0000000000"}, "CancelThrough": {sceneCommit, "500-0000000000"},
+	}},
 	{"Queue/claimed", func(s *scene) any { return filledQueue(s) }, calls{
 		"Claimed": {late(func(s *scene) any {
 			return s.keep(recipes.NewQueue(s.c, "/r").Take(s.ctx)).(*recipes.Delivery).Fence()

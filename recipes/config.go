@@ -258,8 +258,8 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 		return Versioned[T]{}, err
 	}
 	ch.user = who.User
-	for retry := newBackoff(); ; {
-		r, err := readRevision(ctx, cf.c, cf.path, linearizable)
+	for retry, level := newBackoff(), linearizable; ; level = local { // a conflict brings the session up to date
+		r, err := readRevision(ctx, cf.c, cf.path, level)
 		if err != nil {
 			return Versioned[T]{}, err
 		}

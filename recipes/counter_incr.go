@@ -59,7 +59,7 @@ func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done b
 	}
 	switch {
 	case errors.Is(err, client.ErrUnimplemented):
-		n.compareUntil = time.Now().Add(counterCompareFor)
+		n.compareUntil = time.Now().Add(compareFor)
 		return false, nil
 	case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrNotNumber), errors.Is(err, client.ErrOverflow):
 		n.known = false

@@ -16,6 +16,9 @@ const (
 	linePage    = 32
 	linePageMax = 1 << 12
 
+	// wakeMin is the fewest waiters that are woken by a write. A departure from the line wakes one.
+	wakeMin = 2
+
 	// sequenceDigits is the width of sequence numbers below ten billion.
 	sequenceDigits = 10
 
@@ -152,9 +155,9 @@ const (
 	// wakeup.
 	counterConflictsMax = 3
 
-	// counterCompareFor is how long a [Counter] falls back to compare-and-set before trying
-	// increments again, in case the cluster's feature level has been raised.
-	counterCompareFor = time.Minute
+	// compareFor is how long a [Counter] or [RateLimiter] falls back to compare-and-set before
+	// checking whether the cluster's feature level has been raised.
+	compareFor = time.Minute
 
 	// counterTurnMax is how long a process waits in a [Counter]'s line before assuming that its
 	// predecessor is stuck and writing out of turn. With 16 in line a turn takes a sixteenth of
@@ -181,6 +184,18 @@ const (
 	// bucketIdleMin is how long a process must not have looked at a bucket before it spends a write
 	// on measuring the idle time. Frequent callers measure time locally.
 	bucketIdleMin = time.Second
+
+	// tokenTurnMax is how long the first waiter of a [RateLimiter] may leave its tokens before the
+	// others pass it. They read the line at least that often, and at most every tokenLinePause.
+	tokenTurnMax   = time.Second
+	tokenLinePause = 5 * time.Millisecond
+
+	// tokenLinePage is the number of waiters whose needs are read. The others count as one token each.
+	tokenLinePage = 128
+
+	// drawsMax is how often [RateLimiter.Allow] draws in vain before it gives up. The first draw
+	// may rest on an old reading.
+	drawsMax = 2
 
 	// bucketPauseMax is the longest a waiting process goes without rereading the bucket. Other
 	// processes may have credited more time or changed the limit.

@@ -16,7 +16,7 @@ import (
 )
 
 // A Queue is a work queue with at-least-once delivery. Each item is delivered to one consumer at a
-// time until acknowledged. Items are ordered by priority, then by insertion.
+// time until acknowledged. Items are ordered by priority, then by when they became available.
 //
 //	/jobs/items/500-0000000007        persistent: an item and its data
 //	/jobs/items/500-0000000007/claim  ephemeral: the item is being processed
@@ -24,8 +24,8 @@ import (
 //	/jobs/consumers/take-0000000003   a waiting consumer
 //	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
 //
-// Only the first waiting consumer watches the items. The others poll once a second, so a dead
-// consumer does not stall the queue.
+// Only the first waiting consumer watches the items, and wakes as many others as there are items
+// for. They also poll once a second, so a dead consumer does not stall the queue.
 //
 // An item added by Put or [Queue.PutOp] remains until acknowledged. No other consumer receives it
 // until the context of its [Delivery] is canceled. If the consumer crashes or releases the item, it
@@ -156,10 +156,12 @@ func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	defer changes.Close()
 	for {
 		var d *Delivery
+		stopWaking := wake(ctx, q.c, me.line, q.consumersWithItems(ctx, me))
 		err := retryThrottled(ctx, "take", q.path, q.commit == nil, func() (err error) {
 			d, err = q.take(ctx)
 			return err
 		})
+		stopWaking()
 		if err != nil || d != nil {
 			return d, err
 		}
@@ -180,6 +182,21 @@ func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	}
 }
 
+// consumersWithItems returns the consumers behind me, the first one, for which there are items too.
+// It ignores errors, which the caller's own attempt will report.
+func (q *Queue) consumersWithItems(ctx context.Context, me contender) []client.Child {
+	line, _, _ := q.c.Exists(ctx, me.line, local)
+	if line.NumChildren <= wakeMin {
+		return nil
+	}
+	free, _, _ := q.free(ctx, int(line.NumChildren))
+	if len(free) <= wakeMin {
+		return nil
+	}
+	page, _ := q.c.ChildrenPage(ctx, me.line, me.name, min(len(free)-1, linePageMax), local, client.WithStats())
+	return page.Children
+}
+
 // awaitTurn returns nil once me is the first consumer. Until then it polls and returns any
 // unclaimed item, because a dead consumer stays first until its session expires.
 func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) {
@@ -187,8 +204,16 @@ func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) 
 	defer waiter.Wait()
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	first := make(chan error, 1)
-	waiter.Go(func() { first <- me.wait(waiting, q.c, waitForPrevious) })
+	first, woken := make(chan error, 1), make(chan struct{}, 1)
+	waiter.Go(func() {
+		first <- me.waitUsing(waiting, q.c, waitForPrevious, func(path string, own **client.Watch) (bool, error) {
+			passed, err := me.awaitNode(waiting, q.c, path, own)
+			if *own == nil {
+				signal(woken)
+			}
+			return passed, err
+		})
+	})
 	poll := time.NewTicker(queuePollInterval)
 	defer poll.Stop()
 	var failures retrylog.Streak
@@ -196,14 +221,15 @@ func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) 
 		select {
 		case err := <-first:
 			return nil, err
+		case <-woken:
 		case <-poll.C:
-			// An outage does not fail a waiting Take.
-			d, err := q.take(patience.Endless(ctx))
-			if d != nil || err != nil && !client.Retryable(err) {
-				return d, err
-			}
-			failures.Note("take", q.path, err)
 		}
+		// An outage does not fail a waiting Take.
+		d, err := q.take(patience.Endless(ctx))
+		if d != nil || err != nil && !client.Retryable(err) {
+			return d, err
+		}
+		failures.Note("take", q.path, err)
 	}
 }
 

@@ -74,11 +74,12 @@ func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// free returns the first n unclaimed items, or all if there are fewer, and the transaction that it read.
+// free returns the next n ready items, or all if there are fewer, and the transaction that it read.
+// Older servers list by name, and may include claimed and delayed items.
 func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _ error) {
 	for after, limit := "", n; ; limit = max(4*limit, queuePageMin) {
 		page, err := q.c.ChildrenPage(ctx, q.items(), after, min(limit, queuePageMax),
-			local, client.WithStats(), client.PreferLeaves(), client.WithZxid(&at))
+			local, client.WithStats(), client.PreferReadyItems(), client.WithZxid(&at))
 		if errors.Is(err, client.ErrNoNode) {
 			return nil, at, nil
 		} else if err != nil {

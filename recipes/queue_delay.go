@@ -7,10 +7,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
@@ -33,11 +35,14 @@ const (
 const DelayMax = (1<<40 - 1) * time.Millisecond
 
 // PutAfter is like [Queue.Put], but no consumer receives the item before delay has passed. The delay
-// ends as a [client.TTL] does, never early. Items that are due precede the waiting items of their
-// priority, in no particular order. A negative delay, or one above [DelayMax], fails with
-// [client.ErrBadArguments].
+// ends as a [client.TTL] does, never early. The item then goes behind the waiting items of its
+// priority. A negative delay means none, and one above [DelayMax] fails with [client.ErrBadArguments].
 func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, options ...PutOption) (string, error) {
-	ops, err := q.PutAfterOps("", delay, data, options...)
+	key, sequence := client.IdempotencyKeyOf(ctx)
+	if key != "" && delay > 0 {
+		key = fmt.Sprintf("%q %d %x", key, sequence, sha256.Sum256(data)) // other users may have the same key
+	}
+	ops, err := q.PutAfterOps(key, delay, data, options...)
 	if err != nil {
 		return "", err
 	}
@@ -61,7 +66,7 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 	if err != nil {
 		return nil, err
 	}
-	if delay == 0 {
+	if delay <= 0 {
 		return []client.Op{q.PutOp(data, options...)}, nil
 	}
 	if key == "" {
@@ -69,12 +74,15 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 	}
 	hash := sha256.Sum256([]byte(key))
 	name := fmt.Sprintf("%03d%s%020d", priority, delayedInfix, binary.BigEndian.Uint64(hash[:]))
-	return delayedItemOps(nodepath.Join(q.items(), name), data, delay), nil
+	return delayedItemOps(nodepath.Join(q.items(), name), data, delay, nil), nil
 }
 
 // Retry returns the item to the queue, where no consumer receives it before delay has passed. It
-// then has its old position, and its deliveries are still counted. Its path changes, but its
-// [Delivery.ID] does not. Retry ends the delivery and fails as [Delivery.Ack] does.
+// then goes behind the waiting items of its priority; without a delay it keeps its place. Its path
+// changes, but it keeps its [Delivery.ID], its ACL and its count of deliveries.
+//
+// Retry ends the delivery and fails as [Delivery.Ack] does. It fails with [client.ErrNoAuth] if the
+// item's ACL has digest entries and the caller lacks the admin permission to read them.
 func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 	ops, err := d.queue.RetryOps(ctx, d.Path(), delay)
 	if err != nil {
@@ -90,11 +98,15 @@ func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration)
 	if err := errors.Join(q.checkClaim("retry", claim), q.checkDelay("retry", delay)); err != nil {
 		return nil, err
 	}
-	if delay == 0 {
+	if delay <= 0 {
 		return []client.Op{client.DeleteOp(claim)}, nil
 	}
 	path := nodepath.Parent(claim)
 	item, err := q.c.Get(ctx, path, linearizable)
+	var acl access.List
+	if err == nil {
+		acl, err = q.itemACL(ctx, path)
+	}
 	if errors.Is(err, client.ErrNoNode) {
 		err = ErrLost
 	}
@@ -104,22 +116,36 @@ func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration)
 	id, _ := splitRetry(path)
 	renamed := fmt.Sprintf("%s%s%010d", id, retryInfix, attemptOf(path, item.Stat))
 	remove := client.DeleteTreeOp(path, client.IfMzxid(item.Stat.Mzxid))
-	return append([]client.Op{remove}, delayedItemOps(renamed, item.Data, delay)...), nil
+	return append([]client.Op{remove}, delayedItemOps(renamed, item.Data, delay, acl)...), nil
+}
+
+// itemACL returns the ACL for a copy of the item at path. It is empty but not nil if the item has
+// none, so that a [client.Client.Protected] consumer does not add its own.
+func (q *Queue) itemACL(ctx context.Context, path string) (access.List, error) {
+	acl, _, err := q.c.ACL(ctx, path, local)
+	if errors.Is(err, client.ErrUnimplemented) { // the cluster has no ACLs
+		return nil, nil
+	}
+	hasDigest := slices.ContainsFunc(acl, func(e access.Entry) bool { return e.ID.Scheme == access.Digest })
+	if hasDigest && slices.Equal(acl, acl.WithoutHashes()) {
+		return nil, fmt.Errorf("%w: keeping the digest ACL of %s needs admin permission on it", client.ErrNoAuth, path)
+	}
+	return append(access.List{}, acl...), err
 }
 
 func (q *Queue) checkDelay(op string, delay time.Duration) error {
-	if delay < 0 || delay > DelayMax {
-		detail := fmt.Sprintf("delay %v is not between 0 and 34 years", delay)
+	if delay > DelayMax {
+		detail := fmt.Sprintf("delay %v exceeds 34 years", delay)
 		return &Error{Op: op, Path: q.path, Err: client.ErrBadArguments, Detail: detail}
 	}
 	return nil
 }
 
-func delayedItemOps(path string, data []byte, delay time.Duration) []client.Op {
+func delayedItemOps(path string, data []byte, delay time.Duration, acl access.List) []client.Op {
 	roundedUp := (delay + time.Millisecond - 1).Truncate(time.Millisecond)
 	return []client.Op{
-		client.CreateOp(path, data, client.ContainerParents()),
-		client.CreateOp(nodepath.Join(path, notDueName), nil, client.TTL(roundedUp)),
+		client.CreateOp(path, data, client.ContainerParents(), client.WithACL(acl)),
+		client.CreateOp(nodepath.Join(path, notDueName), nil, client.TTL(roundedUp), client.WithACL(acl)),
 	}
 }
 

@@ -2,11 +2,13 @@ package recipes_test
 
 import (
 	"errors"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -111,7 +113,7 @@ func TestQueueRetryRejectsLostClaimAndBadDelay(t *testing.T) {
 	q := recipes.NewQueue(c, "/q")
 	put(t, q, "a")
 	d := take(t, q, "a")
-	for _, delay := range []time.Duration{-1, recipes.DelayMax + 1} {
+	for _, delay := range []time.Duration{recipes.DelayMax + 1, math.MaxInt64} {
 		_, putErr := q.PutAfter(within(t), delay, nil)
 		if err := d.Retry(within(t), delay); !errors.Is(err, client.ErrBadArguments) || !errors.Is(putErr, client.ErrBadArguments) {
 			t.Errorf("delay %v: %v, %v", delay, err, putErr)
@@ -125,4 +127,71 @@ func TestQueueRetryRejectsLostClaimAndBadDelay(t *testing.T) {
 		t.Errorf("Retry of a lost claim: %v", err)
 	}
 	ack(t, successor)
+}
+
+func TestQueuePutAfterIsRepeatableUnderKey(t *testing.T) {
+	root := tree(t)
+	q, keyed := recipes.NewQueue(view(t, root), "/q"), client.WithIdempotencyKey(within(t), root)
+	for _, sequence := range []uint64{1, 1, 2, 2} {
+		must(t, errorOf(q.PutAfter(client.WithKeySequence(keyed, sequence), time.Hour, nil)))
+	}
+	if n, err := q.Len(within(t)); n != 2 {
+		t.Errorf("%d items, want 2: %v", n, err)
+	}
+}
+
+func TestQueueNegativeDelayMeansNone(t *testing.T) {
+	q := recipes.NewQueue(view(t, tree(t)), "/q")
+	must(t, errorOf(q.PutAfter(within(t), -time.Second, []byte("a"))))
+	must(t, take(t, q, "a").Retry(within(t), -1))
+	ack(t, take(t, q, "a"))
+}
+
+func TestQueueRetryKeepsACL(t *testing.T) {
+	anyone := func(perms access.Perms) access.Entry {
+		return access.Entry{Perms: perms, ID: access.ID{Scheme: access.World, Name: "anyone"}}
+	}
+	digest := access.Entry{Perms: access.Read, ID: access.ID{Scheme: access.Digest, Name: "app:qUqP5cyxm6YcTAhz05Hph5gvu9M="}}
+	for _, test := range []struct {
+		acl  access.List
+		want error
+	}{
+		{nil, nil},
+		{access.List{anyone(access.All &^ access.Admin)}, nil},
+		{access.List{anyone(access.All), digest}, nil},
+		{access.List{anyone(access.All &^ access.Admin), digest}, client.ErrNoAuth},
+	} {
+		c := view(t, tree(t))
+		id, err := recipes.NewQueue(c.Protected(test.acl), "/q").Put(within(t), []byte("a"))
+		must(t, err)
+		before, _, err := c.ACL(within(t), id)
+		must(t, err)
+		consumer := recipes.NewQueue(c.Protected(access.List{anyone(access.All &^ access.Write)}), "/q")
+		if err := take(t, consumer, "a").Retry(within(t), time.Hour); !errors.Is(err, test.want) {
+			t.Fatalf("%v: got %v, want %v", test.acl, err, test.want)
+		}
+		for item, err := range consumer.Items(within(t)) {
+			must(t, err)
+			if after, _, err := c.ACL(within(t), item.Path); after.String() != before.String() || err != nil {
+				t.Errorf("%v became %v: %v", before, after, err)
+			}
+		}
+	}
+}
+
+func TestQueueCancelSparesOtherItems(t *testing.T) {
+	q := recipes.NewQueue(view(t, tree(t)), "/q")
+	id, err := q.Put(within(t), []byte("a"))
+	must(t, err)
+	for other, want := range map[string]error{
+		"500-0000000001": client.ErrNoNode, "/other/items/500-0000000000": client.ErrBadArguments, "": client.ErrBadArguments,
+	} {
+		if err := q.Cancel(within(t), other); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, want %v", other, err, want)
+		}
+	}
+	if err := q.Cancel(within(t), id, client.IfData([]byte("b"))); !errors.Is(err, client.ErrNoNode) {
+		t.Errorf("other data: %v", err)
+	}
+	must(t, q.Cancel(within(t), id, client.IfData([]byte("a"))))
 }

@@ -26,7 +26,7 @@ const (
 
 // An ItemInfo describes an item in a queue.
 type ItemInfo struct {
-	Name     string      // identifies the item to [Queue.DueOps] and [Queue.CancelOps]
+	Name     string      // identifies the item to [Queue.DueOps] and [Queue.Cancel]
 	Path     string      // of the node that holds the data
 	Stat     client.Stat // of that node
 	State    ItemState
@@ -124,18 +124,6 @@ func (q *Queue) DueOps(name string) ([]client.Op, error) {
 		return nil, err
 	}
 	return []client.Op{client.DeleteOp(nodepath.Join(path, notDueName))}, nil
-}
-
-// CancelOps returns the operations that remove the item with the given [ItemInfo.Name], which must
-// still have the czxid of its [ItemInfo.Stat], because a queue reuses names after it was empty.
-// Their transaction fails with [client.ErrNoNode] or [client.ErrMismatch] if the item is gone, and
-// with [client.ErrNodeExists] if it is claimed.
-func (q *Queue) CancelOps(name string, czxid client.Zxid) ([]client.Op, error) {
-	path, err := q.itemPath("cancel", name)
-	if err != nil {
-		return nil, err
-	}
-	return []client.Op{client.AbsentOp(nodepath.Join(path, claimName)), client.DeleteTreeOp(path, client.IfCzxid(czxid))}, nil
 }
 
 func (q *Queue) itemPath(op, name string) (string, error) {

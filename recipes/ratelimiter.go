@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -16,28 +15,31 @@ import (
 // bucket, as in golang.org/x/time/rate: it refills at the given rate up to burst tokens, and each
 // action takes one or more. The bucket is a persistent node, created with its parents:
 //
-//	/limits/mail  {"rate":10,"burst":20,"limit":0,"tokens":3.5,"taken":1042}
+//	/limits/mail                  {"rate":10,"burst":20,"limit":0,"tokens":3.5,"taken":1042}
+//	/limits/mail/turn-0000000007  ephemeral: a process that waits, while several compete
 //
 // The first process stores its limit with a full bucket. All processes use the stored limit
 // regardless of their own settings; [RateLimiter.SetLimit] changes it.
 //
 // In any interval, at most burst + rate × interval tokens are taken in total. A token counts as
-// taken just before its write. Each process credits locally measured time, minus 1% for clock
-// drift, and subtracts the tokens taken by others.
+// taken between its call and its write. Each process credits locally measured time, minus 1% for
+// clock drift, and subtracts the tokens taken by others.
 //
 // A new or infrequent caller that finds too few tokens spends one write to measure the bucket's
 // idle time from server timestamps, minus 100 ms. The bound therefore assumes that server clocks
 // agree within 100 ms. A larger error adds at most rate × error tokens per measurement, up to the
 // burst. Client wall clocks do not matter.
 //
-// The service handles a few hundred contended writes per second; to reach higher rates, take
-// several tokens per call. Calls on one RateLimiter are served in order, but there is no fairness
-// between processes: small requests can overtake large ones, and low-latency clients win more
-// often.
+// Calls on one RateLimiter are served in order. Processes that compete for too few tokens queue, and
+// leave enough for those ahead, so neither a distant process nor a large request starves. One that
+// hangs or dies in the queue delays the others by up to two seconds. A process that may not create
+// nodes below the bucket does not queue.
 //
-// Taking tokens costs one write, plus one per conflict with another process. The first request and
-// each denial also cost a read. Concurrent calls share a write. A waiter retries when it expects
-// enough tokens, later if other processes keep taking them, and at least every ten seconds.
+// Taking tokens costs one write, and queuing another. Concurrent calls share a write. The first
+// request, each denial and each wait also cost a read. At most burst tokens are taken per commit, so
+// choose a burst of at least three commits' worth: 12 for 50 tokens per second at 80 ms.
+//
+// Below feature level 13, the writes of different processes conflict, and one succeeds per commit.
 //
 // A RateLimiter is safe for concurrent use. It runs a goroutine until shortly after the last call
 // completes or is canceled. It corresponds to scripted Redis token buckets, which use the Redis
@@ -56,6 +58,10 @@ type RateLimiter struct {
 	bucket bucket
 	seen   content // the content that bucket.state comes from
 	known  bool    // seen is the newest content, as far as is known
+
+	others       tokenLine
+	overtaken    bool      // another process has taken tokens since this one did
+	compareUntil time.Time // the cluster could not draw a short time ago
 }
 
 // tokenRequest is a call that takes tokens.
@@ -81,7 +87,7 @@ func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *Rat
 	}
 }
 
-// Allow takes n tokens if they are available now and reports whether it did. Local waiters take
+// Allow takes n tokens if they are available now and reports whether it did. Waiters take
 // priority. If ctx is done first, the tokens may still be taken.
 //
 // Allow fails with [client.ErrBadArguments] if n exceeds the burst or the limit is invalid,
@@ -207,6 +213,11 @@ func (l *RateLimiter) serve() {
 			}
 			continue
 		}
+		if len(l.line) == 0 && l.others.place != nil {
+			l.mu.Unlock()
+			l.others.leave(l.node.c)
+			continue
+		}
 		batch := slices.Clone(l.line)
 		l.serving = len(batch) > 0
 		l.mu.Unlock()
@@ -236,7 +247,13 @@ func (l *RateLimiter) serve() {
 func (l *RateLimiter) sleep(pause time.Duration) {
 	timer := time.NewTimer(min(max(pause, time.Millisecond), bucketPauseMax))
 	defer timer.Stop()
-	for {
+	previous, gone := l.others.watchPrevious(l.node)
+	var passed <-chan client.Event
+	if previous != nil {
+		defer previous.Close()
+		passed = previous.C()
+	}
+	for !gone {
 		state, changed := l.node.c.State()
 		if state.Final() {
 			break
@@ -245,6 +262,7 @@ func (l *RateLimiter) sleep(pause time.Duration) {
 		case <-changed:
 			continue
 		case <-timer.C:
+		case <-passed:
 		case <-l.wake:
 		}
 		break
@@ -252,136 +270,4 @@ func (l *RateLimiter) sleep(pause time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.short = false
-}
-
-// takeTokens takes tokens for all satisfiable requests in one write and returns how long the first
-// remaining request must wait. It rejects a request only on the basis of freshly read state.
-func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
-	ctx := detach(batch[0].ctx) // a caller's context ends its wait, not the write for all
-	// A new or infrequent caller cannot tell how long ago others took their tokens.
-	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
-	isNew := l.bucket.at.IsZero()
-	for retry, fresh, lost := newBackoff(), false, false; ; {
-		if !l.known {
-			now, err := l.node.read(ctx)
-			if err == nil {
-				err = l.observe(now)
-			}
-			if err != nil {
-				return 0, err
-			}
-			fresh = true
-		}
-		l.bucket.refill(time.Now())
-		total, pause := l.bucket.allot(batch)
-		switch {
-		case total > 0:
-			next := l.bucket.afterTaking(total)
-			now, swapped, err := l.node.compareAndSet(ctx, l.seen.mzxid, next.encode(), nil, nil)
-			if err != nil {
-				l.known = false
-				return 0, err
-			}
-			if swapped {
-				l.bucket.take(total)
-				l.seen = now
-				return pause, nil
-			}
-			if err := l.observe(now); err != nil {
-				return 0, err
-			}
-			if fresh, lost = true, true; l.bucket.level >= float64(total) {
-				slept, _ := retry.wait(ctx) // ctx is never done
-				l.known = !slept
-			}
-		case fresh && mayProbe && l.bucket.level < float64(l.bucket.state.Burst) && (isNew || l.bucket.state.Taken != taken):
-			mayProbe = false
-			if err := l.probe(ctx); err != nil {
-				l.known = false
-				return 0, err
-			}
-		case fresh && lost && pause > 0:
-			l.known = false
-			return pause + spread(batch, pause), nil
-		case fresh:
-			return pause, nil
-		default:
-			l.known = false
-		}
-	}
-}
-
-// spread returns a random addition to the pause after another process took the tokens first.
-// Without it every waiter would write for every token. It adds at most half of the wait so far,
-// and leaves half of the time to a deadline.
-func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
-	var waited time.Duration
-	most := bucketPauseMax
-	for _, r := range batch {
-		if r.decided {
-			continue
-		}
-		waited = max(waited, time.Since(r.began))
-		if deadline, limited := r.ctx.Deadline(); limited {
-			most = min(most, time.Until(deadline)/2-pause)
-		}
-	}
-	return rand.N(max(min(waited/2, most), 1))
-}
-
-// probe rewrites the node without taking tokens. The new mtime shows how long the bucket was idle.
-func (l *RateLimiter) probe(ctx context.Context) error {
-	state, err := decodeBucket(l.seen.data)
-	if err != nil {
-		return err
-	}
-	now, _, err := l.node.compareAndSet(ctx, l.seen.mzxid, state.probe(l.seen.mtimeMS).encode(), nil, nil)
-	if err != nil {
-		return err
-	}
-	return l.observe(now)
-}
-
-// observe updates the bucket by the content of the node. A bucket that does not exist yet is full.
-func (l *RateLimiter) observe(now content) error {
-	state, err := l.new, error(nil)
-	if now.mzxid != 0 {
-		state, err = decodeBucket(now.data)
-	}
-	if l.known = err == nil; !l.known {
-		return err
-	}
-	l.bucket.observe(state.credited(now.mtimeMS), now.czxid == l.seen.czxid, time.Now())
-	l.seen = now
-	return nil
-}
-
-// allot grants tokens to requests in order, and returns the total granted and the delay for the
-// first waiting request. It rejects requests that cannot be served in time. No request overtakes a
-// waiting one.
-func (b *bucket) allot(batch []*tokenRequest) (total int, pause time.Duration) {
-	asked := 0 // by the requests that are served and those that wait
-	for _, r := range batch {
-		r.decided, r.err = true, nil
-		wait := b.timeUntil(asked + r.n)
-		deadline, limited := r.ctx.Deadline()
-		switch {
-		case r.ctx.Err() != nil:
-			r.err = contextError(r.ctx)
-		case r.n > b.state.Burst:
-			r.err = fmt.Errorf("%w: %d tokens requested, but the burst is %d", client.ErrBadArguments, r.n, b.state.Burst)
-		case pause == 0 && wait <= 0:
-			total, asked = total+r.n, asked+r.n
-		case !r.waits:
-			r.err = errNotEnough
-		case limited && b.at.Add(wait).After(deadline):
-			r.err = fmt.Errorf("%w: tokens will be available in %v", context.DeadlineExceeded, wait.Round(time.Millisecond))
-		default:
-			r.decided, asked = false, asked+r.n
-			if pause == 0 {
-				pause = wait
-			}
-		}
-	}
-	return total, pause
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // world is processes with clocks that are not quite right, which use one bucket over a network that takes its time.
@@ -19,6 +20,7 @@ type world struct {
 	agenda []occurrence // in order
 	delay  time.Duration
 
+	tree    *znode.Tree
 	state   bucketState
 	version int
 	takings []taking // in the order in which they were carried out
@@ -44,10 +46,11 @@ type process struct {
 	asked   int
 	think   func() time.Duration // how long it does something else between two callings
 	patient bool
+	draws   bool // rather than compare and set, as earlier releases do
 }
 
 func newWorld(t *testing.T, seed uint64, delay time.Duration) *world {
-	return &world{t: t, random: rand.New(rand.NewPCG(seed, 1)), delay: delay, version: 1,
+	return &world{t: t, random: rand.New(rand.NewPCG(seed, 1)), delay: delay, version: 1, tree: znode.NewTree(),
 		state: bucketState{Rate: 10, Burst: 5, Tokens: 5}}
 }
 
@@ -85,13 +88,13 @@ func (p *process) call() {
 	p.attempt()
 }
 
-// attempt is what [RateLimiter.draw] does, once.
+// attempt is what [RateLimiter.takeTokens] does, once.
 func (p *process) attempt() {
 	w := p.world
 	p.bucket.refill(p.clock())
 	total, pause := 0, time.Duration(0)
 	if p.version > 0 {
-		total, pause = p.bucket.allot([]*tokenRequest{{ctx: context.Background(), n: p.asked, waits: true}})
+		total, pause = p.bucket.allot([]*tokenRequest{{ctx: context.Background(), n: p.asked, waits: true}}, 0, false)
 	}
 	if pause > 0 && p.patient {
 		w.after(time.Duration(float64(pause)/p.rate)+time.Millisecond, p.attempt)
@@ -104,12 +107,16 @@ func (p *process) attempt() {
 			w.state, w.version = next, w.version+1
 			w.takings = append(w.takings, taking{decided, total})
 		}
+		merged := !swapped && total > 0 && p.draws && w.draw(next, total, decided)
 		state, version := w.state, w.version
 		w.after(w.travel(), func() { // back
 			p.version = version
 			switch {
 			case swapped:
 				p.bucket.take(total)
+				w.after(p.think(), p.call)
+			case merged:
+				p.bucket.observe(state, true, p.clock())
 				w.after(p.think(), p.call)
 			case old == version && total == 0: // not enough, by what is there
 				p.bucket.observe(state, true, p.clock())
@@ -120,6 +127,25 @@ func (p *process) attempt() {
 			}
 		})
 	})
+}
+
+// draw applies the tree's operation, after other processes have taken tokens. The draw counts from
+// its decision or from the previous taking, whichever is later.
+func (w *world) draw(proposed bucketState, n int, decided time.Duration) bool {
+	results, _, refused := w.tree.Apply(znode.Txn{Zxid: znode.Zxid(w.version)}, []znode.Op{
+		{Kind: znode.OpSet, Path: "/", Data: w.state.encode()},
+		{Kind: znode.OpDraw, Path: "/", Data: proposed.encode(), Delta: int64(n)},
+	}, nil, nil)
+	if refused != nil {
+		return false
+	}
+	state, err := decodeBucket(results[1].Data)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.state, w.version = state, w.version+1
+	w.takings = append(w.takings, taking{max(decided, w.takings[len(w.takings)-1].at), n})
+	return true
 }
 
 // check compares the takings with a bucket that hears of everything at once.
@@ -153,7 +179,7 @@ func TestBucketIsNeverOverdrawn(t *testing.T) {
 	for seed := range uint64(300) {
 		w := newWorld(t, seed, time.Duration(seed%7)*20*time.Millisecond)
 		for range 1 + w.random.IntN(8) {
-			p := &process{world: w, rate: 0.98 + 0.03*w.random.Float64(), patient: w.random.IntN(2) == 0}
+			p := &process{world: w, rate: 0.98 + 0.03*w.random.Float64(), patient: w.random.IntN(2) == 0, draws: w.random.IntN(3) > 0}
 			busy := time.Duration(1 + w.random.Int64N(int64(3*time.Second)))
 			p.think = func() time.Duration { return time.Duration(w.random.Int64N(int64(busy))) }
 			w.after(time.Duration(w.random.Int64N(int64(time.Minute))), p.call)

@@ -20,8 +20,8 @@ const (
 )
 
 // A Semaphore is a distributed counting semaphore. Permits are held until released and are never
-// granted beyond the limit. Requests are served in order, so small requests cannot starve large
-// ones.
+// granted beyond the limit. A request is granted only if all earlier ones fit too, so small
+// requests cannot starve large ones.
 //
 //	/pool                            persistent; data "5" is the limit
 //	/pool/queue/wait-0000000007      first waiter; data "2" requests two permits
@@ -29,9 +29,9 @@ const (
 //	/pool/permits/permit-0000000003  holder; data is its permit count
 //	/pool/permits/permit-0000000005
 //
-// Only the first waiter counts free permits, so a release wakes one process and no grant can race
-// with the count. It then leaves the queue and takes its permits in one transaction, which fails if
-// the limit has changed and otherwise wakes the next waiter.
+// Requests that fit together proceed in parallel. Each leaves the queue and takes its permits in one
+// transaction, which fails if the limit has changed. A release wakes only the first waiter, which
+// wakes those behind it that now fit.
 //
 // The first user stores the limit in the service. A process configured with a different limit gets
 // a [PermitsError]. [Semaphore.SetPermits] can change the limit at any time.
@@ -81,15 +81,14 @@ func NewSemaphore(c *client.Client, path string, permits int) *Semaphore {
 //
 // Acquire can also fail with a [PermitsError], [client.ErrTooMany] if n exceeds the limit,
 // [client.ErrBadArguments] if n < 1, or an error from [Lock.Acquire]. If the limit is lowered
-// during the wait, the failure occurs when the request reaches the head of the queue.
+// during the wait, the failure occurs at the latest when the request is first in the queue.
 func (s *Semaphore) Acquire(ctx context.Context, n int) (*Hold, error) {
 	h, err := s.acquire(ctx, n, true)
 	return h, failedWaiting(s.c, "semaphore", s.path, err)
 }
 
-// TryAcquire is like Acquire but returns [ErrHeld] if too few permits are free or another process
-// is queued. Every acquisition queues briefly, so concurrent calls may fail even when enough
-// permits are free. To avoid that, call Acquire with a short deadline.
+// TryAcquire is like Acquire but returns [ErrHeld] if the holders and the queued requests leave too
+// few permits.
 func (s *Semaphore) TryAcquire(ctx context.Context, n int) (*Hold, error) {
 	if err := s.checkAvailable(ctx, n); err != nil {
 		return nil, failed("semaphore", s.path, err)
@@ -199,39 +198,29 @@ func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 
 // checkAvailable fails if n permits would have to be waited for. It does not join the queue.
 func (s *Semaphore) checkAvailable(ctx context.Context, n int) error {
-	queue, err := sampleLine(ctx, s.c, nodepath.Join(s.path, queueName), "", linearizable)
+	node, err := s.c.Get(ctx, s.path, linearizable)
+	if errors.Is(err, client.ErrNoNode) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	limit := permitsOf(node.Data)
+	if front, err := readFit(ctx, s.c, s.path, limit); err != nil || n <= front.spare {
+		return err
+	}
+	queue, err := sampleLine(ctx, s.c, nodepath.Join(s.path, queueName), "", local)
 	if err != nil {
 		return err
 	}
 	if _, err := failIfOccupied(queue); err != nil {
 		return err
 	}
-	out, err := permitsInUse(ctx, s.c, s.path, linearizable)
-	if err != nil {
-		return err
-	}
-	node, err := s.c.Get(ctx, s.path, linearizable)
-	if errors.Is(err, client.ErrNoNode) {
-		return nil
-	}
-	if limit := permitsOf(node.Data); err == nil && limit >= n && n > limit-out {
+	out, err := permitsInUse(ctx, s.c, s.path, anyZxid, local)
+	if err == nil && limit >= n && n > limit-out {
 		return inUseError(out, limit)
 	}
 	return err
-}
-
-// permitsInUse counts the granted permits. Permits released concurrently may or may not be counted.
-func permitsInUse(ctx context.Context, c *client.Client, path string, options ...client.ReadOption) (int, error) {
-	out := 0
-	for child, err := range readChildren(ctx, c, nodepath.Join(path, permitsName), options...) {
-		if errors.Is(err, client.ErrNoNode) {
-			return 0, nil
-		} else if err != nil {
-			return 0, err
-		}
-		out += permitsOf(child.Data)
-	}
-	return out, nil
 }
 
 // permitsOf parses a permit count, returning 0 if it is invalid. Counts are also compared as bytes,

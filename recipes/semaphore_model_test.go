@@ -13,15 +13,16 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// semaphoreModel goes through the whole history of a semaphore, transaction by transaction, and knows the rule of granting: to
-// the first in the queue only, and only if there are as many permits left.
+// semaphoreModel goes through the whole history of a semaphore, transaction by transaction, and knows the rule of granting: only
+// if there are enough permits left for the request and all that are ahead of it.
 type semaphoreModel struct {
 	t       testing.TB
 	path    string
 	limit   int
 	queue   []asker
 	permits map[string]int
-	granted asker // who has left the head of the queue, in transaction zxid
+	granted asker // who has left the queue, in transaction zxid
+	ahead   int   // the permits that those ahead of it asked for
 	zxid    client.Zxid
 	grants  int
 }
@@ -43,21 +44,21 @@ func (m *semaphoreModel) see(e client.Event) {
 	case strings.HasPrefix(name, "/queue/") && e.Type == client.EventCreated:
 		m.queue = append(m.queue, asker{e.Path, e.Stat.Owner, n})
 	case strings.HasPrefix(name, "/queue/") && e.Type == client.EventDeleted:
+		m.ahead = 0
 		for i, a := range m.queue {
 			if a.path == e.Path {
-				if i == 0 {
-					m.granted, m.zxid = a, e.Zxid
-				}
+				m.granted, m.zxid = a, e.Zxid
 				m.queue = append(m.queue[:i:i], m.queue[i+1:]...)
 				break
 			}
+			m.ahead += a.n
 		}
 	case strings.HasPrefix(name, "/permits/") && e.Type == client.EventCreated:
 		if m.zxid != e.Zxid || m.granted.owner != e.Stat.Owner || m.granted.n != n {
-			m.t.Errorf("zxid %v: %d permits to session %#x, and first in the queue was %+v", e.Zxid, n, e.Stat.Owner, m.granted)
+			m.t.Errorf("zxid %v: %d permits to session %#x, but the request was %+v", e.Zxid, n, e.Stat.Owner, m.granted)
 		}
-		if m.out()+n > m.limit {
-			m.t.Errorf("zxid %v: %d permits while %d of %d are out", e.Zxid, n, m.out(), m.limit)
+		if m.out()+m.ahead+n > m.limit {
+			m.t.Errorf("zxid %v: %d permits while %d of %d are out or asked for", e.Zxid, n, m.out()+m.ahead, m.limit)
 		}
 		m.permits[e.Path] = n
 		m.grants++
@@ -131,20 +132,25 @@ func TestSemaphoreModel(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if _, _, err := watcher.Create(within(t), path+"/end", nil); err != nil {
-			t.Fatal(err)
-		}
-		m := semaphoreModel{t: t, path: path, permits: map[string]int{}}
-		for e := range history.C() {
-			if m.see(e); e.Path == path+"/end" {
-				history.Close()
-			}
-		}
-		if m.out() > 0 || len(m.queue) > 0 {
-			t.Errorf("%v and %v are left", m.permits, m.queue)
-		}
-		if m.grants < processes*rounds/3 {
-			t.Errorf("only %d grants", m.grants)
+		if grants := checkSemaphoreHistory(t, watcher, path, history); grants < processes*rounds/3 {
+			t.Errorf("only %d grants", grants)
 		}
 	})
+}
+
+// checkSemaphoreHistory runs the model on the events of a semaphore that is now unused.
+func checkSemaphoreHistory(t *testing.T, watcher *client.Client, path string, history *client.PersistentWatch) (grants int) {
+	if _, _, err := watcher.Create(within(t), path+"/end", nil); err != nil {
+		t.Fatal(err)
+	}
+	m := semaphoreModel{t: t, path: path, permits: map[string]int{}}
+	for e := range history.C() {
+		if m.see(e); e.Path == path+"/end" {
+			history.Close()
+		}
+	}
+	if m.out() > 0 || len(m.queue) > 0 {
+		t.Errorf("%v and %v are left", m.permits, m.queue)
+	}
+	return m.grants
 }

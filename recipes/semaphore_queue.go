@@ -13,6 +13,7 @@ import (
 type permitRequest struct {
 	contender
 	alone      bool   // the queue had no other contender
+	waited     bool   // it did not fit at first
 	semaphore  string // its path
 	n          int    // permits that it waits for
 	configured int    // how many permits the user says that there are; 0: as stored
@@ -37,45 +38,93 @@ func (r *permitRequest) awaitPermits(ctx context.Context, c *client.Client, wait
 	if err := rejectForeignSemaphore(ctx, c, r.semaphore); err != nil {
 		return contender{}, err
 	}
-	if !r.alone {
-		var err error
-		if wait {
-			err = r.wait(ctx, c, waitForPrevious)
-		} else {
-			_, err = r.peek(ctx, c, failIfOccupied)
-		}
+	for {
+		behind, err := r.awaitFit(ctx, c, wait)
 		if err != nil {
 			return contender{}, err
 		}
+		stopWaking := wake(ctx, c, r.line, behind)
+		permit, err := r.grant(ctx, c)
+		stopWaking()
+		if !errors.Is(err, errPermitsChanged) {
+			return permit, err
+		}
+		if err := r.readLimit(ctx, c, linearizable); err != nil {
+			return contender{}, err
+		}
 	}
-	// This request is now first. The server has applied its predecessors' departures and so shows
-	// all permits granted to them. From here on permits can only be released, which the watch
-	// reports.
+}
+
+// awaitFit waits until the request may be granted, and returns the requests that it must wake.
+func (r *permitRequest) awaitFit(ctx context.Context, c *client.Client, wait bool) (behind []client.Child, err error) {
+	var fitting []client.Child
+	unlessFitting := func(rule waitRule) waitRule {
+		return func(ahead lineSample) (_ string, err error) {
+			if len(fitting) == 0 && len(ahead.names) > 0 {
+				fitting, err = r.readFitting(ctx, c)
+			}
+			if err != nil || len(fitting) > 0 {
+				return "", err
+			}
+			return rule(ahead)
+		}
+	}
+	switch {
+	case r.alone:
+	case wait:
+		err = r.waitUsing(ctx, c, unlessFitting(waitForPrevious), func(path string, own **client.Watch) (bool, error) {
+			r.waited = true
+			return r.awaitNode(ctx, c, path, own)
+		})
+	default:
+		_, err = r.peek(ctx, c, unlessFitting(failIfOccupied))
+	}
+	if err == nil && len(fitting) == 0 {
+		var spare int
+		if spare, err = r.awaitAsFirst(ctx, c, wait); spare >= wakeMin && r.waited {
+			fitting, err = r.readFitting(ctx, c)
+		}
+	}
+	// If this request never slept, neither do those behind it. If it was woken, so were they.
+	if len(fitting) == 0 || !r.waited || fitting[0].Stat.Version > 0 {
+		return nil, err
+	}
+	return fitting[1:], err
+}
+
+// readFitting returns the request and those behind it that fit, or nil if it does not fit itself.
+func (r *permitRequest) readFitting(ctx context.Context, c *client.Client) ([]client.Child, error) {
+	if r.waited { // the limit may have been raised
+		if err := r.readLimit(ctx, c, local); err != nil {
+			return nil, err
+		}
+	}
+	front, err := readFit(ctx, c, r.semaphore, r.limit.permits)
+	return front.from(r.contender), err
+}
+
+// awaitAsFirst waits for the permits of the first request, and returns how many more are free. The
+// server has applied its predecessors' departures, and so shows all permits granted to them.
+func (r *permitRequest) awaitAsFirst(ctx context.Context, c *client.Client, wait bool) (spare int, _ error) {
 	var own, changed *client.Watch
 	defer func() { closeWatch(own); closeWatch(changed) }()
 	for {
 		var released *client.Watch
-		out, err := permitsInUse(ctx, c, r.semaphore, localWatching(&released, wait)...)
+		out, err := permitsInUse(ctx, c, r.semaphore, anyZxid, localWatching(&released, wait)...)
 		if err == nil && r.n <= r.limit.permits-out {
 			closeWatch(released)
-			permit, err := r.grant(ctx, c)
-			if !errors.Is(err, errPermitsChanged) {
-				return permit, err
-			}
-			if err := r.readLimit(ctx, c, linearizable); err != nil {
-				return contender{}, err
-			}
-			continue
+			return r.limit.permits - out - r.n, nil
 		}
 		if err == nil && !wait {
 			err = inUseError(out, r.limit.permits)
 		}
 		if err == nil {
+			r.waited = true
 			err = r.awaitPermitChange(ctx, c, released, &own, &changed)
 		}
 		closeWatch(released)
 		if err != nil {
-			return contender{}, err
+			return 0, err
 		}
 	}
 }

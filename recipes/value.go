@@ -21,7 +21,7 @@ import (
 //
 //   - [Value.CompareAndSet] succeeds only if no write has occurred since the version was read.
 //   - [Value.Update] never loses a concurrent change. Under contention some caller always makes
-//     progress, but an individual caller may starve.
+//     progress, and all have similar chances, but they are not served in order.
 //   - Reads reflect all writes completed before the call.
 //
 // Reads return [ErrInvalid] if another program stores data that does not decode as T. A value may

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/layout"
@@ -20,12 +22,14 @@ var priorityOption = parse.Setting("", "priority", "NUMBER", "put: from 0 (taken
 var (
 	delayOption      = parse.Setting("", "delay", "DURATION", "put: delay before the item becomes available")
 	retryAfterOption = parse.Setting("", "retry-after", "DURATION", "take: delay before redelivery if PROGRAM fails")
+	itemDataOption   = parse.Setting("", "if-data", "DATA", "cancel: only if the item has this data")
 )
 
 // queueOptions lists the options of each action.
 var queueOptions = map[string][]parse.Option{
 	"put":    {priorityOption, delayOption, parse.DataFile},
 	"take":   {parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no item"), waitOption, retryAfterOption, sessionOption},
+	"cancel": {itemDataOption},
 	"length": nil,
 	"list":   nil,
 }
@@ -33,18 +37,19 @@ var queueOptions = map[string][]parse.Option{
 func queueVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "queue", Args: "put|take|length|list [NAME] [DATA]", ArgsMin: 1, ArgsMax: 3, Program: true, Paths: 2,
-			Options: append(queueOptions["put"], queueOptions["take"]...),
+			Name: "queue", Args: "put|take|cancel|length|list [NAME] [DATA|ID]", ArgsMin: 1, ArgsMax: 3, Program: true, Paths: 2,
+			Options: slices.Concat(queueOptions["put"], queueOptions["take"], queueOptions["cancel"]),
 		},
-		timeoutPerRequest: true, actions: []string{"put", "take", "length", "list"}, group: "Coordination",
+		timeoutPerRequest: true, actions: []string{"put", "take", "cancel", "length", "list"}, group: "Coordination",
 		summary: "add to a work queue, or process its next item",
 		details: `take waits for an item and runs PROGRAM with it on standard input. If PROGRAM succeeds the item is
 removed; otherwise, or if cox dies, it returns to the queue. PROGRAM receives COXSWAIN_PATH,
 COXSWAIN_ATTEMPT, and the claim in COXSWAIN_LOCK and COXSWAIN_FENCE. See help lock for how it is
 terminated. Without a program, take prints the item and then removes it.
 
-A delayed item does not hold up the others. --retry-after changes an item's path; COXSWAIN_ITEM is
-always the path that put printed.
+When its delay ends, an item goes behind those that are waiting. --retry-after changes its path;
+COXSWAIN_ITEM is its ID, the path that put printed. cancel removes the unclaimed item with an ID.
+An emptied queue reuses the IDs of items without a delay, so give --if-data for those.
 
 length includes claimed and delayed items. A relative NAME is resolved under /queues. list shows
 the queues under /queues, or under NAME, that have items or waiting consumers.
@@ -94,8 +99,8 @@ func runQueue(c *call) error {
 	case err != nil:
 		return err
 	case !known:
-		return c.Misuse("queue subcommand must be put, take, length or list, not %q", action)
-	case action != "put" && len(c.Args) > 2:
+		return c.Misuse("queue subcommand must be put, take, cancel, length or list, not %q", action)
+	case action != "put" && action != "cancel" && len(c.Args) > 2:
 		return c.Misuse("queue %s takes no DATA", action)
 	case action != "take" && c.Program != nil:
 		return c.Misuse("queue %s runs no program", action)
@@ -112,6 +117,8 @@ func runQueue(c *call) error {
 		return c.putItem(path)
 	case "take":
 		return c.takeItem(path)
+	case "cancel":
+		return c.cancelItem(path)
 	case "list":
 		return c.queueList(path)
 	}
@@ -158,6 +165,23 @@ func (c *call) putItem(path string) error {
 		return err
 	}
 	return c.print(&queuedRecord{item})
+}
+
+func (c *call) cancelItem(path string) error {
+	if len(c.Args) < 3 {
+		return c.Misuse("queue cancel: ID is missing")
+	}
+	var guards []client.WriteOption
+	if c.Has(itemDataOption.Long) {
+		guards = append(guards, client.IfData([]byte(c.Values[itemDataOption.Long])))
+	}
+	cl, err := c.client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	return recipes.NewQueue(cl, path).Cancel(ctx, c.Args[2], guards...)
 }
 
 // itemDelay returns the value of a delay option, or 0 if it is absent.

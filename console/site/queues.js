@@ -106,10 +106,10 @@ function actions(queue, item) {
 		title: "Make this item due?", action: "Make due", danger: false, body: body("A consumer can take it at once."),
 		act: () => call("POST", resource(queue, item) + "/due"),
 	});
-	const guard = {path: "", query: {czxid: item.czxid}};
+	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid})};
 	const cancel = () => ask({
 		title: "Cancel this item?", action: "Remove item", danger: true, body: body("It is removed from the queue and cannot be restored."),
-		act: () => call("DELETE", resource(queue, item), guard),
+		act: () => call("POST", `queues/${encodeURIComponent(queue)}/cancel`, guard),
 	});
 	return item.state === "claimed" ? "" : [
 		item.state === "delayed" && h("button", {class: "inline", onclick: makeDue}, "Make due"),

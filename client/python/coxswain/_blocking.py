@@ -405,6 +405,7 @@ class Client:
     contenders = _blocking(aio.Client.contenders)
     leader = _simple(aio.Client.leader)
     enqueue = _simple(aio.Client.enqueue)
+    cancel = _simple(aio.Client.cancel)
     queue_length = _simple(aio.Client.queue_length)
     instances = _simple(aio.Client.instances)
     get_config = _simple(aio.Client.get_config)

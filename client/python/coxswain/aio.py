@@ -1,5 +1,6 @@
 """The asyncio client. coxswain.Client runs it in a background thread."""
 
+import base64
 import json
 import os
 import warnings
@@ -251,6 +252,17 @@ class Client:
     async def enqueue(self, queue: str, data: Data, *, priority: int | None = None, delay: float = 0) -> str:
         """Add an item and return its path. See op.enqueue."""
         return (await self._apply(op.enqueue(queue, data, priority=priority, delay=delay))).path
+
+    async def cancel(self, queue: str, item_id: str, *, if_data: Data | None = None) -> None:
+        """Remove a waiting or delayed item. Raise NoNode if it is gone, and NodeExists if it is claimed.
+
+        An emptied queue reuses the IDs of items without a delay, so pass if_data for those.
+        """
+        body = {"id": item_id}
+        if if_data is not None:
+            body["base64"] = base64.b64encode(to_bytes(if_data)).decode()
+        url = recipe_resource("queues", queue, nested=False) + "/cancel"
+        await write(self._transport, Request("POST", url, body=json.dumps(body).encode()))
 
     async def queue_length(self, queue: str) -> int:
         """Count a queue's items, including claimed and delayed ones."""

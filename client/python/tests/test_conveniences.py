@@ -30,6 +30,12 @@ def test_delayed_item_holds_up_no_other(client: Client) -> None:
         client.consume("delayed", handle)
     assert [each[:3] for each in seen] == [("later", 1, later), ("soon", 1, soon), ("soon", 2, soon)]
     assert seen[-1][3] and client.queue_length("delayed") == 3
+    with pytest.raises(coxswain.NoNode):
+        client.cancel("delayed", later, if_data="")
+    client.cancel("delayed", later, if_data="later")
+    with client.take("delayed"), pytest.raises(coxswain.NodeExists):
+        client.cancel("delayed", soon)
+    assert client.queue_length("delayed") == 2
     for delay in -1, float("nan"), float("inf"):
         with pytest.raises(ValueError, match="delay"):
             op.enqueue("delayed", "", delay=delay)

@@ -257,6 +257,16 @@ export class Client {
     return (await this.#apply(op.enqueue(queue, data, options), { signal })).path;
   }
 
+  /**
+   * Removes a waiting or delayed item. Rejects with NoNodeError if it is gone, and NodeExistsError if it
+   * is claimed. An emptied queue reuses the IDs of items without a delay, so pass `ifData` for those.
+   */
+  async cancel(queue: string, id: string, options: CallOptions & { ifData?: Data } = {}): Promise<void> {
+    const { ifData, signal } = checkOptions(options, "ifData signal");
+    const body = JSON.stringify({ id, base64: ifData === undefined ? undefined : toBytes(ifData).toString("base64") });
+    await this.#transport.write({ method: "POST", path: `${recipeResource("queues", queue, false)}/cancel`, body, signal });
+  }
+
   /** Counts a queue's items, including claimed and delayed ones. */
   async queueLength(queue: string, { signal }: CallOptions = {}): Promise<number> {
     return (await this.#read(recipeResource("queues", queue, false), { signal })).length;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AuthFailedError, Client, ClosedError, type Item, op } from "coxswain";
+import { AuthFailedError, Client, ClosedError, type Item, NoNodeError, NodeExistsError, op } from "coxswain";
 import { timing } from "../dist/cache.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
@@ -26,6 +26,10 @@ test("a delayed item holds up no other", async () => {
   await assert.rejects(client.consume("delayed", handle), SyntaxError);
   assert.deepEqual(seen, [[later, 1], [soon, 1], [soon, 2]]);
   assert.equal(await client.queueLength("delayed"), 3);
+  await assert.rejects(client.cancel("delayed", later, { ifData: "" }), NoNodeError);
+  await client.cancel("delayed", later, { ifData: "later" });
+  await client.take("delayed", () => assert.rejects(client.cancel("delayed", soon), NodeExistsError));
+  assert.equal(await client.queueLength("delayed"), 2);
   for (const delayMs of [-1, NaN, Infinity]) assert.throws(() => op.enqueue("delayed", "", { delayMs }), RangeError);
 });
 

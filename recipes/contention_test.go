@@ -1,0 +1,195 @@
+package recipes_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+// These tests check that independent participants do not take turns, and that competing ones do not
+// starve. All sleeps are on virtual time.
+
+// crowd starts n calls, each in its own session, and returns a function that waits for them.
+func (d *distant) crowd(n int, call func(context.Context, *client.Client) error) func(context.Context) error {
+	clients, errs := make([]*client.Client, n), make([]error, n)
+	var running sync.WaitGroup
+	for i := range n {
+		running.Go(func() { clients[i] = d.dial() })
+	}
+	running.Wait()
+	for i, c := range clients {
+		running.Go(func() { errs[i] = call(within(d.t), c) })
+	}
+	return func(context.Context) error {
+		running.Wait()
+		return errors.Join(errs...)
+	}
+}
+
+func TestFreePermitsAreGrantedTogether(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		const callers = 100
+		d.takes(0, 6*peerRTT, d.crowd(callers, func(ctx context.Context, c *client.Client) error {
+			return errorOf(recipes.NewSemaphore(c, "/s", callers).Acquire(ctx, 1))
+		}))
+		d.takes(0, 8*peerRTT, d.crowd(callers, func(ctx context.Context, c *client.Client) error {
+			return errorOf(recipes.NewSemaphore(c, "/t", callers).TryAcquire(ctx, 1))
+		}))
+	})
+}
+
+func TestWaitersAreWokenTogether(t *testing.T) {
+	const waiters = 30
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		c := d.dial()
+		permits, err := recipes.NewSemaphore(c, "/released", waiters).Acquire(within(t), waiters)
+		must(t, err)
+		raised := recipes.NewSemaphore(c, "/raised", 1)
+		must(t, errorOf(raised.Acquire(within(t), 1)))
+		writer, err := recipes.NewRWLock(c, "/l").Write(within(t))
+		must(t, err)
+		must(t, recipes.NewBarrier(c, "/b").Raise(within(t)))
+		for _, recipe := range []struct {
+			wait    func(context.Context, *client.Client) error
+			unblock func(context.Context) error
+		}{
+			{func(ctx context.Context, c *client.Client) error {
+				return errorOf(recipes.NewSemaphore(c, "/released", 0).Acquire(ctx, 1))
+			}, permits.Release},
+			{func(ctx context.Context, c *client.Client) error {
+				return errorOf(recipes.NewSemaphore(c, "/raised", 0).Acquire(ctx, 1))
+			}, func(ctx context.Context) error { return raised.SetPermits(ctx, waiters+1) }},
+			{func(ctx context.Context, c *client.Client) error {
+				return errorOf(recipes.NewRWLock(c, "/l").Read(ctx))
+			}, writer.Release},
+			{func(ctx context.Context, c *client.Client) error {
+				return recipes.NewBarrier(c, "/b").Wait(ctx)
+			}, recipes.NewBarrier(c, "/b").Lift},
+			{func(ctx context.Context, c *client.Client) error {
+				return errorOf(recipes.NewQueue(c, "/q").Take(ctx))
+			}, func(ctx context.Context) error {
+				return errorOf(c.Multi(ctx, slices.Repeat([]client.Op{recipes.NewQueue(c, "/q").PutOp(nil)}, waiters)...))
+			}},
+		} {
+			served := d.crowd(waiters, recipe.wait)
+			time.Sleep(1300 * time.Millisecond) // idle consumers have just polled
+			must(t, recipe.unblock(within(t)))
+			d.takes(0, 8*peerRTT, served)
+		}
+	})
+}
+
+func TestRateLimiterAllowDoesNotTakeTurns(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		d.compete(6, func(c *client.Client) workStep {
+			l := recipes.NewRateLimiter(c, "/r", 1000, 1000)
+			return func(context.Context) error {
+				time.Sleep(100 * time.Millisecond)
+				d.takes(0, 4*peerRTT, func(ctx context.Context) error {
+					if allowed, err := l.Allow(ctx, 1); !allowed {
+						return errors.Join(errors.New("denied"), err)
+					}
+					return nil
+				})
+				return nil
+			}
+		}, sleeping(2*time.Second))
+	})
+}
+
+func waitingForTokens(rate float64, burst, n int) func(*client.Client) workStep {
+	return func(c *client.Client) workStep {
+		l := recipes.NewRateLimiter(c, "/r", rate, burst)
+		return func(ctx context.Context) error { return l.Wait(ctx, n) }
+	}
+}
+
+func sumOf(counts []int) (total int) {
+	for _, n := range counts {
+		total += n
+	}
+	return total
+}
+
+func TestRateLimiterSharesItsRate(t *testing.T) {
+	const processes, seconds = 6, 10
+	for _, limit := range []struct{ rate, burst int }{{50, 50}, {50, 12}, {5, 5}} {
+		t.Run(fmt.Sprint(limit), func(t *testing.T) {
+			onDistantServers(t, func(t *testing.T, d *distant) {
+				counts := d.compete(processes, waitingForTokens(float64(limit.rate), limit.burst, 1), sleeping(seconds*time.Second))
+				earned := limit.rate * seconds
+				if total := sumOf(counts); total < earned*9/10 || total > earned+limit.burst || slices.Min(counts) < earned/processes/2 {
+					t.Errorf("tokens in %d s: %v", seconds, counts)
+				}
+			})
+		})
+	}
+}
+
+func TestRateLimiterDoesNotStarveLargeRequest(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		const rate, burst = 10, 10
+		d.compete(3, waitingForTokens(rate, burst, 1), func() {
+			time.Sleep(2 * time.Second)
+			d.takes(0, 3*time.Second, waitingForTokens(rate, burst, burst)(d.dial()))
+		})
+	})
+}
+
+func TestRateLimiterPassesDeadWaiters(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		c := d.dial()
+		must(t, recipes.NewRateLimiter(c, "/r", 5, 1).SetLimit(within(t), 5, 1))
+		dead := client.CreateOp("/r/turn-", []byte("1"), client.Ephemeral(), client.Sequential())
+		must(t, errorOf(c.Multi(within(t), dead, dead, dead)))
+		wait := waitingForTokens(5, 1, 1)(d.dial())
+		d.takes(time.Second, 2*time.Second+2*slowCommit, wait)
+		d.takes(0, 200*time.Millisecond+slowCommit, wait)
+	})
+}
+
+// A process that cannot join or leave the line must still get its tokens.
+func TestRateLimiterNeedsOnlyReadAndWrite(t *testing.T) {
+	for _, perms := range []access.Perms{access.Read | access.Write, access.Read | access.Write | access.Create} {
+		t.Run(perms.String(), func(t *testing.T) {
+			onDistantServers(t, func(t *testing.T, d *distant) {
+				owner := d.dial().Protected(access.List{{Perms: perms, ID: access.ID{Scheme: access.World, Name: "anyone"}}})
+				must(t, recipes.NewRateLimiter(owner, "/r", 5, 5).SetLimit(within(t), 5, 5))
+				if counts := d.compete(3, waitingForTokens(5, 5, 1), sleeping(4*time.Second)); sumOf(counts) < 15 {
+					t.Errorf("tokens: %v", counts)
+				}
+			})
+		})
+	}
+}
+
+func TestConflictingUpdatesStarveNobody(t *testing.T) {
+	slow.Skip(t)
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		for name, update := range map[string]func(context.Context, *client.Client) error{
+			"value": func(ctx context.Context, c *client.Client) error {
+				_, _, err := recipes.NewValue[int](c, "/v").Update(ctx, func(n int) (int, error) { return n + 1, nil })
+				return err
+			},
+			"config": func(ctx context.Context, c *client.Client) error {
+				return errorOf(recipes.NewConfig[int](c, "/c").Set(ctx, 1))
+			},
+		} {
+			counts := d.compete(6, func(c *client.Client) workStep {
+				return func(ctx context.Context) error { return update(ctx, c) }
+			}, sleeping(time.Minute))
+			if slices.Min(counts) < sumOf(counts)/len(counts)/5 {
+				t.Errorf("%s: updates: %v", name, counts)
+			}
+		}
+	})
+}

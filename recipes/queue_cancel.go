@@ -1,0 +1,63 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// Cancel removes a waiting or delayed item, even if it has been retried. id is the path that
+// [Queue.Put] returned, or its last component. Cancel fails with [ErrHeld] if a consumer has claimed
+// the item, and with [client.ErrNoNode] if the queue has no such item that meets the guards.
+//
+// Once a queue has been empty, it reuses the IDs of items that were added without a delay. If such
+// an item may be finished, pass [client.IfData] with its data, so as not to cancel a later one.
+func (q *Queue) Cancel(ctx context.Context, id string, guards ...client.WriteOption) error {
+	return q.CancelThrough(ctx, q.c.Multi, id, guards...)
+}
+
+// CancelThrough is like [Queue.Cancel], but writes through commit, which it may call more than once.
+func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string, guards ...client.WriteOption) error {
+	path, err := q.itemPath("cancel", strings.TrimPrefix(id, q.items()+"/"))
+	if err != nil {
+		return err
+	}
+	id, _ = splitRetry(path)
+	absent := fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))
+	for tried := ""; ; tried = path {
+		if path, err = q.locate(ctx, id); err != nil {
+			return failed("cancel", q.path, err)
+		}
+		if path == "" || path == tried {
+			return failed("cancel", q.path, absent)
+		}
+		_, err = commit(droppable(ctx), client.CheckOp(path, guards...),
+			client.AbsentOp(nodepath.Join(path, claimName)), client.DeleteTreeOp(path))
+		if errors.Is(err, client.ErrNodeExists) {
+			err = fmt.Errorf("%w: a consumer has claimed the item %s", ErrHeld, nodepath.Name(id))
+		}
+		if !isConflict(err) { // otherwise it may just have been retried
+			return failed("cancel", q.path, err)
+		}
+	}
+}
+
+// locate returns the current path of the item with the given ID, or "".
+func (q *Queue) locate(ctx context.Context, id string) (string, error) {
+	// One page covers the ten IDs that differ in the last digit, so a concurrent retry is not missed.
+	page, err := q.c.ChildrenPage(ctx, q.items(), nodepath.Name(id[:len(id)-1]), queuePageMin, linearizable)
+	if errors.Is(err, client.ErrNoNode) {
+		return "", nil
+	}
+	for _, item := range page.Children {
+		path := nodepath.Join(q.items(), item.Name)
+		if found, _ := splitRetry(path); found == id {
+			return path, nil
+		}
+	}
+	return "", err
+}
