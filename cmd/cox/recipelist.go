@@ -1,18 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"errors"
-	"maps"
+	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/recipes"
 )
 
 // recipePath returns the path of the NAME that follows an action. Only list may omit it, for root.
@@ -26,18 +29,6 @@ func (c *call) recipePath(root string) (string, error) {
 	return "", c.Misuse("%s: NAME is missing", c.verb.Name)
 }
 
-// visitFolder visits a whole subtree, because names may contain slashes. A missing folder is empty.
-func (c *call) visitFolder(folder string, visit func(client.Entry)) error {
-	_, err := c.subtree(folder, func(e client.Entry) error {
-		visit(e)
-		return nil
-	})
-	if errors.Is(err, client.ErrNoNode) {
-		return nil
-	}
-	return err
-}
-
 type queueListRecord struct {
 	Queues []queueSummary `json:"queues"`
 }
@@ -46,55 +37,51 @@ type queueSummary struct {
 	Name    string `json:"name"`
 	Path    string `json:"path"`
 	Length  int64  `json:"length"`
-	Waiting int    `json:"waiting"`
+	Waiting int64  `json:"waiting"`
 }
 
 func (r *queueListRecord) PrintText(o *render.Output) {
 	rows := [][]string{{"name", "length", "waiting consumers"}}
 	for _, q := range r.Queues {
-		rows = append(rows, []string{q.Name, strconv.FormatInt(q.Length, 10), strconv.Itoa(q.Waiting)})
+		rows = append(rows, []string{q.Name, strconv.FormatInt(q.Length, 10), strconv.FormatInt(q.Waiting, 10)})
 	}
 	o.PrintTable("", rows)
 }
 
-// queueItemName matches the priority and sequence number that start an item's name.
-var queueItemName = regexp.MustCompile(`^\d{3}-\d{10}`)
+// queueReadsMax is the number of queues that are counted concurrently.
+const queueReadsMax = 100
 
 func (c *call) queueList(folder string) error {
-	queues := map[string]queueSummary{}
-	count := func(queue string, items int64, waiting int) {
-		q := queues[queue]
-		q.Length += items
-		q.Waiting += waiting
-		queues[queue] = q
-	}
-	err := c.visitFolder(folder, func(e client.Entry) {
-		parent, name := path.Dir(e.Path), path.Base(e.Path)
-		if name == layout.ItemsName {
-			count(parent, e.Stat.NumChildren, 0) // includes unreadable items
-		}
-		switch path.Base(parent) {
-		case layout.ItemsName:
-			if !queueItemName.MatchString(name) { // "items" is part of another queue's name
-				count(path.Dir(parent), -1, 0)
-			}
-		case layout.ConsumersName:
-			if _, ok := layout.ParseContender(name); ok {
-				count(path.Dir(parent), 0, 1)
-			}
-		}
-	})
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}
-	r := &queueListRecord{Queues: []queueSummary{}}
-	for _, at := range slices.Sorted(maps.Keys(queues)) {
-		if q := queues[at]; q.Length > 0 || q.Waiting > 0 {
-			q.Name, q.Path = strings.TrimPrefix(at, layout.QueuesRoot+"/"), at
-			r.Queues = append(r.Queues, q)
-		}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	paths, complete, err := recipes.FindQueues(ctx, cl, folder)
+	if err != nil {
+		return err
 	}
-	return c.print(r)
+	slices.Sort(paths)
+	r := &queueListRecord{Queues: make([]queueSummary, len(paths))}
+	var reads errgroup.Group
+	reads.SetLimit(queueReadsMax)
+	for i, at := range paths {
+		reads.Go(func() error {
+			queue := recipes.NewQueue(cl, at)
+			length, lengthErr := queue.Len(ctx)
+			waiting, waitingErr := queue.Consumers(ctx)
+			r.Queues[i] = queueSummary{strings.TrimPrefix(at, layout.QueuesRoot+"/"), at, length, waiting}
+			return cmp.Or(lengthErr, waitingErr)
+		})
+	}
+	if err := reads.Wait(); err != nil {
+		return err
+	}
+	if err := c.print(r); err != nil || complete {
+		return err
+	}
+	return fmt.Errorf("the list may be incomplete: %s has unreadable nodes or too many; list a folder below it", folder)
 }
 
 type configListRecord struct {
@@ -118,13 +105,14 @@ func (r *configListRecord) PrintText(o *render.Output) {
 // configList lists the nodes that have a value, including those written directly.
 func (c *call) configList(folder string) error {
 	r := &configListRecord{Configs: []configSummary{}}
-	err := c.visitFolder(folder, func(e client.Entry) {
+	_, err := c.subtree(folder, func(e client.Entry) error {
 		if e.Stat.DataLength > 0 && layout.ParseVersion(path.Base(e.Path)) == 0 {
 			name := strings.TrimPrefix(e.Path, layout.ConfigRoot+"/")
 			r.Configs = append(r.Configs, configSummary{name, e.Path, e.Stat.MtimeMS})
 		}
+		return nil
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, client.ErrNoNode) {
 		return err
 	}
 	return c.print(r)
