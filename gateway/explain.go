@@ -8,6 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+// explainedMax limits the nodes in one response, which is built in the server's memory.
+const explainedMax = 200_000
+
 var explainRoutes = []route{{
 	method: "GET", path: "/v1/explain/{path...}", summary: "get the holders and waiters of a lock, election or semaphore",
 	params: []param{{"recursive", "cover the whole subtree and report deadlocks", booleanSchema}, staleParam},
@@ -39,7 +42,7 @@ func getExplanation(r *request) error {
 	}
 	var found []recipes.Explanation
 	if recursive {
-		found, err = recipes.ExplainTree(r.ctx, r.client, r.node())
+		found, err = recipes.ExplainTreeUpTo(r.ctx, r.client, r.node(), explainedMax)
 	} else {
 		found = make([]recipes.Explanation, 1)
 		found[0], err = recipes.Explain(r.ctx, r.client, r.node())

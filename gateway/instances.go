@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/layout/hostport"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -78,7 +79,7 @@ func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.P
 	if err := r.readJSON(&body); err != nil {
 		return spec, nil, err
 	}
-	if !layout.ValidAddress(body.Address) {
+	if !hostport.Valid(body.Address) {
 		return spec, nil, badRequest("address: want HOST:PORT, not %q", body.Address)
 	}
 	spec = recipes.InstanceSpec{Address: body.Address, Tags: body.Tags, Metadata: body.Metadata, Health: recipes.HealthPassing, KeepHealth: true}

@@ -96,6 +96,7 @@ var blockingCalls = []subject{
 		"NewCache": {recipes.NewCache, sceneClient, "/node"}, "Explain": {recipes.Explain, sceneClient, late(heldLock)},
 		"FindQueues":  {recipes.FindQueues, sceneClient, "/"},
 		"ExplainTree": {recipes.ExplainTree, sceneClient, late(heldLock)}, "Tickets": {recipes.Tickets, sceneClient, late(heldLock)},
+		"ExplainTreeUpTo": {recipes.ExplainTreeUpTo, sceneClient, late(heldLock), 100},
 	}},
 	{"recipes/ticket", nil, calls{"FindTicket": {recipes.FindTicket, sceneClient, late(heldLock), "/r/lock-0000000000", client.Zxid(1), rejected{}}}},
 	{"Barrier", func(s *scene) any {

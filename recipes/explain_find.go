@@ -3,6 +3,8 @@ package recipes
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -12,19 +14,24 @@ import (
 
 // ExplainTree explains every recipe or session-owned node in a single snapshot of the subtree,
 // sorted by path. That includes ZooKeeper and etcd locks. Pass the result to [Circles] to find
-// deadlocks. The cost does not grow with the number of persistent nodes. The caller needs read
+// deadlocks. The cost does not grow with the number of other nodes. The caller needs read
 // permission somewhere in the subtree; [PurposeUnreadable] and [PurposeTruncated] mark omissions.
 //
-// Above 10,000 nodes, ExplainTree skips TTL nodes that have children, and locks whose contenders
-// are all persistent nodes. No recipe creates either.
+// Above 10,000 nodes, ExplainTree skips TTL nodes that have children, which no recipe creates.
 //
-// It fails with [client.ErrNoNode], [client.ErrTooMany] above 100,000 holders and waiters (10,000
-// nodes if the server predates [client.Client.Find]), or another error listed at [Explain].
+// It fails with [client.ErrNoNode], [client.ErrTooMany] above 10,000 nodes if the server predates
+// [client.Client.Find], or another error listed at [Explain].
 func ExplainTree(ctx context.Context, c *client.Client, path string) ([]Explanation, error) {
-	tree, missing, zxid, err := findNodes(ctx, c, path, wire.FindTransient)
+	return ExplainTreeUpTo(ctx, c, path, math.MaxInt)
+}
+
+// ExplainTreeUpTo is like [ExplainTree] in bounded memory. It fails with [client.ErrTooMany] if the
+// holders, waiters and their ancestors are more than limit nodes.
+func ExplainTreeUpTo(ctx context.Context, c *client.Client, path string, limit int) ([]Explanation, error) {
+	tree, missing, zxid, err := findNodes(ctx, c, path, wire.FindTransient, limit)
 	truncated := errors.Is(err, client.ErrTooMany)
 	if truncated {
-		tree, missing, zxid, err = findNodes(ctx, c, path, wire.FindContenders)
+		tree, missing, zxid, err = findNodes(ctx, c, path, wire.FindContenders, limit)
 	} else if errors.Is(err, client.ErrUnimplemented) {
 		tree, missing, zxid, err = listNodes(ctx, c, path, nil)
 	}
@@ -51,9 +58,12 @@ func explainUsed(tree []client.Entry, missing missingChildren, zxid client.Zxid)
 	return all
 }
 
+// findLockMax limits the nodes that are read to explain one lock.
+const findLockMax = 100_000
+
 // findLock explains the lock, election or semaphore at path from the contenders below root.
 func findLock(ctx context.Context, c *client.Client, root, path string) (e Explanation, found bool, err error) {
-	tree, missing, zxid, err := findNodes(ctx, c, root, wire.FindContenders)
+	tree, missing, zxid, err := findNodes(ctx, c, root, wire.FindContenders, findLockMax)
 	if errors.Is(err, client.ErrUnimplemented) {
 		tree, missing, zxid, err = listNodes(ctx, c, root, nil)
 	}
@@ -75,13 +85,15 @@ func findLock(ctx context.Context, c *client.Client, root, path string) (e Expla
 
 // findNodes is like listNodes for a selection of the subtree.
 func findNodes(
-	ctx context.Context, c *client.Client, path string, selection wire.Selection,
+	ctx context.Context, c *client.Client, path string, selection wire.Selection, limit int,
 ) (tree []client.Entry, missing missingChildren, zxid client.Zxid, err error) {
 	missing = missingChildren{}
 	for e, err := range c.Find(ctx, path, selection, client.WithZxid(&zxid)) {
 		switch {
 		case err != nil:
 			return nil, nil, 0, err
+		case len(tree) >= limit:
+			return nil, nil, 0, fmt.Errorf("%w: the locks have more than %d nodes; use cox why -r or a smaller subtree", client.ErrTooMany, limit)
 		case e.Stat == client.Stat{} && e.Path != path:
 			missing[nodepath.Parent(e.Path)]++
 		default:

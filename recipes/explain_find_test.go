@@ -2,8 +2,11 @@ package recipes_test
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,10 +75,6 @@ func TestExplainTreeIsTheSameAtAnySize(t *testing.T) {
 			t.Errorf("a lock with many other children: %+v", e)
 		}
 
-		createNumbered(t, root, "/leases/%d", wire.FindTransientMax, client.TTL(time.Hour))
-		check(root, "/ truncated 0+0, "+locks, 2)
-		check(bob, bobs, 1)
-
 		for _, selection := range []wire.Selection{wire.FindTransient, wire.FindContenders, wire.FindRoots} {
 			for e, err := range bob.Find(ctx, "/", selection) {
 				if err != nil || !strings.HasPrefix(e.Path, "/teams/a/app") && (e.Path != "/" || e.Stat != client.Stat{}) {
@@ -83,6 +82,14 @@ func TestExplainTreeIsTheSameAtAnySize(t *testing.T) {
 				}
 			}
 		}
+
+		createNumbered(t, root, "/leases/%d", wire.FindTransientMax, client.TTL(time.Hour))
+		check(root, "/ truncated 0+0, "+locks, 2)
+		check(bob, "/ truncated 0+0, "+bobs, 1)
+		if _, err := recipes.ExplainTreeUpTo(ctx, root, "/", 5); !errors.Is(err, client.ErrTooMany) {
+			t.Errorf("above the limit: %v", err)
+		}
+
 		if _, err := recipes.ExplainTree(ctx, bob, "/pool"); !errors.Is(err, client.ErrNoAuth) {
 			t.Errorf("outside the grants: %v", err)
 		}
@@ -95,30 +102,82 @@ func TestFindPagesShowOneSnapshot(t *testing.T) {
 		ctx := within(t)
 		const locks = 5100 // several pages, and too many nodes to walk
 		createNumbered(t, c, "/l/%04d/lock-0000000000", locks, client.Ephemeral())
-		found := map[string]bool{}
-		for e, err := range c.Find(ctx, "/l", wire.FindContenders) {
-			must(t, err)
-			if len(found) == 0 {
-				must(t, errorOf(c.DeleteTree(ctx, "/l/5099")))
-				createContenders(t, c, "/l/new", "lock-")
+		createContenders(t, c, "/l", "lock-")
+		createContenders(t, c, "/l-outside", "lock-")
+		for i, selection := range []wire.Selection{wire.FindContenders, wire.FindTransient} {
+			var got, want []string
+			for e, err := range c.List(ctx, "/l") {
+				must(t, err)
+				want = append(want, e.Path)
 			}
-			found[e.Path] = true
+			for e, err := range c.Find(ctx, "/l", selection) {
+				must(t, err)
+				if len(got) == 0 {
+					must(t, errorOf(c.DeleteTree(ctx, fmt.Sprint("/l/000", i))))
+					must(t, errorOf(c.DeleteTree(ctx, fmt.Sprint("/l/509", i))))
+					must(t, errorOf(c.Set(ctx, "/l/5080/lock-0000000000", nil)))
+					createContenders(t, c, fmt.Sprint("/l/new", i), "lock-")
+				}
+				got = append(got, e.Path)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("selection %d: found %d nodes, want the %d of the first page's snapshot, in order", selection, len(got), len(want))
+			}
 		}
-		if len(found) != 1+2*locks || !found["/l/5099/lock-0000000000"] {
-			t.Errorf("found %d nodes, want the %d of the first page's snapshot", len(found), 1+2*locks)
+	})
+}
+
+// withoutFind is a connection whose server does not know Find, like one of an earlier release.
+type withoutFind struct{ net.Conn }
+
+func (c withoutFind) Write(p []byte) (int, error) {
+	const unknownRead = 63
+	p = slices.Clone(p)
+	for rest := p; len(rest) > 0; { // the client writes whole frames
+		body := rest[4:min(len(rest), 4+int(binary.BigEndian.Uint32(rest)))]
+		var request wire.Request
+		if wire.DecodeRequest(body, &request) == nil && request.Kind == wire.Find {
+			body[1] = unknownRead
+		}
+		rest = rest[4+len(body):]
+	}
+	return c.Conn.Write(p)
+}
+
+func TestExplainTreeListsIfServerLacksFind(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		ctx, path := within(t), tree(t)
+		c := dial(t, wrapConns(func(nc net.Conn) net.Conn { return withoutFind{nc} }))
+		createContenders(t, c, path+"/a", "lock-", "lock-")
+		if all, err := recipes.ExplainTree(ctx, c, path); err != nil || len(all) != 1 || len(all[0].Waiters()) != 1 {
+			t.Errorf("small tree: %+v, %v", all, err)
+		}
+		createNumbered(t, c, path+"/n%d", 10_000)
+		if all, err := recipes.ExplainTree(ctx, c, path); !errors.Is(err, client.ErrTooMany) {
+			t.Errorf("large tree: %+v, %v", all, err)
 		}
 	})
 }
 
 func BenchmarkExplainTree(b *testing.B) {
 	for _, size := range []struct{ locks, others, members int }{
-		{300, 1000, 0}, {300, 20_000, 0}, {300, 1_000_000, 0}, {300, 0, 50_000}, {3000, 20_000, 0}, {30_000, 20_000, 0},
+		{300, 1000, 0}, {300, 1_000_000, 0}, {300, 0, 1_000_000}, {3000, 1000, 0}, {150_000, 1000, 0},
 	} {
 		b.Run(fmt.Sprintf("locks=%d/others=%d/members=%d", size.locks, size.others, size.members), func(b *testing.B) {
-			c := servertest.Start(b, 1).Client(b, func(c *client.Config) { c.SessionTimeout = time.Minute })
+			cluster := servertest.Start(b, 1)
+			connect := func() *client.Client {
+				return cluster.Client(b, func(c *client.Config) { c.SessionTimeout = time.Minute })
+			}
+			createEphemeral := func(format string, n int) {
+				const perSession = 50_000
+				for ; n > 0; n -= perSession {
+					createNumbered(b, connect(), fmt.Sprint("/app/", n, format), min(n, perSession), client.Ephemeral())
+				}
+			}
+			c := connect()
 			createNumbered(b, c, "/app/n%d", size.others)
-			createNumbered(b, c, "/app/m%d", size.members, client.Ephemeral())
-			createNumbered(b, c, "/app/l%d/lock-0000000000", size.locks, client.Ephemeral())
+			createEphemeral("/m%d", size.members)
+			createEphemeral("/l%d/lock-0000000000", size.locks)
 			for b.Loop() {
 				if all, err := recipes.ExplainTree(b.Context(), c, "/"); err != nil || len(all) < size.locks {
 					b.Fatal(len(all), err)

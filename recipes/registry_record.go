@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/layout/hostport"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -203,7 +204,7 @@ func encodeNewInstance(path string, record layout.Instance) ([]byte, error) {
 }
 
 func checkAddress(path, address string) error {
-	if layout.ValidAddress(address) {
+	if hostport.Valid(address) {
 		return nil
 	}
 	detail := fmt.Sprintf("the address %q is not host:port", address)

@@ -255,11 +255,10 @@
 // that the node did not exist at that zxid. Level 1 is sufficient for later pages.
 //
 // Find is paginated like List and has the same result, but returns only a [Selection] of the
-// subtree, whose root need not be readable. Contenders and other ephemeral nodes come with their
-// parent, and with their semaphore if they have one. Entries have a stat, and data if the node is
-// ephemeral or has at most 32 bytes. An unreadable node is replaced by the path, without a stat, of
-// its nearest ancestor-or-self whose parent is readable, or else of the root. An unknown selection
-// fails with Unimplemented.
+// subtree, whose root need not be readable. Selections 0 and 1 include each node's ancestors within
+// the subtree. Entries have a stat, and data if the node is ephemeral or has at most 32 bytes. An
+// unreadable node has neither, and is omitted unless it is the root or its parent is readable. An
+// unknown selection fails with Unimplemented.
 //
 // # Replies
 //

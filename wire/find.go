@@ -7,18 +7,16 @@ const (
 	// FindTransient selects what FindContenders does, and all other ephemeral and TTL nodes.
 	FindTransient Selection = 0
 	// FindContenders selects the holders and waiters of native, ZooKeeper and etcd locks, elections
-	// and semaphores.
+	// and semaphores. A page's cost does not depend on the size of the tree.
 	FindContenders Selection = 1
 	// FindRoots selects the requested node if the client may read it, and otherwise the top nodes of
 	// the client's read grants below it.
 	FindRoots Selection = 2
 )
 
-// A Find fails with TooMany if it selects more nodes than these.
-const (
-	FindTransientMax  = 10_000
-	FindContendersMax = 100_000
-)
+// FindTransientMax limits the nodes that FindTransient examines, above which it fails with TooMany. For
+// a subtree of more nodes than this, all of the cluster's ephemeral and TTL nodes count.
+const FindTransientMax = 10_000
 
 func appendFind(dst []byte, r *Request) []byte {
 	dst = AppendArray(dst, 6)

@@ -57,6 +57,13 @@ func compareTrees(t *testing.T, a, b *Tree) {
 		t.Fatalf("sums differ: digest %x %x, len %d %d, bytes %d %d, expiring %v %v", a.Digest(), b.Digest(),
 			a.Len(), b.Len(), a.DataBytes(), b.DataBytes(), a.HasExpiring(), b.HasExpiring())
 	}
+	for _, tree := range []*Tree{a, b} {
+		want := slices.DeleteFunc(tree.byPath(), func(n *Node) bool { return !n.Contends() })
+		slices.SortFunc(want, func(a, b *Node) int { return ComparePaths(a.Path(), b.Path()) })
+		if got := slices.Collect(tree.Contenders("/", "")); !slices.Equal(got, want) {
+			t.Fatalf("contenders: %v, want %v", got, want)
+		}
+	}
 	if len(a.owners) != len(b.owners) {
 		t.Fatalf("%d and %d owners", len(a.owners), len(b.owners))
 	}

@@ -12,6 +12,7 @@
 //	│  owners:    session ──▶ places of its ephemeral nodes                │
 //	│  leased:    lease ──▶ places of its ephemeral nodes                  │
 //	│  deadlines: cluster time ──▶ places of nodes that may be reaped      │
+//	│  contenders: places of the holders and waiters of locks              │
 //	│  quotas:    path ──▶ limits and use of the nodes at and below it     │
 //	└──────┬───────────────────────────────────────────────────────────────┘
 //	       │ old versions of nodes                   ┌──────────┐

@@ -36,7 +36,7 @@ func (g *generator) path() string {
 	}
 	path := ""
 	for range 1 + min(g.IntN(3), g.IntN(3)) {
-		path += "/" + []string{"a", "b", "a-", "a.b", "c0000000001"}[g.IntN(5)]
+		path += "/" + []string{"a", "b", "a-", "a.b", "lock-0000000001"}[g.IntN(5)]
 	}
 	return path
 }

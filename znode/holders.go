@@ -1,8 +1,6 @@
 package znode
 
 import (
-	"iter"
-	"math"
 	"slices"
 	"strings"
 
@@ -48,32 +46,4 @@ func (s *places) firstWithin(root string) (first *Node) {
 		return false
 	})
 	return first
-}
-
-// Transient iterates over the ephemeral nodes below root, and with withTTL over the childless TTL
-// nodes too, in no particular order. Its cost does not depend on the number of persistent nodes.
-func (t *Tree) Transient(root string, withTTL bool) iter.Seq[*Node] {
-	inside := nodepath.Join(root, "")
-	return func(yield func(*Node) bool) {
-		more := true
-		visit := func(p *place) bool {
-			if !strings.HasPrefix(p.path, inside) {
-				return false
-			}
-			more = more && yield(p.node)
-			return more
-		}
-		for _, owned := range t.owners {
-			owned.ascend(inside, visit)
-		}
-		for _, owned := range t.leased {
-			owned.ascend(inside, visit)
-		}
-		if withTTL {
-			t.deadlines.set.Ascend(deadline{Lane{Kind: TTL}, math.MinInt64, new(place)}, func(d deadline) bool {
-				visit(d.at)
-				return more
-			})
-		}
-	}
 }

@@ -45,9 +45,9 @@ func (l *Loader) Add(r Record) *Error {
 	t.dataBytes += n.data.len()
 	t.pathBytes += int64(len(r.Path))
 	t.digest += n.hash
+	t.list(n)
 	if n.extra != nil {
 		t.aclBytes += t.acls.move(nil, n)
-		t.list(n)
 		t.deadlines.move(nil, n)
 	}
 	if r.NumChildren > 0 {

@@ -87,6 +87,7 @@ func (t *Tree) leave(in *place, n *Node) {
 
 // list puts a node into the listings of the whole tree that its kind belongs to.
 func (t *Tree) list(n *Node) {
+	t.contenders.add(n)
 	switch kind := n.Kind(); {
 	case n.Lease() != 0:
 		addOwned(t.leased, n.leasePath(), n.at)
@@ -99,6 +100,7 @@ func (t *Tree) list(n *Node) {
 
 // unlist is the reverse of list.
 func (t *Tree) unlist(n *Node) {
+	t.contenders.remove(n)
 	switch kind := n.Kind(); {
 	case n.Lease() != 0:
 		removeOwned(t.leased, n.leasePath(), n.at)

@@ -24,6 +24,8 @@ type Tree struct {
 	snapshots []*Snapshot        // open ones
 	undo      []step             // the steps of the current transaction
 
+	contenders contenders // the holders and waiters of locks
+
 	overdrafts map[overdraftKey]int64 // the headroom in use; no value is zero
 	overdrawn  []Overdraft            // those that the current transaction raises
 
@@ -45,7 +47,7 @@ func NewTree() *Tree {
 func emptyTree() *Tree {
 	return &Tree{
 		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{}, overdrafts: map[overdraftKey]int64{},
-		deadlines: newDeadlines(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
+		deadlines: newDeadlines(), contenders: newContenders(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
 	}
 }
 

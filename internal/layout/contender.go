@@ -89,6 +89,9 @@ func ParseContender(name string) (c Contender, ok bool) {
 
 // IsAlias reports whether name is the name of an alias.
 func IsAlias(name string) bool {
+	if !strings.HasPrefix(name, aliasID) {
+		return false
+	}
 	prefix, sequence := SplitSequence(name)
 	for _, m := range markers {
 		if prefix == aliasID+m.exclusive || prefix == aliasID+m.shared {

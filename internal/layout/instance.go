@@ -2,7 +2,6 @@ package layout
 
 import (
 	"encoding/json"
-	"net"
 	"strings"
 	"unicode"
 )
@@ -24,12 +23,6 @@ type Instance struct {
 	Health   string            `json:"health,omitempty"` // empty means passing
 	Note     string            `json:"note,omitempty"`
 	Check    json.RawMessage   `json:"check,omitempty"` // health check run by the HTTP gateway
-}
-
-// ValidAddress reports whether address has the form host:port and fits on one line.
-func ValidAddress(address string) bool {
-	host, port, err := net.SplitHostPort(address)
-	return err == nil && host != "" && port != "" && SingleLine(address)
 }
 
 // SingleLine reports whether text is free of line breaks and other control characters.

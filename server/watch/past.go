@@ -142,19 +142,28 @@ func (p *Past) Get(tree *znode.Tree, path string) *znode.Node {
 	return tree.Get(path)
 }
 
-// Rewind converts current nodes to earlier ones. It yields those of current that have not changed,
-// and then the earlier version of every node that has.
-func (p *Past) Rewind(current iter.Seq[*znode.Node]) iter.Seq[*znode.Node] {
+// Rewind converts current nodes that follow the path after to earlier ones. It yields those that have
+// not changed, and the earlier version of every node after that path that has. It preserves the order
+// of [znode.ComparePaths].
+func (p *Past) Rewind(current iter.Seq[*znode.Node], after string) iter.Seq[*znode.Node] {
 	return func(yield func(*znode.Node) bool) {
+		next, found := p.find(after)
+		if found {
+			next++
+		}
+		yieldChanged := func(end int) bool {
+			for ; next < end; next++ {
+				if n := p.nodes[next].node; n != nil && !yield(n) {
+					return false
+				}
+			}
+			return true
+		}
 		for n := range current {
-			if _, changed := p.find(n.Path()); !changed && !yield(n) {
+			if i, changed := p.find(n.Path()); !yieldChanged(i) || !changed && !yield(n) {
 				return
 			}
 		}
-		for _, was := range p.nodes {
-			if was.node != nil && !yield(was.node) {
-				return
-			}
-		}
+		yieldChanged(len(p.nodes))
 	}
 }

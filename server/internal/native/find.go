@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
-	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -17,13 +15,9 @@ import (
 )
 
 const (
-	// walkMax is the largest subtree that Find walks. The tree's indexes, which serve larger ones,
-	// lack persistent contenders and TTL nodes that have children.
+	// walkMax is the largest subtree that FindTransient walks. The tree's indexes, which serve larger
+	// ones, lack TTL nodes that have children.
 	walkMax = 10_000
-
-	// siblingsMax limits the children of a lock, other than its ephemeral contenders, among which
-	// Find looks for persistent contenders.
-	siblingsMax = 100
 
 	// foundDataMax is the most data that Find returns for a node that is not ephemeral. It fits a
 	// semaphore's limit.
@@ -48,28 +42,24 @@ func (r *Responder) find(tree *znode.Tree, req *wire.Request) {
 	}
 	switch req.Select {
 	case wire.FindTransient:
-		s.limit = wire.FindTransientMax
-		s.selectClaims(true)
+		s.selectTransient()
 	case wire.FindContenders:
-		s.limit = wire.FindContendersMax
-		s.selectClaims(false)
+		s.selectWithAncestors(s.contenders(s.after))
 	case wire.FindRoots:
-		s.limit = HiddenMax
 		s.selectRoots()
 	default:
 		r.fail(wire.CodeUnimplemented, &znode.Error{Detail: fmt.Sprintf("unknown selection %d", req.Select)})
 		return
 	}
-	if s.matches > s.limit {
-		r.fail(wire.CodeTooMany, &znode.Error{Path: s.root, Detail: fmt.Sprintf("more than %d nodes match; search a smaller subtree", s.limit)})
+	if s.tooMany {
+		r.fail(wire.CodeTooMany, &znode.Error{Path: s.root, Detail: "too many nodes to examine; search a smaller subtree"})
 		return
 	}
-	slices.SortFunc(s.found, nodepath.Compare)
 	r.out = r.Grow(r.out, int64(len(s.found)))
 	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
 	out, list := wire.BeginListResult(out)
 	p, start := newPage(0), len(out)
-	for _, path := range slices.Compact(s.found) {
+	for _, path := range s.found {
 		if p.full(len(out) - start) {
 			break
 		}
@@ -89,8 +79,9 @@ type search struct {
 	caller      *access.Caller
 	root, after string
 
-	found          []string // unsorted, with duplicates
-	matches, limit int      // the search stops when matches exceeds limit
+	found   []string // sorted; longer than a page if there is another page
+	skipped int
+	tooMany bool // the search was abandoned
 }
 
 func (s *search) get(path string) *znode.Node { return s.past.Get(s.tree, path) }
@@ -104,96 +95,91 @@ func (s *search) add(path string) {
 	}
 }
 
-// selectClaims selects the contenders, and with transient all ephemeral and TTL nodes.
-func (s *search) selectClaims(transient bool) {
-	s.add(s.root)
-	parents := map[string]int64{} // the number of selected children
-	hidden := 0
-	for n := range s.candidates(transient) {
-		path := n.Path()
-		contends := isContender(n)
-		switch {
-		case !contends && !transient, path == s.root, access.Reserved(path) && !s.caller.Administrator():
-		case !visible.Node(s.caller, n):
-			parents[nodepath.Parent(path)]++
-			if s.readable(nodepath.Parent(path)) {
-				s.matches++
-				s.add(path)
-			} else if hidden++; hidden > HiddenMax { // bounds the time under the state lock
-				s.matches++
+// skip counts a node that takes time but no space on the page, and reports whether to continue.
+func (s *search) skip() bool {
+	s.skipped++
+	s.tooMany = s.skipped > HiddenMax
+	return !s.tooMany
+}
+
+// listable reports whether the caller may learn the name of the node at path.
+func (s *search) listable(path string) bool {
+	if access.Reserved(path) && !s.caller.Administrator() {
+		return false
+	}
+	return s.readable(path) || s.readable(nodepath.Parent(path))
+}
+
+// contenders returns the sorted paths of the contenders that follow the path after.
+func (s *search) contenders(after string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for n := range s.past.Rewind(s.tree.Contenders(s.root, after), after) {
+			if n.Contends() && !yield(n.Path()) {
+				return
 			}
-		case contends || n.Kind() == znode.Ephemeral:
-			parents[nodepath.Parent(path)]++
-			fallthrough
-		case n.Kind() == znode.TTL:
-			s.matches++
-			s.add(path)
 		}
-		if s.matches > s.limit {
+	}
+}
+
+// selectWithAncestors selects the root, and sorted paths with their ancestors, until a page is full.
+func (s *search) selectWithAncestors(paths iter.Seq[string]) {
+	s.add(s.root)
+	covered := s.after
+	for path := range paths {
+		start := len(s.found)
+		for at := path; at != s.root && nodepath.Compare(at, covered) > 0; at = nodepath.Parent(at) {
+			if s.listable(at) {
+				s.found = append(s.found, at)
+			} else if !s.skip() {
+				return
+			}
+		}
+		slices.Reverse(s.found[start:])
+		if len(s.found) > wire.PageLimitMax {
+			return
+		}
+		covered = path
+	}
+}
+
+// selectTransient selects the contenders and all ephemeral and TTL nodes. The latter have no sorted
+// index, so every page examines them all.
+func (s *search) selectTransient() {
+	var paths []string
+	examined := 0
+	for path := range s.transientCandidates {
+		examined++
+		if examined > wire.FindTransientMax {
+			s.tooMany = true
+			return
+		}
+		if nodepath.Within(path, s.root) && nodepath.Compare(path, s.after) > 0 {
+			paths = append(paths, path)
+		}
+	}
+	slices.SortFunc(paths, nodepath.Compare)
+	s.selectWithAncestors(slices.Values(paths))
+}
+
+// transientCandidates yields the paths that selectTransient looks for, and others outside the subtree.
+func (s *search) transientCandidates(yield func(string) bool) {
+	nodes := s.tree.Transient()
+	if size, _ := s.tree.Descendants(s.root); size <= walkMax {
+		nodes = func(yield func(*znode.Node) bool) { s.tree.Walk(s.root, "", yield) }
+	}
+	for n := range s.past.Rewind(nodes, "") {
+		if isTransient(n) && !yield(n.Path()) {
 			return
 		}
 	}
-	for parent, selected := range parents {
-		s.addAncestor(parent)
-		if s.readable(parent) {
-			s.addSiblings(parent, selected)
-		}
-	}
-}
-
-// candidates returns a superset of the nodes that selectClaims looks for.
-func (s *search) candidates(withTTL bool) iter.Seq[*znode.Node] {
-	if size, _ := s.tree.Descendants(s.root); size > walkMax {
-		return s.past.Rewind(s.tree.Transient(s.root, withTTL))
-	}
-	return s.past.Rewind(func(yield func(*znode.Node) bool) { s.tree.Walk(s.root, "", yield) })
-}
-
-// isContender reports whether n affects who holds a lock, an election or a semaphore.
-func isContender(n *znode.Node) bool {
-	if n.Lease() != 0 {
-		return keyspace.LockOf(n.Path(), n.Lease()) != ""
-	}
-	name := nodepath.Name(n.Path())
-	prefix, sequence := layout.SplitSequence(name)
-	if sequence == "" {
-		return name == layout.DelayName && n.Kind() == znode.TTL
-	}
-	_, ok := layout.ParseContender(name)
-	return ok || prefix == layout.PermitPrefix || layout.IsAlias(name)
-}
-
-// addAncestor selects the parent of a selected node, and the nodes above it that explain it. It
-// reveals the name of an unreadable node only to a caller who may list that name.
-func (s *search) addAncestor(path string) {
-	for ; path != s.root; path = nodepath.Parent(path) {
-		readable, name := s.readable(path), nodepath.Name(path)
-		if readable || s.readable(nodepath.Parent(path)) {
-			s.add(path)
-		}
-		if readable && name != layout.WaitersName && name != layout.PermitsName {
+	for path := range s.contenders("") {
+		if !isTransient(s.get(path)) && !yield(path) {
 			return
 		}
 	}
 }
 
-// addSiblings selects the contenders below parent that candidates may have missed.
-func (s *search) addSiblings(parent string, selected int64) {
-	add := func(n *znode.Node) {
-		if n != nil && isContender(n) {
-			s.add(n.Path())
-		}
-	}
-	switch others := s.get(parent).Stat().NumChildren - selected; {
-	case others > siblingsMax:
-		add(s.get(nodepath.Join(parent, layout.DelayName)))
-	case others > 0:
-		s.tree.Children(parent, "", func(_ string, child *znode.Node) bool {
-			add(s.get(child.Path()))
-			return true
-		})
-	}
-}
+func isTransient(n *znode.Node) bool { return n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL }
 
 func (s *search) selectRoots() {
 	if s.readable(s.root) {
@@ -203,6 +189,8 @@ func (s *search) selectRoots() {
 	for _, pattern := range s.caller.ReadableBelow(s.root) {
 		s.expand(s.root, strings.Split(pattern[1:], "/"))
 	}
+	slices.SortFunc(s.found, nodepath.Compare)
+	s.found = slices.Compact(s.found)
 }
 
 // expand selects the readable descendants of path that match the names of a grant's pattern.
@@ -217,9 +205,8 @@ func (s *search) expand(path string, names []string) {
 		s.expand(nodepath.Join(path, names[0]), names[1:])
 	default:
 		s.tree.Children(path, "", func(_ string, child *znode.Node) bool {
-			s.matches++
 			s.expand(child.Path(), names[1:])
-			return s.matches <= s.limit
+			return s.skip()
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/layout/hostport"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -125,7 +126,7 @@ const (
 func healthOf(data []byte) health {
 	var record struct{ Address, Health string } // of a [layout.Instance]
 	switch {
-	case !bytes.Contains(data, []byte(`"address"`)), json.Unmarshal(data, &record) != nil, !layout.ValidAddress(record.Address):
+	case !bytes.Contains(data, []byte(`"address"`)), json.Unmarshal(data, &record) != nil, !hostport.Valid(record.Address):
 		return noInstance
 	case record.Health == "" || record.Health == "passing":
 		return passing

@@ -1,0 +1,88 @@
+package znode
+
+import (
+	"iter"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// Contends reports whether n is named like a node that affects who holds a native, ZooKeeper or etcd
+// lock, election or semaphore. Only reads depend on it, so it may change without a feature level.
+func (n *Node) Contends() bool {
+	if lease := n.Lease(); lease != 0 { // etcd's clients end the key with its lease
+		var digits [17]byte
+		return strings.HasSuffix(n.at.path, string(strconv.AppendInt(digits[:0], lease, 16)))
+	}
+	name := nodepath.Name(n.at.path)
+	prefix, sequence := layout.SplitSequence(name)
+	if sequence == "" {
+		return name == layout.DelayName && n.Kind() == TTL
+	}
+	_, ok := layout.ParseContender(name)
+	return ok || prefix == layout.PermitPrefix || layout.IsAlias(name)
+}
+
+// contenders is the set of nodes for which [Node.Contends] holds, in the order of [ComparePaths].
+type contenders struct {
+	set  *btree.BTreeG[*place]
+	gone pinned
+}
+
+func newContenders() contenders {
+	less := func(a, b *place) bool { return ComparePaths(a.path, b.path) < 0 }
+	return contenders{set: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+}
+
+func (c *contenders) add(n *Node) {
+	if n.Contends() {
+		c.set.Set(n.at)
+	}
+}
+
+func (c *contenders) remove(n *Node) {
+	if n.Contends() {
+		c.set.Delete(n.at)
+		unpin(c.set, &c.gone, n)
+	}
+}
+
+// Contenders is like [Tree.Walk] for the descendants of root for which [Node.Contends] holds. Its
+// cost does not depend on the number of other nodes.
+func (t *Tree) Contenders(root, after string) iter.Seq[*Node] {
+	if ComparePaths(after, root) < 0 {
+		after = root
+	}
+	return func(yield func(*Node) bool) {
+		t.contenders.set.Ascend(&place{path: after}, func(p *place) bool {
+			return p.path == after || nodepath.Within(p.path, root) && yield(p.node)
+		})
+	}
+}
+
+// Transient iterates over all ephemeral nodes and childless TTL nodes, in no particular order.
+func (t *Tree) Transient() iter.Seq[*Node] {
+	return func(yield func(*Node) bool) {
+		more := true
+		visit := func(p *place) bool {
+			more = yield(p.node)
+			return more
+		}
+		for _, owned := range t.owners {
+			if owned.ascend("", visit); !more {
+				return
+			}
+		}
+		for _, owned := range t.leased {
+			if owned.ascend("", visit); !more {
+				return
+			}
+		}
+		t.deadlines.set.Ascend(deadline{Lane{Kind: TTL}, math.MinInt64, new(place)}, func(d deadline) bool { return visit(d.at) })
+	}
+}
