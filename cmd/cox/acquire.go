@@ -97,10 +97,9 @@ func (c *call) acquire(a acquisition) error {
 		return c.explainRefusal(cl, a.path, status, err)
 	}
 	c.shell.asks = false
-	fence := strconv.FormatUint(uint64(h.Fence()), 10)
-	variables := []string{"COXSWAIN_FENCE=" + fence, "COXSWAIN_LOCK=" + h.Path()}
+	variables := holdVariables(h)
 	if a.term {
-		variables = append(variables, "COXSWAIN_TERM="+fence)
+		variables = append(variables, "COXSWAIN_TERM="+strconv.FormatUint(uint64(h.Fence()), 10))
 	}
 	record := &heldRecord{a.path, h.Path(), uint64(h.Fence()), a.value, a.done}
 	if lease {
@@ -112,6 +111,11 @@ func (c *call) acquire(a acquisition) error {
 		holding.Keep()
 	}
 	return c.hold(holding, program, variables, record)
+}
+
+// holdVariables returns the environment of a program that runs under h.
+func holdVariables(h *recipes.Hold) []string {
+	return []string{"COXSWAIN_FENCE=" + strconv.FormatUint(uint64(h.Fence()), 10), "COXSWAIN_LOCK=" + h.Path()}
 }
 
 // leased returns what an earlier command with --lease has acquired in the same session, or nil. The session would wait for itself; if it

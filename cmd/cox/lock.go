@@ -28,6 +28,9 @@ created on demand and removed when unused. A signal cancels the wait or, without
 the lock. --delay starts when the next waiter notices the loss and can run up to three seconds
 longer.
 
+A lock prevents overlap, not repetition: even with --try, a host that starts after another has
+finished runs the program again. For a cron job on several hosts, see help once.
+
 cox respects Curator, kazoo and go-zookeeper locks on the same path. Curator's InterProcessMutex and
 go-zookeeper respect exclusive cox locks; any other combination needs --compatible.
 
@@ -59,7 +62,7 @@ reads from the terminal is suspended until fg, and cox keeps the lock.
 Use COXSWAIN_LOCK and COXSWAIN_FENCE to make writes conditional on holding the lock:
 
   cox lock backup -- ./backup.sh
-  cox lock --try --label "nightly run" backup -- ./backup.sh
+  cox lock --try --label "before upgrade" backup -- ./backup.sh
   cox lock deploy -- sh -c 'cox multi "set /app/version 7" \
     "check $COXSWAIN_LOCK --if-czxid $COXSWAIN_FENCE"'
   why backup                 show the holder and waiters`,

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+const (
+	onceRoot        = "/once"
+	onceKeepDefault = 7 * 24 * time.Hour
+)
+
+func onceVerb() *verb {
+	return &verb{
+		Syntax: parse.Syntax{
+			Name: "once", Args: "NAME KEY", ArgsMin: 2, ArgsMax: 2, Paths: 1, Program: true,
+			Options: []parse.Option{
+				parse.Setting("", "keep", "DURATION", "how long to remember a successful run (default 168h)"),
+				waitOption, sessionOption,
+			},
+		},
+		timeoutPerRequest: true, group: "Coordination",
+		summary: "run a program once per key, such as a date, across all hosts",
+		details: `The first caller runs PROGRAM while the others wait. If it exits with status 0, cox records KEY, and
+all other callers exit with status 0 without running it. If it fails or its host dies, the next
+caller runs it, so it must be safe to repeat after a partial run. Different keys run independently.
+
+A relative NAME is resolved under /once. KEY is any text, and counts as new once its record has
+expired. To run a key again sooner, delete its record under NAME/results. PROGRAM runs under a lock;
+see help lock for its environment, signals and exit status.
+
+In a crontab, write each % as \%, because cron ends the command at a bare one:
+
+  0 3 * * * cox once backup "$(date -u +\%F)" -- /usr/local/bin/backup
+
+Elsewhere:
+
+  cox once --keep 1000h invoices "$(date -u +%Y-%m)" -- ./invoices.sh
+  why -r /once/backup        show the current run and the records`,
+		run: runOnce,
+	}
+}
+
+func runOnce(c *call) error {
+	path, pathErr := c.pathOf(c.Args[0], onceRoot)
+	keep, ok, keepErr := c.Duration("keep")
+	if !ok {
+		keep = onceKeepDefault
+	}
+	switch err := cmp.Or(pathErr, keepErr); {
+	case err != nil:
+		return err
+	case c.Args[1] == "": // probably an unset variable, which would suppress all later runs
+		return c.Misuse("once: KEY is empty")
+	case c.Program == nil:
+		return c.Misuse("once: -- PROGRAM is missing")
+	}
+	waiting, cancel, err := c.waitContext()
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	cl, program, err := c.holder(waiting)
+	if err != nil {
+		return err
+	}
+	return c.runProgramOnce(waiting, cl, program, path, keep)
+}
+
+func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, program *run.Program, path string, keep time.Duration) error {
+	// Once the program has started, neither --wait nor a signal may prevent its record.
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(waiting))
+	defer cancel(nil)
+	endWait := context.AfterFunc(waiting, func() { cancel(context.Cause(waiting)) })
+	endReport := c.reportWait(cl, path)
+	var exit run.Exit
+	var exited bool
+	step := func(_ context.Context, h *recipes.Hold) (record []byte, _ []client.Op, err error) {
+		endReport()
+		if !endWait() {
+			return nil, nil, context.Cause(waiting)
+		}
+		c.shell.printEvents()
+		exit, err = c.session(cl).Hold(path, h).Run(c.ctx, program, holdVariables(h))
+		exited = err == nil
+		time.AfterFunc(c.timeout, func() { cancel(context.DeadlineExceeded) })
+		host, _ := os.Hostname() // only informative
+		return fmt.Appendf(nil, "%s at %s", host, time.Now().UTC().Format(time.RFC3339)), nil, cmp.Or(err, exit.Err)
+	}
+	record, _, err := recipes.NewOnce(cl, path, keep).Do(ctx, c.Args[1], step)
+	endReport()
+	switch {
+	case exited && exit.Err == nil && err != nil:
+		c.out.Note("%s succeeded, but may run again because recording it failed", c.Program[0])
+	case exited:
+		return c.programExited(exit)
+	case errors.Is(err, errWaitTimeout):
+		return &waitTimeoutError{path, "no run is known to have finished", exitFailed}
+	case err == nil && c.out.Interactive: // cron would mail it
+		c.out.Note("already done: %q", record)
+	}
+	return err
+}
