@@ -198,6 +198,10 @@
 # reads then wait for no fsync
 #no-offers: false
 
+# as the leader, let followers commit writes after one round trip if the round
+# trip to each takes at least TIME
+#offers-min-rtt: 5ms
+
 # log the path, session and stage timings of requests that take at least TIME; 0
 # disables
 #slow-log: 1s

@@ -148,6 +148,8 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// NoOffers keeps this server, as the leader, from letting distant followers commit early.
 	NoOffers bool
+	// OffersMinRTT is the round-trip time from which a follower is distant (default 5 ms).
+	OffersMinRTT time.Duration
 	// PreferredLeaders lists the IDs of the servers that should lead, best first. A server uses only
 	// its own position, so set the same list on all of them.
 	PreferredLeaders []uint64
@@ -204,6 +206,9 @@ func (c *Config) validate() error {
 		return fmt.Errorf("the backup interval (%v) and retention count (%d) must not be negative", c.BackupEvery, c.BackupKeep)
 	}
 	c.BackupEvery, c.BackupKeep = cmp.Or(c.BackupEvery, backupEveryDefault), cmp.Or(c.BackupKeep, backupKeepDefault)
+	if c.OffersMinRTT < 0 {
+		return fmt.Errorf("--offers-min-rtt (%v) must not be negative", c.OffersMinRTT)
+	}
 	if c.HistorySize < 0 || c.HistoryAge < 0 {
 		return fmt.Errorf("--history-size (%d) and --history-age (%v) must not be negative", c.HistorySize, c.HistoryAge)
 	}
@@ -300,7 +305,7 @@ func (c *Config) ofLog() consensus.Config {
 	return consensus.Config{
 		DataDir: c.DataDir, ReplicaID: c.ID, RaftAddr: c.AdvertiseRaftAddr, ListenAddr: c.RaftAddr, Members: c.Members, Join: c.Join, Unlisted: c.unlisted,
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
-		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
+		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, OffersMinRTT: c.OffersMinRTT, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
 		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), OfferLevel: offerLevel, Release: c.release(),
 		Interrupt: c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
 	}

@@ -158,6 +158,8 @@ func (o *options) settings() []setting {
 			"`IDS` of the servers that should lead, best first, such as 1,2; set the same list on all servers"),
 		boolean("no-offers", &o.NoOffers,
 			"as the leader, never let distant followers commit writes after one round trip; reads then wait for no fsync"),
+		fixed("offers-min-rtt", &o.OffersMinRTT, offersMinRTT, "5ms",
+			"as the leader, let followers commit writes after one round trip if the round trip to each takes at least `TIME`"),
 
 		heading("Logging"),
 		reloadable("slow-log", &o.SlowLog, slowLog, "1s",

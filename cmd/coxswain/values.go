@@ -135,6 +135,15 @@ func electionTimeout(text string) (time.Duration, error) {
 	return d, nil
 }
 
+// offersMinRTT rejects zero, which the server would replace with the default.
+func offersMinRTT(text string) (time.Duration, error) {
+	d, err := usertext.Duration(text)
+	if err == nil && d == 0 {
+		err = errors.New("want a positive duration, such as 1ms")
+	}
+	return d, err
+}
+
 // slowLog parses the slow request threshold. The server disables the log for a negative value.
 func slowLog(text string) (time.Duration, error) {
 	if strings.TrimSpace(text) == "0" {

@@ -96,6 +96,8 @@ type Config struct {
 	// OfferLevel is the lowest feature level at which a leader lets distant followers commit early.
 	// Zero disables that.
 	OfferLevel uint64
+	// OffersMinRTT is the round-trip time from which a follower is distant (default 5 ms).
+	OffersMinRTT time.Duration
 	// NeedsReplay reports whether a snapshot would now lack something that a replay rebuilds
 	// (default: false). While it does, replay time does not count toward the next snapshot.
 	NeedsReplay func() bool

@@ -37,7 +37,7 @@ type syncedEntry struct {
 // adapt starts or stops offers. An observer cannot use them, and its reads would wait for them.
 func (o *offerer) adapt(c timing.Conditions, hasObserver bool) {
 	allowed := o.cfg.OfferLevel != 0 && o.cfg.Level() >= o.cfg.OfferLevel
-	useful := allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay()
+	useful := allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay(o.cfg.OffersMinRTT)
 	o.enabled.Store(useful && !hasObserver)
 	o.withheld.Store(useful && hasObserver)
 }

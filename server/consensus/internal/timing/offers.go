@@ -1,17 +1,21 @@
 package timing
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
-// offersRTTMin is the round trip to a majority from which offers pay. Below it they save a write too
-// little for what they cost reads.
+// offersRTTMin is the default round trip to a majority from which offers pay. Below it they save a
+// write too little for what they cost reads.
 const offersRTTMin = 5 * time.Millisecond
 
 // OffersPay reports whether a leader should make offers. Each saves a write at a follower one round
 // trip, and makes reads wait for a follower's sync. Since either follower can fail, both must respond,
 // and neither's sync may be slower than the leader's by more than the round trip.
-func (c Conditions) OffersPay() bool {
+// A zero rttMin selects the default.
+func (c Conditions) OffersPay(rttMin time.Duration) bool {
 	for _, p := range c.Peers {
-		if p.BaseRTT < offersRTTMin || p.Sync > c.Sync+p.BaseRTT {
+		if p.BaseRTT < cmp.Or(rttMin, offersRTTMin) || p.Sync > c.Sync+p.BaseRTT {
 			return false
 		}
 	}

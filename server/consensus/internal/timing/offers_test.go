@@ -19,8 +19,12 @@ func TestOffersPay(t *testing.T) {
 		"a near but busy majority": {[]Peer{far, near}, false},
 		"no measurements":          {nil, false},
 	} {
-		if got := (Conditions{Voters: 3, Sync: ms, Peers: c.peers}).OffersPay(); got != c.want {
+		if got := (Conditions{Voters: 3, Sync: ms, Peers: c.peers}).OffersPay(0); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+	zones := Conditions{Voters: 3, Peers: []Peer{near, near}}
+	if !zones.OffersPay(ms) || zones.OffersPay(2*ms) {
+		t.Error("the threshold is ignored")
 	}
 }
