@@ -69,7 +69,7 @@ var onlyIn = map[string][]string{
 	"github.com/miekg/dns":      {"gateway/nameserver"},
 	"github.com/peterh/liner":   {"cmd/cox"},
 	"go.etcd.io":                {"internal/etcd/port", "internal/test"},
-	"google.golang.org/grpc":    {"internal/etcd/port", "internal/test"},
+	"google.golang.org/grpc":    {"internal/etcd/port", "recipes/grpcresolver", "internal/test"},
 	"go.yaml.in/yaml/v3":        {"cmd/coxswain"},
 	"go.opentelemetry.io":       {"client/otelcoxswain", "cmd/coxswain/internal/tracing"}, // a program without traces does not link it
 }

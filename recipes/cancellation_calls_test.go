@@ -222,7 +222,9 @@ var blockingCalls = []subject{
 		return recipes.NewRegistry(s.c, "/r")
 	}, calls{"Services": {}, "Lookup": {"web"}, "LookupAll": {}, "Watch": {"web"}, "Register": {someService}}},
 	{"Discovery", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Watch(s.ctx, "web")) }, calls{"Wait": {uncachedZxid}}},
-	{"Instance", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Register(s.ctx, someService)) }, calls{"Close": {}}},
+	{"Instance", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Register(s.ctx, someService)) }, calls{
+		"Close": {}, "Update": {[]string{"eu"}, map[string]string{}},
+	}},
 	{"InstanceRecord", func(s *scene) any {
 		record, err := recipes.NewRegistry(s.c, "/r").Record("web", "a", 0)
 		s.check(err)

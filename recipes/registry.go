@@ -38,8 +38,8 @@ import (
 // A passing instance may be unreachable or may have crashed within the last session timeout, so
 // callers should fail over when it does not respond.
 //
-// Registering, closing and each health change cost one write. Watching a service takes one watch
-// and memory for its instances.
+// Registering, updating, closing and each health change cost one write. Watching a service takes
+// one watch and memory for its instances.
 //
 // Any node in this format counts as an instance, including persistent nodes created by other
 // programs. Other nodes are ignored. Use one Registry per client, since it tracks only the IDs it
@@ -86,7 +86,7 @@ type ServiceInstance struct {
 	Note    string           // reason for critical health
 	Session client.SessionID // owner; 0 for a persistent node
 	Zxid    client.Zxid      // registering transaction
-	Since   time.Time        // time of registration or the last health change
+	Since   time.Time        // time of registration, or of the last health change or update
 }
 
 // Services returns the sorted names of services with at least one instance, healthy or not, and of

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,18 +28,21 @@ var ErrUnhealthy = errors.New("critical for too long")
 // coalesced and written in the background. While disconnected, its last published health remains
 // visible until the session expires.
 type Instance struct {
-	service  Service
 	settings registerSettings
 	node     *client.Registration
 	wake     chan struct{} // has a value if there may be something to do
 	ended    chan struct{} // closed when the goroutine has ended
 	cancel   context.CancelFunc
 
-	mu     sync.Mutex
-	passed time.Time // the last sign of life
-	since  time.Time // when it became critical; zero while it passes
-	note   string
-	err    error // ErrUnhealthy
+	writing   chan struct{} // has a value during a write, which replaces the whole record
+	published assessment    // guarded by writing
+
+	mu      sync.Mutex
+	service Service
+	passed  time.Time // the last sign of life
+	since   time.Time // when it became critical; zero while it passes
+	note    string
+	err     error // ErrUnhealthy
 }
 
 type registerSettings struct {
@@ -75,19 +79,19 @@ func (r *Registry) Register(ctx context.Context, s Service, options ...RegisterO
 	if s, err = s.withDefaults(path); err != nil {
 		return nil, err
 	}
-	i := &Instance{service: s, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	i := &Instance{service: s, wake: make(chan struct{}, 1), writing: make(chan struct{}, 1), ended: make(chan struct{})}
 	for _, o := range options {
 		o(&i.settings)
 	}
 	first := assessment{health: HealthPassing}
-	data, err := encodeNewInstance(path, i.record(first))
+	data, err := encodeNewInstance(path, s.record(first))
 	if err != nil {
 		return nil, err
 	}
 	if i.node, err = r.register(ctx, nodepath.Join(path, s.ID), data); err != nil {
 		return nil, failed("register", path, err)
 	}
-	i.passed = time.Now()
+	i.passed, i.published = time.Now(), first
 	ctx, i.cancel = context.WithCancel(detach(ctx))
 	go i.run(ctx, first)
 	return i, nil
@@ -122,7 +126,23 @@ func (r *Registry) register(ctx context.Context, at string, data []byte) (*clien
 }
 
 // Service returns the registered service, with the default ID filled in.
-func (i *Instance) Service() Service { return i.service }
+func (i *Instance) Service() Service {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.service
+}
+
+// Update replaces the instance's tags and metadata in one write, for the current and future
+// sessions. The instance stays discoverable and keeps its health; Update is not a heartbeat. It
+// fails with [client.ErrTooLarge] or like [client.Registration.Set]. A rejected update is discarded.
+func (i *Instance) Update(ctx context.Context, tags []string, metadata map[string]string) error {
+	path, s := i.node.Path(), i.Service()
+	s.Tags, s.Metadata = slices.Clone(tags), maps.Clone(metadata)
+	if _, err := encodeNewInstance(path, s.record(assessment{health: HealthPassing})); err != nil {
+		return err
+	}
+	return failed("update", path, i.publish(droppable(ctx), func(next *Service, _ *assessment) { *next = s }))
+}
 
 // Pass records a heartbeat and marks the instance passing. It does not block and usually costs only
 // a clock read.
@@ -277,19 +297,37 @@ func (i *Instance) run(ctx context.Context, written assessment) {
 
 // write writes the health to the node.
 func (i *Instance) write(ctx context.Context, o assessment) error {
-	data, err := marshal(i.record(o))
-	if err != nil {
-		return err
-	}
-	err = i.node.Set(ctx, data)
+	err := i.publish(ctx, func(_ *Service, next *assessment) { *next = o })
 	if o.health == HealthCritical && isFull(err) {
 		return i.write(ctx, assessment{health: healthFailing})
 	}
 	return err
 }
 
-// record returns the data of the node.
-func (i *Instance) record(o assessment) layout.Instance {
-	s := i.service
+// publish applies change to the last published record and writes the result.
+func (i *Instance) publish(ctx context.Context, change func(*Service, *assessment)) error {
+	select {
+	case i.writing <- struct{}{}:
+		defer func() { <-i.writing }()
+	case <-ctx.Done():
+		return contextError(ctx)
+	}
+	s, o := i.Service(), i.published
+	change(&s, &o)
+	data, err := marshal(s.record(o))
+	if err != nil {
+		return err
+	}
+	err = i.node.Set(ctx, data)
+	if !client.NotApplied(err) { // the registration keeps the data
+		i.mu.Lock()
+		i.service, i.published = s, o
+		i.mu.Unlock()
+	}
+	return err
+}
+
+// record returns the data of an instance's node.
+func (s Service) record(o assessment) layout.Instance {
 	return layout.Instance{Address: s.Address, Tags: s.Tags, Metadata: s.Metadata, Health: string(o.health), Note: o.note}
 }

@@ -370,3 +370,45 @@ func TestInstanceTurnsCriticalAtAQuota(t *testing.T) {
 		})
 	})
 }
+
+func TestInstanceUpdateKeepsNodeAndHealth(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, ctx := servertest.StartVirtual(t, 1), within(t)
+		c := cluster.Client(t, func(c *client.Config) { c.Renew = true })
+		r := recipes.NewRegistry(cluster.Client(t), "/services")
+		i := register(t, recipes.NewRegistry(c, "/services"), "a")
+		defer i.Close(ctx)
+		check := func(want string) client.Zxid {
+			t.Helper()
+			all, err := r.Lookup(ctx, "web")
+			if err != nil || len(all) != 1 || fmt.Sprintf("%v %v %s", all[0].Tags, all[0].Metadata, all[0].Health) != want {
+				t.Fatalf("got %+v, %v; want %s", all, err, want)
+			}
+			return all[0].Zxid
+		}
+		created := check("[] map[] passing")
+		i.Fail("cold")
+		sees(t, r, "a", "critical: cold")
+		must(t, i.Update(ctx, []string{"eu"}, map[string]string{"weight": "5"}))
+		if check("[eu] map[weight:5] critical") != created {
+			t.Error("the node was recreated")
+		}
+
+		i.Pass() // written concurrently with the update
+		must(t, i.Update(ctx, []string{"us"}, nil))
+		sees(t, r, "a", "passing")
+		check("[us] map[] passing")
+
+		if err := i.Update(ctx, []string{strings.Repeat("x", 1<<20)}, nil); !errors.Is(err, client.ErrTooLarge) {
+			t.Errorf("oversized update: %v", err)
+		}
+		cluster.ExpireSession(c.Session().ID)
+		sees(t, r, "a", "passing")
+		check("[us] map[] passing")
+
+		must(t, i.Close(ctx))
+		if err := i.Update(ctx, nil, nil); !errors.Is(err, client.ErrClosed) || len(i.Service().Tags) != 1 {
+			t.Errorf("after Close: %+v, %v", i.Service(), err)
+		}
+	})
+}
