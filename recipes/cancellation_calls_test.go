@@ -96,6 +96,7 @@ var blockingCalls = []subject{
 		"NewCache": {recipes.NewCache, sceneClient, "/node"}, "Explain": {recipes.Explain, sceneClient, late(heldLock)},
 		"FindQueues":  {recipes.FindQueues, sceneClient, "/"},
 		"ExplainTree": {recipes.ExplainTree, sceneClient, late(heldLock)}, "Tickets": {recipes.Tickets, sceneClient, late(heldLock)},
+		"ExplainTreeUpTo": {recipes.ExplainTreeUpTo, sceneClient, late(heldLock), 100},
 	}},
 	{"recipes/ticket", nil, calls{"FindTicket": {recipes.FindTicket, sceneClient, late(heldLock), "/r/lock-0000000000", client.Zxid(1), rejected{}}}},
 	{"Barrier", func(s *scene) any {
@@ -224,7 +225,9 @@ var blockingCalls = []subject{
 		return recipes.NewRegistry(s.c, "/r")
 	}, calls{"Services": {}, "Lookup": {"web"}, "LookupAll": {}, "Watch": {"web"}, "Register": {someService}}},
 	{"Discovery", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Watch(s.ctx, "web")) }, calls{"Wait": {uncachedZxid}}},
-	{"Instance", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Register(s.ctx, someService)) }, calls{"Close": {}}},
+	{"Instance", func(s *scene) any { return s.keep(recipes.NewRegistry(s.c, "/r").Register(s.ctx, someService)) }, calls{
+		"Close": {}, "Update": {[]string{"eu"}, map[string]string{}},
+	}},
 	{"InstanceRecord", func(s *scene) any {
 		record, err := recipes.NewRegistry(s.c, "/r").Record("web", "a", 0)
 		s.check(err)

@@ -13,6 +13,7 @@
 //	│  leased:    lease ──▶ places of its ephemeral nodes                  │
 //	│  deadlines: cluster time ──▶ places of nodes that may be reaped      │
 //	│  ready:     queue ──▶ places of its childless items, in order        │
+//	│  contenders: places of the holders and waiters of locks              │
 //	│  quotas:    path ──▶ limits and use of the nodes at and below it     │
 //	└──────┬───────────────────────────────────────────────────────────────┘
 //	       │ old versions of nodes                   ┌──────────┐

@@ -19,11 +19,13 @@ type Tree struct {
 	expiring  int64              // container and TTL nodes
 	deadlines deadlines          // those of them that expire by the clock
 	expired   pinned             // by deadlines
-	ready     readyItems
-	acls      acls        // the access control lists that nodes have
-	quotas    quotas      // limits of parts of the tree, with their use
-	snapshots []*Snapshot // open ones
-	undo      []step      // the steps of the current transaction
+	acls      acls               // the access control lists that nodes have
+	quotas    quotas             // limits of parts of the tree, with their use
+	snapshots []*Snapshot        // open ones
+	undo      []step             // the steps of the current transaction
+
+	contenders contenders // the holders and waiters of locks
+	ready      readyItems // of all queues
 
 	overdrafts map[overdraftKey]int64 // the headroom in use; no value is zero
 	overdrawn  []Overdraft            // those that the current transaction raises
@@ -46,7 +48,8 @@ func NewTree() *Tree {
 func emptyTree() *Tree {
 	return &Tree{
 		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{}, overdrafts: map[overdraftKey]int64{},
-		deadlines: newDeadlines(), ready: newReadyItems(), acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
+		deadlines: newDeadlines(), contenders: newContenders(), ready: newReadyItems(),
+		acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
 	}
 }
 
