@@ -134,6 +134,8 @@ func (c *coxClient) DeleteTree(ctx context.Context, path string) error {
 		for _, child := range page.Children {
 			if child.Stat.NumChildren == 0 {
 				leaves = append(leaves, client.DeleteOp(path+"/"+child.Name))
+			} else if below, err := c.Descendants(ctx, path+"/"+child.Name, client.AtLevel(client.Session)); err == nil && below == 1 {
+				leaves = append(leaves, client.DeleteTreeOp(path+"/"+child.Name)) // such as a delayed queue item
 			} else if err := c.DeleteTree(ctx, path+"/"+child.Name); err != nil {
 				return err
 			}

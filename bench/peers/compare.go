@@ -172,6 +172,9 @@ func (c *comparison) make(ctx context.Context, cluster load.Cluster, s step) err
 
 // measure makes one measurement.
 func (c *comparison) measure(ctx context.Context, cluster load.Cluster, r row) (load.Result, error) {
+	if r.recipe != nil {
+		return c.measureRecipe(ctx, cluster, r)
+	}
 	if r.injected() {
 		return c.measureProfile(ctx, cluster, r)
 	}

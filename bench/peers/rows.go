@@ -23,6 +23,7 @@ type row struct {
 	place    place             // where the clients connect
 	client   string            // the peer whose client is used for our cluster too, if any
 	stall    *stall            // instead of a workload
+	recipe   *recipe           // likewise
 	bars     []bar
 
 	profile profile  // zero: loopback and the real disk
@@ -57,6 +58,7 @@ var (
 var groups = slices.Concat(loopbackGroups, stallGroups(), []group{
 	// Last, because fsync stays intercepted for the rest of the process.
 	{servers: 3, together: true, rows: profileRows()},
+	{servers: 3, together: true, rows: recipeRows()},
 })
 
 var loopbackGroups = []group{

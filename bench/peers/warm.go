@@ -20,7 +20,14 @@ type warmLoad struct {
 // machine compiles what is used, and a young one needs two to three times the CPU time of a warm one.
 func (c *comparison) warm(ctx context.Context, cluster load.Cluster, steps []step) error {
 	var loads []warmLoad
+	warmed := map[string]bool{}
 	for _, st := range steps {
+		if z, ok := cluster.(*zooKeeper); ok && st.row.recipe != nil && !warmed[st.row.recipe.name] {
+			warmed[st.row.recipe.name] = true
+			if _, err := z.contend(ctx, st.row.recipe, 0, warmPass); err != nil {
+				return fmt.Errorf("warming up Curator: %w", err)
+			}
+		}
 		l := warmLoad{workload: st.row.workloadOf(cluster.Name()), client: st.row.client}
 		if !st.row.throughput() { // measured on a warm cluster, but nothing that can warm it
 			l.workload = "mix"

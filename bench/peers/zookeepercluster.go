@@ -34,7 +34,8 @@ func zooKeeperMissing() error {
 // acknowledgement, the heap that the JVM chooses.
 type zooKeeper struct {
 	*processes
-	addrs []string // where clients connect
+	addrs   []string // where clients connect
+	curator *curator // nil until a recipe is measured
 }
 
 // startZooKeeper starts n servers and waits until each serves.
