@@ -7,12 +7,8 @@ import (
 	"errors"
 
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/writekey"
 	"github.com/coxswain-io/coxswain/wire"
-)
-
-type (
-	idempotencyContextKey struct{}
-	sequenceContextKey    struct{}
 )
 
 // WithIdempotencyKey returns a context for one write that may be retried from another session or
@@ -26,7 +22,7 @@ type (
 // The write fails with [ErrBadArguments] unless the key is 1 to 255 bytes, with [ErrThrottled] if
 // the cluster holds too many keys, and with [ErrUnimplemented] below feature level 7.
 func WithIdempotencyKey(ctx context.Context, key string) context.Context {
-	return context.WithValue(ctx, idempotencyContextKey{}, wire.Idempotency{Key: key})
+	return writekey.With(ctx, wire.Idempotency{Key: key})
 }
 
 // WithKeySequence numbers the write that is made with [WithIdempotencyKey] or [Client.Once] under
@@ -35,15 +31,7 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 // only the latest result. A write with a lower number fails with [ErrKeyReused], and below feature
 // level 9 any numbered write fails with [ErrUnimplemented].
 func WithKeySequence(ctx context.Context, n uint64) context.Context {
-	return context.WithValue(ctx, sequenceContextKey{}, n)
-}
-
-// IdempotencyKeyOf returns the key and sequence number of the writes that are made with ctx, if any.
-// A write that needs a unique name can derive it from them, so that a retry is the same write.
-func IdempotencyKeyOf(ctx context.Context) (key string, sequence uint64) {
-	id, _ := ctx.Value(idempotencyContextKey{}).(wire.Idempotency)
-	sequence, _ = ctx.Value(sequenceContextKey{}).(uint64)
-	return id.Key, sequence
+	return writekey.WithSequence(ctx, n)
 }
 
 // Once is like [WithIdempotencyKey] for a read-modify-write operation, whose write differs between
@@ -57,7 +45,7 @@ func IdempotencyKeyOf(ctx context.Context) (key string, sequence uint64) {
 func (c *Client) Once(ctx context.Context, key string, request []byte, operation func(context.Context) error) (earlier Zxid, err error) {
 	digest := sha256.Sum256(request)
 	id := wire.Idempotency{Key: key, Operation: hex.EncodeToString(digest[:])}
-	ctx = context.WithValue(ctx, idempotencyContextKey{}, id)
+	ctx = writekey.With(ctx, id)
 	if err = operation(ctx); err == nil {
 		return 0, nil
 	}
@@ -90,8 +78,7 @@ func addIdempotencyKey(ctx context.Context, cl *machine.Call) {
 	if !cl.Kind.TakesKey() {
 		return
 	}
-	if id, ok := ctx.Value(idempotencyContextKey{}).(wire.Idempotency); ok {
-		id.Sequence, _ = ctx.Value(sequenceContextKey{}).(uint64)
+	if id, ok := writekey.Of(ctx); ok {
 		cl.Body, cl.Keyed = wire.AppendKeyedBody(nil, id, cl.Kind, cl.Body), id.Wrapper()
 	}
 }

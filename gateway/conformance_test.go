@@ -171,7 +171,7 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 		delayed := s.items(t, "GET /v1/queues/later/items").Items[0]
 		for _, line := range []string{
 			"GET /v1/roots", "GET /v1/queues", "GET /v1/queues/later/items", "POST /v1/queues/later/items/" + delayed.Name + "/due",
-			"DELETE /v1/queues/later/items/" + delayed.Name + "?czxid=" + delayed.Czxid,
+			`POST /v1/queues/later/cancel {"id":"` + delayed.Name + `"}`,
 			"POST /v1/queues/q job", "POST /v1/queues/q/take", "GET /v1/queues/q", "GET /v1/semaphores/s", "DELETE /v1/semaphores/s?ticket=" + permit.Ticket,
 			"GET /", "GET /v1/openapi.json", "GET /v1/cluster", "GET /v1/whoami", "GET /v1/namespaces", "GET /v1/usage",
 			"PUT /v1/nodes/a x", "POST /v1/nodes/a/b?kind=ttl&ttl=1h", "GET /v1/nodes/a/b?as=text", "GET /v1/children/a",

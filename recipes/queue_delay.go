@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/writekey"
 )
 
 // A delayed item has a TTL node as its child. Consumers of every release skip an item that has a
@@ -38,9 +39,9 @@ const DelayMax = (1<<40 - 1) * time.Millisecond
 // ends as a [client.TTL] does, never early. The item then goes behind the waiting items of its
 // priority. A negative delay means none, and one above [DelayMax] fails with [client.ErrBadArguments].
 func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, options ...PutOption) (string, error) {
-	key, sequence := client.IdempotencyKeyOf(ctx)
-	if key != "" && delay > 0 {
-		key = fmt.Sprintf("%q %d %x", key, sequence, sha256.Sum256(data)) // other users may have the same key
+	var key string
+	if id, keyed := writekey.Of(ctx); keyed && delay > 0 {
+		key = fmt.Sprintf("%q %d %x", id.Key, id.Sequence, sha256.Sum256(data)) // other users may have the same key
 	}
 	ops, err := q.PutAfterOps(key, delay, data, options...)
 	if err != nil {

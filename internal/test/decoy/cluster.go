@@ -76,6 +76,7 @@ func Start(t *testing.T, servers int) *Cluster {
 		data := []byte(marker)
 		_, err := cl.Multi(ctx,
 			client.CreateOp("/data", data), client.CreateOp("/data/"+marker, data),
+			recipes.NewQueue(cl, "/queues/x").PutOp(data),
 			client.CreateOp("/groups/x/"+marker, data, client.Parents(), client.Ephemeral()),
 			client.CreateOp("/services/x/"+marker, []byte(`{"address":"10.0.0.1:80"}`), client.Parents()))
 		_, lockErr := recipes.NewLock(cl, "/locks/x", recipes.WithLabel(data)).Acquire(ctx)

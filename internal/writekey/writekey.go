@@ -1,0 +1,30 @@
+package writekey
+
+import (
+	"context"
+
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+type (
+	idKey       struct{}
+	sequenceKey struct{}
+)
+
+// With returns a context whose writes have the key and operation of id.
+func With(ctx context.Context, id wire.Idempotency) context.Context {
+	return context.WithValue(ctx, idKey{}, id)
+}
+
+// WithSequence returns a context whose keyed writes have the sequence number n.
+func WithSequence(ctx context.Context, n uint64) context.Context {
+	return context.WithValue(ctx, sequenceKey{}, n)
+}
+
+// Of returns the key of ctx, and whether it has one.
+func Of(ctx context.Context) (id wire.Idempotency, ok bool) {
+	if id, ok = ctx.Value(idKey{}).(wire.Idempotency); ok {
+		id.Sequence, _ = ctx.Value(sequenceKey{}).(uint64)
+	}
+	return id, ok
+}
