@@ -229,6 +229,7 @@ class Registration(_Wrapper[aio.Registration]):
     """A registered service instance."""
 
     report = _blocking(aio.Registration.report)
+    update = _blocking(aio.Registration.update)
 
 
 class _Decorator(ContextDecorator):

@@ -2,7 +2,7 @@
 
 import asyncio
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AsyncContextDecorator
 
 from ._blocks import Block, adopt_block, block_exit
@@ -16,6 +16,12 @@ from ._values import Json, stat_of
 from ._writes import write
 
 RETRY_PAUSE = 1.0
+
+
+def tag_list(tags: Sequence[str]) -> list[str]:
+    if isinstance(tags, str):
+        raise TypeError("tags must be a sequence of strings, not a string")
+    return list(tags)
 
 
 class Registration:
@@ -53,6 +59,26 @@ class Registration:
                 if e.code != "NotRegistered":
                     raise
 
+    async def update(
+        self, *, tags: Sequence[str] | None = None, metadata: Mapping[str, str] | None = None
+    ) -> None:
+        """Replace the tags, the metadata or both. The instance stays registered and keeps its health."""
+        self._sessions.transport.check_owned()
+        async with self._writing:
+            record = dict(self._record)
+            if tags is not None:
+                record["tags"] = tag_list(tags)
+            if metadata is not None:
+                record["metadata"] = dict(metadata)
+            if self._session is None:
+                raise Closed("the registration has ended")
+            try:
+                await self._put(self._session, record, replace=False, persistent=False)
+            except Error as e:
+                if e.code != "Registered" and not isinstance(e, SessionExpired):
+                    raise  # otherwise the next registration includes it
+            self._record = record
+
     async def _start(self) -> None:
         try:
             session = await self._register(self._replace)
@@ -63,21 +89,24 @@ class Registration:
         self._keepers = [self._sessions.transport.spawn(k) for k in (self._outlive(session), self._watch())]
 
     async def _register(self, replace: bool) -> Session:
-        transport, again = self._sessions.transport, bool(self._keepers)
+        again = bool(self._keepers)
         if again and self._sessions.exiting:
             raise Closed("the program is exiting")
         session = await self._sessions.get(persistent=again)
         async with self._writing:
             self._session = session
-            record = self._record | ({"report": self._health} if self._health else {})
-            request = Request("PUT", self._path, {"replace": replace}, json.dumps(record).encode())
-            request.persistent = again
-            done = transport.number(request)
-            try:
-                await session.call(request)
-            finally:
-                done()
+            await self._put(session, self._record, replace=replace, persistent=again)
         return session
+
+    async def _put(self, session: Session, record: Json, *, replace: bool, persistent: bool) -> None:
+        record = record | ({"report": self._health} if self._health else {})
+        request = Request("PUT", self._path, {"replace": replace}, json.dumps(record).encode())
+        request.persistent = persistent
+        done = session.transport.number(request)
+        try:
+            await session.call(request)
+        finally:
+            done()
 
     async def _outlive(self, session: Session) -> None:
         """Register in a new session whenever one ends."""
@@ -129,7 +158,8 @@ class Registration:
         request = Request("DELETE", self._path, persistent=True)
         done = session.transport.number(request)
         try:
-            await session.call(request)
+            async with self._writing:  # an update that arrived later would register it again
+                await session.call(request)
         except Error as e:
             if e.code not in ("NotRegistered", "SessionExpired"):
                 log.warning("cannot deregister %s: %s", self._node, e)

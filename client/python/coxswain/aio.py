@@ -13,7 +13,7 @@ from ._contender import Contender
 from ._errors import Error, NoNode
 from ._holds import Hold, Item
 from ._locks import Lock
-from ._registration import Registering, Registration
+from ._registration import Registering, Registration, tag_list
 from ._session import Sessions
 from ._settings import Options, Settings
 from ._state import State, States, log
@@ -295,9 +295,7 @@ class Client:
         Without an id the address is the ID, and replaces an earlier process's instance. If the instance
         is deleted, or replaced by one that then leaves, it is registered again.
         """
-        if isinstance(tags, str):
-            raise TypeError("tags must be a sequence of strings, not a string")
-        record = {"address": address, "tags": list(tags), "metadata": dict(metadata or {})}
+        record = {"address": address, "tags": tag_list(tags), "metadata": dict(metadata or {})}
         return Registering(lambda: Registration(self._sessions, service, id or address, record, id is None))
 
     async def instances(

@@ -337,6 +337,23 @@ def test_decorator_rejects_work_that_would_run_after_the_release(client: Client)
                 decorator(function)
 
 
+def test_registration_is_updated_in_place(client: Client) -> None:
+    with client.register("updated", "a:80", tags=["eu"], metadata={"weight": "1"}) as instance:
+        instance.report(False, "cold")
+        events = client.watch("/services/updated/a:80")
+        path = next(events).path
+        instance.update(tags=["us"])
+        assert events.next_within(10).type == "DataChanged"
+        with pytest.raises(coxswain.BadRequest):
+            instance.update(metadata={"large": "x" * (1 << 20)})
+        client.delete(path)
+        assert [events.next_within(10).type for _ in range(2)] == ["Deleted", "Created"]
+        (found,) = client.instances("updated", passing=False)
+        assert (list(found.tags), found.metadata, found.note) == (["us"], {"weight": "1"}, "cold")
+    with pytest.raises(coxswain.Closed):
+        instance.update(tags=[])
+
+
 def test_registration_survives_an_oversized_report(client: Client) -> None:
     with client.register("oversized", "a:80") as instance:
         with pytest.raises(coxswain.BadRequest):

@@ -1,4 +1,4 @@
-import { BadRequestError, NoAuthError } from "./errors.js";
+import { BadRequestError, ClosedError, NoAuthError } from "./errors.js";
 import { hasCode } from "./problem.js";
 import { type Session, type Sessions, isExpiry, releaseWait } from "./session.js";
 import { Scope, atMost, sleep, until } from "./signals.js";
@@ -24,7 +24,7 @@ export class Registration {
   readonly #sessions: Sessions;
   readonly #record: Request;
   readonly #closing: Scope;
-  readonly #instance: object;
+  #instance: object;
   #health?: object;
   #session?: Session;
   #writing: Promise<unknown> = Promise.resolve();
@@ -61,6 +61,21 @@ export class Registration {
     }
   }
 
+  /** Replaces the tags, the metadata or both. The instance stays registered and keeps its health. */
+  async update({ tags, metadata }: Pick<InstanceOptions, "tags" | "metadata">): Promise<void> {
+    const changes = structuredClone({ ...(tags && { tags }), ...(metadata && { metadata }) });
+    await this.#inOrder(async () => {
+      if (!this.#session) throw new ClosedError("the registration is closed");
+      const instance = { ...this.#instance, ...changes };
+      try {
+        await this.#put(this.#session, instance, { query: {} });
+      } catch (error) {
+        if (!isExpiry(error) && !hasCode(error, "Registered")) throw error; // otherwise the next registration includes it
+      }
+      this.#instance = instance;
+    });
+  }
+
   /** Deregisters the instance. */
   async close(): Promise<void> {
     this.#closing.abort();
@@ -79,21 +94,30 @@ export class Registration {
     return this.close();
   }
 
-  /** Sends requests in order. */
-  #write(session: Session, request: Request): Promise<void> {
-    const written = this.#writing.then(async () => {
-      const done = session.transport.number(request);
-      await session.call(request).finally(done);
-    });
+  #inOrder(write: () => Promise<void>): Promise<void> {
+    const written = this.#writing.then(write);
     this.#writing = written.catch(() => {});
     return written;
+  }
+
+  async #send(session: Session, request: Request): Promise<void> {
+    const done = session.transport.number(request);
+    await session.call(request).finally(done);
+  }
+
+  #write(session: Session, request: Request): Promise<void> {
+    return this.#inOrder(() => this.#send(session, request));
+  }
+
+  #put(session: Session, instance: object, options: Pick<Request, "query" | "persistent">): Promise<void> {
+    return this.#send(session, { ...this.#record, ...options, body: JSON.stringify({ ...instance, report: this.#health }) });
   }
 
   async #register(persistent: boolean, query = this.#record.query): Promise<Session> {
     const session = await this.#sessions.get(persistent, this.#closing.signal);
     this.#closing.signal.throwIfAborted();
     this.#session = session;
-    await this.#write(session, { ...this.#record, query, body: JSON.stringify({ ...this.#instance, report: this.#health }), persistent });
+    await this.#inOrder(() => this.#put(session, this.#instance, { query, persistent }));
     return session;
   }
 

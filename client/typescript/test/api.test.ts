@@ -349,6 +349,22 @@ test("concurrent closes free the locks", async () => {
   assert.ok(await client.tryAcquire("closed-twice"));
 });
 
+test("a registration is updated in place", async () => {
+  await using client = connect();
+  const instance = await client.register("updated", "a:80", { tags: ["eu"], metadata: { weight: "1" } });
+  await instance.report(false, "cold");
+  const events = client.watch("/services/updated/a:80");
+  const { path } = (await events.next()).value;
+  const oversized = instance.update({ metadata: { large: "x".repeat(1 << 20) } });
+  await Promise.all([assert.rejects(oversized, { code: "TooLarge" }), instance.update({ tags: ["us"] })]);
+  await client.delete(path);
+  for (const type of ["DataChanged", "Deleted", "Created"]) assert.equal((await events.nextWithin(10_000)).type, type);
+  const [found] = await client.instances("updated", { passing: false });
+  assert.deepEqual([found?.tags, found?.metadata, found?.note], [["us"], { weight: "1" }, "cold"]);
+  await instance.close();
+  await assert.rejects(instance.update({ tags: [] }), { name: "ClosedError" });
+});
+
 test("a registration survives an oversized report", async () => {
   await using client = connect();
   await using instance = await client.register("oversized", "a:80");
