@@ -186,12 +186,12 @@ const (
 	bucketIdleMin = time.Second
 
 	// tokenTurnMax is how long the first waiter of a [RateLimiter] may leave its tokens before the
-	// others pass it. They read the line at least that often, and at most every tokenLinePause.
+	// others pass it. Those near it read the line at least that often, and at most every tokenLinePause.
 	tokenTurnMax   = time.Second
 	tokenLinePause = 5 * time.Millisecond
 
 	// tokenLinePage is the number of waiters whose needs are read. The others count as one token each.
-	tokenLinePage = 128
+	tokenLinePage = 4
 
 	// drawsMax is how often [RateLimiter.Allow] draws in vain before it gives up. The first draw
 	// may rest on an old reading.

@@ -55,7 +55,7 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 		t.ahead += n
 	}
 	if page.More && last != 0 && unlisted > 0 {
-		t.ahead += unlisted // an estimate
+		t.ahead += min(unlisted, t.distanceFrom(t.previous)) // an estimate
 		t.previous = ""
 	}
 	// A waiter that does not take its tokens may be dead, and so may any number behind it.
@@ -65,6 +65,16 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 		t.stalled, t.ahead = last, 0
 	}
 	return nil
+}
+
+// distanceFrom returns how many waiters have joined between the named one and this process.
+func (t *tokenLine) distanceFrom(name string) int {
+	if t.place == nil {
+		return math.MaxInt
+	}
+	own, _ := strconv.Atoi(sequence(t.place.name))
+	other, _ := strconv.Atoi(sequence(name))
+	return max(own-other-1, 0)
 }
 
 // watchPrevious watches the waiter ahead, if there is one and a watch is available. A process

@@ -131,6 +131,8 @@ func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 func (l *RateLimiter) adjustPause(batch []*tokenRequest, pause time.Duration) time.Duration {
 	switch {
 	case pause == 0:
+	case l.others.ahead > 0 && l.others.previous == "": // far back in the line
+		return max(pause-pause/8, tokenLinePause)
 	case l.others.ahead > 0: // early, because a taking that is seen late forfeits the time since
 		return min(max(pause/2, tokenLinePause), tokenTurnMax)
 	case l.overtaken && l.others.place == nil && !l.others.mayJoin():
