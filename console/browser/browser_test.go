@@ -78,6 +78,9 @@ func run(m *testing.M) (code int, err error) {
 
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(chromium), chromedp.UserDataDir(filepath.Join(dir, "profile")),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))
+	// Emulating a GPU and rendering the browser's own controls for every tab cost more than the pages.
+	options = append(options, chromedp.DisableGPU, chromedp.Flag("disable-software-rasterizer", true),
+		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess"))
 	if os.Getenv("CONSOLE_WINDOW") != "" { // a headless browser never shows its own password dialog
 		options = append(options, chromedp.Flag("headless", false))
 	}
@@ -142,6 +145,12 @@ type tab struct {
 // open opens a page of the console in a new tab. An error in its scripts, or a breach of its policy, fails the test.
 func open(t *testing.T, address string) *tab {
 	t.Helper()
+	return openURL(t, console+address)
+}
+
+// openURL is like open for the console of any server.
+func openURL(t *testing.T, url string) *tab {
+	t.Helper()
 	binaries.Use(t)
 	opened, closeTab := chromedp.NewContext(browser)
 	ctx, cancel := context.WithTimeout(opened, patience)
@@ -163,7 +172,7 @@ func open(t *testing.T, address string) *tab {
 	if _, err := chromedp.Call(ctx, emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}); err != nil { // several tabs are used at a time
 		t.Fatal(err)
 	}
-	p.visit(address)
+	p.do(chromedp.Navigate(url))
 	return p
 }
 

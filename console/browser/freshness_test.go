@@ -72,19 +72,28 @@ func startIncident(t *testing.T, user string) *incident {
 		admin.UsersOf(root).SetPassword(ctx, "web", client.NewSecret("password")), admin.Require(ctx, root, true)))
 	in.app = in.dial("web", "shop-1")
 	in.change("at-start")
-	for i, page := range [][2]string{
+	base := "http://" + places[0].Admin + "/console/#/"
+	pages := [][2]string{
 		{"overview", ""}, {"node", "nodes/app/primary"}, {"tree", "nodes/app/locks"}, {"locks", "locks"}, {"lock", "locks/app/job"},
 		{"queues", "queues"}, {"queue", "queues/queues/app/mail"}, {"sessions", "sessions"}, {"session", "sessions/" + in.app.Session().ID.String()},
 		{"services", "services"}, {"service", "services/shop"}, {"configs", "config"}, {"config", "config/app/flags"},
-	} {
-		p := open(t, "icon.svg")
-		p.do(chromedp.Navigate("http://" + places[0].Admin + "/console/#/" + page[1]))
-		if i == 0 {
-			p.logIn(user)
+	}
+	// Resizing is slow beside many polling tabs, so one tab checks all layouts first.
+	t.Run("layout", func(t *testing.T) {
+		p := openURL(t, base+"sessions")
+		p.logIn(user)
+		for _, page := range pages {
+			show := fmt.Sprintf(`new Promise((done) => { onhashchange = () => done(true); location.href = %q; })`, base+page[1])
+			must(t, errorOf(chromedp.Run(p.ctx, chromedp.Evaluate[bool](show, chromedp.EvalAwaitPromise))))
+			p.shows("at-start")
+			p.fits(user + "-" + page[0])
 		}
+	})
+	for _, page := range pages {
+		in.tabs = append(in.tabs, openURL(t, base+page[1]))
+	}
+	for _, p := range in.tabs {
 		p.shows("at-start")
-		p.fits(user + "-" + page[0])
-		in.tabs = append(in.tabs, p)
 	}
 	return in
 }
