@@ -166,7 +166,7 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 	switch whole := source.root == "" && c.shell.root == ""; {
 	case c.Has("access") && !whole:
 		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
-	case c.Has("access"), c.Args[0] == "switch" && whole: // a switch-over does as the mirror does
+	case c.Has("access"), c.Args[0] != "run" && whole: // the other actions do as the mirror does
 		m.Access = accessMirror{c, m.Notify}
 	}
 	return m, nil

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -16,6 +17,32 @@ type Access interface {
 
 	// Copy makes the target's records equal to the source's, if root is still a standby.
 	Copy(source, target *client.Client, root string) error
+}
+
+var errAccessNeeded = errors.New("this mirror also copies the users, so the command needs an administrator outside any namespace")
+
+// sharesAccess reports whether users have been mirrored between the two clusters, in either direction.
+// Either record suffices, because a failover changes only one.
+func (s *switchOver) sharesAccess() bool {
+	return s.from.record.Access && s.from.pairedWith(s.to) || s.to.record.Access && s.to.pairedWith(s.from)
+}
+
+// syncAccess brings the target's users up to date, if a mirror copies users in either direction.
+func (s *switchOver) syncAccess(ctx context.Context) error {
+	switch {
+	case !s.to.record.Access && !s.from.record.Access:
+		return nil
+	case s.Access == nil:
+		return errAccessNeeded
+	case !s.sharesAccess(): // the target is a new cluster, whose users the source is about to follow
+		if err := s.Access.Check(s.source, s.target); err != nil {
+			return err
+		}
+	}
+	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess}); err != nil {
+		return accessError(err)
+	}
+	return s.copyAccess()
 }
 
 // followAccess copies the source's records, unless the link has copied them since they last changed.

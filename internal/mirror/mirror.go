@@ -101,12 +101,6 @@ func (m *Mirror) untilPromoted(ctx context.Context) error {
 	}
 }
 
-// Reset makes the target a standby of the source, replacing its nodes and any earlier mirror. It
-// applies the first batch; [Mirror.Run] copies the rest.
-func (m *Mirror) Reset(ctx context.Context) error {
-	return m.connected(ctx, func(l *link, ctx context.Context) error { return l.start(ctx, wire.MirrorReset, 0) })
-}
-
 // announce reports e unless it repeats the previous event.
 func (m *Mirror) announce(e Event) {
 	if e != m.last {
@@ -123,6 +117,7 @@ type link struct {
 	source *client.Client // nil until the first fetch, so that its absence can be reported
 
 	accessChanges *client.PersistentWatch // on the source; nil unless the latest copy succeeded
+	accessFirst   bool                    // a reset copies the users before any node
 }
 
 func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) error) error {
@@ -191,6 +186,8 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 			return err
 		}
 		return l.send(ctx, empty) // the nodes may need namespaces and quotas, which only a standby gets
+	case len(b.Deltas) > 0 && l.accessFirst:
+		return l.send(ctx, empty)
 	case len(b.Deltas) > 0, settled != 0 && b.To.Complete():
 		err := l.send(ctx, full)
 		if action == wire.MirrorReset && lacksSpace(err) && !b.To.Complete() {

@@ -17,7 +17,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.syncAccess(); err != nil {
+	if err := s.syncAccess(ctx); err != nil {
 		return err
 	}
 	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil { // needs the permission to promote
@@ -68,15 +68,4 @@ func (s *switchOver) checkReversible(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// syncAccess brings the target's users up to date, if its mirror copies them.
-func (s *switchOver) syncAccess() error {
-	switch {
-	case !s.to.record.Access:
-		return nil
-	case s.Access == nil:
-		return errors.New("this mirror also copies the users, so its switch-over needs an administrator outside any namespace")
-	}
-	return s.copyAccess()
 }

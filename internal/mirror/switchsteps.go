@@ -36,7 +36,7 @@ func (s *switchOver) take(ctx context.Context, next step) error {
 		return s.carry(ctx)
 	case supersede:
 		if s.frozenAt.IsZero() && s.to.is(wire.MirrorStandby) {
-			if err := s.syncAccess(); err != nil {
+			if err := s.syncAccess(ctx); err != nil {
 				return err
 			}
 		}

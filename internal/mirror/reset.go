@@ -1,0 +1,42 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// Reset makes the target a standby of the source, replacing its nodes and any earlier mirror. If the
+// two clusters have shared their users, it replaces the target's users too. It applies the first batch;
+// [Mirror.Run] copies the rest.
+func (m *Mirror) Reset(ctx context.Context) error { return m.connected(ctx, (*link).reset) }
+
+func (l *link) reset(ctx context.Context) error {
+	s, err := newSwitchOver(ctx, l, Patience{})
+	if err != nil {
+		return err
+	}
+	if err := s.read(ctx); err != nil {
+		return err
+	}
+	l.accessFirst = s.sharesAccess()
+	if l.accessFirst && l.Access == nil {
+		return errAccessNeeded
+	}
+	if err := l.start(ctx, wire.MirrorReset, 0); err != nil || !l.accessFirst {
+		return err
+	}
+	if err := s.syncAccess(ctx); err != nil {
+		return err
+	}
+	if err := s.back.readSource(ctx); err != nil {
+		return err
+	}
+	err = s.carry(ctx)
+	if errors.Is(err, client.ErrMismatch) || lacksSpace(err) { // Run was faster, or must shrink the old nodes
+		return nil
+	}
+	return err
+}
