@@ -112,7 +112,8 @@ func runMirror(c *call) error {
 	case action == "run":
 		return c.explainMirror(m.Run(c.ctx))
 	case !c.Has("force"):
-		return c.Misuse("mirror reset discards the nodes at %s in the target; add --force to confirm", parse.Quote(path))
+		return c.Misuse("mirror reset discards every write to %s that %s holds and %s lacks, and likewise changes to mirrored users; add --force to accept that loss",
+			parse.Quote(path), m.Target.Address, m.Source.Address)
 	}
 	if err := m.Reset(c.ctx); err != nil {
 		return c.explainMirror(err)
@@ -137,10 +138,14 @@ func (c *call) explainMirror(err error) error {
 		return nil
 	case ofSource:
 		c.shell.hint = "check the --from options"
+	case errors.Is(err, mirror.ErrOutdatedSource):
+		c.shell.hint = "nothing was changed; see mirror status in that source"
 	case errors.Is(err, mirror.ErrOtherSource):
-		c.shell.hint = "mirror promote --from keeps the standby's data and makes this source read-only; mirror reset --force replaces it with this source's"
-	case errors.Is(err, mirror.ErrPromoted), errors.Is(err, client.ErrNotEmpty):
-		c.shell.hint = "mirror reset --force replaces the target's data with the source's"
+		c.shell.hint = "the standby may hold writes that this source lacks; check the --from options, and see mirror status"
+	case errors.Is(err, mirror.ErrPromoted):
+		c.shell.hint = "this cluster may hold the only copy of recent writes; mirror run --both-ways follows whichever cluster is the standby"
+	case errors.Is(err, client.ErrNotEmpty):
+		c.shell.hint = "check that --from names the source, and that cox is connected to the standby; see help mirror"
 	default:
 		return err
 	}

@@ -46,11 +46,21 @@ func (c *call) promoteMirror(path string) (err error) {
 		}
 	}
 	var withSource *mirror.Mirror
+	var silence error // of the source
 	if c.hasSourceOption() {
 		if withSource, err = c.newMirror(path); err != nil {
 			return err
 		}
 		withSource.Notify = func(mirror.Event) {}
+		switch can, err := withSource.CanSwitch(c.ctx); {
+		case can:
+			return c.promoteBySwitch(withSource)
+		case isSourceDown(err):
+			silence = err
+		case err != nil:
+			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters"
+			return fmt.Errorf("nothing was promoted: %v", err)
+		}
 	}
 	cl, _, err := c.scopedCluster()
 	if err != nil {
@@ -78,17 +88,36 @@ func (c *call) promoteMirror(path string) (err error) {
 		}
 		return nil
 	}
+	if silence != nil {
+		c.shell.hint = "cut off the source's clients, and repeat the command once the source responds"
+		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", silence)
+	}
 	if err := withSource.Supersede(c.ctx, c.Has("force")); err != nil {
-		c.shell.hint = "check the --from options; cox mirror reset --force in the source makes it a standby, and discards its newer writes"
-		if _, unreachable := errors.AsType[*mirror.SourceError](err); unreachable {
-			c.shell.hint = "repeat the command once the source can be reached"
-		} else if errors.Is(err, mirror.ErrPromotedLater) {
-			c.shell.hint = "add --force to keep this cluster's data"
+		c.shell.hint = "check the --from options, and repeat the command"
+		if errors.Is(err, mirror.ErrPromotedLater) {
+			c.shell.hint = "see mirror status in both clusters; with --force, clients lose the writes that only the source holds"
 		}
 		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", err)
 	}
 	c.out.Note("the source at %s rejects writes", withSource.Source.Address)
 	return nil
+}
+
+// isSourceDown reports whether the source was given up on without a session, rather than rejecting one.
+func isSourceDown(err error) bool {
+	_, ofSource := errors.AsType[*mirror.SourceError](err)
+	failed, ok := errors.AsType[*openError](err)
+	return ofSource && ok && failed.ended != nil && !errors.Is(err, wire.CodeTooMany) && !errors.Is(err, wire.CodeBusy)
+}
+
+// promoteBySwitch promotes a standby whose source responds.
+func (c *call) promoteBySwitch(m *mirror.Mirror) error {
+	c.out.Note("the source responds, so this is a switch-over, which loses no write and skips no numbers")
+	m.Notify = func(e mirror.Event) { c.out.Note("%s", e.Message) }
+	if err := c.switchMirror(m); err != nil {
+		return err
+	}
+	return c.mirrorStatus(m.Target.Path)
 }
 
 func (c *call) forgetMirror(path string) error {

@@ -176,6 +176,9 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 	if err != nil {
 		return err
 	}
+	if err := l.checkSourceCurrent(ctx); err != nil {
+		return err
+	}
 	full := b.command(action)
 	full.Settled = settled
 	empty := full

@@ -56,7 +56,7 @@ func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 				break
 			}
 			switch source, target := s.from, s.to; {
-			case source.is(wire.MirrorStandby) && source.follows(target), source.is(wire.MirrorSuperseded):
+			case source.is(wire.MirrorStandby) && source.pairedWith(target), source.is(wire.MirrorSuperseded):
 				return s.reportSplit(ctx, false)
 			case !target.is(wire.MirrorPromoted) || !target.record.Source.Related(source.cluster) || target.record.SourcePath != source.Path:
 				return fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
