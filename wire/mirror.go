@@ -21,6 +21,9 @@ const (
 	// MirrorUpstreamMax bounds the length of a chain of mirrors.
 	MirrorUpstreamMax = 16
 
+	// MirrorRevokedMax and MirrorCopiersMax bound those fields of a [MirrorState].
+	MirrorRevokedMax, MirrorCopiersMax = 2048, 64
+
 	// addressBytesMax bounds a [Successor].Address, which is only shown.
 	addressBytesMax = 200
 )
@@ -32,6 +35,9 @@ const (
 
 	// StandbyDetail is that of a standby, unless it has a [Successor].
 	StandbyDetail = readOnlyPrefix + "standby; write to its source, or run cox mirror promote"
+
+	// MirroredAccessDetail is that of mirrored users, roles, quotas and namespaces.
+	MirroredAccessDetail = readOnlyPrefix + "copy, except for revocations; change users, roles, quotas and namespaces in the writable cluster"
 )
 
 // IsReadOnly reports whether detail is one that [MirrorState.ReadOnlyDetail] returns.
@@ -123,16 +129,20 @@ const (
 	// MirrorReportSplit sets or clears the Problem of a promoted subtree, whose source may be writable
 	// too. It needs feature level 12.
 	MirrorReportSplit MirrorAction = 12
+
+	// MirrorConfirm removes Problem from [MirrorState].Revoked. It needs feature level 13 and an
+	// administrator.
+	MirrorConfirm MirrorAction = 13
 )
 
 // String returns the action's name in lower case.
 func (a MirrorAction) String() string {
-	if a < MirrorStart || a > MirrorReportSplit {
+	if a < MirrorStart || a > MirrorConfirm {
 		return fmt.Sprintf("action(%d)", uint8(a))
 	}
 	return [...]string{
 		"start", "reset", "apply", "report", "promote", "forget", "shrink",
-		"freeze", "thaw", "supersede", "claim access", "report split",
+		"freeze", "thaw", "supersede", "claim access", "report split", "confirm",
 	}[a-MirrorStart]
 }
 
@@ -185,7 +195,8 @@ const (
 //	mirror [s path, u phase, b16 source, s source path, [b16 upstream…], u fence, checkpoint,
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
 //	        i resyncs, i sequence gap, i rejected, i rejected at, u source level,
-//	        i promoted at, successor, t drained, t access, t keep versions]
+//	        i promoted at, successor, t drained, t access, t keep versions,
+//	        [s revoked…], [u copier…]]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -210,6 +221,10 @@ type MirrorState struct {
 	Unreleased   string // MirrorPromoting: the first node that is still to be promoted
 	SequenceGap  int64
 	KeepVersions bool // see [MirrorCommand]; absent if false
+
+	// These belong to a read-only subtree with Access, and are absent below feature level 13.
+	Revoked []string // the rights that were revoked here, but not yet in the other cluster
+	Copiers []uint64 // the sessions of its mirrors, which alone may make other changes to users
 
 	// Direct writes to the subtree are rejected and counted. The other fields describe the latest.
 	Rejected, RejectedMS       int64
@@ -426,6 +441,8 @@ func decodeChanges(d *Decoder, r *Request) {
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	extra := 0 // the optional fields, up to the last that is set
 	switch {
+	case len(m.Revoked)+len(m.Copiers) > 0:
+		extra = 8
 	case m.KeepVersions:
 		extra = 6
 	case m.Successor != Successor{} || m.Drained || m.Access:
@@ -457,6 +474,16 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	if extra >= 6 {
 		dst = AppendBool(dst, m.KeepVersions)
 	}
+	if extra >= 8 {
+		dst = AppendArray(dst, len(m.Revoked))
+		for _, name := range m.Revoked {
+			dst = AppendString(dst, name)
+		}
+		dst = AppendArray(dst, len(m.Copiers))
+		for _, id := range m.Copiers {
+			dst = AppendUint(dst, id)
+		}
+	}
 	return dst
 }
 
@@ -483,6 +510,15 @@ func (d *Decoder) MirrorState() MirrorState {
 		if fields > mirrorStateFields {
 			m.KeepVersions = d.Bool()
 			fields--
+		}
+		if fields >= mirrorStateFields+2 {
+			for range d.Array(0, MirrorRevokedMax) {
+				m.Revoked = append(m.Revoked, d.String())
+			}
+			for range d.Array(0, MirrorCopiersMax) {
+				m.Copiers = append(m.Copiers, d.Uint())
+			}
+			fields -= 2
 		}
 	}
 	d.skipFields(fields - mirrorStateFields)

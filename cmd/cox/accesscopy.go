@@ -117,6 +117,9 @@ func (c *call) copyAccess() error {
 	if err == nil && !c.Has("force") {
 		err = c.checkFollows(cl, id)
 	}
+	if err == nil {
+		err = c.actAsMirror(from, cl, id)
+	}
 	if err != nil {
 		return err
 	}

@@ -138,6 +138,7 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Message = kind + e.Path
 	}
 	switch {
+	case wire.IsReadOnly(e.Detail): // the detail says what to do
 	case errors.Is(e, client.ErrBadArguments):
 		f.Exit = exitUsage
 	case errors.Is(e, client.ErrNoNode) && e.Path == "/":
@@ -146,7 +147,7 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Hint = "use create or put for a new node"
 	case errors.Is(e, client.ErrNoAuth) && access.Reserved(e.Path):
 		f.Hint = "this requires the admin role or the user in the server's --super-user-file; " + s.howToLogIn()
-	case errors.Is(e, client.ErrNoAuth) && !wire.IsReadOnly(e.Detail): // no login would help
+	case errors.Is(e, client.ErrNoAuth):
 		f.Hint = s.describeIdentity() + "acl check all " + parse.Quote(e.Path) + " shows why"
 	case errors.Is(e, client.ErrNotEmpty) && e.Op == "delete namespace":
 		f.Hint = "user role changes a user's roles; export and deleteall save and delete nodes"

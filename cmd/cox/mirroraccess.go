@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/revocation"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -27,7 +29,7 @@ func (a accessMirror) Check(source, target *client.Client) error {
 	case slices.Contains(kept, to.own):
 		return fmt.Errorf("--access would replace %s, as whom it logs in; use a user that access copy has brought from the source", to.own)
 	case len(kept) > 0:
-		return fmt.Errorf("--access would delete records that only this cluster has, such as %s; create them in the source, or run access copy --delete", kept[0])
+		return fmt.Errorf("--access would delete records that only this cluster has, such as %s; create them in the source, or discard them with access copy --delete", kept[0])
 	}
 	return nil
 }
@@ -67,10 +69,66 @@ func (a accessMirror) plan(source, target *client.Client, root string) (*accessC
 	// fail for those that change from now on.
 	ctx, cancel := a.call.requestContext()
 	defer cancel()
-	if m, err := mirror.Find(ctx, target, root); err != nil || m.Phase != wire.MirrorStandby {
+	m, err := mirror.Find(ctx, target, root)
+	if err != nil || m.Phase != wire.MirrorStandby {
 		return new(accessCopy), err
 	}
+	if err := a.call.keepRevocations(from, target, &m); err != nil {
+		return nil, err
+	}
 	return planAccessCopy(from, to, "", true), nil
+}
+
+// keepRevocations removes from the source's records what was revoked in the standby m. It confirms the
+// revocations that the source has made too.
+func (c *call) keepRevocations(from *accessState, target *client.Client, m *wire.MirrorState) error {
+	pending := map[string]bool{}
+	revoked := func(name string) bool {
+		pending[name] = slices.Contains(m.Revoked, name)
+		return pending[name]
+	}
+	for path, e := range from.nodes {
+		name := revocation.OfRecord(path)
+		if name == "" {
+			continue
+		}
+		e.Data = revocation.Strip(path, e.Data, revoked)
+		from.nodes[path] = e
+		if revoked(name) {
+			delete(from.nodes, path)
+		}
+	}
+	for _, name := range m.Revoked {
+		if pending[name] {
+			continue
+		}
+		ctx, cancel := c.requestContext()
+		err := target.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorConfirm, Path: m.Path, Problem: name})
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// actAsMirror lets access copy update users that are mirrored from the cluster with the ID source.
+func (c *call) actAsMirror(from *accessState, target *client.Client, source string) error {
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	mirrors, err := target.Mirrors(ctx, "/")
+	if errors.Is(err, client.ErrUnimplemented) {
+		return nil
+	}
+	for _, m := range mirrors {
+		if m.Access && m.Phase == wire.MirrorStandby && m.Source.String() == source {
+			if err := c.keepRevocations(from, target, &m); err != nil {
+				return err
+			}
+			return target.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess, Path: m.Path})
+		}
+	}
+	return err
 }
 
 func (a accessMirror) read(source, target *client.Client) (from, to *accessState, err error) {
@@ -81,8 +139,8 @@ func (a accessMirror) read(source, target *client.Client) (from, to *accessState
 	return from, to, err
 }
 
-// warnOfMirroredAccess warns once if a mirror would undo the command. It does not reject it, because a
-// revocation may be urgent while the source is down.
+// warnOfMirroredAccess warns once that the command does not reach the writable cluster. The server
+// accepts revocations, and below feature level 13 any change.
 func (c *call) warnOfMirroredAccess(ctx context.Context) {
 	if !c.verb.changesAccess || c.verb.readOnly != nil && c.verb.readOnly(c) || c.mirrorsChecked {
 		return
@@ -90,8 +148,8 @@ func (c *call) warnOfMirroredAccess(ctx context.Context) {
 	c.mirrorsChecked = true
 	mirrors, _ := c.shell.cluster.Mirrors(ctx, "/", client.AtLevel(client.Session)) // older servers have none
 	for _, m := range mirrors {
-		if m.Access && m.Phase == wire.MirrorStandby {
-			c.out.Note("warning: the mirror at %s will undo this change; make it in that mirror's source too", m.Path)
+		if m.Access && m.Phase != wire.MirrorPromoted {
+			c.out.Note("warning: the mirror at %s copies users and quotas from another cluster; make this change there", m.Path)
 		}
 	}
 }

@@ -30,6 +30,7 @@ type mirrorRecord struct {
 	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
 	Lossless        bool               `json:"lossless,omitempty"` // the promotion
 	CopiesAccess    bool               `json:"copies_access,omitempty"`
+	Revoked         []string           `json:"revoked,omitempty"` // in this cluster only
 	MovedTo         string             `json:"moved_to,omitempty"`
 	DirectWrites    int64              `json:"direct_writes"`
 	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
@@ -49,7 +50,7 @@ func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
 		r := mirrorRecord{
 			Path: m.Path, State: standby.StateOf(&m, now), SourceCluster: m.Source.String(), SourcePath: m.SourcePath,
 			SourceZxid: m.Checkpoint.Zxid.String(), Resyncs: m.Resyncs, Problem: m.Problem, DirectWrites: m.Rejected, CopiesAccess: m.Access,
-			of: m,
+			Revoked: m.Revoked, of: m,
 		}
 		if lag, known := standby.Lag(&m, now); known {
 			r.LagMS = new(lag.Milliseconds())
@@ -94,6 +95,9 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 			line(true, "lag", "%v", time.Duration(*r.LagMS)*time.Millisecond)
 		}
 		line(r.CopiesAccess && r.of.Phase == wire.MirrorStandby, "users", "copied by mirror run --access")
+		for _, name := range r.Revoked {
+			line(true, "revoked here", "%s; revoke it in the other cluster too", name)
+		}
 		line(r.Resyncs > 0, "resyncs", "%d", r.Resyncs)
 		line(r.Problem != "", "problem", "%s", r.Problem)
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")

@@ -39,10 +39,26 @@ func (s *switchOver) syncAccess(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess}); err != nil {
+	switch err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess}); {
+	case errors.Is(err, client.ErrNodeExists):
+		s.announce(Event{"access", s.Target.Address + " gets its users from another mirror; changes to them at " + s.Source.Address + " will be lost"})
+		return nil
+	case err != nil:
 		return accessError(err)
 	}
 	return s.copyAccess()
+}
+
+// freezeAccess makes the users of a read-only source a copy of the target's, if they are mirrored.
+func (s *switchOver) freezeAccess(ctx context.Context) error {
+	if !s.to.record.Access || s.from.record.Access {
+		return nil
+	}
+	err := s.back.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+	if errors.Is(err, client.ErrNodeExists) { // the source gets its users from elsewhere
+		return nil
+	}
+	return err
 }
 
 // followAccess copies the source's records, unless the link has copied them since they last changed.
@@ -76,13 +92,13 @@ func (l *link) followAccess(ctx context.Context) error {
 	return nil
 }
 
-// claimAccess checks the target before its users are first replaced, and records that they are.
+// claimAccess checks the target before its users are first replaced, and lets the link replace them.
 func (l *link) claimAccess(ctx context.Context) error {
 	record, err := l.record(ctx, l.target, l.Target.Path)
-	if err != nil || record.Access {
-		return err
+	if err == nil && !record.Access {
+		err = l.Access.Check(l.source, l.target)
 	}
-	if err := l.Access.Check(l.source, l.target); err != nil {
+	if err != nil {
 		return err
 	}
 	return l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})

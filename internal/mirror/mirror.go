@@ -152,6 +152,9 @@ func (l *link) run(ctx context.Context) error {
 		}
 	}
 	for ; err == nil; state, err = l.standby(ctx) {
+		if !l.started && state.Access && l.Access == nil {
+			l.Notify(Event{"access", "this standby's users are a read-only copy, which only a mirror with --access updates"})
+		}
 		l.started = true
 		if err = l.follow(ctx, state); !errors.Is(err, client.ErrMismatch) {
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()}) // Run reports it too

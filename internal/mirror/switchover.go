@@ -56,8 +56,10 @@ func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 				break
 			}
 			switch source, target := s.from, s.to; {
-			case source.is(wire.MirrorStandby) && source.pairedWith(target), source.is(wire.MirrorSuperseded):
+			case source.is(wire.MirrorStandby) && source.pairedWith(target):
 				return s.reportSplit(ctx, false)
+			case source.is(wire.MirrorSuperseded):
+				return errors.Join(s.reportSplit(ctx, false), s.freezeAccess(ctx))
 			case !target.is(wire.MirrorPromoted) || !target.record.Source.Related(source.cluster) || target.record.SourcePath != source.Path:
 				return fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
 			case source.follows(target) && source.record.Fence > target.record.Fence && !force:

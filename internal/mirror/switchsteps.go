@@ -36,12 +36,20 @@ func (s *switchOver) take(ctx context.Context, next step) error {
 		return s.carry(ctx)
 	case supersede:
 		if s.frozenAt.IsZero() && s.to.is(wire.MirrorStandby) {
+			if err := s.freezeAccess(ctx); err != nil {
+				return err
+			}
 			if err := s.syncAccess(ctx); err != nil {
 				return err
 			}
 		}
 		return s.awaitHolders(ctx)
 	case promote:
+		if s.to.is(wire.MirrorStandby) { // a right may have been revoked during the wait for holders
+			if err := s.syncAccess(ctx); err != nil {
+				return err
+			}
+		}
 		err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorPromote, Settled: s.to.record.Settled})
 		if errors.Is(err, client.ErrNotReached) { // a resynchronization has begun since the read
 			return nil
@@ -58,11 +66,8 @@ func (s *switchOver) take(ctx context.Context, next step) error {
 
 func (s *switchOver) reverse(ctx context.Context) error {
 	s.announce(Event{string(standby.Promoted), s.Target.Address + " accepts writes; reversing the direction"})
-	if s.to.record.Access {
-		err := s.back.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
-		if err != nil && !errors.Is(err, client.ErrNodeExists) { // the source may get its users from elsewhere
-			return err
-		}
+	if err := s.freezeAccess(ctx); err != nil {
+		return err
 	}
 	return s.back.start(ctx, wire.MirrorReset, s.from.record.Settled)
 }

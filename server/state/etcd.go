@@ -181,7 +181,7 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	txn.Conditional, txn.Fenced = len(op.If) > 0, op.Fenced()
 	s.limitSpace(&txn)
 	if len(s.mirrors) > 0 {
-		txn.Veto = directWriter{s, txn.Caller, who.User}
+		txn.Veto = directWriter{s, txn.Caller, who.User, nil}
 	}
 	s.changes, failed = s.tree.Edit(txn, s.changes, func(e *znode.Editor) (err *znode.Error) {
 		editor.tree = e

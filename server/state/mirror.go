@@ -48,11 +48,16 @@ type directWriter struct {
 	state *State
 	by    *access.Caller
 	user  string
+
+	records map[string]*znode.Node // see [State.guardedRecords]
 }
 
 // Veto rejects and counts writes to read-only subtrees; see [znode.Txn].
 func (w directWriter) Veto(path string) *znode.Error {
 	s, by := w.state, w.by
+	if w.records != nil && access.Concerns(path) {
+		return s.vetoAccess(path, w.records[path])
+	}
 	m := s.readOnlyAt(path)
 	if m == nil {
 		return nil
@@ -112,11 +117,16 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case !found:
 		return mirrorError(wire.CodeNoNode, c.Path, "no mirror has this root")
 	}
+	if follows && s.mirrors[i].Access && txn.Caller.Administrator() { // older mirrors claim only once
+		s.addCopier(&s.mirrors[i], by)
+	}
 	switch m := &s.mirrors[i]; {
+	case c.Action == wire.MirrorConfirm && s.level >= LevelProgress:
+		return confirmRevocation(txn.Caller, m, c.Problem)
 	case c.Action == wire.MirrorPromote:
 		return s.promote(txn, m, c)
 	case c.Action == wire.MirrorClaimAccess && s.level >= LevelSwitch:
-		return s.claimAccess(txn.Caller, m)
+		return s.claimAccess(by, m)
 	case c.Action == wire.MirrorReportSplit && s.level >= LevelSwitch:
 		if m.Phase != wire.MirrorPromoted {
 			return mirrorError(wire.CodeMismatch, c.Path, "the subtree is read-only")
@@ -139,21 +149,6 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	default:
 		return s.applyBatch(txn, m, c)
 	}
-	return nil
-}
-
-// claimAccess makes m the mirror that copies users. Two could undo each other's revocations, once a
-// switch-over has reversed one of them.
-func (s *State) claimAccess(caller *access.Caller, m *wire.MirrorState) *znode.Error {
-	if !caller.Administrator() {
-		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")
-	}
-	for i := range s.mirrors {
-		if other := &s.mirrors[i]; other != m && other.Access {
-			return mirrorError(wire.CodeNodeExists, m.Path, "the mirror at %s already copies the users; remove --access from this one", other.Path)
-		}
-	}
-	m.Access = true
 	return nil
 }
 
@@ -193,7 +188,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	if found {
 		m.Fence = s.mirrors[i].Fence // the previous source's fences may still be in use
 		if next := s.mirrors[i].Successor; next.Cluster == m.Source {
-			m.Successor, m.Access = next, s.mirrors[i].Access
+			m.Successor, m.Access, m.Revoked = next, s.mirrors[i].Access, s.mirrors[i].Revoked
 		}
 	}
 	// Moving past the source's zxids exposes a client that arrives before the promotion. A short zxid

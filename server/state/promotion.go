@@ -65,7 +65,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		}
 		m.Successor, m.Drained = wire.Successor{}, c.Settled != 0
 		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
-		m.KeepVersions = c.KeepVersions
+		m.KeepVersions, m.Copiers = c.KeepVersions, nil
 		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
 		if s.level >= LevelSkips {
 			m.PromotedMS = txn.TimeMS
@@ -76,7 +76,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	s.commit(txn, nil)
 	s.recordMetadata(done.Before)
 	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
-		m.Phase = wire.MirrorPromoted
+		m.Phase, m.Revoked = wire.MirrorPromoted, nil
 		s.breakHistory(Promoted, m.Path, s.zxid)
 	}
 	return nil

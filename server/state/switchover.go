@@ -37,7 +37,7 @@ func (s *State) switchOver(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		}
 		return err
 	case c.Action == wire.MirrorThaw && m.Phase == wire.MirrorFrozen:
-		m.Phase, m.Successor = wire.MirrorPromoted, wire.Successor{}
+		m.Phase, m.Successor, m.Revoked = wire.MirrorPromoted, wire.Successor{}, nil
 		if m.Source == (wire.Cluster{}) { // the freeze has added the record
 			s.mirrors = slices.Delete(s.mirrors, i, i+1)
 		}

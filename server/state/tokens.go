@@ -47,6 +47,9 @@ func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
 	if failed := s.checkAccess(ops); failed != nil {
 		return failed
 	}
+	if s.accessMirror() != nil {
+		return s.rejectAccessChange(ops[0].Path)
+	}
 	txn := s.txn(id)
 	txn.Caller = s.callers.table.StrictCaller(access.Identity{Super: true})
 	if s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results, s.changes); failed == nil {

@@ -155,8 +155,9 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	txn := s.txn(id)
 	txn.ZooKeeper, txn.Conditional = s.request.ZooKeeper, conditional(&s.request)
 	s.limitSpace(&txn)
+	guarded := s.guardedRecords(id, ops)
 	if len(s.mirrors) > 0 {
-		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id)}
+		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id), guarded}
 	}
 	s.permitOpenQuotas(id, &txn)
 	if !txn.ZooKeeper { // its results are not retained
@@ -178,6 +179,9 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions
 		s.commit(txn, s.changes)
 		s.recordMetadata(replaced)
+		if guarded != nil {
+			s.recordRevocations(s.changes)
+		}
 	}
 	return failed
 }

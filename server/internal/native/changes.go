@@ -59,6 +59,9 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 
 // redactMirror removes the names of descendants from m if the client may read only its root.
 func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
+	if !r.view.Caller.Administrator() {
+		m.Revoked, m.Copiers = nil, nil
+	}
 	root := tree.Get(m.Path)
 	if c := r.view.Caller; root == nil || c.AllowedThroughout(access.Read, m.Path) || c.Allowed(access.Admin, m.Path, root.ACL()) {
 		return

@@ -1,0 +1,100 @@
+// Package revocation compares the records of users and roles, so that a standby can accept a revocation
+// and its mirror can preserve it.
+//
+// A revocation is the name of a removed right, such as "user web", "user web token ci" or
+// "role app w /app". A token keeps its name when it is rotated. The names are part of feature level 13.
+package revocation
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// nameBytesMax bounds a name. Grants that differ only beyond it are revoked together.
+const nameBytesMax = 256
+
+// A right is the smallest part of a record that can be revoked.
+type right struct {
+	name string
+	line string // grants just this right
+}
+
+// OfRecord returns the revocation that deletes the user or role at path, or "" for any other path.
+func OfRecord(path string) string {
+	switch nodepath.Parent(path) {
+	case access.UserRoot:
+		return "user " + nodepath.Name(path)
+	case access.RoleRoot:
+		return "role " + nodepath.Name(path)
+	}
+	return ""
+}
+
+// rightsOf splits one line of a valid record.
+func rightsOf(path, line string) (rights []right) {
+	add := func(name string, words ...string) {
+		name = OfRecord(path) + " " + name
+		name = strings.ToValidUTF8(name[:min(len(name), nameBytesMax)], "")
+		rights = append(rights, right{name, strings.Join(words, " ") + "\n"})
+	}
+	switch words := strings.Fields(line); {
+	case len(words) < 2:
+	case nodepath.Parent(path) == access.RoleRoot:
+		perms, _ := access.ParsePerms(words[0])
+		for p := access.Read; p <= access.Admin; p <<= 1 {
+			if perms&p != 0 {
+				add(p.String()+" "+words[1], p.String(), words[1])
+			}
+		}
+	case words[0] == "password":
+		add("password "+access.UserRecord{Password: words[1]}.PasswordCredential(), words...)
+	default:
+		add(words[0]+" "+words[1], words...)
+	}
+	return rights
+}
+
+// Between returns the revocations that lead from one version of a user or role to the next, and whether
+// the next grants anything new.
+func Between(path string, old, next []byte) (revoked []string, grants bool) {
+	kept := map[right]bool{}
+	for line := range strings.Lines(string(old)) {
+		for _, r := range rightsOf(path, line) {
+			kept[r] = false
+		}
+	}
+	for line := range strings.Lines(string(next)) {
+		for _, r := range rightsOf(path, line) {
+			if _, known := kept[r]; !known {
+				return nil, true
+			}
+			kept[r] = true
+		}
+	}
+	for r := range kept {
+		if !kept[r] {
+			revoked = append(revoked, r.name)
+		}
+	}
+	slices.Sort(revoked)
+	return slices.Compact(revoked), false
+}
+
+// Strip returns a user or role without the rights for which revoked returns true.
+func Strip(path string, data []byte, revoked func(name string) bool) (stripped []byte) {
+	for line := range strings.Lines(string(data)) {
+		rights := rightsOf(path, line)
+		kept := slices.DeleteFunc(slices.Clone(rights), func(r right) bool { return revoked(r.name) })
+		if len(kept) == len(rights) {
+			stripped = append(stripped, line...)
+			continue
+		}
+		for _, r := range kept {
+			stripped = append(stripped, r.line...)
+		}
+	}
+	return stripped
+}

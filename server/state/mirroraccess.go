@@ -1,0 +1,123 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/revocation"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// This file guards mirrored users, roles, quotas and namespaces. The mirror would undo a direct change,
+// so those are rejected. A revocation cannot wait for the other cluster, so it is recorded instead, and
+// the mirror leaves that right out of its copies.
+//
+// Snapshots share the slices of a record, which therefore never change in place.
+
+// claimAccess makes m the mirror that copies users. Two could undo each other's revocations, once a
+// switch-over has reversed one of them.
+func (s *State) claimAccess(by session.ID, m *wire.MirrorState) *znode.Error {
+	if !s.caller(by).Administrator() {
+		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")
+	}
+	for i := range s.mirrors {
+		if other := &s.mirrors[i]; other != m && other.Access {
+			return mirrorError(wire.CodeNodeExists, m.Path, "the mirror at %s already copies the users; remove --access from this one", other.Path)
+		}
+	}
+	m.Access = true
+	s.addCopier(m, by)
+	return nil
+}
+
+// addCopier lets a mirror's session change users, in place of the oldest one if necessary.
+func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
+	if s.level < LevelProgress || m.Phase != wire.MirrorStandby || slices.Contains(m.Copiers, uint64(id)) {
+		return
+	}
+	m.Copiers = append(slices.Clip(m.Copiers), uint64(id))
+	m.Copiers = m.Copiers[max(len(m.Copiers)-wire.MirrorCopiersMax, 0):]
+}
+
+// accessMirror returns the record that makes the cluster's users a copy of another's, or nil.
+func (s *State) accessMirror() *wire.MirrorState {
+	for i := range s.mirrors {
+		if m := &s.mirrors[i]; m.Access && m.Phase != wire.MirrorPromoted && s.level >= LevelProgress {
+			return m
+		}
+	}
+	return nil
+}
+
+// guardedRecords returns the records that ops name, as they are before the write. It returns nil if the
+// session may change records freely.
+func (s *State) guardedRecords(id session.ID, ops []znode.Op) map[string]*znode.Node {
+	if m := s.accessMirror(); m == nil || slices.Contains(m.Copiers, uint64(id)) {
+		return nil
+	}
+	records := map[string]*znode.Node{}
+	for i := range ops {
+		if path := ops[i].Path; access.Concerns(path) {
+			records[path] = s.tree.Get(path)
+		}
+	}
+	return records
+}
+
+// vetoAccess rejects the change from old to the current node at path, unless it only revokes rights.
+func (s *State) vetoAccess(path string, old *znode.Node) *znode.Error {
+	var accepted bool
+	switch now := s.tree.Get(path); {
+	case path == access.Root: // no copy opens a cluster
+		accepted = now != nil && strings.TrimSpace(string(now.Data())) == access.Required
+	case revocation.OfRecord(path) == "":
+		accepted = nodepath.Parent(path) == access.Root // a directory
+	case now == nil:
+		accepted = true
+	case old != nil:
+		_, grants := revocation.Between(path, old.Data(), now.Data())
+		accepted = !grants
+	}
+	if accepted {
+		return nil
+	}
+	return s.rejectAccessChange(path)
+}
+
+func (s *State) rejectAccessChange(path string) *znode.Error {
+	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: wire.MirroredAccessDetail}
+}
+
+// recordRevocations records the changes that vetoAccess has accepted, as far as they fit.
+func (s *State) recordRevocations(changes []znode.Change) {
+	m := s.accessMirror()
+	for _, c := range changes {
+		names := []string{revocation.OfRecord(c.Path)}
+		if names[0] == "" || c.Old == nil {
+			continue
+		}
+		if now := s.tree.Get(c.Path); now != nil {
+			names, _ = revocation.Between(c.Path, c.Old.Data(), now.Data())
+		}
+		for _, name := range names {
+			if len(m.Revoked) < wire.MirrorRevokedMax && !slices.Contains(m.Revoked, name) {
+				m.Revoked = append(slices.Clip(m.Revoked), name)
+			}
+		}
+	}
+}
+
+// confirmRevocation forgets a revocation that the source has made too, and may now reverse.
+func confirmRevocation(caller *access.Caller, m *wire.MirrorState, name string) *znode.Error {
+	if !caller.Administrator() {
+		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")
+	}
+	if i := slices.Index(m.Revoked, name); i >= 0 {
+		m.Revoked = slices.Concat(m.Revoked[:i], m.Revoked[i+1:])
+	}
+	return nil
+}
