@@ -227,6 +227,8 @@ func (r *request) rejected(e *client.Error) *problem {
 		p = limitProblem(e.Code, detail)
 	}
 	p.Path, p.Outcome = e.Path, outcome(e)
+	// The client's address for this cluster may lead to the writable one by now.
+	p.disconnect = wire.IsReadOnly(e.Detail) && e.Code != wire.CodeThrottled
 	if r.parted && e.Branch != "" {
 		p.Branch, p.Operation = string(e.Branch), &e.Index
 	}

@@ -145,6 +145,7 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool, quorumWait t
 }
 
 func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline time.Time) (result *kv.Result, r etcd.Reservation, err error) {
+	serializable := stale
 	// A server that lags must not take a revision from another for a future one.
 	op.Each(func(op *kv.Op) { stale = stale && (op.Revision <= 0 || op.Revision <= int64(c.Revision())) })
 	if !stale {
@@ -153,7 +154,10 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline t
 		}
 	}
 	for {
-		err := c.view(c.replica.read, func(_ *store, v *kv.View) (failed *znode.Error) {
+		err := c.view(c.replica.read, func(st *store, v *kv.View) (failed *znode.Error) {
+			if moved := st.supersededKeys(v); moved != nil && !serializable {
+				return moved
+			}
 			result, failed = v.Read(op)
 			return failed
 		})

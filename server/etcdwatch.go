@@ -34,9 +34,13 @@ func (c *etcdClient) Watch(wake chan<- struct{}) etcd.Stream {
 	}}}
 }
 
-// view is like [etcdClient.view], but fails if the user has moved to another namespace.
+// view is like [etcdClient.view], but fails if the user has moved to another namespace, or the
+// keys to another cluster.
 func (s *etcdStream) view(read readFunc, f func(*kv.View) *znode.Error) error {
-	return s.client.view(read, func(_ *store, v *kv.View) *znode.Error {
+	return s.client.view(read, func(st *store, v *kv.View) *znode.Error {
+		if moved := st.supersededKeys(v); moved != nil {
+			return moved
+		}
 		if len(s.keyBytes) == 0 {
 			s.space = v.Space
 		} else if v.Space != s.space {

@@ -179,6 +179,9 @@ func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseF
 		}
 		out = wire.AppendAge(out, c.freshness.ageMS())
 	}
+	if e := c.supersededRead(req); e != nil {
+		return wire.AppendFailureReply(out, req.Xid, wire.Code(e.Code), st.Zxid(), e), wire.Code(e.Code), true
+	}
 	mark := len(out)
 	out, code, complete = c.responder.Respond(out, native.View{
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),

@@ -59,6 +59,9 @@ func (c *caller) reportWriteRefusal(e *state.Effect) {
 		return
 	}
 	code, detail := e.Rejection()
+	if wire.IsReadOnly(detail) {
+		return
+	}
 	switch code {
 	case wire.CodeNoSpace: // already a problem of the server that is full
 		c.counters.Inc(metric.Refused.With("space"))

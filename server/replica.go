@@ -67,6 +67,7 @@ type replica struct {
 		footprint                        atomic.Int64
 		cluster                          atomic.Pointer[wire.Cluster]
 		observer, loginRequired, standby atomic.Bool
+		moved                            atomic.Value // see [replica.movedRoots]
 	}
 
 	mu        sync.RWMutex // the state lock
@@ -141,6 +142,7 @@ func (r *replica) update(f func()) {
 		p.cluster.Store(new(id))
 	}
 	r.publishStandby()
+	r.publishMoved()
 	r.scheduleLagging()
 	for _, c := range r.touched {
 		c.touched = false

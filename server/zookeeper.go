@@ -236,6 +236,13 @@ func (c *zookeeperConn) appendReadResult(out []byte, req *wire.Request, form res
 		c.closeLocked()
 		return out, wire.CodeOK, true
 	}
+	if !c.watchesLost && c.supersededRead(req) != nil { // only a lost connection makes clients look elsewhere
+		since := c.lastZxid
+		if isSetWatches(req) {
+			since = req.Since
+		}
+		c.loseWatches(since)
+	}
 	if c.watchesLost && !form.zookeeper.IsLogin() {
 		out = c.appendUnserved(out, req)
 		return out, zookeeper.FailureIn(out[mark:]), true

@@ -28,19 +28,25 @@ const (
 	addressBytesMax = 200
 )
 
-// The details of the NoAuth errors that reject a write to a read-only subtree. They are recorded, and
+// The details of the errors that reject a write to a read-only subtree. They are recorded, and
 // so must not change.
 const (
 	readOnlyPrefix = "this subtree is a read-only "
 
-	// StandbyDetail is that of a standby, unless it has a [Successor].
-	StandbyDetail = readOnlyPrefix + "standby; write to its source, or run cox mirror promote"
+	// FollowingDetail is that of a standby, unless it has a [Successor].
+	FollowingDetail = readOnlyPrefix + "standby; write to its source"
+
+	// PromotingDetail is that of a standby that is being promoted.
+	PromotingDetail = readOnlyPrefix + "standby until its promotion finishes"
+
+	// StandbyDetail replaces both below feature level 13.
+	StandbyDetail = FollowingDetail + ", or run cox mirror promote"
 
 	// MirroredAccessDetail is that of mirrored users, roles, quotas and namespaces.
 	MirroredAccessDetail = readOnlyPrefix + "copy, except for revocations; change users, roles, quotas and namespaces in the writable cluster"
 )
 
-// IsReadOnly reports whether detail is one that [MirrorState.ReadOnlyDetail] returns.
+// IsReadOnly reports whether detail explains a rejection by a read-only subtree.
 func IsReadOnly(detail string) bool { return strings.HasPrefix(detail, readOnlyPrefix) }
 
 // ReadOnlyDetail says why the subtree rejects writes, and where they belong.
@@ -233,6 +239,9 @@ type MirrorState struct {
 
 // Outgoing reports whether the subtree is a frozen or superseded source.
 func (m *MirrorState) Outgoing() bool { return m.Phase == MirrorFrozen || m.Phase == MirrorSuperseded }
+
+// Moved reports whether the subtree is a superseded source, or the standby that one has become.
+func (m *MirrorState) Moved() bool { return m.Successor != Successor{} && m.Phase != MirrorFrozen }
 
 func appendCheckpoint(dst []byte, c Checkpoint) []byte {
 	return AppendString(AppendUint(AppendArray(dst, 2), uint64(c.Zxid)), c.Next)

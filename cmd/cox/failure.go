@@ -138,6 +138,8 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Message = kind + e.Path
 	}
 	switch {
+	case wire.IsReadOnly(e.Detail) && errors.Is(e, client.ErrNotReached):
+		f.Hint = "cox --stale reads this cluster's outdated copy"
 	case wire.IsReadOnly(e.Detail): // the detail says what to do
 	case errors.Is(e, client.ErrBadArguments):
 		f.Exit = exitUsage

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -31,7 +32,8 @@ type catalog struct {
 	domain  string // with a dot at the end
 	udpSize int    // see Config.UDPSize
 
-	namespaces atomic.Pointer[map[string]*catalog] // only in the top-level catalog
+	namespaces atomic.Pointer[map[string]*catalog]    // only in the top-level catalog
+	moves      atomic.Pointer[inprocess.MoveReporter] // likewise
 
 	mu       sync.RWMutex
 	cache    *recipes.Cache      // of layout.ServicesRoot; nil until it has been read once

@@ -16,8 +16,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 const (
@@ -111,7 +113,13 @@ func Listen(config Config) (*Server, error) {
 func (s *Server) Follow(connect func(path string) (net.Conn, error)) {
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: "DNS", Renew: true,
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return connect(layout.ServicesRoot) },
+		DialContext: func(context.Context, string, string) (net.Conn, error) {
+			c, err := connect(layout.ServicesRoot)
+			if moves, ok := c.(inprocess.MoveReporter); ok {
+				s.catalog.moves.Store(&moves)
+			}
+			return c, err
+		},
 
 		DisableRelocation: true, // ignore the environment
 	}
@@ -125,11 +133,18 @@ func (s *Server) retry(ctx context.Context, follow func() error) {
 		if ctx.Err() != nil {
 			return
 		}
-		s.config.Log.Warn().Err(err).Msg("DNS service watch failed; retrying")
+		if !isSuperseded(err) { // which the server reports as a problem
+			s.config.Log.Warn().Err(err).Msg("DNS service watch failed; retrying")
+		}
 		if sleep.For(ctx, retryPause) != nil {
 			return
 		}
 	}
+}
+
+func isSuperseded(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && wire.IsReadOnly(e.Detail)
 }
 
 // Addr returns the address, with the port that was picked for port 0.
@@ -161,7 +176,14 @@ func (s *Server) followClient(ctx context.Context, config client.Config) error {
 	}()
 	s.client.Store(c)
 	group, following := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.catalog.mirror(following, c, "/") })
+	group.Go(func() error {
+		for { // the namespaces may not have moved, and need the client
+			err := s.catalog.mirror(following, c, "/")
+			if !isSuperseded(err) || sleep.For(following, retryPause) != nil {
+				return err
+			}
+		}
+	})
 	group.Go(func() error { return s.followNamespaces(following, c) })
 	return group.Wait()
 }

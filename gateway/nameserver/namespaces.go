@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -80,12 +81,18 @@ func (c *catalog) namespace(name string) (_ *catalog, known bool) {
 }
 
 // route returns the catalog for a name and the labels below that catalog's domain. The catalog is
-// nil for an unknown namespace. ready is false while the name's data is still loading.
+// nil for an unknown namespace. ready is false while the name's data is loading or has moved.
 func (c *catalog) route(labels []string) (_ *catalog, below []string, ready bool) {
 	n := len(labels)
 	if n < 2 || labels[n-1] != namespaceLabel {
-		return c, labels, c.loaded()
+		return c, labels, c.loaded() && !c.moved("")
 	}
 	found, known := c.namespace(labels[n-2])
-	return found, labels[:n-2], known && (found == nil || found.loaded())
+	return found, labels[:n-2], known && (found == nil || found.loaded() && !c.moved(access.NamespacePath(labels[n-2])))
+}
+
+// moved reports whether the services under prefix register in another cluster, and so only look absent.
+func (c *catalog) moved(prefix string) bool {
+	moves := c.moves.Load()
+	return moves != nil && (*moves).Moved(prefix+layout.ServicesRoot)
 }

@@ -133,8 +133,10 @@ func TestSwitchLetsHoldersRelease(t *testing.T) {
 		session := p.from.Session().ID
 		wait := switchInBackground(ctx, m)
 		awaitState(t, p.from, standby.Switching)
-		wantReadOnly(t, p.from, "during a switch-over to west:7181")
-		if _, err := recipes.NewLock(p.from, root+"/other").TryAcquire(ctx); !errors.Is(err, client.ErrNoAuth) {
+		if _, err := p.from.Set(ctx, root, nil); !errors.Is(err, client.ErrThrottled) || !strings.Contains(err.Error(), "during a switch-over to west:7181") {
+			t.Errorf("a write returns %v", err)
+		}
+		if _, err := recipes.NewLock(p.from, root+"/other").TryAcquire(ctx); !errors.Is(err, client.ErrThrottled) {
 			t.Errorf("a frozen source admits a holder: %v", err)
 		}
 		must(t, hold.Release(ctx))
@@ -210,7 +212,7 @@ func TestSupersededSourceSurvivesRestart(t *testing.T) {
 		p.source.Kill(0)
 		p.source.Run(0)
 		wantReadOnly(t, p.from, "its data has moved to west:7181")
-		awaitNode(t, p.from, root+"/holder", false)
+		awaitNode(t, p.source.Client(t, func(c *client.Config) { c.Level = client.Stale }), root+"/holder", false)
 
 		if err := m.Switch(ctx, patient); err == nil || !strings.Contains(err.Error(), "never mirrored") {
 			t.Errorf("a switch-over discards unmirrored writes: %v", err)

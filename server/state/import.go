@@ -45,7 +45,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	case !caller.Administrator() && s.callers.table.Required():
 		return refuse(wire.CodeNoAuth, "only administrators may import")
 	case s.hasStandby():
-		return refuse(wire.CodeNotEmpty, "the cluster has a standby subtree; promote it first")
+		return refuse(wire.CodeNotEmpty, "the cluster has a standby subtree; "+s.promotionAdvice("promote it first"))
 	case p.ID == 0:
 		return refuse(wire.CodeBadArguments, "an import has an id other than 0")
 	case p.Zxid > zxidMax:

@@ -97,7 +97,7 @@ var changes = [LevelNewest + 1]string{
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 
 	LevelProgress: "a promotion keeps versions unless --sequence-gap is given, " +
-		"mirrored users can only be revoked in a standby, " +
+		"mirrored users can only be revoked in a standby, clients retry the writes that a switch-over rejects, " +
 		"locks, elections and queue consumers keep working at a full quota, memory or disk, " +
 		"TTLs keep time when commits take longer than 400 ms, " +
 		"the HTTP gateway's own sessions do not count against session limits, " +

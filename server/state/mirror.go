@@ -27,54 +27,6 @@ func (s *State) findMirror(path string) (int, bool) {
 	return slices.BinarySearchFunc(s.mirrors, path, func(m wire.MirrorState, path string) int { return nodepath.Compare(m.Path, path) })
 }
 
-// readOnlyAt returns the read-only subtree that contains path, or nil.
-func (s *State) readOnlyAt(path string) *wire.MirrorState {
-	i, found := s.findMirror(path)
-	if !found {
-		i--
-	}
-	if i < 0 || s.mirrors[i].Phase == wire.MirrorPromoted || !nodepath.Within(path, s.mirrors[i].Path) || access.Reserved(path) {
-		return nil
-	}
-	return &s.mirrors[i]
-}
-
-func (s *State) hasStandby() bool {
-	return slices.ContainsFunc(s.mirrors, func(m wire.MirrorState) bool { return m.Phase != wire.MirrorPromoted })
-}
-
-// directWriter is a client that writes outside a mirror's batch.
-type directWriter struct {
-	state *State
-	by    *access.Caller
-	user  string
-
-	records map[string]*znode.Node // see [State.guardedRecords]
-}
-
-// Veto rejects and counts writes to read-only subtrees; see [znode.Txn].
-func (w directWriter) Veto(path string) *znode.Error {
-	s, by := w.state, w.by
-	if w.records != nil && access.Concerns(path) {
-		return s.vetoAccess(path, w.records[path])
-	}
-	m := s.readOnlyAt(path)
-	if m == nil {
-		return nil
-	}
-	// Namespaces are not mirrored, so administrators must be able to create and delete them here.
-	if m.Phase == wire.MirrorStandby && by.Administrator() && slices.ContainsFunc(s.request.Ops, definesNamespace) &&
-		(path == access.NamespaceParent || nodepath.Parent(path) == access.NamespaceParent) {
-		rewind(m, path)
-		return nil
-	}
-	m.Rejected++
-	m.RejectedPath, m.RejectedUser, m.RejectedMS = path, w.user, s.header.TimeMS
-	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: m.ReadOnlyDetail()}
-}
-
-func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
-
 // rewind makes the mirror copy the nodes from path onward again.
 func rewind(m *wire.MirrorState, path string) {
 	next := nodepath.Rebase(path, m.Path, "/")
@@ -135,7 +87,7 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case c.Action == wire.MirrorForget && m.Outgoing():
 		return mirrorError(wire.CodeBadArguments, c.Path, "forgetting this record would let two clusters accept writes; see cox mirror status")
 	case c.Action == wire.MirrorForget && m.Phase != wire.MirrorPromoted:
-		return mirrorError(wire.CodeBadArguments, c.Path, "promote the standby first")
+		return mirrorError(wire.CodeBadArguments, c.Path, "%s", s.promotionAdvice("promote the standby first"))
 	case c.Action == wire.MirrorForget:
 		s.forgetMirror(i)
 	case !follows:
@@ -236,7 +188,7 @@ func (s *State) checkLoop(c *wire.MirrorCommand) *znode.Error {
 	case c.Batch.Source == self:
 		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source and the target are the same cluster")
 	case slices.Contains(c.Batch.Upstream, self):
-		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source is itself a standby of this cluster; promote it first")
+		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source is itself a standby of this cluster; %s", s.promotionAdvice("promote it first"))
 	}
 	return nil
 }

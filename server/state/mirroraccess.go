@@ -89,7 +89,7 @@ func (s *State) vetoAccess(path string, old *znode.Node) *znode.Error {
 }
 
 func (s *State) rejectAccessChange(path string) *znode.Error {
-	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: wire.MirroredAccessDetail}
+	return s.readOnlyError(s.accessMirror(), path, wire.MirroredAccessDetail)
 }
 
 // recordRevocations records the changes that vetoAccess has accepted, as far as they fit.

@@ -136,7 +136,11 @@ func (s *State) carryOut(id session.ID, req *wire.Request, limit resultLimit) ou
 		return s.importPart(id, &req.Import)
 	case req.Kind == wire.Mirror:
 		return failure(s.mirror(id, req.Mirror))
-	case req.Kind == wire.Txn:
+	}
+	if failed := s.vetoSuperseded(id, req); failed != nil {
+		return failure(failed)
+	}
+	if req.Kind == wire.Txn {
 		return s.choose(id, req, limit)
 	}
 	return failure(s.operate(id, req.Ops, limit))
@@ -173,7 +177,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results[:0], s.changes)
 	if failed != nil && failed.Code == znode.CodeNoSpace {
 		failed.Path = onlyPath(&s.request)
-	} else if failed != nil && failed.Code == znode.CodeThrottled {
+	} else if failed != nil && failed.Code == znode.CodeThrottled && !wire.IsReadOnly(failed.Detail) {
 		failed = s.reject(limit.account)
 	}
 	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions

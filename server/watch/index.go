@@ -1,8 +1,10 @@
 package watch
 
 import (
+	"maps"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -205,4 +207,26 @@ func depth(path string) int {
 		return 0
 	}
 	return min(strings.Count(path, "/"), znode.MaxDepth)
+}
+
+// WatchersOf returns the watchers that a change in the subtree at root could concern, apart from the
+// reserved nodes.
+func (t *Table[W]) WatchersOf(root string) map[W]struct{} {
+	watchers := map[W]struct{}{}
+	for path, s := range t.index.paths {
+		if !nodepath.Overlap(path, root) || access.Reserved(path) {
+			continue
+		}
+		for _, p := range s.recursive {
+			watchers[p.w] = struct{}{}
+		}
+		if nodepath.Within(path, root) {
+			maps.Copy(watchers, s.data)
+			maps.Copy(watchers, s.child)
+			for _, p := range s.persistent {
+				watchers[p.w] = struct{}{}
+			}
+		}
+	}
+	return watchers
 }

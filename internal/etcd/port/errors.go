@@ -36,6 +36,7 @@ var etcdErrors = map[wire.Code]error{
 var ownCodes = map[wire.Code]codes.Code{
 	wire.CodeQuotaExceeded: codes.ResourceExhausted,
 	wire.CodeTooMany:       codes.ResourceExhausted,
+	wire.CodeThrottled:     codes.Unavailable, // by a switch-over
 	wire.CodeBusy:          codes.Unavailable,
 	wire.CodeUnimplemented: codes.Unimplemented,
 }

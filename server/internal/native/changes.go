@@ -45,8 +45,14 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 	out, list := wire.BeginEphemeralsResult(out)
 	p, start := newPage(req.Limit), len(out)
 	for _, m := range r.view.State.Mirrors() {
-		if nodepath.Compare(m.Path, req.After) <= 0 || !nodepath.Overlap(m.Path, req.Path) || !visible.Path(r.view.Caller, tree, m.Path) {
+		if nodepath.Compare(m.Path, req.After) <= 0 || !nodepath.Overlap(m.Path, req.Path) {
 			continue
+		}
+		if !visible.Path(r.view.Caller, tree, m.Path) {
+			if m.Successor == (wire.Successor{}) || len(r.view.Caller.ReadableBelow(m.Path)) == 0 {
+				continue
+			}
+			m.RejectedUser = "" // the users of a part may learn where it has moved
 		}
 		if p.full(len(out) - start) {
 			break
@@ -100,6 +106,9 @@ func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 	if err != nil {
 		r.fail(wire.Code(err.Code), err)
 		return
+	}
+	if r.view.State.Superseded(req.Path, true) != nil {
+		b.Current = false // so that its other standbys report a lag
 	}
 	out, frame := wire.BeginReply(slices.Grow(r.out, batchHeadBytes+b.bytes), r.xid, r.zxid)
 	r.out = wire.EndFrame(wire.AppendMirrorBatch(out, &b.MirrorBatch), frame)

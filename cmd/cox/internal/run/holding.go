@@ -64,6 +64,10 @@ func (h *Holding) Wait(ctx context.Context, announce func() error) error {
 		case <-ctx.Done():
 			return nil
 		case <-h.ctx.Done():
+			// The error is printed after the release, which waits for a server while others may acquire.
+			if state, _ := h.session.Client.State(); state != client.Connected && h.exclusive {
+				h.session.Out.Note("%s is lost", h.Path)
+			}
 			return h.lost(context.Cause(h.ctx))
 		}
 	}

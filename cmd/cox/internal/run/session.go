@@ -1,10 +1,12 @@
 package run
 
 import (
+	"context"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // Session is the session of a command that takes long.
@@ -22,6 +24,8 @@ type StatusReporter struct {
 	exclusive bool   // it is lost with the session
 	reported  client.State
 	explainAt time.Time // when to report why no server is reached
+
+	changed <-chan struct{} // of the state that was last seen
 }
 
 // A lost connection is explained once it outlasts an ordinary failover, and then periodically.
@@ -38,6 +42,11 @@ func (r *StatusReporter) Changed() <-chan struct{} {
 	state, changed := r.session.Client.State()
 	if state.Final() {
 		return changed
+	}
+	reconnected := state == client.Connected && r.changed != nil && r.changed != changed
+	r.changed = changed
+	if reconnected && !r.exclusive && r.reportMoves() {
+		r.reported = state
 	}
 	if state != r.reported {
 		r.report(state)
@@ -60,6 +69,22 @@ func (r *StatusReporter) Changed() <-chan struct{} {
 		}
 	}()
 	return wake
+}
+
+// reportMoves reports the subtrees that have a successor in another cluster, and whether there are any.
+// Servers disconnect their watchers and holders.
+func (r *StatusReporter) reportMoves() (moved bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	mirrors, _ := r.session.Client.Mirrors(ctx, "/", client.AtLevel(client.Session)) // older servers have none
+	for _, m := range mirrors {
+		if m.Successor != (wire.Successor{}) {
+			moved = true
+			r.session.Out.Note("connected to %s, where %s is read-only and has no locks or registrations; its clients belong at %s",
+				r.session.Server(), m.Path, m.Successor.Address)
+		}
+	}
+	return moved
 }
 
 func (r *StatusReporter) report(state client.State) {
