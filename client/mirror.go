@@ -13,8 +13,19 @@ import (
 // It fails with [ErrMismatch] if source is neither zero nor this cluster's identity, and with
 // [ErrNoAuth] if the batch would contain an unreadable node.
 func (c *Client) MirrorBatch(ctx context.Context, path string, source wire.Cluster, from wire.Checkpoint) (wire.MirrorBatch, error) {
+	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next})
+}
+
+// MirrorStamps is like [Client.MirrorBatch], but lists a [znode.DeltaStamp] for each node, starting at
+// next. Only a batch whose Level is at least 13 is known to consist of stamps.
+func (c *Client) MirrorStamps(ctx context.Context, path string, source wire.Cluster, next string) (wire.MirrorBatch, error) {
+	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, After: next, Stamps: true})
+}
+
+func (c *Client) changes(ctx context.Context, req *wire.Request) (wire.MirrorBatch, error) {
 	const name = "read changes"
-	cl, err := c.read(ctx, name, &wire.Request{Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next}, &readOptions{})
+	path := req.Path
+	cl, err := c.read(ctx, name, req, &readOptions{})
 	if err != nil {
 		return wire.MirrorBatch{}, err
 	}

@@ -134,7 +134,7 @@
 //	45 OwnedBy      [u level, s prefix, s after, u limit, u at least, u session id]
 //	47 Namespaces   [u level, s path, s after, u limit, u at least]   containing path; all for "/"
 //	48 Usage        [u level, s path, u at least]
-//	49 Changes      [s path, b16 cluster, checkpoint]   always linearizable; see MirrorBatch
+//	49 Changes      [s path, b16 cluster, checkpoint, t stamps]   always linearizable; see MirrorBatch
 //	50 Mirrors      [u level, s path, s after, u limit, u at least]   overlapping path
 //	51 Find         [u level, s path, u at least, u as of, s after, u selection]
 //	64 Ping         []

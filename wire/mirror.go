@@ -89,6 +89,7 @@ func (c Checkpoint) Complete() bool { return c.Next == "" }
 //	       u level, [[b16 hash, u sequence]…]]
 //	delta [u op, s path, i created, b? data, i version, i aversion, i ctime, i mtime, u kind,
 //	       i ttl, acl, t private, t namespaced]
+//	stamp [u op, s path, i age, u czxid, u mzxid, u pzxid]
 type MirrorBatch struct {
 	Source   Cluster
 	Path     string     // the subtree's root in Source
@@ -155,7 +156,7 @@ func (a MirrorAction) String() string {
 // MirrorCommand is the body of a Mirror request.
 //
 //	[u action, s path, i requested ms, s problem, t force, i sequence gap, batch,
-//	 u settled, successor, i wait ms, t keep versions]
+//	 u settled, successor, i wait ms, t keep versions, u order]
 type MirrorCommand struct {
 	Action      MirrorAction
 	Path        string // the standby subtree's root
@@ -180,6 +181,11 @@ type MirrorCommand struct {
 	// KeepVersions applies SequenceGap only to sequence counters. Feature level 12 ignores it, and
 	// lower levels always keep versions.
 	KeepVersions bool
+
+	// Order, unless 0, says that a switch-over's MirrorPromote has the stamps from Batch.From.Next up to
+	// Batch.To.Next. Their zxids are ranks from 1 to Batch.Fence, and Order identifies that ranking. A
+	// promotion starts over for another one. Feature level 12 ignores it.
+	Order uint64
 }
 
 // MirrorPhase is the phase of a mirrored subtree. The values are stored.
@@ -202,7 +208,7 @@ const (
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
 //	        i resyncs, i sequence gap, i rejected, i rejected at, u source level,
 //	        i promoted at, successor, t drained, t access, t keep versions,
-//	        [s revoked…], [u copier…]]
+//	        [s revoked…], [u copier…], u order]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -226,7 +232,8 @@ type MirrorState struct {
 
 	Unreleased   string // MirrorPromoting: the first node that is still to be promoted
 	SequenceGap  int64
-	KeepVersions bool // see [MirrorCommand]; absent if false
+	KeepVersions bool   // see [MirrorCommand]; absent if false
+	Order        uint64 // likewise
 
 	// These belong to a read-only subtree with Access, and are absent below feature level 13.
 	Revoked []string // the rights that were revoked here, but not yet in the other cluster
@@ -291,6 +298,7 @@ func decodeSuccessor(d *Decoder) Successor {
 
 const (
 	deltaFieldsMin, deltaFields = 3, 13
+	stampFields                 = 6
 	batchFields                 = 9
 	mirrorCommandFields         = 7
 	mirrorStateFields           = 17
@@ -298,6 +306,10 @@ const (
 
 // AppendDelta appends one delta of a batch.
 func AppendDelta(dst []byte, v *znode.Delta) []byte {
+	if v.Op == znode.DeltaStamp {
+		dst = AppendInt(AppendString(AppendUint(AppendArray(dst, stampFields), uint64(v.Op)), v.Path), v.AgeMS)
+		return AppendUint(AppendUint(AppendUint(dst, uint64(v.Czxid)), uint64(v.Mzxid)), uint64(v.Pzxid))
+	}
 	put := v.Op == znode.DeltaPut
 	dst = AppendArray(dst, optional(deltaFieldsMin, deltaFields-deltaFieldsMin, put))
 	dst = AppendInt(AppendString(AppendUint(dst, uint64(v.Op)), v.Path), v.Created)
@@ -312,9 +324,18 @@ func AppendDelta(dst []byte, v *znode.Delta) []byte {
 	return AppendBool(AppendBool(dst, v.Private), v.Namespaced)
 }
 
-func decodeDelta(d *Decoder) (v znode.Delta) {
+func decodeDelta(d *Decoder, stamps bool) (v znode.Delta) {
 	fields := d.Array(deltaFieldsMin, FieldsMax)
 	v.Op, v.Path, v.Created = znode.DeltaKind(d.Choice()), d.String(), d.Int()
+	if v.Op == znode.DeltaStamp && stamps {
+		if fields < stampFields {
+			d.Fail("a stamp with too few fields")
+		}
+		v.AgeMS, v.Created = v.Created, 0
+		v.Czxid, v.Mzxid, v.Pzxid = znode.Zxid(d.Uint()), znode.Zxid(d.Uint()), znode.Zxid(d.Uint())
+		d.skipFields(fields - stampFields)
+		return v
+	}
 	if v.Op != znode.DeltaPut {
 		d.skipFields(fields - deltaFieldsMin)
 		return v
@@ -354,13 +375,13 @@ func AppendMirrorBatch(dst []byte, b *MirrorBatch) []byte {
 // DecodeMirrorBatch decodes the result of a Changes request.
 func DecodeMirrorBatch(result []byte) (b MirrorBatch, err error) {
 	d := NewDecoder(result)
-	if err := decodeMirrorBatch(&d, &b, true); err != nil {
+	if err := decodeMirrorBatch(&d, &b, true, true); err != nil {
 		d.Fail(err.Error())
 	}
 	return b, d.End()
 }
 
-func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended bool) error {
+func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended, stamps bool) error {
 	fields := d.Array(batchFields, FieldsMax)
 	b.Source, b.Path, b.Upstream, b.Fence = decodeCluster(d), d.String(), decodeClusters(d), znode.Zxid(d.Uint())
 	b.From, b.To, b.Listed, b.Current = decodeCheckpoint(d), decodeCheckpoint(d), d.String(), d.Bool()
@@ -369,7 +390,7 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended bool) error {
 		return &Refusal{CodeTooMany, fmt.Sprintf("%d deltas in one batch, the limit is %d", n, MirrorDeltasMax)}
 	}
 	for range n {
-		v := decodeDelta(d)
+		v := decodeDelta(d, stamps)
 		if d.Err() != nil {
 			return nil
 		}
@@ -397,17 +418,22 @@ func decodeMirrorKeys(d *Decoder) (keys []MirrorKey) {
 }
 
 func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
-	switches := c.Settled != 0 || c.Successor != Successor{} || c.WaitMS != 0 || c.KeepVersions
+	ordered := c.Order != 0
+	switches := ordered || c.Settled != 0 || c.Successor != Successor{} || c.WaitMS != 0 || c.KeepVersions
 	fields := optional(mirrorCommandFields, 3, switches)
-	dst = AppendArray(dst, optional(fields, 1, c.KeepVersions))
+	fields = optional(fields, 1, c.KeepVersions || ordered)
+	dst = AppendArray(dst, optional(fields, 1, ordered))
 	dst = AppendString(AppendUint(dst, uint64(c.Action)), c.Path)
 	dst = AppendString(AppendInt(dst, c.RequestedMS), cut(c.Problem, DetailBytesMax))
 	dst = AppendMirrorBatch(AppendInt(AppendBool(dst, c.Force), c.SequenceGap), &c.Batch)
 	if switches {
 		dst = AppendInt(appendSuccessor(AppendUint(dst, uint64(c.Settled)), c.Successor), c.WaitMS)
 	}
-	if c.KeepVersions {
-		dst = AppendBool(dst, true)
+	if c.KeepVersions || ordered {
+		dst = AppendBool(dst, c.KeepVersions)
+	}
+	if ordered {
+		dst = AppendUint(dst, c.Order)
 	}
 	return dst
 }
@@ -418,7 +444,7 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 		Action: MirrorAction(d.Choice()), Path: d.String(), RequestedMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
 		Force: d.Bool(), SequenceGap: d.Int(),
 	}
-	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, !r.NoBreaks); refusal != nil {
+	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, !r.NoBreaks, !r.NoKeepVersions); refusal != nil {
 		return refusal
 	}
 	if !r.NoSwitch && fields >= mirrorCommandFields+3 {
@@ -428,14 +454,22 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 			r.Mirror.KeepVersions = d.Bool()
 			fields--
 		}
+		if !r.NoKeepVersions && fields > mirrorCommandFields {
+			r.Mirror.Order = d.Uint()
+			fields--
+		}
 	}
 	d.skipFields(fields - mirrorCommandFields)
 	return nil
 }
 
 func appendChanges(dst []byte, r *Request) []byte {
-	dst = AppendBytes(AppendString(AppendArray(dst, 3), r.Path), r.Source[:])
-	return appendCheckpoint(dst, Checkpoint{r.Since, r.After})
+	dst = AppendBytes(AppendString(AppendArray(dst, optional(3, 1, r.Stamps)), r.Path), r.Source[:])
+	dst = appendCheckpoint(dst, Checkpoint{r.Since, r.After})
+	if r.Stamps {
+		dst = AppendBool(dst, true)
+	}
+	return dst
 }
 
 func decodeChanges(d *Decoder, r *Request) {
@@ -443,6 +477,10 @@ func decodeChanges(d *Decoder, r *Request) {
 	r.Path, r.Source = d.String(), decodeCluster(d)
 	from := decodeCheckpoint(d)
 	r.Since, r.After = from.Zxid, from.Next
+	if !r.NoKeepVersions && fields > 3 {
+		r.Stamps = d.Bool()
+		fields--
+	}
 	d.skipFields(fields - 3)
 }
 
@@ -450,8 +488,8 @@ func decodeChanges(d *Decoder, r *Request) {
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	extra := 0 // the optional fields, up to the last that is set
 	switch {
-	case len(m.Revoked)+len(m.Copiers) > 0:
-		extra = 8
+	case len(m.Revoked)+len(m.Copiers) > 0 || m.Order != 0:
+		extra = 9
 	case m.KeepVersions:
 		extra = 6
 	case m.Successor != Successor{} || m.Drained || m.Access:
@@ -483,7 +521,7 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	if extra >= 6 {
 		dst = AppendBool(dst, m.KeepVersions)
 	}
-	if extra >= 8 {
+	if extra >= 9 {
 		dst = AppendArray(dst, len(m.Revoked))
 		for _, name := range m.Revoked {
 			dst = AppendString(dst, name)
@@ -492,6 +530,7 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 		for _, id := range m.Copiers {
 			dst = AppendUint(dst, id)
 		}
+		dst = AppendUint(dst, m.Order)
 	}
 	return dst
 }
@@ -520,14 +559,15 @@ func (d *Decoder) MirrorState() MirrorState {
 			m.KeepVersions = d.Bool()
 			fields--
 		}
-		if fields >= mirrorStateFields+2 {
+		if fields >= mirrorStateFields+3 {
 			for range d.Array(0, MirrorRevokedMax) {
 				m.Revoked = append(m.Revoked, d.String())
 			}
 			for range d.Array(0, MirrorCopiersMax) {
 				m.Copiers = append(m.Copiers, d.Uint())
 			}
-			fields -= 2
+			m.Order = d.Uint()
+			fields -= 3
 		}
 	}
 	d.skipFields(fields - mirrorStateFields)

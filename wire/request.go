@@ -64,12 +64,14 @@ type Request struct {
 	// NoSwitch makes Decode skip the Settled, Successor and WaitMS of a [MirrorCommand]. Reset keeps it.
 	NoSwitch bool
 
-	// NoKeepVersions makes Decode skip the KeepVersions of a [MirrorCommand]. Reset keeps it.
+	// NoKeepVersions makes Decode skip the KeepVersions, Order and stamps of a [MirrorCommand], and the
+	// Stamps of Changes. Reset keeps it.
 	NoKeepVersions bool
 
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
 	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
+	Stamps   bool           // Changes: list a [znode.DeltaStamp] for each node from After onward
 
 	Idempotency Idempotency // writes; see [Kind.TakesKey]
 

@@ -16,10 +16,22 @@ const (
 // from. Their lifetimes restart, and their counters skip gap values. With txn.Breaks they also get
 // txn's zxid, because any of their own may have meant something else in the source.
 func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
+	return t.ReleaseStamped(txn, root, from, gap, Stamps{})
+}
+
+// Stamps holds the zxids and ages for a range of nodes.
+type Stamps struct {
+	ByPath map[string]*Delta // with zxids of this cluster; nil if there are no stamps
+	To     string            // the first path after the range, or "" for the end of the subtree
+}
+
+// ReleaseStamped is like [Tree.Release], but ends at stamps.To, and takes zxids and the ages of TTL
+// nodes from stamps. A TTL node without a stamp has expired in the source.
+func (t *Tree) ReleaseStamped(txn Txn, root, from string, gap int64, stamps Stamps) Replicated {
 	p := replicator{Tree: t, txn: txn}
 	var nodes []*Node
 	t.WalkFrom(root, from, func(n *Node) bool {
-		if len(nodes) == releaseNodesMax {
+		if len(nodes) == releaseNodesMax || stamps.To != "" && ComparePaths(n.at.path, stamps.To) >= 0 {
 			p.Unfinished = n.at.path
 			return false
 		}
@@ -31,10 +43,13 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 		txn.skipCounters(&n, gap)
 		if n.Kind().Expires() {
 			x := *n.extra
-			x.touchMS = txn.ClockMS
+			x.touchMS = txn.ClockMS - stamps.ageMS(old)
 			n.extra = &x
 		}
-		if txn.Breaks {
+		if d := stamps.ByPath[n.at.path]; d != nil {
+			n.czxid, n.mzxid = d.Czxid, d.Mzxid
+			n.setChildren(d.Pzxid, n.Created(), n.children())
+		} else if txn.Breaks {
 			n.renumber(txn.Zxid)
 		} else if !n.Kind().Expires() && n.Created() == old.Created() {
 			continue
@@ -43,6 +58,17 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 		t.do(step{old: old, new: &n})
 	}
 	return p.finish()
+}
+
+func (s Stamps) ageMS(n *Node) int64 {
+	if s.ByPath == nil {
+		return 0
+	}
+	ttlMS := n.rare().ttlMS
+	if d := s.ByPath[n.at.path]; d != nil {
+		return min(max(d.AgeMS, 0), ttlMS)
+	}
+	return ttlMS
 }
 
 // SkipCounters advances the versions and sequence counters by gap, in the nodes at and below root that

@@ -30,16 +30,19 @@ const (
 	DeltaPut    DeltaKind = 1 // creates or overwrites a node
 	DeltaDelete DeltaKind = 2 // deletes a subtree, if present
 	DeltaCount  DeltaKind = 3 // raises a node's sequence counter to Created
+	DeltaStamp  DeltaKind = 4 // carries a node's zxids and age to [Tree.ReleaseStamped]
 )
 
-// A Delta brings one node up to date with its counterpart in another cluster. The record's zxids,
-// TouchMS, Owner and NumChildren are ignored, because they have no meaning in this cluster.
+// A Delta brings one node up to date with its counterpart in another cluster. [Tree.Replicate] ignores
+// the record's zxids, TouchMS, Owner and NumChildren, because they have no meaning in this cluster.
 type Delta struct {
 	Op DeltaKind
 	Record
 
 	Private    bool // anonymous clients cannot read the source node
 	Namespaced bool // the source node is in a namespace, where its ACL has no effect
+
+	AgeMS int64 // DeltaStamp: at least this much of a TTL node's lifetime has passed
 }
 
 // shrinks reports whether d has less data than n, or as much and a shorter ACL. n may be nil.

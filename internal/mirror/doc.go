@@ -43,10 +43,13 @@
 // and so has no effect if it arrives late. TestSwitchModel checks that. Undoing a committed switch-over
 // means finishing it and switching back.
 //
+// The promote step reads the zxids of all source nodes and ranks them, and the target assigns new ones in
+// that order. It also carries the ages of TTL nodes, measured on the source's cluster clock.
+//
 // # Limits
 //
 // Each batch or resynchronization carries at most 16,384 idempotency keys. Deleting the source's
 // root deletes the standby's, unless that is / or a namespace root. The target's zxids jump when a
-// mirror starts and at its promotion, which also restarts lifetimes to within 2 s. A mirror's
+// mirror starts and at its promotion. A failover restarts lifetimes to within 2 s. A mirror's
 // problems delay neither restarts nor membership changes.
 package mirror

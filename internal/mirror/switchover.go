@@ -84,6 +84,7 @@ type switchOver struct {
 	back     *switchOver // the other direction
 
 	frozenAt time.Time // when this process first waited for holders
+	ranking  *ranking  // nil until the promotion
 }
 
 func newSwitchOver(ctx context.Context, l *link, p Patience) (*switchOver, error) {
@@ -99,7 +100,7 @@ func newSwitchOver(ctx context.Context, l *link, p Patience) (*switchOver, error
 		if err != nil {
 			return nil, err
 		}
-		direction.from.cluster = b.Source
+		direction.from.cluster, direction.from.level = b.Source, b.Level
 	}
 	return s, nil
 }

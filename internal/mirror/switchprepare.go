@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -41,7 +43,49 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.checkReversible(ctx)
+	s.from.level, s.to.level = now.Level, target.Level
+	if err := s.checkReversible(ctx); err != nil {
+		return err
+	}
+	s.announceLeftovers(ctx)
+	return nil
+}
+
+// announceLeftovers names what the switch-over will not carry.
+func (s *switchOver) announceLeftovers(ctx context.Context) {
+	announce := func(format string, args ...any) { s.announce(Event{"stays-behind", fmt.Sprintf(format, args...)}) }
+	if !s.hasStamps() {
+		announce("the order of zxids and the elapsed part of TTLs and job delays, which need feature level %d in both clusters", stampsLevel)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	var inside, outside []string
+	for e, err := range s.source.Find(ctx, "/", wire.FindTransient) {
+		switch {
+		case err != nil:
+			announce("any ephemeral nodes and leased keys, and any locks outside %s; listing them failed: %v", s.Source.Path, err)
+			return
+		case e.Stat.Kind == znode.Ephemeral && nodepath.Within(e.Path, s.Source.Path):
+			inside = append(inside, e.Path)
+		case (e.Stat.Kind == znode.Ephemeral || e.Stat.Kind == znode.TTL) && !nodepath.Within(e.Path, s.Source.Path):
+			outside = append(outside, e.Path)
+		}
+	}
+	if len(inside) > 0 {
+		announce("ephemeral nodes and leased keys, which their owners must create again: %s", sample(inside))
+	}
+	if len(outside) > 0 {
+		announce("ephemeral and TTL nodes outside %s, whose locks can get a second holder at %s: %s", s.Source.Path, s.Target.Address, sample(outside))
+	}
+}
+
+// sample lists the first few paths.
+func sample(paths []string) string {
+	const shown = 5
+	if len(paths) > shown {
+		return fmt.Sprintf("%s and %d more", sample(paths[:shown]), len(paths)-shown)
+	}
+	return strings.Join(paths, ", ")
 }
 
 // checkReversible fails if the source would reject the target's nodes because it protects them less.

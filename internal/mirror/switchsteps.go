@@ -45,16 +45,7 @@ func (s *switchOver) take(ctx context.Context, next step) error {
 		}
 		return s.awaitHolders(ctx)
 	case promote:
-		if s.to.is(wire.MirrorStandby) { // a right may have been revoked during the wait for holders
-			if err := s.syncAccess(ctx); err != nil {
-				return err
-			}
-		}
-		err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorPromote, Settled: s.to.record.Settled})
-		if errors.Is(err, client.ErrNotReached) { // a resynchronization has begun since the read
-			return nil
-		}
-		return err
+		return s.promote(ctx)
 	case reverse:
 		return s.inReverse(s.reverse(ctx))
 	case copyBack:
@@ -62,6 +53,23 @@ func (s *switchOver) take(ctx context.Context, next step) error {
 	default:
 		return s.thaw(ctx)
 	}
+}
+
+func (s *switchOver) promote(ctx context.Context) error {
+	c := wire.MirrorCommand{Action: wire.MirrorPromote, Settled: s.to.record.Settled}
+	if err := s.addStamps(ctx, &c); err != nil {
+		return err
+	}
+	if s.to.is(wire.MirrorStandby) { // a right may have been revoked during the wait for holders
+		if err := s.syncAccess(ctx); err != nil {
+			return err
+		}
+	}
+	err := s.send(ctx, c)
+	if errors.Is(err, client.ErrNotReached) { // a resynchronization has begun since the read
+		return nil
+	}
+	return err
 }
 
 func (s *switchOver) reverse(ctx context.Context) error {

@@ -98,6 +98,7 @@ var changes = [LevelNewest + 1]string{
 
 	LevelProgress: "a promotion keeps versions unless --sequence-gap is given, " +
 		"mirrored users can only be revoked in a standby, clients retry the writes that a switch-over rejects, " +
+		"a switch-over keeps remaining TTLs and the order of zxids, a superseded source rejects reads in transactions, " +
 		"locks, elections and queue consumers keep working at a full quota, memory or disk, " +
 		"TTLs keep time when commits take longer than 400 ms, " +
 		"the HTTP gateway's own sessions do not count against session limits, " +

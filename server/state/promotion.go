@@ -40,9 +40,20 @@ func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *zn
 // restore does, because the source may have issued fences that the mirror never saw. The subtree
 // becomes writable with the last.
 func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
-	switch {
-	case m.Phase == wire.MirrorPromoted:
+	if m.Phase == wire.MirrorPromoted {
 		return nil
+	}
+	if err := s.checkStamps(txn, m, c); err != nil {
+		return err
+	}
+	var ranks znode.Zxid // the unused zxids that the stamps need below the fence
+	if c.Order != 0 {
+		ranks = c.Batch.Fence
+	}
+	switch {
+	case m.Phase == wire.MirrorPromoting && c.Order != 0 && c.Order != m.Order:
+		txn.Zxid += ranks
+		m.Fence, m.Unreleased, m.Order = txn.Zxid, m.Path, c.Order
 	case m.Phase == wire.MirrorPromoting:
 	case c.SequenceGap < 0 || c.SequenceGap > SequenceGapMax:
 		return mirrorError(wire.CodeBadArguments, m.Path, "the sequence gap must be between 0 and %d", SequenceGapMax)
@@ -56,6 +67,9 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 			last = max(s.zxid, m.Successor.Zxid)
 		}
 		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(last, s.header.TimeMS))
+		if ranks > 0 {
+			txn.Zxid = max(txn.Zxid, max(last, s.zxid)+ranks+1)
+		}
 		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
 			return err
 		}
@@ -65,14 +79,14 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		}
 		m.Successor, m.Drained = wire.Successor{}, c.Settled != 0
 		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
-		m.KeepVersions, m.Copiers = c.KeepVersions, nil
+		m.KeepVersions, m.Order, m.Copiers = c.KeepVersions, c.Order, nil
 		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
 		if s.level >= LevelSkips {
 			m.PromotedMS = txn.TimeMS
 		}
 	}
 	txn.KeepsVersions = m.KeepVersions
-	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap)
+	done := s.tree.ReleaseStamped(txn, m.Path, m.Unreleased, m.SequenceGap, stampsOf(m, c))
 	s.commit(txn, nil)
 	s.recordMetadata(done.Before)
 	if m.Unreleased = done.Unfinished; m.Unreleased == "" {

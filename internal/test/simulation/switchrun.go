@@ -168,6 +168,6 @@ func (w *switching) checkPromotion(source, standby site) {
 		w.fail("M4: the promoted standby continues at transaction %d, but its source has issued %d", next, issued)
 	}
 	for path := range promoted {
-		standby.model.touched[nodepath.Rebase(path, "/", standby.root)] = time.Now()
+		standby.model.touched[nodepath.Rebase(path, "/", standby.root)] = source.model.touched[nodepath.Rebase(path, "/", source.root)]
 	}
 }

@@ -85,7 +85,7 @@ func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
 
 // changes serves the batch that follows a mirror's checkpoint.
 func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
-	b := batcher{View: &r.view, tree: tree, anonymous: r.view.State.CallerOf(access.Identity{}), MirrorBatch: wire.MirrorBatch{
+	b := batcher{View: &r.view, tree: tree, stamps: req.Stamps, anonymous: r.view.State.CallerOf(access.Identity{}), MirrorBatch: wire.MirrorBatch{
 		Source: wire.Cluster(r.view.State.Cluster()), Path: req.Path, Fence: r.zxid, From: wire.Checkpoint{Zxid: req.Since, Next: req.After},
 	}}
 	var err *znode.Error
@@ -122,6 +122,7 @@ type batcher struct {
 	wire.MirrorBatch
 	tree      *znode.Tree
 	anonymous *access.Caller
+	stamps    bool // list stamps instead of nodes
 
 	bytes   int    // of the encoded deltas
 	scratch []byte // for measuring them
@@ -141,6 +142,8 @@ func (b *batcher) fill() *znode.Error {
 		return &znode.Error{Code: znode.CodeTooMany, Path: b.Path, Detail: "too many clusters feed this subtree; shorten the chain of mirrors"}
 	case resyncing:
 		return nil // the subtree matches no state of its own source
+	case b.stamps:
+		b.To.Zxid = b.State.Zxid()
 	case b.From.Next == "/" || b.From.Zxid < settled || !b.resumable():
 		b.To = wire.Checkpoint{Zxid: b.State.Zxid(), Next: "/"}
 		b.addKeys()
@@ -329,6 +332,13 @@ func durable(n *znode.Node) *znode.Node {
 }
 
 func (b *batcher) put(n *znode.Node) znode.Delta {
+	if b.stamps {
+		d := znode.Delta{Op: znode.DeltaStamp, Record: n.Record()}
+		if d.Kind == znode.TTL {
+			d.AgeMS = int64(b.State.Sessions().Clock()) - d.TouchMS
+		}
+		return d
+	}
 	return znode.Delta{
 		Op: znode.DeltaPut, Record: n.Record(),
 		Private: !b.anonymous.Allowed(access.Read, n.Path(), n.ACL()), Namespaced: b.State.Access().NamespaceAt(n.Path()) != "",

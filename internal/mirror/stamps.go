@@ -1,0 +1,122 @@
+package mirror
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// stampsLevel is state.LevelProgress.
+	stampsLevel = 13
+
+	// stampsMax is how many nodes the target promotes in one step.
+	stampsMax = 10_000
+
+	// stampBytes bounds an encoded stamp without its path.
+	stampBytes = 48
+)
+
+// A ranking holds what batches do not carry: the order of a superseded source's zxids, and the ages of
+// its TTL nodes.
+type ranking struct {
+	stamps []stamp      // in the order of [nodepath.Compare]
+	zxids  []znode.Zxid // distinct and ascending
+	id     uint64       // see [wire.MirrorCommand].Order
+	readAt time.Time    // the ages were measured before this
+}
+
+type stamp struct {
+	path                string
+	czxid, mzxid, pzxid znode.Zxid
+	ageMS               int64
+}
+
+// hasStamps reports whether the feature levels of both clusters allow for stamps.
+func (s *switchOver) hasStamps() bool { return min(s.from.level, s.to.level) >= stampsLevel }
+
+// addStamps adds the next stamps to a promotion step.
+func (s *switchOver) addStamps(ctx context.Context, c *wire.MirrorCommand) (err error) {
+	record, begun := &s.to.record, s.to.is(wire.MirrorPromoting)
+	if !s.hasStamps() || begun && !record.Drained {
+		return nil
+	}
+	if s.ranking != nil && (!begun || record.Order != s.ranking.id) {
+		// Another switch-over has read the source before or after an expiry. Let it finish.
+		s.ranking = nil
+		if err := sleep.For(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+	if s.ranking == nil {
+		if s.ranking, err = s.rank(ctx); err != nil {
+			return err
+		}
+	}
+	from := "/"
+	if begun && record.Order == s.ranking.id {
+		from = nodepath.Rebase(record.Unreleased, record.Path, "/")
+	}
+	c.Order, c.Batch = s.ranking.id, s.ranking.page(from)
+	return nil
+}
+
+// rank reads the stamps of the source, in which only expiry can still change anything.
+func (s *switchOver) rank(ctx context.Context) (*ranking, error) {
+	r := new(ranking)
+	for next := "/"; next != ""; {
+		reading, cancel := context.WithTimeout(ctx, s.Timeout)
+		b, err := s.source.MirrorStamps(reading, s.Source.Path, s.from.cluster, next)
+		cancel()
+		if err != nil {
+			return nil, &SourceError{err}
+		}
+		if b.To.Next == next { // another switch-over has made it a standby
+			return nil, wire.CodeMismatch
+		}
+		for _, d := range b.Deltas {
+			r.stamps = append(r.stamps, stamp{d.Path, d.Czxid, d.Mzxid, d.Pzxid, d.AgeMS})
+			r.zxids = append(r.zxids, d.Czxid, d.Mzxid, d.Pzxid)
+		}
+		next = b.To.Next
+	}
+	r.readAt = time.Now()
+	slices.Sort(r.zxids)
+	r.zxids = slices.Compact(r.zxids)
+	hash := fnv.New64a()
+	for _, z := range r.zxids {
+		hash.Write(binary.BigEndian.AppendUint64(nil, uint64(z)))
+	}
+	r.id = max(hash.Sum64(), 1)
+	return r, nil
+}
+
+// page returns the stamps from a path onward that fit in one step.
+func (r *ranking) page(from string) wire.MirrorBatch {
+	rank := func(z znode.Zxid) znode.Zxid {
+		i, _ := slices.BinarySearch(r.zxids, z)
+		return znode.Zxid(i + 1)
+	}
+	b := wire.MirrorBatch{Fence: znode.Zxid(len(r.zxids)), From: wire.Checkpoint{Next: from}}
+	first, _ := slices.BinarySearchFunc(r.stamps, from, func(s stamp, path string) int { return nodepath.Compare(s.path, path) })
+	bytes, elapsedMS := 0, time.Since(r.readAt).Milliseconds()
+	for _, s := range r.stamps[first:] {
+		if len(b.Deltas) == stampsMax || bytes > wire.MirrorBatchBytesMax/2 {
+			b.To.Next = s.path
+			break
+		}
+		bytes += stampBytes + len(s.path)
+		b.Deltas = append(b.Deltas, znode.Delta{
+			Op: znode.DeltaStamp, AgeMS: s.ageMS + elapsedMS,
+			Record: znode.Record{Path: s.path, Czxid: rank(s.czxid), Mzxid: rank(s.mzxid), Pzxid: rank(s.pzxid)},
+		})
+	}
+	return b
+}
