@@ -58,7 +58,7 @@ var mirrorProblems = []struct {
 	},
 	{
 		state: standby.Promoting, grace: standby.StalledAfter, code: health.PromotionUnfinished, what: "an unfinished promotion blocks writes",
-		do: "see cox mirror status, and run cox mirror promote again", over: "no promotion is unfinished",
+		do: "see cox mirror status, and run cox mirror switch or promote again", over: "no promotion is unfinished",
 	},
 	{
 		state: standby.Switching, code: health.SwitchUnfinished, what: "a switch-over blocks writes", source: true,
@@ -66,11 +66,11 @@ var mirrorProblems = []struct {
 	},
 	{
 		state: standby.Superseded, code: health.SourceSuperseded, what: "another cluster has taken over the writes", source: true,
-		do: "see cox mirror status; run cox mirror switch again, or cox mirror reset after a failover", over: "no subtree is superseded",
+		do: "move the clients to the successor that cox mirror status names, and follow its advice", over: "no subtree is superseded",
 	},
 	{
 		state: standby.Split, code: health.MirrorSplit, what: "two clusters accept writes", source: true,
-		do: "run cox mirror promote --from in the cluster to keep, or cox mirror reset in the other", over: "no subtree has two writable copies",
+		do: "cox mirror promote --from in the promoted cluster makes its source read-only, and deletes nothing", over: "no subtree has two writable copies",
 	},
 }
 

@@ -34,7 +34,7 @@ func mirrorVerb() *verb {
 				parse.Setting("", "sequence-gap", "N", "promote: versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
 				parse.Flag("", "access", "run: keep users, roles, quotas and namespaces equal to the source's"),
 				parse.Flag("", "both-ways", "run: after a switch-over, continue in the other direction"),
-				parse.Setting("", "max-wait", "DURATION", "switch: the longest session timeout or lease TTL to wait for (default 1m)"),
+				parse.Setting("", "max-wait", "DURATION", "switch, promote: the longest session timeout or lease TTL to wait for (default 1m)"),
 				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
 				parse.Flag("", "force", "switch: ignore longer timeouts; promote: accept an incomplete or outdated copy; reset: replace the nodes at PATH"),
 			},
@@ -53,14 +53,17 @@ locks are released or have expired, promotes the standby, and makes the source a
 after an interruption, or add --undo.
 
 promote is for a lost source. It stops the mirror for good and makes the subtree writable, with
-fences above the source's. With --from, it also makes the source read-only. reset --force turns a
-subtree that has data, was promoted or follows another source into a new standby. forget removes the
-record of a promoted mirror.
+fences above the source's. With --from, it switches over instead if the source responds; repeat it
+when a lost source returns, to make that read-only. Without --from, both clusters may accept writes.
+
+reset --force turns a subtree that has data, was promoted or follows another source into a new
+standby, and discards every write that the source lacks. forget removes the record of a promoted
+mirror.
 
   cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181 --both-ways
   cox -s standby:7181 mirror status --max-lag 10s
   cox -s standby:7181 mirror switch /app --from a:7181,b:7181,c:7181
-  cox -s standby:7181 mirror promote /app`,
+  cox -s standby:7181 mirror promote /app --from a:7181,b:7181,c:7181`,
 		run: runMirror, readOnly: actionIs("status"),
 	}
 }
@@ -68,7 +71,7 @@ record of a promoted mirror.
 // mirrorOptions lists the actions that take each option. Those of the source count as "from".
 var mirrorOptions = map[string][]string{
 	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
-	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch"}, "undo": {"switch"},
+	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch", "promote"}, "undo": {"switch"},
 	"force": {"switch", "promote", "reset"},
 }
 

@@ -87,7 +87,8 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		}
 		line(r.of.Outgoing(), "successor", "%s at %s", r.of.Successor.Path, r.MovedTo)
 		line(r.State == standby.Switching, "problem", "read-only until cox mirror switch finishes; run it again if it was interrupted, or add --undo")
-		line(r.State == standby.Superseded, "problem", "read-only; run cox mirror switch again, or cox mirror reset after a failover")
+		line(r.State == standby.Superseded, "problem", "outdated; if cox mirror switch was interrupted, run it again")
+		line(r.State == standby.Superseded, "to fail back", "save unmirrored writes with cox --stale export; cox mirror reset here discards them")
 		line(!r.of.Outgoing(), "source", "%s in cluster %s", r.SourcePath, r.SourceCluster)
 		line(!r.of.Outgoing(), "source zxid", "%s", r.SourceZxid)
 		line(!r.of.Checkpoint.Complete(), "copied up to", "%s", r.of.Checkpoint.Next)
@@ -101,7 +102,7 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		line(r.Resyncs > 0, "resyncs", "%d", r.Resyncs)
 		line(r.Problem != "", "problem", "%s", r.Problem)
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
-		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror promote again")
+		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror switch or promote again")
 		line(r.Fence != "", "fences above", "%s", r.Fence)
 		line(r.Fence != "", "last current", "%s", r.lastCurrent())
 		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))
@@ -142,6 +143,11 @@ func (c *call) mirrorStatus(path string) error {
 	mirrors, err := cl.Mirrors(ctx, path)
 	if err != nil {
 		return err
+	}
+	if len(mirrors) == 0 && path == "/" { // the only path that needs no permission
+		if _, _, err := cl.Exists(ctx, path); err != nil {
+			c.out.Note("mirrors whose root you cannot read are not shown")
+		}
 	}
 	all := newMirrorsRecord(mirrors...)
 	if err := c.print(all); err != nil || !checked {

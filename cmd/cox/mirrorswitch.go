@@ -23,9 +23,9 @@ func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 	}
 	err = m.Switch(c.ctx, patience)
 	if _, unfinished := errors.AsType[*mirror.UnfinishedError](err); unfinished {
-		c.shell.hint = "run the command again, or with --undo; if one cluster is lost, run mirror promote --force in the other"
+		c.shell.hint = "run the command again, or with --undo; if one cluster is lost, mirror promote --force --from in the other gives up the writes that it lacks"
 	} else if errors.Is(err, mirror.ErrHolders) {
-		c.shell.hint = "stop that program, raise --max-wait, or add --force to proceed while it may still hold a lock"
+		c.shell.hint = "stop that program, raise --max-wait, or add --force to proceed while it may still hold a lock, and lose its ephemeral nodes or leased keys"
 	}
 	if err != nil {
 		return errors.New(err.Error()) // the usual hints would concern the wrong cluster or command
@@ -69,10 +69,10 @@ func (c *call) promoteMirror(path string) (err error) {
 	m, err := mirror.Promote(c.ctx, cl, c.shell.wholePath(path), gap, c.Has("force"), c.timeout)
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotReached):
-		c.shell.hint = "let mirror run finish, or add --force to accept a mix of older and newer nodes"
+		c.shell.hint = "let mirror run finish; if the source is lost, add --force to accept a mix of older and newer nodes"
 		return errors.New(e.Detail)
 	case errors.Is(err, client.ErrMismatch):
-		c.shell.hint = "mirror switch --undo loses no write; add --force only if that cluster is lost"
+		c.shell.hint = "add --from with that address; if that cluster is lost, adding --force too gives up its writes"
 		return errors.New(e.Detail)
 	case err != nil:
 		return err

@@ -115,7 +115,7 @@ var foreignCommands = map[string]string{
 	"restore": "coxswain restore makes a new cluster from a backup; import reads what export printed",
 	"compact": automatic, "compaction": automatic, "defrag": automatic,
 
-	"make-mirror": "mirror run keeps a standby cluster in step with its source", "promote": "mirror promote makes a standby writable",
+	"make-mirror": "mirror run keeps a standby cluster in step with its source", "promote": "mirror promote --from makes a standby writable",
 
 	"release": "unlock releases what lock --lease took", "resign": "unlock /elections/NAME resigns after elect --lease",
 

@@ -8,6 +8,8 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 func TestAnswers(t *testing.T) {
@@ -189,4 +191,21 @@ func TestBeforeTheServicesAreKnown(t *testing.T) {
 	if want := "coxswain_dns_answers_total{code=\"NOERROR\"} 1\ncoxswain_dns_answers_total{code=\"SERVFAIL\"} 1\ncoxswain_dns_answers_total{code=\"REFUSED\"} 1\ncoxswain_dns_current 0\n"; metrics.String() != want {
 		t.Errorf("got %s", &metrics)
 	}
+}
+
+func TestMovedServicesAreNotAbsent(t *testing.T) {
+	s := start(t, 1, servertest.WithNewestLevel())
+	s.await(t, "web.service.coxswain A", "NXDOMAIN")
+	freeze := wire.MirrorCommand{Action: wire.MirrorFreeze, Path: "/", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
+	if err := s.client.Mirror(t.Context(), freeze); err != nil {
+		t.Fatal(err)
+	}
+	records, err := s.client.Mirrors(t.Context(), "/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.client.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorSupersede, Path: "/", Settled: records[0].Settled}); err != nil {
+		t.Fatal(err)
+	}
+	s.await(t, "web.service.coxswain A", "SERVFAIL")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-const splitProblem = "both clusters accept writes; run cox mirror promote --from in the one to keep, or cox mirror reset in the other"
+const splitProblem = "both clusters accept writes; cox mirror promote --from in the promoted cluster makes its source read-only, and deletes nothing"
 
 // RunBothWays is like Run, but outlasts promotions. It follows whichever side is the standby, and
 // reports a problem while both are writable.

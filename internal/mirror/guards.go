@@ -45,6 +45,8 @@ func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 		case target.is(wire.MirrorPromoted):
 		case obstacle == nil:
 			can = true
+		case target.record.Outgoing() && source.is(wire.MirrorPromoted): // the successor has the newer writes
+			return obstacle
 		case !target.pairedWith(source), source.is(wire.MirrorStandby) && !source.pairedWith(target):
 			return obstacle
 		}

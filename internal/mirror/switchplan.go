@@ -81,7 +81,7 @@ func advance(source, target *site) (step, error) {
 	case source.is(wire.MirrorPromoted) && target.is(wire.MirrorStandby):
 		return freeze, nil
 	case source.is(wire.MirrorPromoted):
-		return 0, errors.New("both clusters accept writes to the subtree; choose the one to keep, and run cox mirror promote --from there")
+		return 0, errors.New(splitProblem)
 	case !source.yieldsTo(target):
 		return 0, fmt.Errorf("%s at %s is a standby, or is moving to another cluster; see cox mirror status there", source.Path, source.Address)
 	case target.is(wire.MirrorStandby) && !target.holds(source.record.Settled):
@@ -91,7 +91,7 @@ func advance(source, target *site) (step, error) {
 	case !target.is(wire.MirrorPromoted):
 		return promote, nil
 	case !target.holds(source.record.Settled):
-		return 0, fmt.Errorf("%s at %s may hold writes that were never mirrored; export them, then run cox mirror reset there", source.Path, source.Address)
+		return 0, fmt.Errorf("%s at %s may hold writes that were never mirrored; save them with cox --stale export before cox mirror reset there discards them", source.Path, source.Address)
 	}
 	return reverse, nil
 }

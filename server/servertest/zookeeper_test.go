@@ -253,3 +253,35 @@ func TestSetWatchesFromBeforeAPromotionFire(t *testing.T) {
 		}
 	})
 }
+
+func TestSupersededSubtreeDisconnectsZooKeeperClients(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startZooKeeper(t, 1)
+		native := c.Client(t)
+		var client juteclient.Client
+		attach(t, c, &client)
+		read := jute.Request{Op: jute.OpExists, Path: "/app", Watch: true}
+		_, err := client.Do(read)
+		must(t, err)
+		freeze := wire.MirrorCommand{Action: wire.MirrorFreeze, Path: "/app", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
+		if err := native.Mirror(t.Context(), freeze); err != nil {
+			t.Fatal(err)
+		}
+		records, err := native.Mirrors(t.Context(), "/app")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := native.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorSupersede, Path: "/app", Settled: records[0].Settled}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.Do(read); err == nil {
+			t.Error("the watcher is still connected")
+		}
+		_ = client.Cut()
+		attach(t, c, &client)
+		if reply, err := client.Do(read); err != nil || reply.Code != jute.CodeConnectionLoss {
+			t.Errorf("a read returns %+v, %v", reply, err)
+		}
+		_ = client.Cut()
+	})
+}

@@ -130,3 +130,24 @@ func TestPromotionBesideTheKeysDropsSourceRevisions(t *testing.T) {
 		}
 	})
 }
+
+func TestSupersededKeysServeOnlySerializableReads(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, successor := start(t, 1), start(t, 1)
+		e, ctx := c.etcd(0), c.ctx
+		must(e.Put(ctx, "a", ""))
+		live, _ := watch(ctx, e, "a")
+		m := &mirror.Mirror{Source: c.side("/etcd"), Target: successor.side("/etcd"), Timeout: time.Minute, Notify: func(mirror.Event) {}}
+		must(0, m.Reset(ctx))
+		must(mirror.Promote(ctx, successor.Client(t), "/etcd", 0, false, time.Minute))
+		must(0, m.Supersede(ctx, false))
+
+		if got, err := live.Recv(); err == nil {
+			t.Errorf("the watcher is still connected, and got %v", got)
+		}
+		c.wantError(errorOf(e.Get(ctx, "a")), "has moved")
+		absent := clientv3.Compare(clientv3.CreateRevision("a"), "=", 0)
+		c.wantError(errorOf(e.Txn(ctx).If(absent).Then(clientv3.OpPut("a", "")).Else(clientv3.OpGet("a")).Commit()), "has moved")
+		must(e.Get(ctx, "a", clientv3.WithSerializable()))
+	})
+}
