@@ -1,0 +1,6 @@
+// Package revocation compares the records of users and roles, so that a standby can accept a revocation
+// and its mirror can preserve it.
+//
+// A revocation is the name of a removed right, such as "user web", "user web token ci" or
+// "role app w /app". A token keeps its name when it is rotated. The names are part of feature level 13.
+package revocation
