@@ -80,7 +80,7 @@ func (r *StatusReporter) reportMoves() (moved bool) {
 	for _, m := range mirrors {
 		if m.Successor != (wire.Successor{}) {
 			moved = true
-			r.session.Out.Note("connected to %s, where %s is read-only and has no locks or registrations; its clients belong at %s",
+			r.session.Out.Note("connected to %s, where %s accepts no writes, locks or registrations because of a move to %s",
 				r.session.Server(), m.Path, m.Successor.Address)
 		}
 	}
