@@ -34,7 +34,7 @@ func mirrorVerb() *verb {
 				parse.Setting("", "sequence-gap", "N", "promote: versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
 				parse.Flag("", "access", "run: keep users, roles, quotas and namespaces equal to the source's"),
 				parse.Flag("", "both-ways", "run: after a switch-over, continue in the other direction"),
-				parse.Setting("", "max-wait", "DURATION", "switch: the longest session timeout or lease TTL to wait for (default 1m)"),
+				parse.Setting("", "max-wait", "DURATION", "switch, promote: the longest session timeout or lease TTL to wait for (default 1m)"),
 				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
 				parse.Flag("", "force", "switch: ignore longer timeouts; promote: accept an incomplete or outdated copy; reset: replace the nodes at PATH"),
 			},
@@ -53,14 +53,17 @@ locks are released or have expired, promotes the standby, and makes the source a
 after an interruption, or add --undo.
 
 promote is for a lost source. It stops the mirror for good and makes the subtree writable, with
-fences above the source's. With --from, it also makes the source read-only. reset --force turns a
-subtree that has data, was promoted or follows another source into a new standby. forget removes the
-record of a promoted mirror.
+fences above the source's. With --from, it switches over instead if the source responds; repeat it
+when a lost source returns, to make that read-only. Without --from, both clusters may accept writes.
+
+reset --force turns a subtree that has data, was promoted or follows another source into a new
+standby, and discards every write that the source lacks. forget removes the record of a promoted
+mirror.
 
   cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181 --both-ways
   cox -s standby:7181 mirror status --max-lag 10s
   cox -s standby:7181 mirror switch /app --from a:7181,b:7181,c:7181
-  cox -s standby:7181 mirror promote /app`,
+  cox -s standby:7181 mirror promote /app --from a:7181,b:7181,c:7181`,
 		run: runMirror, readOnly: actionIs("status"),
 	}
 }
@@ -68,7 +71,7 @@ record of a promoted mirror.
 // mirrorOptions lists the actions that take each option. Those of the source count as "from".
 var mirrorOptions = map[string][]string{
 	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
-	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch"}, "undo": {"switch"},
+	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch", "promote"}, "undo": {"switch"},
 	"force": {"switch", "promote", "reset"},
 }
 
@@ -112,7 +115,8 @@ func runMirror(c *call) error {
 	case action == "run":
 		return c.explainMirror(m.Run(c.ctx))
 	case !c.Has("force"):
-		return c.Misuse("mirror reset discards the nodes at %s in the target; add --force to confirm", parse.Quote(path))
+		return c.Misuse("mirror reset discards every write to %s that %s holds and %s lacks, and likewise changes to mirrored users; add --force to accept that loss",
+			parse.Quote(path), m.Target.Address, m.Source.Address)
 	}
 	if err := m.Reset(c.ctx); err != nil {
 		return c.explainMirror(err)
@@ -137,10 +141,14 @@ func (c *call) explainMirror(err error) error {
 		return nil
 	case ofSource:
 		c.shell.hint = "check the --from options"
+	case errors.Is(err, mirror.ErrOutdatedSource):
+		c.shell.hint = "nothing was changed; see mirror status in that source"
 	case errors.Is(err, mirror.ErrOtherSource):
-		c.shell.hint = "mirror promote --from keeps the standby's data and makes this source read-only; mirror reset --force replaces it with this source's"
-	case errors.Is(err, mirror.ErrPromoted), errors.Is(err, client.ErrNotEmpty):
-		c.shell.hint = "mirror reset --force replaces the target's data with the source's"
+		c.shell.hint = "the standby may hold writes that this source lacks; check the --from options, and see mirror status"
+	case errors.Is(err, mirror.ErrPromoted):
+		c.shell.hint = "this cluster may hold the only copy of recent writes; mirror run --both-ways follows whichever cluster is the standby"
+	case errors.Is(err, client.ErrNotEmpty):
+		c.shell.hint = "check that --from names the source, and that cox is connected to the standby; see help mirror"
 	default:
 		return err
 	}
@@ -166,7 +174,7 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 	switch whole := source.root == "" && c.shell.root == ""; {
 	case c.Has("access") && !whole:
 		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
-	case c.Has("access"), c.Args[0] == "switch" && whole: // a switch-over does as the mirror does
+	case c.Has("access"), c.Args[0] != "run" && whole: // the other actions do as the mirror does
 		m.Access = accessMirror{c, m.Notify}
 	}
 	return m, nil

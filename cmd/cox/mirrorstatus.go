@@ -30,6 +30,7 @@ type mirrorRecord struct {
 	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
 	Lossless        bool               `json:"lossless,omitempty"` // the promotion
 	CopiesAccess    bool               `json:"copies_access,omitempty"`
+	Revoked         []string           `json:"revoked,omitempty"` // in this cluster only
 	MovedTo         string             `json:"moved_to,omitempty"`
 	DirectWrites    int64              `json:"direct_writes"`
 	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
@@ -49,7 +50,7 @@ func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
 		r := mirrorRecord{
 			Path: m.Path, State: standby.StateOf(&m, now), SourceCluster: m.Source.String(), SourcePath: m.SourcePath,
 			SourceZxid: m.Checkpoint.Zxid.String(), Resyncs: m.Resyncs, Problem: m.Problem, DirectWrites: m.Rejected, CopiesAccess: m.Access,
-			of: m,
+			Revoked: m.Revoked, of: m,
 		}
 		if lag, known := standby.Lag(&m, now); known {
 			r.LagMS = new(lag.Milliseconds())
@@ -86,7 +87,8 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		}
 		line(r.of.Outgoing(), "successor", "%s at %s", r.of.Successor.Path, r.MovedTo)
 		line(r.State == standby.Switching, "problem", "read-only until cox mirror switch finishes; run it again if it was interrupted, or add --undo")
-		line(r.State == standby.Superseded, "problem", "read-only; run cox mirror switch again, or cox mirror reset after a failover")
+		line(r.State == standby.Superseded, "problem", "outdated; if cox mirror switch was interrupted, run it again")
+		line(r.State == standby.Superseded, "to fail back", "save unmirrored writes with cox --stale export; cox mirror reset here discards them")
 		line(!r.of.Outgoing(), "source", "%s in cluster %s", r.SourcePath, r.SourceCluster)
 		line(!r.of.Outgoing(), "source zxid", "%s", r.SourceZxid)
 		line(!r.of.Checkpoint.Complete(), "copied up to", "%s", r.of.Checkpoint.Next)
@@ -94,10 +96,13 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 			line(true, "lag", "%v", time.Duration(*r.LagMS)*time.Millisecond)
 		}
 		line(r.CopiesAccess && r.of.Phase == wire.MirrorStandby, "users", "copied by mirror run --access")
+		for _, name := range r.Revoked {
+			line(true, "revoked here", "%s; revoke it in the other cluster too", name)
+		}
 		line(r.Resyncs > 0, "resyncs", "%d", r.Resyncs)
 		line(r.Problem != "", "problem", "%s", r.Problem)
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
-		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror promote again")
+		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror switch or promote again")
 		line(r.Fence != "", "fences above", "%s", r.Fence)
 		line(r.Fence != "", "last current", "%s", r.lastCurrent())
 		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))
@@ -111,7 +116,7 @@ func (r *mirrorRecord) lastCurrent() string {
 	}
 	when := time.UnixMilli(r.CurrentAsOfMS).UTC().Format(time.RFC3339)
 	if r.Lossless {
-		return when + ", at the switch-over; no write was lost"
+		return when + ", at the switch-over; only ephemeral nodes and leased keys stayed behind"
 	}
 	if r.PromotionLagMS != nil {
 		when += fmt.Sprintf(", %v before the promotion", time.Duration(*r.PromotionLagMS)*time.Millisecond)
@@ -138,6 +143,11 @@ func (c *call) mirrorStatus(path string) error {
 	mirrors, err := cl.Mirrors(ctx, path)
 	if err != nil {
 		return err
+	}
+	if len(mirrors) == 0 && path == "/" { // the only path that needs no permission
+		if _, _, err := cl.Exists(ctx, path); err != nil {
+			c.out.Note("mirrors whose root you cannot read are not shown")
+		}
 	}
 	all := newMirrorsRecord(mirrors...)
 	if err := c.print(all); err != nil || !checked {

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -16,6 +17,48 @@ type Access interface {
 
 	// Copy makes the target's records equal to the source's, if root is still a standby.
 	Copy(source, target *client.Client, root string) error
+}
+
+var errAccessNeeded = errors.New("this mirror also copies the users, so the command needs an administrator outside any namespace")
+
+// sharesAccess reports whether users have been mirrored between the two clusters, in either direction.
+// Either record suffices, because a failover changes only one.
+func (s *switchOver) sharesAccess() bool {
+	return s.from.record.Access && s.from.pairedWith(s.to) || s.to.record.Access && s.to.pairedWith(s.from)
+}
+
+// syncAccess brings the target's users up to date, if a mirror copies users in either direction.
+func (s *switchOver) syncAccess(ctx context.Context) error {
+	switch {
+	case !s.to.record.Access && !s.from.record.Access:
+		return nil
+	case s.Access == nil:
+		return errAccessNeeded
+	case !s.sharesAccess(): // the target is a new cluster, whose users the source is about to follow
+		if err := s.Access.Check(s.source, s.target); err != nil {
+			return err
+		}
+	}
+	switch err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess}); {
+	case errors.Is(err, client.ErrNodeExists):
+		s.announce(Event{"access", s.Target.Address + " gets its users from another mirror; changes to them at " + s.Source.Address + " will be lost"})
+		return nil
+	case err != nil:
+		return accessError(err)
+	}
+	return s.copyAccess()
+}
+
+// freezeAccess makes the users of a read-only source a copy of the target's, if they are mirrored.
+func (s *switchOver) freezeAccess(ctx context.Context) error {
+	if !s.to.record.Access || s.from.record.Access {
+		return nil
+	}
+	err := s.back.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+	if errors.Is(err, client.ErrNodeExists) { // the source gets its users from elsewhere
+		return nil
+	}
+	return err
 }
 
 // followAccess copies the source's records, unless the link has copied them since they last changed.
@@ -49,13 +92,13 @@ func (l *link) followAccess(ctx context.Context) error {
 	return nil
 }
 
-// claimAccess checks the target before its users are first replaced, and records that they are.
+// claimAccess checks the target before its users are first replaced, and lets the link replace them.
 func (l *link) claimAccess(ctx context.Context) error {
 	record, err := l.record(ctx, l.target, l.Target.Path)
-	if err != nil || record.Access {
-		return err
+	if err == nil && !record.Access {
+		err = l.Access.Check(l.source, l.target)
 	}
-	if err := l.Access.Check(l.source, l.target); err != nil {
+	if err != nil {
 		return err
 	}
 	return l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})

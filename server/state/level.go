@@ -97,6 +97,8 @@ var changes = [LevelNewest + 1]string{
 		"etcd's revision advances only when a key changes, and an election restarts the TTLs of etcd leases",
 
 	LevelProgress: "a promotion keeps versions unless --sequence-gap is given, " +
+		"mirrored users can only be revoked in a standby, clients retry the writes that a switch-over rejects, " +
+		"a switch-over keeps remaining TTLs and the order of zxids, a superseded source rejects reads in transactions, " +
 		"locks, elections and queue consumers keep working at a full quota, memory or disk, " +
 		"rate limiters take tokens without conflicts, a released queue item keeps the place that it got after a delay, " +
 		"TTLs keep time when commits take longer than 400 ms, " +

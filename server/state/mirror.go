@@ -27,49 +27,6 @@ func (s *State) findMirror(path string) (int, bool) {
 	return slices.BinarySearchFunc(s.mirrors, path, func(m wire.MirrorState, path string) int { return nodepath.Compare(m.Path, path) })
 }
 
-// readOnlyAt returns the read-only subtree that contains path, or nil.
-func (s *State) readOnlyAt(path string) *wire.MirrorState {
-	i, found := s.findMirror(path)
-	if !found {
-		i--
-	}
-	if i < 0 || s.mirrors[i].Phase == wire.MirrorPromoted || !nodepath.Within(path, s.mirrors[i].Path) || access.Reserved(path) {
-		return nil
-	}
-	return &s.mirrors[i]
-}
-
-func (s *State) hasStandby() bool {
-	return slices.ContainsFunc(s.mirrors, func(m wire.MirrorState) bool { return m.Phase != wire.MirrorPromoted })
-}
-
-// directWriter is a client that writes outside a mirror's batch.
-type directWriter struct {
-	state *State
-	by    *access.Caller
-	user  string
-}
-
-// Veto rejects and counts writes to read-only subtrees; see [znode.Txn].
-func (w directWriter) Veto(path string) *znode.Error {
-	s, by := w.state, w.by
-	m := s.readOnlyAt(path)
-	if m == nil {
-		return nil
-	}
-	// Namespaces are not mirrored, so administrators must be able to create and delete them here.
-	if m.Phase == wire.MirrorStandby && by.Administrator() && slices.ContainsFunc(s.request.Ops, definesNamespace) &&
-		(path == access.NamespaceParent || nodepath.Parent(path) == access.NamespaceParent) {
-		rewind(m, path)
-		return nil
-	}
-	m.Rejected++
-	m.RejectedPath, m.RejectedUser, m.RejectedMS = path, w.user, s.header.TimeMS
-	return &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: m.ReadOnlyDetail()}
-}
-
-func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
-
 // rewind makes the mirror copy the nodes from path onward again.
 func rewind(m *wire.MirrorState, path string) {
 	next := nodepath.Rebase(path, m.Path, "/")
@@ -112,11 +69,16 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case !found:
 		return mirrorError(wire.CodeNoNode, c.Path, "no mirror has this root")
 	}
+	if follows && s.mirrors[i].Access && txn.Caller.Administrator() { // older mirrors claim only once
+		s.addCopier(&s.mirrors[i], by)
+	}
 	switch m := &s.mirrors[i]; {
+	case c.Action == wire.MirrorConfirm && s.level >= LevelProgress:
+		return confirmRevocation(txn.Caller, m, c.Problem)
 	case c.Action == wire.MirrorPromote:
 		return s.promote(txn, m, c)
 	case c.Action == wire.MirrorClaimAccess && s.level >= LevelSwitch:
-		return s.claimAccess(txn.Caller, m)
+		return s.claimAccess(by, m)
 	case c.Action == wire.MirrorReportSplit && s.level >= LevelSwitch:
 		if m.Phase != wire.MirrorPromoted {
 			return mirrorError(wire.CodeMismatch, c.Path, "the subtree is read-only")
@@ -125,7 +87,7 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case c.Action == wire.MirrorForget && m.Outgoing():
 		return mirrorError(wire.CodeBadArguments, c.Path, "forgetting this record would let two clusters accept writes; see cox mirror status")
 	case c.Action == wire.MirrorForget && m.Phase != wire.MirrorPromoted:
-		return mirrorError(wire.CodeBadArguments, c.Path, "promote the standby first")
+		return mirrorError(wire.CodeBadArguments, c.Path, "%s", s.promotionAdvice("promote the standby first"))
 	case c.Action == wire.MirrorForget:
 		s.forgetMirror(i)
 	case !follows:
@@ -139,21 +101,6 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	default:
 		return s.applyBatch(txn, m, c)
 	}
-	return nil
-}
-
-// claimAccess makes m the mirror that copies users. Two could undo each other's revocations, once a
-// switch-over has reversed one of them.
-func (s *State) claimAccess(caller *access.Caller, m *wire.MirrorState) *znode.Error {
-	if !caller.Administrator() {
-		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")
-	}
-	for i := range s.mirrors {
-		if other := &s.mirrors[i]; other != m && other.Access {
-			return mirrorError(wire.CodeNodeExists, m.Path, "the mirror at %s already copies the users; remove --access from this one", other.Path)
-		}
-	}
-	m.Access = true
 	return nil
 }
 
@@ -193,7 +140,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	if found {
 		m.Fence = s.mirrors[i].Fence // the previous source's fences may still be in use
 		if next := s.mirrors[i].Successor; next.Cluster == m.Source {
-			m.Successor, m.Access = next, s.mirrors[i].Access
+			m.Successor, m.Access, m.Revoked = next, s.mirrors[i].Access, s.mirrors[i].Revoked
 		}
 	}
 	// Moving past the source's zxids exposes a client that arrives before the promotion. A short zxid
@@ -241,7 +188,7 @@ func (s *State) checkLoop(c *wire.MirrorCommand) *znode.Error {
 	case c.Batch.Source == self:
 		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source and the target are the same cluster")
 	case slices.Contains(c.Batch.Upstream, self):
-		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source is itself a standby of this cluster; promote it first")
+		return mirrorError(wire.CodeBadArguments, c.Path, "mirror loop: the source is itself a standby of this cluster; %s", s.promotionAdvice("promote it first"))
 	}
 	return nil
 }

@@ -45,8 +45,14 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 	out, list := wire.BeginEphemeralsResult(out)
 	p, start := newPage(req.Limit), len(out)
 	for _, m := range r.view.State.Mirrors() {
-		if nodepath.Compare(m.Path, req.After) <= 0 || !nodepath.Overlap(m.Path, req.Path) || !visible.Path(r.view.Caller, tree, m.Path) {
+		if nodepath.Compare(m.Path, req.After) <= 0 || !nodepath.Overlap(m.Path, req.Path) {
 			continue
+		}
+		if !visible.Path(r.view.Caller, tree, m.Path) {
+			if m.Successor == (wire.Successor{}) || len(r.view.Caller.ReadableBelow(m.Path)) == 0 {
+				continue
+			}
+			m.RejectedUser = "" // the users of a part may learn where it has moved
 		}
 		if p.full(len(out) - start) {
 			break
@@ -59,6 +65,9 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 
 // redactMirror removes the names of descendants from m if the client may read only its root.
 func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
+	if !r.view.Caller.Administrator() {
+		m.Revoked, m.Copiers = nil, nil
+	}
 	root := tree.Get(m.Path)
 	if c := r.view.Caller; root == nil || c.AllowedThroughout(access.Read, m.Path) || c.Allowed(access.Admin, m.Path, root.ACL()) {
 		return
@@ -76,7 +85,7 @@ func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
 
 // changes serves the batch that follows a mirror's checkpoint.
 func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
-	b := batcher{View: &r.view, tree: tree, anonymous: r.view.State.CallerOf(access.Identity{}), MirrorBatch: wire.MirrorBatch{
+	b := batcher{View: &r.view, tree: tree, stamps: req.Stamps, anonymous: r.view.State.CallerOf(access.Identity{}), MirrorBatch: wire.MirrorBatch{
 		Source: wire.Cluster(r.view.State.Cluster()), Path: req.Path, Fence: r.zxid, From: wire.Checkpoint{Zxid: req.Since, Next: req.After},
 	}}
 	var err *znode.Error
@@ -98,6 +107,9 @@ func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 		r.fail(wire.Code(err.Code), err)
 		return
 	}
+	if r.view.State.Superseded(req.Path, true) != nil {
+		b.Current = false // so that its other standbys report a lag
+	}
 	out, frame := wire.BeginReply(slices.Grow(r.out, batchHeadBytes+b.bytes), r.xid, r.zxid)
 	r.out = wire.EndFrame(wire.AppendMirrorBatch(out, &b.MirrorBatch), frame)
 }
@@ -110,6 +122,7 @@ type batcher struct {
 	wire.MirrorBatch
 	tree      *znode.Tree
 	anonymous *access.Caller
+	stamps    bool // list stamps instead of nodes
 
 	bytes   int    // of the encoded deltas
 	scratch []byte // for measuring them
@@ -129,6 +142,8 @@ func (b *batcher) fill() *znode.Error {
 		return &znode.Error{Code: znode.CodeTooMany, Path: b.Path, Detail: "too many clusters feed this subtree; shorten the chain of mirrors"}
 	case resyncing:
 		return nil // the subtree matches no state of its own source
+	case b.stamps:
+		b.To.Zxid = b.State.Zxid()
 	case b.From.Next == "/" || b.From.Zxid < settled || !b.resumable():
 		b.To = wire.Checkpoint{Zxid: b.State.Zxid(), Next: "/"}
 		b.addKeys()
@@ -317,6 +332,13 @@ func durable(n *znode.Node) *znode.Node {
 }
 
 func (b *batcher) put(n *znode.Node) znode.Delta {
+	if b.stamps {
+		d := znode.Delta{Op: znode.DeltaStamp, Record: n.Record()}
+		if d.Kind == znode.TTL {
+			d.AgeMS = int64(b.State.Sessions().Clock()) - d.TouchMS
+		}
+		return d
+	}
 	return znode.Delta{
 		Op: znode.DeltaPut, Record: n.Record(),
 		Private: !b.anonymous.Allowed(access.Read, n.Path(), n.ACL()), Namespaced: b.State.Access().NamespaceAt(n.Path()) != "",
