@@ -178,7 +178,7 @@ func knownOp(k znode.OpKind, r *Request) bool {
 	case znode.OpIncr:
 		return !r.NoIncr
 	case znode.OpDraw:
-		return !r.NoDraw
+		return !r.NoProgress
 	case znode.OpCreate, znode.OpDelete, znode.OpSet, znode.OpCheck, znode.OpDeleteTree, znode.OpCopyTree, znode.OpMoveTree, znode.OpRead:
 		return true
 	}

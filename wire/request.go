@@ -58,8 +58,8 @@ type Request struct {
 	// NoBreaks makes Decode skip the Level and Keys of a [MirrorBatch]. Reset keeps it.
 	NoBreaks bool
 
-	// NoDraw makes Decode treat [znode.OpDraw] as unknown. Reset keeps it.
-	NoDraw bool
+	// NoProgress makes Decode treat Find and [znode.OpDraw] as unknown. Reset keeps it.
+	NoProgress bool
 
 	// NoCounters makes Decode skip the [znode.Counters] of a create or set. Reset keeps it.
 	NoCounters bool
@@ -129,13 +129,16 @@ type WatchSpec struct {
 	Since   znode.Zxid // start with the changes after this zxid
 }
 
-// Known reports whether r.Kind is known, taking NoAccess, NoZooKeeper, NoIncr, NoNamespaces and
-// NoMirror into account.
+// Known reports whether r.Kind is known, taking NoAccess, NoZooKeeper, NoIncr, NoNamespaces,
+// NoMirror and NoProgress into account.
 func (r *Request) Known() bool {
 	if r.NoNamespaces && (r.Kind == RotateToken || r.Kind == Namespaces || r.Kind == Usage) {
 		return false
 	}
 	if r.NoMirror && (r.Kind == Mirror || r.Kind == Changes || r.Kind == Mirrors) {
+		return false
+	}
+	if r.NoProgress && r.Kind == Find {
 		return false
 	}
 	if r.NoAccess && (r.Kind == SetACL || r.Kind == GetACL || r.Kind == Access || r.Kind == Quotas) {
@@ -178,7 +181,7 @@ func (r *Request) Reset() {
 		NoAccess:       r.NoAccess,
 		NoZooKeeper:    r.NoZooKeeper,
 		NoIncr:         r.NoIncr,
-		NoDraw:         r.NoDraw,
+		NoProgress:     r.NoProgress,
 		NoKeys:         r.NoKeys,
 		NoSequences:    r.NoSequences,
 		NoNamespaces:   r.NoNamespaces,

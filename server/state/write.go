@@ -30,7 +30,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req.NoNamespaces = brief || s.level < LevelNamespaces
 	req.NoMirror = brief || s.level < LevelMirror
 	req.NoBreaks = s.level < LevelBreaks
-	req.NoDraw = s.level < LevelProgress
+	req.NoProgress = s.level < LevelProgress
 	req.NoCounters = s.level < LevelSkips
 	req.NoSwitch = s.level < LevelSwitch
 	req.NoKeepVersions = s.level < LevelProgress
