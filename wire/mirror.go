@@ -444,17 +444,17 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 		Action: MirrorAction(d.Choice()), Path: d.String(), RequestedMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
 		Force: d.Bool(), SequenceGap: d.Int(),
 	}
-	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, !r.NoBreaks, !r.NoKeepVersions); refusal != nil {
+	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, !r.NoBreaks, !r.NoProgress); refusal != nil {
 		return refusal
 	}
 	if !r.NoSwitch && fields >= mirrorCommandFields+3 {
 		r.Mirror.Settled, r.Mirror.Successor, r.Mirror.WaitMS = znode.Zxid(d.Uint()), decodeSuccessor(d), d.Int()
 		fields -= 3
-		if !r.NoKeepVersions && fields > mirrorCommandFields {
+		if !r.NoProgress && fields > mirrorCommandFields {
 			r.Mirror.KeepVersions = d.Bool()
 			fields--
 		}
-		if !r.NoKeepVersions && fields > mirrorCommandFields {
+		if !r.NoProgress && fields > mirrorCommandFields {
 			r.Mirror.Order = d.Uint()
 			fields--
 		}
@@ -477,7 +477,7 @@ func decodeChanges(d *Decoder, r *Request) {
 	r.Path, r.Source = d.String(), decodeCluster(d)
 	from := decodeCheckpoint(d)
 	r.Since, r.After = from.Zxid, from.Next
-	if !r.NoKeepVersions && fields > 3 {
+	if !r.NoProgress && fields > 3 {
 		r.Stamps = d.Bool()
 		fields--
 	}

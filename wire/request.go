@@ -58,18 +58,16 @@ type Request struct {
 	// NoBreaks makes Decode skip the Level and Keys of a [MirrorBatch]. Reset keeps it.
 	NoBreaks bool
 
-	// NoProgress makes Decode treat Find and [znode.OpDraw] as unknown. Reset keeps it.
-	NoProgress bool
-
 	// NoCounters makes Decode skip the [znode.Counters] of a create or set. Reset keeps it.
 	NoCounters bool
 
 	// NoSwitch makes Decode skip the Settled, Successor and WaitMS of a [MirrorCommand]. Reset keeps it.
 	NoSwitch bool
 
-	// NoKeepVersions makes Decode skip the KeepVersions, Order and stamps of a [MirrorCommand], and the
+	// NoProgress makes Decode treat Find and [znode.OpDraw] as unknown, as below feature level 13.
+	// It also skips the KeepVersions, Order and stamps of a [MirrorCommand], and the
 	// Stamps of Changes. Reset keeps it.
-	NoKeepVersions bool
+	NoProgress bool
 
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
@@ -177,28 +175,27 @@ const requestKeepMax = 64
 // Reset clears r for reuse. It retains the capacity of short slices but no references to data.
 func (r *Request) Reset() {
 	*r = Request{
-		ShareData:      r.ShareData,
-		NoAccess:       r.NoAccess,
-		NoZooKeeper:    r.NoZooKeeper,
-		NoIncr:         r.NoIncr,
-		NoProgress:     r.NoProgress,
-		NoKeys:         r.NoKeys,
-		NoSequences:    r.NoSequences,
-		NoNamespaces:   r.NoNamespaces,
-		NoMirror:       r.NoMirror,
-		NoBreaks:       r.NoBreaks,
-		NoCounters:     r.NoCounters,
-		NoSwitch:       r.NoSwitch,
-		NoKeepVersions: r.NoKeepVersions,
-		ZooKeeper:      r.ZooKeeper,
-		Ops:            emptied(r.Ops),
-		Reads:          emptied(r.Reads),
-		DataPaths:      emptied(r.DataPaths),
-		ExistPaths:     emptied(r.ExistPaths),
-		ChildPaths:     emptied(r.ChildPaths),
-		If:             emptied(r.If),
-		Else:           emptied(r.Else),
-		WatchList:      emptied(r.WatchList),
+		ShareData:    r.ShareData,
+		NoAccess:     r.NoAccess,
+		NoZooKeeper:  r.NoZooKeeper,
+		NoIncr:       r.NoIncr,
+		NoKeys:       r.NoKeys,
+		NoSequences:  r.NoSequences,
+		NoNamespaces: r.NoNamespaces,
+		NoMirror:     r.NoMirror,
+		NoBreaks:     r.NoBreaks,
+		NoCounters:   r.NoCounters,
+		NoSwitch:     r.NoSwitch,
+		NoProgress:   r.NoProgress,
+		ZooKeeper:    r.ZooKeeper,
+		Ops:          emptied(r.Ops),
+		Reads:        emptied(r.Reads),
+		DataPaths:    emptied(r.DataPaths),
+		ExistPaths:   emptied(r.ExistPaths),
+		ChildPaths:   emptied(r.ChildPaths),
+		If:           emptied(r.If),
+		Else:         emptied(r.Else),
+		WatchList:    emptied(r.WatchList),
 	}
 }
 

@@ -30,10 +30,9 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req.NoNamespaces = brief || s.level < LevelNamespaces
 	req.NoMirror = brief || s.level < LevelMirror
 	req.NoBreaks = s.level < LevelBreaks
-	req.NoProgress = s.level < LevelProgress
 	req.NoCounters = s.level < LevelSkips
 	req.NoSwitch = s.level < LevelSwitch
-	req.NoKeepVersions = s.level < LevelProgress
+	req.NoProgress = s.level < LevelProgress
 	var detail string
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)
