@@ -74,26 +74,22 @@ func (c *Client) Children(ctx context.Context, path string, opts ...ReadOption) 
 	if wanted != nil {
 		o.watch = &w // which is the caller's when all pages have been read
 	}
-	var pages [][]string
-	for after := ""; ; {
-		names, more, stat, err := c.childNames(ctx, path, after, &o)
+	var earlier []string
+	for {
+		names, more, stat, err := c.childNames(ctx, path, earlier, &o)
 		if err != nil {
 			if w != nil {
 				w.Close()
 			}
 			return nil, Stat{}, err
 		}
-		pages = append(pages, names)
 		if more {
-			after = names[len(names)-1]
+			earlier = slices.Grow(names, int(min(max(stat.NumChildren-int64(len(names)), 0), namesAheadMax)))
 			o.nextPage()
 			continue
 		}
 		if wanted != nil {
 			*wanted = w
-		}
-		if len(pages) > 1 {
-			names = slices.Concat(pages...)
 		}
 		return names, stat, nil
 	}
@@ -158,14 +154,21 @@ func (c *Client) page(ctx context.Context, path, after string, limit int, o *rea
 	return p, c.decoded(cl, children, path, err)
 }
 
-// childNames reads the names of a page.
-func (c *Client) childNames(ctx context.Context, path, after string, o *readOptions) (names []string, more bool, stat Stat, err error) {
+// namesAheadMax limits the names that are allocated before their pages arrive.
+const namesAheadMax = 1 << 20
+
+// childNames appends the next page to the names of the earlier ones.
+func (c *Client) childNames(ctx context.Context, path string, earlier []string, o *readOptions) (names []string, more bool, stat Stat, err error) {
+	var after string
+	if len(earlier) > 0 {
+		after = earlier[len(earlier)-1]
+	}
 	cl, err := c.read(ctx, children, &wire.Request{Kind: wire.Children, Path: path, After: after}, o)
 	if err != nil {
 		return nil, false, Stat{}, err
 	}
-	names, more, stat, err = wire.DecodeChildNames(cl.Result)
-	if err == nil && more && len(names) == 0 {
+	names, more, stat, err = wire.AppendChildNames(earlier, cl.Result)
+	if err == nil && more && len(names) == len(earlier) {
 		err = errEmptyPage
 	}
 	return names, more, stat, c.decoded(cl, children, path, err)

@@ -167,6 +167,10 @@ func (d *Decoder) StringBytes() []byte {
 	if !ok {
 		return nil
 	}
+	if n := int(code & msgpcode.FixedStrMask); msgpcode.IsFixedString(code) && n < d.left() { // most names
+		d.off += 1 + n
+		return d.in[d.off-n : d.off : d.off]
+	}
 	if !msgpcode.IsString(code) {
 		d.Fail(want + " is expected")
 		return nil

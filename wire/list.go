@@ -131,7 +131,12 @@ func DecodeChildren(result []byte, visit func(Entry)) (more bool, stat znode.Sta
 // DecodeChildNames is like [DecodeChildren] but returns only the names. They share one copy of the
 // result, which stays in memory as long as any of them is referenced.
 func DecodeChildNames(result []byte) (names []string, more bool, stat znode.Stat, err error) {
-	more, stat, err = decodeChildren(result, func(d *Decoder) { names = decodeNames(d, string(result)) })
+	return AppendChildNames(nil, result)
+}
+
+// AppendChildNames is like [DecodeChildNames], but appends to the names of earlier pages.
+func AppendChildNames(names []string, result []byte) (_ []string, more bool, stat znode.Stat, err error) {
+	more, stat, err = decodeChildren(result, func(d *Decoder) { names = decodeNames(d, string(result), names) })
 	return names, more, stat, err
 }
 
@@ -170,11 +175,11 @@ func DecodeList(result []byte, visit func(Entry)) (more bool, asOf znode.Zxid, e
 	return more, asOf, d.End()
 }
 
-// decodeNames reads a list of entries, stopping at the first error, and returns their names as
+// decodeNames reads a list of entries, stopping at the first error, and appends their names as
 // substrings of all, which must equal d's input.
-func decodeNames(d *Decoder, all string) []string {
+func decodeNames(d *Decoder, all string, names []string) []string {
 	n := d.Array(0, listLengthMax)
-	names := slices.Grow([]string(nil), min(n, d.left()/4)) // n is untrusted
+	names = slices.Grow(names, min(n, d.left()/4)) // n is untrusted
 	for range n {
 		var more Fields // fields after the name
 		if d.arrayNext() {

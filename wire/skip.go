@@ -38,6 +38,8 @@ func (d *Decoder) skipOne() (n uint64, isArray bool) {
 	code, ok := d.code("a value")
 	switch {
 	case !ok:
+	case msgpcode.IsString(code):
+		d.StringBytes()
 	case d.arrayNext():
 		n, _ = d.arrayLength()
 		return n, true
@@ -51,8 +53,6 @@ func (d *Decoder) skipOne() (n uint64, isArray bool) {
 			break
 		}
 		d.off += width
-	case msgpcode.IsString(code):
-		d.StringBytes()
 	case msgpcode.IsBin(code):
 		d.Bytes()
 	default:
