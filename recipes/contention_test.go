@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -150,10 +151,48 @@ func TestRateLimiterPassesDeadWaiters(t *testing.T) {
 		c := d.dial()
 		must(t, recipes.NewRateLimiter(c, "/r", 5, 1).SetLimit(within(t), 5, 1))
 		dead := client.CreateOp("/r/turn-", []byte("1"), client.Ephemeral(), client.Sequential())
-		must(t, errorOf(c.Multi(within(t), dead, dead, dead)))
+		must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{dead}, 40)...)))
 		wait := waitingForTokens(5, 1, 1)(d.dial())
 		d.takes(time.Second, 2*time.Second+2*slowCommit, wait)
 		d.takes(0, 200*time.Millisecond+slowCommit, wait)
+	})
+}
+
+func TestRateLimiterServesShortDeadlines(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		const rate, seconds = 5, 6
+		var tokens atomic.Int64
+		d.compete(12, func(c *client.Client) workStep {
+			wait := waitingForTokens(rate, 1, 1)(c)
+			return func(ctx context.Context) error {
+				ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+				defer cancel()
+				if wait(ctx) == nil {
+					tokens.Add(1)
+				}
+				return nil
+			}
+		}, sleeping(seconds*time.Second))
+		if tokens.Load() < rate*seconds/2 {
+			t.Errorf("%d tokens", tokens.Load())
+		}
+	})
+}
+
+// Draws never conflict, so a write that compares the bucket must not depend on a gap between them.
+func TestRateLimiterLetsComparingWritersIn(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		c := d.dial()
+		counts := d.compete(6, waitingForTokens(1000, 1000, 1), func() {
+			time.Sleep(time.Second)
+			d.takes(0, 5*slowCommit, func(ctx context.Context) error { return recipes.NewRateLimiter(c, "/r", 1, 1).SetLimit(ctx, 900, 900) })
+		})
+		const byOlderClient = `{"rate":1000,"burst":1000,"limit":0,"tokens":1000,"taken":0}`
+		must(t, errorOf(c.Set(within(t), "/r", []byte(byOlderClient))))
+		if beside := d.compete(6, waitingForTokens(1000, 1000, 1), sleeping(time.Second)); sumOf(beside) > sumOf(counts)/3 {
+			t.Errorf("processes drew %v beside an older client, and %v alone", beside, counts)
+		}
+		time.Sleep(5 * time.Second) // their backoff ends
 	})
 }
 

@@ -193,6 +193,13 @@ const (
 	// tokenLinePage is the number of waiters whose needs are read. The others count as one token each.
 	tokenLinePage = 4
 
+	// olderClientMemory is how long after its last write an older client is assumed to use a bucket.
+	olderClientMemory = 5 * time.Minute
+
+	// tokenPatience is how many times longer a process goes without tokens than its turn in the line
+	// would leave them unused, before it joins the line.
+	tokenPatience = 10
+
 	// drawsMax is how often [RateLimiter.Allow] draws in vain before it gives up. The first draw
 	// may rest on an old reading.
 	drawsMax = 2

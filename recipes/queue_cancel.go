@@ -46,18 +46,19 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 	}
 }
 
-// locate returns the current path of the item with the given ID, or "".
+// locate returns the current path of the item with the given ID, or "". An item never returns to
+// its first path, so a concurrent retry is not missed.
 func (q *Queue) locate(ctx context.Context, id string) (string, error) {
-	// One page covers the ten IDs that differ in the last digit, so a concurrent retry is not missed.
-	page, err := q.c.ChildrenPage(ctx, q.items(), nodepath.Name(id[:len(id)-1]), queuePageMin, linearizable)
+	if _, there, err := q.c.Exists(ctx, id, linearizable); there || err != nil {
+		return id, err
+	}
+	retried := nodepath.Name(id) + retryInfix
+	page, err := q.c.ChildrenPage(ctx, q.items(), retried, 1, local)
 	if errors.Is(err, client.ErrNoNode) {
 		return "", nil
 	}
-	for _, item := range page.Children {
-		path := nodepath.Join(q.items(), item.Name)
-		if found, _ := splitRetry(path); found == id {
-			return path, nil
-		}
+	if len(page.Children) == 0 || !strings.HasPrefix(page.Children[0].Name, retried) {
+		return "", err
 	}
-	return "", err
+	return nodepath.Join(q.items(), page.Children[0].Name), nil
 }

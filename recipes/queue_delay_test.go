@@ -181,10 +181,14 @@ func TestQueueRetryKeepsACL(t *testing.T) {
 
 func TestQueueCancelSparesOtherItems(t *testing.T) {
 	q := recipes.NewQueue(view(t, tree(t)), "/q")
+	put(t, q, "first")
 	id, err := q.Put(within(t), []byte("a"))
 	must(t, err)
+	for range 20 { // their names sort between those two
+		must(t, errorOf(q.PutAfter(within(t), time.Hour, nil)))
+	}
 	for other, want := range map[string]error{
-		"500-0000000001": client.ErrNoNode, "/other/items/500-0000000000": client.ErrBadArguments, "": client.ErrBadArguments,
+		"500-0000000002": client.ErrNoNode, "/other/items/500-0000000000": client.ErrBadArguments, "": client.ErrBadArguments,
 	} {
 		if err := q.Cancel(within(t), other); !errors.Is(err, want) {
 			t.Errorf("%q: got %v, want %v", other, err, want)
@@ -194,4 +198,20 @@ func TestQueueCancelSparesOtherItems(t *testing.T) {
 		t.Errorf("other data: %v", err)
 	}
 	must(t, q.Cancel(within(t), id, client.IfData([]byte("a"))))
+}
+
+func TestQueueEqualDelaysKeepTheirOrder(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		q := recipes.NewQueue(dial(t), "/q")
+		for i := range 10 {
+			must(t, errorOf(q.PutAfter(within(t), time.Second, []byte(strconv.Itoa(i)))))
+		}
+		for i := range 10 {
+			d, err := q.Take(within(t))
+			must(t, err)
+			if got := string(d.Data()); got != strconv.Itoa(i) {
+				t.Errorf("delivery %d is item %s", i, got)
+			}
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -15,7 +16,7 @@ import (
 // bucket, as in golang.org/x/time/rate: it refills at the given rate up to burst tokens, and each
 // action takes one or more. The bucket is a persistent node, created with its parents:
 //
-//	/limits/mail                  {"rate":10,"burst":20,"limit":0,"tokens":3.5,"taken":1042}
+//	/limits/mail                  {"rate":10,"burst":20,"limit":0,"draws_ms":1,"tokens":3.5,"taken":1042}
 //	/limits/mail/turn-0000000007  ephemeral: a process that waits, while several compete
 //
 // The first process stores its limit with a full bucket. All processes use the stored limit
@@ -39,7 +40,8 @@ import (
 // request, each denial and each wait also cost a read. At most burst tokens are taken per commit, so
 // choose a burst of at least three commits' worth: 12 for 50 tokens per second at 80 ms.
 //
-// Below feature level 13, the writes of different processes conflict, and one succeeds per commit.
+// Below feature level 13, and for five minutes after a client of an earlier release has taken tokens,
+// the writes of different processes conflict, and one succeeds per commit.
 //
 // A RateLimiter is safe for concurrent use. It runs a goroutine until shortly after the last call
 // completes or is canceled. It corresponds to scripted Redis token buckets, which use the Redis
@@ -60,8 +62,9 @@ type RateLimiter struct {
 	known  bool    // seen is the newest content, as far as is known
 
 	others       tokenLine
-	overtaken    bool      // another process has taken tokens since this one did
-	compareUntil time.Time // the cluster could not draw a short time ago
+	overtaken    bool          // another process has taken tokens since this one did
+	latency      time.Duration // of its latest attempt to take tokens
+	compareUntil time.Time     // the cluster could not draw a short time ago
 }
 
 // tokenRequest is a call that takes tokens.
@@ -82,7 +85,7 @@ type tokenRequest struct {
 func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *RateLimiter {
 	return &RateLimiter{
 		node: atomicNode{c: c, path: path},
-		new:  bucketState{Rate: rate, Burst: burst, Tokens: float64(burst)},
+		new:  bucketState{Rate: rate, Burst: burst, DrawsMS: 1, Tokens: float64(burst)},
 		wake: make(chan struct{}, 1),
 	}
 }
@@ -110,33 +113,44 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 }
 
 // SetLimit changes the rate and burst for all processes, effective at their next request or within
-// ten seconds for waiters. Existing tokens are kept up to the new burst. A node overwritten by
-// another program is reset to an empty bucket. SetLimit fails with [client.ErrBadArguments] or an
-// error from [client.Client.Get], [client.Client.Set] or [client.Client.Create].
+// ten seconds for waiters. Existing tokens are kept up to the new burst. A bucket that is written
+// constantly, or that another program overwrote, restarts empty. SetLimit fails with
+// [client.ErrBadArguments] or an error from [client.Client.Get],
+// [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
-	return failed("limit", l.node.path, l.setLimit(ctx, bucketState{Rate: rate, Burst: burst}))
+	return failed("limit", l.node.path, l.setLimit(ctx, bucketState{Rate: rate, Burst: burst, DrawsMS: 1}))
 }
 
 func (l *RateLimiter) setLimit(ctx context.Context, next bucketState) error {
 	if err := next.validate(); err != nil {
 		return l.invalidArgument(err.Error())
 	}
+	err := l.storeLimit(ctx, next)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lookAgain()
+	return err
+}
+
+func (l *RateLimiter) storeLimit(ctx context.Context, next bucketState) error {
 	now, err := l.node.read(ctx)
-	for swapped := false; err == nil && !swapped; {
+	for conflicts, swapped := 0, false; err == nil && !swapped; conflicts++ {
 		old, broken := decodeBucket(now.data)
 		switch {
 		case now.mzxid == 0:
 			next.Tokens = float64(next.Burst)
-		case broken != nil:
-			next.Tokens, next.Limit = 0, int(now.mzxid) // a number that has not been used before
+		case conflicts > 0 && old.Rate == next.Rate && old.Burst == next.Burst:
+			return nil
+		case broken != nil || conflicts >= counterConflictsMax: // constant draws leave no gap
+			next.Tokens, next.Limit = 0, int(rand.Int32N(1<<30)) // no process has a level for that limit
+			_, err = l.node.set(ctx, next.encode())
+			return err
 		default:
-			next.Tokens, next.Taken, next.Limit = min(old.Tokens, float64(next.Burst)), old.Taken, old.Limit+1
+			next.Tokens, next.Taken = min(old.Tokens, float64(next.Burst)), old.Taken
+			next.Limit, next.DrawsMS = old.Limit+1, old.DrawsMS
 		}
 		now, swapped, err = l.node.compareAndSet(ctx, now.mzxid, next.encode(), nil, nil)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.lookAgain()
 	return err
 }
 

@@ -13,6 +13,11 @@ type bucketState struct {
 	Burst int     `json:"burst"` // the most that the bucket holds
 	Limit int     `json:"limit"` // counts the changes of rate and burst
 
+	// DrawsMS is the server time from which processes draw instead of comparing and setting. Older
+	// clients cannot draw, and would lose every conflict with a draw. They drop this field, so each of
+	// their writes postpones it.
+	DrawsMS int64 `json:"draws_ms,omitempty"`
+
 	Tokens float64 `json:"tokens"` // certainly there directly after the last taking
 	Taken  int64   `json:"taken"`  // all tokens ever taken
 
@@ -37,6 +42,9 @@ func (s bucketState) credited(mtimeMS int64) bucketState {
 		s.Tokens = min(float64(s.Burst), s.Tokens+(idle-bucketSkew).Seconds()*s.fillRate())
 	}
 	s.Idle, s.ClockMS = false, max(s.ClockMS, mtimeMS)
+	if s.DrawsMS == 0 {
+		s.DrawsMS = mtimeMS + olderClientMemory.Milliseconds()
+	}
 	return s
 }
 

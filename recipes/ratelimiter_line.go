@@ -21,60 +21,75 @@ type tokenLine struct {
 	unseen   int        // the tokens that others took during its latest write
 	previous string     // the name of the waiter directly ahead, if known
 
-	first       client.Zxid // the waiter at the front, while there are enough tokens for it
+	first       string // the waiter at the front, while there are enough tokens for it
 	firstSince  time.Time
-	stalled     client.Zxid // the waiters up to this one are ignored
-	rejoinAfter time.Time   // until then the process has no place, and ignores the line
+	stalled     int64     // waiters with lower sequence numbers are ignored
+	rejoinAfter time.Time // until then the process has no place, and ignores the line
 }
 
 // read updates ahead, for a bucket that is in the state b.
 func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
-	t.ahead = 0
+	t.ahead, t.previous = 0, ""
 	if time.Now().Before(t.rejoinAfter) {
 		return nil
 	}
-	page, err := x.c.ChildrenPage(ctx, x.path, turnPrefix, tokenLinePage, local, client.WithStats(), client.WithData())
+	page, err := x.c.ChildrenPage(ctx, x.path, sequentialName(turnPrefix, t.stalled-1), tokenLinePage,
+		local, client.WithStats(), client.WithData())
 	if err != nil && !errors.Is(err, client.ErrNoNode) {
 		return err
 	}
-	var first, last client.Zxid
-	unlisted := int(page.Stat.NumChildren) - len(page.Children)
-	for _, waiter := range page.Children {
-		if !strings.HasPrefix(waiter.Name, turnPrefix) || t.place != nil && waiter.Stat.Czxid >= t.place.czxid {
-			unlisted = 0
+	own := (page.Stat.Cversion + page.Stat.NumChildren) / 2 // the next sequence number
+	if own < t.stalled {                                    // the bucket was recreated
+		t.stalled = 0
+	}
+	if t.place != nil {
+		own = turnNumber(t.place.name)
+	}
+	first, more := "", page.More
+	for i, waiter := range page.Children {
+		if waiter.Stat.Owner == 0 || turnNumber(waiter.Name) >= own {
+			more = false
 			break
 		}
-		if waiter.Stat.Owner == 0 || waiter.Stat.Czxid <= t.stalled {
-			continue
-		}
 		n := min(permitsOf(waiter.Data), b.state.Burst)
-		if last == 0 && b.level >= float64(n) {
-			first = waiter.Stat.Czxid
+		if i == 0 && b.level >= float64(n) {
+			first = waiter.Name
 		}
-		last, t.previous = waiter.Stat.Czxid, waiter.Name
+		t.previous = waiter.Name
 		t.ahead += n
 	}
-	if page.More && last != 0 && unlisted > 0 {
-		t.ahead += min(unlisted, t.distanceFrom(t.previous)) // an estimate
+	if unlisted := min(own-turnNumber(t.previous)-1, page.Stat.NumChildren-tokenLinePage); more && unlisted > 0 {
+		t.ahead += int(unlisted) // an estimate
 		t.previous = ""
 	}
 	// A waiter that does not take its tokens may be dead, and so may any number behind it.
 	if first != t.first {
 		t.first, t.firstSince = first, time.Now()
-	} else if first != 0 && time.Since(t.firstSince) > tokenTurnMax {
-		t.stalled, t.ahead = last, 0
+	} else if first != "" && time.Since(t.firstSince) >= tokenTurnMax {
+		t.stalled, t.ahead = own, 0
 	}
 	return nil
 }
 
-// distanceFrom returns how many waiters have joined between the named one and this process.
-func (t *tokenLine) distanceFrom(name string) int {
-	if t.place == nil {
-		return math.MaxInt
+// turnNumber returns the sequence number of a waiter's node. Other nodes come last.
+func turnNumber(name string) int64 {
+	n, err := strconv.ParseInt(strings.TrimPrefix(name, turnPrefix), 10, 64)
+	if err != nil {
+		return math.MaxInt64
 	}
-	own, _ := strconv.Atoi(sequence(t.place.name))
-	other, _ := strconv.Atoi(sequence(name))
-	return max(own-other-1, 0)
+	return n
+}
+
+// adjust returns when to read the line again, if the tokens are expected after pause. That is early,
+// because a taking that is seen late forfeits the time since.
+func (t *tokenLine) adjust(pause time.Duration) time.Duration {
+	switch {
+	case pause == 0 || t.ahead == 0:
+		return pause
+	case t.previous == "" && t.first == "": // far back in a line that moves
+		return max(pause-pause/8, tokenLinePause)
+	}
+	return min(max(pause/2, tokenLinePause), tokenTurnMax)
 }
 
 // watchPrevious watches the waiter ahead, if there is one and a watch is available. A process

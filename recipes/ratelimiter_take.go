@@ -49,14 +49,16 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		case total == 0 && mayProbe && l.bucket.level < float64(l.bucket.state.Burst) && (isNew || l.bucket.state.Taken != taken):
 			mayProbe = false
 			err = l.probe(ctx)
-		case waiter >= 0 && competes && l.others.mayJoin():
+		case waiter >= 0 && competes && l.others.mayJoin() && l.hasWaitedEnough(batch[waiter]):
 			l.others.join(ctx, l.node, batch[waiter].n)
+		case total == 0 && pause > 0 && lost > 0 && l.others.place == nil:
+			return pause + spread(batch, pause), nil
 		case total == 0:
-			return l.adjustPause(batch, pause), nil
+			return l.others.adjust(pause), nil
 		default:
 			draws := l.canDraw()
 			if err = l.take(ctx, total, draws); err == nil {
-				return l.adjustPause(batch, pause), nil
+				return pause, nil
 			}
 			fresh = true
 			switch {
@@ -94,7 +96,8 @@ func (l *RateLimiter) look(ctx context.Context) error {
 // was formatted by hand.
 func (l *RateLimiter) canDraw() bool {
 	state, err := decodeBucket(l.seen.data)
-	return err == nil && bytes.Equal(state.encode(), l.seen.data) && !time.Now().Before(l.compareUntil)
+	agreed := err == nil && state.DrawsMS != 0 && state.DrawsMS <= l.seen.mtimeMS
+	return agreed && bytes.Equal(state.encode(), l.seen.data) && !time.Now().Before(l.compareUntil)
 }
 
 // take takes n tokens and leaves the line. Unless it draws, any other write makes it conflict.
@@ -107,7 +110,9 @@ func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 		write = client.CreateOp(path, next, client.Parents())
 	}
 	ops := append(l.others.leaveOps(), write)
+	began := time.Now()
 	results, err := l.node.c.Multi(droppable(ctx), ops...)
+	l.latency = min(time.Since(began), tokenTurnMax) // an outage says nothing about the next write
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Index < len(ops)-1 && l.others.forget(err) {
 		return l.take(ctx, n, draws)
 	}
@@ -127,21 +132,14 @@ func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 	return nil
 }
 
-// adjustPause returns how long to wait for tokens that are expected after pause.
-func (l *RateLimiter) adjustPause(batch []*tokenRequest, pause time.Duration) time.Duration {
-	switch {
-	case pause == 0:
-	case l.others.ahead > 0 && l.others.previous == "": // far back in the line
-		return max(pause-pause/8, tokenLinePause)
-	case l.others.ahead > 0: // early, because a taking that is seen late forfeits the time since
-		return min(max(pause/2, tokenLinePause), tokenTurnMax)
-	case l.overtaken && l.others.place == nil && !l.others.mayJoin():
-		return pause + spread(batch, pause)
-	}
-	return pause
+// hasWaitedEnough reports whether r justifies a place in the line. A turn takes about two writes,
+// during which a small bucket overflows, so a slow process must not get one for every token.
+func (l *RateLimiter) hasWaitedEnough(r *tokenRequest) bool {
+	unused := 2*l.latency.Seconds() - float64(l.bucket.state.Burst-r.n)/l.bucket.state.Rate
+	return time.Since(r.began).Seconds() >= tokenPatience*unused
 }
 
-// spread returns a random addition to the pause of a process that cannot join the line.
+// spread returns a random addition to the pause of a process that has lost tokens outside the line.
 // Without it every waiter would write for every token. It adds at most half of the wait so far,
 // and leaves half of the time to a deadline.
 func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
@@ -197,7 +195,7 @@ func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total 
 	asked := 0 // by the requests that are served and those that wait
 	for _, r := range batch {
 		r.decided, r.err = true, nil
-		wait, least := b.timeUntil(reserved+asked+r.n), b.timeUntil(asked+r.n)
+		wait := b.timeUntil(reserved + asked + r.n)
 		deadline, limited := r.ctx.Deadline()
 		switch {
 		case r.ctx.Err() != nil:
@@ -208,8 +206,8 @@ func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total 
 			total, asked = total+r.n, asked+r.n
 		case !r.waits:
 			r.err = errNotEnough
-		case limited && b.at.Add(least).After(deadline):
-			r.err = fmt.Errorf("%w: tokens will be available in %v", context.DeadlineExceeded, least.Round(time.Millisecond))
+		case limited && b.at.Add(wait).After(deadline):
+			r.err = fmt.Errorf("%w: tokens will be available in %v", context.DeadlineExceeded, wait.Round(time.Millisecond))
 		default:
 			r.decided, asked = false, asked+r.n
 			if pause == 0 {

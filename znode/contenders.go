@@ -83,6 +83,6 @@ func (t *Tree) Transient() iter.Seq[*Node] {
 				return
 			}
 		}
-		t.deadlines.set.Ascend(deadline{Lane{Kind: TTL}, math.MinInt64, new(place)}, func(d deadline) bool { return visit(d.at) })
+		t.deadlines.set.Ascend(deadline{Lane{Kind: TTL}, math.MinInt64, 0, new(place)}, func(d deadline) bool { return visit(d.at) })
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
 // deadlines orders the container and TTL nodes that have no children by lane, then by the
@@ -22,7 +23,21 @@ type deadlines struct {
 type deadline struct {
 	Lane
 	lastMS int64 // the node is due when the cluster clock is past this
+	added  Zxid  // of a queue item's delay, so that equal delays end in order; else 0
 	at     *place
+}
+
+// deadlineOf returns the deadline of n, which may be nil, or the zero value if it has none.
+func deadlineOf(n *Node) deadline {
+	last, mortal := lastMS(n)
+	if !mortal {
+		return deadline{}
+	}
+	d := deadline{Lane: n.Lane(), lastMS: last, at: n.at}
+	if isDeliverable(nodepath.Parent(n.at.path)) {
+		d.added = n.czxid
+	}
+	return d
 }
 
 // A Lane is a set of nodes that can be scanned for expiry without visiting those of other lanes.
@@ -46,7 +61,7 @@ func (a *deadline) compareTime(b *deadline) int {
 	if a.lastMS != b.lastMS {
 		return cmp.Compare(a.lastMS, b.lastMS)
 	}
-	return strings.Compare(a.at.path, b.at.path)
+	return cmp.Or(cmp.Compare(a.added, b.added), strings.Compare(a.at.path, b.at.path))
 }
 
 func newDeadlines() deadlines {
@@ -63,16 +78,15 @@ func newDeadlines() deadlines {
 
 // move follows a node from version old to version next, either of which may be nil.
 func (d deadlines) move(old, next *Node) {
-	was, had := lastMS(old)
-	is, has := lastMS(next)
-	if had && has && was == is {
+	was, is := deadlineOf(old), deadlineOf(next)
+	if was == is {
 		return
 	}
-	if had {
-		d.set.Delete(deadline{old.Lane(), was, old.at})
+	if was.at != nil {
+		d.set.Delete(was)
 	}
-	if has {
-		d.set.Set(deadline{next.Lane(), is, next.at})
+	if is.at != nil {
+		d.set.Set(is)
 	}
 }
 
@@ -144,7 +158,7 @@ func (t *Tree) Expired(clockMS int64, limit int) []Expiry {
 			if len(first)-start >= limit {
 				break
 			}
-			first = append(first, deadline{lane, at.lastMS, n.at})
+			first = append(first, deadline{lane, at.lastMS, at.added, n.at})
 		}
 	}
 	slices.SortFunc(first, func(a, b deadline) int { return a.compareTime(&b) })
@@ -164,7 +178,7 @@ func (t *Tree) Lanes() iter.Seq2[Lane, int64] {
 	return func(yield func(Lane, int64) bool) {
 		for from, more := (Lane{}), true; more; {
 			more = false
-			t.deadlines.set.Ascend(deadline{from, math.MinInt64, new(place)}, func(d deadline) bool {
+			t.deadlines.set.Ascend(deadline{from, math.MinInt64, 0, new(place)}, func(d deadline) bool {
 				from, more = Lane{d.Kind, d.Namespace + "\x00"}, yield(d.Lane, d.lastMS)
 				return false
 			})
@@ -175,6 +189,7 @@ func (t *Tree) Lanes() iter.Seq2[Lane, int64] {
 // ExpiryCursor is a position among the expired nodes of a lane. The zero value is the start.
 type ExpiryCursor struct {
 	lastMS int64
+	added  Zxid
 	path   string
 }
 
@@ -184,8 +199,8 @@ func (t *Tree) ScanExpired(lane Lane, clockMS int64, from ExpiryCursor) iter.Seq
 		from.lastMS = math.MinInt64
 	}
 	return func(yield func(ExpiryCursor, *Node) bool) {
-		t.deadlines.set.Ascend(deadline{lane, from.lastMS, &place{path: from.path}}, func(d deadline) bool {
-			return d.Lane == lane && d.lastMS < clockMS && yield(ExpiryCursor{d.lastMS, d.at.path}, d.at.node)
+		t.deadlines.set.Ascend(deadline{lane, from.lastMS, from.added, &place{path: from.path}}, func(d deadline) bool {
+			return d.Lane == lane && d.lastMS < clockMS && yield(ExpiryCursor{d.lastMS, d.added, d.at.path}, d.at.node)
 		})
 	}
 }
