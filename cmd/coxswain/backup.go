@@ -36,11 +36,10 @@ cluster can also be backed up while stopped. If --data-dir is not set and
 
    coxswain backup app.backup --data-dir d1
    coxswain backup - --data-dir d1 | gzip | ssh vault 'cat > app.backup.gz'`,
-		Flags: []cli.Flag{
-			envFlag("data-dir", dataDirDefault, "connect to the server whose data is in `DIR`"),
+		Flags: localFlags(
 			&cli.StringFlag{Name: "rate", Value: "40MB", DefaultText: "40MB", Usage: "limit the backup to `SIZE` per second; 0 means unlimited"},
 			jsonFlag(),
-		},
+		),
 		OnUsageError: wrongUsage,
 		Action:       runBackup,
 		Subcommands:  []*cli.Command{verifyCommand(), inspectCommand(), extractCommand(), diffCommand()},
@@ -60,8 +59,7 @@ func runBackup(c *cli.Context) error {
 	if err != nil {
 		return usageError{fmt.Errorf("--rate: %w", err)}
 	}
-	askPackaged(c)
-	o, err := newOperator(c)
+	o, err := newOperator(c, orPackaged(c, dataDirDefault))
 	if err != nil {
 		return err
 	}

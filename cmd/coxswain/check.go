@@ -41,9 +41,9 @@ and 2 if the settings are invalid.`,
 			if c.NArg() > 0 {
 				return usageError{fmt.Errorf("check takes the flags of serve only, not %q", c.Args().First())}
 			}
-			o, err := loadOptions(givenSettings(c))
+			o, err := localOptions(c)
 			if err != nil {
-				return usageError{err}
+				return err
 			}
 			return reportFindings(c, o, findingsOf(o))
 		},

@@ -27,14 +27,13 @@ Otherwise prints the reason and exits with status 1, which suits container
 health checks. Uses the socket in the data directory, so it must run as the
 server's user but needs no open port. If --data-dir is not set and
 ./coxswain-data does not exist, /var/lib/coxswain is used.`,
-		Flags:        []cli.Flag{envFlag("data-dir", dataDirDefault, "connect to the server whose data is in `DIR`")},
+		Flags:        localFlags(),
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
 				return usageError{errors.New("usage: coxswain health --data-dir DIR")}
 			}
-			askPackaged(c)
-			o, err := newOperator(c)
+			o, err := newOperator(c, orPackaged(c, dataDirDefault))
 			if err != nil {
 				return err
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/addr"
+	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 const (
@@ -59,6 +60,7 @@ needs about as much memory as the ZooKeeper server.`,
 			&cli.BoolFlag{Name: "allow-incomplete", Usage: "import the files even if transactions appear to be missing"},
 			&cli.StringSliceFlag{Name: "skip", Usage: "skip the subtree at `PATH`; can be repeated"},
 			&cli.StringFlag{Name: "servers", Aliases: []string{"server", "s"}, Value: "127.0.0.1:7181", DefaultText: "127.0.0.1:7181", EnvVars: []string{"COXSWAIN_SERVERS"}, Usage: "target cluster, as `HOST:PORT,…`"},
+			&cli.StringFlag{Name: "config", Usage: "instead of --servers, import through the local server with this configuration `FILE`"},
 			&cli.StringFlag{Name: "ca", EnvVars: []string{"COX_CA"}, Usage: "verify the servers with the CA in `FILE`"},
 			&cli.StringFlag{Name: "cert", EnvVars: []string{"COX_CERT"}, Usage: "connect with the client certificate in `FILE`"},
 			&cli.StringFlag{Name: "key", EnvVars: []string{"COX_KEY"}, Usage: "private key `FILE` for --cert"},
@@ -104,7 +106,20 @@ func runImport(c *cli.Context) error {
 // importClient returns how to connect to the cluster.
 func importClient(c *cli.Context) (config client.Config, err error) {
 	config = client.Config{User: c.String("user"), InsecureLogin: c.Bool("insecure-login")}
-	if config.Servers, err = addr.ParseList(c.String("servers")); err != nil {
+	servers := c.String("servers")
+	if c.IsSet("config") {
+		if c.IsSet("servers") {
+			return config, errors.New("--config cannot be used with --servers or COXSWAIN_SERVERS")
+		}
+		o, err := localOptions(c)
+		if err != nil {
+			return config, err
+		}
+		if servers, err = consensus.AdvertisedAddr(o.ClientAddr, "", true); err != nil { // loopback for a wildcard
+			return config, err
+		}
+	}
+	if config.Servers, err = addr.ParseList(servers); err != nil {
 		return config, fmt.Errorf("--servers: %w", err)
 	}
 	if config.TLS, err = client.LoadTLS(c.String("ca"), c.String("cert"), c.String("key")); err != nil {

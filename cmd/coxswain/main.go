@@ -36,7 +36,7 @@ func run(args []string, stderr *logQueue) int {
 		Usage:       "a Raft-replicated coordination service: znodes, sessions, watches and locks",
 		Description: "Start a server with defaults, keeping its data in ./coxswain-data:\n\n   coxswain serve\n\nand connect with the shell:\n\n   cox",
 		Version:     buildinfo.Read().String(),
-		Commands:    []*cli.Command{serveCommand(stderr), membersCommand(stderr), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(), restoreCommand(stderr), importCommand(), zooKeeperCommand(), tlsCommand(), rolloutCommand(stderr), versionCommand()},
+		Commands:    commands(stderr),
 		// Errors are printed here, once, and not by the library.
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   wrongUsage,
@@ -66,6 +66,13 @@ func run(args []string, stderr *logQueue) int {
 		return 2
 	}
 	return 1
+}
+
+func commands(stderr *logQueue) []*cli.Command {
+	return []*cli.Command{
+		serveCommand(stderr), membersCommand(stderr), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(),
+		restoreCommand(stderr), importCommand(), zooKeeperCommand(), tlsCommand(), rolloutCommand(stderr), versionCommand(),
+	}
 }
 
 func versionCommand() *cli.Command {

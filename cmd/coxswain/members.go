@@ -41,10 +41,11 @@ func membersCommand(stderr *logQueue) *cli.Command {
 				if err != nil {
 					return usageError{fmt.Errorf("--timeout: %w", err)}
 				}
+				dir := dataDirDefault
 				if name == "list" || optional && given == 0 {
-					askPackaged(c)
+					dir = orPackaged(c, dir)
 				}
-				o, err := newOperator(c)
+				o, err := newOperator(c, dir)
 				if err != nil {
 					return err
 				}
@@ -97,11 +98,10 @@ Change the address of server 2 while it is stopped:
 }
 
 func membersFlags() []cli.Flag {
-	return []cli.Flag{
-		envFlag("data-dir", dataDirDefault, "connect to the server whose data is in `DIR`"),
+	return localFlags(
 		&cli.BoolFlag{Name: "json", Usage: "print JSON"},
 		&cli.StringFlag{Name: "timeout", Value: "1m", DefaultText: "1m", Usage: "give up after this `TIME`"},
-	}
+	)
 }
 
 // done prints what was done, or with --json the members.

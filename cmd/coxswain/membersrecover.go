@@ -23,21 +23,21 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 	return &cli.Command{
 		Name:  "recover",
 		Usage: "rebuild a cluster from one stopped server after permanent quorum loss",
-		Flags: []cli.Flag{
-			envFlag("data-dir", dataDirDefault, "data `DIR` of the surviving server"),
+		Flags: localFlags(
 			&cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation"},
 			&cli.BoolFlag{Name: "force", Usage: "recover although a majority of the servers is available"},
 			sequenceGapFlag(),
-		},
+		),
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
 				return usageError{errors.New("usage: coxswain members recover --data-dir DIR [--yes]")}
 			}
-			dir, err := dataDir(c.String("data-dir"))
+			o, err := localOptions(c)
 			if err != nil {
-				return usageError{fmt.Errorf("--data-dir: %w", err)}
+				return err
 			}
+			dir := o.DataDir
 			if err := checkOwner(dir); err != nil {
 				return err
 			}

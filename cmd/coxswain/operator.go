@@ -30,28 +30,11 @@ type operator struct {
 	json   bool
 }
 
-// The files of a package installation. Tests replace them.
-var packagedDataDir, packagedConfig = "/var/lib/coxswain", "/etc/coxswain.yaml"
-
-// askPackaged points a read-only command at the packaged server when no data directory is given and
-// the default does not exist.
-func askPackaged(c *cli.Context) {
-	if c.IsSet("data-dir") || exists(dataDirDefault) || !exists(packagedDataDir) {
-		return
-	}
-	_ = c.Set("data-dir", packagedDataDir) // fails only for a flag that the command does not have
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
-// newOperator returns the operator for the flags --data-dir and --json.
-func newOperator(c *cli.Context) (*operator, error) {
-	dir, err := dataDir(c.String("data-dir"))
+// newOperator returns the operator for the server that [localDataDir] finds.
+func newOperator(c *cli.Context, fallbackDir string) (*operator, error) {
+	dir, err := localDataDir(c, fallbackDir)
 	if err != nil {
-		return nil, usageError{fmt.Errorf("--data-dir: %w", err)}
+		return nil, err
 	}
 	o := &operator{dir: dir, out: os.Stdout, json: c.Bool("json")}
 	if o.socket, err = admin.SocketPath(o.dir); err != nil {

@@ -37,13 +37,13 @@ certificates and these settings take effect immediately:
 
 Prints the applied changes and any that need a restart. An invalid file
 changes nothing. SIGHUP also triggers a reload and logs the result.`,
-		Flags:        []cli.Flag{envFlag("data-dir", dataDirDefault, "connect to the server whose data is in `DIR`")},
+		Flags:        localFlags(),
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
 				return usageError{errors.New("usage: coxswain reload --data-dir DIR")}
 			}
-			o, err := newOperator(c)
+			o, err := newOperator(c, dataDirDefault)
 			if err != nil {
 				return err
 			}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -42,7 +41,7 @@ restored, unless it holds backups of different clusters.
 Sessions and ephemeral nodes are not restored; existing clients must open new
 sessions. Never restart a server from the old cluster.`,
 		Flags: []cli.Flag{
-			envFlag("config", "", "read the next four settings from the server's configuration `FILE`"),
+			configFlag(),
 			envFlag("data-dir", dataDirDefault, "restore into `DIR`, which must be new or empty"),
 			envFlag("id", "1", "server ID in the new cluster, a positive `NUMBER`"),
 			envFlag("members", "", "the new cluster's Raft addresses as `1=HOST:PORT,2=…`, identical on every server; omit for a single-server cluster"),
@@ -65,10 +64,11 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if err != nil {
 		return usageError{fmt.Errorf("--zxid-above: %w", err)}
 	}
-	config, err := restoreConfig(c)
+	o, err := localOptions(c)
 	if err != nil {
-		return usageError{err}
+		return err
 	}
+	config := restoreConfig(c, o)
 	config.Log = new(newLogger(zerolog.WarnLevel, styleText, stderr))
 	if err := consensus.CheckUnused(config.DataDir); err != nil {
 		return err
@@ -117,20 +117,8 @@ func restore(c *cli.Context, stderr *logQueue) error {
 }
 
 // restoreConfig returns the settings that the restored directory records.
-func restoreConfig(c *cli.Context) (server.Config, error) {
-	given := givenSettings(c)
-	hasAddresses := c.IsSet("members") || c.IsSet("raft-addr")
-	if given["config"] == "" && !hasAddresses && filepath.Clean(given["data-dir"]) == packagedDataDir && exists(packagedConfig) {
-		given["config"] = packagedConfig
-	}
-	o, err := loadOptions(given)
-	if err != nil {
-		return server.Config{}, err
-	}
+func restoreConfig(c *cli.Context, o *options) server.Config {
 	config := server.Config{DataDir: o.DataDir, ID: o.ID, Members: o.Members, RaftAddr: o.RaftAddr, Version: buildinfo.Read().Version}
-	if filepath.Clean(o.configFile) == packagedConfig && o.DataDir == dataDirDefault && !c.IsSet("data-dir") {
-		config.DataDir = packagedDataDir // the service unit sets it
-	}
 	if !c.IsSet("raft-addr") {
 		config.RaftAddr = cmp.Or(o.Members[o.ID], o.AdvertiseRaftAddr, o.RaftAddr)
 	}
@@ -138,7 +126,7 @@ func restoreConfig(c *cli.Context) (server.Config, error) {
 		fmt.Fprintln(os.Stderr, "coxswain: the settings have join instead of members, so this restores a cluster of one; "+
 			"let the other servers join it without data, or pass --members")
 	}
-	return config, nil
+	return config
 }
 
 // checkReplaced returns the zxid of the data that a restore replaces, or 0 with a warning if that is

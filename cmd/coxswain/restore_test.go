@@ -218,9 +218,13 @@ func TestRestoreReadsPackagedConfig(t *testing.T) {
 		var got string
 		command := restoreCommand(nil)
 		command.Action = func(c *cli.Context) error {
-			config, err := restoreConfig(c)
+			o, err := localOptions(c)
+			if err != nil {
+				return err
+			}
+			config := restoreConfig(c, o)
 			got = fmt.Sprintf("server %d of %d at %s in %t", config.ID, len(config.Members), config.RaftAddr, filepath.Clean(config.DataDir) == packagedDataDir)
-			return err
+			return nil
 		}
 		if err := (&cli.App{Commands: []*cli.Command{command}}).Run(append([]string{"coxswain", "restore"}, c.args...)); err != nil {
 			got = err.Error()

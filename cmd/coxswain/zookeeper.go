@@ -119,14 +119,12 @@ func auditOf(c *cli.Context, local *zoocfg.Server) takeover.Audit {
 
 // serverBeside returns a client for the server that takes over from local.
 func serverBeside(c *cli.Context, local *zoocfg.Server) (*operator, error) {
-	if !c.IsSet("data-dir") {
-		dir := zoocfg.DefaultDataDir(local.DataDir, true)
-		if !exists(dir) && exists(packagedDataDir) {
-			dir = packagedDataDir
-		}
-		_ = c.Set("data-dir", dir) // the flag exists
+	// The configuration file is incomplete without zoo.cfg, and may be used with the service unit.
+	dir := zoocfg.DefaultDataDir(local.DataDir, true)
+	if !exists(dir) && exists(packagedDataDir) {
+		dir = packagedDataDir
 	}
-	return newOperator(c)
+	return newOperator(c, dir)
 }
 
 func serverSettings(c *cli.Context, local *zoocfg.Server) (*zoocfg.Settings, error) {
@@ -168,7 +166,7 @@ func migrationCommand(name, usage, description string, run func(*cli.Context, *t
 	}
 	return &cli.Command{
 		Name: name, Usage: usage, Description: description, ArgsUsage: "ZOO.CFG", OnUsageError: wrongUsage, Action: action,
-		Flags: append(flags, envFlag("data-dir", "", "the server's data `DIR`, if it is neither the default nor /var/lib/coxswain")),
+		Flags: append(flags, configFlag(), envFlag("data-dir", "", "the server's data `DIR`, if it is neither the default nor /var/lib/coxswain")),
 	}
 }
 

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/urfave/cli/v2"
+)
+
+// The files of a package installation. Tests replace them.
+var packagedDataDir, packagedConfig = "/var/lib/coxswain", "/etc/coxswain.yaml"
+
+// localFlags returns the flags that select a server on this machine, followed by a command's own.
+func localFlags(own ...cli.Flag) []cli.Flag {
+	return append([]cli.Flag{configFlag(), envFlag("data-dir", dataDirDefault, "the server's data `DIR`")}, own...)
+}
+
+func configFlag() *cli.StringFlag {
+	return envFlag("config", "", "read the server's settings from its configuration `FILE`")
+}
+
+// localOptions returns the settings of the server that a command acts on, as coxswain serve would
+// read them.
+func localOptions(c *cli.Context) (*options, error) {
+	given, err := localSettings(c)
+	if err != nil {
+		return nil, err
+	}
+	o, err := loadOptions(given)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return o, nil
+}
+
+// localSettings returns the input of [loadOptions]: the command's flags, every variable of coxswain
+// serve, and what the package's service unit would add to them.
+func localSettings(c *cli.Context) (map[string]string, error) {
+	given := givenSettings(c)
+	for _, s := range new(options).settings() {
+		if text, ok := os.LookupEnv(variableOf(s.name)); ok && !c.IsSet(s.name) {
+			given[s.name] = text
+		}
+	}
+	hasAddresses := c.IsSet("members") || c.IsSet("raft-addr")
+	if given["config"] == "" && !hasAddresses && filepath.Clean(given["data-dir"]) == packagedDataDir && exists(packagedConfig) {
+		given["config"] = packagedConfig
+	}
+	if filepath.Clean(given["config"]) == packagedConfig && given["data-dir"] == "" {
+		file := &options{texts: map[string]string{}}
+		if err := file.readConfigFile(packagedConfig); err != nil {
+			return nil, usageError{err}
+		}
+		if dir := file.texts["data-dir"]; dir == "" || dir == dataDirDefault {
+			given["data-dir"] = packagedDataDir
+		}
+	}
+	return given, nil
+}
+
+// localDataDir returns the server's data directory, or fallback if the settings have the default. It
+// reads no file if --data-dir is set, so that a mistake in one does not hide a running server.
+func localDataDir(c *cli.Context, fallback string) (string, error) {
+	if c.IsSet("data-dir") {
+		dir, err := dataDir(c.String("data-dir"))
+		if err != nil {
+			return "", usageError{fmt.Errorf("--data-dir: %w", err)}
+		}
+		return dir, nil
+	}
+	if !c.IsSet("config") {
+		return fallback, nil
+	}
+	o, err := localOptions(c)
+	if err != nil {
+		return "", err
+	}
+	if o.DataDir == dataDirDefault {
+		return fallback, nil
+	}
+	return o.DataDir, nil
+}
+
+// orPackaged returns the packaged server's directory in place of a dir that does not exist, unless a
+// configuration file selects the server.
+func orPackaged(c *cli.Context, dir string) string {
+	if !c.IsSet("config") && !exists(dir) && exists(packagedDataDir) {
+		return packagedDataDir
+	}
+	return dir
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
