@@ -54,8 +54,18 @@ func OpenSurvivor(dataDir string, log zerolog.Logger) (*Survivor, error) {
 	return s, nil
 }
 
-// Answering returns the other voters that are running, and whether they form a majority together with
-// this server.
+// Voters returns the latest known Raft addresses of the cluster's voters.
+func (s *Survivor) Voters() map[uint64]string { return s.directory.Voters() }
+
+// Census queries the other voters, using this server's Raft certificate if it has one.
+func (s *Survivor) Census(ctx context.Context, files consensus.TLSFiles) consensus.Census {
+	return s.directory.Census(ctx, files)
+}
+
+// Answering returns the other voters that may be running, and whether they form a majority together
+// with this server.
+//
+// Deprecated: It counts every open port that requires TLS. Use [Survivor.Census].
 func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) {
 	return s.directory.Answering(ctx)
 }

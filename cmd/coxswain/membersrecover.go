@@ -25,7 +25,7 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 		Usage: "rebuild a cluster from one stopped server after permanent quorum loss",
 		Flags: localFlags(
 			&cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation"},
-			&cli.BoolFlag{Name: "force", Usage: "recover although a majority of the servers is available"},
+			&cli.BoolFlag{Name: "force", Usage: "recover although a majority of the servers may be available"},
 			sequenceGapFlag(),
 		),
 		OnUsageError: wrongUsage,
@@ -54,13 +54,18 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 				return err
 			}
 			describeSurvivor(os.Stdout, dir, survivor)
-			running, majority := survivor.Answering(c.Context)
-			if majority && !c.Bool("force") {
+			census := o.census(c.Context, survivor)
+			switch {
+			case c.Bool("force"):
+			case census.Majority():
 				return fmt.Errorf("nothing was changed: the cluster has a majority with this server and the running ones (%s). "+
-					"Start this server, or replace it; --force recovers anyway, which stops the others", idsText(running))
+					"Start this server; --force recovers anyway, which stops the others and loses the writes that only they have", idsText(census.Running))
+			case census.PossibleMajority():
+				return silentPeersError(census)
 			}
-			if len(running) > 0 {
-				fmt.Printf("These servers are still running, and may have newer data: %s.\n\n", idsText(running))
+			fmt.Printf("%s\n\n", strings.Join(census.Observed, "\n"))
+			if len(census.Running) > 0 {
+				fmt.Printf("These servers are still running, and may have newer data: %s.\n\n", idsText(census.Running))
 			}
 			if !c.Bool("yes") {
 				if !isatty.IsTerminal(os.Stdin.Fd()) {

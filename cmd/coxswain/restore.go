@@ -80,7 +80,7 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	defer dir.giveToOwner()
 	var replaced znode.Zxid
 	if c.Bool("replace") && dir.hasData {
-		if replaced, err = checkReplaced(c, config); err != nil { // first, so that only one state is in memory at a time
+		if replaced, err = checkReplaced(c, o, config); err != nil { // first, so that only one state is in memory at a time
 			return err
 		}
 	}
@@ -132,7 +132,7 @@ func restoreConfig(c *cli.Context, o *options) server.Config {
 // checkReplaced returns the zxid of the data that a restore replaces, or 0 with a warning if that is
 // unreadable. It refuses to put a cluster of one beside that data's running cluster. A larger one meets
 // its peers at the first start.
-func checkReplaced(c *cli.Context, config server.Config) (znode.Zxid, error) {
+func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid, error) {
 	dir := config.DataDir
 	old, err := server.OpenSurvivor(dir, zerolog.Nop())
 	if err != nil {
@@ -141,9 +141,12 @@ func checkReplaced(c *cli.Context, config server.Config) (znode.Zxid, error) {
 	}
 	defer old.Close()
 	if len(config.Members) <= 1 && !c.Bool("force") {
-		if running, majority := old.Answering(c.Context); majority {
+		switch census := o.census(c.Context, old); {
+		case census.Majority():
 			return 0, fmt.Errorf("nothing was changed: the data in %s belongs to a cluster that has a majority with this server and the running ones (%s), "+
-				"so there would be two clusters. Stop them first, or replace only this server; --force restores anyway", dir, idsText(running))
+				"so there would be two clusters. Stop them first, or start this server again; --force restores anyway", dir, idsText(census.Running))
+		case census.PossibleMajority():
+			return 0, silentPeersError(census)
 		}
 	}
 	return old.Zxid, nil

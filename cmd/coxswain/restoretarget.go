@@ -90,7 +90,9 @@ func (t *restoreTarget) moveDataBack() error {
 }
 
 // serverFiles excludes what else may be in a data directory, such as backups.
-func serverFiles() []string { return append(consensus.DataFiles(), kubernetes.RemovedName) }
+func serverFiles() []string {
+	return append(consensus.DataFiles(), kubernetes.RemovedName, peerTLSName)
+}
 
 func moveServerFiles(from, to string) error {
 	for _, name := range serverFiles() {

@@ -174,6 +174,9 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 		return err
 	}
 	defer s.Close()
+	if err := o.recordPeerTLS(); err != nil {
+		log.Warn().Err(err).Msg("failed to record the Raft TLS paths; coxswain members recover will need --config")
+	}
 	ready, stopAgent := runAgent(agent, s)
 	defer stopAgent()
 	if ports.port != nil {

@@ -2,14 +2,11 @@ package consensus
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync"
 
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
@@ -17,7 +14,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
-	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
 // entriesBytesMax bounds one read of a survivor's log.
@@ -88,29 +84,6 @@ func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survi
 		}
 	}
 	return s, nil
-}
-
-// Answering returns the other voters that are running, and whether they form a majority together with
-// this replica.
-func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) {
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for id, addr := range s.voters {
-		asking.Go(func() {
-			if id != s.Replica && transport.MayRun(ctx, addr, id, s.cfg.Cluster) {
-				mu.Lock()
-				defer mu.Unlock()
-				ids = append(ids, id)
-			}
-		})
-	}
-	asking.Wait()
-	slices.Sort(ids)
-	votes := len(ids)
-	if _, isVoter := s.voters[s.Replica]; isVoter {
-		votes++
-	}
-	return ids, len(ids) > 0 && 2*votes > len(s.voters)
 }
 
 // read replays the snapshot and the log into m and members.

@@ -3,11 +3,13 @@ package transport
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
@@ -43,16 +45,30 @@ func askOver(ctx context.Context, q peerquery.Question, dial func(context.Contex
 	return exchange(c, &frameReader{r: bufio.NewReaderSize(c, queryBytesMax)}, q)
 }
 
-// MayRun reports whether a replica may be running at addr, for a caller that has no credentials. A port
-// that accepts a connection counts, unless it responds as another server or as one that has not started.
-func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bool {
+// ErrNoConnection wraps the error of an [AskOnce] that no port accepted.
+var ErrNoConnection = errors.New("no connection")
+
+// AskOnce queries the server at addr for a caller that runs no replica. credentials may be nil.
+func AskOnce(ctx context.Context, addr, cluster string, credentials *tlsfiles.Credentials) (peerquery.Answer, error) {
 	var accepted bool
-	answer, err := askOver(ctx, peerquery.Question{Cluster: cluster}, func(ctx context.Context) (net.Conn, error) {
-		c, err := dialTCP(ctx, "tcp", addr)
-		accepted = err == nil
+	cfg := Config{Credentials: credentials, Plaintext: true, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := dialTCP(ctx, network, addr)
+		accepted = accepted || err == nil
 		return c, err
-	})
-	return accepted && (err != nil || answer.Runs(replica, cluster))
+	}}
+	answer, err := askOver(ctx, peerquery.Question{Cluster: cluster}, func(ctx context.Context) (net.Conn, error) { return cfg.connect(ctx, addr) })
+	if !accepted {
+		err = fmt.Errorf("%w: %w", ErrNoConnection, err)
+	}
+	return answer, err
+}
+
+// MayRun reports whether a replica may be running at addr.
+//
+// Deprecated: It counts a port that does not respond. Use [AskOnce].
+func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bool {
+	answer, err := AskOnce(ctx, addr, cluster, nil)
+	return !errors.Is(err, ErrNoConnection) && (err != nil || answer.Runs(replica, cluster))
 }
 
 // exchange sends q, followed by a query about replica 0. A release without [peerquery.Info] sends

@@ -80,11 +80,16 @@ func (t *Transport) dial(ctx context.Context, target string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	defer context.AfterFunc(t.context, cancel)()
-	conn, err := t.cfg.Dial(ctx, "tcp", target)
-	if err != nil || t.cfg.Credentials == nil {
+	return t.cfg.connect(ctx, target)
+}
+
+// connect dials target, and secures the connection if there are credentials.
+func (c *Config) connect(ctx context.Context, target string) (net.Conn, error) {
+	conn, err := c.Dial(ctx, "tcp", target)
+	if err != nil || c.Credentials == nil {
 		return conn, err
 	}
-	config, err := t.cfg.Credentials.ClientConfig(target)
+	config, err := c.Credentials.ClientConfig(target)
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -92,8 +97,8 @@ func (t *Transport) dial(ctx context.Context, target string) (net.Conn, error) {
 	secured := tls.Client(conn, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		conn.Close()
-		if t.cfg.Plaintext && hungUp(err) {
-			return t.cfg.Dial(ctx, "tcp", target)
+		if c.Plaintext && hungUp(err) {
+			return c.Dial(ctx, "tcp", target)
 		}
 		return nil, fmt.Errorf("TLS with %s: %w", target, err)
 	}
