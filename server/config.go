@@ -63,6 +63,8 @@ type Config struct {
 	// Members maps the ids of the initial servers to their Raft addresses (default: this server
 	// alone). It must be identical on all of them, and is used only on the first start.
 	Members map[uint64]string
+	// OutdatedMembers, for [Restore], is another list with which the restored server may be started.
+	OutdatedMembers map[uint64]string
 	// Join makes the first start wait for [Server.AddMember] instead of creating a cluster.
 	Join bool
 	// NewestLevel gives a newly created cluster the newest feature level before the server becomes

@@ -38,7 +38,7 @@ func RestoreState(config Config, st *state.State) error {
 	}
 	return consensus.Restore(consensus.Config{
 		DataDir: config.DataDir, ReplicaID: config.ID, RaftAddr: config.AdvertiseRaftAddr, Members: config.Members, Unlisted: config.unlisted,
-		Log:   *config.Log,
+		OutdatedMembers: config.OutdatedMembers, Log: *config.Log,
 		Level: func() uint64 { return uint64(st.Level()) }, Release: config.release(),
 	}, beginning)
 }

@@ -84,6 +84,12 @@ func restore(c *cli.Context, stderr *logQueue) error {
 			return err
 		}
 	}
+	if o.Join && len(o.Members) == 0 {
+		return errRestoreJoins
+	}
+	if config.OutdatedMembers, err = overriddenMembers(c); err != nil {
+		return err
+	}
 	if floor == 0 && c.IsSet("zxid-above") {
 		replaced = 0
 	}
@@ -122,10 +128,6 @@ func restoreConfig(c *cli.Context, o *options) server.Config {
 	if !c.IsSet("raft-addr") {
 		config.RaftAddr = cmp.Or(o.Members[o.ID], o.AdvertiseRaftAddr, o.RaftAddr)
 	}
-	if o.Join && len(o.Members) == 0 {
-		fmt.Fprintln(os.Stderr, "coxswain: the settings have join instead of members, so this restores a cluster of one; "+
-			"let the other servers join it without data, or pass --members")
-	}
 	return config
 }
 
@@ -140,6 +142,9 @@ func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid
 		return 0, nil
 	}
 	defer old.Close()
+	if err := checkConfiguredMembers(c, o, old); err != nil {
+		return 0, err
+	}
 	if len(config.Members) <= 1 && !c.Bool("force") {
 		switch census := o.census(c.Context, old); {
 		case census.Majority():

@@ -311,3 +311,26 @@ func TestRestoreDoesNotLowerFences(t *testing.T) {
 		t.Errorf("the zxids are %d, %d and %d", first, second, accepted)
 	}
 }
+
+func TestRestoreRefusesOutdatedMembers(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	servers, raft := startPair(t)
+	file, members := filepath.Join(t.TempDir(), "b"), fmt.Sprintf("1=%s,2=%s", raft[0], raft[1])
+	expectProgram(t, 0, "", "backup", file, "--data-dir", servers[0].dir)
+	for _, s := range servers {
+		s.stop(t)
+	}
+	grown := writeConfig(t, "data-dir: "+servers[0].dir)
+	expectProgram(t, 1, "add --members "+members, "restore", file, "--replace", "--config", grown)
+	for i, firstStart := range []string{fmt.Sprintf("members: 1=%s,3=%s", raft[0], ports.One(t)), "join: true"} {
+		config := writeConfig(t, fmt.Sprint("id: ", i+1), "data-dir: "+servers[i].dir, firstStart)
+		expectProgram(t, 1, "add --members "+members, "restore", file, "--replace", "--config", config)
+		expectProgram(t, 0, "", "restore", file, "--replace", "--config", config, "--members", members)
+		servers[i] = launch(t, servers[i].dir, "serve", "--config", config, "--raft-addr", raft[i])
+	}
+	for _, s := range servers {
+		s.await(t, "ready")
+	}
+	expectProgram(t, 1, "settings have join", "restore", file, "--config", writeConfig(t, "join: true"), "--data-dir", t.TempDir())
+}

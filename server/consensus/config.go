@@ -43,6 +43,8 @@ type Config struct {
 	Members map[uint64]string
 	// Unlisted says that Members is only the default, so a cluster of one may be a mistake.
 	Unlisted bool
+	// OutdatedMembers, for [Restore], is another list with which the replica may be started.
+	OutdatedMembers map[uint64]string
 	// Join makes the first start ignore Members and wait for [Log.AddMember] on an existing member.
 	Join bool
 	// Cluster is the cluster name, up to 255 bytes (default "coxswain"). All members must agree.

@@ -76,5 +76,6 @@ func (d *dataDir) recordBeginning(cfg Config, b Beginning) error {
 	id := cfg.identity(hostname)
 	id.Beginning = b.Index
 	id.Recovered, id.Unlisted = len(b.removed) > 0, cfg.Unlisted
+	id.Outdated = cfg.OutdatedMembers
 	return d.writeIdentity(id)
 }

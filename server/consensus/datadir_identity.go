@@ -34,6 +34,8 @@ type identity struct {
 	Unlisted  bool   `json:"unlisted,omitempty"`  // it was restored without a list of members
 	Level     uint64 `json:"level,omitempty"`     // omitted at feature level 1
 	Release   string `json:"release,omitempty"`   // the release that set Level
+
+	Outdated map[uint64]string `json:"outdated,omitempty"` // see Config.OutdatedMembers
 }
 
 func (c Config) identity(hostname string) identity {

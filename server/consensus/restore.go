@@ -30,7 +30,7 @@ type Beginning struct {
 
 // Restore creates the data directory for an initial member of a new cluster with the given state,
 // ready for [Open]. The directory must be new or empty. Restore uses only DataDir, ReplicaID,
-// RaftAddr, Members, Unlisted, Cluster, Release and Level.
+// RaftAddr, Members, Unlisted, OutdatedMembers, Cluster, Release and Level.
 func Restore(cfg Config, b Beginning) error {
 	cfg.InsecureRaft, cfg.Join = true, false // no port is opened here
 	cfg, err := cfg.complete()

@@ -25,9 +25,9 @@ func (d *dataDir) checkRestoredMembers(id *identity, c Config) error {
 			"is set to --join another: restore every server again with --replace and the same --members, or remove --join to run it alone", d.path)}
 	}
 	for member := range c.Members {
-		if _, included := id.Members[member]; !included {
+		if _, included := id.Members[member]; !included && id.Outdated[member] == "" {
 			return &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("data directory %s was restored with the members %s, but --members is %s, "+
-				"so the servers would form separate clusters: restore every server again with --replace and the same --members, "+
+				"so the servers would form separate clusters: restore every server again with --replace, its --config and the same --members, "+
 				"or remove --members to run the cluster as it was restored", d.path, peerquery.FormatMembers(id.Members), peerquery.FormatMembers(c.Members))}
 		}
 	}

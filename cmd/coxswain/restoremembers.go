@@ -1,0 +1,50 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
+	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
+)
+
+// Only a first start reads members and join, so a configuration file keeps them long after the
+// membership has changed. A restore does not choose between the file and the replaced data: the file
+// may have been edited for it, and servers that lag or have lost their disk would choose differently.
+
+var errRestoreJoins = errors.New("nothing was changed: this server's settings have join, so they do not list the cluster's members. " +
+	"Restore every server with the same --members 1=HOST:PORT,2=…")
+
+// checkConfiguredMembers refuses a configuration file that disagrees with the replaced data.
+func checkConfiguredMembers(c *cli.Context, o *options, old *server.Survivor) error {
+	if o.configFile == "" || c.IsSet("members") || old.ID != o.ID {
+		return nil
+	}
+	voters := old.Voters()
+	alone := len(o.Members) == 0 && !o.Join && (len(voters) == 1 || c.Bool("force"))
+	if alone || maps.EqualFunc(voters, o.Members, func(a, b string) bool { return raftaddr.Same(c.Context, a, b) }) {
+		return nil
+	}
+	if voters[o.ID] == "" {
+		return fmt.Errorf("nothing was changed: server %d is not a voter. Restore the voters (%s), and then add it as a new server; "+
+			"or include it in --members on every server", o.ID, peerquery.FormatMembers(voters))
+	}
+	return fmt.Errorf("nothing was changed: %s does not list the members that the data in %s has. "+
+		"Restore every server with its own --config and the same list; to keep the data's, add --members %s",
+		o.configFile, o.DataDir, peerquery.FormatMembers(voters))
+}
+
+// overriddenMembers returns the list that --members overrides, with which the server will be started.
+func overriddenMembers(c *cli.Context) (map[uint64]string, error) {
+	given, err := localSettings(c)
+	if err != nil || !c.IsSet("members") {
+		return nil, err
+	}
+	delete(given, "members")
+	o, err := loadOptions(given)
+	return o.Members, err
+}
