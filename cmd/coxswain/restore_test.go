@@ -22,7 +22,11 @@ import (
 )
 
 func TestRestoreReplacesStoppedServersData(t *testing.T) {
-	s, backups := startProcess(t), t.TempDir()
+	s := startProcess(t)
+	backups := filepath.Join(s.dir, "backups") // as with the service unit
+	if err := os.Mkdir(backups, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	expect := func(want int, message string, args ...string) {
 		t.Helper()
 		if status, text := runProgram(t, append(args, "--data-dir", s.dir)...); status != want || !strings.Contains(text, message) {
@@ -48,7 +52,7 @@ func TestRestoreReplacesStoppedServersData(t *testing.T) {
 	expect(1, "not a coxswain backup", "restore", older, "--replace")
 	expect(1, "already contains data for server 1", "restore", backups)
 	expect(0, "for server 2", "restore", backups, "--replace", "--id", "2")
-	kept, _ := filepath.Glob(s.dir + ".until-*")
+	kept, _ := filepath.Glob(s.dir + "/until-*")
 	if len(kept) != 1 {
 		t.Fatalf("the old data is in %v", kept)
 	}

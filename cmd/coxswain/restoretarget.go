@@ -20,8 +20,7 @@ type restoreTarget struct {
 	hasData bool            // of a stopped server, even if damaged
 	owner   *syscall.Stat_t // of the directory; nil if it does not exist
 
-	aside   string // where the previous data has been moved, if anywhere
-	renamed bool   // as a whole
+	aside string // where the previous data has been moved, if anywhere
 }
 
 func inspectTarget(path string) (*restoreTarget, error) {
@@ -44,19 +43,14 @@ func statOf(path string) (*syscall.Stat_t, error) {
 	return info.Sys().(*syscall.Stat_t), nil
 }
 
-// moveDataAside renames the directory. A mount point, or one in a parent that is not writable, stays
-// and gets a subdirectory for the server's files. So does a link, which may lead to another disk.
+// moveDataAside moves the server's files into a subdirectory. The directory itself stays, because it
+// may be a mount point, or hold backups and certificates.
 func (t *restoreTarget) moveDataAside() error {
 	dir := filepath.Clean(t.path)
-	var until string
-	for at := time.Now(); until == "" || exists(dir+"."+until) || exists(filepath.Join(dir, until)); at = at.Add(time.Second) {
-		until = at.UTC().Format("until-20060102T150405Z")
+	var aside string
+	for at := time.Now(); aside == "" || exists(aside); at = at.Add(time.Second) {
+		aside = filepath.Join(dir, at.UTC().Format("until-20060102T150405Z"))
 	}
-	if _, err := os.Readlink(dir); err != nil && os.Rename(dir, dir+"."+until) == nil {
-		t.aside, t.renamed = dir+"."+until, true
-		return nil
-	}
-	aside := filepath.Join(dir, until)
 	if err := os.Mkdir(aside, 0o700); err != nil {
 		return err
 	}
@@ -69,14 +63,8 @@ func (t *restoreTarget) moveDataAside() error {
 
 // moveDataBack undoes moveDataAside, if that has moved anything, and deletes what has taken its place.
 func (t *restoreTarget) moveDataBack() error {
-	switch {
-	case t.aside == "":
+	if t.aside == "" {
 		return nil
-	case t.renamed:
-		if err := os.RemoveAll(t.path); err != nil {
-			return err
-		}
-		return os.Rename(t.aside, filepath.Clean(t.path))
 	}
 	for _, name := range serverFiles() {
 		if err := os.RemoveAll(filepath.Join(t.path, name)); err != nil {
@@ -95,7 +83,11 @@ func serverFiles() []string {
 }
 
 func moveServerFiles(from, to string) error {
-	for _, name := range serverFiles() {
+	oldLogs, err := fs.Glob(os.DirFS(from), "raft.until-*") // a later recovery may need the same name
+	if err != nil {
+		return err
+	}
+	for _, name := range append(serverFiles(), oldLogs...) {
 		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
