@@ -17,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -58,11 +59,28 @@ type Listener struct {
 // also serves HTTP/2, with a separate limit. Until [Listener.Started] is called, requests receive
 // status 503.
 func Listen(addr string, connections int, config *tls.Config) (*Listener, error) {
+	socket, err := openPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	return serve(socket, connections, config), nil
+}
+
+// ListenMixed is like [Listen], but serves both HTTP and HTTPS, for a migration to TLS.
+func ListenMixed(addr string, connections int, config *tls.Config) (*Listener, error) {
+	socket, err := openPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	return serve(tlsfiles.NewMixedListener(socket, offerHTTP2(config), connections), connections, nil), nil
+}
+
+func openPort(addr string) (net.Listener, error) {
 	socket, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("HTTP address %s: %w: choose another --http-addr", addr, err)
 	}
-	return serve(budget.LimitSockets(socket), connections, config), nil
+	return budget.LimitSockets(socket), nil
 }
 
 // serve is [Listen] for a port that is already open.

@@ -45,7 +45,7 @@ func (s *Server) unprotectedAddrs() (addrs []string) {
 	if !s.config.zooKeeperAuthenticates(false) {
 		addrs = append(addrs, s.ZooKeeperSecureAddr())
 	}
-	if !certified { // with TLS, the HTTP port never accepts plaintext
+	if !certified || s.config.ClientPlaintext {
 		addrs = append(addrs, s.config.HTTPAddr)
 	}
 	return slices.DeleteFunc(addrs, func(addr string) bool {

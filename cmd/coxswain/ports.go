@@ -28,11 +28,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
-// listenAdmin opens the admin port. A non-loopback address uses the client port's certificate once
-// that port requires TLS.
+// listenAdmin opens the admin port. A non-loopback address uses the client port's certificate.
 func listenAdmin(o *options) (*admin.Listener, error) {
 	address, files := o.adminAddr, o.ClientTLS
-	if !o.adminUsesTLS() {
+	if files.Cert == "" || loopback(address) {
 		return admin.Listen(address, nil)
 	}
 	credentials, err := tlsfiles.Load(files, "admin port", zerolog.Nop()) // the client port logs reloads of these files
@@ -42,6 +41,9 @@ func listenAdmin(o *options) (*admin.Listener, error) {
 	auth := tls.VerifyClientCertIfGiven
 	if files.CA == "" {
 		auth = tls.NoClientCert
+	}
+	if o.ClientPlaintext {
+		return admin.ListenMixed(address, nil, credentials.ServerConfig(auth, nil))
 	}
 	return admin.ListenTLS(address, nil, credentials.ServerConfig(auth, nil))
 }
@@ -177,7 +179,11 @@ func listenHTTP(o *options, address string) (*gateway.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("HTTP port TLS files: %w", err)
 	}
-	return gateway.Listen(address, httpConnections(o), credentials.ServerConfig(o.ClientAuth(), nil))
+	listen := gateway.Listen
+	if o.ClientPlaintext {
+		listen = gateway.ListenMixed
+	}
+	return listen(address, httpConnections(o), credentials.ServerConfig(o.ClientAuth(), nil))
 }
 
 // started attaches the gateways to s.
@@ -296,7 +302,7 @@ func warnOpenPort(log zerolog.Logger, o *options, addr string) {
 	case loopback(addr):
 	case o.ClientTLS.Cert == "":
 		why = "client passwords and data are not encrypted: keep this address inside a trusted network, or see --tls-cert"
-	case o.ClientPlaintext && addr != o.httpAddr: // that is HTTPS only
+	case o.ClientPlaintext:
 		why = "clients without TLS are accepted: remove --tls-allow-plaintext when all clients use it"
 	}
 	if why != "" {

@@ -1,15 +1,19 @@
 package main
 
 import (
+	"context"
 	"encoding/base64"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/gateway"
+	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/admin"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -60,6 +64,52 @@ func TestClosingPortsCompletesUnreadResponses(t *testing.T) {
 	for name, body := range unread {
 		if n, err := io.Copy(io.Discard, body); err != nil || n < int64(len(value)) {
 			t.Errorf("%s: got %d bytes and %v", name, n, err)
+		}
+	}
+}
+
+func TestHTTPPortsFollowAllowPlaintext(t *testing.T) {
+	files := certificates.NewAuthority(t, "ca").Issue(t, t.TempDir(), "127.0.0.1")
+	trust, err := client.LoadTLS(files.CA, files.Cert, files.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := func(url string, http2 bool) bool {
+		transport := &http.Transport{TLSClientConfig: trust.Clone(), Protocols: new(http.Protocols)}
+		defer transport.CloseIdleConnections()
+		transport.Protocols.SetHTTP1(!http2)
+		transport.Protocols.SetHTTP2(http2)
+		transport.Protocols.SetUnencryptedHTTP2(http2)
+		r, err := (&http.Client{Transport: transport}).Get(url + "/readyz")
+		return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusServiceUnavailable // no server has started
+	}
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	for _, allowed := range []bool{false, true} {
+		o := &options{Config: server.Config{ClientTLS: files, ClientPlaintext: allowed}, httpAddr: "127.0.0.1:0", adminAddr: ":0"}
+		httpPort, err := listenHTTP(o, o.httpAddr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer httpPort.Close(stopped)
+		adminPort, err := listenAdmin(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer adminPort.Close(stopped)
+		silent, err := net.Dial("tcp", httpPort.Addr()) // it must not block the others
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer silent.Close()
+		_, port, _ := net.SplitHostPort(adminPort.Addr())
+		for _, c := range []struct {
+			addr  string
+			http2 bool
+		}{{httpPort.Addr(), false}, {httpPort.Addr(), true}, {"127.0.0.1:" + port, false}} {
+			if plain, secure := served("http://"+c.addr, c.http2), served("https://"+c.addr, c.http2); plain != allowed || !secure {
+				t.Errorf("%+v with plaintext allowed %t: HTTP %t, HTTPS %t", c, allowed, plain, secure)
+			}
 		}
 	}
 }

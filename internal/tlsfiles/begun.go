@@ -1,6 +1,9 @@
 package tlsfiles
 
-import "net"
+import (
+	"errors"
+	"net"
+)
 
 // recordHandshake is the first byte of TLS. None of our protocols begins with it: for a client it would be that of a frame of 352 MiB.
 const recordHandshake = 0x16
@@ -28,4 +31,15 @@ func (b *begunConn) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	return b.Conn.Read(p)
+}
+
+// NetConn returns the socket, for setting its options.
+func (b *begunConn) NetConn() net.Conn { return b.Conn }
+
+// CloseWrite lets net/http deliver a response before it closes a connection with unread input.
+func (b *begunConn) CloseWrite() error {
+	if socket, ok := b.Conn.(interface{ CloseWrite() error }); ok {
+		return socket.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }

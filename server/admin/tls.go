@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -21,6 +22,18 @@ var openPaths = []string{"/livez", "/healthz", "/readyz"}
 
 // ListenTLS is [Listen] by HTTPS. If config verifies the certificates of clients, everything but the paths for probes needs one.
 func ListenTLS(addr string, s *server.Server, config *tls.Config) (*Listener, error) {
+	return listenTLS(addr, s, config, false)
+}
+
+// ListenMixed is like [Listen], but also serves HTTPS, for a migration to TLS. No path needs a certificate.
+func ListenMixed(addr string, s *server.Server, config *tls.Config) (*Listener, error) {
+	return listenTLS(addr, s, config, true)
+}
+
+// silentMax bounds the connections of a mixed port that have not sent their first byte.
+const silentMax = 64
+
+func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool) (*Listener, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("admin address %s: %w: choose another --admin-addr, or off for no admin port", addr, err)
@@ -29,10 +42,14 @@ func ListenTLS(addr string, s *server.Server, config *tls.Config) (*Listener, er
 	if s != nil {
 		l.Started(s)
 	}
+	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
+	if plaintext {
+		l.run(tlsfiles.NewMixedListener(budget.LimitSockets(listener), config, silentMax))
+		return l, nil
+	}
 	if config.ClientAuth >= tls.VerifyClientCertIfGiven {
 		l.http.Handler = certified(l.http.Handler)
 	}
-	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
 	l.run(tls.NewListener(budget.LimitSockets(listener), config))
 	return l, nil
 }
