@@ -37,3 +37,11 @@ func TestRecoverReportsWhatTLSPeersRespond(t *testing.T) {
 	expect(1, "cannot tell whether a majority is running", "--yes")
 	expect(0, "is a cluster of its own", "--yes", "--config", config)
 }
+
+func TestMembersAddRecognizesClientPort(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	dir, clients := t.TempDir(), freeAddrs(t, 1)[0]
+	startCommand(t, dir, "serve", "--data-dir", dir, "--client-addr", clients)
+	expectProgram(t, 1, "not its client address", "members", "add", "2="+clients, "--data-dir", dir)
+}

@@ -54,11 +54,11 @@ func (s *Survivor) Census(ctx context.Context, files TLSFiles) Census {
 	for i, id := range ids {
 		var observed string
 		switch a, err := answers[i], errs[i]; {
-		case errors.Is(err, transport.ErrNoConnection):
-			observed = "no connection (" + reachError(err) + ")"
-		case err != nil:
+		case errors.As(err, new(transport.ResponseError)):
 			c.Silent = append(c.Silent, id)
 			observed = "the port is open, but the query failed (" + reachError(err) + ")"
+		case err != nil:
+			observed = "no connection (" + reachError(err) + ")"
 		case a.Replica != id || a.Cluster != s.cfg.Cluster:
 			observed = fmt.Sprintf("found server %d of cluster %q instead", a.Replica, a.Cluster)
 		case a.FirstStart:

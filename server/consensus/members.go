@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
+	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
 // AddMember adds a running replica that was started with [Config.Join], an empty data directory and
@@ -240,6 +241,9 @@ func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string,
 	switch {
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("server %d was not added: %w", id, ctx.Err())
+	case errors.As(err, new(transport.ResponseError)):
+		return "", &Refusal{Reason: ReasonUnreachable, Err: err, Detail: fmt.Sprintf("%s accepted a connection, but did not respond as a Raft port: "+
+			"give the --raft-addr of server %d (port 7182 by default), not its client address, and check that its Raft TLS settings match this server's", addr, id)}
 	case err != nil:
 		return refuse(err, "no server is reachable at %s", addr)
 	case answer.Cluster != l.cfg.Cluster:

@@ -42,25 +42,22 @@ func askOver(ctx context.Context, q peerquery.Question, dial func(context.Contex
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	return exchange(c, &frameReader{r: bufio.NewReaderSize(c, queryBytesMax)}, q)
+	answer, err := exchange(c, &frameReader{r: bufio.NewReaderSize(c, queryBytesMax)}, q)
+	if err != nil {
+		err = ResponseError{err}
+	}
+	return answer, err
 }
 
-// ErrNoConnection wraps the error of an [AskOnce] that no port accepted.
-var ErrNoConnection = errors.New("no connection")
+// A ResponseError is a failure after a port has accepted the connection.
+type ResponseError struct{ error }
+
+func (e ResponseError) Unwrap() error { return e.error }
 
 // AskOnce queries the server at addr for a caller that runs no replica. credentials may be nil.
 func AskOnce(ctx context.Context, addr, cluster string, credentials *tlsfiles.Credentials) (peerquery.Answer, error) {
-	var accepted bool
-	cfg := Config{Credentials: credentials, Plaintext: true, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		c, err := dialTCP(ctx, network, addr)
-		accepted = accepted || err == nil
-		return c, err
-	}}
-	answer, err := askOver(ctx, peerquery.Question{Cluster: cluster}, func(ctx context.Context) (net.Conn, error) { return cfg.connect(ctx, addr) })
-	if !accepted {
-		err = fmt.Errorf("%w: %w", ErrNoConnection, err)
-	}
-	return answer, err
+	cfg := Config{Credentials: credentials, Plaintext: true, Dial: dialTCP}
+	return askOver(ctx, peerquery.Question{Cluster: cluster}, func(ctx context.Context) (net.Conn, error) { return cfg.connect(ctx, addr) })
 }
 
 // MayRun reports whether a replica may be running at addr.
@@ -68,7 +65,7 @@ func AskOnce(ctx context.Context, addr, cluster string, credentials *tlsfiles.Cr
 // Deprecated: It counts a port that does not respond. Use [AskOnce].
 func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bool {
 	answer, err := AskOnce(ctx, addr, cluster, nil)
-	return !errors.Is(err, ErrNoConnection) && (err != nil || answer.Runs(replica, cluster))
+	return errors.As(err, new(ResponseError)) || answer.Runs(replica, cluster)
 }
 
 // exchange sends q, followed by a query about replica 0. A release without [peerquery.Info] sends

@@ -100,7 +100,7 @@ func (c *Config) connect(ctx context.Context, target string) (net.Conn, error) {
 		if c.Plaintext && hungUp(err) {
 			return c.Dial(ctx, "tcp", target)
 		}
-		return nil, fmt.Errorf("TLS with %s: %w", target, err)
+		return nil, ResponseError{fmt.Errorf("TLS with %s: %w", target, err)}
 	}
 	return secured, nil
 }
