@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
@@ -142,7 +143,9 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Exit = exitUsage
 	case errors.Is(e, client.ErrNoNode) && e.Path == "/":
 		f.Hint = "/ is " + s.root + ", the chroot in the server address; create it with create -p /"
-	case errors.Is(e, client.ErrNoNode) && e.Op == "set":
+	case errors.Is(e, client.ErrNoNode) && strings.HasPrefix(e.Detail, "there is no user "):
+		f.Hint = "user list shows the users. The super user is not among them: to change it, edit each server's --super-user-file"
+	case errors.Is(e, client.ErrNoNode) && e.Op == "set" && !access.Reserved(e.Path):
 		f.Hint = "use create or put for a new node"
 	case errors.Is(e, client.ErrNoAuth) && access.Reserved(e.Path):
 		f.Hint = "this requires the admin role or the user in the server's --super-user-file; " + s.howToLogIn()

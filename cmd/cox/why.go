@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -22,7 +23,7 @@ func whyVerb() *verb {
 		summary: "show a lock's holders and waiters",
 		details: `Recognises locks, read-write locks, semaphores, elections, configs and leases by their node names,
 and shows the owner of any other ephemeral node. A relative PATH must uniquely name a lock,
-semaphore, election, barrier, group, service or config.
+semaphore, election, barrier, group, service or config. A PATH without a node may name an etcd lock.
 
 "since" is when the owner made its request. "fence" is that request's transaction ID, as in
 COXSWAIN_FENCE. A session expires after its timeout passes without a heartbeat; only the server it
@@ -53,6 +54,9 @@ func runWhy(c *call) error {
 		found, err := c.explain(cl, name)
 		if err != nil {
 			return err
+		}
+		if len(found) == 1 && found[0].Purpose == recipes.PurposeAbsent {
+			found[0] = c.orEtcdLock(cl, name, found[0])
 		}
 		all = append(all, found...)
 	}
@@ -88,6 +92,19 @@ func (c *call) explain(cl *client.Client, name string) ([]recipes.Explanation, e
 		c.out.Printf("%s: nothing at or below it is held or waited for\n", path)
 	}
 	return found, err
+}
+
+// orEtcdLock explains the etcd lock or election with that name, or returns absent if it finds none.
+func (c *call) orEtcdLock(cl *client.Client, name string, absent recipes.Explanation) recipes.Explanation {
+	path := keyspace.At(keyspace.Root("")).Keys + "/" + keyspace.Name(name+"/")
+	e, err := recipes.Explain(c.ctx, cl, path)
+	if err != nil {
+		c.out.Note("cannot tell whether an etcd lock has that name: %v", err)
+	}
+	if err != nil || len(e.Claims) == 0 {
+		return absent
+	}
+	return e
 }
 
 // recipeParents are the parents of names without a leading slash.
