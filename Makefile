@@ -2,7 +2,7 @@
 GO ?= go
 # The two test tiers. Each lists its slowest packages first, so that no core idles at the end.
 E2E = $(addprefix ./,server/process internal/test/upgrade internal/test/contract \
-	internal/test/chaos deploy internal/test/storms docs internal/test/storage internal/test/golden)
+	internal/test/chaos internal/test/drills deploy internal/test/storms docs internal/test/storage internal/test/golden)
 SLOW = $(addprefix ./,cmd/cox recipes server/consensus server/servertest client server)
 ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
 IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E),$(ALL))

@@ -139,6 +139,10 @@ test-clients-long: test-tooz ## run test-tooz, and test-clients with every call 
 test-clients-load: ## run 2,000 watches and 500 waiters on a tenth of a core, silence name servers, and freeze servers behind balancers (needs root, nginx and haproxy)
 	PATH="$$PATH:/usr/sbin" $(GO) test -vet=off -tags interop ./internal/test/clients -run 'TestCrowd|TestBalancer' -count=1 -v -timeout 30m
 
+.PHONY: drills
+drills: ## run random sequences of the mirror, restore and membership commands, SEEDS=1-72
+	$(TEST) ./internal/test/drills -count=1 -parallel 4 -timeout 0 $(FLAGS) -args -drills.seeds $(SEEDS)
+
 .PHONY: mirror-kills
 mirror-kills: ## check the mirror model, then kill mirrors and both leaders under load, FOR=10m; SEED=n repeats the faults
 	$(GO) test ./server/internal/native -run TestMirrorModel -timeout 0 -args -mirror.seeds 200
