@@ -181,7 +181,7 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	txn.Conditional, txn.Fenced = len(op.If) > 0, op.Fenced()
 	s.limitSpace(&txn)
 	if len(s.mirrors) > 0 {
-		txn.Veto = directWriter{s, txn.Caller, who.User}
+		txn.Veto = directWriter{s, txn.Caller, who.User, nil}
 	}
 	s.changes, failed = s.tree.Edit(txn, s.changes, func(e *znode.Editor) (err *znode.Error) {
 		editor.tree = e
@@ -190,6 +190,9 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	})
 	if failed != nil {
 		return nil, failed
+	}
+	if len(s.changes) == 0 && s.level >= LevelProgress && s.Superseded(view.Keys, false) != nil { // it has only read
+		return nil, txn.Veto.Veto(view.Keys)
 	}
 	if own := len(s.changes); own > 0 {
 		first := len(s.effects)
