@@ -141,7 +141,7 @@ test-clients-load: ## run 2,000 watches and 500 waiters on a tenth of a core, si
 
 .PHONY: drills
 drills: ## run random sequences of the mirror, restore and membership commands, SEEDS=1-72
-	$(TEST) ./internal/test/drills -count=1 -parallel 4 -timeout 0 $(FLAGS) -args -drills.seeds $(SEEDS)
+	$(TEST) ./internal/test/drills -count=1 -timeout 0 $(FLAGS) -args -drills.seeds $(SEEDS)
 
 .PHONY: mirror-kills
 mirror-kills: ## check the mirror model, then kill mirrors and both leaders under load, FOR=10m; SEED=n repeats the faults

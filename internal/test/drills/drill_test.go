@@ -6,8 +6,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,7 +17,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
-var seeds = flag.String("drills.seeds", "1-6", "the seeds to run, as N or FIRST-LAST")
+var (
+	seeds    = flag.String("drills.seeds", "1-6", "the seeds to run, as N or FIRST-LAST")
+	parallel = flag.Int("drills.parallel", runtime.GOMAXPROCS(0)+1, "how many seeds run at once")
+)
 
 const (
 	stepsPerSeed = 16
@@ -37,17 +42,17 @@ func TestDrills(t *testing.T) {
 	if err != nil || lastErr != nil || last < first {
 		t.Fatalf("-drills.seeds: want N or FIRST-LAST, not %q", *seeds)
 	}
+	// With t.Parallel, all seeds would start at once, run in random order and ignore -failfast.
+	slots := make(chan struct{}, max(1, *parallel))
+	var running sync.WaitGroup
 	for seed := first; seed <= last; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			d := newDrill(t, seed)
-			for range stepsPerSeed {
-				d.step()
-				d.check()
-			}
-			d.repairPair()
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(fmt.Sprint(seed), func(t *testing.T) { newDrill(t, seed).run() })
 		})
 	}
+	running.Wait()
 }
 
 // A drill is the run of one seed.
@@ -88,6 +93,15 @@ func newDrill(t *testing.T, seed uint64) *drill {
 	return d
 }
 
+func (d *drill) run() {
+	for range stepsPerSeed {
+		d.step()
+		d.check()
+	}
+	d.repairPair()
+	d.t.Log(&d.transcript)
+}
+
 // step takes one action that is possible in the current state, chosen by weight.
 func (d *drill) step() {
 	var actions []func()
@@ -113,12 +127,14 @@ func (d *drill) step() {
 
 		offer(1, up, s.backUp)
 		offer(1, true, s.restore)
+		offer(3, s.lastID > machinesPerSite, s.restore)
 		offer(1, several && len(s.intact()) > 0, s.recover)
 		offer(1, up && len(s.intact()) == len(s.servers) && len(s.spare) > 0, s.addServer)
 		offer(3, up && len(s.servers) == machinesPerSite, s.replaceServer)
 		offer(1, up && several, func() { s.kill(pick(d, s.servers)) })
 		offer(1, up, func() { s.kill(s.servers...) })
 		offer(1, up, s.loseDisks)
+		offer(2, up && several, s.loseDisks)
 		offer(12, !up, s.repair)
 	}
 	pick(d, actions)()
@@ -169,7 +185,7 @@ func (d *drill) fail(format string, args ...any) {
 	if d.advice != "" {
 		message += fmt.Sprintf("; D4: this followed the advice %q", d.advice)
 	}
-	d.t.Fatalf("%s\n%s", message, &d.transcript)
+	d.t.Fatalf("%s: %s\n%s", d.t.Name(), message, &d.transcript)
 }
 
 func (d *drill) must(err error) {

@@ -18,7 +18,7 @@ func simulated(words string) Suite {
 }
 
 // Bugs is the set.
-var Bugs = slices.Concat(coreBugs, raftBugs, offerBugs, modelBugs, pipelineBugs, deliveryBugs, programBugs, protocolBugs, identityBugs, accountBugs, contextBugs)
+var Bugs = slices.Concat(coreBugs, raftBugs, offerBugs, modelBugs, pipelineBugs, deliveryBugs, programBugs, protocolBugs, identityBugs, accountBugs, contextBugs, recoveryBugs)
 
 var coreBugs = []Bug{
 	{
