@@ -62,24 +62,35 @@ func localSettings(c *cli.Context) (map[string]string, error) {
 // localDataDir returns the server's data directory, or fallback if the settings have the default. It
 // reads no file if --data-dir is set, so that a mistake in one does not hide a running server.
 func localDataDir(c *cli.Context, fallback string) (string, error) {
-	if c.IsSet("data-dir") {
-		dir, err := dataDir(c.String("data-dir"))
-		if err != nil {
-			return "", usageError{fmt.Errorf("--data-dir: %w", err)}
+	text := c.String("data-dir")
+	if !c.IsSet("data-dir") {
+		var err error
+		if text, err = configuredDataDir(c); err != nil {
+			return "", usageError{err}
 		}
-		return dir, nil
+		if text == "" || text == dataDirDefault {
+			return fallback, nil
+		}
 	}
-	if !c.IsSet("config") {
-		return fallback, nil
-	}
-	o, err := localOptions(c)
+	dir, err := dataDir(text)
 	if err != nil {
+		return "", usageError{fmt.Errorf("--data-dir: %w", err)}
+	}
+	return dir, nil
+}
+
+// configuredDataDir returns the directory that --config sets, if any. The other settings may be
+// incomplete, because the server can have further flags.
+func configuredDataDir(c *cli.Context) (string, error) {
+	given, err := localSettings(c)
+	if err != nil || given["config"] == "" {
 		return "", err
 	}
-	if o.DataDir == dataDirDefault {
-		return fallback, nil
+	o := &options{texts: given}
+	if err = o.readConfigFile(given["config"]); err == nil && o.texts["data-dir"] == "" {
+		_, err = o.readZooCfg()
 	}
-	return o.DataDir, nil
+	return o.texts["data-dir"], err
 }
 
 // orPackaged returns the packaged server's directory in place of a dir that does not exist, unless a

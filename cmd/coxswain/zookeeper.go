@@ -119,7 +119,6 @@ func auditOf(c *cli.Context, local *zoocfg.Server) takeover.Audit {
 
 // serverBeside returns a client for the server that takes over from local.
 func serverBeside(c *cli.Context, local *zoocfg.Server) (*operator, error) {
-	// The configuration file is incomplete without zoo.cfg, and may be used with the service unit.
 	dir := zoocfg.DefaultDataDir(local.DataDir, true)
 	if !exists(dir) && exists(packagedDataDir) {
 		dir = packagedDataDir
