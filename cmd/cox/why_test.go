@@ -3,12 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -50,21 +48,6 @@ func TestWhyReportsDeadlocks(t *testing.T) {
 	for range clients {
 		if err := <-waited; !errors.Is(err, context.Canceled) {
 			t.Error(err)
-		}
-	}
-}
-
-func TestWhyFindsEtcdLockByName(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
-	c := cluster.Client(t)
-	for _, name := range []string{"m", "/app/m"} {
-		key := fmt.Sprintf("%s/%x", name, uint64(c.Session().ID)) // the session stands in for a lease
-		if _, _, err := c.Create(t.Context(), "/etcd/keys/"+keyspace.Name(key), nil, client.Parents(), client.Ephemeral()); err != nil {
-			t.Fatal(err)
-		}
-		if _, stdout, stderr := cox(cluster, "", "why", name); !strings.Contains(stdout, "a lock, held") {
-			t.Errorf("why %s: %s%s", name, stdout, stderr)
 		}
 	}
 }

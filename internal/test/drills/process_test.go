@@ -31,8 +31,7 @@ type result struct {
 func (d *drill) launch(program string, args ...string) *process {
 	p := &process{cmd: exec.Command(binaries.Path(d.t, program), args...), exited: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = d.dir, p, p
-	p.cmd.Env = []string{"COX_CA=ca.pem", "COX_USER=root", "COX_PASSWORD_FILE=password"}
-	p.cmd.Env = append(p.cmd.Env, "GOMAXPROCS=1", "GOGC=400", "GODEBUG=tlsmlkem=0") // these save CPU time
+	p.cmd.Env = []string{"GOMAXPROCS=1", "GOGC=400", "GODEBUG=tlsmlkem=0"} // these save CPU time
 	d.must(child.Start(p.cmd, p.exited))
 	d.t.Cleanup(p.kill)
 	return p
@@ -79,6 +78,8 @@ func (p *process) output() string {
 	return strings.TrimSpace(p.printed.String())
 }
 
+func (p *process) ready() bool { return strings.Contains(p.output(), `"message":"ready"`) }
+
 // report logs what p has printed so far. It counts as successful while it runs.
 func (d *drill) report(p *process) result {
 	r := result{p.running() || p.cmd.ProcessState.Success(), p.output()}
@@ -117,5 +118,6 @@ func (s *site) launchCox(args ...string) *process {
 	} else if !s.writable() && s.seen != nil { // a write may wait for a switch-over
 		timeout = 2 * time.Second
 	}
-	return s.launch("cox", append([]string{"-s", s.addrs, "--timeout", timeout.String()}, args...)...)
+	connection := []string{"-s", s.addrs, "--ca", "ca.pem", "--user", "root", "--password-file", "password", "--timeout", timeout.String()}
+	return s.launch("cox", append(connection, args...)...)
 }

@@ -145,7 +145,7 @@ func (s *site) kill(servers ...*server) {
 
 // withClient retries f with a client of v until it succeeds.
 func (s *site) withClient(v *server, level client.Level, f func(context.Context, *client.Client) error) {
-	s.await(v.process, v.dir+" is ready", func() bool { return strings.Contains(v.process.output(), `"message":"ready"`) })
+	s.await(v.process, v.dir+" is ready", v.process.ready)
 	s.await(v.process, v.dir+" responds", func() bool {
 		ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
 		defer cancel()
