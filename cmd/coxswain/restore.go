@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -42,12 +41,12 @@ restored, unless it holds backups of different clusters.
 Sessions and ephemeral nodes are not restored; existing clients must open new
 sessions. Never restart a server from the old cluster.`,
 		Flags: []cli.Flag{
-			envFlag("config", "", "read the next four settings from the server's configuration `FILE`"),
+			configFlag(),
 			envFlag("data-dir", dataDirDefault, "restore into `DIR`, which must be new or empty"),
 			envFlag("id", "1", "server ID in the new cluster, a positive `NUMBER`"),
 			envFlag("members", "", "the new cluster's Raft addresses as `1=HOST:PORT,2=…`, identical on every server; omit for a single-server cluster"),
 			envFlag("raft-addr", "127.0.0.1:7182", "`HOST:PORT` that peers dial; not needed with --members"),
-			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, move it to DIR.until-TIME first, or to DIR/until-TIME if DIR cannot be renamed"},
+			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, move it to DIR/until-TIME first"},
 			&cli.BoolFlag{Name: "force", Usage: "with --replace: restore a cluster of one although a majority of the old cluster is available"},
 			envFlag("zxid-above", "", "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"),
 			sequenceGapFlag(),
@@ -65,10 +64,11 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if err != nil {
 		return usageError{fmt.Errorf("--zxid-above: %w", err)}
 	}
-	config, err := restoreConfig(c)
+	o, err := localOptions(c)
 	if err != nil {
-		return usageError{err}
+		return err
 	}
+	config := restoreConfig(c, o)
 	config.Log = new(newLogger(zerolog.WarnLevel, styleText, stderr))
 	if err := consensus.CheckUnused(config.DataDir); err != nil {
 		return err
@@ -80,9 +80,15 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	defer dir.giveToOwner()
 	var replaced znode.Zxid
 	if c.Bool("replace") && dir.hasData {
-		if replaced, err = checkReplaced(c, config); err != nil { // first, so that only one state is in memory at a time
+		if replaced, err = checkReplaced(c, o, config); err != nil { // first, so that only one state is in memory at a time
 			return err
 		}
+	}
+	if o.Join && len(o.Members) == 0 {
+		return errRestoreJoins
+	}
+	if config.OutdatedMembers, err = overriddenMembers(c); err != nil {
+		return err
 	}
 	if floor == 0 && c.IsSet("zxid-above") {
 		replaced = 0
@@ -117,34 +123,18 @@ func restore(c *cli.Context, stderr *logQueue) error {
 }
 
 // restoreConfig returns the settings that the restored directory records.
-func restoreConfig(c *cli.Context) (server.Config, error) {
-	given := givenSettings(c)
-	hasAddresses := c.IsSet("members") || c.IsSet("raft-addr")
-	if given["config"] == "" && !hasAddresses && filepath.Clean(given["data-dir"]) == packagedDataDir && exists(packagedConfig) {
-		given["config"] = packagedConfig
-	}
-	o, err := loadOptions(given)
-	if err != nil {
-		return server.Config{}, err
-	}
+func restoreConfig(c *cli.Context, o *options) server.Config {
 	config := server.Config{DataDir: o.DataDir, ID: o.ID, Members: o.Members, RaftAddr: o.RaftAddr, Version: buildinfo.Read().Version}
-	if filepath.Clean(o.configFile) == packagedConfig && o.DataDir == dataDirDefault && !c.IsSet("data-dir") {
-		config.DataDir = packagedDataDir // the service unit sets it
-	}
 	if !c.IsSet("raft-addr") {
 		config.RaftAddr = cmp.Or(o.Members[o.ID], o.AdvertiseRaftAddr, o.RaftAddr)
 	}
-	if o.Join && len(o.Members) == 0 {
-		fmt.Fprintln(os.Stderr, "coxswain: the settings have join instead of members, so this restores a cluster of one; "+
-			"let the other servers join it without data, or pass --members")
-	}
-	return config, nil
+	return config
 }
 
 // checkReplaced returns the zxid of the data that a restore replaces, or 0 with a warning if that is
 // unreadable. It refuses to put a cluster of one beside that data's running cluster. A larger one meets
 // its peers at the first start.
-func checkReplaced(c *cli.Context, config server.Config) (znode.Zxid, error) {
+func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid, error) {
 	dir := config.DataDir
 	old, err := server.OpenSurvivor(dir, zerolog.Nop())
 	if err != nil {
@@ -152,10 +142,16 @@ func checkReplaced(c *cli.Context, config server.Config) (znode.Zxid, error) {
 		return 0, nil
 	}
 	defer old.Close()
+	if err := checkConfiguredMembers(c, o, old); err != nil {
+		return 0, err
+	}
 	if len(config.Members) <= 1 && !c.Bool("force") {
-		if running, majority := old.Answering(c.Context); majority {
+		switch census := o.census(c.Context, old); {
+		case census.Majority():
 			return 0, fmt.Errorf("nothing was changed: the data in %s belongs to a cluster that has a majority with this server and the running ones (%s), "+
-				"so there would be two clusters. Stop them first, or replace only this server; --force restores anyway", dir, idsText(running))
+				"so there would be two clusters. Stop them first, or start this server again; --force restores anyway", dir, idsText(census.Running))
+		case census.PossibleMajority():
+			return 0, silentPeersError(census)
 		}
 	}
 	return old.Zxid, nil

@@ -22,7 +22,11 @@ import (
 )
 
 func TestRestoreReplacesStoppedServersData(t *testing.T) {
-	s, backups := startProcess(t), t.TempDir()
+	s := startProcess(t)
+	backups := filepath.Join(s.dir, "backups") // as with the service unit
+	if err := os.Mkdir(backups, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	expect := func(want int, message string, args ...string) {
 		t.Helper()
 		if status, text := runProgram(t, append(args, "--data-dir", s.dir)...); status != want || !strings.Contains(text, message) {
@@ -48,7 +52,7 @@ func TestRestoreReplacesStoppedServersData(t *testing.T) {
 	expect(1, "not a coxswain backup", "restore", older, "--replace")
 	expect(1, "already contains data for server 1", "restore", backups)
 	expect(0, "for server 2", "restore", backups, "--replace", "--id", "2")
-	kept, _ := filepath.Glob(s.dir + ".until-*")
+	kept, _ := filepath.Glob(s.dir + "/until-*")
 	if len(kept) != 1 {
 		t.Fatalf("the old data is in %v", kept)
 	}
@@ -218,9 +222,13 @@ func TestRestoreReadsPackagedConfig(t *testing.T) {
 		var got string
 		command := restoreCommand(nil)
 		command.Action = func(c *cli.Context) error {
-			config, err := restoreConfig(c)
+			o, err := localOptions(c)
+			if err != nil {
+				return err
+			}
+			config := restoreConfig(c, o)
 			got = fmt.Sprintf("server %d of %d at %s in %t", config.ID, len(config.Members), config.RaftAddr, filepath.Clean(config.DataDir) == packagedDataDir)
-			return err
+			return nil
 		}
 		if err := (&cli.App{Commands: []*cli.Command{command}}).Run(append([]string{"coxswain", "restore"}, c.args...)); err != nil {
 			got = err.Error()
@@ -306,4 +314,27 @@ func TestRestoreDoesNotLowerFences(t *testing.T) {
 	if accepted := zxidAfterStart(); first <= high || second <= first || accepted >= high {
 		t.Errorf("the zxids are %d, %d and %d", first, second, accepted)
 	}
+}
+
+func TestRestoreRefusesOutdatedMembers(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	servers, raft := startPair(t)
+	file, members := filepath.Join(t.TempDir(), "b"), fmt.Sprintf("1=%s,2=%s", raft[0], raft[1])
+	expectProgram(t, 0, "", "backup", file, "--data-dir", servers[0].dir)
+	for _, s := range servers {
+		s.stop(t)
+	}
+	grown := writeConfig(t, "data-dir: "+servers[0].dir)
+	expectProgram(t, 1, "add --members "+members, "restore", file, "--replace", "--config", grown)
+	for i, firstStart := range []string{fmt.Sprintf("members: 1=%s,3=%s", raft[0], ports.One(t)), "join: true"} {
+		config := writeConfig(t, fmt.Sprint("id: ", i+1), "data-dir: "+servers[i].dir, firstStart)
+		expectProgram(t, 1, "add --members "+members, "restore", file, "--replace", "--config", config)
+		expectProgram(t, 0, "", "restore", file, "--replace", "--config", config, "--members", members)
+		servers[i] = launch(t, servers[i].dir, "serve", "--config", config, "--raft-addr", raft[i])
+	}
+	for _, s := range servers {
+		s.await(t, "ready")
+	}
+	expectProgram(t, 1, "settings have join", "restore", file, "--config", writeConfig(t, "join: true"), "--data-dir", t.TempDir())
 }
