@@ -153,6 +153,7 @@ func TestRateLimiterPassesDeadWaiters(t *testing.T) {
 		dead := client.CreateOp("/r/turn-", []byte("1"), client.Ephemeral(), client.Sequential())
 		must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{dead}, 40)...)))
 		wait := waitingForTokens(5, 1, 1)(d.dial())
+		d.takes(0, slowCommit, wait)
 		d.takes(time.Second, 2*time.Second+2*slowCommit, wait)
 		d.takes(0, 200*time.Millisecond+slowCommit, wait)
 	})

@@ -27,13 +27,16 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 		return err
 	}
 	id, _ = splitRetry(path)
-	absent := fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))
 	for tried := ""; ; tried = path {
-		if path, err = q.locate(ctx, id); err != nil {
-			return failed("cancel", q.path, err)
+		switch path, err = q.locate(ctx, id); {
+		case err != nil:
+		case path == "":
+			err = fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))
+		case path == tried:
+			err = fmt.Errorf("%w: the item %s does not match; its ID may have been reused", client.ErrNoNode, nodepath.Name(id))
 		}
-		if path == "" || path == tried {
-			return failed("cancel", q.path, absent)
+		if err != nil {
+			return failed("cancel", q.path, err)
 		}
 		_, err = commit(droppable(ctx), client.CheckOp(path, guards...),
 			client.AbsentOp(nodepath.Join(path, claimName)), client.DeleteTreeOp(path))

@@ -82,8 +82,8 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 // then goes behind the waiting items of its priority; without a delay it keeps its place. Its path
 // changes, but it keeps its [Delivery.ID], its ACL and its count of deliveries.
 //
-// Retry ends the delivery and fails as [Delivery.Ack] does. It fails with [client.ErrNoAuth] if the
-// item's ACL has digest entries and the caller lacks the admin permission to read them.
+// Retry ends the delivery and fails as [Delivery.Ack] does. If the item's ACL has digest entries
+// that the caller may not read, the item keeps its path and place, and the delay counts as a delivery.
 func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 	ops, err := d.queue.RetryOps(ctx, d.Path(), delay)
 	if err != nil {
@@ -114,6 +114,10 @@ func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration)
 	if err != nil {
 		return nil, failed("retry", q.path, err)
 	}
+	hasDigest := slices.ContainsFunc(acl, func(e access.Entry) bool { return e.ID.Scheme == access.Digest })
+	if hasDigest && slices.Equal(acl, acl.WithoutHashes()) { // it cannot be copied
+		return []client.Op{client.DeleteOp(claim), delayOp(path, delay, nil)}, nil
+	}
 	id, _ := splitRetry(path)
 	renamed := fmt.Sprintf("%s%s%010d", id, retryInfix, attemptOf(path, item.Stat))
 	remove := client.DeleteTreeOp(path, client.IfMzxid(item.Stat.Mzxid))
@@ -127,10 +131,6 @@ func (q *Queue) itemACL(ctx context.Context, path string) (access.List, error) {
 	if errors.Is(err, client.ErrUnimplemented) { // the cluster has no ACLs
 		return nil, nil
 	}
-	hasDigest := slices.ContainsFunc(acl, func(e access.Entry) bool { return e.ID.Scheme == access.Digest })
-	if hasDigest && slices.Equal(acl, acl.WithoutHashes()) {
-		return nil, fmt.Errorf("%w: keeping the digest ACL of %s needs admin permission on it", client.ErrNoAuth, path)
-	}
 	return append(access.List{}, acl...), err
 }
 
@@ -143,11 +143,12 @@ func (q *Queue) checkDelay(op string, delay time.Duration) error {
 }
 
 func delayedItemOps(path string, data []byte, delay time.Duration, acl access.List) []client.Op {
+	return []client.Op{client.CreateOp(path, data, client.ContainerParents(), client.WithACL(acl)), delayOp(path, delay, acl)}
+}
+
+func delayOp(item string, delay time.Duration, acl access.List) client.Op {
 	roundedUp := (delay + time.Millisecond - 1).Truncate(time.Millisecond)
-	return []client.Op{
-		client.CreateOp(path, data, client.ContainerParents(), client.WithACL(acl)),
-		client.CreateOp(nodepath.Join(path, notDueName), nil, client.TTL(roundedUp), client.WithACL(acl)),
-	}
+	return client.CreateOp(nodepath.Join(item, notDueName), nil, client.TTL(roundedUp), client.WithACL(acl))
 }
 
 // splitRetry returns the path under which an item was added, and its deliveries before its latest

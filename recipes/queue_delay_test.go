@@ -152,24 +152,15 @@ func TestQueueRetryKeepsACL(t *testing.T) {
 		return access.Entry{Perms: perms, ID: access.ID{Scheme: access.World, Name: "anyone"}}
 	}
 	digest := access.Entry{Perms: access.Read, ID: access.ID{Scheme: access.Digest, Name: "app:qUqP5cyxm6YcTAhz05Hph5gvu9M="}}
-	for _, test := range []struct {
-		acl  access.List
-		want error
-	}{
-		{nil, nil},
-		{access.List{anyone(access.All &^ access.Admin)}, nil},
-		{access.List{anyone(access.All), digest}, nil},
-		{access.List{anyone(access.All &^ access.Admin), digest}, client.ErrNoAuth},
-	} {
+	noAdmin := anyone(access.All &^ access.Admin)
+	for _, acl := range []access.List{nil, {noAdmin}, {anyone(access.All), digest}, {noAdmin, digest}} {
 		c := view(t, tree(t))
-		id, err := recipes.NewQueue(c.Protected(test.acl), "/q").Put(within(t), []byte("a"))
+		id, err := recipes.NewQueue(c.Protected(acl), "/q").Put(within(t), []byte("a"))
 		must(t, err)
 		before, _, err := c.ACL(within(t), id)
 		must(t, err)
 		consumer := recipes.NewQueue(c.Protected(access.List{anyone(access.All &^ access.Write)}), "/q")
-		if err := take(t, consumer, "a").Retry(within(t), time.Hour); !errors.Is(err, test.want) {
-			t.Fatalf("%v: got %v, want %v", test.acl, err, test.want)
-		}
+		must(t, take(t, consumer, "a").Retry(within(t), time.Hour))
 		for item, err := range consumer.Items(within(t)) {
 			must(t, err)
 			if after, _, err := c.ACL(within(t), item.Path); after.String() != before.String() || err != nil {

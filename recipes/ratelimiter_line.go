@@ -21,8 +21,9 @@ type tokenLine struct {
 	unseen   int        // the tokens that others took during its latest write
 	previous string     // the name of the waiter directly ahead, if known
 
-	first       string // the waiter at the front, while there are enough tokens for it
-	firstSince  time.Time
+	first       string    // the waiter at the front
+	moves       bool      // the previous read saw another one there
+	turnBegan   time.Time // since when there have been enough tokens for it; zero until then
 	stalled     int64     // waiters with lower sequence numbers are ignored
 	rejoinAfter time.Time // until then the process has no place, and ignores the line
 }
@@ -45,15 +46,15 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 	if t.place != nil {
 		own = turnNumber(t.place.name)
 	}
-	first, more := "", page.More
+	first, hasTurn, more := "", false, page.More
 	for i, waiter := range page.Children {
 		if waiter.Stat.Owner == 0 || turnNumber(waiter.Name) >= own {
 			more = false
 			break
 		}
 		n := min(permitsOf(waiter.Data), b.state.Burst)
-		if i == 0 && b.level >= float64(n) {
-			first = waiter.Name
+		if i == 0 {
+			first, hasTurn = waiter.Name, b.level >= float64(n)
 		}
 		t.previous = waiter.Name
 		t.ahead += n
@@ -62,13 +63,23 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 		t.ahead += int(unlisted) // an estimate
 		t.previous = ""
 	}
-	// A waiter that does not take its tokens may be dead, and so may any number behind it.
-	if first != t.first {
-		t.first, t.firstSince = first, time.Now()
-	} else if first != "" && time.Since(t.firstSince) >= tokenTurnMax {
+	if t.isStalled(first, hasTurn) { // it may be dead, and so may any number behind it
 		t.stalled, t.ahead = own, 0
 	}
 	return nil
+}
+
+// isStalled notes the first waiter, and reports whether it has left its tokens for too long.
+func (t *tokenLine) isStalled(first string, hasTurn bool) bool {
+	if first != t.first || !hasTurn {
+		t.turnBegan = time.Time{}
+	}
+	if hasTurn && t.turnBegan.IsZero() {
+		t.turnBegan = time.Now()
+	}
+	t.moves = t.first != "" && first != t.first
+	t.first = first
+	return hasTurn && time.Since(t.turnBegan) >= tokenTurnMax
 }
 
 // turnNumber returns the sequence number of a waiter's node. Other nodes come last.
@@ -86,7 +97,7 @@ func (t *tokenLine) adjust(pause time.Duration) time.Duration {
 	switch {
 	case pause == 0 || t.ahead == 0:
 		return pause
-	case t.previous == "" && t.first == "": // far back in a line that moves
+	case t.previous == "" && t.moves: // far back
 		return max(pause-pause/8, tokenLinePause)
 	}
 	return min(max(pause/2, tokenLinePause), tokenTurnMax)

@@ -36,6 +36,9 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 			looked = true
 		}
 		l.bucket.refill(time.Now())
+		if isNew && l.bucket.level >= float64(l.bucket.state.Burst) {
+			l.others.ahead = 0 // a short-lived process would never find out that the waiters are dead
+		}
 		total, pause := l.bucket.allot(batch, l.others.reserved(), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
 		waiter := slices.IndexFunc(batch, func(r *tokenRequest) bool { return r.waits && r.err == nil })
