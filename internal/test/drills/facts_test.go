@@ -118,7 +118,11 @@ func (s *site) acceptRollback(kept []*fact) {
 			s.fail("D1: the restored cluster lacks %v", f)
 		}
 	}
-	s.forget(func(f *fact) bool { return !s.holds(f) && !s.other.holds(f) })
+	s.forget(func(f *fact) bool {
+		// Data from before an item's creation only appears to hold its revocation.
+		survived := s.holds(f) && (!f.revoked || slices.Contains(kept, f))
+		return !survived && !s.other.holds(f)
+	})
 }
 
 func (d *drill) forget(lost func(*fact) bool) { d.facts = slices.DeleteFunc(d.facts, lost) }
