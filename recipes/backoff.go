@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // backoff spreads the retries of a compare-and-set. One writer wins per round trip, so n writers
@@ -35,10 +36,27 @@ func (b *backoff) wait(ctx context.Context) (slept bool, err error) {
 // retryThrottled repeats the step of a waiter whose turn has come while the service throttles it.
 // Failing would cost the waiter its place. If wait is false, step runs once.
 func retryThrottled(ctx context.Context, op, path string, wait bool, step func() error) error {
+	return retryWhile(ctx, op, path, step, func(err error) bool { return wait && errors.Is(err, client.ErrThrottled) })
+}
+
+// retryFrozen repeats the first step of a blocking call while a switch-over, which may yet be undone,
+// rejects it. The caller has no node, and so does not delay the switch-over. If wait is false, step runs once.
+func retryFrozen[T any](ctx context.Context, op, path string, wait bool, step func() (T, error)) (result T, err error) {
+	err = retryWhile(ctx, op, path, func() (err error) {
+		result, err = step()
+		return err
+	}, func(err error) bool {
+		e, ok := errors.AsType[*client.Error](err)
+		return wait && ok && e.Code == wire.CodeThrottled && wire.IsReadOnly(e.Detail)
+	})
+	return result, err
+}
+
+func retryWhile(ctx context.Context, op, path string, step func() error, temporary func(error) bool) error {
 	var failures retrylog.Streak
 	for {
 		err := step()
-		if !wait || !errors.Is(err, client.ErrThrottled) {
+		if !temporary(err) {
 			return err
 		}
 		failures.Note(op, path, err)

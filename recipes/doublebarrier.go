@@ -77,7 +77,9 @@ func (b *DoubleBarrier) enter(ctx context.Context) (*Hold, error) {
 	if b.n < 1 || b.n > barrierMembersMax {
 		return nil, fmt.Errorf("%w: a barrier has 1 to %d members, not %d", client.ErrBadArguments, barrierMembersMax, b.n)
 	}
-	me, err := acquireOrUndo(ctx, b.queue, b.withdraw)
+	me, err := retryFrozen(ctx, "enter", b.path, true, func() (barrierMember, error) {
+		return acquireOrUndo(ctx, b.queue, b.withdraw)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,9 @@ func (e *Election) Campaign(ctx context.Context, value []byte) (*Leadership, err
 }
 
 func (e *Election) campaign(ctx context.Context, value []byte) (*Leadership, error) {
-	entered, err := joinLines(ctx, e.c, []string{e.path}, candidatePrefix, value, e.library)
+	entered, err := retryFrozen(ctx, "campaign", e.path, true, func() (lineEntry, error) {
+		return joinLines(ctx, e.c, []string{e.path}, candidatePrefix, value, e.library)
+	})
 	if err != nil {
 		return nil, err
 	}

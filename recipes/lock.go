@@ -107,7 +107,9 @@ func (l *Lock) acquire(ctx context.Context, rule waitRule, wait bool) (*Hold, er
 	if len(l.paths) == 0 {
 		return nil, fmt.Errorf("%w: no lock path given", client.ErrBadArguments)
 	}
-	entered, err := joinLines(ctx, l.c, l.paths, lockPrefix, l.settings.data, l.settings.library)
+	entered, err := retryFrozen(ctx, "lock", l.name(), wait, func() (lineEntry, error) {
+		return joinLines(ctx, l.c, l.paths, lockPrefix, l.settings.data, l.settings.library)
+	})
 	if err != nil {
 		return nil, err
 	}

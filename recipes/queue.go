@@ -126,11 +126,13 @@ func (q *Queue) TryTake(ctx context.Context) (*Delivery, error) {
 // ctx's cause. Take can also fail with [client.ErrSessionExpired], or [ErrLost] if the consumer's
 // node is deleted.
 func (q *Queue) Take(ctx context.Context) (*Delivery, error) {
-	ctx = withSharedGrace(ctx)
-	d, err := q.take(ctx)
-	if d == nil && err == nil {
-		d, err = q.await(ctx)
-	}
+	d, err := retryFrozen(ctx, "take", q.path, q.commit == nil, func() (*Delivery, error) {
+		ctx := withSharedGrace(ctx)
+		if d, err := q.take(ctx); d != nil || err != nil {
+			return d, err
+		}
+		return q.await(ctx)
+	})
 	return d, failedWaiting(q.c, "take", q.path, err)
 }
 

@@ -86,7 +86,9 @@ func (l *RWLock) TryRead(ctx context.Context) (*Hold, error) {
 
 func (l *RWLock) read(ctx context.Context, wait bool) (*Hold, error) {
 	c, settings := l.lock.c, l.lock.settings
-	entered, err := joinLines(ctx, c, l.lock.paths, readPrefix, settings.data, settings.library)
+	entered, err := retryFrozen(ctx, "lock", l.lock.name(), wait, func() (lineEntry, error) {
+		return joinLines(ctx, c, l.lock.paths, readPrefix, settings.data, settings.library)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -116,7 +116,9 @@ func (s *Semaphore) SetPermits(ctx context.Context, n int) error {
 
 func (s *Semaphore) acquire(ctx context.Context, n int, wait bool) (*Hold, error) {
 	ctx = withSharedGrace(ctx)
-	r, err := s.enter(ctx, n, nil)
+	r, err := retryFrozen(ctx, "semaphore", s.path, wait, func() (*permitRequest, error) {
+		return s.enter(ctx, n, nil)
+	})
 	if err != nil {
 		return nil, err
 	}

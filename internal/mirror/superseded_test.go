@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/recipes"
 )
 
 func TestSupersededSourceServesOnlyStaleReads(t *testing.T) {
@@ -72,5 +73,46 @@ func TestWriteOutlastsUndoneSwitch(t *testing.T) {
 			t.Error("the switch-over has finished")
 		}
 		must(t, <-result)
+	})
+}
+
+func TestBlockingRecipesOutlastUndoneSwitch(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p, ctx := newPair(t), t.Context()
+		m := p.mirror(t)
+		queue := recipes.NewQueue(p.from, root+"/queue")
+		_, err := queue.Put(ctx, nil)
+		must(t, err)
+		create(t, p.source.Client(t), root+"/holder", client.Ephemeral())
+		switching, cancel := context.WithCancel(ctx)
+		defer cancel()
+		wait := switchInBackground(switching, m)
+		awaitState(t, p.from, standby.Switching)
+		calls := []func() (any, error){
+			func() (any, error) { return recipes.NewLock(p.from, root+"/lock").Acquire(ctx) },
+			func() (any, error) { return recipes.NewRWLock(p.from, root+"/shared").Read(ctx) },
+			func() (any, error) { return recipes.NewElection(p.from, root+"/election").Campaign(ctx, nil) },
+			func() (any, error) { return recipes.NewSemaphore(p.from, root+"/semaphore", 1).Acquire(ctx, 1) },
+			func() (any, error) { return recipes.NewDoubleBarrier(p.from, root+"/barrier", 1).Enter(ctx) },
+			func() (any, error) { return queue.Take(ctx) },
+		}
+		results := make(chan error, len(calls))
+		for _, call := range calls {
+			go func() {
+				_, err := call()
+				results <- err
+			}()
+		}
+		poll.Eventually(t, "a rejection of each call", func() bool {
+			record, _ := stateOf(t, p.from)
+			return record.Rejected >= int64(len(calls))
+		})
+		cancel()
+		if wait() == nil {
+			t.Error("the switch-over has finished")
+		}
+		for range calls {
+			must(t, <-results)
+		}
 	})
 }
