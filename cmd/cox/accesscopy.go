@@ -117,11 +117,16 @@ func (c *call) copyAccess() error {
 	if err == nil && !c.Has("force") {
 		err = c.checkFollows(cl, id)
 	}
-	if err == nil {
-		err = c.actAsMirror(from, cl, id)
-	}
 	if err != nil {
 		return err
+	}
+	copier, err := c.actAsMirror(from, cl, id)
+	if err != nil {
+		return err
+	}
+	if copier != nil {
+		defer c.closeCopier(copier)
+		cl = copier
 	}
 	p := planAccessCopy(from, to, to.own, c.Has("delete"))
 	if done, err := c.commitAccessCopy(cl, p); err != nil {

@@ -112,23 +112,39 @@ func (c *call) keepRevocations(from *accessState, target *client.Client, m *wire
 	return nil
 }
 
-// actAsMirror lets access copy update users that are mirrored from the cluster with the ID source.
-func (c *call) actAsMirror(from *accessState, target *client.Client, source string) error {
+// actAsMirror returns a session that may update target's users, or nil unless they are mirrored from the
+// cluster with the ID source. The shell's own session would keep that right for its later commands.
+func (c *call) actAsMirror(from *accessState, target *client.Client, source string) (*client.Client, error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	mirrors, err := target.Mirrors(ctx, "/")
-	if errors.Is(err, client.ErrUnimplemented) {
-		return nil
+	if err != nil && !errors.Is(err, client.ErrUnimplemented) {
+		return nil, err
 	}
-	for _, m := range mirrors {
-		if m.Access && m.Phase == wire.MirrorStandby && m.Source.String() == source {
-			if err := c.keepRevocations(from, target, &m); err != nil {
-				return err
-			}
-			return target.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess, Path: m.Path})
-		}
+	i := slices.IndexFunc(mirrors, func(m wire.MirrorState) bool {
+		return m.Access && m.Phase == wire.MirrorStandby && m.Source.String() == source
+	})
+	if i < 0 {
+		return nil, nil
 	}
-	return err
+	copier, err := c.shell.dial(ctx, c.shell.config())
+	if err != nil {
+		return nil, err
+	}
+	if err = copier.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess, Path: mirrors[i].Path}); err == nil {
+		err = c.keepRevocations(from, copier, &mirrors[i])
+	}
+	if err != nil {
+		c.closeCopier(copier)
+		return nil, err
+	}
+	return copier, nil
+}
+
+func (c *call) closeCopier(copier *client.Client) {
+	ctx, cancel := c.shell.closeContext()
+	defer cancel()
+	_ = copier.Close(ctx) // the session holds nothing, and expires if this fails
 }
 
 func (a accessMirror) read(source, target *client.Client) (from, to *accessState, err error) {

@@ -138,9 +138,14 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		Path: c.Path, Phase: wire.MirrorStandby, Source: c.Batch.Source, SourcePath: c.Batch.Path, Checkpoint: wire.Checkpoint{Next: "/"},
 	}
 	if found {
-		m.Fence = s.mirrors[i].Fence // the previous source's fences may still be in use
-		if next := s.mirrors[i].Successor; next.Cluster == m.Source {
-			m.Successor, m.Access, m.Revoked = next, s.mirrors[i].Access, s.mirrors[i].Revoked
+		old := &s.mirrors[i]
+		m.Fence = old.Fence // the previous source's fences may still be in use
+		if old.Successor.Cluster == m.Source {
+			m.Successor, m.Access = old.Successor, old.Access
+		}
+		// The same pair, even after a restore, still shares its users and must not revive revoked ones.
+		if s.level >= LevelProgress && (old.Source.Related(m.Source) || old.Successor.Cluster.Related(m.Source)) {
+			m.Access, m.Revoked = old.Access, old.Revoked
 		}
 	}
 	// Moving past the source's zxids exposes a client that arrives before the promotion. A short zxid
