@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/wire"
 )
+
+const failOverHint = "cut off its clients and omit the --from options, which gives up its unmirrored writes"
 
 func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 	patience := mirror.Patience{Wait: mirror.WaitDefault, Force: c.Has("force")}
@@ -58,7 +61,7 @@ func (c *call) promoteMirror(path string) (err error) {
 		case isSourceDown(err):
 			silence = err
 		case err != nil:
-			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters"
+			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + failOverHint
 			return fmt.Errorf("nothing was promoted: %v", err)
 		}
 	}
@@ -113,8 +116,9 @@ func isSourceDown(err error) bool {
 // promoteBySwitch promotes a standby whose source responds.
 func (c *call) promoteBySwitch(m *mirror.Mirror) error {
 	c.out.Note("the source responds, so this is a switch-over, which loses no write and skips no numbers")
-	m.Notify = func(e mirror.Event) { c.out.Note("%s", e.Message) }
+	m.Notify = func(e mirror.Event) { c.out.Note("%s: %s", e.Kind, e.Message) }
 	if err := c.switchMirror(m); err != nil {
+		c.shell.hint = cmp.Or(c.shell.hint, "see mirror status; if the source cannot take part, "+failOverHint)
 		return err
 	}
 	return c.mirrorStatus(m.Target.Path)
