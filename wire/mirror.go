@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/znode"
@@ -393,6 +394,9 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended, stamps bool) error 
 		v := decodeDelta(d, stamps)
 		if d.Err() != nil {
 			return nil
+		}
+		if have := len(b.Deltas); have == cap(b.Deltas) { // append would add only a quarter
+			b.Deltas = slices.Grow(b.Deltas, min(7*have, int(n)-have))
 		}
 		b.Deltas = append(b.Deltas, v)
 	}

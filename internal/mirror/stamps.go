@@ -106,6 +106,7 @@ func (r *ranking) page(from string) wire.MirrorBatch {
 	}
 	b := wire.MirrorBatch{Fence: znode.Zxid(len(r.zxids)), From: wire.Checkpoint{Next: from}}
 	first, _ := slices.BinarySearchFunc(r.stamps, from, func(s stamp, path string) int { return nodepath.Compare(s.path, path) })
+	b.Deltas = make([]znode.Delta, 0, min(len(r.stamps)-first, stampsMax))
 	bytes, elapsedMS := 0, time.Since(r.readAt).Milliseconds()
 	for _, s := range r.stamps[first:] {
 		if len(b.Deltas) == stampsMax || bytes > wire.MirrorBatchBytesMax/2 {
