@@ -85,13 +85,50 @@ func TestExplainTreeIsTheSameAtAnySize(t *testing.T) {
 
 		createNumbered(t, root, "/leases/%d", wire.FindTransientMax, client.TTL(time.Hour))
 		check(root, "/ truncated 0+0, "+locks, 2)
-		check(bob, "/ truncated 0+0, "+bobs, 1)
+		check(bob, bobs, 1)
 		if _, err := recipes.ExplainTreeUpTo(ctx, root, "/", 5); !errors.Is(err, client.ErrTooMany) {
 			t.Errorf("above the limit: %v", err)
 		}
 
 		if _, err := recipes.ExplainTree(ctx, bob, "/pool"); !errors.Is(err, client.ErrNoAuth) {
 			t.Errorf("outside the grants: %v", err)
+		}
+	})
+}
+
+func TestFindBelowUnreadableRootSearchesOnlyKnownPlaces(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		ctx := within(t)
+		must(t, admin.RolesOf(root).Put(ctx, "app",
+			access.Grant{Perms: access.Read, Pattern: "/teams/*/app"}, access.Grant{Perms: access.Read, Pattern: "/locks/a"}))
+		must(t, admin.UsersOf(root).Put(ctx, "bob", "app"))
+		token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)
+		must(t, err)
+		anonymous, bob := cluster.Client(t), cluster.Client(t, func(c *client.Config) { c.Token = token })
+		for _, lock := range []string{"/locks/a", "/secret/customer", "/teams/a/app", "/teams/a/secret"} {
+			createContenders(t, root, lock, "lock-")
+		}
+		for _, path := range []string{"/secret", "/teams/a", "/teams", "/"} { // their children stay readable
+			must(t, errorOf(root.SetACL(ctx, path, access.Creator())))
+		}
+		check := func(c *client.Client, selection wire.Selection, want string) {
+			t.Helper()
+			var got []string
+			for e, err := range c.Find(ctx, "/", selection) {
+				must(t, err)
+				got = append(got, e.Path)
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("selection %d: got %q, want %s", selection, got, want)
+			}
+		}
+		check(anonymous, wire.FindRoots, "/locks")
+		check(bob, wire.FindRoots, "/locks /locks/a /teams/a/app")
+		for _, selection := range []wire.Selection{wire.FindTransient, wire.FindContenders} {
+			const standard = "/ /locks /locks/a /locks/a/lock-0000000000"
+			check(anonymous, selection, standard)
+			check(bob, selection, standard+" /teams/a/app /teams/a/app/lock-0000000000")
 		}
 	})
 }

@@ -262,7 +262,8 @@
 // subtree, whose root need not be readable. Selections 0 and 1 include each node's ancestors within
 // the subtree. Entries have a stat, and data if the node is ephemeral or has at most 32 bytes. An
 // unreadable node has neither, and is omitted unless it is the root or its parent is readable. An
-// unknown selection fails with Unimplemented.
+// unknown selection fails with Unimplemented. Below an unreadable root, only the subtrees of
+// [FindRoots] are searched.
 //
 // # Replies
 //

@@ -10,7 +10,7 @@ const (
 	// and semaphores. A page's cost does not depend on the size of the tree.
 	FindContenders Selection = 1
 	// FindRoots selects the requested node if the client may read it, and otherwise the top nodes of
-	// the client's read grants below it.
+	// the client's read grants and the readable standard folders, such as /locks, below it.
 	FindRoots Selection = 2
 )
 

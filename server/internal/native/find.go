@@ -27,7 +27,8 @@ const (
 // find serves one page of a selection of a subtree, as of the zxid of the first page.
 func (r *Responder) find(tree *znode.Tree, req *wire.Request) {
 	caller := r.view.Caller
-	if e := visible.MayRead(caller, tree, req.Path, tree.Get(req.Path)); e != nil && len(caller.ReadableBelow(req.Path)) == 0 {
+	within, e := scopeOf(caller, tree, req.Path)
+	if e != nil {
 		r.fail(wire.CodeNoAuth, e)
 		return
 	}
@@ -35,7 +36,7 @@ func (r *Responder) find(tree *znode.Tree, req *wire.Request) {
 	if !ok {
 		return
 	}
-	s := search{tree: tree, past: past, caller: caller, root: req.Path, after: req.After}
+	s := search{tree: tree, past: past, caller: caller, scope: within, root: req.Path, after: req.After}
 	if s.get(s.root) == nil {
 		r.noNode(s.root)
 		return
@@ -77,6 +78,7 @@ type search struct {
 	tree        *znode.Tree
 	past        *watch.Past
 	caller      *access.Caller
+	scope       scope
 	root, after string
 
 	found   []string // sorted; longer than a page if there is another page
@@ -104,7 +106,7 @@ func (s *search) skip() bool {
 
 // listable reports whether the caller may learn the name of the node at path.
 func (s *search) listable(path string) bool {
-	if access.Reserved(path) && !s.caller.Administrator() {
+	if !s.scope.covers(path) || access.Reserved(path) && !s.caller.Administrator() {
 		return false
 	}
 	return s.readable(path) || s.readable(nodepath.Parent(path))
@@ -113,7 +115,8 @@ func (s *search) listable(path string) bool {
 // contenders returns the sorted paths of the contenders that follow the path after.
 func (s *search) contenders(after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for n := range s.past.Rewind(s.tree.Contenders(s.root, after), after) {
+		current := s.scope.nodes(func(top string) iter.Seq[*znode.Node] { return s.tree.Contenders(top, after) })
+		for n := range s.past.Rewind(current, after) {
 			if n.Contends() && !yield(n.Path()) {
 				return
 			}
@@ -164,8 +167,10 @@ func (s *search) selectTransient() {
 // transientCandidates yields the paths that selectTransient looks for, and others outside the subtree.
 func (s *search) transientCandidates(yield func(string) bool) {
 	nodes := s.tree.Transient()
-	if size, _ := s.tree.Descendants(s.root); size <= walkMax {
-		nodes = func(yield func(*znode.Node) bool) { s.tree.Walk(s.root, "", yield) }
+	if s.scope.size(s.tree) <= walkMax {
+		nodes = s.scope.nodes(func(top string) iter.Seq[*znode.Node] {
+			return func(yield func(*znode.Node) bool) { s.tree.Walk(top, "", yield) }
+		})
 	}
 	for n := range s.past.Rewind(nodes, "") {
 		if isTransient(n) && !yield(n.Path()) {
@@ -182,11 +187,11 @@ func (s *search) transientCandidates(yield func(string) bool) {
 func isTransient(n *znode.Node) bool { return n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL }
 
 func (s *search) selectRoots() {
-	if s.readable(s.root) {
+	if s.scope.patterns == nil {
 		s.add(s.root)
 		return
 	}
-	for _, pattern := range s.caller.ReadableBelow(s.root) {
+	for _, pattern := range s.scope.patterns {
 		s.expand(s.root, strings.Split(pattern[1:], "/"))
 	}
 	slices.SortFunc(s.found, nodepath.Compare)
