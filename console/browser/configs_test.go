@@ -1,12 +1,29 @@
 package browser
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
 )
+
+func TestLargeGrantDoesNotHideConfigs(t *testing.T) {
+	in, base := startSecured(t, 1, "/app", "/config")
+	for batch := range 40 {
+		ops := make([]client.Op, 500)
+		for i := range ops {
+			ops[i] = client.CreateOp(fmt.Sprintf("/app/%d-%d", batch, i), nil)
+		}
+		must(t, errorOf(in.app.Multi(t.Context(), ops...)))
+	}
+	must(t, errorOf(recipes.NewConfig[int](in.app, "/config/limits").Set(t.Context(), 1)))
+	p := openURL(t, base+"config")
+	p.logIn("web")
+	p.shows("limits")
+}
 
 func TestConfigIsCreatedAndKeepsItsDraft(t *testing.T) {
 	t.Parallel()

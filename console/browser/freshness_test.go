@@ -18,7 +18,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/process"
 )
 
-// incident is a secured cluster of three, with a tab on each page of its first server's console.
+// incident is a secured cluster, with a tab on each page of its first server's console.
 type incident struct {
 	*testing.T
 	cluster *process.Cluster
@@ -51,28 +51,34 @@ func TestEveryPageReportsOutagesAndResumes(t *testing.T) {
 	}
 }
 
-func startIncident(t *testing.T, user string) *incident {
+// startSecured starts a cluster with the user web, who is confined to paths. It also returns the
+// address to which a page's route is appended.
+func startSecured(t *testing.T, servers int, paths ...string) (in *incident, base string) {
 	ctx, superUser := t.Context(), filepath.Join(t.TempDir(), "super-user")
 	must(t, os.WriteFile(superUser, []byte("root:password\n"), 0o600))
-	places, err := process.Loopback(3)
+	places, err := process.Loopback(servers)
 	must(t, err)
-	in := &incident{T: t}
+	in = &incident{T: t}
 	in.cluster, err = process.StartAt(ctx, binary, t.TempDir(), places, "--super-user-file", superUser)
 	must(t, err)
 	t.Cleanup(func() { must(t, in.cluster.Close()) })
 
 	root := in.dial("root", "setup")
 	var grants []access.Grant
-	for _, path := range []string{"/app", "/services/shop", "/queues/app", "/config/app"} {
+	for _, path := range paths {
 		create(t, root, path, "")
 		grants = append(grants, access.Grant{Perms: access.All, Pattern: path})
 	}
-	create(t, root, "/app/primary", "")
 	must(t, cmp.Or(admin.RolesOf(root).Put(ctx, "app", grants...), admin.UsersOf(root).Put(ctx, "web", "app"),
 		admin.UsersOf(root).SetPassword(ctx, "web", client.NewSecret("password")), admin.Require(ctx, root, true)))
 	in.app = in.dial("web", "shop-1")
+	return in, "http://" + places[0].Admin + "/console/#/"
+}
+
+func startIncident(t *testing.T, user string) *incident {
+	in, base := startSecured(t, 3, "/app", "/services/shop", "/queues/app", "/config/app")
+	create(t, in.app, "/app/primary", "")
 	in.change("at-start")
-	base := "http://" + places[0].Admin + "/console/#/"
 	pages := [][2]string{
 		{"overview", ""}, {"node", "nodes/app/primary"}, {"tree", "nodes/app/locks"}, {"locks", "locks"}, {"lock", "locks/app/job"},
 		{"queues", "queues"}, {"queue", "queues/queues/app/mail"}, {"sessions", "sessions"}, {"session", "sessions/" + in.app.Session().ID.String()},

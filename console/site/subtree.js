@@ -18,7 +18,9 @@ const typingMS = 300;
 export async function readSubtree(path, signal) {
 	const paths = [], roots = await readRoots(signal), confined = roots[0] !== "/";
 	let unlisted = 0; // children of listed nodes
-	for (const root of confined ? roots : [path]) {
+	/** @type {(root: string) => number} A large grant elsewhere must not use up the limit first. */
+	const rank = (root) => ((root + "/").startsWith(path + "/") ? 0 : 1);
+	for (const root of confined ? [...roots].sort((a, b) => rank(a) - rank(b)) : [path]) {
 		let after = "";
 		do {
 			if (paths.length >= nodesMax) return {paths, note: remark(`Only the first ${count(paths.length)} nodes were searched.`)};
