@@ -180,6 +180,9 @@ func (c *call) configGet(path string) error {
 	if err != nil {
 		return err
 	}
+	if !chosen && c.Has("version") { // -1 could be mistaken for the previous version
+		return c.Misuse("-v takes a version from config history; omit it for the latest")
+	}
 	config, _, err := c.config(path)
 	if err != nil {
 		return err
