@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -21,7 +22,7 @@ const (
 	PurposeAbsent    Purpose = "absent"    // nonexistent node
 	PurposeLock      Purpose = "lock"      // a [Lock] or an [RWLock]
 	PurposeElection  Purpose = "election"  // an [Election]
-	PurposeSemaphore Purpose = "semaphore" // a [Semaphore]
+	PurposeSemaphore Purpose = "semaphore" // a [Semaphore], or a kazoo or Curator semaphore
 	PurposeMembers   Purpose = "members"   // ephemeral children: a [Group] or [Registry] service
 	PurposePlace     Purpose = "place"     // a lock, election or semaphore contender
 	PurposeEphemeral Purpose = "ephemeral" // any other ephemeral node
@@ -47,7 +48,7 @@ type Explanation struct {
 	Stat    client.Stat // zero if the node is absent
 	Zxid    client.Zxid // last transaction included in the snapshot
 	Claims  []Claim     // holders, then waiters, in queue order
-	Permits int         // total permits, if the node is or may be a semaphore
+	Permits int         // total permits, if the node is or may be a semaphore; 0 if unknown
 
 	// Left is the time remaining on a lease, unless renewed, or on a [LockDelay]. It assumes that
 	// local and server clocks agree. Expiry may take about three seconds longer.
@@ -62,7 +63,7 @@ type Explanation struct {
 type Claim struct {
 	Path     string
 	Stat     client.Stat // Czxid is the fencing token; CtimeMS is the server's creation time
-	Data     []byte      // label or candidate value; nil for a semaphore
+	Data     []byte      // label or candidate value; nil for a native semaphore
 	Holds    bool
 	Shared   bool   // a reader or permit holder
 	Permits  int    // semaphore permits; 0 if unknown
@@ -124,7 +125,7 @@ func explain(ctx context.Context, c *client.Client, path string) (Explanation, e
 	}
 	near := func(name string) bool { // the children, and the grandchildren that a semaphore has
 		parent, _, deep := strings.Cut(name, "/")
-		return !deep || parent == queueName || parent == permitsName
+		return !deep || slices.Contains([]string{queueName, permitsName, layout.CuratorQueueName, layout.CuratorLeasesName}, parent)
 	}
 	tree, missing, zxid, err := listNodes(ctx, c, path, near)
 	if errors.Is(err, client.ErrTooMany) {
@@ -194,6 +195,9 @@ func listNodes(
 		if names, _, err = c.Children(ctx, "/"); slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
 			delete(missing, "/")
 		}
+	}
+	if err == nil {
+		kept, err = addKazooQueues(ctx, c, kept, missing, zxid)
 	}
 	return kept, missing, zxid, err
 }

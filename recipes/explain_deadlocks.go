@@ -54,7 +54,7 @@ func (e Explanation) blockedBy(c Claim, holders []Claim) string {
 	switch {
 	case c.Holds:
 		return ""
-	case e.Purpose != PurposeSemaphore || c.WaitsFor != nodepath.Join(e.Path, permitsName):
+	case e.Purpose != PurposeSemaphore || nodepath.Parent(c.WaitsFor) == nodepath.Parent(c.Path):
 		return c.WaitsFor
 	case len(holders) == 1:
 		return holders[0].Path

@@ -106,5 +106,8 @@ func findNodes(
 			err = nil
 		}
 	}
+	if err == nil {
+		tree, err = addKazooQueues(ctx, c, tree, missing, zxid)
+	}
 	return tree, missing, zxid, err
 }

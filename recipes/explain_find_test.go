@@ -96,6 +96,50 @@ func TestExplainTreeIsTheSameAtAnySize(t *testing.T) {
 	})
 }
 
+func TestExplainFindsForeignSemaphoresAndWriteLocks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, c := startWithRoot(t)
+		ctx := within(t)
+		for _, path := range []string{"/group", "/kazoo", "/precreated"} {
+			createNumbered(t, c, path+"/%032x", 1, client.Ephemeral())
+		}
+		must(t, errorOf(c.Multi(ctx, client.SetOp("/kazoo", []byte("1")), client.CreateOp("/precreated-__lock__", nil))))
+		createContenders(t, c, "/kazoo-__lock__", "2f__lock__", "1f__lock__")
+		createContenders(t, c, "/curator/leases", "_c_b-lease-")
+		createContenders(t, c, "/curator/locks", "_c_c-lock-", "_c_d-lock-")
+		createContenders(t, c, "/curator/leases", "_c_a-lease-") // the first waiter's
+		createContenders(t, c, "/mixed", "x-7-", "lock-")
+		createContenders(t, c, "/write", "x-7-", "x--5-")
+
+		describe := func(e recipes.Explanation) string {
+			return fmt.Sprintf("%s %s %d+%d", e.Path, e.Purpose, len(e.Holders()), len(e.Waiters()))
+		}
+		check := func(root, want string) {
+			t.Helper()
+			all, err := recipes.ExplainTree(ctx, c, root)
+			var got []string
+			for _, e := range all {
+				got = append(got, describe(e))
+				if e.Path != "/" && describe(explained(t, c, e.Path)) != describe(e) {
+					t.Errorf("Explain disagrees with %s", describe(e))
+				}
+				if len(e.Waiters()) > 0 && len(recipes.Circles(e)) != len(e.Waiters()) { // all are one session
+					t.Errorf("%s has %d cycles", describe(e), len(recipes.Circles(e)))
+				}
+			}
+			if err != nil || strings.Join(got, ", ") != want {
+				t.Errorf("got %q, %v; want %s", got, err, want)
+			}
+		}
+		const rest = "/kazoo semaphore 1+2, /mixed lock 2+0, /precreated semaphore 1+0, /write lock 1+1"
+		check("/", "/curator semaphore 1+2, /group members 1+0, "+rest)
+		check("/kazoo", "/kazoo semaphore 1+2")
+		createNumbered(t, c, "/many/%032x", wire.FindTransientMax, client.Ephemeral())
+		check("/", "/ truncated 0+0, /curator semaphore 1+2, "+rest)
+		must(t, errorOf(recipes.ExplainTreeUpTo(ctx, c, "/", 100))) // members do not count
+	})
+}
+
 func TestFindBelowUnreadableRootSearchesOnlyKnownPlaces(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, root := startWithRoot(t)

@@ -15,6 +15,7 @@ import (
 func explainTree(tree []client.Entry, missing missingChildren, zxid client.Zxid) []Explanation {
 	below := map[string][]client.Entry{}
 	for _, e := range tree[1:] {
+		below[e.Path] = nil // its children follow
 		below[nodepath.Parent(e.Path)] = append(below[nodepath.Parent(e.Path)], e)
 	}
 	var all []Explanation
@@ -28,23 +29,28 @@ func explainTree(tree []client.Entry, missing missingChildren, zxid client.Zxid)
 		permits, queue := nodepath.Join(n.Path, permitsName), nodepath.Join(n.Path, queueName)
 		granted, asked := lineNodes(below[permits], permitPrefix), lineNodes(below[queue], waitPrefix)
 		delay, delayed := delayOf(n.Path, below[n.Path])
+		foreign, writers := foreignSemaphoreAt(n, below), ephemeralNamed(members, layout.IsWriteLock)
 		switch {
-		case missing[n.Path]+missing[permits]+missing[queue] > 0:
+		case missing[n.Path]+missing[permits]+missing[queue]+missing[foreign.leases]+missing[foreign.queue] > 0:
+			parts[foreign.leases], parts[foreign.queue] = true, true
 			parts[permits], parts[queue] = true, true
 			e.Purpose = PurposeUnreadable
 		case len(granted) > 0 || len(asked) > 0:
 			parts[permits], parts[queue] = true, true
 			e.Purpose, e.Permits = PurposeSemaphore, permitsOf(n.Data)
 			e.Claims = semaphoreClaims(granted, asked, permits)
-		case delayed || purposeOf(line) == PurposeLock:
+		case delayed || purposeOf(line) == PurposeLock || len(writers) > 0 && len(line) == 0:
 			e.Purpose = PurposeLock
 			if delayed {
 				parts[delay.Path] = true
 				e.Left = timeLeft(delay.Stat)
 			}
-			e.Claims = lockClaims(line, delay.Path)
+			e.Claims = addWriteLocks(lockClaims(line, delay.Path), line, writers)
 		case purposeOf(line) == PurposeElection:
 			e.Purpose, e.Claims = PurposeElection, lockClaims(line, "")
+		case len(foreign.holders) > 0:
+			parts[foreign.leases], parts[foreign.queue] = true, true
+			e.Purpose, e.Permits, e.Claims = PurposeSemaphore, foreign.permits, foreign.claims()
 		case len(members) > 0:
 			e.Purpose = PurposeMembers
 			for _, m := range members {

@@ -20,6 +20,9 @@ func (n *Node) Contends() bool {
 		return strings.HasSuffix(n.at.path, string(strconv.AppendInt(digits[:0], lease, 16)))
 	}
 	name := nodepath.Name(n.at.path)
+	if n.Kind() == Ephemeral && (layout.IsKazooLease(name) || layout.IsCuratorLease(name) || layout.IsWriteLock(name)) {
+		return true
+	}
 	prefix, sequence := layout.SplitSequence(name)
 	if sequence == "" {
 		return name == layout.DelayName && n.Kind() == TTL

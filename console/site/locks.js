@@ -95,8 +95,14 @@ export const deadlockWaits = (circle, action) => [
 	...circle.map((c) => h("div", null, client(c), " waits for ", lockLink(lockOf(c)), " ", action?.(c))),
 	h("div", null, "Unless a session does several things at a time: unrelated threads or tasks of one process share its session.")];
 
+const kazooQueue = "-__lock__"; // follows the path of a semaphore
+
+// The waiters of etcd, WriteLock, and kazoo and Curator semaphores keep waiting if their node is deleted.
+const noticesDeletion = ({path, lease, permits}) => !lease && (permits ? nameOf(path).startsWith("wait-") : !nameOf(path).startsWith("x-"));
+
 function lockOf({path, lease, permits}) {
 	if (lease) return path.replace(/[-0-9a-f]+$/, ""); // an etcd contender's key ends with its lease
+	if (permits && parentOf(path).endsWith(kazooQueue)) return parentOf(path).slice(0, -kazooQueue.length);
 	return permits ? parentOf(parentOf(path)) : parentOf(path); // semaphores queue one level down
 }
 
@@ -105,8 +111,7 @@ const deadlock = ({circle}) => h("div", {class: "critical note"}, h("strong", nu
 // readDeadlocks returns the deadlocks that involve a lock, and marks the waits that the user may cancel.
 async function readDeadlocks(path, signal) {
 	const circles = ((await readLocks(signal)).deadlocks ?? []).map((d) => d.circle).filter((circle) => circle.some((c) => lockOf(c) === path));
-	// An etcd waiter does not notice the deletion of its own key.
-	for (const c of circles.flat()) c.cancellable = !c.lease && (await allowed(parentOf(c.path), signal)).includes("d");
+	for (const c of circles.flat()) c.cancellable = noticesDeletion(c) && (await allowed(parentOf(c.path), signal)).includes("d");
 	return circles;
 }
 
@@ -117,6 +122,7 @@ const endableDeadlock = (circle) => h("div", {class: "critical note"}, h("strong
 	h("div", null, circle.some((c) => c.cancellable)
 		? "Cancelling one wait ends the deadlock."
 		: circle[0].lease ? "To end it, revoke one of these leases with etcdctl lease revoke."
+		: !circle.some(noticesDeletion) ? "To end it, end one of these sessions."
 		: "To end it, someone who may delete nodes below one of these locks must cancel a wait."));
 
 const cancelWait = (claim) => ask({

@@ -148,9 +148,3 @@ func IgnoredBy(names []string) string {
 func MixAdvice(library string) string {
 	return fmt.Sprintf("use cox --compatible %[1]s, ?compatible=%[1]s over HTTP, or recipes.CompatibleWith", library)
 }
-
-// IsForeignSemaphorePart reports whether name is a child of a Curator InterProcessSemaphoreV2
-// ("leases") or a kazoo Semaphore (a UUID in hexadecimal).
-func IsForeignSemaphorePart(name string) bool {
-	return name == "leases" || len(name) == 32 && strings.Trim(name, "0123456789abcdef") == ""
-}

@@ -23,12 +23,12 @@ func TestParseContender(t *testing.T) {
 
 // An alias must never count as a contender, or a holder would be listed twice.
 func FuzzParseContender(f *testing.F) {
-	for _, name := range []string{"lock-0000000001", "read-9999999999", "candidate-0000000000", "a__lock__0000000002"} {
+	for _, name := range []string{"lock-0000000001", "read-9999999999", "candidate-0000000000", "a__lock__0000000002", "x--1-0000000003", "_c_1-lease-0000000004"} {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
 		c, ok := ParseContender(name)
-		if ok && (c.Prefix+c.Sequence != name || IsAlias(name)) {
+		if ok && (c.Prefix+c.Sequence != name || IsAlias(name) || IsWriteLock(name) || IsCuratorLease(name) || IsKazooLease(name)) {
 			t.Errorf("%q parses as %+v", name, c)
 		}
 		for _, library := range Libraries {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -83,7 +84,8 @@ type search struct {
 
 	found   []string // sorted; longer than a page if there is another page
 	skipped int
-	tooMany bool // the search was abandoned
+	tooMany bool   // the search was abandoned
+	group   string // the parent of the last member, which saves a lookup for its siblings
 }
 
 func (s *search) get(path string) *znode.Node { return s.past.Get(s.tree, path) }
@@ -117,11 +119,25 @@ func (s *search) contenders(after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		current := s.scope.nodes(func(top string) iter.Seq[*znode.Node] { return s.tree.Contenders(top, after) })
 		for n := range s.past.Rewind(current, after) {
-			if n.Contends() && !yield(n.Path()) {
+			if n.Contends() && !s.isMember(n) && !yield(n.Path()) {
 				return
 			}
 		}
 	}
+}
+
+// isMember reports whether n is named like a kazoo lease, but is not in a semaphore.
+func (s *search) isMember(n *znode.Node) bool {
+	if !layout.IsKazooLease(n.Name()) {
+		return false
+	}
+	if parent := nodepath.Parent(n.Path()); parent != s.group {
+		if s.get(parent+layout.KazooQueueSuffix) != nil {
+			return false
+		}
+		s.group = parent
+	}
+	return true
 }
 
 // selectWithAncestors selects the root, and sorted paths with their ancestors, until a page is full.

@@ -45,6 +45,8 @@ func claimRow(e recipes.Explanation, c recipes.Claim) []string {
 	dir := e.Path
 	if c.Lease != "" && c.Path != e.Path { // the keys of an etcd lock are not its children
 		dir = nodepath.Parent(c.Path)
+	} else if !nodepath.Within(c.Path, dir) { // a kazoo semaphore's queue is its sibling
+		dir = nodepath.Parent(dir)
 	}
 	state := "holds"
 	switch {

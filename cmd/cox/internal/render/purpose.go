@@ -46,6 +46,9 @@ func describePurpose(e recipes.Explanation) string {
 		for _, h := range hold {
 			taken += h.Permits
 		}
+		if e.Permits == 0 {
+			return fmt.Sprintf("a semaphore, %s taken%s", Count(int64(taken), "permit"), waiting)
+		}
 		return fmt.Sprintf("a semaphore, %d of %s taken%s", taken, Count(int64(e.Permits), "permit"), waiting)
 	case recipes.PurposeMembers:
 		return Count(int64(len(hold)), "member")
