@@ -3,9 +3,10 @@ package gateway
 import (
 	"net/http"
 
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodejson"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 // explainedMax limits the nodes in one response, which is built in the server's memory.
@@ -27,6 +28,15 @@ type explanationsJSON struct {
 	Deadlocks    []deadlockJSON         `json:"deadlocks"`
 }
 
+// explanationBytes estimates the size of the largest explanation of path.
+func explanationBytes(p peer, path string) int {
+	if keyspace.IsLock(path) { // its contenders are its siblings
+		path = nodepath.Parent(path)
+	}
+	nodes, bytes := p.SubtreeBytes(path)
+	return min(nodes, explainedMax) * (entryBytes + bytes/max(nodes, 1))
+}
+
 func getExplanation(r *request) error {
 	if err := r.queryLevel(); err != nil {
 		return err
@@ -35,9 +45,7 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
-	// An explanation reads only a part of a large subtree.
-	nodes, bytes := r.shared.peer().SubtreeBytes(r.absolute(r.node()))
-	if err := r.expect(min(nodes, wire.FindTransientMax) * (entryBytes + bytes/max(nodes, 1))); err != nil {
+	if err := r.expect(explanationBytes(r.shared.peer(), r.absolute(r.node()))); err != nil {
 		return err
 	}
 	var found []recipes.Explanation

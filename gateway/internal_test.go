@@ -127,3 +127,13 @@ func TestNamespaceLeavesStreamsForOthers(t *testing.T) {
 		t.Errorf("one namespace got %d streams; another got one: %t", n, ok)
 	}
 }
+
+type millionNodePeer struct{ foreignPeer }
+
+func (millionNodePeer) SubtreeBytes(string) (nodes, bytes int) { return 1_000_000, 100_000_000 }
+
+func TestExplanationEstimateCoversLargestResponse(t *testing.T) {
+	if got, want := explanationBytes(millionNodePeer{}, "/"), explainedMax*(entryBytes+100); got != want {
+		t.Errorf("got %d bytes, want %d", got, want)
+	}
+}
