@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -16,6 +17,7 @@ const (
 	queuesListedMax = 1000
 	itemsCountedMax = 100_000 // in one list of queues
 	itemsPerState   = 50      // in one page of items
+	readyListedMax  = 1000    // in all pages, because the delivery order has no cursor
 	payloadBytesMax = 4 << 10 // so that a page's payloads fit one MultiRead
 )
 
@@ -180,6 +182,11 @@ func getItems(r *request) error {
 	if err := r.expectPage(path, 0, true); err != nil {
 		return err
 	}
+	rank, err := r.deliveryRanks(path)
+	if err != nil {
+		return err
+	}
+	var ready []recipes.ItemInfo
 	answer := itemsJSON{Queue: path, Items: []listedItemJSON{}, Next: map[string]string{}}
 	listed, after := map[recipes.ItemState][]string{}, r.query.Get("after")
 	for item, err := range recipes.NewQueue(r.client, path).Items(r.ctx) {
@@ -190,17 +197,45 @@ func getItems(r *request) error {
 			return err
 		}
 		answer.Counts.add(item)
-		if names := listed[item.State]; len(names) == itemsPerState {
+		if item.State == recipes.ItemReady {
+			if rank[item.Name] == 0 && len(rank) < readyListedMax { // it has just become ready
+				rank[item.Name] = len(rank) + 1
+			}
+			if rank[item.Name] > rank[after] {
+				ready = append(ready, item)
+			}
+		} else if names := listed[item.State]; len(names) == itemsPerState {
 			answer.Next[string(item.State)] = names[len(names)-1]
 		} else if item.Name > after {
 			listed[item.State] = append(names, item.Name)
 			answer.Items = append(answer.Items, newListedItem(item))
 		}
 	}
+	slices.SortFunc(ready, func(a, b recipes.ItemInfo) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
+	if len(ready) > itemsPerState {
+		ready = ready[:itemsPerState]
+		answer.Next[string(recipes.ItemReady)] = ready[itemsPerState-1].Name
+	}
+	for _, item := range ready {
+		answer.Items = append(answer.Items, newListedItem(item))
+	}
 	if err := r.addPayloads(answer.Items); err != nil {
 		return err
 	}
 	return r.reply(http.StatusOK, answer)
+}
+
+// deliveryRanks numbers the names of a queue's next ready items in delivery order, from 1.
+func (r *request) deliveryRanks(queue string) (map[string]int, error) {
+	page, err := r.client.ChildrenPage(r.ctx, nodepath.Join(queue, layout.ItemsName), "", readyListedMax, client.PreferReadyItems())
+	if err != nil && !errors.Is(err, client.ErrNoNode) {
+		return nil, err
+	}
+	rank := map[string]int{}
+	for i, item := range page.Children {
+		rank[item.Name] = i + 1
+	}
+	return rank, nil
 }
 
 func (r *request) addPayloads(items []listedItemJSON) error {

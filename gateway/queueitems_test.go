@@ -87,3 +87,23 @@ func TestQueueListsCoverEveryNameAndState(t *testing.T) {
 		}
 	})
 }
+
+func TestQueueListsReadyItemsInDeliveryOrder(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s := sites[0]
+		s.expect(t, 201, "POST /v1/queues/q?delay=1h", "due")
+		delayed := s.items(t, "GET /v1/queues/q/items").Items[0]
+		for i := range 55 {
+			s.expect(t, 201, "POST /v1/queues/q", "plain")
+			if i == 5 {
+				s.expect(t, 204, "POST /v1/queues/q/items/"+delayed.Name+"/due", "")
+			}
+		}
+		first := s.items(t, "GET /v1/queues/q/items")
+		second := s.items(t, "GET /v1/queues/q/items?after="+first.Next["ready"])
+		if len(first.Items) != 50 || first.Items[6].Text != "due" || len(second.Items) != 6 || len(second.Next) != 0 {
+			t.Errorf("got %+v, then %+v", first, second)
+		}
+	})
+}
