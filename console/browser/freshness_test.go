@@ -166,3 +166,43 @@ func (p *tab) logIn(user string) {
 	p.clickOn("dialog .primary")
 	p.shows("Log out")
 }
+
+func TestLoggedOutTabStopsFailingLogins(t *testing.T) {
+	_, base := startSecured(t, 1, "/app")
+	p, other := openURL(t, base+"locks"), openURL(t, base+"locks")
+	p.shows("Password or token")
+	const nextStatuses = `new Promise((done) => {
+		const send = fetch, statuses = [];
+		window.fetch = async (...args) => {
+			const answer = await send(...args);
+			if (statuses.push(answer.status) === 3) done(statuses.join());
+			return answer;
+		};
+	})`
+	if got, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](nextStatuses, chromedp.EvalAwaitPromise)); got != "200,200,200" {
+		t.Errorf("got statuses %s, %v", got, err)
+	}
+	other.logIn("web")
+	p.shows("Log out")
+}
+
+func TestExpensiveViewIsPolledLessOften(t *testing.T) {
+	// The fake timer uses only microtasks, so no other view can observe it.
+	const pauses = `import("./live.js").then(({follow}) => new Promise((done) => {
+		const stop = new AbortController(), timer = setTimeout, costs = [1, 2000, 2000, 1], pauses = [];
+		let now = 0;
+		performance.now = () => now;
+		window.setTimeout = (wake, ms) => {
+			if (pauses.push(ms) < costs.length) return wake();
+			stop.abort();
+			window.setTimeout = timer;
+			delete performance.now;
+			done(pauses.join());
+		};
+		follow(stop.signal, async () => { now += costs[pauses.length]; }, () => {});
+	}))`
+	p := open(t, "queues")
+	if got, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](pauses, chromedp.EvalAwaitPromise)); got != "1000,2500,8000,1000" {
+		t.Errorf("got pauses %s, %v", got, err)
+	}
+}

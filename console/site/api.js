@@ -16,14 +16,27 @@ const deadlineMS = 15000; // longer than the gateway's own
 const heartbeatMS = 1000;
 const lagMaxMS = 2000; // a server confirms every second that it is current
 
+const loginRetryMS = 60_000; // the cluster may stop requiring a login
+
+// The server audits each rejected login, so reads reuse a rejection instead of causing more.
+let login = {rejection: undefined, retryAt: 0};
+
 // exchange is fetch with a deadline. It fails with status 0 if there is no complete response.
 export async function exchange(url, {method = "GET", signal, ...options} = {}) {
 	const limit = AbortSignal.any([AbortSignal.timeout(deadlineMS), signal, method === "GET" && untilSilent()].filter(Boolean));
+	const current = login, polls = method === "GET" && url.startsWith("../v1/");
+	const rejection = polls && Date.now() < current.retryAt && current.rejection;
 	try {
-		const answer = await fetch(url, {method, ...options, signal: limit, cache: "no-store"});
+		// The token needs no login, and still shows whether the server responds.
+		const answer = await fetch(rejection ? "token" : url, {method, ...options, signal: limit, cache: "no-store"});
 		noteContact(true);
 		if (answer.headers.has("Date")) setClock(answer.headers.get("Date"));
-		return {answer, text: await answer.text()};
+		const result = {answer, text: await answer.text()};
+		if (polls && answer.status === 401) {
+			current.rejection = result;
+			current.retryAt = Date.now() + loginRetryMS;
+		}
+		return rejection || result;
 	} catch (error) {
 		if (signal?.aborted) throw error;
 		if (!limit.aborted) noteContact(false);
@@ -51,8 +64,20 @@ async function changeToken() {
 	return token;
 }
 
-// resetToken is called after a login, because the token belongs to the user.
-export const resetToken = () => { token = undefined; };
+function resetLogin() {
+	token = undefined; // it belongs to the user
+	login = {rejection: undefined, retryAt: 0};
+	refresh();
+}
+
+const logins = new BroadcastChannel("login");
+logins.onmessage = resetLogin;
+
+// noteLogin resumes the requests of all tabs, which share the cookie.
+export function noteLogin() {
+	resetLogin();
+	logins.postMessage(null);
+}
 
 // call sends a request, and returns the answer: as JSON, or null if it has none. With raw it returns the text, in which
 // numbers keep their precision.

@@ -3,6 +3,8 @@
 // because a browser has only six connections to a server for all its tabs.
 
 const pauseMinMS = 1000;
+export const pauseUsualMaxMS = 2500;
+const pausePerLoad = 4; // so that a view keeps the server busy for at most a fifth of the time
 const silenceMS = 3500; // without any response, after which the server counts as silent
 const overdueMS = 6000; // since a view was last loaded
 
@@ -92,12 +94,13 @@ document.addEventListener("visibilitychange", () => {
  * @param {AbortSignal} signal
  * @param {(signal: AbortSignal) => Promise<T>} load
  * @param {(data: T | undefined, error?: Problem) => void} show
- * @param {number} pauseMaxMS the pause after an expensive or failed load
+ * @param {number} pauseMaxMS for views that report outages, which are slow without being expensive
  */
-export async function follow(signal, load, show, pauseMaxMS = 2500) {
+export async function follow(signal, load, show, pauseMaxMS = Infinity) {
 	/** @type {View} */
 	const view = {shownAt: 0};
 	signal.addEventListener("abort", () => views.delete(view));
+	let previousMS = 0;
 	while (!signal.aborted) {
 		const start = performance.now(), began = generation;
 		let data, error;
@@ -113,7 +116,11 @@ export async function follow(signal, load, show, pauseMaxMS = 2500) {
 			if (!signal.aborted) views.add(view);
 			update();
 		}
-		const pauseMS = error ? pauseMaxMS : Math.min(pauseMaxMS, Math.max(pauseMinMS, 10 * (performance.now() - start)));
+		const tookMS = performance.now() - start;
+		const usualMS = error ? pauseUsualMaxMS : Math.min(pauseUsualMaxMS, 10 * tookMS);
+		const costMS = Math.min(tookMS, previousMS); // a single slow load may have been a stall
+		const pauseMS = Math.min(pauseMaxMS, Math.max(pauseMinMS, usualMS, pausePerLoad * costMS));
+		previousMS = tookMS;
 		await new Promise((resolve) => {
 			view.wake = () => resolve(undefined);
 			setTimeout(() => document.hidden || resolve(undefined), pauseMS);

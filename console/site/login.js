@@ -1,4 +1,4 @@
-import {exchange, resetToken} from "./api.js";
+import {exchange, noteLogin} from "./api.js";
 import {ask, h} from "./dom.js";
 
 let asking = false;
@@ -21,7 +21,7 @@ export async function logIn(then) {
 	});
 	asking = false;
 	if (done) {
-		resetToken();
+		noteLogin();
 		then();
 	}
 }

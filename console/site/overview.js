@@ -2,7 +2,7 @@ import {get} from "./api.js";
 import {trafficCharts} from "./charts.js";
 import {announce, h, none, patch, remark, table} from "./dom.js";
 import {limitFindings, namespaceTable, quotaFindings, readServices, serviceFindings} from "./findings.js";
-import {follow, freshness} from "./live.js";
+import {follow, freshness, pauseUsualMaxMS} from "./live.js";
 import {client, contended, deadlockTitle, deadlockWaits, lockLink, readLocks} from "./locks.js";
 import {bytes, count, sentence, since, user} from "./text.js";
 
@@ -60,7 +60,7 @@ export function overview(main, _, signal) {
 			data[name] = loaded;
 			errors[name] = error;
 			show();
-		});
+		}, name === "cluster" ? pauseUsualMaxMS : Infinity);
 	}
 }
 
