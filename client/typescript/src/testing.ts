@@ -3,7 +3,7 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -42,11 +42,30 @@ export async function startServer(options: { program?: string } = {}): Promise<T
 const running = new Set<Server>();
 process.on("exit", () => running.forEach((server) => server.remove()));
 
+/** Removes a server when standard input closes, because a killed process runs no exit handler. */
+const watchdogScript = `process.stdin.resume().on("close", () => {
+  try {
+    process.kill(Number(process.argv[1]), "SIGKILL");
+  } finally {
+    fs.rmSync(process.argv[2], { recursive: true, force: true, maxRetries: 3 });
+  }
+})`;
+
+function startWatchdog(server: ChildProcess, directory: string): ChildProcess {
+  const args = ["-e", watchdogScript, String(server.pid), directory];
+  const env = { ...process.env, NODE_OPTIONS: "" };
+  const watchdog = spawn(process.execPath, args, { env, detached: true, stdio: ["pipe", "ignore", "ignore"] });
+  server.on("close", () => watchdog.kill("SIGKILL")); // the process ID may be reused
+  watchdog.unref();
+  return watchdog;
+}
+
 class Server implements TestServer {
   log = "";
   readonly #directory = mkdtempSync(join(tmpdir(), "coxswain-"));
   readonly #clients: Client[] = [];
   readonly #child: ChildProcess;
+  readonly #watchdog: ChildProcess;
   readonly #exited: Promise<unknown>;
 
   constructor(
@@ -61,7 +80,14 @@ class Server implements TestServer {
     this.#exited = once(this.#child, "close").catch((error: Error) => {
       this.log = `${error.message}; install a release's ${serverPackage} tarball, or set COXSWAIN_BINARY`;
     });
+    this.#watchdog = startWatchdog(this.#child, this.#directory);
+    this.#keepAlive("unref");
     running.add(this);
+  }
+
+  #keepAlive(method: "ref" | "unref"): void {
+    this.#child[method]();
+    (this.#child.stderr as Socket | null)?.[method]();
   }
 
   async ready(): Promise<boolean> {
@@ -90,6 +116,7 @@ class Server implements TestServer {
   async close(): Promise<void> {
     await Promise.allSettled(this.#clients.map((client) => client.close()));
     this.#child.kill("SIGKILL");
+    this.#keepAlive("ref");
     await this.#exited;
     this.remove();
   }
@@ -101,6 +128,7 @@ class Server implements TestServer {
   remove(): void {
     running.delete(this);
     this.#child.kill("SIGKILL");
+    this.#watchdog.kill("SIGKILL");
     rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 });
   }
 }

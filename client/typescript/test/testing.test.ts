@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { startServer } from "coxswain/testing";
 
@@ -20,3 +23,23 @@ test("a test server that cannot start says why", async () => {
   await assert.rejects(startServer({ program: "./missing" }), /ENOENT; install .*coxswain-server-/);
   await assert.rejects(startServer({ program: process.execPath }), /Cannot find module .*serve/);
 });
+
+for (const ending of ["finishes", "is killed"]) {
+  test(`an unclosed test server stops when its process ${ending}`, { timeout: 60_000 }, async (t) => {
+    const script = `require("coxswain/testing").startServer().then(async (server) => {
+      await server.client().incr("/a");
+      console.log(server.address);
+      process.stdin.resume();
+    })`;
+    const child = spawn(process.execPath, ["-e", script], { stdio: ["pipe", "pipe", "inherit"] });
+    t.after(() => child.kill());
+    const [address] = await once(child.stdout, "data");
+    const socket = connect(Number(String(address).split(":")[1]), "127.0.0.1");
+    t.after(() => socket.destroy());
+    socket.write("GET /v1/watch/a HTTP/1.1\r\nHost: localhost\r\n\r\n"); // lasts as long as the server
+    assert.match(String(await once(socket, "data")), /200 OK/);
+    if (ending === "finishes") child.stdin.end();
+    else child.kill("SIGKILL");
+    await Promise.all([once(child, "exit"), once(socket.resume(), "close")]);
+  });
+}
