@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -27,7 +28,8 @@ const (
 // find serves one page of a selection of a subtree, as of the zxid of the first page.
 func (r *Responder) find(tree *znode.Tree, req *wire.Request) {
 	caller := r.view.Caller
-	if e := visible.MayRead(caller, tree, req.Path, tree.Get(req.Path)); e != nil && len(caller.ReadableBelow(req.Path)) == 0 {
+	within, e := scopeOf(caller, tree, req.Path)
+	if e != nil {
 		r.fail(wire.CodeNoAuth, e)
 		return
 	}
@@ -35,7 +37,7 @@ func (r *Responder) find(tree *znode.Tree, req *wire.Request) {
 	if !ok {
 		return
 	}
-	s := search{tree: tree, past: past, caller: caller, root: req.Path, after: req.After}
+	s := search{tree: tree, past: past, caller: caller, scope: within, root: req.Path, after: req.After}
 	if s.get(s.root) == nil {
 		r.noNode(s.root)
 		return
@@ -77,11 +79,13 @@ type search struct {
 	tree        *znode.Tree
 	past        *watch.Past
 	caller      *access.Caller
+	scope       scope
 	root, after string
 
 	found   []string // sorted; longer than a page if there is another page
 	skipped int
-	tooMany bool // the search was abandoned
+	tooMany bool   // the search was abandoned
+	group   string // the parent of the last member, which saves a lookup for its siblings
 }
 
 func (s *search) get(path string) *znode.Node { return s.past.Get(s.tree, path) }
@@ -104,7 +108,7 @@ func (s *search) skip() bool {
 
 // listable reports whether the caller may learn the name of the node at path.
 func (s *search) listable(path string) bool {
-	if access.Reserved(path) && !s.caller.Administrator() {
+	if !s.scope.covers(path) || access.Reserved(path) && !s.caller.Administrator() {
 		return false
 	}
 	return s.readable(path) || s.readable(nodepath.Parent(path))
@@ -113,12 +117,27 @@ func (s *search) listable(path string) bool {
 // contenders returns the sorted paths of the contenders that follow the path after.
 func (s *search) contenders(after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for n := range s.past.Rewind(s.tree.Contenders(s.root, after), after) {
-			if n.Contends() && !yield(n.Path()) {
+		current := s.scope.nodes(func(top string) iter.Seq[*znode.Node] { return s.tree.Contenders(top, after) })
+		for n := range s.past.Rewind(current, after) {
+			if n.Contends() && !s.isMember(n) && !yield(n.Path()) {
 				return
 			}
 		}
 	}
+}
+
+// isMember reports whether n is named like a kazoo lease, but is not in a semaphore.
+func (s *search) isMember(n *znode.Node) bool {
+	if !layout.IsKazooLease(n.Name()) {
+		return false
+	}
+	if parent := nodepath.Parent(n.Path()); parent != s.group {
+		if s.get(parent+layout.KazooQueueSuffix) != nil {
+			return false
+		}
+		s.group = parent
+	}
+	return true
 }
 
 // selectWithAncestors selects the root, and sorted paths with their ancestors, until a page is full.
@@ -164,8 +183,10 @@ func (s *search) selectTransient() {
 // transientCandidates yields the paths that selectTransient looks for, and others outside the subtree.
 func (s *search) transientCandidates(yield func(string) bool) {
 	nodes := s.tree.Transient()
-	if size, _ := s.tree.Descendants(s.root); size <= walkMax {
-		nodes = func(yield func(*znode.Node) bool) { s.tree.Walk(s.root, "", yield) }
+	if s.scope.size(s.tree) <= walkMax {
+		nodes = s.scope.nodes(func(top string) iter.Seq[*znode.Node] {
+			return func(yield func(*znode.Node) bool) { s.tree.Walk(top, "", yield) }
+		})
 	}
 	for n := range s.past.Rewind(nodes, "") {
 		if isTransient(n) && !yield(n.Path()) {
@@ -182,11 +203,11 @@ func (s *search) transientCandidates(yield func(string) bool) {
 func isTransient(n *znode.Node) bool { return n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL }
 
 func (s *search) selectRoots() {
-	if s.readable(s.root) {
+	if s.scope.patterns == nil {
 		s.add(s.root)
 		return
 	}
-	for _, pattern := range s.caller.ReadableBelow(s.root) {
+	for _, pattern := range s.scope.patterns {
 		s.expand(s.root, strings.Split(pattern[1:], "/"))
 	}
 	slices.SortFunc(s.found, nodepath.Compare)
