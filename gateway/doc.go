@@ -30,6 +30,8 @@
 // Bodies over 4 KiB and responses over 64 KiB wait for memory. A logged-in user whose roles
 // do not grant a feed's whole subtree shares it only with the same login and address.
 //
+// Streams share one cache per service, configuration or election.
+//
 // HTTP and TCP checks run 64 at a time in each namespace, and callers outside namespaces count as
 // one. The checks of a session that fails over are exempt from the limit on their number. An
 // instance whose note does not fit its quota turns critical without the note.

@@ -55,9 +55,11 @@
 // a few thousand. They stay in the backlog, once for all watchers of a path, and a connection requests
 // a turn whenever its writer has made room. Its responses wait behind those events.
 //
-// The backlog is charged to the memory budget. Beyond its bound, the connections that are furthest
-// behind must take their events or are disconnected: see replica.shrinkBacklog. No event is dropped
-// from a connection that stays open.
+// A heartbeat waits behind at most one value and about 130 KiB, 80 of them in the kernel.
+//
+// The backlog is charged to the memory budget. Beyond 128 MiB or three quarters of the free memory,
+// the connections that are furthest behind must take their events or are disconnected: see
+// replica.shrinkBacklog. No event is dropped from a connection that stays open.
 //
 // The reader stops, and so misses heartbeats, at 4,096 queued requests. It also stops at a write while
 // 1 MiB of responses are unsent or a watch is being replayed, because Apply cannot wait for either.
@@ -84,6 +86,13 @@
 // snapshot, a server disconnects its clients and frees its old tree. Once memory is 80% full and
 // sessions take a sixteenth of it, only administrators get new ones.
 //
+// If a spike takes the total above 683 MiB of a 1 GiB limit, the data may still grow by what was
+// last measured as free, at most 32 MiB. A total above 819 MiB ends that allowance, and stopped
+// writes resume below 666 MiB. These totals leave out the history and the clients' first 64 MiB.
+//
+// When a watch fires, is removed or loses its connection, data cannot take its memory for 15 to
+// 30 s, unless its client closed the session.
+//
 // With [Config].TuneGC, the heap grows between collections by 35% of the tree and 75% of the rest.
 //
 // # Time
@@ -92,11 +101,23 @@
 // tombstones expire on the cluster clock, which the leader advances through the log. Package
 // timekeeper chooses the steps, so that the clock keeps time with slow commits but stops in an outage.
 //
+// The leader deletes expired nodes fast enough that a backlog does not grow with the write rate.
+// One namespace's backlog does not delay another's, and containers do not delay TTL nodes.
+//
 // # Overload
 //
 // At the in-flight limits, a namespace that has less than an eighth of the load can still write.
 // Each server expires up to 10,000 sessions per second in deadline order, and as many again expire
 // for failed servers.
+//
+// Sessions that reconnect to their server can exceed a connection limit by 32, and lock and lease
+// holders by the whole limit again. If there are too few file descriptors for that, a session that
+// holds a lock takes the place of the newest one that holds none.
+//
+// # Snapshots
+//
+// The log can grow by the size of the previous snapshot, or by 64 MiB if that is more, before the
+// next one begins. Snapshots are throttled to protect request latency, but less as the log grows.
 //
 // # History
 //

@@ -61,7 +61,15 @@
 // Freeing space takes space: a consumer claims an item before it deletes it. With [Txn].Headroom,
 // each limit therefore has headroom that new data cannot use. A transaction that exceeds a limit is
 // ranked by its shape, and its rank says how much of the headroom may be in use afterwards. A
-// producer whose writes have some rank thus leaves a quarter for each higher one.
+// producer whose writes have some rank thus leaves a quarter for each higher one. A small node has
+// up to 4 KiB.
+//
+//	Share  Write
+//	none   new data, such as a queue item or a new Once key
+//	1/4    a fenced write, a rollback, or a small TTL node or leased etcd key
+//	1/2    an acknowledgement's results; a conditional update that adds up to 64 bytes to a small node
+//	3/4    an empty container, or an etcd lease of up to ten minutes
+//	all    a small ephemeral node, or an etcd lock or election key that is named after its lease
 //
 // The headroom in use is counted as an [Overdraft], because usage does not reveal it: a disk can
 // fill at any size of the tree, and a quota can be set below its usage. Whatever is freed under a

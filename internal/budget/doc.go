@@ -23,7 +23,7 @@
 //     priority [Restore], or wait. If that fails, the server admits returning watches at [Always] as
 //     far as it has kept the memory of absent watches from the data, whichever namespace had them.
 //
-// Nothing that was admitted is taken back. The table in admission.go has the priorities.
+// Admission never evicts; only flow control does. The table in admission.go has the priorities.
 //
 // An HTTP stream resumes at priority [Restore], unless it follows a service or configuration and so
 // has no position. An etcd connection that cannot get [Burst] memory runs 16 reads and puts at a
