@@ -35,4 +35,9 @@
 // A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
 // memory. It measures no times, but calls have the deadlines that applications would set. Distance is
 // a delay in a relay, so no packet is lost or reordered.
+//
+// A busy machine can make any version miss a deadline, so a step that fails after its calls'
+// timeout is excused if two further runs succeed, unless it confirms events or locks. Every other
+// failure counts, even if the releases fail too. The last line of output lists the excused seeds,
+// and those that no release served.
 package upgrade
