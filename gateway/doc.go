@@ -4,9 +4,13 @@
 //	                              │                                    (Server.Connect)
 //	                              └── error ──▶ problem document (RFC 9457)
 //
-// A gateway is a client of the server in its process: everything takes the way of a native client. Each caller, which is a user with a
-// password, a token or a certificate, or nobody, at one address, has a client that its requests share. It is opened when it is needed, and
-// closed when it was idle for a while.
+// A gateway is a client of the server in its process, and sends reads and writes as native requests.
+// Two side channels bypass the protocol. inprocess.Peer charges memory, shares values, checks what
+// a caller may see and opens a connection with every permission. patience.Revoker stops the server
+// from sending an abandoned write.
+//
+// A caller is a password, token or certificate login, or an anonymous user, at one address. Its
+// requests share a client, which is opened on demand and closed when idle.
 //
 // Event streams that follow the same thing share a [feed], which reads and encodes it once. Large
 // bodies and responses, streams and feeds are charged to the server's memory budget (package budget)
