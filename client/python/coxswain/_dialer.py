@@ -1,4 +1,8 @@
-"""Opening connections to one URL, whose host may have several addresses."""
+"""Opening connections to one URL, whose host may have several addresses.
+
+The dialer starts at a random address of the system's preferred family, and races the others,
+alternating IPv6 and IPv4. After a server or a TLS handshake fails, it tries the others first.
+"""
 
 import asyncio
 import socket

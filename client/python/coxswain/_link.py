@@ -4,6 +4,10 @@ Reads, writes and renewals use HTTP/1.1, which is fastest. So do the first few w
 streams; the rest share an HTTP/2 connection. If the address lacks HTTP/2, they each take a connection
 for as long as the process has descriptors to spare. The extra lane also shares that connection, or
 else takes a limited number of its own.
+
+A connection is closed after 15 s without use, before a firewall can drop it silently. An HTTP/2
+connection that ignores pings is replaced; _http2 has the times. If a proxy retires one, its accepted
+requests finish, and new ones use another.
 """
 
 import asyncio

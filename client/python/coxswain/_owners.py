@@ -1,4 +1,21 @@
-"""Identifying the code that acquires or releases a lock."""
+"""Identifying the code that acquires or releases a lock.
+
+These rules apply to threads, pools, tasks, greenlets and atexit alike:
+
+- A with block, an ExitStack and hold.release() end exactly their own hold. A bare __enter__ and
+  __exit__ must be paired in one function call, wrapper or ExitStack.
+- lock.release() ends the latest hold that the same function call, or else the same thread or task,
+  got from acquire. Any other caller may end the object's only such hold. It raises RuntimeError if
+  it would have to choose among other callers' holds, or if the caller's own acquire has failed or
+  been released.
+- In pool.submit(lock.acquire) or asyncio.to_thread(lock.release), the caller is the submitter. A
+  thread that calls a stored lock.acquire, as threading.Condition does, reenters its own hold.
+- A thread that holds a reentrant lock around asyncio.run admits one of its tasks at a time. Neither
+  the thread nor another task reenters what a task has acquired. If the holder is a with block of a
+  task that an untimed wait would freeze, the blocking client raises RuntimeError, or lets a reader
+  share that hold ahead of a waiting writer.
+- The jobs of one ThreadPoolExecutor thread share its context, so they count as one caller.
+"""
 
 import asyncio
 import functools
