@@ -40,6 +40,37 @@
 // closed if it is less than 30 s old. After a user and address have been rejected for 30 s, such
 // watches are canceled like new ones.
 //
+// # Without a quorum
+//
+// The Go client's reads, and the renewals of the Go, Java and Node clients, fail before the usual
+// 7 s so that the client tries another server. After 30 s, new requests fail at once with
+// Unavailable. Calls that require a leader fail after 3 s, and lock waits and election observers
+// after 30 s more.
+//
+// # Revisions
+//
+// A header can name a revision without an event, until a key changes again. That follows an upgrade
+// to level 12 or 13, a break in history, or a write that deletes over 256 KiB of key names or
+// changes over 4 MiB.
+//
+// A header's revision works for reads and watches, with prev_kv, until the next change to a key has
+// left the history. That takes up to 16 MiB more for all namespaces; beyond that, the largest
+// revision expires. The revision of a write that changes over 4 MiB lasts only while it is in the
+// history; later headers name the next one.
+//
+// A watch can start before the history at the last change to its range, as idle clients do when
+// they reconnect, unless it needs that change's prev_kv. One that requests progress notifications
+// gets one every minute, and resumes from the latest.
+//
+// Creating a watch without a start revision takes one round trip to a quorum, shared by requests
+// that arrive together. The watch also sees the writes that its server received after the request.
+// As in etcd, the Go client resumes a watch that has had no event at the revision of its created
+// response, so after a reconnect it can report the change with that revision.
+//
+// The history in a snapshot is at most 8 MiB larger than the data, and has up to 65,536 changes.
+// Both limits grow with a --history-size above 64 MiB. For five seconds after a large deletion of
+// watched keys, the history may grow to twice its size, so that the watchers can read the deletion.
+//
 // # Other details
 //
 //   - A client that requires a leader gets "no leader" instead of Unavailable if the server knows
