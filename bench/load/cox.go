@@ -140,7 +140,7 @@ func (c *coxClient) DeleteTree(ctx context.Context, path string) error {
 				return err
 			}
 		}
-		if _, err := c.Multi(ctx, leaves...); err != nil {
+		if _, err := c.Multi(ctx, leaves...); err != nil && !errors.Is(err, client.ErrNoNode) { // containers vanish
 			return err
 		}
 	}
