@@ -35,7 +35,8 @@ type contest struct {
 
 func newRecipePath() string { return "/recipe-" + rand.Text() }
 
-func (c *comparison) measureRecipe(ctx context.Context, cluster load.Cluster, r row) (_ load.Result, err error) {
+func (c *comparison) measureRecipe(ctx context.Context, cluster load.Cluster, r row) (result load.Result, err error) {
+	defer func() { result.Target = cluster.Name() }()
 	warmup, duration := warmupStretch*c.warmup, closedLoopStretch*c.duration
 	if r.profile.rtt == farRTT {
 		duration = farRecipeStretch * c.duration
