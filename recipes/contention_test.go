@@ -48,6 +48,14 @@ func TestFreePermitsAreGrantedTogether(t *testing.T) {
 	})
 }
 
+func TestNewCounterTakesAdditionsTogether(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		d.takes(0, 3*peerRTT, d.crowd(30, func(ctx context.Context, c *client.Client) error {
+			return errorOf(recipes.NewCounter(c, "/stats/n").Add(ctx, 1))
+		}))
+	})
+}
+
 func TestWaitersAreWokenTogether(t *testing.T) {
 	const waiters = 30
 	onDistantServers(t, func(t *testing.T, d *distant) {

@@ -227,11 +227,6 @@ func (n *Counter) applyBatch(batch []*counterUpdate) error {
 			case err != nil:
 				return err
 			}
-			if n.seen.mzxid == 0 && lost == 0 { // another process has created the node
-				if done, err := n.increment(ctx, batch); done || err != nil {
-					return err
-				}
-			}
 			lost++
 			lineExists := now.mzxid == n.seen.mzxid // the number has not changed, so the write failed because others are in line
 			switch n.seen, fresh = now, true; {

@@ -31,8 +31,8 @@ func (p *counterParts) add(u *counterUpdate) bool {
 }
 
 // increment applies a batch with server-side increments. It reports false, having written nothing,
-// if compare-and-set is required: the batch contains other kinds of update, the node is missing, a
-// part would overflow, or the cluster does not support increments.
+// if compare-and-set is required: the batch contains other kinds of update, a part would overflow,
+// or the cluster does not support increments.
 func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done bool, err error) {
 	var parts counterParts
 	for _, u := range batch {
@@ -45,7 +45,7 @@ func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done b
 	var ops []client.Op
 	for _, p := range parts {
 		if len(p.updates) > 0 {
-			ops = append(ops, client.IncrOp(n.node.path, p.sum))
+			ops = append(ops, client.IncrOp(n.node.path, p.sum, client.OrCreate(client.Parents())))
 		}
 	}
 	if len(ops) == 0 || time.Now().Before(n.compareUntil) {
@@ -61,7 +61,7 @@ func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done b
 	case errors.Is(err, client.ErrUnimplemented):
 		n.compareUntil = time.Now().Add(compareFor)
 		return false, nil
-	case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrNotNumber), errors.Is(err, client.ErrOverflow):
+	case errors.Is(err, client.ErrNotNumber), errors.Is(err, client.ErrOverflow):
 		n.known = false
 		return false, nil
 	case err != nil:
