@@ -140,7 +140,7 @@ func helpTexts(t *testing.T) string {
 	all.WriteString("--for --now\n")                                                        // of kubectl wait and systemctl
 	all.WriteString("--replicas --reuse-values --show-only --ignore-not-found --channel\n") // of kubectl, helm and micromamba
 	all.WriteString("--etcd-servers\n")                                                     // of kube-apiserver
-	all.WriteString("--test\n")                                                             // of node
+	all.WriteString("--test --save-optional\n")                                             // of node and npm
 	help := func(program string, args ...string) string {
 		out, err := exec.Command(programs+"/"+program, args...).CombinedOutput()
 		if err != nil {
