@@ -50,7 +50,8 @@ func TestFreePermitsAreGrantedTogether(t *testing.T) {
 
 func TestNewCounterTakesAdditionsTogether(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
-		d.takes(0, 3*peerRTT, d.crowd(30, func(ctx context.Context, c *client.Client) error {
+		// Each is one write, which may have to wait for the entries in flight.
+		d.takes(0, 2*slowCommit, d.crowd(30, func(ctx context.Context, c *client.Client) error {
 			return errorOf(recipes.NewCounter(c, "/stats/n").Add(ctx, 1))
 		}))
 	})
