@@ -13,7 +13,7 @@ import (
 // A request may be granted once it fits beside the holders and all requests ahead of it. Of any
 // simultaneous holders, the one that queued last has then counted all the others, so the limit holds
 // in whatever order their grants are applied. Earlier releases follow a stricter form of this rule:
-// they also wait until nobody is ahead.
+// they also wait until the request is first.
 
 // A fit is the front of a semaphore's queue.
 type fit struct {

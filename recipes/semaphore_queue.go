@@ -82,7 +82,10 @@ func (r *permitRequest) awaitFit(ctx context.Context, c *client.Client, wait boo
 	if err == nil && len(fitting) == 0 {
 		var spare int
 		if spare, err = r.awaitAsFirst(ctx, c, wait); spare >= wakeMin && r.waited {
-			fitting, err = r.readFitting(ctx, c)
+			// The limit must not be reread: the grant checks the one that the permits were counted against.
+			var front fit
+			front, err = readFit(ctx, c, r.semaphore, r.limit.permits)
+			fitting = front.from(r.contender)
 		}
 	}
 	// If this request never slept, neither do those behind it. If it was woken, so were they.
