@@ -16,14 +16,15 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// prober asks services of the tests, which listen on loopback only.
-var prober = func() *healthcheck.Prober {
+// loopbackProber returns a prober for the tests' services. Tests cannot share one, because its
+// channels belong to the bubble that first used them.
+func loopbackProber() *healthcheck.Prober {
 	networks, err := healthcheck.ParseNetworks("127.0.0.0/8")
 	if err != nil {
 		panic(err)
 	}
 	return healthcheck.NewProber(networks, nil)
-}()
+}
 
 // mock is a service that a test has well or ill.
 type mock struct {

@@ -32,7 +32,7 @@ type site struct {
 // serve opens a port for HTTP to server i of a cluster.
 func serve(t testing.TB, cluster *servertest.Cluster, i int) *site {
 	t.Helper()
-	return serveWith(t, cluster, i, prober)
+	return serveWith(t, cluster, i, loopbackProber())
 }
 
 func serveWith(t testing.TB, cluster *servertest.Cluster, i int, prober *healthcheck.Prober) *site {
@@ -44,7 +44,7 @@ func serveWith(t testing.TB, cluster *servertest.Cluster, i int, prober *healthc
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serveOn(t, gateway.Serve(socket, 2000, nil), host.Dial, cluster.Server(i), prober)
+	return serveOn(t, gateway.Serve(socket, 2000, nil), host.Dial, cluster.Server(i), loopbackProber())
 }
 
 func serveOn(t testing.TB, l *gateway.Listener, dial func(context.Context, string, string) (net.Conn, error), s *server.Server, prober *healthcheck.Prober) *site {
