@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -144,6 +145,39 @@ func TestSetPermitsWhileSomebodyWaits(t *testing.T) {
 	}
 	release(t, two)
 	release(t, granted(t, want1).hold)
+}
+
+// The limit drops before each call that a woken waiter makes, up to the write that grants its permit.
+func TestSemaphoreObeysLimitLoweredBeforeGrant(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		for calls, atGrant := int32(1), false; !atGrant; calls++ {
+			path, c := tree(t), dial(t)
+			s := recipes.NewSemaphore(c, path, 4)
+			one, three := permits(t, s, 1), permits(t, s, 3)
+			var countdown atomic.Int32
+			lowered := make(chan string, 1)
+			waiter := dial(t, func(config *client.Config) {
+				config.Observe = func(_ context.Context, kind, _ string) (client.Trace, func(client.CallEnd)) {
+					if countdown.Add(-1) == 0 {
+						if err := s.SetPermits(within(t), 1); err != nil {
+							t.Error(err)
+						}
+						lowered <- kind
+					}
+					return client.Trace{}, nil
+				}
+			})
+			wanted := waitFor(t, c, path+"/queue", forPermits(recipes.NewSemaphore(waiter, path, 0), 1))
+			time.Sleep(time.Second) // virtual time
+			countdown.Store(calls)
+			release(t, three)
+			atGrant = <-lowered == "multi"
+			time.Sleep(time.Second)
+			stillWaits(t, "a second holder of one permit", wanted)
+			release(t, one)
+			release(t, granted(t, wanted).hold)
+		}
+	})
 }
 
 // What the doc comments say that it costs, in writes of a session, while nobody else is there.
