@@ -17,6 +17,7 @@ export GOFLAGS := $(strip -trimpath -ldflags=-s $(filter-out -trimpath -ldflags=
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 APIDIFF = golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
+ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 AXE = axe-core@4.14.1
 RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
@@ -33,7 +34,7 @@ BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(
 
 .PHONY: help run demo test build binaries install clean ci ci-full download lint cross lint-scripts test-core test-long
 .PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-interfaces
-.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile kubernetes release tag
+.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile kubernetes release version tag
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -82,7 +83,8 @@ RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 1e8661df $(LATEST_RELEASE)
 # Fetches what CI's offline steps need, and compiles no Go code.
 download: bin/_js/installed bin/python/bin/pytest client/typescript/node_modules clients
 	for module in . $(MODULES); do $(GO) -C $$module mod download || exit 1; done
-	$(GO) install -n $(STATICCHECK) 2>bin/download.log || { cat bin/download.log; exit 1; }
+	for tool in $(STATICCHECK) $(ACTIONLINT); do \
+		$(GO) install -n $$tool 2>bin/download.log || { cat bin/download.log; exit 1; }; done
 
 TAGS = interop,spin,planted,deterministic,engines
 
@@ -108,7 +110,8 @@ client/typescript/node_modules: client/typescript/package.json
 bin/_js/installed:
 	npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(JS_TOOLS) && touch $@
 
-lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules ## lint and type-check shell, Java, Python, JavaScript and TypeScript sources
+lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules ## lint and type-check workflows and shell, Java, Python, JavaScript and TypeScript sources
+	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
 	shellcheck .ci/run deploy/clients deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES) client/python
@@ -201,8 +204,8 @@ console-test: ## test the console in a browser (needs chromium and npm)
 upgrade: ## upgrade a running cluster from each release, and back (needs the git history)
 	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required
 
-upgrade-latest: ## run only the rolling upgrade from the latest release
-	$(TEST) ./internal/test/upgrade -run 'TestRollingUpgrade/$(LATEST_RELEASE)' -args -upgrade.required
+upgrade-latest: ## run only the rolling upgrade from the latest release, and check that the version has risen
+	$(TEST) ./internal/test/upgrade -run 'TestChangedPackages|TestRollingUpgrade/$(LATEST_RELEASE)' -args -upgrade.required
 
 # apidiff reports two changes that break no program: Config.TLS kept its type through an alias, and
 # LevelNewest is defined to grow.
@@ -232,12 +235,16 @@ kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
 release: ## build archives, Debian packages, wheels, npm packages and SHA256SUMS into dist/
 	@NFPM=$(NFPM) deploy/release
 
-CLIENT_VERSIONS = client/python/pyproject.toml client/typescript/package.json
-tag: ## commit and tag VERSION=v1.2.3; then run git push --follow-tags
+VERSION_FILE = internal/buildinfo/version.txt
+# pip, npm and Helm install straight from the repository, so their manifests need a copy.
+MANIFESTS = client/python/pyproject.toml client/typescript/package.json deploy/chart/Chart.yaml
+version: ## set the version of the binaries, packages and chart to VERSION=v1.2.3
 	@echo "$(VERSION)" | grep -Eq '^v[0-9]+\.[0-9]+\.[0-9]+' || { echo "want VERSION=v1.2.3"; exit 2; }
-	@TZ=UTC git log -1 --abbrev=12 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format='$(VERSION) %h %cd' >internal/buildinfo/release.txt
-	@sed -i -E 's/^(version = |  "version": )"[^"]*"/\1"$(VERSION:v%=%)"/' $(CLIENT_VERSIONS)
-	git commit --quiet --message "Release $(VERSION)" internal/buildinfo/release.txt $(CLIENT_VERSIONS)
+	@echo $(VERSION:v%=%) >$(VERSION_FILE)
+	@sed -i -E 's/^(version = "|  "version": "|version: )[^"]*/\1$(VERSION:v%=%)/' $(MANIFESTS)
+
+tag: version ## commit and tag VERSION=v1.2.3; then run git push --follow-tags
+	git commit --quiet --allow-empty --message "Release $(VERSION)" $(VERSION_FILE) $(MANIFESTS)
 	git tag --annotate --message "coxswain $(VERSION)" $(VERSION)
 
 include suites.mk

@@ -1,7 +1,7 @@
 package buildinfo
 
 import (
-	_ "embed" // for release.txt
+	_ "embed" // for version.txt
 	"regexp"
 	"runtime/debug"
 	"strings"
@@ -13,36 +13,30 @@ const commitLength = 12
 
 // Info is what the running program knows about its source.
 type Info struct {
-	Version string // the module's, or the commit if that is unknown; "(devel)" if both are
+	Version string // such as v0.7.0
 	Commit  string // its first 12 digits; empty if unknown
 	Date    string // of the commit, in UTC, as in RFC 3339; empty if unknown
 }
 
-// Read returns what the go command has recorded in this program.
+// Read returns this program's version and source.
 func Read() Info {
 	build, ok := debug.ReadBuildInfo()
 	if !ok {
-		return Info{Version: "unknown"}
+		build = new(debug.BuildInfo)
 	}
-	return of(build, release)
+	return of(build)
 }
 
 // untagged matches the end of a version that the go command has made for a commit without a tag:
 // v0.0.0-20260102030405-0123456789ab, with +dirty if files were changed.
 var untagged = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+.*)?$`)
 
-// release is the newest tagged version, its commit and the commit's date; empty before the first tag.
-//
-//go:embed release.txt
-var release string
+//go:embed version.txt
+var version string
 
-// of returns what a build tells. release is used if it is about the version that was built.
-func of(build *debug.BuildInfo, release string) Info {
-	i := Info{Version: build.Main.Version}
-	if r := strings.Fields(release); len(r) == 3 && r[0] == i.Version {
-		i.Commit, i.Date = r[1], r[2]
-	}
-	if m := untagged.FindStringSubmatch(i.Version); m != nil {
+func of(build *debug.BuildInfo) Info {
+	i := Info{Version: "v" + strings.TrimSpace(version)}
+	if m := untagged.FindStringSubmatch(build.Main.Version); m != nil {
 		if date, err := time.Parse("20060102150405", m[1]); err == nil {
 			i.Commit, i.Date = m[2], date.Format(time.RFC3339)
 		}
@@ -51,15 +45,9 @@ func of(build *debug.BuildInfo, release string) Info {
 		switch s.Key {
 		case "vcs.revision":
 			i.Commit = s.Value[:min(len(s.Value), commitLength)]
-			if i.Version == "" || i.Version == "(devel)" {
-				i.Version = s.Value
-			}
 		case "vcs.time":
 			i.Date = s.Value
 		}
-	}
-	if i.Version == "" {
-		i.Version = "(devel)"
 	}
 	return i
 }

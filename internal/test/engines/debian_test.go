@@ -5,8 +5,11 @@ package engines
 import (
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/buildinfo"
 )
 
 // TestDebianPackage follows docs/install.md from the installation to the purge.
@@ -52,4 +55,29 @@ func TestDebianPackage(t *testing.T) {
 
 	m.Run("apt-get purge --yes coxswain; ! systemctl is-active coxswain")
 	m.Run("test ! -e /etc/coxswain.yaml; test -s /var/lib/coxswain/identity.json")
+}
+
+// TestDebianPackageUpgradesInPlace upgrades a running server of the latest release. apt-get would
+// skip a package with the same version, and reject one with a lower version.
+func TestDebianPackageUpgradesInPlace(t *testing.T) {
+	root, source := checkout(t), t.TempDir()
+	latest := run(t, "sed", "-n", "s/^LATEST_RELEASE = //p", filepath.Join(root, "Makefile"))
+	run(t, "git", "clone", "--quiet", "--shared", "--no-checkout", root, source)
+	run(t, "git", "-C", source, "checkout", "--quiet", "--detach", latest)
+	run(t, "make", "-C", source, "release", "SYSTEMS=linux-"+runtime.GOARCH)
+	current := Package(t)
+
+	m := Boot(t)
+	m.Copy(builtPackage(t, source))
+	m.Run("apt-get install --yes ./coxswain_*.deb; rm coxswain_*.deb")
+	m.Run("echo 'max-connections: 500' >>/etc/coxswain.yaml; systemctl enable --now coxswain; cox create /app hello")
+	pid := m.Run("systemctl show --value --property MainPID coxswain")
+
+	m.Copy(current)
+	m.Run("apt-get install --yes -o Dpkg::Options::=--force-confold ./coxswain_*.deb")
+	m.Run("test $(systemctl show --value --property MainPID coxswain) = " + pid)
+	m.Run("systemctl restart coxswain; grep -x 'max-connections: 500' /etc/coxswain.yaml; cox get /app | grep -x hello")
+	if status, want := m.Run("cox --json status"), buildinfo.Read().Version; !strings.Contains(status, want) {
+		t.Errorf("the restarted server is not %s: %s", want, status)
+	}
 }

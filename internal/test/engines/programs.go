@@ -58,6 +58,12 @@ func Package(t testing.TB) string {
 	t.Helper()
 	root := checkout(t)
 	release.Do(func() { run(t, "make", "-C", root, "release", "SYSTEMS=linux-"+runtime.GOARCH) })
+	return builtPackage(t, root)
+}
+
+// builtPackage returns the path of the Debian package that make release has built in root.
+func builtPackage(t testing.TB, root string) string {
+	t.Helper()
 	found, _ := filepath.Glob(filepath.Join(root, "dist", "*.deb"))
 	if len(found) != 1 {
 		t.Fatalf("make release built the packages %v, want one", found)
