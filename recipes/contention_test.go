@@ -168,6 +168,21 @@ func TestRateLimiterPassesDeadWaiters(t *testing.T) {
 	})
 }
 
+func TestRateLimiterAllowsIdleProcessPastDeadWaiter(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		c := d.dial()
+		l := recipes.NewRateLimiter(d.dial(), "/r", 10, 1)
+		must(t, l.Wait(within(t), 1))
+		must(t, errorOf(c.Multi(within(t), client.CreateOp("/r/turn-", []byte("1"), client.Ephemeral(), client.Sequential()))))
+		for range 3 {
+			time.Sleep(5 * time.Second)
+			if allowed, err := l.Allow(within(t), 1); !allowed {
+				t.Errorf("denied with a full bucket: %v", err)
+			}
+		}
+	})
+}
+
 func TestRateLimiterServesShortDeadlines(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const rate, seconds = 5, 6

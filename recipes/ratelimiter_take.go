@@ -19,6 +19,7 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
 	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
 	isNew := l.bucket.at.IsZero()
+	infrequent := time.Since(l.bucket.at) > bucketIdleMin && batch[0].began.After(l.bucket.at)
 	var (
 		retry  = newBackoff()
 		looked bool // the bucket was read for this batch
@@ -36,8 +37,8 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 			looked = true
 		}
 		l.bucket.refill(time.Now())
-		if isNew && l.bucket.level >= float64(l.bucket.state.Burst) {
-			l.others.ahead = 0 // a short-lived process would never find out that the waiters are dead
+		if infrequent && l.bucket.level >= float64(l.bucket.state.Burst) {
+			l.others.ahead = 0 // one call cannot find out whether the waiters are dead
 		}
 		total, pause := l.bucket.allot(batch, l.others.reserved(), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
