@@ -55,10 +55,12 @@ func (c *call) promoteMirror(path string) (err error) {
 			return err
 		}
 		withSource.Notify = func(mirror.Event) {}
-		switch can, err := withSource.CanSwitch(c.ctx); {
+		can, err := withSource.CanSwitch(c.ctx)
+		_, unusable := errors.AsType[*mirror.SourceError](err)
+		switch {
 		case can:
 			return c.promoteBySwitch(withSource)
-		case isSourceDown(err):
+		case isSourceDown(err), unusable && c.Has("force"):
 			silence = err
 		case err != nil:
 			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + failOverHint
