@@ -81,8 +81,8 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 				return err
 			}
 			_, err = fmt.Printf("Server %d is a cluster of its own. Start it as before, and add others with coxswain members add.\n"+
-				"Its old log is in %s: delete it when all is well.\n"+
-				"The nodes' %s.\n", survivor.ID, old, mirror.Skipped(gap, true))
+				"The nodes' %s.\n"+
+				"Its old log is in %s: delete it when all is well.\n", survivor.ID, mirror.Skipped(gap, true), old)
 			return err
 		},
 	}

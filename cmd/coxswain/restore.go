@@ -46,7 +46,7 @@ sessions. Never restart a server from the old cluster.`,
 			envFlag("id", "1", "server ID in the new cluster, a positive `NUMBER`"),
 			envFlag("members", "", "the new cluster's Raft addresses as `1=HOST:PORT,2=…`, identical on every server; omit for a single-server cluster"),
 			envFlag("raft-addr", "127.0.0.1:7182", "`HOST:PORT` that peers dial; not needed with --members"),
-			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, move it to DIR/until-TIME first"},
+			&cli.BoolFlag{Name: "replace", Usage: "if DIR holds a stopped server's data, move it to DIR.until-TIME first, or to DIR/until-TIME if DIR must stay"},
 			&cli.BoolFlag{Name: "force", Usage: "with --replace: restore a cluster of one although a majority of the old cluster is available"},
 			envFlag("zxid-above", "", "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"),
 			sequenceGapFlag(),
@@ -180,10 +180,10 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, as
 	} else {
 		text += "It is the only member. For a larger cluster, restore with --members or --config.\n"
 	}
+	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n"
 	if aside != "" {
 		text += "The previous data is in " + aside + ".\n"
 	}
-	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n"
 	_, err := io.WriteString(w, text)
 	return err
 }

@@ -239,6 +239,21 @@ func TestRestoreReadsPackagedConfig(t *testing.T) {
 	}
 }
 
+// Scripts find the old data by its name or on the last line, and roll back by renaming it.
+func TestRestoreRenamesDirectoryWithoutOtherFiles(t *testing.T) {
+	t.Parallel()
+	dir, file := stoppedWithBackup(t)
+	expectProgram(t, 1, "", "restore", file, "--replace", "--data-dir", dir, "--id", "3", "--members", "1=127.0.0.1:1,2=127.0.0.1:2")
+	status, text := runProgram(t, "restore", file, "--replace", "--data-dir", dir, "--id", "2")
+	old, _ := filepath.Glob(dir + ".until-*")
+	if status != 0 || len(old) != 1 || !strings.HasSuffix(text, old[0]+".\n") {
+		t.Fatalf("status %d, old data in %v: %s", status, old, text)
+	}
+	if id, err := consensus.StoredID(old[0]); id != 1 {
+		t.Errorf("the old data belongs to server %d: %v", id, err)
+	}
+}
+
 func TestRestoreKeepsLinkAndOtherFiles(t *testing.T) {
 	t.Parallel()
 	dir, file := stoppedWithBackup(t)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -14,13 +15,17 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
+// oldLogPrefix begins the names of the logs that members recover has replaced.
+const oldLogPrefix = "raft.until-"
+
 // restoreTarget is the data directory of a restore.
 type restoreTarget struct {
 	path    string
 	hasData bool            // of a stopped server, even if damaged
 	owner   *syscall.Stat_t // of the directory; nil if it does not exist
 
-	aside string // where the previous data has been moved, if anywhere
+	aside   string // where the previous data has been moved, if anywhere
+	renamed bool   // as a whole
 }
 
 func inspectTarget(path string) (*restoreTarget, error) {
@@ -43,14 +48,19 @@ func statOf(path string) (*syscall.Stat_t, error) {
 	return info.Sys().(*syscall.Stat_t), nil
 }
 
-// moveDataAside moves the server's files into a subdirectory. The directory itself stays, because it
-// may be a mount point, or hold backups and certificates.
+// moveDataAside renames the directory. It moves the server's files into a subdirectory instead if
+// the directory must stay, or cannot be renamed, as with a mount point.
 func (t *restoreTarget) moveDataAside() error {
 	dir := filepath.Clean(t.path)
-	var aside string
-	for at := time.Now(); aside == "" || exists(aside); at = at.Add(time.Second) {
-		aside = filepath.Join(dir, at.UTC().Format("until-20060102T150405Z"))
+	var until string
+	for at := time.Now(); until == "" || exists(dir+"."+until) || exists(filepath.Join(dir, until)); at = at.Add(time.Second) {
+		until = at.UTC().Format("until-20060102T150405Z")
 	}
+	if !mustStay(dir) && os.Rename(dir, dir+"."+until) == nil {
+		t.aside, t.renamed = dir+"."+until, true
+		return nil
+	}
+	aside := filepath.Join(dir, until)
 	if err := os.Mkdir(aside, 0o700); err != nil {
 		return err
 	}
@@ -61,10 +71,29 @@ func (t *restoreTarget) moveDataAside() error {
 	return nil
 }
 
+// mustStay reports whether dir is a link, which may lead to another disk, or holds the operator's
+// files, such as backups and certificates.
+func mustStay(dir string) bool {
+	if _, err := os.Readlink(dir); err == nil {
+		return true
+	}
+	entries, err := os.ReadDir(dir)
+	return err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		leftover := e.Type() == fs.ModeSocket || strings.HasPrefix(e.Name(), oldLogPrefix)
+		return !leftover && !slices.Contains(serverFiles(), e.Name())
+	})
+}
+
 // moveDataBack undoes moveDataAside, if that has moved anything, and deletes what has taken its place.
 func (t *restoreTarget) moveDataBack() error {
-	if t.aside == "" {
+	switch {
+	case t.aside == "":
 		return nil
+	case t.renamed:
+		if err := os.RemoveAll(t.path); err != nil {
+			return err
+		}
+		return os.Rename(t.aside, filepath.Clean(t.path))
 	}
 	for _, name := range serverFiles() {
 		if err := os.RemoveAll(filepath.Join(t.path, name)); err != nil {
@@ -83,7 +112,7 @@ func serverFiles() []string {
 }
 
 func moveServerFiles(from, to string) error {
-	oldLogs, err := fs.Glob(os.DirFS(from), "raft.until-*") // a later recovery may need the same name
+	oldLogs, err := fs.Glob(os.DirFS(from), oldLogPrefix+"*") // a later recovery may need the same name
 	if err != nil {
 		return err
 	}
