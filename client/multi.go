@@ -42,9 +42,9 @@ func IncrOp(path string, delta int64, opts ...WriteOption) Op {
 }
 
 // DrawOp takes n tokens from the token bucket of a recipes.RateLimiter. bucket is what the caller
-// would store if nobody else had drawn since its read. The service subtracts what others have drawn,
-// and returns the stored bucket in [Result].Data. It fails with [ErrMismatch] if too few tokens remain
-// or the limit has changed, and with [ErrUnimplemented] below feature level 13.
+// would store if no other client had drawn since its read. The service subtracts what others have
+// drawn, and returns the stored bucket in [Result].Data. It fails with [ErrMismatch] if too few
+// tokens remain or the limit has changed, and with [ErrUnimplemented] below feature level 13.
 func DrawOp(path string, bucket []byte, n int64, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpDraw, Path: path, Data: bucket, Delta: n}, opts)
 }

@@ -44,8 +44,8 @@ func (b bucket) encode() []byte {
 	return []byte(b.settings + tokensField + tokens + takenField + strconv.FormatInt(b.taken, 10) + b.rest)
 }
 
-// draw runs an OpDraw of n. op.Data is the bucket that the client would store if nobody else had
-// drawn since its read. What others have drawn is subtracted, as the client would do before a retry.
+// draw runs an OpDraw of n. op.Data is the bucket that the client would store if no other client
+// had drawn since its read. It subtracts what others have drawn, as a retrying client would.
 func (t *Tree) draw(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	fail := func(code Code, detail string) (Result, []Change, *Error) {
 		return Result{}, nil, &Error{Code: code, Path: op.Path, Detail: detail}
