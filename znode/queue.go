@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -15,7 +16,6 @@ import (
 // only delay.
 
 const (
-	itemsName      = "items"
 	priorityDigits = 3
 	sequenceDigits = 10
 )
@@ -23,7 +23,7 @@ const (
 // isQueueItem reports whether path has the form QUEUE/items/500-0000000007.
 func isQueueItem(path string) bool {
 	priority, sequence, _ := strings.Cut(nodepath.Name(path), "-")
-	return nodepath.Name(nodepath.Parent(path)) == itemsName &&
+	return nodepath.Name(nodepath.Parent(path)) == layout.ItemsName &&
 		len(priority) == priorityDigits && len(sequence) >= sequenceDigits && isDigits(priority) && isDigits(sequence)
 }
 
@@ -41,7 +41,7 @@ func withoutDelay(path string) string {
 // choose their own names, which only need a sequence number.
 func isDeliverable(path string) bool {
 	slash := strings.LastIndexByte(path, '/')
-	if !strings.HasSuffix(path[:slash], "/"+itemsName) {
+	if !strings.HasSuffix(path[:slash], "/"+layout.ItemsName) {
 		return false
 	}
 	sequence := path[strings.LastIndexByte(path, '-')+1:]

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -124,7 +125,7 @@ func (n *Node) isSessionLease() bool {
 // marksHold reports whether n is the marker that the holder of a lock with a lock-delay creates.
 func (tr *traits) marksHold(n *Node) bool {
 	_, inLine := slices.BinarySearch(tr.lines, nodepath.Parent(n.at.path))
-	return inLine && n.Name() == "held"
+	return inLine && n.Name() == layout.MarkName
 }
 
 // startsOnce returns the path of the lock if the transaction in progress starts a step of the Once
