@@ -3,8 +3,6 @@ package znode
 import (
 	"iter"
 	"math"
-	"strconv"
-	"strings"
 
 	"github.com/tidwall/btree"
 
@@ -15,9 +13,8 @@ import (
 // Contends reports whether n is named like a node that affects who holds a native, ZooKeeper or etcd
 // lock, election or semaphore. Only reads depend on it, so it may change without a feature level.
 func (n *Node) Contends() bool {
-	if lease := n.Lease(); lease != 0 { // etcd's clients end the key with its lease
-		var digits [17]byte
-		return strings.HasSuffix(n.at.path, string(strconv.AppendInt(digits[:0], lease, 16)))
+	if n.Lease() != 0 {
+		return n.isNamedAfterLease()
 	}
 	name := nodepath.Name(n.at.path)
 	if n.Kind() == Ephemeral && (layout.IsKazooLease(name) || layout.IsCuratorLease(name) || layout.IsWriteLock(name)) {

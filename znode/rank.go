@@ -111,10 +111,16 @@ func (tr *traits) rank(s step) rank {
 	return rankData
 }
 
-// isHold reports whether n belongs to a session, or is named after its lease as the keys of etcd's
-// locks and elections are.
+// isHold reports whether n belongs to a session, or is the key of an etcd lock or election.
 func (n *Node) isHold() bool {
-	return n.Kind() == Ephemeral && (n.Lease() == 0 || strings.HasSuffix(n.at.path, strconv.FormatInt(n.Lease(), 16)))
+	return n.Kind() == Ephemeral && (n.Lease() == 0 || n.isNamedAfterLease())
+}
+
+// isNamedAfterLease reports whether a leased key ends with its lease ID, as those of etcd's locks
+// and elections do. Apply depends on it, so it may change only with a feature level.
+func (n *Node) isNamedAfterLease() bool {
+	var digits [17]byte
+	return strings.HasSuffix(n.at.path, string(strconv.AppendInt(digits[:0], n.Lease(), 16)))
 }
 
 func (n *Node) isSessionLease() bool {
