@@ -47,7 +47,7 @@ func sampleLine(ctx context.Context, c *client.Client, line, before string, leve
 			break
 		}
 		prefix, digits := layout.SplitSequence(after)
-		end := (page.Stat.Cversion + page.Stat.NumChildren) / 2 // the next sequence number
+		end := layout.NextSequence(page.Stat.Cversion, page.Stat.NumChildren)
 		if own != "" {
 			end, _ = strconv.ParseInt(own, 10, 64)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -39,8 +40,8 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 	if err != nil && !errors.Is(err, client.ErrNoNode) {
 		return err
 	}
-	own := (page.Stat.Cversion + page.Stat.NumChildren) / 2 // the next sequence number
-	if own < t.stalled {                                    // the bucket was recreated
+	own := layout.NextSequence(page.Stat.Cversion, page.Stat.NumChildren)
+	if own < t.stalled { // the bucket was recreated
 		t.stalled = 0
 	}
 	if t.place != nil {

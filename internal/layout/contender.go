@@ -65,6 +65,10 @@ func SplitSequence(name string) (prefix, sequence string) {
 	return prefix, name[len(prefix):]
 }
 
+// NextSequence returns the sequence number of a node's next child, given two fields of its stat.
+// That is the number of children created so far; cversion counts both creates and deletes.
+func NextSequence(cversion, numChildren int64) int64 { return (cversion + numChildren) / 2 }
+
 // ParseContender parses the name of a native or foreign contender. It rejects aliases.
 func ParseContender(name string) (c Contender, ok bool) {
 	if c.Prefix, c.Sequence = SplitSequence(name); c.Sequence == "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -92,7 +93,7 @@ func (c *Copy) Compare(ctx context.Context, cl *client.Client, most int) (first 
 func difference(want *znode.Record, e *client.Entry) string {
 	s := &e.Stat
 	root := e.Path == "/" // the cluster's own has had children before
-	created := (s.Cversion + s.NumChildren) / 2
+	created := layout.NextSequence(s.Cversion, s.NumChildren)
 	var other []string
 	for _, field := range []struct {
 		name string
