@@ -249,10 +249,8 @@ func TestStaleHelloGetsNoPriorityFromASessionID(t *testing.T) {
 
 func TestClientsCannotKeepWritesStopped(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var server atomic.Pointer[Server]
 		var data atomic.Uint64
-		s := startOne(t, heapOf(&server, &data))
-		server.Store(s)
+		s := startWithHeap(t, &data)
 		p := open(t, s)
 		data.Store(65 << 20)
 		time.Sleep(2 * periodicEvery)
@@ -294,19 +292,23 @@ func TestAbsentClientsAndFiredWatchesKeepNoMemory(t *testing.T) {
 	})
 }
 
-// heapOf returns a configuration whose heap is data plus what the clients are charged.
-func heapOf(s *atomic.Pointer[Server], data *atomic.Uint64) func(*Config) {
+// startWithHeap starts a server whose heap is data plus what the clients are charged.
+func startWithHeap(t *testing.T, data *atomic.Uint64) *Server {
+	t.Helper()
+	var started atomic.Pointer[Server]
 	var collections atomic.Uint64
-	return func(c *Config) {
+	s := startOne(t, func(c *Config) {
 		c.MemoryLimit = 96 << 20
 		c.ReadHeap = func() overload.Heap {
 			heap := overload.Heap{Collections: collections.Add(1), Live: data.Load()}
-			if s := s.Load(); s != nil {
+			if s := started.Load(); s != nil {
 				heap.Live += uint64(s.budget.Held(budget.Resident))
 			}
 			return heap
 		}
-	}
+	})
+	started.Store(s)
+	return s
 }
 
 func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
@@ -330,16 +332,14 @@ func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
 		"closed":       {func(_ *Server, p *peer) { p.done(wire.Request{Kind: wire.CloseSession}) }, false},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
-			var server atomic.Pointer[Server]
 			var data atomic.Uint64
 			data.Store(50 << 20)
-			s := startOne(t, heapOf(&server, &data))
-			server.Store(s)
+			s := startWithHeap(t, &data)
 			p := open(t, s)
 			usedAfter := func(d time.Duration) uint64 {
 				time.Sleep(d + 2*periodicEvery)
 				used, _ := s.resources.memory.Used()
-				return used + uint64(s.Status().HistoryBytes) // heapOf has no history to subtract
+				return used + uint64(s.Status().HistoryBytes) // the fake heap has no history to subtract
 			}
 			without := usedAfter(0)
 			for i := range batches {
@@ -364,10 +364,8 @@ func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
 func TestWatchesReturnAfterThePoolHasShrunk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const batches = 15 // of about 1 MiB
-		var server atomic.Pointer[Server]
 		var data atomic.Uint64
-		s := startOne(t, heapOf(&server, &data))
-		server.Store(s)
+		s := startWithHeap(t, &data)
 		p := open(t, s)
 		for i := range batches {
 			p.done(existsWatches(fmt.Sprint(i)))
@@ -385,11 +383,9 @@ func TestWatchesReturnAfterThePoolHasShrunk(t *testing.T) {
 
 func TestClientsCannotStopWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var server atomic.Pointer[Server]
 		var data atomic.Uint64
 		data.Store(20 << 20)
-		s := startOne(t, heapOf(&server, &data))
-		server.Store(s)
+		s := startWithHeap(t, &data)
 		p := open(t, s)
 		for range 5 {
 			fillMemory(s, budget.Repair)
@@ -410,10 +406,8 @@ func createMiB(path string) wire.Request {
 
 func TestUnchargedClientMemoryCannotStopWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var server atomic.Pointer[Server]
 		var other atomic.Uint64
-		s := startOne(t, heapOf(&server, &other))
-		server.Store(s)
+		s := startWithHeap(t, &other)
 		p := open(t, s)
 		time.Sleep(2 * periodicEvery)
 		fillMemory(s, budget.Restore)
@@ -438,11 +432,9 @@ func TestUnchargedClientMemoryCannotStopWrites(t *testing.T) {
 
 func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var server atomic.Pointer[Server]
 		var live atomic.Uint64
 		live.Store(62 << 20) // of 64 MiB for data; a full server recovers at 57.6, and 76.8 is critical
-		s := startOne(t, heapOf(&server, &live))
-		server.Store(s)
+		s := startWithHeap(t, &live)
 		p := open(t, s)
 		expect := func(mib uint64, want bool) {
 			t.Helper()
