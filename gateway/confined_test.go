@@ -3,17 +3,13 @@ package gateway_test
 import (
 	"cmp"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -25,10 +21,8 @@ func TestConfinedUserUntilRevocation(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-		must(os.WriteFile(super, []byte("root:secret"), 0o600))
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		ctx := t.Context()
+		cluster, root := startWithSuperUser(t)
 		grant := access.Grant{Perms: access.All, Pattern: "/locks/team"}
 		must(admin.RolesOf(root).Put(ctx, "team", grant))
 		must(admin.UsersOf(root).Put(ctx, "bob", "team"))

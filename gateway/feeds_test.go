@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,8 +14,6 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 func (e *events) want(t *testing.T, part string) event {
@@ -130,10 +126,8 @@ func TestSharedFeedsRespectEachFollowersPermissions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-		must(os.WriteFile(super, []byte("root:secret"), 0o600))
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		ctx := t.Context()
+		cluster, root := startWithSuperUser(t)
 		must(admin.RolesOf(root).Put(ctx, "all", access.Grant{Perms: access.Read, Pattern: "/services"}))
 		login := func(user string) string {
 			must(admin.UsersOf(root).Put(ctx, user, "all"))

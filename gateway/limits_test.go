@@ -6,8 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +16,6 @@ import (
 	"github.com/coxswain-io/coxswain/gateway"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // dialRaw opens a connection and sends the start of a request.
@@ -113,12 +109,8 @@ func TestLargeResponseOutwaitsSlowReaders(t *testing.T) {
 
 func TestMemoryIsChargedToTheCallersNamespace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		ctx := t.Context()
+		cluster, root := startWithSuperUser(t)
 		s, large := serve(t, cluster, 0), strings.Repeat("x", 100<<10)
 		team := func(name string) (header string, native *client.Client) {
 			setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}), admin.UsersOf(root).Put(ctx, name, name))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -15,6 +16,18 @@ import (
 
 func basic(user, password string) string {
 	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+}
+
+// startWithSuperUser starts one server, and returns a client that is logged in as root:secret.
+func startWithSuperUser(t *testing.T) (*servertest.Cluster, *client.Client) {
+	t.Helper()
+	super := filepath.Join(t.TempDir(), "super")
+	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+	return cluster, root
 }
 
 // Each request logs in, as far as the caller can tell: a password that was changed, and a token that was taken back, count at once.

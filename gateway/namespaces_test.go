@@ -3,18 +3,13 @@ package gateway_test
 import (
 	"cmp"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // until skips events until one contains text.
@@ -29,12 +24,8 @@ func (e *events) until(t *testing.T, text string) {
 
 func TestNamespaceLimitsAreImmediateAndRetryable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		ctx := t.Context()
+		cluster, root := startWithSuperUser(t)
 		spec, users := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Watches: 1, Sessions: 2, WriteRate: 5}}, admin.UsersOf(root)
 		setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), users.Put(ctx, "bob", "pay"), users.Put(ctx, "eve", "pay"))
 		bobs, err1 := users.NewToken(ctx, "bob", "t", time.Hour)
@@ -90,12 +81,8 @@ func TestNamespaceLimitsAreImmediateAndRetryable(t *testing.T) {
 
 func TestNamespaceMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		ctx := t.Context()
+		cluster, root := startWithSuperUser(t)
 		create := func(name string) error {
 			return admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: name}})
 		}
@@ -151,12 +138,8 @@ func TestNamespaceMember(t *testing.T) {
 // Each request may take several writes, and must succeed on an idle namespace at the lowest rate.
 func TestRequestsSucceedAtLowestWriteRate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		ctx := t.Context()
+		cluster, root := startWithSuperUser(t)
 		spec := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", WriteRate: 1}}
 		setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), admin.UsersOf(root).Put(ctx, "bob", "pay"))
 		token, err := admin.UsersOf(root).NewToken(ctx, "bob", "t", time.Hour)

@@ -2,17 +2,12 @@ package gateway_test
 
 import (
 	"cmp"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 const targets = "GET /v1/prometheus/targets"
@@ -46,12 +41,8 @@ func TestPrometheusTargets(t *testing.T) {
 
 func TestPrometheusTargetsAreNeverPartial(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
-		if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
-		c := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+		ctx := t.Context()
+		cluster, c := startWithSuperUser(t)
 		spec, users := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}}, admin.UsersOf(c)
 		setup := cmp.Or(admin.NamespacesOf(c).Create(ctx, spec), users.Put(ctx, "bob", "pay"))
 		token, err := users.NewToken(ctx, "bob", "t", time.Hour)
