@@ -27,9 +27,7 @@ func TestTheAddressOfAReplicaIsLearntWhenItHasAnsweredThere(t *testing.T) {
 		t.Helper()
 		m := message(raftpb.Heartbeat, "")
 		m.From = id
-		if err := conn.SendMessageBatch(raftpb.MessageBatch{SourceAddress: addr, Requests: []raftpb.Message{m}}); err != nil {
-			t.Fatal(err)
-		}
+		sendBatch(t, conn, addr, m)
 		return (<-in.batches).SourceAddress
 	}
 	idle := func() bool {

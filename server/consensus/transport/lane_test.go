@@ -35,9 +35,7 @@ func sendFromReplica2(t *testing.T, configure func(*Config), messages ...raftpb.
 		t.Fatal(err)
 	}
 	t.Cleanup(conn.Close)
-	if err := conn.SendMessageBatch(raftpb.MessageBatch{SourceAddress: members[2], Requests: messages}); err != nil {
-		t.Fatal(err)
-	}
+	sendBatch(t, conn, members[2], messages...)
 	return in
 }
 
@@ -84,19 +82,14 @@ func TestSuccessorIsHeardWhileItsDataLaneReconnects(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	send := func(m raftpb.Message) {
-		if err := conn.SendMessageBatch(raftpb.MessageBatch{SourceAddress: members[2], Requests: []raftpb.Message{m}}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	send(message(raftpb.Propose, "write"))
+	sendBatch(t, conn, members[2], message(raftpb.Propose, "write"))
 	<-in.batches
 
 	from.NewEntrySender(t.Context()).Discard(1)
 	<-redialed
 	first := message(raftpb.Replicate, "first")
 	first.Commit = 8
-	send(first)
+	sendBatch(t, conn, members[2], first)
 	if m := (<-in.batches).Requests[0]; m.Type != raftpb.Heartbeat || m.Term != first.Term || m.Commit != 0 {
 		t.Errorf("got %v of term %d with commit index %d, want a heartbeat that commits nothing", m.Type, m.Term, m.Commit)
 	}

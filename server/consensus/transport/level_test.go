@@ -61,9 +61,7 @@ func TestMessagesGoOnlyToServersThatKnowTheLevel(t *testing.T) {
 				t.Helper()
 				m := message(raftpb.Replicate, cmd)
 				m.Term += level.Load() // or flow control would strip the entry as a duplicate
-				if err := conn.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{m}}); err != nil {
-					t.Fatal(err)
-				}
+				sendBatch(t, conn, "", m)
 			}
 			send("of the first level")
 			if <-arrived; <-admitted != 0 {
@@ -121,9 +119,7 @@ func TestNewLevelDoesNotInterruptTheDataLane(t *testing.T) {
 	defer conn.Close()
 	deliver := func(m raftpb.Message) {
 		t.Helper()
-		if err := conn.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{m}}); err != nil {
-			t.Fatal(err)
-		}
+		sendBatch(t, conn, "", m)
 		<-arrived
 	}
 	deliver(message(raftpb.Propose, "at level 1"))

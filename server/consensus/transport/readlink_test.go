@@ -167,9 +167,7 @@ func TestACommitIndexIsNotedBeforeItLeaves(t *testing.T) {
 		{Type: raftpb.Replicate, Term: 3, Commit: 9, Entries: []raftpb.Entry{{Term: 2, Index: 8}, {Term: 3, Index: 9}, {Term: 3, Index: 10}}},
 		{Type: raftpb.Heartbeat, Term: 3, Commit: 10},
 	} {
-		if err := conn.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{sent}}); err != nil {
-			t.Fatal(err)
-		}
+		sendBatch(t, conn, "", sent)
 		<-written
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
 	"github.com/rs/zerolog"
 
@@ -105,6 +106,13 @@ func message(kind raftpb.MessageType, cmd string) raftpb.Message {
 		m.Entries = []raftpb.Entry{{Term: 3, Index: 9, Cmd: []byte(cmd)}}
 	}
 	return m
+}
+
+func sendBatch(t testing.TB, conn raftio.IConnection, source string, messages ...raftpb.Message) {
+	t.Helper()
+	if err := conn.SendMessageBatch(raftpb.MessageBatch{SourceAddress: source, Requests: messages}); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestMessagesAndSnapshotPiecesArriveWhole(t *testing.T) {
@@ -274,9 +282,7 @@ func TestALinkFindsItsMemberAgainAfterARestart(t *testing.T) {
 	defer conn.Close()
 	send := func() {
 		t.Helper()
-		if err := conn.SendMessageBatch(raftpb.MessageBatch{SourceAddress: members[2], Requests: []raftpb.Message{message(raftpb.Heartbeat, "")}}); err != nil {
-			t.Fatal(err)
-		}
+		sendBatch(t, conn, members[2], message(raftpb.Heartbeat, ""))
 	}
 	send()
 	<-in.batches
