@@ -5,7 +5,7 @@ package upgrade_test
 import (
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/clients"
+	packages "github.com/coxswain-io/coxswain/internal/test/clients"
 )
 
 // TestInteropClientPackagesUpgradeInPlace installs the latest release's packages, upgrades them, and
@@ -15,8 +15,8 @@ func TestInteropClientPackagesUpgradeInPlace(t *testing.T) {
 	old := cached(t, latest+"-packages", func(dir string) {
 		run(t, releasedSource(t, latest), "deploy/clients", dir)
 	})
-	python := clients.Python(t)
-	current, err := clients.Install()
+	python := packages.Python(t)
+	current, err := packages.Install()
 	check(t, err)
 
 	run(t, t.TempDir(), "bash", "-exc", `python=$1 old=$2 new=$3
