@@ -5,12 +5,13 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 func countersOf(s client.Stat) znode.Counters {
-	return znode.Counters{Sequence: (s.Cversion + s.NumChildren) / 2, Version: s.Version}
+	return znode.Counters{Sequence: layout.NextSequence(s.Cversion, s.NumChildren), Version: s.Version}
 }
 
 // importParent is a node of the file whose children are still being planned.
