@@ -184,6 +184,8 @@ func planAccessCopy(from, to *accessState, spared string, deletes bool) *accessC
 	return p
 }
 
+func (p *accessCopy) changes() int { return p.Created + p.Set + p.Deleted }
+
 func (p *accessCopy) put(path string) {
 	data := p.from.nodes[path].Data
 	switch old, exists := p.to.nodes[path]; {

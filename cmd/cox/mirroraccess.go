@@ -34,6 +34,14 @@ func (a accessMirror) Check(source, target *client.Client) error {
 	return nil
 }
 
+func (a accessMirror) Differences(source, target *client.Client) (int, error) {
+	from, to, err := a.read(source, target)
+	if err != nil {
+		return 0, err
+	}
+	return planAccessCopy(from, to, "", true).changes(), nil
+}
+
 // Copy retries as long as fewer changes remain, because a spare mirror or a switch-over may be making the
 // same ones.
 func (a accessMirror) Copy(source, target *client.Client, root string) error {
@@ -43,7 +51,7 @@ func (a accessMirror) Copy(source, target *client.Client, root string) error {
 		if err != nil {
 			return err
 		}
-		changes := p.Created + p.Set + p.Deleted
+		changes := p.changes()
 		if changes == 0 {
 			return nil
 		}

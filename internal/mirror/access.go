@@ -15,6 +15,9 @@ type Access interface {
 	// Check fails if the first Copy would delete a record of the target, or change the caller's own.
 	Check(source, target *client.Client) error
 
+	// Differences returns how many of the target's records Copy would create, change or delete.
+	Differences(source, target *client.Client) (int, error)
+
 	// Copy makes the target's records equal to the source's, if root is still a standby.
 	Copy(source, target *client.Client, root string) error
 }
@@ -35,7 +38,11 @@ func (s *switchOver) syncAccess(ctx context.Context) error {
 	case s.Access == nil:
 		return errAccessNeeded
 	case !s.sharesAccess(): // the target is a new cluster, whose users the source is about to follow
-		if err := s.Access.Check(s.source, s.target); err != nil {
+		if err := s.checkFirstCopy(ctx); err != nil {
+			return err
+		}
+	case !s.to.record.Access && !s.accessFirst: // only a reset may discard the target's changes
+		if err := s.checkDiverged(ctx); err != nil {
 			return err
 		}
 	}
@@ -96,12 +103,58 @@ func (l *link) followAccess(ctx context.Context) error {
 func (l *link) claimAccess(ctx context.Context) error {
 	record, err := l.record(ctx, l.target, l.Target.Path)
 	if err == nil && !record.Access {
-		err = l.Access.Check(l.source, l.target)
+		err = l.checkFirstCopy(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	return l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+}
+
+// checkFirstCopy fails if making the target's users a copy would discard changes to them.
+func (l *link) checkFirstCopy(ctx context.Context) error {
+	if err := l.checkDiverged(ctx); err != nil {
+		return err
+	}
+	return l.Access.Check(l.source, l.target)
+}
+
+// checkDiverged fails if the source's users were copied from the target, and differ now. A writable
+// cluster does not record its revocations, so any right that the target lacks may have been revoked.
+func (l *link) checkDiverged(ctx context.Context) error {
+	copied, err := l.accessRecord(ctx, l.source)
+	if err != nil {
+		return &SourceError{err}
+	}
+	if copied == nil {
+		return nil
+	}
+	if claimed, err := l.accessRecord(ctx, l.target); err != nil || claimed != nil {
+		return err // another mirror copies the target's users
+	}
+	s, err := newSwitchOver(ctx, l, Patience{})
+	if err != nil || !copied.Source.Related(s.to.cluster) {
+		return err
+	}
+	n, err := l.Access.Differences(l.source, l.target)
+	if err != nil || n == 0 {
+		return err
+	}
+	return fmt.Errorf("%s got its users from %s, and they now differ in %d of their records, so copying them back could undo revocations; "+
+		"repeat the changes that you need at %[1]s, then discard the rest with access copy --delete at %[2]s", l.Source.Address, l.Target.Address, n)
+}
+
+// accessRecord returns the record of the mirror that copies or has copied users to c's cluster, or nil.
+func (l *link) accessRecord(ctx context.Context, c *client.Client) (*wire.MirrorState, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	records, err := c.Mirrors(ctx, "/")
+	for _, m := range records {
+		if m.Access {
+			return &m, nil
+		}
+	}
+	return nil, err
 }
 
 func (l *link) copyAccess() error {

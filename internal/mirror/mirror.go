@@ -188,7 +188,7 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 	empty.Batch.To, empty.Batch.Listed, empty.Batch.Deltas = wire.Checkpoint{Zxid: b.To.Zxid, Next: "/"}, "", nil
 	switch { // a mistyped path must not empty the target
 	case len(b.Deltas) > 0 && action == wire.MirrorStart && l.Access != nil:
-		if err := l.Access.Check(l.source, l.target); err != nil {
+		if err := l.checkFirstCopy(ctx); err != nil {
 			return err
 		}
 		return l.send(ctx, empty) // the nodes may need namespaces and quotas, which only a standby gets

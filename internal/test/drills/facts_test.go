@@ -19,7 +19,8 @@ const root = "/app"
 // contents is a set of items such as "node n1", "user u2" and "token u2". No name is used twice.
 type contents map[string]bool
 
-// A fact is an acknowledged creation or revocation whose loss nobody has accepted.
+// A fact is an acknowledged creation or revocation. It must survive unless the operator accepts
+// its loss.
 type fact struct {
 	item    string
 	revoked bool
