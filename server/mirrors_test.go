@@ -1,16 +1,22 @@
 package server_test
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -99,5 +105,56 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 			return err == nil && all[0].Phase == wire.MirrorPromoted
 		})
 		expect("promoted", "")
+	})
+}
+
+func TestStandbyRejectsRevocationsThatItCannotRecord(t *testing.T) {
+	super := filepath.Join(t.TempDir(), "super")
+	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		login := func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") }
+		copier, operator := c.Client(t, login), c.Client(t, login)
+		send := func(command wire.MirrorCommand) {
+			t.Helper()
+			command.Path = "/app"
+			if err := copier.Mirror(ctx, command); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect := func(want error, pending int, ops ...client.Op) {
+			t.Helper()
+			if _, err := operator.Multi(ctx, ops...); !errors.Is(err, want) {
+				t.Fatalf("got %v, want %v", err, want)
+			}
+			records, err := operator.Mirrors(ctx, "/app")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := len(records[0].Revoked); got != pending {
+				t.Fatalf("%d revocations are recorded, want %d", got, pending)
+			}
+		}
+		const limit = wire.MirrorRevokedMax
+		const large, a, b = access.RoleRoot + "/large", access.RoleRoot + "/a", access.RoleRoot + "/b"
+		var grants []byte
+		for i := range limit / 4 {
+			grants = fmt.Appendf(grants, "rwcd /n%d\n", i)
+		}
+		one := []byte("r /n0\n")
+		start := wire.Checkpoint{Next: "/"}
+		send(wire.MirrorCommand{Action: wire.MirrorStart, Batch: wire.MirrorBatch{Source: wire.Cluster{1}, Path: "/app", From: start, To: start}})
+		expect(nil, 0, client.CreateOp(large, grants, client.Parents()), client.CreateOp(a, one), client.CreateOp(b, one))
+		send(wire.MirrorCommand{Action: wire.MirrorClaimAccess})
+
+		expect(nil, limit-1, client.SetOp(large, one))
+		expect(client.ErrTooMany, limit-1, client.DeleteOp(a), client.DeleteOp(b))
+		expect(nil, limit, client.DeleteOp(a))
+		expect(client.ErrTooMany, limit, client.SetOp(b, nil))
+		send(wire.MirrorCommand{Action: wire.MirrorConfirm, Problem: "role a"})
+		expect(nil, limit, client.DeleteOp(b))
 	})
 }

@@ -53,34 +53,41 @@ func (s *State) accessMirror() *wire.MirrorState {
 	return nil
 }
 
-// guardedRecords returns the records that ops name, as they are before the write. It returns nil if the
-// session may change records freely.
-func (s *State) guardedRecords(id session.ID, ops []znode.Op) map[string]*znode.Node {
-	if m := s.accessMirror(); m == nil || slices.Contains(m.Copiers, uint64(id)) {
-		return nil
-	}
-	records := map[string]*znode.Node{}
-	for i := range ops {
-		if path := ops[i].Path; access.Concerns(path) {
-			records[path] = s.tree.Get(path)
-		}
-	}
-	return records
+// An accessGuard checks one transaction's changes to mirrored records.
+type accessGuard struct {
+	records map[string]*znode.Node // those that the transaction names, as they were before it
+	revoked []string               // the mirror's revocations, if the transaction commits
 }
 
-// vetoAccess rejects the change from old to the current node at path, unless it only revokes rights.
-func (s *State) vetoAccess(path string, old *znode.Node) *znode.Error {
+// guardAccess returns the guard for ops, or nil if the session may change records freely.
+func (s *State) guardAccess(id session.ID, ops []znode.Op) *accessGuard {
+	m := s.accessMirror()
+	if m == nil || slices.Contains(m.Copiers, uint64(id)) {
+		return nil
+	}
+	g := &accessGuard{records: map[string]*znode.Node{}, revoked: slices.Clip(m.Revoked)}
+	for i := range ops {
+		if path := ops[i].Path; access.Concerns(path) {
+			g.records[path] = s.tree.Get(path)
+		}
+	}
+	return g
+}
+
+// vetoAccess rejects the change to the node at path, unless it only revokes rights and g can record that.
+func (s *State) vetoAccess(g *accessGuard, path string) *znode.Error {
 	var accepted bool
-	switch now := s.tree.Get(path); {
+	switch old, now := g.records[path], s.tree.Get(path); {
 	case path == access.Root: // no copy opens a cluster
 		accepted = now != nil && strings.TrimSpace(string(now.Data())) == access.Required
 	case revocation.OfRecord(path) == "":
 		accepted = nodepath.Parent(path) == access.Root // a directory
 	case now == nil:
-		accepted = true
+		return g.record(path, revocation.OfRecord(path))
 	case old != nil:
-		_, grants := revocation.Between(path, old.Data(), now.Data())
-		accepted = !grants
+		if names, grants := revocation.Between(path, old.Data(), now.Data()); !grants {
+			return g.record(path, names...)
+		}
 	}
 	if accepted {
 		return nil
@@ -92,23 +99,19 @@ func (s *State) rejectAccessChange(path string) *znode.Error {
 	return s.readOnlyError(s.accessMirror(), path, wire.MirroredAccessDetail)
 }
 
-// recordRevocations records the changes that vetoAccess has accepted, as far as they fit.
-func (s *State) recordRevocations(changes []znode.Change) {
-	m := s.accessMirror()
-	for _, c := range changes {
-		names := []string{revocation.OfRecord(c.Path)}
-		if names[0] == "" || c.Old == nil {
+// record adds revocations. It fails if one does not fit, because the mirror would undo that one.
+func (g *accessGuard) record(path string, names ...string) *znode.Error {
+	for _, name := range names {
+		if slices.Contains(g.revoked, name) {
 			continue
 		}
-		if now := s.tree.Get(c.Path); now != nil {
-			names, _ = revocation.Between(c.Path, c.Old.Data(), now.Data())
+		if len(g.revoked) >= wire.MirrorRevokedMax {
+			return mirrorError(wire.CodeTooMany, path, "nothing was revoked: pending revocation limit (%d) reached; "+
+				"make this change in the writable cluster, along with those that cox mirror status lists", wire.MirrorRevokedMax)
 		}
-		for _, name := range names {
-			if len(m.Revoked) < wire.MirrorRevokedMax && !slices.Contains(m.Revoked, name) {
-				m.Revoked = append(slices.Clip(m.Revoked), name)
-			}
-		}
+		g.revoked = append(g.revoked, name)
 	}
+	return nil
 }
 
 // confirmRevocation forgets a revocation that the source has made too, and may now reverse.

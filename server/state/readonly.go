@@ -32,14 +32,14 @@ type directWriter struct {
 	by    *access.Caller
 	user  string
 
-	records map[string]*znode.Node // see [State.guardedRecords]
+	guard *accessGuard // may be nil
 }
 
 // Veto rejects and counts writes to read-only subtrees; see [znode.Txn].
 func (w directWriter) Veto(path string) *znode.Error {
 	s, by := w.state, w.by
-	if w.records != nil && access.Concerns(path) {
-		return s.vetoAccess(path, w.records[path])
+	if w.guard != nil && access.Concerns(path) {
+		return s.vetoAccess(w.guard, path)
 	}
 	m := s.readOnlyAt(path)
 	if m == nil {
@@ -58,8 +58,9 @@ func (w directWriter) Veto(path string) *znode.Error {
 
 func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
 
-// readOnlyError rejects a write because of m. A freeze or a promotion ends soon, so it has the one code
-// on which all released clients retry a write.
+// readOnlyError rejects a write because of m. A freeze or a promotion ends soon, so its code is
+// retryable. The codes that Go clients retry without RetryFor do not fit: they leave the write's sequence
+// number unused, so a lock holder's release would queue behind the write and delay the switch-over.
 func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.Error {
 	e := &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: detail}
 	switch {

@@ -159,9 +159,9 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	txn := s.txn(id)
 	txn.ZooKeeper, txn.Conditional = s.request.ZooKeeper, conditional(&s.request)
 	s.limitSpace(&txn)
-	guarded := s.guardedRecords(id, ops)
+	guard := s.guardAccess(id, ops)
 	if len(s.mirrors) > 0 {
-		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id), guarded}
+		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id), guard}
 	}
 	s.permitOpenQuotas(id, &txn)
 	if !txn.ZooKeeper { // its results are not retained
@@ -183,8 +183,8 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions
 		s.commit(txn, s.changes)
 		s.recordMetadata(replaced)
-		if guarded != nil {
-			s.recordRevocations(s.changes)
+		if guard != nil {
+			s.accessMirror().Revoked = guard.revoked
 		}
 	}
 	return failed
