@@ -128,7 +128,10 @@ func (m *monitor) mirrors() (all []wire.MirrorState) {
 
 // checkMirrors reports the standbys that are not ready for a failover. Only the leader reports them,
 // because another server's records may be outdated.
-func (m *monitor) checkMirrors(now time.Time) {
+func (m *monitor) checkMirrors() {
+	m.mirrorsMu.Lock()
+	defer m.mirrorsMu.Unlock()
+	now := time.Now()
 	since, lasted := map[string]time.Time{}, map[standby.State][]time.Duration{}
 	for _, record := range m.mirrors() {
 		state := standby.StateOf(&record, now)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,6 +106,28 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 			return err == nil && all[0].Phase == wire.MirrorPromoted
 		})
 		expect("promoted", "")
+	})
+}
+
+func TestSupersededSourceIsReportedAtOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cl := c.Client(t)
+		command := wire.MirrorCommand{Path: "/", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
+		for _, command.Action = range []wire.MirrorAction{wire.MirrorFreeze, wire.MirrorSupersede} {
+			if err := cl.Mirror(t.Context(), command); err != nil {
+				t.Fatal(err)
+			}
+			records, err := cl.Mirrors(t.Context(), "/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			command.Settled = records[0].Settled
+		}
+		problems := c.Server(0).Cluster(t.Context()).Problems
+		if !slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Code == health.SourceSuperseded }) {
+			t.Errorf("the problems are %v", problems)
+		}
 	})
 }
 

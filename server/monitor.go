@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -26,8 +27,10 @@ type monitor struct {
 	overview pollCache[health.Cluster]
 	watchers pollCache[clusterWatchers]
 
-	notFollowing   map[string]time.Time // since when, by standby root; used only by run
-	expiringTokens map[string]bool      // those that were logged; used only by run
+	mirrorsMu    sync.Mutex
+	notFollowing map[string]time.Time // since when, by standby root; guarded by mirrorsMu
+
+	expiringTokens map[string]bool // those that were logged; used only by run
 }
 
 func (m *monitor) run(ctx context.Context) {
@@ -43,7 +46,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkLockMixes(now)
 		m.checkStalls(now)
 		m.checkMigration(now)
-		m.checkMirrors(now)
+		m.checkMirrors()
 		if now.Sub(polled) >= behindMax {
 			polled = now
 			m.checkMembers(ctx, now, &members)

@@ -94,6 +94,7 @@ func (m *monitor) report() *health.Report {
 	if r.MemoryLimit > 0 {
 		r.SpareBytes = new(m.budget.Usage().RestoreRoom)
 	}
+	m.checkMirrors() // a new leader serves clients before its next periodic check
 	for _, p := range m.problems.Current() {
 		if p.Code == health.QuotaReached || p.Code == health.ShareLow || p.Code == health.TokenExpires {
 			r.Notices = append(r.Notices, p)
