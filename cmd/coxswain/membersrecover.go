@@ -33,7 +33,7 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			if c.NArg() > 0 {
 				return usageError{errors.New("usage: coxswain members recover --data-dir DIR [--yes]")}
 			}
-			o, err := localOptions(c)
+			o, err := recoverOptions(c)
 			if err != nil {
 				return err
 			}
@@ -86,6 +86,23 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			return err
 		},
 	}
+}
+
+// recoverOptions is like [localOptions], but --data-dir suffices if the other settings are unusable.
+// They only supply the Raft certificate, and a census without it never rules out a running peer.
+func recoverOptions(c *cli.Context) (*options, error) {
+	o, err := localOptions(c)
+	if err == nil || !c.IsSet("data-dir") {
+		return o, err
+	}
+	dir, dirErr := localDataDir(c, "")
+	if dirErr != nil {
+		return nil, dirErr
+	}
+	fmt.Fprintf(os.Stderr, "coxswain: ignoring all settings except --data-dir: %v\n", err)
+	o = new(options)
+	o.DataDir = dir
+	return o, nil
 }
 
 // checkOwner refuses to work on the data directory of a stopped server as another user than its owner: files that root makes there keep the
