@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -34,20 +33,9 @@ func (c *etcdClient) findHome() *etcdHome {
 // etcdHomeOf never chooses among several keyspaces: a second role could otherwise hide a user's
 // keys, and give its lock a second holder.
 func etcdHomeOf(t *access.Table, who access.Identity) *etcdHome {
-	var roots []string
-	user, _ := t.User(who.User)
-	for _, role := range user.Roles {
-		name, _, _ := strings.Cut(role, ".")
-		if n, ok := t.Namespace(name); ok && (role == name || role == n.ReaderRole()) {
-			roots = append(roots, keyspace.Root(name))
-		}
-	}
-	if shared := keyspace.Root(""); len(roots) == 0 || t.StrictCaller(who).AllowedThroughout(access.Read, keyspace.At(shared).Keys) {
-		roots = append(roots, shared)
-	}
-	slices.Sort(roots)
+	roots := keyspace.RootsOf(t, who)
 	home := &etcdHome{root: roots[0]}
-	if roots = slices.Compact(roots); len(roots) > 1 {
+	if len(roots) > 1 {
 		home.err = etcdError(wire.CodeBadArguments, fmt.Sprintf(
 			"user %s has roles for several etcd keyspaces (%s); log in as a user with only one", who.User, strings.Join(roots, ", ")))
 	}

@@ -225,6 +225,7 @@ func (c *call) changeUser(name, done string, roles []string, change func(admin.U
 	if err != nil {
 		return err
 	}
+	c.warnOfKeyspaceMove(before, u)
 	return c.print(newUserRecord(u, done))
 }
 

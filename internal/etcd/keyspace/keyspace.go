@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,6 +23,24 @@ func Root(namespace string) string {
 		return defaultRoot
 	}
 	return access.NamespacePath(namespace) + defaultRoot
+}
+
+// RootsOf returns the sorted roots of the keyspaces that a client's roles select. There is at least
+// one, and the etcd port rejects a client with several.
+func RootsOf(t *access.Table, who access.Identity) []string {
+	var roots []string
+	user, _ := t.User(who.User)
+	for _, role := range user.Roles {
+		name, _, _ := strings.Cut(role, ".")
+		if n, ok := t.Namespace(name); ok && (role == name || role == n.ReaderRole()) {
+			roots = append(roots, Root(name))
+		}
+	}
+	if shared := Root(""); len(roots) == 0 || t.StrictCaller(who).AllowedThroughout(access.Read, At(shared).Keys) {
+		roots = append(roots, shared)
+	}
+	slices.Sort(roots)
+	return slices.Compact(roots)
 }
 
 // IsRoot reports whether path is the root of a keyspace.
