@@ -107,6 +107,7 @@ func runMirror(c *call) error {
 	if err != nil {
 		return err
 	}
+	c.warnOfOmittedKeyspaces(m)
 	switch {
 	case action == "switch":
 		return c.switchMirror(m)

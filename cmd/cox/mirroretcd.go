@@ -1,0 +1,81 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/mirror"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// keyspacesPerRead is how many keyspaces one MultiRead checks.
+const keyspacesPerRead = 100
+
+// warnOfOmittedKeyspaces makes a mirror of /etcd warn about the etcd keys of namespaces, which are
+// stored elsewhere. It checks when m first reaches the source, which may be down at the start.
+func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
+	path := m.Source.Path
+	if c.Args[0] != "run" || !nodepath.Within(path, keyspace.Root("")) {
+		return
+	}
+	var once sync.Once
+	dial := m.Source.Dial
+	m.Source.Dial = func(ctx context.Context) (*client.Client, error) {
+		source, err := dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		once.Do(func() {
+			ctx, cancel := context.WithTimeout(ctx, c.timeout/2) // the mirror needs the rest
+			defer cancel()
+			if omitted := c.withoutMirrored(ctx, namespacesWithKeys(ctx, source)); len(omitted) > 0 {
+				c.out.Note("warning: %s does not contain the etcd keys of %s; run a mirror for each, or a failover loses them",
+					path, some(omitted))
+			}
+		})
+		return source, nil
+	}
+}
+
+// namespacesWithKeys returns the names of the namespaces in which cl can see etcd keys.
+func namespacesWithKeys(ctx context.Context, cl *client.Client) (names []string) {
+	all, _ := cl.Namespaces(ctx) // older servers have none
+	for batch := range slices.Chunk(all, keyspacesPerRead) {
+		var reads []client.ReadOp
+		for _, n := range batch {
+			reads = append(reads, client.ExistsOf(keyspace.At(keyspace.Root(n.Name)).Keys))
+		}
+		results, _, _ := cl.MultiRead(ctx, reads) // a failed check must not stop the mirror
+		for i, r := range results {
+			if r.Err == nil && r.Stat.NumChildren > 0 {
+				names = append(names, batch[i].Name)
+			}
+		}
+	}
+	return names
+}
+
+// withoutMirrored returns the paths of the namespaces whose etcd keys are not known to have a mirror
+// in the standby.
+func (c *call) withoutMirrored(ctx context.Context, namespaces []string) (paths []string) {
+	if len(namespaces) == 0 {
+		return nil
+	}
+	var mirrors []wire.MirrorState
+	if standby, err := c.shell.dial(ctx, c.shell.config()); err == nil {
+		mirrors, _ = standby.Mirrors(ctx, "/")
+		_ = standby.Close(ctx) // the session expires if this fails
+	}
+	for _, name := range namespaces {
+		keys := keyspace.At(keyspace.Root(name)).Keys
+		if !slices.ContainsFunc(mirrors, func(m wire.MirrorState) bool { return nodepath.Within(keys, m.Path) }) {
+			paths = append(paths, access.NamespacePath(name))
+		}
+	}
+	return paths
+}
