@@ -371,7 +371,7 @@ func (c *clients) configOf(who caller) client.Config {
 	if who.isReader() {
 		name = "HTTP event streams"
 	} else if !who.gateway {
-		name = "HTTP client at " + who.from.(*net.TCPAddr).IP.String()
+		name = "HTTP client at " + who.from.(*net.TCPAddr).IP.String() // cox why matches the prefix
 	}
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -70,7 +71,32 @@ func runWhy(c *call) error {
 			return err
 		}
 	}
+	c.noteHTTPHolders(all)
 	return c.out.Flush()
+}
+
+// httpSessionPrefix starts the name that the gateway gives a session whose client chose none.
+const httpSessionPrefix = "HTTP client at "
+
+// noteHTTPHolders explains why a frozen HTTP client may never lose its hold. The note is conditional
+// because the renewal mode is part of the client's secret, and the cluster does not record it.
+func (c *call) noteHTTPHolders(all []recipes.Explanation) {
+	var sessions []string
+	for _, e := range all {
+		if !slices.Contains([]recipes.Purpose{recipes.PurposeLock, recipes.PurposeElection, recipes.PurposeSemaphore}, e.Purpose) {
+			continue
+		}
+		for _, h := range e.Holders() {
+			if strings.HasPrefix(h.Session.Name, httpSessionPrefix) {
+				sessions = append(sessions, h.Session.ID.String())
+			}
+		}
+	}
+	if len(sessions) > 0 {
+		slices.Sort(sessions)
+		c.out.Note("held over HTTP by session %s: unless it was opened with renew=requests, an open stream or wait keeps it alive even if the client is frozen; see help kill-session",
+			some(slices.Compact(sessions)))
+	}
 }
 
 // explain explains the node with a name or path, with -r also everything below it. An absent node has an explanation, too.
