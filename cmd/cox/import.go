@@ -23,6 +23,7 @@ func importVerb() *verb {
 				parse.Flag("", "etcd", "store an etcd export for etcd clients, under /etcd or --to"),
 				parse.Flag("", "replace", "overwrite existing nodes whose data differs"),
 				parse.Flag("", "delete", "delete existing nodes that are not in FILE"),
+				parse.Flag("", "yes", "with --delete: do not ask or warn if FILE may be truncated"),
 				parse.Flag("", "delete-acls", "with --replace: remove the ACL of nodes that have none in FILE"),
 				parse.Setting("", "skip", "PREFIX,…", "skip keys or paths in FILE that start with a PREFIX"),
 				parse.Flag("", "drop-fields", "discard fields that nodes cannot store, such as Consul's flags"),
@@ -40,6 +41,9 @@ keys are skipped. Missing pages and trailing data are errors. Keys become paths,
 Missing nodes are created. If an existing node has different data, nothing is imported unless you
 pass --replace. Existing nodes keep their kind. Ephemeral and unreadable nodes are never changed or
 deleted. If FILE was exported with --zxids, nodes modified since then are not overwritten.
+
+If --delete would remove nodes that sort after the last one in FILE, FILE may be truncated. import
+then warns, and asks for confirmation if its input and output are a terminal.
 
 The import is atomic if it fits in one transaction. Otherwise it runs in batches, and the output
 says so. Rerun an interrupted import to resume it.
@@ -138,6 +142,9 @@ func runImport(c *call) error {
 		return fmt.Errorf("%s with %d bytes exceed the transaction limit; omit --atomic to import in batches",
 			render.Count(int64(len(p.steps)), "change"), p.bytes)
 	}
+	if err := p.confirmTrailingDeletes(); err != nil {
+		return err
+	}
 	if !c.Has("dry-run") {
 		write := p.carryOut
 		if options.Etcd {
@@ -148,6 +155,31 @@ func runImport(c *call) error {
 		}
 	}
 	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, atomic, c.Has("dry-run")})
+}
+
+// confirmTrailingDeletes guards against an export that was cut at a line boundary. The format has no
+// end marker, but it is sorted, so the lost nodes all follow the last one in the file.
+func (p *importPlan) confirmTrailingDeletes() error {
+	c := p.call
+	if len(p.trailing) == 0 || p.file.Foreign != "" || c.Has("yes") {
+		return nil
+	}
+	c.out.Note("warning: the export may be truncated: --delete removes %s after its last path: %s",
+		render.Count(int64(len(p.trailing)), "node"), some(p.trailing))
+	if p.dryRun || !c.out.Interactive {
+		return nil
+	}
+	state, release := c.shell.promptTerminal()
+	if state == nil {
+		return nil
+	}
+	defer release()
+	answer, err := state.Prompt("Import anyway? [y/N] ")
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	if err != nil || answer != "y" && answer != "yes" {
+		return errors.New("not confirmed; nothing was imported (--yes skips the question)")
+	}
+	return nil
 }
 
 // readExport opens a file of export, or standard input for "-". If it has several mistakes they are printed before the error is returned.

@@ -27,6 +27,8 @@ type importPlan struct {
 	bytes                            int // of all steps
 	created, set, deleted, unchanged int64
 
+	trailing []string // deleted nodes that sort after the last node in the file
+
 	kept         map[string]bool // nodes that are never deleted, and all above them: ephemeral ones, and those that the user may not read
 	unreadable   map[string]bool // nodes that are there and that the user may not read
 	unknown      string          // the last node of the file that its export could not read
@@ -74,6 +76,7 @@ func (p *importPlan) make() error {
 		step := importStep{change: p.change(pair)}
 		if pair.New != nil {
 			node++
+			p.trailing = nil
 			step.path, step.node, step.bytes = p.file.Path(pair.New), node, len(pair.New.Data)
 		}
 		if pair.Old != nil {
@@ -92,6 +95,7 @@ func (p *importPlan) make() error {
 			continue
 		case deleted:
 			deletes = append(deletes, step)
+			p.trailing = append(p.trailing, step.path)
 		default:
 			p.steps = append(p.steps, step)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 // Passwords come from a prompt or a file, never from a command line, where other users of the machine and the history would see them.
@@ -89,16 +88,11 @@ var errNoTerminal = errors.New("cannot prompt for a password without a terminal"
 
 // askSecret asks for a secret, which is not shown.
 func (s *shell) askSecret(prompt string) (client.Secret, error) {
-	var state *terminal
-	if editor, ok := s.lines.(*lineEditor); ok {
-		state = editor.state
-	} else {
-		if !render.IsTerminal(s.in) || !s.out.Terminal {
-			return client.Secret{}, errNoTerminal
-		}
-		state = newTerminal()
-		defer state.Close()
+	state, release := s.promptTerminal()
+	if state == nil {
+		return client.Secret{}, errNoTerminal
 	}
+	defer release()
 	text, err := state.PasswordPrompt(parse.Escape(prompt))
 	switch {
 	case errors.Is(err, liner.ErrPromptAborted), errors.Is(err, io.EOF):

@@ -32,6 +32,18 @@ func newTerminal() *terminal {
 	return t
 }
 
+// promptTerminal returns the terminal on which a command can prompt, or nil if there is none.
+func (s *shell) promptTerminal() (t *terminal, release func()) {
+	if editor, ok := s.lines.(*lineEditor); ok {
+		return editor.state, func() {}
+	}
+	if !render.IsTerminal(s.in) || !s.out.Terminal {
+		return nil, nil
+	}
+	t = newTerminal()
+	return t, func() { t.Close() }
+}
+
 func (t *terminal) Prompt(prompt string) (string, error) { return t.read(t.State.Prompt, prompt) }
 
 func (t *terminal) PasswordPrompt(prompt string) (string, error) {
