@@ -265,7 +265,9 @@ func TestKubernetes(t *testing.T) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		objects[m.Kind] = m
+		if m.Kind != "ConfigMap" || m.Data != nil { // coxswain-formed starts empty
+			objects[m.Kind] = m
+		}
 	}
 	pod, image := objects["StatefulSet"].Spec.Template.Spec, readImage(t)
 	image.user = strconv.Itoa(pod.SecurityContext.RunAsUser)

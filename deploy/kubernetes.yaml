@@ -41,6 +41,15 @@ data:
   coxswain-6.yaml: "{id: 6, join: true}"
   coxswain-7.yaml: "{id: 7, join: true}"
 ---
+# Source: coxswain/templates/servers.yaml
+# coxswain-rollout records here that the cluster was formed. Servers that have all lost their
+# volumes then wait for a restore. Declaring data would let an upgrade erase the record.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: coxswain-formed
+  labels: {app.kubernetes.io/name: coxswain}
+---
 # Source: coxswain/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -70,6 +79,7 @@ rules:
     resources: [pods/eviction]
     resourceNames: [coxswain-1, coxswain-2, coxswain-3, coxswain-4, coxswain-5, coxswain-6, coxswain-7]
     verbs: [create]
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [coxswain-formed], verbs: [get, patch]}
 ---
 # Source: coxswain/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -157,7 +167,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          args: [rollout, --stateful-set, coxswain, --checksum, "2f40875b25673490"]
+          args: [rollout, --stateful-set, coxswain, --checksum, "877d19fbcfff6c8d"]
           env:
             - {name: COX_CA, value: /tls/ca.pem}
             - {name: COX_CERT, value: /tls/client-operator.pem}
@@ -189,7 +199,7 @@ kind: StatefulSet
 metadata:
   name: coxswain
   labels: {app.kubernetes.io/name: coxswain}
-  annotations: {coxswain.io/checksum: "2f40875b25673490"}
+  annotations: {coxswain.io/checksum: "877d19fbcfff6c8d"}
 spec:
   serviceName: coxswain
   replicas: 3
@@ -282,6 +292,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: settings, mountPath: /settings, readOnly: true}
+            - {name: formed, mountPath: /formed, readOnly: true}
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: kube-api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
@@ -294,6 +305,8 @@ spec:
               - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
         - name: settings
           configMap: {name: coxswain}
+        - name: formed
+          configMap: {name: coxswain-formed, optional: true} # a rollback may delete it
         - name: tls
           secret: {secretName: coxswain-tls, defaultMode: 0440}
   volumeClaimTemplates:

@@ -8,8 +8,8 @@ fullnameOverride: ""
 replicas: 3
 # Stop all servers but keep their data and the membership, for a restore.
 stopped: false
-# Let servers without data form a new cluster. Set it to false after the installation, so that they
-# wait for a restore if all volumes are lost.
+# Let servers without data form a new cluster. They do so once per installation, and wait for a
+# restore if all volumes are lost later. With false, they also wait after a reinstallation.
 bootstrap: true
 # How long a surplus server may wait for its removal. Keep it well below the nodes' grace period.
 terminationGracePeriodSeconds: 14400

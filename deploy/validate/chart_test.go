@@ -291,6 +291,26 @@ func TestBootstrapOffRestartsNoServer(t *testing.T) {
 	}
 }
 
+func TestChartKeepsFormedRecord(t *testing.T) {
+	const name = "coxswain-formed"
+	all := render(t, "")
+	if data := all["ConfigMap/"+name].(*corev1.ConfigMap).Data; data != nil {
+		t.Errorf("an upgrade would reset the record to %v", data)
+	}
+	pod := all.servers().Spec.Template.Spec
+	i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.ConfigMap != nil && v.ConfigMap.Name == name })
+	if i < 0 || !slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool {
+		return m.Name == pod.Volumes[i].Name && m.MountPath == "/formed"
+	}) {
+		t.Error("the servers do not mount the record")
+	}
+	if !slices.ContainsFunc(all["Role/coxswain-rollout"].(*rbacv1.Role).Rules, func(r rbacv1.PolicyRule) bool {
+		return slices.Equal(r.ResourceNames, []string{name}) && slices.Equal(r.Verbs, []string{"get", "patch"})
+	}) {
+		t.Error("the rollout pod cannot write the record")
+	}
+}
+
 func TestTokenOutlastsGracePeriod(t *testing.T) {
 	for values, want := range map[string]int64{"": 4 * 3600, "terminationGracePeriodSeconds=60": 60} {
 		pod := render(t, values).servers().Spec.Template.Spec

@@ -102,6 +102,7 @@ spec:
       volumeMounts:
         - {name: data, mountPath: /data}
         - {name: settings, mountPath: /settings, readOnly: true}
+        - {name: formed, mountPath: /formed, readOnly: true}
         - {name: tls, mountPath: /tls, readOnly: true}
         - {name: kube-api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
         {{- if .Values.superUser.secretName }}
@@ -123,6 +124,8 @@ spec:
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
     - name: settings
       configMap: {name: {{ $name }}}
+    - name: formed
+      configMap: {name: {{ $name }}-formed, optional: true} # a rollback may delete it
     - name: tls
       {{- if $certManager }}
       projected:

@@ -25,6 +25,7 @@ rules:
     resources: [pods/eviction]
     resourceNames: [{{ $pods }}]
     verbs: [create]
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ include "coxswain.setName" $ }}-formed], verbs: [get, patch]}
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

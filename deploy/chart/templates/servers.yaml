@@ -15,6 +15,14 @@ data:
   {{- end }}
   {{- end }}
 ---
+# {{ $name }}-rollout records here that the cluster was formed. Servers that have all lost their
+# volumes then wait for a restore. Declaring data would let an upgrade erase the record.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-formed
+  labels: {{ include "coxswain.selector" . }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

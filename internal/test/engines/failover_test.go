@@ -17,8 +17,8 @@ func follow(t *testing.T, script string) string {
 	return out
 }
 
-// TestLostVolumes deletes all data volumes of a secured cluster, lets the empty cluster that
-// replaces it write backups, and follows the manual.
+// TestLostVolumes deletes all data volumes of a secured cluster, whose servers must then wait. It
+// starts an empty cluster anyway, lets it write backups, and follows the manual.
 func TestLostVolumes(t *testing.T) {
 	if !startKubernetes(t) {
 		return
@@ -35,6 +35,8 @@ func TestLostVolumes(t *testing.T) {
 	await(t, `coxswain backup extract "$(ls `+backups+`/*.backup | tail -n 1)" /precious | grep -c saved`, "1")
 
 	follow(t, "kubectl delete pvc/data-coxswain-{1,2,3} pod/coxswain-{1,2,3}")
+	await(t, "kubectl logs coxswain-1 | grep -c 'formed earlier'", "1")
+	follow(t, "kubectl patch configmap coxswain-formed --patch 'data: null'")
 	await(t, "coxswain backup inspect "+backups+" | wc -l", "2")
 	await(t, "{ "+root+"get /precious 2>&1 || true; } | grep -c /precious", "1")
 

@@ -25,7 +25,7 @@ const (
 	errorBytesMax = 1 << 10
 )
 
-// api is a client for the four Kubernetes requests that this package needs.
+// api is a client for the few Kubernetes requests that this package needs.
 type api struct {
 	url     string
 	account string // directory with the service account's token, CA and namespace
@@ -126,6 +126,9 @@ func (a api) call(ctx context.Context, method, group, resource string, body, res
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	request.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	err = exchange(request, &tls.Config{RootCAs: roots}, result)
 	if hasStatus(err, http.StatusUnauthorized) && tokenExpired(string(token), time.Now()) {
 		return errTokenExpired

@@ -1,6 +1,6 @@
 // Package kubernetes keeps a cluster's membership and pods in step with the StatefulSet of
 // deploy/chart. The only input is the StatefulSet itself, so Helm, kubectl and GitOps tools all get
-// the same protection. The package stores nothing in Kubernetes.
+// the same protection. All that the package stores in Kubernetes is that the cluster was formed.
 //
 //	Set.Prepare    each server, at startup   picks the ID, and whether to bootstrap or join
 //	Pod.Reconcile  the leader                adds and removes members to match the replica count

@@ -35,7 +35,8 @@ type Pod struct {
 // A server with data keeps its ID. One without data joins under an unused ID if another pod runs a
 // server, and otherwise bootstraps with config.Members. A wrong guess is harmless: bootstrapping
 // needs the consent of all those members, and the pod restarts if one refuses. A sole member has
-// nobody to ask, so it bootstraps only if Kubernetes confirms that there is no other pod.
+// nobody to ask, so it bootstraps only if Kubernetes confirms that there is no other pod. No
+// server bootstraps once a [Rollout] has recorded that the cluster was formed.
 func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) {
 	p := &Pod{s, ordinalIn(config.AdvertiseRaftAddr, s.raftAddr)}
 	if p.ordinal == 0 {
@@ -111,10 +112,13 @@ func (p *Pod) unusedID(ctx context.Context, mayBootstrap, sole bool) (uint64, er
 			return id, nil
 		}
 		reason := errors.New("no other pod reports a ready server that can add members")
-		if mayBootstrap && sole {
+		if mayBootstrap {
+			reason = p.set.checkNeverFormed()
+		}
+		if reason == nil && sole {
 			reason = p.checkAlone(ctx)
 		}
-		if mayBootstrap && (!sole || reason == nil) {
+		if reason == nil {
 			return 0, ctx.Err()
 		}
 		progress.print(zerolog.InfoLevel, "waiting to join: "+reason.Error())

@@ -29,11 +29,12 @@ type Rollout struct {
 	set      *Set
 	checksum string
 	pending  atomic.Pointer[string] // what remains to be done; empty when complete
+	warnings changeLog
 }
 
 // Rollout returns a rollout that acts while the StatefulSet's [ChecksumAnnotation] is checksum.
 func (s *Set) Rollout(checksum string) *Rollout {
-	r := &Rollout{set: s, checksum: checksum}
+	r := &Rollout{set: s, checksum: checksum, warnings: changeLog{log: s.log}}
 	r.pending.Store(new("starting"))
 	return r
 }
@@ -75,7 +76,8 @@ func (r *Rollout) Run(ctx context.Context) {
 	}
 }
 
-// plan observes Kubernetes and the cluster, and returns the result of [nextReplacement].
+// plan observes Kubernetes and the cluster, and returns the result of [nextReplacement]. If the
+// cluster has a leader, it also records that the cluster was formed.
 func (r *Rollout) plan(ctx context.Context) (int, podState, error) {
 	set, err := r.set.statefulSet(ctx)
 	if err != nil {
@@ -89,6 +91,12 @@ func (r *Rollout) plan(ctx context.Context) (int, podState, error) {
 		return 0, podState{}, err
 	}
 	all, unreachable := r.observe(ctx, pods)
+	if all != nil {
+		// An older chart lacks the ConfigMap, which must not block its rollouts.
+		if err := r.set.recordFormed(ctx); err != nil && ctx.Err() == nil {
+			r.warnings.print(zerolog.WarnLevel, "cannot record that the cluster was formed, so losing all volumes may start an empty one: "+err.Error())
+		}
+	}
 	n, err := nextReplacement(set.Spec.Replicas, set.Status.UpdateRevision, pods, all)
 	if errors.Is(err, errNoLeader) && unreachable != nil {
 		err = fmt.Errorf("%w: %w", err, unreachable)

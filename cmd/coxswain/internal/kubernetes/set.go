@@ -27,6 +27,8 @@ type Set struct {
 	name string
 	api  api
 	log  zerolog.Logger
+	// formedFile exists once the cluster has had a leader.
+	formedFile string
 	// admin gets a JSON document from the admin port of pod n.
 	admin func(ctx context.Context, n int, path string, result any) error
 }
@@ -34,7 +36,7 @@ type Set struct {
 // InCluster returns the named StatefulSet in the namespace of the calling pod. credentials returns
 // the TLS configuration for the servers' admin ports, and is called for each request.
 func InCluster(name string, log zerolog.Logger, credentials func() (*tls.Config, error)) *Set {
-	s := &Set{name: name, log: log, api: api{
+	s := &Set{name: name, log: log, formedFile: formedFile, api: api{
 		url:     "https://" + net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")),
 		account: "/var/run/secrets/kubernetes.io/serviceaccount",
 	}}
