@@ -1,8 +1,12 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"net"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -61,16 +65,26 @@ func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
 		return
 	}
 	plan, err := c.accept(&spec)
-	if err != nil {
+	if err != nil || o.Remote && targetsLoopback(&spec) {
 		return
 	}
 	k := &runningCheck{sessionPath: sessionPath{o.Session, o.Path}, plan: plan}
 	for next := k.firstDelay(); sleep.For(ctx, next) == nil; {
 		next = plan.Every
-		if c.writeOrphan(ctx, k, c.assess(ctx, k, !o.Authorized)) != nil {
+		health := c.assess(ctx, k, !o.Authorized)
+		if health.note == healthcheck.Forbidden {
+			return
+		}
+		if c.writeOrphan(ctx, k, health) != nil {
 			next = min(next, checkRetry)
 		}
 	}
+}
+
+// targetsLoopback reports whether a check probes the machine that runs it.
+func targetsLoopback(spec *healthcheck.Spec) bool {
+	u, err := url.Parse(cmp.Or(spec.HTTP, "tcp://"+spec.TCP))
+	return err == nil && (strings.EqualFold(u.Hostname(), "localhost") || net.ParseIP(u.Hostname()).IsLoopback())
 }
 
 // writeOrphan writes an instance's health if it has changed and the session is still detached.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -51,5 +52,29 @@ func TestHangingProbesDelayNoOtherNamespace(t *testing.T) {
 	}
 	if got := all.assess(ctx, checkIn("healthy"), false); got.health != recipes.HealthPassing || timedOut.Load() {
 		t.Errorf("got %+v; waited for another namespace: %t", got, timedOut.Load())
+	}
+}
+
+func TestOrphanIsLeftAloneIfItsTargetIsOutOfReach(t *testing.T) {
+	var probes atomic.Int32
+	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { probes.Add(1) }))
+	defer service.Close()
+	for _, test := range []struct {
+		networks, check string
+		remote          bool
+	}{
+		{"127.0.0.0/8", `{"http":"` + service.URL + `"}`, true},
+		{"127.0.0.0/8", `{"tcp":"` + service.Listener.Addr().String() + `"}`, true},
+		{"127.9.0.0/16", `{"http":"` + service.URL + `"}`, false},
+	} {
+		networks, err := healthcheck.ParseNetworks(test.networks)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all := checks{prober: healthcheck.NewProber(networks, nil)} // without clients, a write panics
+		all.runOrphan(t.Context(), inprocess.Orphan{Path: "/services/web/a", Check: test.check, Authorized: true, Remote: test.remote})
+		if probes.Load() > 0 {
+			t.Fatalf("%+v: the service was probed", test)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
@@ -46,13 +47,16 @@ func (s *Server) OrphanedInstances() (orphans []inprocess.Orphan) {
 // detachedNodes returns the candidates for [Server.OrphanedInstances] below root, with their data.
 func (s *Server) detachedNodes(root string) map[inprocess.Orphan][]byte {
 	found, leads := map[inprocess.Orphan][]byte{}, s.monitor.raft.IsLeader()
+	oneMachine := raftaddr.Loopback(s.config.AdvertiseRaftAddr)
 	for after, visited := "", orphanScanNodes; visited == orphanScanNodes; {
 		visited = 0
 		s.replica.read(func(st *store) {
 			st.Tree().Walk(root, after, func(n *znode.Node) bool {
 				owner, open := st.Sessions().Get(session.ID(n.Stat().Owner))
 				if open && !owner.Attached && (owner.Server == s.me || leads && !st.Sessions().Live(owner.Server)) {
-					found[inprocess.Orphan{Session: owner.ID, Path: n.Path(), Authorized: s.couldWrite(st, owner.ID, n)}] = n.Data()
+					o := inprocess.Orphan{Session: owner.ID, Path: n.Path(), Authorized: s.couldWrite(st, owner.ID, n)}
+					o.Remote = owner.Server != s.me && !oneMachine
+					found[o] = n.Data()
 				}
 				after = n.Path()
 				visited++

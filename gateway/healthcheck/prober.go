@@ -40,8 +40,10 @@ func NewProber(networks Networks, serverPorts []uint16) *Prober {
 	return p
 }
 
-// errForbidden: the operator has not named the address.
-var errForbidden = errors.New("not in --check-networks")
+// Forbidden is the result of a probe whose address is outside the prober's networks.
+const Forbidden = "not in --check-networks"
+
+var errForbidden = errors.New(Forbidden)
 
 // control is called with each address to which a connection is about to be made.
 func (p *Prober) control(_, address string, _ syscall.RawConn) error {
@@ -104,7 +106,7 @@ func reason(err error) string {
 	var timeout net.Error
 	switch {
 	case errors.Is(err, errForbidden):
-		return errForbidden.Error()
+		return Forbidden
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return refused
 	case errors.As(err, &timeout) && timeout.Timeout():

@@ -10,6 +10,9 @@ type Orphan struct {
 
 	// Authorized reports whether the session's latest login could still write the instance.
 	Authorized bool
+
+	// Remote reports whether the session's server may be on another machine.
+	Remote bool
 }
 
 // An OrphanLister is a server that lists the orphans that it must check.
