@@ -44,7 +44,7 @@ func serveWith(t testing.TB, cluster *servertest.Cluster, i int, prober *healthc
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serveOn(t, gateway.Serve(socket, 2000, nil), host.Dial, cluster.Server(i), loopbackProber())
+	return serveOn(t, gateway.Serve(socket, 2000, nil), host.Dial, cluster.Server(i), prober)
 }
 
 func serveOn(t testing.TB, l *gateway.Listener, dial func(context.Context, string, string) (net.Conn, error), s *server.Server, prober *healthcheck.Prober) *site {
