@@ -21,5 +21,8 @@ jobs:
         with:
           fetch-depth: 0 # the compatibility checks build the released commits
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20 # the oldest that the client supports
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
