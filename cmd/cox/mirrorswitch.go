@@ -60,7 +60,7 @@ func (c *call) promoteMirror(path string) (err error) {
 		switch {
 		case can:
 			return c.promoteBySwitch(withSource)
-		case isSourceDown(err), unusable && c.Has("force"):
+		case isSourceDown(err), unusable && c.Has("force") && c.isStandby(path):
 			silence = err
 		case err != nil:
 			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + failOverHint
@@ -115,6 +115,18 @@ func isSourceDown(err error) bool {
 	return ofSource && ok && failed.ended != nil && !errors.Is(err, wire.CodeTooMany) && !errors.Is(err, wire.CodeBusy)
 }
 
+// isStandby reports whether the subtree at path is known not to have a successor with newer writes.
+func (c *call) isStandby(path string) bool {
+	cl, _, err := c.scopedCluster()
+	if err != nil {
+		return false
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	m, err := mirror.Find(ctx, cl, c.shell.wholePath(path))
+	return err == nil && !m.Outgoing()
+}
+
 // promoteBySwitch promotes a standby whose source responds.
 func (c *call) promoteBySwitch(m *mirror.Mirror) error {
 	c.out.Note("the source responds, so this is a switch-over, which loses no write and skips no numbers")
@@ -133,5 +145,10 @@ func (c *call) forgetMirror(path string) error {
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	return cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
+	record, _ := mirror.Find(ctx, cl, path) // the command reports what is wrong
+	err = cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
+	if err == nil && record.Access {
+		c.out.Note("warning: copying this cluster's users to its former source is no longer guarded, and would undo revocations made there")
+	}
+	return err
 }
