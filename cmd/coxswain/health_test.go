@@ -61,6 +61,15 @@ func TestTheServerOfThePackageIsFound(t *testing.T) {
 	t.Chdir(t.TempDir())
 	defer func(dir string) { packagedDataDir = dir }(packagedDataDir)
 	packagedDataDir = s.dir
+	t.Run("with COXSWAIN_CONFIG", func(t *testing.T) {
+		if err := os.WriteFile("site.yaml", []byte("max-connections: 500\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("COXSWAIN_CONFIG", "site.yaml")
+		if status, text := runText("health"); status != 0 {
+			t.Errorf("status %d, %s", status, text)
+		}
+	})
 	for _, command := range []string{"health", "members list", "members level", "backup app.backup"} {
 		if status, text := runText(strings.Fields(command)...); status != 0 {
 			t.Errorf("%s: status %d, %s", command, status, text)

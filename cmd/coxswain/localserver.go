@@ -93,10 +93,11 @@ func configuredDataDir(c *cli.Context) (string, error) {
 	return o.texts["data-dir"], err
 }
 
-// orPackaged returns the packaged server's directory in place of a dir that does not exist, unless a
-// configuration file selects the server.
+// orPackaged returns the packaged server's directory in place of a dir that does not exist, unless
+// --config selects the server. Its variable does not, since a shell may set that for all commands.
 func orPackaged(c *cli.Context, dir string) string {
-	if !c.IsSet("config") && !exists(dir) && exists(packagedDataDir) {
+	selected := c.String("config") != os.Getenv(variableOf("config"))
+	if !selected && !exists(dir) && exists(packagedDataDir) {
 		return packagedDataDir
 	}
 	return dir
