@@ -46,40 +46,33 @@ func TestMain(m *testing.M) {
 func TestScripts(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()
-	files, err := filepath.Glob("testdata/script/*.txtar")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no scripts: %v", err)
+	testscript.Run(t, testscript.Params{
+		Dir: "testdata/script", RequireExplicitExec: true, UpdateScripts: *update, Setup: setUpScript,
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "eventually": eventually, "cmpzxid": cmpzxid},
+	})
+}
+
+// setUpScript starts a script's servers when its turn comes. The idle servers of all waiting scripts
+// would starve the running ones under the race detector.
+func setUpScript(e *testscript.Env) error {
+	t := e.T().(testing.TB)
+	super := filepath.Join(t.TempDir(), "super")
+	if err := os.WriteFile(super, []byte("root:rootpass\n"), 0o600); err != nil {
+		return err
 	}
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) {
-			t.Parallel()
-			super := filepath.Join(t.TempDir(), "super")
-			if err := os.WriteFile(super, []byte("root:rootpass\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			start := func() string {
-				return servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super }).Addrs()[0]
-			}
-			servers, source := start(), ""
-			if strings.HasPrefix(filepath.Base(file), "mirror") {
-				source = start()
-			}
-			testscript.Run(t, testscript.Params{
-				Files: []string{file}, RequireExplicitExec: true, UpdateScripts: *update,
-				Setup: func(e *testscript.Env) error {
-					e.Setenv("COXSWAIN_SERVERS", servers)
-					e.Setenv("SOURCE", source)
-					nobody := ports.Refusing(t, 2)
-					e.Setenv("NOBODY", nobody[0])
-					e.Setenv("NOBODY_ELSE", nobody[1])
-					e.Setenv("TZ", "UTC")
-					e.Setenv("GORACE", goRace)
-					return os.WriteFile(filepath.Join(e.WorkDir, "big"), make([]byte, dataMax+1), 0o600)
-				},
-				Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "eventually": eventually, "cmpzxid": cmpzxid},
-			})
-		})
+	start := func() string {
+		return servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super }).Addrs()[0]
 	}
+	e.Setenv("COXSWAIN_SERVERS", start())
+	if strings.Contains(t.Name(), "/mirror") {
+		e.Setenv("SOURCE", start())
+	}
+	nobody := ports.Refusing(t, 2)
+	e.Setenv("NOBODY", nobody[0])
+	e.Setenv("NOBODY_ELSE", nobody[1])
+	e.Setenv("TZ", "UTC")
+	e.Setenv("GORACE", goRace)
+	return os.WriteFile(filepath.Join(e.WorkDir, "big"), make([]byte, dataMax+1), 0o600)
 }
 
 // goRace is the environment variable GORACE of commands. Under the race detector each one would linger for a second, and one with a data
