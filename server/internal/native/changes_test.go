@@ -360,7 +360,11 @@ func TestMirrorAtLimits(t *testing.T) {
 		t.Error("the standby differs from its source")
 	}
 	for steps := 0; target.Mirrors()[0].Phase != wire.MirrorPromoted; steps++ {
-		if code := target.write(large); code != wire.CodeThrottled {
+		want := wire.CodeThrottled
+		if steps == 0 { // still a standby
+			want = wire.CodeNoAuth
+		}
+		if code := target.write(large); code != want {
 			t.Fatalf("write after %d steps of the promotion: %v", steps, code)
 		}
 		if code := target.mirror(wire.MirrorPromote, "/app", wire.MirrorBatch{}); code != wire.CodeOK {
