@@ -35,6 +35,12 @@
 // and responses to the outboxes. An entry that may have been lost is proposed again. Applying
 // it twice is harmless, because each session numbers its writes (see package session).
 //
+// An abandoned write is not sent to a leader (C-4). It still gets one attempt within 200 ms of
+// being read, even if its connection has ended or its etcd call is canceled, because some programs
+// write asynchronously and exit. After a stall of over 500 ms, the server first reads the
+// cancellations and hang-ups that are waiting, and writes that waited during the stall get no such
+// attempt.
+//
 // # Reads
 //
 // Reads are served from the local state. A session read waits only for earlier requests on its
@@ -95,6 +101,8 @@
 //
 // With [Config].TuneGC, the heap grows between collections by 35% of the tree and 75% of the rest.
 //
+// The log index takes 80 bytes per entry, until its 64 MiB log file is deleted.
+//
 // # Time
 //
 // Each server times its own sessions. Server leases, detached sessions, TTLs, idempotency keys and
@@ -103,6 +111,9 @@
 //
 // The leader deletes expired nodes fast enough that a backlog does not grow with the write rate.
 // One namespace's backlog does not delay another's, and containers do not delay TTL nodes.
+//
+// The clock also pauses while 20 or more sessions have lost their server and their clients keep
+// returning, for up to two minutes, so that all can reconnect.
 //
 // # Overload
 //
@@ -124,4 +135,19 @@
 // A bounded history records recent changes. Resumed persistent watches replay it as fast as the
 // client reads, and later requests on that connection wait until they have caught up. Paged lists
 // use it to show every page at the zxid of the first.
+//
+// The history shrinks as memory fills. A namespace sees a gap only if its own changes were evicted.
+//
+// # Adding a setting
+//
+// Follow --slow-log:
+//
+//  1. Add the field and its default to [Config] in config.go.
+//  2. Add a fixed, reloadable or boolean entry to the table in cmd/coxswain/settings.go. It defines
+//     the flag, environment variable and YAML key. Parsers are in cmd/coxswain/values.go.
+//  3. If it is reloadable, add it to the limits struct, Config.limits and the SetLimits comment in
+//     limits.go, and read it with limits.Load. Otherwise read it from config.
+//  4. Replace deploy/coxswain.yaml from "# All settings" onward with the output of "go run
+//     ./cmd/coxswain config".
+//  5. Regenerate docs/settings.md with "go test ./cmd/coxswain -run TestSettingsReference -update".
 package server

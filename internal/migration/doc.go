@@ -27,4 +27,7 @@
 // what breaks without each rule. It assumes that [DeclareDead] is truthful, that the ensemble is
 // not reconfigured, that nothing else restores myid while a server is down, and that no ZooKeeper
 // stalls between reading myid and binding its port until its member is fenced and its server stops.
+//
+// The follower sends the nodes that result from ZooKeeper's transactions, which keeps ZooKeeper's
+// replay rules out of the state machine.
 package migration

@@ -57,6 +57,8 @@
 // nothing count as growth too. Since [LevelProgress], claims have 8 MiB, and the tree has the
 // headroom that package znode describes.
 //
+// An idempotency key is charged 192 bytes plus its result.
+//
 // # Zxids after a break in history
 //
 // Zxids continue from the wall clock, at 100 per millisecond since 2019. They have 14 digits until
@@ -64,6 +66,13 @@
 // data from below level 11, continue from the microseconds since 1970. Those have 16 digits, and
 // the etcd port rejects them if a client rounds them. Zxids that are ahead of that too jump past
 // the next multiple of 2⁵³, and need 64-bit integers.
+//
+// # Adding a feature level
+//
+//  1. In level.go, append a constant, describe it in changes, and update [LevelNewest].
+//  2. Gate the new behavior on the state's level. Lower levels must produce identical bytes.
+//  3. Test both sides of the gate, and run make upgrade.
+//  4. Document it in docs/upgrade.md and CHANGELOG.md.
 //
 // # Concurrency
 //

@@ -5,6 +5,8 @@
 //	                     └─▶ a wire.Request ──▶ its turn ───── Client.Answer ────┼──▶ frames for the client
 //	                         a change of a watched node ────── Client.Told ──────┘
 //
+// Because requests are translated, the log needs no second request format.
+//
 // # What is done for the client
 //
 // The clients of ZooKeeper do less than native ones. A [Client] numbers their writes, and knows their persistent watches by path and mode.
@@ -17,6 +19,9 @@
 //   - An access control list that gives everything to everybody is no list.
 //   - Only error codes are sent that clients of ZooKeeper 3.4 know, because older ones crash on others. Where none fits, the connection ends,
 //     and the client connects to another server.
+//
+// A server that is too busy to verify a password also closes the connection, so that the client
+// retries.
 //
 // # Concurrency
 //

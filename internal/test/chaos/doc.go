@@ -12,6 +12,13 @@
 //	     faults ───────┘
 //	             then: all faults end; within Config.Calm a write succeeds and all servers have the same digest
 //
+// # Running
+//
+// Run make suite NAME=chaos FOR=1h as root. FSYNC=5ms slows every fsync, so that pipelining and
+// background syncs stay active. RTT=20ms separates the servers, so that offers do. Power loss needs
+// mkfs.ext4 and loop devices. Within the supported range of docs/timing.md, a run also requires
+// progress and that no lock is lost.
+//
 // # Invariants
 //
 //   - The seed alone decides which faults happen when, and to which server (the leader, or one by its number). Their effect depends

@@ -23,4 +23,9 @@
 //   - TestMigrationRunbook: three Debian ZooKeepers with Kerberos and TLS clients are replaced and
 //     purged; the sessions survive, and the data outlasts a reboot.
 //   - TestControlPlane: Kubernetes on coxswain, through four minutes of faults.
+//
+// # Limits
+//
+// The Kubernetes cluster has one node, enforces neither resource limits nor NetworkPolicies, and
+// runs neither cert-manager nor the Prometheus Operator.
 package engines

@@ -12,6 +12,9 @@
 // clock of a running program by the content of a file. [Race] fixes a crash of the race detector.
 // Callers can add replacements, such as planted bugs.
 //
+// Go 1.26's race detector can crash when two goroutines of a bubble receive from expired timers at
+// once. make race applies the overlay; plain go test -race does not.
+//
 // # What it does not do
 //
 // It does not parse or build Go code, and nothing of it is part of a release.

@@ -16,7 +16,7 @@
 //
 // A run takes minutes per bug, so it needs the build tag "planted": make suite NAME=planted. To try
 // a bug that is not in the set against the seeds that CI simulates, run make suite
-// NAME=planted-patch PATCH=bug.diff.
+// NAME=planted-patch PATCH=bug.diff. That passes if a seed fails, and prints the first violation.
 //
 // # What it does not do
 //

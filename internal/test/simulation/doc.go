@@ -19,6 +19,17 @@
 // raises the level under faults in 20%, and stays at an older one in 5%. TestStandby and
 // TestCatchUp run half as many seeds, and TestSharedSession and TestExpiry a tenth.
 //
+// # Running
+//
+// make simulate needs Linux, and is fastest with TMPDIR on tmpfs. TESTS selects TestLog (the log
+// alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession,
+// TestExpiry (time bounds), TestLongTTLOnSlowLinks or TestLongTTLOnSlowDisks (a TTL of one hour).
+// A campaign of 40 or more seeds also requires the situations in situations_test.go.
+//
+// A seed reproduces its trace at the same commit:
+//
+//	make simulate TESTS=TestLog SEED=19 RUNS=1 FLAGS=-simulation.verbose
+//
 // # Checks
 //
 // Violations start with the name of a rule. Package raftcheck defines R1 to R10, and package history

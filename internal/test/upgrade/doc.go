@@ -40,4 +40,14 @@
 // timeout is excused if two further runs succeed, unless it confirms events or locks. Every other
 // failure counts, even if the releases fail too. The last line of output lists the excused seeds,
 // and those that no release served.
+//
+// # Running the comparison
+//
+// The suite runs this source and the latest three releases. make ci-full runs a few seeds that have
+// found regressions.
+//
+//	make suite NAME=releases                                # seeds 1 to 72
+//	make suite NAME=releases SEEDS=4,20 CANDIDATE=1e8661df  # a release against the one before it
+//
+// When you fix a regression that the suite missed, add its condition to scenario_test.go.
 package upgrade
