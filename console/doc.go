@@ -10,6 +10,13 @@
 // From the node filter, Tab moves to the tree, the arrow keys expand and collapse nodes, and Enter
 // opens one.
 //
+// For a user who may not read /, the tree and the lists start at that user's grants, and at the
+// standard folders, such as /locks, that an ACL or an open cluster lets them read.
+//
+// A visible tab reads its server's copy of the data every 1 to 3 s, or less often if reading would
+// take over a fifth of the time, as with a very long queue. It resumes within 5 s of the server's
+// return from an outage.
+//
 // # Invariants
 //
 //   - Text of users is text. The page makes elements without a parser of HTML, and the Content-Security-Policy forbids one, as well as scripts

@@ -10,7 +10,7 @@
 // from sending an abandoned write.
 //
 // A caller is a password, token or certificate login, or an anonymous user, at one address. Its
-// requests share a client, which is opened on demand and closed when idle.
+// requests share a client, which is opened on demand and closed after two idle minutes.
 //
 // Event streams that follow the same thing share a [feed], which reads and encodes it once. Large
 // bodies and responses, streams and feeds are charged to the server's memory budget (package budget)
@@ -23,6 +23,10 @@
 // Health checks fail closed: they verify the credentials that were last used with the session, and
 // mark a failing instance critical even if its user may no longer write it. A [Listener] also runs
 // the checks of sessions that have lost their server: see orphans.go.
+//
+// The leader runs those checks until the server or the client returns. It skips targets on another
+// machine's loopback or outside its own --check-networks. A TTL check starts again with its full
+// TTL.
 //
 // # Limits
 //
@@ -39,6 +43,8 @@
 // HTTP and TCP checks run 64 at a time in each namespace, and callers outside namespaces count as
 // one. The checks of a session that fails over are exempt from the limit on their number. An
 // instance whose note does not fit its quota turns critical without the note.
+//
+// An HTTP/2 upload over 4 KiB that waits for memory or a login takes up to 176 KiB of free memory.
 //
 // # Adding a resource
 //

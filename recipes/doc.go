@@ -73,6 +73,10 @@
 //   - No decision depends on another machine's clock, except that a [RateLimiter] credits idle time
 //     using server timestamps.
 //
+// A canceled call waits up to 500 ms for its nodes to be deleted, and leaves the rest to the
+// background. Background work that keeps being rejected is logged after five seconds, and then once
+// a minute.
+//
 // # Permissions
 //
 // A recipe built on [client.Client.Protected] applies an ACL to all its nodes, so that only the

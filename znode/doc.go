@@ -77,6 +77,11 @@
 // it was last within the limit, by more than the headroom. A full cluster has an overdraft for each
 // namespace, and forgets them at the first transaction that finds space.
 //
+// A quota and its allowance for paths and ACLs have an eighth as headroom, and at least 256 nodes
+// and 64 KiB. Full memory or a full disk has 3% of the data, and at least 4 MiB, of which a
+// namespace gets half of what the others leave. Outside the tree, acquisitions may exceed a user's
+// share of the idempotency keys by about a fifth.
+//
 // # Concurrency
 //
 // The package starts no goroutines and takes no locks. The caller has a

@@ -29,6 +29,18 @@
 // has no position. An etcd connection that cannot get [Burst] memory runs 16 reads and puts at a
 // time. Its other calls wait, and count as Input meanwhile.
 //
+// With a limit of 1 GiB, each priority is rejected once data and clients take this much. The rest
+// of the limit is for garbage collection, requests and snapshots.
+//
+//	715 MiB   Ordinary   new watches, streams and etcd leases
+//	739 MiB   Connect    new connections
+//	763 MiB   Restore    the watches of sessions that fail over
+//	771 MiB   Resume     their connections
+//	779 MiB   Repair     connections that release, delete or renew
+//
+// Rule 4 admits about 4,000 lock holders beyond that. Clients outside namespaces share one account,
+// which includes ZooKeeper connections until they log in.
+//
 // # Flow control
 //
 // Input and Output drain, so they wait instead of being rejected. They use what Resident memory

@@ -26,6 +26,10 @@
 // sequence counter. If old and new nodes do not fit at once, the mirror reports that and first
 // deletes what the source no longer holds. A recursive delete always fits in one batch.
 //
+// The mirror resynchronizes, rewriting the nodes that differ, after it falls behind the source's
+// history, the source is promoted, a transaction exceeds about 1.9 MiB, or an unreadable node is
+// fixed.
+//
 // # Switch-over
 //
 // [Mirror.Switch] has no state either. It reads both clusters' records and takes the next step:
@@ -52,4 +56,11 @@
 // root deletes the standby's, unless that is / or a namespace root. The target's zxids jump when a
 // mirror starts and at its promotion. A failover restarts lifetimes to within 2 s. A mirror's
 // problems delay neither restarts nor membership changes.
+//
+// A mirror fetches up to 1 MiB per round trip. Writes arrive after about one round trip plus a
+// commit in the standby.
+//
+// A standby cluster accepts 768 MiB of data per GiB of its memory limit instead of 683 MiB, so that
+// it can follow a full source. With a limit below 256 MiB, one that resynchronizes while full can
+// exceed it by a sixth.
 package mirror

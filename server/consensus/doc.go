@@ -62,6 +62,9 @@
 //
 // After [Restore], the first start also verifies that all members have the same initial state.
 //
+// Without --members or --join, a server with no data starts a new cluster unless a peer contacts it
+// within 2 s. Server 1 on a loopback address does not wait for that.
+//
 // # Rollback detection
 //
 // An older copy of a data directory also lacks votes and entries. Two checks detect it (see
@@ -136,7 +139,8 @@
 // These snapshots thus cost no more than the log. [Log] schedules them because Dragonboat counts only
 // entries, which can be a megabyte each. A quarter of the interval is retained for briefly
 // disconnected followers. The disk needs about four times the state size plus 200 MiB. A leader
-// retains up to [retainedIntervals] for connected followers that are catching up.
+// retains up to [retainedIntervals] for connected followers that are catching up, or none if its
+// disk is nearly full.
 //
 // Bytes do not bound the replay after a restart, because a small command can copy a whole subtree.
 // So a snapshot is also due once the replay would take eight seconds (see [Config].ReplayTime), and

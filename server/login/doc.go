@@ -14,6 +14,8 @@
 //
 // The answer and the time that it takes do not tell whether a user exists.
 //
+// The delay begins after five distinct wrong passwords, at 1 s, and doubles up to a minute.
+//
 // # The super user
 //
 // A file on the server names a user who is an administrator there, with a password: see [Config]. So the first administrator is made, and

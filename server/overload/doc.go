@@ -6,4 +6,6 @@
 //	                               from the limit on        writes are refused, but for deletes
 //
 // Heartbeats, reads and what the servers tell each other go on in all of them.
+//
+// A session that returns to its server can still connect when new connections are rejected.
 package overload

@@ -9,6 +9,9 @@
 // Both transports call the same handlers. The services validate requests as etcd does, and return
 // its exact errors where it has one, because clients compare their text. The package keeps no data.
 //
+// Writes are a log command of their own and need no session. A lease renewal is a write, but like
+// revocations and deletes it is exempt from write rates.
+//
 // # Memory
 //
 // A connection's charge covers 16 calls, 2 streams or lock waiters, and 1 renewal stream. Each
@@ -48,6 +51,9 @@
 // after 30 s more.
 //
 // # Revisions
+//
+// As in etcd, a header normally has the revision of the latest change to a key, so a watch on all
+// keys reaches it.
 //
 // A header can name a revision without an event, until a key changes again. That follows an upgrade
 // to level 12 or 13, a break in history, or a write that deletes over 256 KiB of key names or

@@ -13,7 +13,7 @@
 // Lockstep is used if a round trip and a sync take less than 3 ms together. It is also used if most
 // writes closely follow a reply on their connection, and the round trip is shorter than 5 ms or
 // than the sync. Otherwise up to 48 entries leave per commit time, at least 0.5 ms apart. Between 1
-// and 8 MiB are in flight, depending on how much committed in the last second.
+// and 8 MiB are in flight, depending on how much committed in the last second. There are no settings.
 //
 // # Invariants
 //

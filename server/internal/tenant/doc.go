@@ -15,6 +15,18 @@
 // 80,000 small writes or 160 MB per second at best. Heartbeats overtake held writes. Beyond 4 MiB
 // or 4,096 held writes, the server stops reading from the connection and keeps its session alive.
 //
+// # Exempt writes
+//
+// A write is exempt from overload shedding, the write rate and the allowance for idempotency keys
+// if it only
+//
+//   - deletes nodes or ends a session;
+//   - shrinks values by more than a sixteenth;
+//   - renews a TTL node with the same value; or
+//   - turns a passing service instance critical.
+//
+// Exempt writes over 8 KiB are still held to the write rate, but counted separately.
+//
 // # Limits
 //
 //   - A transaction may exceed the write rate's burst. Smaller writes resume at once, at the rate.

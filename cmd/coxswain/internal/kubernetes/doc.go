@@ -11,5 +11,12 @@
 // update of parallel pods ignores failures at lower ordinals. DelayStop and Rollout exist to keep
 // either from ending the quorum. Their decisions are pure functions, which TestModel checks.
 //
-// A server with data starts and serves without the API server.
+// A server with data starts and serves without the API server. The package makes so few kinds of
+// API request that it uses no client library.
+//
+// Rollout replaces the leader last, and each pod only after all servers have been healthy for 10
+// seconds. It uses the eviction API, so it cannot collide with a node drain.
+//
+// A pod that returns to the claim of a removed server renames the old data directory to
+// coxswain.removed, replacing any earlier one, and joins under a new ID.
 package kubernetes

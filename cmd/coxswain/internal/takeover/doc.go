@@ -37,4 +37,7 @@
 // Once the source is retired, a server holds each connecting client for an eighth of its session
 // timeout, at most 2 seconds, so that the client resumes as soon as the switch completes. A
 // hand-back installs its snapshots only when every member has one on disk.
+//
+// Once hand-back runs on every machine, the commands freeze the cluster, install the snapshots and
+// restore myid.
 package takeover

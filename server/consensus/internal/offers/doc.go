@@ -43,6 +43,13 @@
 // none while a follower is down or lags, because reads would wait for it if the other one failed.
 // Nor does it make any while the cluster has an observer, whose reads would wait for the commit.
 //
+// A follower lags if it is catching up, has a slow disk, or has over 64 KiB in transit. Large
+// writes thus do not hold up the reads that renew sessions: a read takes at most one fsync and the
+// transfer of those 64 KiB longer.
+//
+// The leader applies a write half a round trip after its followers, so its session reads can be
+// stale too.
+//
 // # Checks
 //
 // offers.pml is a Spin model with elections, power loss, reads and membership changes. make test-model

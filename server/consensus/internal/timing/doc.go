@@ -28,6 +28,12 @@
 // the leader's, and 5 ms lower. The candidate is judged by its recent RTTs and the leader by the
 // shortest that its connections ever had, so load and noise can only prevent such a transfer.
 //
+// For example, if two servers share a region and the third wins an election, it hands over after 5
+// to 15 s.
+//
+// A preferred server is passed over if its disk is much slower. Observers and non-members in the
+// list have no effect.
+//
 // # Limits
 //
 // If two consecutive commits take over 2.6 s in total, a server cannot renew its lease. It then holds
