@@ -3,54 +3,54 @@ module github.com/coxswain-io/coxswain
 go 1.26.0
 
 require (
-	github.com/HdrHistogram/hdrhistogram-go v1.4.0
-	github.com/VictoriaMetrics/metrics v1.45.1
-	github.com/anishathalye/porcupine v1.3.1
-	github.com/cespare/xxhash/v2 v2.3.0
-	github.com/clipperhouse/uax29/v2 v2.7.0
-	github.com/coreos/go-systemd/v22 v22.7.0
-	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f
-	github.com/go-logr/logr v1.4.4
-	github.com/go-zookeeper/zk v1.0.4
-	github.com/golang/snappy v1.0.0
-	github.com/grpc-ecosystem/grpc-gateway/v2 v2.30.0
-	github.com/jcmturner/gokrb5/v8 v8.4.4
-	github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc
-	github.com/lni/goutils v1.4.0
-	github.com/lni/vfs v0.2.1-0.20220616104132-8852fd867376
-	github.com/magiconair/properties v1.19.0
-	github.com/mattn/go-isatty v0.0.24
-	github.com/miekg/dns v1.1.73
-	github.com/pavlo-v-chernykh/keystore-go/v4 v4.6.0
-	github.com/peterh/liner v1.2.3
-	github.com/rogpeppe/go-internal v1.16.0
-	github.com/rs/zerolog v1.35.1
-	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3
-	github.com/tidwall/btree v1.8.2
-	github.com/urfave/cli/v2 v2.27.7
-	github.com/vmihailenco/msgpack/v5 v5.4.1
-	go.etcd.io/etcd/api/v3 v3.7.3
-	go.etcd.io/etcd/client/v3 v3.7.3
-	go.opentelemetry.io/otel v1.47.0
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp v1.47.0
-	go.opentelemetry.io/otel/metric v1.47.0
-	go.opentelemetry.io/otel/sdk v1.47.0
-	go.opentelemetry.io/otel/sdk/metric v1.47.0
-	go.opentelemetry.io/otel/trace v1.47.0
-	go.opentelemetry.io/proto/otlp v1.11.0
-	go.uber.org/goleak v1.3.0
-	go.uber.org/zap v1.27.1
-	go.yaml.in/yaml/v3 v3.0.6
-	golang.org/x/crypto v0.58.0
-	golang.org/x/mod v0.41.0
-	golang.org/x/net v0.61.0
-	golang.org/x/sync v0.24.0
-	golang.org/x/sys v0.49.0
-	google.golang.org/genproto/googleapis/api v0.0.0-20261208174415-ec42e8b014cb
-	google.golang.org/grpc v1.84.0
-	google.golang.org/protobuf v1.36.12
-	pgregory.net/rapid v1.3.0
-	software.sslmate.com/src/go-pkcs12 v0.8.0
+	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // benchmark latency histograms
+	github.com/VictoriaMetrics/metrics v1.45.1 // Prometheus metrics
+	github.com/anishathalye/porcupine v1.3.1 // tests: linearizability
+	github.com/cespare/xxhash/v2 v2.3.0 // sharding and state digests
+	github.com/clipperhouse/uax29/v2 v2.7.0 // grapheme clusters
+	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog notifications
+	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // rendezvous hashing, so that membership changes move few partitions
+	github.com/go-logr/logr v1.4.4 // routing OpenTelemetry's messages to the server log
+	github.com/go-zookeeper/zk v1.0.4 // tests: lock interoperability
+	github.com/golang/snappy v1.0.0 // reading and writing compressed snapshots
+	github.com/grpc-ecosystem/grpc-gateway/v2 v2.30.0 // the etcd port's HTTP status codes
+	github.com/jcmturner/gokrb5/v8 v8.4.4 // Kerberos
+	github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc // Raft and log storage
+	github.com/lni/goutils v1.4.0 // tests: seeding Dragonboat in the simulation
+	github.com/lni/vfs v0.2.1-0.20220616104132-8852fd867376 // Dragonboat's file system interface
+	github.com/magiconair/properties v1.19.0 // parsing zoo.cfg
+	github.com/mattn/go-isatty v0.0.24 // terminal detection
+	github.com/miekg/dns v1.1.73 // DNS messages
+	github.com/pavlo-v-chernykh/keystore-go/v4 v4.6.0 // Java key stores
+	github.com/peterh/liner v1.2.3 // line editing
+	github.com/rogpeppe/go-internal v1.16.0 // tests: CLI scripts
+	github.com/rs/zerolog v1.35.1 // logging
+	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: OpenAPI validation
+	github.com/tidwall/btree v1.8.2 // ordered children and deadlines
+	github.com/urfave/cli/v2 v2.27.7 // flags and environment
+	github.com/vmihailenco/msgpack/v5 v5.4.1 // msgpack type codes, and the reference in tests
+	go.etcd.io/etcd/api/v3 v3.7.3 // the etcd port's messages
+	go.etcd.io/etcd/client/v3 v3.7.3 // tests: etcd's client
+	go.opentelemetry.io/otel v1.47.0 // tracing
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp v1.47.0 // tracing
+	go.opentelemetry.io/otel/metric v1.47.0 // client metrics
+	go.opentelemetry.io/otel/sdk v1.47.0 // tracing
+	go.opentelemetry.io/otel/sdk/metric v1.47.0 // tests: checking exported telemetry
+	go.opentelemetry.io/otel/trace v1.47.0 // tracing
+	go.opentelemetry.io/proto/otlp v1.11.0 // tests: checking exported telemetry
+	go.uber.org/goleak v1.3.0 // tests: goroutine leaks
+	go.uber.org/zap v1.27.1 // tests: etcd's client
+	go.yaml.in/yaml/v3 v3.0.6 // the configuration file
+	golang.org/x/crypto v0.58.0 // Argon2id password hashing
+	golang.org/x/mod v0.41.0 // tests: module packaging and versions
+	golang.org/x/net v0.61.0 // listener limits
+	golang.org/x/sync v0.24.0 // weighted semaphores, error groups
+	golang.org/x/sys v0.49.0 // system calls
+	google.golang.org/genproto/googleapis/api v0.0.0-20261208174415-ec42e8b014cb // the etcd port's JSON routes
+	google.golang.org/grpc v1.84.0 // the etcd port and the gRPC resolver
+	google.golang.org/protobuf v1.36.12 // the etcd port's messages
+	pgregory.net/rapid v1.3.0 // tests: properties
+	software.sslmate.com/src/go-pkcs12 v0.8.0 // Java key stores
 )
 
 require (

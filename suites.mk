@@ -81,7 +81,7 @@ suite.mirror-lag = ./internal/mirror -run TestLag -timeout 0 -args -mirror.for $
 suite.switch-overs = ./internal/mirror -run TestSwitchesOfProcesses -timeout 0 -args -mirror.switches $(or $(SWITCHES),20) -mirror.seed $(SEED)
 ## check 10,000 DNS queries per second for SECONDS=60 beside 64 writers
 suite.dns = ./gateway/nameserver -run 'TestLoad$$' -args -dns.rate 10000 -dns.for $(SECONDS)s
-## fill, fail or slow the leader's disk DISKS=50 times
+## fill, fail or slow the leader's disk DISKS=50 times (needs root and strace)
 suite.disks = ./internal/test/chaos -run 'TestDisk$$' -timeout 2h -args -disk.rounds $(DISKS)
 ## flood a server with connections, watches and garbage; use an idle machine
 suite.storms = ./internal/test/storms -timeout 60m -args -storms.full

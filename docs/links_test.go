@@ -70,7 +70,7 @@ func TestIndexLinksEveryPage(t *testing.T) {
 	}
 }
 
-// TestDependenciesAreExplained: each module that go.mod requires directly has its line in the table of dependencies.
+// TestDependenciesAreExplained: each module that go.mod requires directly has a comment with its purpose.
 func TestDependenciesAreExplained(t *testing.T) {
 	if err := prepare(); err != nil {
 		t.Fatal(err)
@@ -79,14 +79,10 @@ func TestDependenciesAreExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table, err := os.ReadFile("docs/architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for line := range strings.Lines(string(mod)) {
-		module, _, required := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "github.com/"), " v")
-		if required && !strings.Contains(line, "// indirect") && !strings.Contains(string(table), module) {
-			t.Errorf("docs/architecture.md does not say what %s is for", module)
+		module, _, required := strings.Cut(strings.TrimSpace(line), " v")
+		if required && !strings.Contains(line, "// ") {
+			t.Errorf("go.mod does not say what %s is for", module)
 		}
 	}
 }

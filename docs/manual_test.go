@@ -1,5 +1,10 @@
-// Package docs_test tries the manual: README.md and the pages in this directory. Blocks marked sh and console run in a shell
-// against a server, blocks marked go are compiled, links and names are looked up.
+// Package docs_test tests the manual: README.md and the pages in this directory.
+//
+// It runs each page's sh and console blocks in one shell, and compiles its go blocks. In expected
+// output, "…" matches any text. Mark a block "sh not-run" to exclude it. Other packages run the
+// runbooks' blocks, so search the repository for a page's name before changing them.
+//
+// The tests also check links, flags, metrics, HTTP routes, and the files and tests that pages cite.
 package docs_test
 
 import (

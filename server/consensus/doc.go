@@ -208,8 +208,14 @@
 // # Reliance on Dragonboat's internals
 //
 // Each entry names the files, what they assume, the fault that they prevent or their gain, and the
-// planted bug (see internal/test/planted) or test that checks it. docs/dragonboat.md says how to
-// upgrade.
+// planted bug (see internal/test/planted) or test that checks it. A new assumption that affects
+// safety or progress needs a planted bug that the simulation finds.
+//
+// To upgrade Dragonboat, review each entry against the new source, update the version in
+// TestDragonboatVersionIsReviewed, and run:
+//
+//	make test-long simulate
+//	make suite NAME='planted power chaos'
 //
 // For safety:
 //

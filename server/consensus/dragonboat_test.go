@@ -30,6 +30,6 @@ func TestDragonboatVersionIsReviewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(module), reviewed) {
-		t.Errorf("go.mod no longer requires %s: follow docs/dragonboat.md, then update this test", reviewed)
+		t.Errorf("go.mod no longer requires %s: follow doc.go, then update this test", reviewed)
 	}
 }

@@ -1,6 +1,12 @@
 // Package engines runs the image, the Helm chart and the Debian package on real engines: Docker,
 // Kubernetes and systemd-nspawn. It also runs a Kubernetes cluster whose only store is coxswain.
-// Its tests need root and the build tag engines; see make test-engines.
+// Its tests need root and the build tag engines:
+//
+//	apt-get install buildah catatonit containerd containernetworking-plugins debootstrap docker.io \
+//	    etcd-server iptables python3-kazoo runc systemd-container
+//	micromamba create --prefix ~/engines --channel conda-forge coredns docker-compose kubernetes-helm \
+//	    kubernetes-{client,node,server}=1.34
+//	PATH=~/engines/bin:$PATH make test-engines
 //
 // Each engine runs in private namespaces without a route out, and changes no kernel setting.
 //
@@ -12,7 +18,7 @@
 //   - TestDocker: the image and Compose, with a rolling restart.
 //   - TestChart: a kazoo client in another namespace keeps its lock through upgrades, scaling,
 //     rollbacks and a lost volume; restore and recovery.
-//   - TestLostVolumes: all data volumes are deleted, an empty cluster forms, and the manual's
+//   - TestLostVolumes: all data volumes are deleted, and the manual's
 //     procedure restores the data and users.
 //   - TestChartStandby: the previous release's chart is upgraded in place, mirrors a subchart that
 //     helm template rendered, and fails over.
@@ -20,6 +26,7 @@
 //     pod down; restore.
 //   - TestDebianPackage: installation, reboot, restarts and purge under systemd-nspawn; it packages
 //     the last commit.
+//   - TestDebianPackageUpgradesInPlace: an upgrade of the latest release's running server.
 //   - TestMigrationRunbook: three Debian ZooKeepers with Kerberos and TLS clients are replaced and
 //     purged; the sessions survive, and the data outlasts a reboot.
 //   - TestControlPlane: Kubernetes on coxswain, through four minutes of faults.

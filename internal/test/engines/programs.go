@@ -19,7 +19,7 @@ func Require(t testing.TB, programs ...string) {
 	}
 	for _, program := range programs {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Fatalf("%v; docs/testing.md lists the packages to install", err)
+			t.Fatalf("%v; go doc ./internal/test/engines lists the packages to install", err)
 		}
 	}
 }
