@@ -16,6 +16,7 @@ PAUSE_MIN = 4.0  # the mean pause before a survey, which spares short-lived clie
 PAUSE_MAX = 60.0
 AVOID_MIN = 300.0  # for which the client does not move to a failed server; it doubles with each failure
 AVOID_MAX = 4800.0
+FAILURE_MEMORY = 86400.0  # after which a failure no longer doubles the next one
 TRIAL_MIN = 30.0  # for which a rejection undoes a move; or the TTL, so that it includes a renewal
 ROUNDS = 3  # in which a server must be better, which noise rarely achieves
 ROUND_PAUSE = 0.5
@@ -34,7 +35,7 @@ class Rotation:
     def __init__(self, settings: Settings) -> None:
         shuffled = _random.sample(settings.urls, len(settings.urls))
         self.urls = sorted(shuffled, key=lambda url: url not in settings.preferred)  # the first is in use
-        self._penalty = dict.fromkeys(self.urls, AVOID_MIN / 2)
+        self._penalty = dict.fromkeys(self.urls, AVOID_MIN)
         self._failed_at = dict.fromkeys(self.urls, -math.inf)
 
     def move_to(self, url: str) -> None:
@@ -50,7 +51,9 @@ class Rotation:
 
     def note_failure(self, url: str, had_recovered: bool = False) -> None:
         """Avoid url. The retries during one outage count as one failure."""
-        if had_recovered or not self.avoids(url):
+        if time.monotonic() - self._failed_at[url] > FAILURE_MEMORY:
+            self._penalty[url] = AVOID_MIN
+        elif had_recovered or not self.avoids(url):
             self._penalty[url] = min(2 * self._penalty[url], AVOID_MAX)
         self._failed_at[url] = time.monotonic()
 

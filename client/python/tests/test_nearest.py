@@ -275,6 +275,10 @@ def test_avoidance_doubles_with_each_outage(monkeypatch: pytest.MonkeyPatch) -> 
         assert rotation.avoids(url)
         clock.return_value += 1
         assert not rotation.avoids(url)
+    clock.return_value += 24 * 3600
+    rotation.note_failure(url)
+    clock.return_value += 5 * 60
+    assert not rotation.avoids(url)
 
 
 @pytest.mark.parametrize("status", [401, 429, 503, None])

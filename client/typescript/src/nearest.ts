@@ -12,6 +12,7 @@ export const timing = {
   pauseMax: 60_000,
   avoidMin: 300_000, // for which the client does not move to a failed server; it doubles with each failure
   avoidMax: 4_800_000,
+  failureMemory: 86_400_000, // after which a failure no longer doubles the next one
   trialMin: 30_000, // for which a rejection undoes a move; or the TTL, so that it includes a renewal
   roundPause: 500,
   patience: 2000, // for which a move waits for the calls in flight
@@ -55,8 +56,11 @@ export class Rotation {
 
   /** Avoids url. The retries during one outage count as one failure. */
   noteFailure(url: string, hadRecovered = false): void {
-    let penalty = this.#failures.get(url)?.penalty ?? timing.avoidMin / 2;
-    if (hadRecovered || !this.avoids(url)) penalty = Math.min(2 * penalty, timing.avoidMax);
+    const last = this.#failures.get(url);
+    let penalty = timing.avoidMin;
+    if (last !== undefined && performance.now() - last.at <= timing.failureMemory) {
+      penalty = hadRecovered || !this.avoids(url) ? Math.min(2 * last.penalty, timing.avoidMax) : last.penalty;
+    }
     this.#failures.set(url, { at: performance.now(), penalty });
   }
 }

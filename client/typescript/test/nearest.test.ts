@@ -165,6 +165,10 @@ test("avoidance doubles with each outage", (t) => {
     now++;
     assert.ok(!rotation.avoids(url));
   }
+  now += 24 * 3_600_000;
+  rotation.noteFailure(url);
+  now += 5 * 60_000;
+  assert.ok(!rotation.avoids(url));
 });
 
 /** Starts an HTTP port that records requests, and responds with the status that decide returns. */
