@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -183,5 +184,20 @@ func TestLargeDeletionCausesNoGap(t *testing.T) {
 				t.Fatalf("event %d: %+v", n, e)
 			}
 		}
+	})
+}
+
+func TestEvictedTransactionCausesNoGap(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.HistorySize = 1 << 20 })
+		s, c := serve(t, cluster, 0), cluster.Client(t)
+		for _, path := range []string{"/n/watched", "/n/a", "/n/b", "/n/c"} {
+			if _, _, err := c.Create(t.Context(), path, make([]byte, 512<<10), client.Parents()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		follower := s.follow(t, "/v1/watch/n/watched")
+		s.expect(t, 200, "DELETE /v1/nodes/n?recursive=true", "") // larger than the history
+		follower.want(t, "Deleted")
 	})
 }

@@ -35,7 +35,8 @@ type Ring struct {
 	// causes no gaps for quiet ones. Namespaces that share a slot only see more gaps.
 	evicted [namespaceSlots]znode.Zxid
 
-	heads heads
+	heads      heads
+	restricted restrictedChanges
 
 	breaks []historyBreak // oldest first
 	broken uint64         // calls of Break
@@ -212,6 +213,7 @@ func (r *Ring) Reset(zxid znode.Zxid) {
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
 	r.heads = heads{floor: zxid}
+	r.restricted.reset(zxid)
 	for slot := range r.evicted {
 		r.evicted[slot] = zxid
 	}
@@ -231,6 +233,7 @@ func (r *Ring) push(e entry) {
 	r.chunks[i/chunkLen][i%chunkLen] = e
 	r.end++
 	r.bytes += e.weight()
+	r.restricted.add(&e)
 }
 
 // evict removes the oldest transaction.

@@ -52,14 +52,13 @@ func Event(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool 
 }
 
 // Events reports which events of transaction zxid caller may see. events must be all that one
-// persistent watch has matched, in order. known is false if the transaction is no longer available.
+// persistent watch has matched, in order. known is false if that depends on an ACL that the history
+// no longer holds.
 func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid znode.Zxid, events []wire.Event) (visible []bool, known bool) {
 	visible = make([]bool, 0, len(events))
-	// add decides the next event, and any that follow it and are not about a changed node.
-	add := func(subject *znode.Node) {
-		if subject != nil {
-			visible = append(visible, Node(caller, subject))
-		}
+	// add appends decisions, and decides the following events that are not about a changed node.
+	add := func(decisions ...bool) {
+		visible = append(visible, decisions...)
 		for _, e := range events[len(visible):] {
 			if e.Type != wire.EventChildrenChanged && e.Type != wire.EventGap {
 				return
@@ -67,22 +66,42 @@ func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid z
 			visible = append(visible, Event(caller, tree, &watch.Notification{Event: e}))
 		}
 	}
-	add(nil)
+	add()
 	if changes, ok := history.Changes(zxid); ok {
 		for c := range changes {
 			if len(visible) == len(events) {
 				break
 			}
 			if e := &events[len(visible)]; e.Path == c.Path && e.Type == wire.EventType(c.Type) {
-				add(cmp.Or(c.New, c.Old))
+				add(Node(caller, cmp.Or(c.New, c.Old)))
 			}
 		}
-	} else if len(events) == 1 && len(visible) == 0 { // a small history cannot hold a large value
-		if n := tree.Get(events[0].Path); n != nil && n.Stat().Mzxid == zxid {
-			add(n)
-		}
+		return visible, len(visible) == len(events)
 	}
-	return visible, len(visible) == len(events)
+	for len(visible) < len(events) {
+		path := events[len(visible)].Path
+		n := tree.Get(path)
+		if len(events) == 1 && n != nil && n.Stat().Mzxid == zxid { // the value is still current
+			return []bool{Node(caller, n)}, true
+		}
+		allowed, known := evicted(caller, path, n, history.Unrestricted(path, zxid))
+		if !known {
+			return nil, false
+		}
+		add(allowed)
+	}
+	return visible, true
+}
+
+// evicted is like [Node] for a version that is no longer available. The result is known if it is the
+// same for the most and the least permissive ACL that may apply. current may be nil.
+func evicted(caller *access.Caller, path string, current *znode.Node, unrestricted bool) (allowed, known bool) {
+	strictest := access.List{} // admits nobody
+	if unrestricted {
+		strictest = nil
+	}
+	allowed = caller.Allowed(access.Read, path, strictest) && (current == nil || Node(caller, current))
+	return allowed, allowed == caller.Allowed(access.Read, path, access.Open())
 }
 
 // Update replaces the postponed event of a one-shot watch, if caller may not see it, with what the
