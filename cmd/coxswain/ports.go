@@ -21,6 +21,7 @@ import (
 	"github.com/coxswain-io/coxswain/gateway"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/gateway/nameserver"
+	"github.com/coxswain-io/coxswain/internal/addr"
 	"github.com/coxswain-io/coxswain/internal/etcd/port"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server"
@@ -310,15 +311,11 @@ func warnOpenPort(log zerolog.Logger, o *options, addr string) {
 	}
 }
 
-// loopback reports whether addr is local to this machine. It returns true for a malformed address,
+// loopback reports whether address is local to this machine. It returns true for a malformed one,
 // which the listener rejects.
-func loopback(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil || host == "localhost" {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
+func loopback(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err != nil || addr.IsLoopback(host)
 }
 
 // warnOpenKeys warns about private keys that all users of this machine may read.

@@ -142,3 +142,6 @@ func portNumber(port string) (int, bool) {
 func around(r rune) bool {
 	return unicode.IsSpace(r) || strings.ContainsRune("\"'`“”„‘’«»,;\u200b\u200e\u200f\u2060\ufeff", r)
 }
+
+// IsLoopback reports whether host is localhost or a loopback IP address.
+func IsLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/addr"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -80,25 +81,21 @@ func withHost(text, raftAddr, reached string) string {
 	if err != nil || u.Hostname() != "" {
 		return text
 	}
-	if isLoopback(raftAddr) {
-		raftAddr = reached
-	}
 	host, _, _ := net.SplitHostPort(raftAddr)
+	if addr.IsLoopback(host) {
+		host, _, _ = net.SplitHostPort(reached)
+	}
 	u.Host = net.JoinHostPort(host, u.Port())
 	return u.String()
 }
 
 // reachedAddr returns the address at which a call's client has reached this server.
 func reachedAddr(ctx context.Context) string {
-	if dialed := metadataOf(ctx, ":authority"); isLoopback(dialed) { // it may be a forwarded port
+	dialed := metadataOf(ctx, ":authority")
+	if host, _, _ := net.SplitHostPort(dialed); addr.IsLoopback(host) { // it may be a forwarded port
 		return dialed
 	}
 	return connOf(ctx).LocalAddr().String()
-}
-
-func isLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr)
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // learnURLs asks for the members' URLs until the port closes, so that they are known in an outage.

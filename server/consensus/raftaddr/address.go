@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/coxswain-io/coxswain/internal/addr"
 	"github.com/coxswain-io/coxswain/internal/reach"
 )
 
@@ -41,18 +42,11 @@ func EveryInterface(addr string) bool {
 	return err == nil && (host == "" || ip != nil && ip.IsUnspecified())
 }
 
-// Loopback reports whether addr is certain to be local. Names other than localhost do not qualify,
-// because they may resolve differently later.
-func Loopback(addr string) bool {
-	host, _, err := net.SplitHostPort(Canonical(addr))
-	if err != nil {
-		return false
-	}
-	if host == "localhost" {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
+// Loopback reports whether address is certain to be local. Names other than localhost do not
+// qualify, because they may resolve differently later.
+func Loopback(address string) bool {
+	host, _, err := net.SplitHostPort(Canonical(address))
+	return err == nil && addr.IsLoopback(host)
 }
 
 // Canonical normalizes addr without resolving it: a lowercase host without a trailing dot, a port

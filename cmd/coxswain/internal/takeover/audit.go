@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/addr"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
@@ -105,7 +106,7 @@ func checkOtherPorts(local *zoocfg.Server, settings *zoocfg.Settings) (problems,
 	}
 	for _, name := range []string{"client-addr", "http-addr", "etcd-addr"} {
 		host, _, err := net.SplitHostPort(settings.Get(name))
-		if err == nil && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		if err == nil && !addr.IsLoopback(host) {
 			problems = append(problems, fmt.Sprintf("ZooKeeper requires credentials, but --%s would not; keep it on loopback, or set --tls-client-ca", name))
 		}
 	}
