@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -150,6 +151,28 @@ func TestCheckOutlivesItsServer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRevokedOrphanFailsWithoutAProbe(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startTeam(t, 3, access.Namespace{}, 0)
+		follower := (c.Leader() + 1) % 3
+		networks, err := healthcheck.ParseNetworks("127.9.0.0/16") // excludes the target, so nothing is dialed
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := serveWith(t, c.Cluster, follower, healthcheck.NewProber(networks, nil))
+		s.expect(t, 201, "PUT /v1/services/web/a?namespace=pay", `{"address":"127.0.0.1:80","check":{"tcp":"127.0.0.1:80","interval":"1s"}}`, c.login, c.open(t, s))
+		s.stop(t, c.Cluster, follower)
+		if err := admin.UsersOf(c.root).DeleteToken(t.Context(), "bob", "t"); err != nil {
+			t.Fatal(err)
+		}
+		serveWith(t, c.Cluster, c.Leader(), nil)
+		poll.Within(t, 15*time.Second, "a note about the login", func() bool {
+			n, _ := c.root.Get(t.Context(), "/namespaces/pay/services/web/a")
+			return strings.Contains(string(n.Data), "no longer valid")
+		})
+	})
 }
 
 func TestAdoptedCheckEndsWhenItsClientReturns(t *testing.T) {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"net"
 	"net/url"
 	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/addr"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/patience"
@@ -58,14 +58,19 @@ func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
 	return stop
 }
 
-// runOrphan checks o until ctx is done. It leaves an instance alone if this server cannot probe it.
+// runOrphan checks o until ctx is done. It leaves an instance alone if this server cannot probe it,
+// unless its login is no longer valid, which needs no probe.
 func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
 	var spec healthcheck.Spec
 	if json.Unmarshal([]byte(o.Check), &spec) != nil {
 		return
 	}
-	plan, err := c.accept(&spec)
-	if err != nil || o.Remote && targetsLoopback(&spec) {
+	plan, err := spec.Plan()
+	if err != nil {
+		return
+	}
+	outOfReach := !plan.Reports && (c.prober == nil || o.Remote && targetsLoopback(&spec))
+	if outOfReach && o.Authorized {
 		return
 	}
 	k := &runningCheck{sessionPath: sessionPath{o.Session, o.Path}, plan: plan}
@@ -84,7 +89,7 @@ func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
 // targetsLoopback reports whether a check probes the machine that runs it.
 func targetsLoopback(spec *healthcheck.Spec) bool {
 	u, err := url.Parse(cmp.Or(spec.HTTP, "tcp://"+spec.TCP))
-	return err == nil && (strings.EqualFold(u.Hostname(), "localhost") || net.ParseIP(u.Hostname()).IsLoopback())
+	return err == nil && addr.IsLoopback(strings.ToLower(u.Hostname()))
 }
 
 // writeOrphan writes an instance's health if it has changed and the session is still detached.
