@@ -19,6 +19,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -371,7 +372,7 @@ func (c *clients) configOf(who caller) client.Config {
 	if who.isReader() {
 		name = "HTTP event streams"
 	} else if !who.gateway {
-		name = "HTTP client at " + who.from.(*net.TCPAddr).IP.String() // cox why matches the prefix
+		name = layout.HTTPSessionPrefix + who.from.(*net.TCPAddr).IP.String()
 	}
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,

@@ -75,9 +75,6 @@ func runWhy(c *call) error {
 	return c.out.Flush()
 }
 
-// httpSessionPrefix starts the name that the gateway gives a session whose client chose none.
-const httpSessionPrefix = "HTTP client at "
-
 // noteHTTPHolders explains why a frozen HTTP client may never lose its hold. The note is conditional
 // because the renewal mode is part of the client's secret, and the cluster does not record it.
 func (c *call) noteHTTPHolders(all []recipes.Explanation) {
@@ -87,7 +84,7 @@ func (c *call) noteHTTPHolders(all []recipes.Explanation) {
 			continue
 		}
 		for _, h := range e.Holders() {
-			if strings.HasPrefix(h.Session.Name, httpSessionPrefix) {
+			if strings.HasPrefix(h.Session.Name, layout.HTTPSessionPrefix) {
 				sessions = append(sessions, h.Session.ID.String())
 			}
 		}

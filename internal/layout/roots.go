@@ -22,3 +22,6 @@ const (
 	MarkName      = "held"      // of a lock with a lock-delay
 	DelayName     = "delay"     // likewise
 )
+
+// HTTPSessionPrefix starts the name that the gateway gives a session whose client chose none.
+const HTTPSessionPrefix = "HTTP client at "
