@@ -19,7 +19,7 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
 	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
 	isNew := l.bucket.at.IsZero()
-	infrequent := time.Since(l.bucket.at) > bucketIdleMin && batch[0].began.After(l.bucket.at)
+	infrequent := mayProbe && batch[0].began.After(l.bucket.at)
 	var (
 		retry  = newBackoff()
 		looked bool // the bucket was read for this batch
