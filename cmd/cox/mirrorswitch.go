@@ -64,7 +64,10 @@ func (c *call) promoteMirror(path string) (err error) {
 			silence = err
 		case err != nil:
 			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + failOverHint
-			return fmt.Errorf("nothing was promoted: %v", err)
+			if unusable { // its error code would be taken for this cluster's
+				err = errors.New(err.Error())
+			}
+			return fmt.Errorf("nothing was promoted: %w", err)
 		}
 	}
 	cl, _, err := c.scopedCluster()
