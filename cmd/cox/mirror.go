@@ -54,7 +54,8 @@ after an interruption, or add --undo.
 
 promote is for a lost source. It stops the mirror for good and makes the subtree writable, with
 fences above the source's. With --from, it switches over instead if the source responds; repeat it
-when a lost source returns, to make that read-only. Without --from, both clusters may accept writes.
+when a lost source returns, to make that read-only. Without --from, nothing more is copied, not even
+a mistake made in the source, and both clusters may accept writes.
 
 reset --force turns a subtree that has data, was promoted or follows another source into a new
 standby, and discards every write that the source lacks. forget removes the record of a promoted

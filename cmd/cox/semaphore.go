@@ -28,11 +28,11 @@ func semaphoreVerb() *verb {
 		},
 		timeoutPerRequest: true, group: "Coordination",
 		summary: "hold a semaphore permit while a program runs",
-		details: `Permits are granted in request order. The first client sets the total, and a different total is
-rejected until you change it with --set. Lowering the total revokes nothing; new requests wait until
-enough permits are released. A relative NAME is resolved under /semaphores. See help lock for how
-PROGRAM is run and terminated. Each grant has a unique COXSWAIN_FENCE, but several are valid at
-once.
+		details: `Requests that must wait for permits get them in order. The first client sets the total, and a
+different total is rejected until you change it with --set. Lowering the total revokes nothing; new
+requests wait until enough permits are released. A relative NAME is resolved under /semaphores. See
+help lock for how PROGRAM is run and terminated. Each grant has a unique COXSWAIN_FENCE, but several
+are valid at once.
 
   cox semaphore -n 3 backups -- ./backup.sh
   cox semaphore --try backups -- ./backup.sh
