@@ -33,7 +33,7 @@ TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
 .PHONY: help run demo test build binaries install clean ci ci-full download lint cross lint-scripts test-core test-long
-.PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-interfaces
+.PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-guarantees test-interfaces
 .PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile kubernetes release version tag
 
 help:
@@ -168,6 +168,10 @@ race-some: ## run the tests of PACKAGES that match RUN under the race detector
 
 test-long: ## run the full tests of both tiers, or of PACKAGES, without the race detector
 	$(TEST) -timeout 20m $(or $(PACKAGES),./...)
+
+test-guarantees: ## run the short contract suite and a few simulation seeds
+	$(TEST) -short ./internal/test/contract
+	@$(MAKE) --no-print-directory simulate TESTS='Test(Log|Histories|CatchUp|Standby|Expiry)' RUNS=6 SEED=1 TWICE=0
 
 test-interfaces: ## run the contract suite, the recorded interfaces of the releases and the shell's full tests
 	$(TEST) -p 3 ./internal/test/contract ./cmd/cox ./internal/test/golden
