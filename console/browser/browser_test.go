@@ -155,7 +155,7 @@ func openURL(t *testing.T, url string) *tab {
 	opened, closeTab := chromedp.NewContext(browser)
 	ctx, cancel := context.WithTimeout(opened, patience)
 	t.Cleanup(func() { cancel(); closeTab() })
-	err := chromedp.Listen(ctx, func(event any) {
+	err := chromedp.Listen(opened, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
 			t.Errorf("exception: %+v", e.ExceptionDetails)
@@ -192,9 +192,12 @@ func (p *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 // fail ends the test, and says what the page shows.
 func (p *tab) fail(err error) {
 	p.Helper()
-	ctx, cancel := context.WithTimeout(p.opened, time.Second)
+	ctx, cancel := context.WithTimeout(p.opened, 10*time.Second)
 	defer cancel()
-	text, _ := chromedp.Run(ctx, chromedp.Evaluate[string]("document.body.innerText"))
+	text, unreadable := chromedp.Run(ctx, chromedp.Evaluate[string](`location.href + "\n" + document.body.innerText`))
+	if unreadable != nil {
+		p.Fatalf("%v; reading the page: %v", err, unreadable)
+	}
 	p.Fatalf("%v; the page shows:\n%s", err, text)
 }
 

@@ -206,3 +206,24 @@ func TestExpensiveViewIsPolledLessOften(t *testing.T) {
 		t.Errorf("got pauses %s, %v", got, err)
 	}
 }
+
+func TestTreeStaysOpenThroughServerErrors(t *testing.T) {
+	create(t, connect(t, "setup"), "/a-restart/branch/leaf", "")
+	p := open(t, "#/nodes/a-restart/branch")
+	const showsLeaf = `document.getElementById("node:/a-restart/branch/leaf")`
+	p.until(showsLeaf)
+	// All requests fail until the tree has read each open branch once, starting at its root.
+	const failOneRefresh = `new Promise((done) => {
+		const send = fetch;
+		let refreshes = 0;
+		window.fetch = async (url) => {
+			if (url.startsWith("../v1/children/?names") && ++refreshes === 2) {
+				window.fetch = send;
+				done(true);
+			}
+			return new Response("the server is starting", {status: 503});
+		};
+	})`
+	must(t, errorOf(chromedp.Run(p.ctx, chromedp.Evaluate[bool](failOneRefresh, chromedp.EvalAwaitPromise))))
+	p.until(showsLeaf)
+}

@@ -108,7 +108,7 @@ export class Tree {
 		const read = (query) => get("children", {path: branch.path, query: {names: true, ...query}, signal: this.signal});
 		const versionOf = ({stat}) => `${stat.pzxid} ${stat.num_children}`;
 		const first = !branch.names.length;
-		let names = [], version;
+		let names = [], version, missing = false;
 		try {
 			if (branch.version && branch.version === versionOf(await read({limit: 1}))) return;
 			for (let after = ""; ;) {
@@ -129,10 +129,11 @@ export class Tree {
 			branch.error = error.code !== "NoAuth" ? error.message : granted.length ? "your grants only" : "not readable";
 			names = [...new Set([...granted, ...branch.branches.keys()])].sort(); // a link can lead below a node that the user may not list
 			version = undefined;
+			missing = error.code === "NoNode" || error.code === "NoAuth"; // other errors are temporary
 		}
 		Object.assign(branch, {names, version});
 		const parent = this.branch(parentOf(branch.path));
-		if (!names.length && (!branch.error || !parent?.version)) parent?.branches.delete(nameOf(branch.path)); // nothing to open
+		if (!names.length && (!branch.error || missing && !parent?.version)) parent?.branches.delete(nameOf(branch.path)); // nothing to open
 		for (const name of branch.branches.keys()) if (!names.includes(name)) branch.branches.delete(name);
 		this.#layout();
 	}
