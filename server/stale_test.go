@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -11,6 +12,10 @@ import (
 // openStale connects without a session.
 func openStale(t testing.TB, s *Server) *peer {
 	t.Helper()
+	// Until then, an empty server rejects stale readers, even if it is ready.
+	poll.Eventually(t, "the server has data or knows its age", func() bool {
+		return s.replica.zxid() != 0 || s.freshness.ageMS() != wire.AgeUnknown
+	})
 	p := connect(t, s)
 	w := p.hello(wire.Hello{Version: wire.StaleVersion, TimeoutMS: sessionMS})
 	if w.Code != wire.CodeOK || w.Version != wire.StaleVersion || w.SessionID != 0 || w.TimeoutMS != sessionMS {
