@@ -5,6 +5,7 @@ package upgrade_test
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,13 +16,18 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/miekg/dns"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
 const (
 	superUser, superPassword = "root", "test-password"
 	// pauseLasts is as long as a bad garbage collection or a migration of a virtual machine.
 	pauseLasts = 2 * time.Second
+	// publishedWithin allows for one retry by the name server's client, which backs off for up to 1 s.
+	publishedWithin = 2 * time.Second
 )
 
 // An application runs the processes of a program. Package app describes their steps.
@@ -123,9 +129,33 @@ func (a *application) createTree() error {
 	case "etcd":
 		return s.createKeys(paths)
 	case "dns":
-		return createAll(s.ctx, s.writer, []string{"/services" + a.root + "/one"}, []byte(`{"address":"127.0.0.7:80"}`))
+		return a.publishService()
 	}
 	return createAll(s.ctx, s.writer, paths[1:], nil) // their parent is a node too
+}
+
+// publishService registers the service that a DNS application resolves, and waits until it is
+// visible. In every version, DNS trails both a server's readiness and its writes.
+func (a *application) publishService() error {
+	s := a.site
+	if err := createAll(s.ctx, s.writer, []string{"/services" + a.root + "/one"}, []byte(`{"address":"127.0.0.7:80"}`)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, publishedWithin)
+	defer cancel()
+	query := new(dns.Msg).SetQuestion(a.root[1:]+".service.coxswain.", dns.TypeSRV)
+	began := time.Now()
+	for _, addr := range s.addrs["dns"] {
+		err := poll.Wait(ctx, func() bool {
+			response, err := dns.ExchangeContext(ctx, query, addr)
+			return err == nil && len(response.Answer) > 0
+		})
+		if err != nil {
+			return fmt.Errorf("waiting for the service in DNS at %s: %w", addr, err)
+		}
+	}
+	s.t.Logf("DNS published the service after %v", time.Since(began).Round(time.Millisecond))
+	return nil
 }
 
 func (a *application) deleteTree() error {
