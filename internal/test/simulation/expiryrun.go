@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/overlay"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
 )
 
 // A Pace is the speed of a cluster's links and disks. Each sync varies by half of its time.
@@ -34,12 +35,12 @@ type bound struct {
 // at returns the bound at pace p. A commit may have to wait for the sync of the previous one.
 func (b bound) at(p Pace) time.Duration { return b.fixed + time.Duration(b.commits)*(p.RTT+2*p.Sync) }
 
-// The bounds of docs/guarantees.md and docs/limits.md.
+// These bounds are at least as strict as those of docs/guarantees.md.
 var (
 	sessionBound   = bound{500 * time.Millisecond, 3}
-	orphanBound    = bound{7 * time.Second, 8} // of a session whose server has died with it
-	shortTTLBound  = bound{700 * time.Millisecond, 4}
-	clockBound     = bound{2 * time.Second, 4} // of all else that the cluster clock times
+	orphanBound    = bound{7 * time.Second, 8}        // of a session whose server has died with it
+	shortTTLBound  = bound{700 * time.Millisecond, 3} // plus the slack that a timed reap cannot skip
+	clockBound     = bound{2 * time.Second, 4}        // of all else that the cluster clock times
 	containerBound = bound{1200 * time.Millisecond, 3}
 )
 
@@ -49,12 +50,16 @@ type expiryRun struct {
 	*servers
 	pace    Pace
 	ctx     context.Context
-	changed map[string]time.Time // when each path was last written or deleted
+	changed map[string]time.Time     // when each path was last written or deleted
+	slack   map[string]session.Clock // the cluster clock's slack at that time
 }
 
 // newExpiryRun starts three servers and lets them adapt to p. It returns nil if that fails.
 func newExpiryRun(ctx context.Context, c *cluster, p Pace) *expiryRun {
-	r := &expiryRun{servers: newServers(c, state.New()), pace: p, ctx: ctx, changed: map[string]time.Time{}}
+	r := &expiryRun{
+		servers: newServers(c, state.New()), pace: p, ctx: ctx,
+		changed: map[string]time.Time{}, slack: map[string]session.Clock{},
+	}
 	c.snapshotEntries, c.logFileBytes = expirySnapshotEntries, expiryLogFileBytes
 	if !c.found(3) || !r.prepare(state.LevelNewest) {
 		return nil
@@ -62,6 +67,7 @@ func newExpiryRun(ctx context.Context, c *cluster, p Pace) *expiryRun {
 	r.truth.observe(func(s *step) {
 		for _, change := range s.changes {
 			r.changed[change.Path] = time.Now()
+			r.slack[change.Path] = r.truth.st.Sessions().Slack()
 		}
 	})
 	c.syncTime, c.peerDelay = p.Sync, p.RTT/2
@@ -88,7 +94,9 @@ func RunExpiry(t *testing.T, cfg Config) *Result {
 		}
 		running.Wait()
 		r.expireOrphans()
-		r.expireAfterElection()
+		if !r.failed() { // otherwise a server is still down, and a second kill would hang the run
+			r.expireAfterElection()
+		}
 	})
 }
 
@@ -169,7 +177,9 @@ func (r *expiryRun) renewAndAbandon(what, path string, ttl time.Duration, write 
 		}
 		time.Sleep(time.Until(next))
 	}
-	r.awaitDeletion(what, path, r.changed[path].Add(ttl), shortTTLBound)
+	b := shortTTLBound
+	b.fixed += time.Duration(max(0, r.slack[path]-state.TimedReapAheadMS)) * time.Millisecond
+	r.awaitDeletion(what, path, r.changed[path].Add(ttl), b)
 }
 
 func (r *expiryRun) expireTTL() {
