@@ -23,7 +23,7 @@ const (
 	CommandsMax = 1 << 20
 
 	// TimedReapAheadMS covers the padding of a TTL and the lag of the cluster clock, which are
-	// session.MaxStepMS each. If slow commits raise the slack further, renewals get that extra time.
+	// session.MaxStepMS each. Slack beyond it delays deletion, which gives slow renewals more time.
 	TimedReapAheadMS = 2000
 
 	// keyRetentionMS is how long an idempotency key is kept, on the cluster clock.

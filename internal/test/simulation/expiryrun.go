@@ -35,7 +35,8 @@ type bound struct {
 // at returns the bound at pace p. A commit may have to wait for the sync of the previous one.
 func (b bound) at(p Pace) time.Duration { return b.fixed + time.Duration(b.commits)*(p.RTT+2*p.Sync) }
 
-// These bounds are at least as strict as those of docs/guarantees.md.
+// These bounds are at least as strict as those of docs/guarantees.md. The manual allows TTLs two
+// more commits, for a slow disk that is also busy.
 var (
 	sessionBound   = bound{500 * time.Millisecond, 3}
 	orphanBound    = bound{7 * time.Second, 8}        // of a session whose server has died with it
@@ -177,9 +178,10 @@ func (r *expiryRun) renewAndAbandon(what, path string, ttl time.Duration, write 
 		}
 		time.Sleep(time.Until(next))
 	}
-	b := shortTTLBound
-	b.fixed += time.Duration(max(0, r.slack[path]-state.TimedReapAheadMS)) * time.Millisecond
-	r.awaitDeletion(what, path, r.changed[path].Add(ttl), b)
+	const skipped = 2 * time.Second // by a timed reap
+	slack := time.Duration(r.slack[path]) * time.Millisecond
+	late := min(shortTTLBound.at(r.pace)+max(0, slack-skipped), clockBound.at(r.pace))
+	r.awaitDeletion(what, path, r.changed[path].Add(ttl), bound{fixed: late})
 }
 
 func (r *expiryRun) expireTTL() {
