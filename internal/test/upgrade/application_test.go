@@ -64,7 +64,7 @@ func (s *site) newApplication(p program, root string) *application {
 	if p.BurstKiB > 0 {
 		config["BurstKiB"] = p.BurstKiB
 	}
-	if p.Address == absoluteName { // a loopback HTTP port accepts no such host without a login
+	if p.logsIn() {
 		config["User"], config["Password"] = superUser, superPassword
 	}
 	argument, err := json.Marshal(config)
