@@ -113,8 +113,9 @@ func (s *site) startProxy(addr string, isHTTP bool) string {
 		cert, certErr := os.ReadFile(s.files.Cert)
 		key, keyErr := os.ReadFile(s.files.Key)
 		check(s.t, errors.Join(certErr, keyErr))
-		frontOptions = "ssl alpn h2,http/1.1 crt " + s.write("proxy.pem", string(cert)+string(key))
-		backOptions = "ssl ca-file " + s.files.CA
+		// The directory of a repeated test contains a #, which would start a comment.
+		frontOptions = fmt.Sprintf("ssl alpn h2,http/1.1 crt %q", s.write("proxy.pem", string(cert)+string(key)))
+		backOptions = fmt.Sprintf("ssl ca-file %q", s.files.CA)
 	}
 	config := s.write("haproxy.cfg", fmt.Sprintf(proxyConfig, mode, frontOptions, addr, backOptions))
 	proxy := exec.CommandContext(s.t.Context(), "/usr/sbin/haproxy", "-f", config)
