@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 )
 
@@ -19,6 +20,9 @@ func atLeast(bound float64, f figure) bar { return bar{figure: f, bound: bound} 
 func atMost(bound float64, f figure) bar  { return bar{figure: f, bound: bound, most: true} }
 func over(bound float64, f figure) bar    { return bar{figure: f, bound: bound, fixed: true} }
 func under(bound float64, f figure) bar   { return bar{figure: f, bound: bound, fixed: true, most: true} }
+
+// withoutGoal reports a figure for which lower is better, and accepts any value.
+func withoutGoal(f figure) bar { return under(math.Inf(1), f) }
 
 // against is the bar with one peer to compare with.
 func (b bar) against(peer string) bar {

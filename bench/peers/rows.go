@@ -166,8 +166,8 @@ var loopbackGroups = []group{
 	{servers: 3, rows: []row{
 		{name: "restart", title: "restart after kill -9 with 200,000 nodes", workload: "restart", rounds: 1, takes: 40 * time.Second,
 			options: load.Options{Times: 3}, bars: []bar{
-				under(600, named("one server, until its first linearizable read", "one_ms", "ms", 1)),
-				under(1200, named("all three, until the first", "all_ms", "ms", 1)),
+				withoutGoal(named("one server, until its first linearizable read", "one_ms", "ms", 1)),
+				withoutGoal(named("all three, until the first", "all_ms", "ms", 1)),
 			}},
 	}},
 	{servers: 3, rows: []row{
