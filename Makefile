@@ -9,9 +9,10 @@ IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E),$(ALL))
 # Linking a test that contains the server takes seconds, so make test leaves out what is not shipped.
 TOOLS = $(filter-out ./internal/test/binaries,$(filter ./bench% ./examples/% ./internal/test/%,$(IN_PROCESS)))
 # Binaries and tests share these flags, so that each package is compiled once. Linking without
-# symbols saves seconds for each server that a test builds.
+# symbols saves seconds for each server that a test builds, and makes debug information useless.
+SHARED_FLAGS = -trimpath -ldflags=-s -gcflags=all=-dwarf=false
 export CGO_ENABLED = 0
-export GOFLAGS := $(strip -trimpath -ldflags=-s $(filter-out -trimpath -ldflags=-s,$(shell $(GO) env GOFLAGS)))
+export GOFLAGS := $(strip $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(shell $(GO) env GOFLAGS)))
 
 # Tools are pinned, so that a new release cannot break an old commit.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -138,10 +139,10 @@ test-clients: binaries bin/python/bin/pytest client/typescript/node_modules ## r
 
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = $(addprefix ./,znode session wire server/state server/watch client/internal/session)
-# The compiler is faster without debug information, and gcc without optimization. Password hashing
-# takes three times as long if its primitives are instrumented.
+# gcc is faster without optimization. Password hashing takes three times as long if its primitives
+# are instrumented.
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
-RACE = $(TOOLEXEC) -race -gcflags=all=-dwarf=false -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false' \
+RACE = $(TOOLEXEC) -race -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false' \
 	-gcflags='golang.org/x/crypto/argon2=-dwarf=false -race=false' -overlay "$$($(GO) run ./internal/test/overlay/make race)"
 # A race-enabled process otherwise sleeps for a second before it exits.
 RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
