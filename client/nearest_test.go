@@ -168,6 +168,7 @@ func TestDialRejectsInvalidRelocateVariable(t *testing.T) {
 }
 
 func TestClientAvoidsFailedServer(t *testing.T) {
+	slow.Skip(t)
 	for _, cfg := range []Config{{Relocate: true}, {Preferred: []string{"near:1"}}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newService("near:1", "far:2")

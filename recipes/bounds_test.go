@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -246,6 +247,7 @@ func TestCounterStarvesNobody(t *testing.T) {
 }
 
 func TestQueueWorkersAllProgress(t *testing.T) {
+	slow.Skip(t)
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const workers, jobsEach = 60, 5
 		c := d.dial()

@@ -37,6 +37,7 @@ func (d *distant) crowd(n int, call func(context.Context, *client.Client) error)
 }
 
 func TestFreePermitsAreGrantedTogether(t *testing.T) {
+	slow.Skip(t)
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const callers = 100
 		d.takes(0, 6*peerRTT, d.crowd(callers, func(ctx context.Context, c *client.Client) error {
@@ -58,6 +59,7 @@ func TestNewCounterTakesAdditionsTogether(t *testing.T) {
 }
 
 func TestWaitersAreWokenTogether(t *testing.T) {
+	slow.Skip(t)
 	const waiters = 30
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		c := d.dial()

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/memnet"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -181,6 +182,7 @@ func TestOverfullBacklogCostsOnlyTheSlowestWatcher(t *testing.T) {
 }
 
 func TestOverfullBacklogIsNotCopiedForEveryWatcher(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withLimitedSockets, withSmallMemory)
 		writer := open(t, s)
@@ -204,6 +206,7 @@ func TestOverfullBacklogIsNotCopiedForEveryWatcher(t *testing.T) {
 }
 
 func TestPostponedEventsRetainNoValuesThatNobodyWatches(t *testing.T) {
+	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withLimitedSockets, withSmallMemory)
 		writer, p := open(t, s), open(t, s)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -46,6 +47,7 @@ func checkLoadedSize(t *testing.T, next func(i int) znode.Op) {
 }
 
 func TestLoadedHistorySharesUnchangedFields(t *testing.T) {
+	slow.Skip(t)
 	acl, err := access.ParseList("world:anyone:cdrwa,x509:CN=orders.example.com:cdrwa,x509:CN=monitor.example.com:r")
 	if err != nil {
 		t.Fatal(err)
