@@ -78,6 +78,7 @@ ci-full: ## run those and all slower checks
 
 # Directories with a go.mod and Go code of their own.
 MODULES = bench/peers console/browser deploy/validate
+# CI compares the API with this release. When replacing it, add the old value to RELEASES.
 LATEST_RELEASE = f9c47857
 RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 1e8661df $(LATEST_RELEASE)
 
