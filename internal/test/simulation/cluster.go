@@ -64,7 +64,7 @@ func (w *world) newCluster(name string) *cluster {
 		syncTime:        oneOf(w.rng, 200*time.Microsecond, 5*time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
 		peerDelay:       oneOf(w.rng, 100*time.Microsecond, time.Millisecond, time.Millisecond, 10*time.Millisecond),
 		snapshotEntries: oneOf[uint64](w.rng, 20, 20, 100, 1000),
-		logFileBytes:    oneOf[int64](w.rng, 8<<10, 64<<10, 64<<20),
+		logFileBytes:    oneOf[int64](w.rng, 8<<10, 64<<10, shippedLogFileBytes),
 		offers:          !w.oneIn(4),
 		founders:        map[uint64]string{},
 		ledger:          ledger{positions: map[uint64]int{}},

@@ -61,7 +61,6 @@ func newExpiryRun(ctx context.Context, c *cluster, p Pace) *expiryRun {
 		servers: newServers(c, state.New()), pace: p, ctx: ctx,
 		changed: map[string]time.Time{}, slack: map[string]session.Clock{},
 	}
-	c.snapshotEntries, c.logFileBytes = expirySnapshotEntries, expiryLogFileBytes
 	if !c.found(3) || !r.prepare(state.LevelNewest) {
 		return nil
 	}
@@ -82,6 +81,7 @@ func newExpiryRun(ctx context.Context, c *cluster, p Pace) *expiryRun {
 // See [RunServers] for the requirements.
 func RunExpiry(t *testing.T, cfg Config) *Result {
 	return simulate(t, cfg, func(t *testing.T, c *cluster) {
+		c.snapshotEntries, c.logFileBytes = expirySnapshotEntries, expiryLogFileBytes
 		r := newExpiryRun(t.Context(), c, paces[cfg.Seed%uint64(len(paces))])
 		if r == nil {
 			return
@@ -105,6 +105,12 @@ func RunExpiry(t *testing.T, cfg Config) *Result {
 func RunLongTTL(t *testing.T, cfg Config, p Pace, ttl time.Duration) *Result {
 	cfg.Extra = ttl
 	return simulate(t, cfg, func(t *testing.T, c *cluster) {
+		c.snapshotEntries, c.logFileBytes = expirySnapshotEntries, expiryLogFileBytes
+		if p == SlowDisks {
+			// Each new log file or snapshot can stall writes, and thus the clock, for seconds.
+			// Those pauses add up, so the bound applies to the intervals that we ship.
+			c.snapshotEntries, c.logFileBytes = 0, shippedLogFileBytes
+		}
 		r := newExpiryRun(t.Context(), c, p)
 		if r == nil {
 			return

@@ -160,6 +160,8 @@ const (
 	// Snapshots and new log files take several syncs, so they must not be much more frequent than
 	// in production.
 	expirySnapshotEntries, expiryLogFileBytes = 1000, 256 << 10
+	// shippedLogFileBytes is the size at which Dragonboat starts a new log file.
+	shippedLogFileBytes = 64 << 20
 	// adaptWithin is how long servers get to adapt to slow commits.
 	adaptWithin = 15 * time.Second
 	// expirySessions are abandoned together. Each may need a step of its own, every expiryStepEvery.

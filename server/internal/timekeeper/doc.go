@@ -16,5 +16,6 @@
 //
 // The default slack covers commits of about 400 ms. Since feature level 13, the leader raises it
 // with the commit time, and lowers it gradually afterwards. The cost of slow commits is thus a
-// fixed delay, whatever the length of a TTL.
+// fixed delay, whatever the length of a TTL. Stalls that exceed the slack still add up: with
+// 400 ms fsyncs, starting a new log file can stop the clock for about two seconds.
 package timekeeper

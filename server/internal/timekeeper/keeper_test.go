@@ -154,6 +154,34 @@ func TestClockKeepsTime(t *testing.T) {
 	}
 }
 
+// On a slow disk, a new log file delays one commit, or two if the servers start theirs in turn.
+func TestClockLosesOnlyStallsBeyondSlack(t *testing.T) {
+	const usualMS, stalls = 500, 20
+	for _, test := range []struct {
+		commitsMS []int
+		lostMaxMS int // per stall
+	}{
+		{[]int{2200}, 0},
+		{[]int{2700, 2700}, 2600},
+	} {
+		c := newCluster(t)
+		c.run(30_000, func() int { return usualMS })
+		before := c.lag()
+		for range stalls {
+			first := len(c.log) + len(c.inFlight)
+			c.run(hourMS/stalls, func() int {
+				if i := len(c.log) + len(c.inFlight) - first; i < len(test.commitsMS) {
+					return test.commitsMS[i]
+				}
+				return usualMS
+			})
+		}
+		if lost := c.lag() - before; int(lost) > stalls*test.lostMaxMS+stepEveryMS+usualMS {
+			t.Errorf("the clock lost %d ms in %d stalls of %v ms", lost, stalls, test.commitsMS)
+		}
+	}
+}
+
 func TestOutageStopsClockAndBarelyRaisesSlack(t *testing.T) {
 	const outageMS = 3000
 	c, prompt := newCluster(t), func() int { return 5 }
