@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -51,13 +52,20 @@ func checkMirror(source, standby site) (_ *mirrorChecker, stop func()) {
 	}
 }
 
-func (m *mirrorChecker) followSource(*step) {
+func (m *mirrorChecker) followSource(s *step) {
 	if m.source.truth.st.Zxid() == m.seen {
 		return
 	}
 	m.seen = m.source.truth.st.Zxid()
+	// A command can reserve an empty etcd revision after its transaction.
+	changed := m.seen
+	for i := range s.effects {
+		if e := &s.effects[i]; e.Kind == state.Changed {
+			changed = e.Zxid
+		}
+	}
 	if now := m.source.image().durable(); !maps.Equal(now, m.past[len(m.past)-1].image) {
-		m.past = append(m.past, sourceState{m.seen, time.Now(), now})
+		m.past = append(m.past, sourceState{changed, time.Now(), now})
 	}
 }
 
