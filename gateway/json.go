@@ -91,7 +91,7 @@ func checkValue(d *json.Decoder, field jsonField) error {
 	switch {
 	case err != nil:
 		return invalidJSON(err)
-	case field.rule == "guard" && (token == nil || token == ""):
+	case field.rule == "guard" && (token == nil || token == ""), field.rule == "nonnull" && token == nil:
 		return badRequest("the guard %s is empty; give it a value or omit it", field.name)
 	case token != json.Delim('{') && token != json.Delim('['):
 		return nil

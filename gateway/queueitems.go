@@ -2,7 +2,10 @@ package gateway
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -146,6 +149,7 @@ type itemsJSON struct {
 }
 
 type listedItemJSON struct {
+	ID        string `json:"id"`
 	Name      string `json:"name"`
 	Path      string `json:"path"`
 	Czxid     string `json:"czxid"`
@@ -162,7 +166,7 @@ type listedItemJSON struct {
 
 func newListedItem(i recipes.ItemInfo) listedItemJSON {
 	item := listedItemJSON{
-		Name: i.Name, Path: i.Path, Czxid: i.Stat.Czxid.String(), State: string(i.State), Priority: i.Priority,
+		ID: i.ID(), Name: i.Name, Path: i.Path, Czxid: i.Stat.Czxid.String(), State: string(i.State), Priority: i.Priority,
 		Attempts: i.Attempts, AddedMS: i.Stat.CtimeMS, Bytes: i.Stat.DataLength,
 	}
 	switch i.State {
@@ -188,7 +192,7 @@ func getItems(r *request) error {
 	}
 	var ready []recipes.ItemInfo
 	answer := itemsJSON{Queue: path, Items: []listedItemJSON{}, Next: map[string]string{}}
-	listed, after := map[recipes.ItemState][]string{}, r.query.Get("after")
+	listed, after := map[recipes.ItemState][]recipes.ItemInfo{}, r.query.Get("after")
 	for item, err := range recipes.NewQueue(r.client, path).Items(r.ctx) {
 		if errors.Is(err, client.ErrNoAuth) && answer.Counts != (itemCountsJSON{}) {
 			answer.Partial = true
@@ -204,25 +208,43 @@ func getItems(r *request) error {
 			if rank[item.Name] > rank[after] {
 				ready = append(ready, item)
 			}
-		} else if names := listed[item.State]; len(names) == itemsPerState {
-			answer.Next[string(item.State)] = names[len(names)-1]
-		} else if item.Name > after {
-			listed[item.State] = append(names, item.Name)
-			answer.Items = append(answer.Items, newListedItem(item))
+		} else if itemCursor(item) > after {
+			listed[item.State] = addToPage(listed[item.State], item)
 		}
 	}
 	slices.SortFunc(ready, func(a, b recipes.ItemInfo) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
-	if len(ready) > itemsPerState {
-		ready = ready[:itemsPerState]
-		answer.Next[string(recipes.ItemReady)] = ready[itemsPerState-1].Name
-	}
-	for _, item := range ready {
-		answer.Items = append(answer.Items, newListedItem(item))
+	listed[recipes.ItemReady] = ready
+	for _, state := range slices.Sorted(maps.Keys(listed)) {
+		page := listed[state]
+		if len(page) > itemsPerState {
+			page = page[:itemsPerState]
+			answer.Next[string(state)] = itemCursor(page[itemsPerState-1])
+		}
+		for _, item := range page {
+			answer.Items = append(answer.Items, newListedItem(item))
+		}
 	}
 	if err := r.addPayloads(answer.Items); err != nil {
 		return err
 	}
 	return r.reply(http.StatusOK, answer)
+}
+
+// itemCursor returns the cursor for the items after item. Delayed items sort by when they are due.
+func itemCursor(item recipes.ItemInfo) string {
+	if item.State == recipes.ItemDelayed {
+		return fmt.Sprintf("%015d-%s", item.Due.UnixMilli(), item.Name)
+	}
+	return item.Name
+}
+
+// addToPage inserts item in cursor order. It keeps one item too many, to show that there are more.
+func addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
+	at, _ := slices.BinarySearchFunc(page, itemCursor(item), func(other recipes.ItemInfo, cursor string) int {
+		return cmp.Compare(itemCursor(other), cursor)
+	})
+	page = slices.Insert(page, at, item)
+	return page[:min(len(page), itemsPerState+1)]
 }
 
 // deliveryRanks numbers the names of a queue's next ready items in delivery order, from 1.
@@ -274,9 +296,11 @@ func postDue(r *request) error {
 }
 
 type cancelJSON struct {
-	ID string `json:"id" api:"required"`
-	valueJSON
-	Czxid string `json:"czxid" api:"guard"`
+	ID     string          `json:"id" api:"required"`
+	Text   *string         `json:"text" api:"nonnull"`
+	JSON   json.RawMessage `json:"json"`
+	Base64 *string         `json:"base64" api:"nonnull"`
+	Czxid  string          `json:"czxid" api:"guard"`
 }
 
 func (c *cancelJSON) guards() ([]client.WriteOption, error) {
@@ -284,7 +308,7 @@ func (c *cancelJSON) guards() ([]client.WriteOption, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := c.bytes()
+	data, err := (&valueJSON{Text: c.Text, JSON: c.JSON, Base64: c.Base64}).bytes()
 	if data != nil {
 		guards = append(guards, client.IfData(data))
 	}

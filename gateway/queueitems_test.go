@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -10,8 +11,8 @@ import (
 )
 
 type listedItem struct {
-	Name, Czxid, State, Text string
-	Attempts                 int
+	ID, Name, Czxid, State, Text string
+	Attempts                     int
 }
 
 type itemPage struct {
@@ -58,6 +59,12 @@ func TestQueueIsOperatedInNamespace(t *testing.T) {
 	cancel(400, listedItem{Name: item.Name})
 	cancel(400, listedItem{Name: "a/" + item.Name, Czxid: item.Czxid})
 	cancel(404, listedItem{Name: item.Name, Czxid: "1"})
+	for guard, status := range map[string]int{`"text":null`: 400, `"base64":null`: 400, `"json":null`: 404, `"text":""`: 404, `"base64":""`: 404} {
+		s.expect(t, status, "POST /v1/queues/q/cancel"+in, `{"id":"`+item.ID+`",`+guard+`}`, login)
+	}
+	if item.ID != "/queues/q/items/500-0000000000" {
+		t.Errorf("the retried item has the ID %s", item.ID)
+	}
 	cancel(204, item)
 	cancel(404, item)
 }
@@ -104,6 +111,25 @@ func TestQueueListsReadyItemsInDeliveryOrder(t *testing.T) {
 		second := s.items(t, "GET /v1/queues/q/items?after="+first.Next["ready"])
 		if len(first.Items) != 50 || first.Items[6].Text != "due" || len(second.Items) != 6 || len(second.Next) != 0 {
 			t.Errorf("got %+v, then %+v", first, second)
+		}
+	})
+}
+
+func TestQueueListsDelayedItemsSoonestFirst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s := sites[0]
+		const count = 53
+		for i := range count {
+			hours := strconv.Itoa(1 + i*7%count)
+			s.expect(t, 201, "POST /v1/queues/q?delay="+hours+"h", hours)
+		}
+		first := s.items(t, "GET /v1/queues/q/items")
+		items := append(first.Items, s.items(t, "GET /v1/queues/q/items?after="+first.Next["delayed"]).Items...)
+		for i := range count {
+			if len(items) != count || items[i].Text != strconv.Itoa(1+i) {
+				t.Fatalf("got %+v", items)
+			}
 		}
 	})
 }

@@ -27,7 +27,7 @@ type jsonField struct {
 	name    string
 	typ     reflect.Type
 	omitted bool   // may be missing from encoded output
-	rule    string // the "api" tag: "required", "guard" (never null or empty) or "rejected"
+	rule    string // the "api" tag: "required", "nonnull", "guard" (never null or empty) or "rejected"
 }
 
 // jsonFields returns the fields of a struct type, including those of embedded structs.

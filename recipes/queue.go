@@ -44,7 +44,11 @@ import (
 // on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may wait
 // until its session expires, as if it had been claimed. Take reads about 70 bytes for each
 // consumer that takes at the same instant. Every server keeps all items in memory, so a queue suits
-// thousands of items, not millions. The service deletes an empty queue's nodes.
+// thousands of items, not millions.
+//
+// An item's ID is the path that Put returns, and the queue never gives it to another item. For that,
+// servers since 0.8.0 keep the counter in /jobs/items when the queue is empty. Delete that node to
+// discard a queue; the deletion fails while there are items.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.

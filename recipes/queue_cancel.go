@@ -13,9 +13,6 @@ import (
 // Cancel removes a waiting or delayed item, even if it has been retried. id is the path that
 // [Queue.Put] returned, or its last component. Cancel fails with [ErrHeld] if a consumer has claimed
 // the item, and with [client.ErrNoNode] if the queue has no such item that meets the guards.
-//
-// Once a queue has been empty, it reuses the IDs of items that were added without a delay. If such
-// an item may be finished, pass [client.IfData] with its data, so as not to cancel a later one.
 func (q *Queue) Cancel(ctx context.Context, id string, guards ...client.WriteOption) error {
 	return q.CancelThrough(ctx, q.c.Multi, id, guards...)
 }
@@ -33,7 +30,7 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 		case path == "":
 			err = fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))
 		case path == tried:
-			err = fmt.Errorf("%w: the item %s does not match; its ID may have been reused", client.ErrNoNode, nodepath.Name(id))
+			err = fmt.Errorf("%w: the item %s does not match the given data or guard", client.ErrNoNode, nodepath.Name(id))
 		}
 		if err != nil {
 			return failed("cancel", q.path, err)

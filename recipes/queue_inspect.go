@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -36,6 +37,12 @@ type ItemInfo struct {
 	Due     time.Time        // when a delayed item becomes ready, approximately
 	Claimed time.Time        // when a claimed item was taken
 	Session client.SessionID // that took it
+}
+
+// ID returns the path that [Queue.Put] returned for the item.
+func (i ItemInfo) ID() string {
+	id, _ := splitRetry(i.Path)
+	return id
 }
 
 // Items iterates over a snapshot of the queue's items, sorted by name. Its last element is
@@ -100,14 +107,7 @@ func (i *ItemInfo) addChild(child client.Entry) {
 
 // isItemDelay reports whether the TTL node at path delays a queue item.
 func isItemDelay(path string) bool {
-	return nodepath.Name(path) == notDueName && isItem(nodepath.Parent(path))
-}
-
-// isItem reports whether path has the form of a queue item's path.
-func isItem(path string) bool {
-	priority, _, _ := strings.Cut(nodepath.Name(path), "-")
-	return nodepath.Name(nodepath.Parent(path)) == itemsName && sequence(path) != "" &&
-		len(priority) == 3 && strings.Trim(priority, "0123456789") == ""
+	return nodepath.Name(path) == notDueName && layout.IsItem(nodepath.Parent(path))
 }
 
 // Consumers returns the number of consumers that are waiting for an item.
@@ -158,7 +158,7 @@ func FindQueues(ctx context.Context, c *client.Client, root string) (paths []str
 			after = n.Path
 			part := nodepath.Parent(n.Path)
 			inQueue := nodepath.Name(part) == consumersName && strings.HasPrefix(nodepath.Name(n.Path), takePrefix)
-			if isItem(n.Path) {
+			if layout.IsItem(n.Path) {
 				inQueue = true
 				after = nodepath.Join(part, ":") // skips all names that start with a digit
 				delete(missing, part)

@@ -4,9 +4,11 @@ import (
 	"io"
 	"sync"
 
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/server/backup"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Restore creates a data directory for a new cluster from a backup, and returns the backup's
@@ -17,8 +19,9 @@ import (
 // the same values.
 //
 // Sessions and ephemeral nodes are dropped. Zxids continue above those of every earlier cluster
-// with this data: see [state.State.Refound]. Versions and sequence counters stay as they are; to skip
-// those of lost writes, use [RestoreState] after [state.State.SkipCounters].
+// with this data: see [state.State.Refound]. Versions and sequence counters stay as they are,
+// except those of queues. To skip those of lost writes, use
+// [RestoreState] after [state.State.SkipCounters].
 func Restore(config Config, from io.Reader) (backup.Header, error) {
 	header, st, err := backup.ReadState(from)
 	if err != nil {
@@ -46,6 +49,7 @@ func RestoreState(config Config, st *state.State) error {
 // refound converts st to a new cluster's initial state. Its log position derives from the zxid, to
 // exceed the log that produced st, and from the digest, so that servers detect differing states.
 func refound(st *state.State) (consensus.Beginning, error) {
+	skipItemIDs(st)
 	if err := st.Refound(); err != nil {
 		return consensus.Beginning{}, err
 	}
@@ -62,4 +66,20 @@ func refound(st *state.State) (consensus.Beginning, error) {
 			return snapshot.WriteTo(w, new(sync.Mutex), nil)
 		},
 	}, nil
+}
+
+// itemIDGap is the number of lost items per queue that a restore allows for, as a promotion does.
+const itemIDGap = 1_000_000
+
+// skipItemIDs keeps queues from giving the IDs of lost items to new ones.
+func skipItemIDs(st *state.State) {
+	tree := st.Tree()
+	tree.SkipCounters("/", itemIDGap, func(path string) bool {
+		if !layout.MayHoldItems(path) {
+			return false
+		}
+		// A standby's containers do not expire. They must equal the source's until the promotion.
+		n := tree.Get(path)
+		return n.Kind() == znode.Container && n.ExpiredIfChildless(0)
+	})
 }

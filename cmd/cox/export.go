@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -36,8 +37,9 @@ defaults to the root. Without --skip-unreadable, an unreadable node fails the ex
 rejects the partial file.
 
 Data, kinds, TTLs and ACLs are preserved. Ephemeral nodes are omitted. Without --counters, import
-resets versions, and continues each sequence after the highest name in the file. To export users and
-roles, name /coxswain/access explicitly. The last example reverts every change after transaction 0x1e.
+resets versions, and continues each sequence after the highest name in the file; queues always keep
+their counters. To export users and roles, name /coxswain/access explicitly. The
+last example reverts every change after transaction 0x1e.
 
   cox export /app > app.jsonl
   cox export /app | cox -s other:7181 import --to /copy -
@@ -67,7 +69,10 @@ func runExport(c *call) error {
 			zxid, n.Mzxid = 0, 0
 		}
 		if !c.Has("counters") {
-			n.Counters = znode.Counters{}
+			n.Counters.Version = 0
+			if n.Kind != znode.Container || !layout.MayHoldItems(nodepath.Join(root, n.Path)) {
+				n.Counters.Sequence = 0
+			}
 		}
 		if !begun {
 			begun = true

@@ -73,9 +73,13 @@ func (p *importPlan) finishParents(next string) {
 }
 
 // needs reports whether the parent's counter must be raised to sequence. That of an existing node is raised
-// only if the import adds children, and it would repeat a name.
+// only if the import adds children, and it would repeat a name. A queue must not repeat the IDs of
+// finished items either.
 func (p importParent) needs(sequence int64) bool {
 	has := p.had + p.creates
+	if p.container && layout.MayHoldItems(p.path) {
+		return has < sequence
+	}
 	if p.isNew {
 		return has < sequence && (p.creates > 0 || !p.container)
 	}

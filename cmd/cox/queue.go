@@ -49,7 +49,7 @@ terminated. Without a program, take prints the item and then removes it.
 
 When its delay ends, an item goes behind those that are waiting. --retry-after changes its path;
 COXSWAIN_ITEM is its ID, the path that put printed. cancel removes the unclaimed item with an ID.
-An emptied queue reuses the IDs of items without a delay, so give --if-data for those.
+IDs are not reused, so an empty queue keeps its counter in NAME/items until you delete that node.
 
 length includes claimed and delayed items. A relative NAME is resolved under /queues. list shows
 the queues under /queues, or under NAME, that have items or waiting consumers.
@@ -79,6 +79,7 @@ type itemRecord struct {
 	Path    string `json:"path"`
 	Attempt int64  `json:"attempt"`
 	render.DataJSON
+	ID string `json:"id"`
 
 	data []byte
 }
@@ -227,7 +228,7 @@ func (c *call) takeItem(path string) error {
 	c.shell.asks = false
 	done := false
 	if program == nil {
-		err = c.print(&itemRecord{item.ItemPath(), item.Attempt(), render.NewDataJSON(item.Data()), item.Data()})
+		err = c.print(&itemRecord{item.ItemPath(), item.Attempt(), render.NewDataJSON(item.Data()), item.ID(), item.Data()})
 		done = err == nil
 	} else {
 		program.Stdin = bytes.NewReader(item.Data())

@@ -83,11 +83,11 @@ export function announce(text) {
 }
 
 // ask opens a dialog, and returns whether it was confirmed. act does what was asked for; if it fails, the dialog shows why and stays.
-export function ask({title, body, action, act, danger}) {
+export function ask({title, body, action, act, danger, dismiss = "Cancel"}) {
 	const problem = h("p", {class: "error", role: "alert", hidden: true});
 	const confirm = h("button", {class: danger ? "danger" : "primary"}, action);
 	const form = h("form", {method: "dialog"}, h("h2", {id: "question"}, title), body, problem,
-		h("div", {class: "actions"}, h("button", {type: "button", onclick: () => dialog.close()}, "Cancel"), confirm));
+		h("div", {class: "actions"}, h("button", {type: "button", onclick: () => dialog.close()}, dismiss), confirm));
 	const dialog = h("dialog", {"aria-labelledby": "question"}, form);
 	return new Promise((resolve) => {
 		let done = false;

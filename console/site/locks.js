@@ -126,7 +126,7 @@ const endableDeadlock = (circle) => h("div", {class: "critical note"}, h("strong
 		: "To end it, someone who may delete nodes below one of these locks must cancel a wait."));
 
 const cancelWait = (claim) => ask({
-	title: "Cancel this wait?", action: "Cancel wait", danger: true,
+	title: "Cancel this wait?", action: "Cancel wait", dismiss: "Keep waiting", danger: true,
 	body: [h("p", null, client(claim), " stops waiting for ", h("span", {class: "path"}, user(lockOf(claim))), " and gets an error. It keeps the locks that it holds.")],
 	act: async () => {
 		const own = {path: claim.path, czxid: String(claim.fence)};

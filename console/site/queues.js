@@ -10,7 +10,7 @@ import {address, bytes, count, nodeLink, plain, since, until, user} from "./text
  * @typedef {"claimed" | "blocked" | "ready" | "delayed"} State
  * @typedef {Record<State, number> & {oldest_ms?: number}} Counts
  * @typedef {{queue: string, length: number, consumers: number, counts?: Counts, unreadable?: boolean}} Summary
- * @typedef {{name: string, path: string, czxid: string, state: State, priority: number, attempts: number, added_ms: number,
+ * @typedef {{id: string, name: string, path: string, czxid: string, state: State, priority: number, attempts: number, added_ms: number,
  *   due_ms?: number, claimed_ms?: number, session?: string, bytes: number, text?: string, base64?: string}} Item
  * @typedef {{counts: Counts, items: Item[], next: Partial<Record<State, string>>, partial?: boolean}} Page
  */
@@ -18,6 +18,7 @@ import {address, bytes, count, nodeLink, plain, since, until, user} from "./text
 /** @type {[State, string][]} */
 const states = [["claimed", "Claimed"], ["blocked", "Blocked"], ["ready", "Ready"], ["delayed", "Delayed"]];
 const previewLength = 120;
+const readyListedMax = 1000; // the gateway's limit
 
 /** @type {(queue: string, item?: Item) => string} */
 const resource = (queue, item) => `queues/${encodeURIComponent(queue)}/items` + (item ? "/" + encodeURIComponent(item.name) : "");
@@ -69,7 +70,7 @@ async function itemList(queue, query, signal) {
 	const {counts, items, next, partial} = await get(resource(queue), {query: {after: query.get("after") ?? ""}, signal});
 	const operable = items.length > 0 && (await allowed(items[0].path, signal)).includes("d");
 	const facts = [["Ready", count(counts.ready)], ["Claimed", count(counts.claimed)], ["Delayed", count(counts.delayed)], ["Oldest wait", oldestWait(counts)]];
-	const columns = [["Payload"], ["State", "wide"], ["Attempts", "number"], ["Priority", "number"], ["Age", "number"], ["Action", "number action wide"]];
+	const columns = [["Item"], ["State", "wide"], ["Attempts", "number"], ["Priority", "number"], ["Age", "number"], ["Action", "number action wide"]];
 	return [
 		h("dl", {class: "facts"}, facts.map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value)))),
 		partial && remark("Only the items that you may read are counted and listed."),
@@ -80,15 +81,22 @@ async function itemList(queue, query, signal) {
 				h("h2", null, title, shown.length < counts[state] && h("span", {class: "muted count"}, `${shown.length} of ${count(counts[state])}`),
 					after && h("a", {class: "count", href: address("queues", queue, "?" + new URLSearchParams({state, after}))}, "Next page")),
 				table(title + " items", columns, shown.map((item) => ({key: item.name, cells: [
-					payload(item), describe(item), count(item.attempts), String(item.priority), since(item.added_ms), operable ? actions(queue, item) : ""]}))));
+					[h("div", null, idLink(item)), preview(item)], describe(item), count(item.attempts), String(item.priority), since(item.added_ms), operable ? actions(queue, item) : ""]}))),
+				state === "ready" && !after && counts.ready > readyListedMax && remark(`Only the next ${count(readyListedMax)} ready items are listed.`));
 		}),
 	];
 }
 
+/** @type {(item: Item) => unknown} */
+const idLink = ({id, path}) => nodeLink(path, id.slice(id.lastIndexOf("/") + 1));
+
+/** @type {(item: Item) => string} */
+const payload = ({text, base64, bytes: size}) => text || `(${bytes(size)}${base64 ? ", binary" : ""})`;
+
 /** @param {Item} item */
-function payload({path, text, base64, bytes: size}) {
-	if (!text) return nodeLink(path, `(${bytes(size)}${base64 ? ", binary" : ""})`);
-	return nodeLink(path, text.length > previewLength ? text.slice(0, previewLength) + "…" : text);
+function preview(item) {
+	const text = payload(item);
+	return h("div", {class: "path"}, user(text.length > previewLength ? text.slice(0, previewLength) + "…" : text));
 }
 
 /** @param {Item} item */
@@ -101,17 +109,19 @@ function describe(item) {
 /** @type {(queue: string, item: Item) => unknown} */
 function actions(queue, item) {
 	/** @param {string} effect */
-	const body = (effect) => [h("p", null, payload(item)), h("p", null, effect)];
+	const body = (effect) => [h("p", null, idLink(item)),
+		h("pre", {tabindex: "0", "aria-label": "Payload"}, payload(item).replace(/[^\n]+/g, plain)), h("p", null, effect)];
 	const makeDue = () => ask({
 		title: "Make this item due?", action: "Make due", danger: false, body: body("A consumer can take it at once."),
 		act: () => call("POST", resource(queue, item) + "/due"),
 	});
 	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid})};
-	const cancel = () => ask({
-		title: "Cancel this item?", action: "Remove item", danger: true, body: body("It is removed from the queue and cannot be restored."),
+	const remove = () => ask({
+		title: "Remove this item?", action: "Remove item", dismiss: "Keep item", danger: true,
+		body: body("It is removed from the queue and cannot be restored."),
 		act: () => call("POST", `queues/${encodeURIComponent(queue)}/cancel`, guard),
 	});
 	return item.state === "claimed" ? "" : [
 		item.state === "delayed" && h("button", {class: "inline", onclick: makeDue}, "Make due"),
-		h("button", {class: "inline", onclick: cancel}, "Cancel item")];
+		h("button", {class: "inline", onclick: remove}, "Remove")];
 }

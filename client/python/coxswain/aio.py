@@ -256,7 +256,7 @@ class Client:
     async def cancel(self, queue: str, item_id: str, *, if_data: Data | None = None) -> None:
         """Remove a waiting or delayed item. Raise NoNode if it is gone, and NodeExists if it is claimed.
 
-        An emptied queue reuses the IDs of items without a delay, so pass if_data for those.
+        With if_data, an item that has other data counts as gone.
         """
         body = {"id": item_id}
         if if_data is not None:

@@ -259,7 +259,7 @@ export class Client {
 
   /**
    * Removes a waiting or delayed item. Rejects with NoNodeError if it is gone, and NodeExistsError if it
-   * is claimed. An emptied queue reuses the IDs of items without a delay, so pass `ifData` for those.
+   * is claimed. With `ifData`, an item that has other data counts as gone.
    */
   async cancel(queue: string, id: string, options: CallOptions & { ifData?: Data } = {}): Promise<void> {
     const { ifData, signal } = checkOptions(options, "ifData signal");

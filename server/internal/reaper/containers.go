@@ -52,10 +52,14 @@ func (r *Reaper) changed(tree *znode.Tree, change *znode.Change, foreign bool) {
 	if n := change.New; change.Old == nil && (n.Kind() == znode.Container || n.Kind() == znode.TTL) {
 		r.created(n)
 	}
+	if change.New == nil {
+		r.childDeleted(tree, change.Path)
+	}
 	switch {
 	case change.New == nil && change.Old.Kind() == znode.Container:
 		r.mu.Lock()
 		delete(r.uses, change.Path)
+		delete(r.notQueues, change.Path)
 		r.mu.Unlock()
 	case !foreign || change.Old != nil:
 	case change.New.Kind() == znode.Container:
@@ -93,6 +97,7 @@ func (r *Reaper) Restored(st *state.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.restored, r.marks = st.Zxid(), nil
+	maps.DeleteFunc(r.notQueues, func(path string, _ znode.Zxid) bool { return st.Tree().Get(path) == nil })
 	maps.DeleteFunc(r.uses, func(path string, _ use) bool {
 		n := st.Tree().Get(path)
 		return n == nil || n.Kind() != znode.Container
@@ -109,6 +114,8 @@ func (r *Reaper) isNative(n *znode.Node) bool {
 func (r *Reaper) isDue(l *lane, n *znode.Node, now session.Mono) bool {
 	e, delayMS := n.Expiry(), r.Timing.GraceMS
 	switch {
+	case r.issuesItemIDs(n):
+		return false
 	case r.isNative(n):
 		return true
 	case r.uses[e.Path] == kazoo, e.Created == 0 && r.Timing.UnusedMS == 0:

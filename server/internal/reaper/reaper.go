@@ -35,6 +35,9 @@ type Reaper struct {
 	uses     map[string]use // by path; omitted if native
 	restored znode.Zxid     // containers up to this czxid were not seen being created
 
+	// notQueues has the czxids of the containers named "items" that held something else, by path.
+	notQueues map[string]znode.Zxid
+
 	// Only on the leader.
 	lanes   map[znode.Lane]*lane // those with expired nodes
 	marks   marks
@@ -191,7 +194,7 @@ func (r *round) reap(l *lane, n *znode.Node) bool {
 	}
 	for compact := r.st.Level() >= state.LevelPromptReap; compact || r.batch.Bytes() < r.end; {
 		n = r.st.Tree().Get(nodepath.Parent(n.Path()))
-		if !n.ExpiredIfChildless(clock) || n.Kind() == znode.Container && !r.isNative(n) {
+		if !n.ExpiredIfChildless(clock) || n.Kind() == znode.Container && (!r.isNative(n) || r.issuesItemIDs(n)) {
 			break
 		}
 		if r.deleted[n]++; r.deleted[n] < n.Stat().NumChildren {

@@ -284,3 +284,27 @@ func TestScanIsBoundedAndResumes(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestQueueKeepsItsCounter(t *testing.T) {
+	for child, kept := range map[string]bool{
+		"/q/items/500-0000000007":                              true,
+		"/q/items/000-0000000007-retry-0000000003":             true,
+		"/q/items/500-0000000000-delayed-06180339887498948482": true,
+		"/q/items/lock-0000000007":                             false,
+		"/q/items/17/lock-0000000007":                          false,
+		"/q/old-items/500-0000000007":                          false,
+	} {
+		l := newLeader(t, state.LevelNewest)
+		l.write(0, znode.Op{Kind: znode.OpCreate, Path: child, Flags: znode.CreateContainers})
+		l.write(0, znode.Op{Kind: znode.OpDelete, Path: child})
+		for _, when := range []string{"before", "after"} {
+			l.sweep()
+			l.sweep()
+			if exists := l.st.Tree().Get("/q") != nil; exists != kept || len(l.notQueues) > 0 {
+				t.Errorf("%s, %s a restart: kept = %t, want %t; remembered %v", child, when, exists, kept, l.notQueues)
+			}
+			l.Reaper = Reaper{}
+			l.Restored(l.st)
+		}
+	}
+}
