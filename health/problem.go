@@ -50,6 +50,7 @@ const (
 	SwitchUnfinished    Code = "switch-unfinished"    // a source is read-only until its switch-over is finished or undone
 	SourceSuperseded    Code = "source-superseded"    // a source is read-only, and not yet a standby of its successor
 	MirrorSplit         Code = "mirror-split"         // a promoted standby and its source both accept writes
+	RevocationPending   Code = "revocation-pending"   // a right was revoked in a standby, but not in its source
 )
 
 // Codes are all kinds of problems, the gravest first. It omits the notices [QuotaReached] and
@@ -59,7 +60,7 @@ var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit,
 	RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, TokenExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
-	MirrorSplit, SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete,
+	MirrorSplit, SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete, RevocationPending,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are

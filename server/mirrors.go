@@ -133,7 +133,9 @@ func (m *monitor) checkMirrors() {
 	defer m.mirrorsMu.Unlock()
 	now := time.Now()
 	since, lasted := map[string]time.Time{}, map[standby.State][]time.Duration{}
-	for _, record := range m.mirrors() {
+	records := m.mirrors()
+	m.checkRevocations(now, records)
+	for _, record := range records {
 		state := standby.StateOf(&record, now)
 		if state == standby.Following || state == standby.Promoted {
 			continue
@@ -173,6 +175,19 @@ func (m *monitor) checkMirrors() {
 		}
 		m.problems.Begin(health.Problem{Code: p.code, Server: uint64(m.me), Since: now.Add(-slices.Max(overdue)), What: what, Do: p.do})
 	}
+}
+
+// checkRevocations reports rights that were revoked here, but still work in the writable cluster.
+func (m *monitor) checkRevocations(now time.Time, records []wire.MirrorState) {
+	if !m.raft.IsLeader() {
+		m.problems.Forget(health.RevocationPending)
+		return
+	}
+	pending := slices.ContainsFunc(records, func(r wire.MirrorState) bool { return len(r.Revoked) > 0 })
+	m.problems.Set(now, pending, health.Problem{
+		Code: health.RevocationPending, Server: uint64(m.me), What: "a user or right was revoked in this standby, but its source may still have it",
+		Do: "revoke in the source what cox mirror status lists, and do not reuse those names until this problem has ended",
+	}, "no revocation is pending")
 }
 
 func (m *monitor) writeMirrorMetrics(w io.Writer) {

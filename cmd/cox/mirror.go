@@ -36,7 +36,7 @@ func mirrorVerb() *verb {
 				parse.Flag("", "both-ways", "run: after a switch-over, continue in the other direction"),
 				parse.Setting("", "max-wait", "DURATION", "switch, promote: the longest session timeout or lease TTL to wait for (default 1m)"),
 				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
-				parse.Flag("", "force", "switch: ignore longer timeouts; promote: accept an incomplete or outdated copy; reset: replace the nodes at PATH"),
+				parse.Flag("", "force", "switch: ignore longer timeouts and pending revocations; promote: use this copy as it is; reset: replace the nodes at PATH"),
 			},
 		},
 		timeoutPerRequest: true, actions: []string{"run", "status", "switch", "promote", "reset", "forget"}, group: "Trees",
@@ -53,9 +53,12 @@ locks are released or have expired, promotes the standby, and makes the source a
 after an interruption, or add --undo.
 
 promote is for a lost source. It stops the mirror for good and makes the subtree writable, with
-fences above the source's. With --from, it switches over instead if the source responds; repeat it
-when a lost source returns, to make that read-only. Without --from, nothing more is copied, not even
-a mistake made in the source, and both clusters may accept writes.
+fences above the source's. With --from, it also makes the source read-only; repeat it when a lost
+source returns. Without --from, both clusters may accept writes.
+
+If the source responds, promote --from switches over instead, but it refuses to copy changes that a
+stopped mirror has left behind. promote --force never copies anything, so use it after a mistake in
+the source. The unmirrored writes stay in the source.
 
 reset --force turns a subtree that has data, was promoted or follows another source into a new
 standby, and discards every write that the source lacks. forget removes the record of a promoted

@@ -97,7 +97,7 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		}
 		line(r.CopiesAccess && r.of.Phase == wire.MirrorStandby, "users", "copied by mirror run --access")
 		for _, name := range r.Revoked {
-			line(true, "revoked here", "%s; revoke it in the other cluster too", name)
+			line(true, "revoked here", "%s; revoke it in the other cluster too, and do not reuse the name while it is listed", name)
 		}
 		line(r.Resyncs > 0, "resyncs", "%d", r.Resyncs)
 		line(r.Problem != "", "problem", "%s", r.Problem)

@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-const failOverHint = "cut off its clients and omit the --from options, which gives up its unmirrored writes"
+const failOverHint = "add --force to use this copy as it is, and lose the writes that it lacks"
 
 func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 	patience := mirror.Patience{Wait: mirror.WaitDefault, Force: c.Has("force")}
@@ -29,6 +29,8 @@ func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 		c.shell.hint = "run the command again, or with --undo; if one cluster is lost, mirror promote --force --from in the other gives up the writes that it lacks"
 	} else if errors.Is(err, mirror.ErrHolders) {
 		c.shell.hint = "stop that program, raise --max-wait, or add --force to proceed while it may still hold a lock, and lose its ephemeral nodes or leased keys"
+	} else if errors.Is(err, mirror.ErrPendingRevocation) {
+		c.shell.hint = "revoke that in the source too, and issue any replacement under another name; mirror switch --force revokes it in both clusters"
 	}
 	if err != nil {
 		return errors.New(err.Error()) // the usual hints would concern the wrong cluster or command
@@ -55,13 +57,18 @@ func (c *call) promoteMirror(path string) (err error) {
 			return err
 		}
 		withSource.Notify = func(mirror.Event) {}
+	}
+	if withSource != nil && !c.Has("force") {
 		can, err := withSource.CanSwitch(c.ctx)
 		_, unusable := errors.AsType[*mirror.SourceError](err)
 		switch {
 		case can:
 			return c.promoteBySwitch(withSource)
-		case isSourceDown(err), unusable && c.Has("force") && c.isStandby(path):
+		case isSourceDown(err):
 			silence = err
+		case errors.Is(err, mirror.ErrStopped):
+			c.shell.hint = "mirror switch copies those changes first, even a mistake; or " + failOverHint
+			return fmt.Errorf("nothing was promoted: %w", err)
 		case err != nil:
 			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + failOverHint
 			if unusable { // its error code would be taken for this cluster's
@@ -74,6 +81,7 @@ func (c *call) promoteMirror(path string) (err error) {
 	if err != nil {
 		return err
 	}
+	revoked := c.pendingRevocations(cl, c.shell.wholePath(path))
 	m, err := mirror.Promote(c.ctx, cl, c.shell.wholePath(path), gap, c.Has("force"), c.timeout)
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotReached):
@@ -90,24 +98,30 @@ func (c *call) promoteMirror(path string) (err error) {
 	}
 	skippedVersions := m.PromotedMS != 0 && !m.KeepVersions // levels below 12 record no time
 	c.out.Note("%s", mirror.Skipped(m.SequenceGap, skippedVersions))
+	for _, name := range revoked {
+		c.out.Note("%s stays revoked, even if the source has issued it again", name)
+	}
 	if withSource == nil {
 		if !m.Drained {
 			c.out.Note("the source may still accept writes; repeat this command with --from to make it read-only")
 		}
 		return nil
 	}
-	if silence != nil {
-		c.shell.hint = "cut off the source's clients, and repeat the command once the source responds"
-		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", silence)
+	err = silence
+	if err == nil {
+		err = withSource.Supersede(c.ctx, c.Has("force"))
 	}
-	if err := withSource.Supersede(c.ctx, c.Has("force")); err != nil {
-		c.shell.hint = "check the --from options, and repeat the command"
+	if err != nil {
+		c.shell.hint = "cut off the source's clients, check the --from options, and repeat the command once the source responds"
 		if errors.Is(err, mirror.ErrPromotedLater) {
 			c.shell.hint = "see mirror status in both clusters; with --force, clients lose the writes that only the source holds"
 		}
 		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", err)
 	}
 	c.out.Note("the source at %s rejects writes", withSource.Source.Address)
+	if !m.Drained {
+		c.out.Note("its locks and any unmirrored writes stay behind; cox --stale export there saves the writes")
+	}
 	return nil
 }
 
@@ -118,16 +132,12 @@ func isSourceDown(err error) bool {
 	return ofSource && ok && failed.ended != nil && !errors.Is(err, wire.CodeTooMany) && !errors.Is(err, wire.CodeBusy)
 }
 
-// isStandby reports whether the subtree at path is known not to have a successor with newer writes.
-func (c *call) isStandby(path string) bool {
-	cl, _, err := c.scopedCluster()
-	if err != nil {
-		return false
-	}
+// pendingRevocations returns the rights that were revoked in the standby at path, but not in its source.
+func (c *call) pendingRevocations(cl *client.Client, path string) []string {
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	m, err := mirror.Find(ctx, cl, c.shell.wholePath(path))
-	return err == nil && !m.Outgoing()
+	m, _ := mirror.Find(ctx, cl, path) // the promotion reports what is wrong
+	return m.Revoked
 }
 
 // promoteBySwitch promotes a standby whose source responds.

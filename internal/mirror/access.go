@@ -22,6 +22,10 @@ type Access interface {
 	Copy(source, target *client.Client, root string) error
 }
 
+// ErrPendingRevocation means that the source has a user or right that was revoked in the standby. A
+// revocation is only a name, so the source's may be a valid replacement.
+var ErrPendingRevocation = errors.New("a switch-over would delete from the source what was revoked only in the standby")
+
 var errAccessNeeded = errors.New("this mirror also copies the users, so the command needs an administrator outside any namespace")
 
 // sharesAccess reports whether users have been mirrored between the two clusters, in either direction.
@@ -54,6 +58,18 @@ func (s *switchOver) syncAccess(ctx context.Context) error {
 		return accessError(err)
 	}
 	return s.copyAccess()
+}
+
+// checkRevocations fails with [ErrPendingRevocation], unless the switch-over is forced. It must follow
+// syncAccess, which confirms the revocations that the source has made too.
+func (s *switchOver) checkRevocations(ctx context.Context) error {
+	if err := s.back.readSource(ctx); err != nil {
+		return err
+	}
+	if pending := s.to.record.Revoked; len(pending) > 0 && !s.Force {
+		return fmt.Errorf("%w: %s", ErrPendingRevocation, sample(pending))
+	}
+	return nil
 }
 
 // freezeAccess makes the users of a read-only source a copy of the target's, if they are mirrored.

@@ -4,12 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
 // ErrOutdatedSource means that the source has handed its subtree to another cluster, or is doing so.
 var ErrOutdatedSource = errors.New("the source may lack the latest writes")
+
+// ErrStopped means that a switch-over would copy changes that no running mirror is copying. The mirror
+// may have been stopped to protect the standby from them.
+var ErrStopped = errors.New("the mirror is stopped or stalled, and the source has changed since")
+
+// stoppedAfter is how long a checkpoint may stand still before its mirror counts as stopped.
+const stoppedAfter = 5 * heartbeatInterval
 
 // checkSourceCurrent fails with [ErrOutdatedSource] rather than replace the target with older data.
 func (l *link) checkSourceCurrent(ctx context.Context) error {
@@ -28,8 +37,8 @@ func (l *link) checkSourceCurrent(ctx context.Context) error {
 }
 
 // CanSwitch asks the source before a promotion, and reports whether [Mirror.Switch] can make the target
-// writable instead. It fails if [Mirror.Supersede] would reject the source afterwards, and with a
-// [SourceError] if it cannot open a session there.
+// writable instead. It fails if [Mirror.Supersede] would reject the source afterwards, with a
+// [SourceError] if it cannot open a session there, and with [ErrStopped].
 func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 	err := m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, Patience{})
@@ -40,9 +49,13 @@ func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 			return err
 		}
 		source, target := s.from, s.to
-		_, _, obstacle := plan(source, target)
+		next, _, obstacle := plan(source, target)
 		switch {
 		case target.is(wire.MirrorPromoted):
+		case obstacle == nil && next == freeze:
+			err := s.awaitMirror(ctx)
+			can = err == nil
+			return err
 		case obstacle == nil:
 			can = true
 		case target.record.Outgoing() && source.is(wire.MirrorPromoted): // the successor has the newer writes
@@ -53,4 +66,42 @@ func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 		return nil
 	})
 	return can, err
+}
+
+// awaitMirror waits until the target has the changes that the source has now, without copying any.
+func (s *switchOver) awaitMirror(ctx context.Context) error {
+	goal := s.source.LastZxid()
+	if current, err := s.targetIsCurrent(ctx); current || err != nil {
+		return err
+	}
+	advanced := time.Now()
+	for !s.to.holds(goal) {
+		if time.Since(advanced) > stoppedAfter {
+			return ErrStopped
+		}
+		if err := sleep.For(ctx, pollInterval); err != nil {
+			return err
+		}
+		before := s.to.record.Checkpoint
+		if err := s.back.readSource(ctx); err != nil {
+			return err
+		}
+		if s.to.record.Checkpoint != before {
+			advanced = time.Now()
+		}
+	}
+	return nil
+}
+
+// targetIsCurrent reports whether a mirror would find neither nodes nor users to copy.
+func (s *switchOver) targetIsCurrent(ctx context.Context) (bool, error) {
+	b, err := s.fetch(ctx, s.from.cluster, s.to.record.Checkpoint)
+	if err != nil || !b.Current || !b.To.Complete() || b.Listed != "" || len(b.Deltas) > 0 {
+		return false, err
+	}
+	if s.Access == nil || !s.sharesAccess() {
+		return true, nil
+	}
+	differences, err := s.Access.Differences(s.source, s.target)
+	return err == nil && differences == 0, err
 }

@@ -24,7 +24,7 @@ var ErrHolders = errors.New("the source would stay read-only for too long")
 // Patience says which of the source's sessions and leases a switch-over waits for.
 type Patience struct {
 	Wait  time.Duration // the longest timeout or TTL
-	Force bool          // ignore those with a longer one, rather than fail with [ErrHolders]
+	Force bool          // proceed rather than fail with [ErrHolders] or [ErrPendingRevocation]
 }
 
 // Switch makes the target writable and the source its standby, without losing a write. It starts from

@@ -22,6 +22,9 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err := s.syncAccess(ctx); err != nil {
 		return err
 	}
+	if err := s.checkRevocations(ctx); err != nil {
+		return err
+	}
 	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil { // needs the permission to promote
 		return err
 	}
@@ -79,7 +82,7 @@ func (s *switchOver) announceLeftovers(ctx context.Context) {
 	}
 }
 
-// sample lists the first few paths.
+// sample lists the first few paths or names.
 func sample(paths []string) string {
 	const shown = 5
 	if len(paths) > shown {

@@ -64,6 +64,9 @@ func (s *switchOver) promote(ctx context.Context) error {
 		if err := s.syncAccess(ctx); err != nil {
 			return err
 		}
+		for _, name := range s.to.record.Revoked {
+			s.announce(Event{"access", name + " was revoked at " + s.Target.Address + ", so it will be revoked in both clusters"})
+		}
 	}
 	err := s.send(ctx, c)
 	if errors.Is(err, client.ErrNotReached) { // a resynchronization has begun since the read

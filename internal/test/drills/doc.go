@@ -8,7 +8,7 @@
 //   - D1: No acknowledged write or revocation is discarded, or missing from a writable cluster, unless
 //     the operator accepted that loss. A reset from a superseded source never counts as accepted.
 //   - D2: The clusters are never both writable, except after a restore, a recovery, or a promotion that
-//     could not ask the source. A promotion with --from or a reset ends that.
+//     could not supersede the source. A promotion with --from or a reset ends that.
 //   - D3: The manual's steps lead from every state to a pair that mirrors and switches over.
 //   - D4: Following a message's advice keeps D1 to D3, and accepts only a loss that the message names.
 //

@@ -157,6 +157,7 @@ func (d *drill) repairPair() {
 		}
 		d.succeed(kept.other.operate("reset --from --force", true))
 	}
+	kept.repeatRevocations()
 	d.succeed(kept.other.operate("switch --from", false))
 	if !kept.other.writable() {
 		d.fail("D3: %s is read-only after a switch-over to it", kept.other.name)

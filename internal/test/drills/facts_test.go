@@ -163,7 +163,10 @@ func (s *site) revoke() {
 	if len(items) == 0 {
 		return
 	}
-	item := pick(s.drill, items)
+	s.revokeItem(pick(s.drill, items))
+}
+
+func (s *site) revokeItem(item string) {
 	kind, name := strings.Fields(item)[0], strings.Fields(item)[1]
 	args := []string{"user", "delete", name}
 	if kind == "token" {

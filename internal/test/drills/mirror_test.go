@@ -26,7 +26,11 @@ func (s *site) operate(command string, informed bool) result {
 	}
 	r := s.cox(args...)
 	asks := slices.Contains(words, "--from")
+	forced := slices.Contains(words, "--force")
 	switch {
+	case action == "promote" && forced && informed:
+		s.acceptFailover()
+		s.maySplit = !(asks && r.ok)
 	case action == "promote" && (!s.other.up() || !asks && informed):
 		s.acceptFailover()
 		s.maySplit = true
@@ -70,6 +74,21 @@ func (s *site) catchUp() {
 		s.check()
 		return maps.Equal(s.seen, s.other.seen)
 	})
+}
+
+// repeatRevocations revokes in s what is pending in its standby, as cox status advises.
+func (s *site) repeatRevocations() {
+	for _, pending := range s.other.record.Revoked {
+		words := strings.Fields(pending) // "user NAME", or "user NAME token default"
+		item := "user " + words[1]
+		if len(words) > 2 {
+			item = "token " + words[1]
+		}
+		if s.seen[item] {
+			s.revokeItem(item)
+			s.check()
+		}
+	}
 }
 
 // interruptSwitch kills a switch-over soon after it has frozen the source or promoted the target.
