@@ -18,15 +18,21 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// TestRecipesAreSharedWithRelease runs workers of the latest release beside today's, on servers of
+// TestRecipesAreSharedWithRelease runs workers of the latest releases beside today's, on servers of
 // either, and kills one of each. No job may be lost, early or done twice, and no limit exceeded.
 func TestRecipesAreSharedWithRelease(t *testing.T) {
+	for _, commit := range []string{level12Release, level13Release} {
+		t.Run(commit[:8], func(t *testing.T) { shareRecipesWith(t, commit) })
+	}
+}
+
+func shareRecipesWith(t *testing.T, commit string) {
 	source, err := filepath.Abs("worker/main.go")
 	check(t, err)
 	workers := t.TempDir()
-	run(t, releasedSource(t, level12Release), "go", "build", "-o", filepath.Join(workers, "old"), source)
+	run(t, releasedSource(t, commit), "go", "build", "-o", filepath.Join(workers, "old"), source)
 	run(t, "", "go", "build", "-o", filepath.Join(workers, "new"), source)
-	for name, servers := range map[string]string{"old servers": released(t, level12Release), "new servers": today(t)} {
+	for name, servers := range map[string]string{"old servers": released(t, commit), "new servers": today(t)} {
 		t.Run(name, func(t *testing.T) { shareRecipes(t, filepath.Join(servers, "coxswain"), workers) })
 	}
 }

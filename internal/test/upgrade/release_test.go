@@ -16,7 +16,7 @@ import (
 )
 
 // releases are the versions that a cluster can be upgraded from, as git names them.
-var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release}
+var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release, level13Release}
 
 // The releases, named after their newest feature level.
 const (
@@ -26,6 +26,7 @@ const (
 	level10Release = "50da10d9fd1062c2909e9192f0436085498f72e3"
 	level11Release = "1e8661df5128ba4b3307bea0901803bd8b433f45"
 	level12Release = "f9c47857031dfa0c64e3ec706383f0dd6bfcb981"
+	level13Release = "ea541d9074a626abf0717b6ef02f24c1eadd5ae0"
 )
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
