@@ -1,0 +1,26 @@
+// Package replay pins what Apply does at every feature level. It contains only tests.
+//
+// Replies are part of the state's digest, so every message, limit and condition in Apply is a stored
+// format. A server that applies an old log differently refuses its own data.
+//
+// A scenario is a fixed series of log entries: scripted for messages and limits, and seeded for the
+// combinations of conditions. Its file in testdata was recorded from a release. It lists the messages
+// that occur, and for each level a running checksum of all effects and digests. constants.txt covers
+// the limits that are too large to reach.
+//
+// # When a replay fails
+//
+// Undo the change, or put it behind a new feature level; see package state. To compare each result
+// with the release's, run this in both checkouts:
+//
+//	go test ./server/state/internal/replay -run TestReplay/quotas -v -args -replay.trace 13
+//
+// # Recording
+//
+// After changing a scenario, copy this directory into a checkout of the latest release, record there,
+// and copy testdata back:
+//
+//	go test ./server/state/internal/replay -run TestReplay -args -replay.record
+//
+// Record in the current source only for a new level. No line of an earlier level may change.
+package replay
