@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 )
 
 // fullTree applies transactions with headroom.
@@ -42,7 +41,6 @@ func sized(path string, mode Mode, bytes int) Op {
 // The model knows only the bound: usage stays within the headroom of the limit, or of its own lowest
 // value. Producers never keep a consumer out, and a leak ends exactly at the bound.
 func TestHeadroomIsBoundedAndKeptForHolds(t *testing.T) {
-	slow.Skip(t)
 	const root, holdBytes = "/namespaces/a", 1000
 	long := strings.Repeat("x", 600)
 	limits := map[string]struct {

@@ -23,7 +23,8 @@
 //
 // make simulate needs Linux, and is fastest with TMPDIR on tmpfs. TESTS selects TestLog (the log
 // alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession,
-// TestExpiry (time bounds), TestLongTTLOnSlowLinks or TestLongTTLOnSlowDisks (a TTL of one hour).
+// TestExpiry (time bounds), or for a TTL of one hour TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks
+// and TestLongTTLWithStalls.
 // A campaign of 40 or more seeds also requires the situations in situations_test.go.
 //
 // A seed reproduces its trace at the same commit:

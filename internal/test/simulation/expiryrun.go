@@ -129,6 +129,36 @@ func RunLongTTL(t *testing.T, cfg Config, p Pace, ttl time.Duration) *Result {
 	})
 }
 
+// RunLongTTLWithStalls is like [RunLongTTL] on slow disks that often start a log file or a snapshot.
+// Holders cannot renew while that stalls writes, so each stall may extend the TTL by a bounded time.
+func RunLongTTLWithStalls(t *testing.T, cfg Config, ttl time.Duration) *Result {
+	cfg.Extra = ttl
+	return simulate(t, cfg, func(t *testing.T, c *cluster) {
+		c.snapshotEntries, c.logFileBytes = expirySnapshotEntries, expiryLogFileBytes
+		r := newExpiryRun(t.Context(), c, SlowDisks)
+		if r == nil {
+			return
+		}
+		r.at(r.anyNode(), expiryTimeout, func(c *client.Client) { r.create(c, "/long", client.TTL(ttl)) })
+		var excused time.Duration
+		applied := time.Now()
+		r.truth.observe(func(*step) {
+			if pause := time.Since(applied); pause > stallMin {
+				r.note("write stall", uint64(pause.Milliseconds()))
+				excused += min(pause-usualPause, stallLossMax)
+			}
+			applied = time.Now()
+		})
+		due := r.changed["/long"].Add(ttl)
+		r.at(r.leader, expiryTimeout, r.overwriteMarks)
+		time.Sleep(time.Until(due))
+		if excused == 0 {
+			r.fail("no write has stalled, so this run checks nothing about stalls")
+		}
+		r.awaitDeletion("long TTL", "/long", due, bound{fixed: longTTLLateMax + excused})
+	})
+}
+
 // overwriteMarks writes until the leader has forgotten when it applied any earlier transaction.
 func (r *expiryRun) overwriteMarks(c *client.Client) {
 	for range overlay.ReaperMarks {

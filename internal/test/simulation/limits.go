@@ -157,8 +157,11 @@ const (
 
 // Runs that time expiries.
 const (
-	// Snapshots and new log files take several syncs, so they must not be much more frequent than
-	// in production.
+	// A pause of stallMin between commits on slow disks is a stall. It may extend a TTL by what
+	// exceeds usualPause, and at most by stallLossMax.
+	usualPause, stallMin, stallLossMax = time.Second, 2 * time.Second, 2600 * time.Millisecond
+	// Snapshots and new log files stall slow disks. With these sizes that happens every few minutes:
+	// less often than in the other runs, but far more often than in production.
 	expirySnapshotEntries, expiryLogFileBytes = 1000, 256 << 10
 	// shippedLogFileBytes is the size at which Dragonboat starts a new log file.
 	shippedLogFileBytes = 64 << 20

@@ -67,6 +67,10 @@ func TestExpiry(t *testing.T) {
 func TestLongTTLOnSlowLinks(t *testing.T) { testLongTTL(t, SlowLinks) }
 func TestLongTTLOnSlowDisks(t *testing.T) { testLongTTL(t, SlowDisks) }
 
+func TestLongTTLWithStalls(t *testing.T) {
+	overSeeds(t, 1+*runs/500, func(t *testing.T, cfg Config) *Result { return RunLongTTLWithStalls(t, cfg, time.Hour) })
+}
+
 func testLongTTL(t *testing.T, p Pace) {
 	overSeeds(t, 1+*runs/500, func(t *testing.T, cfg Config) *Result { return RunLongTTL(t, cfg, p, time.Hour) })
 }

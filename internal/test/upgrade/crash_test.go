@@ -50,23 +50,36 @@ func (s *site) dataDir() string {
 
 // resumeAfterCrash returns an error unless the watcher gets every change.
 func (s *site) resumeAfterCrash() error {
-	const prefix = "/crash/"
 	if s.Crash.Changes == 0 {
 		return nil
 	}
 	if err := s.resizeHistory(); err != nil {
 		return fmt.Errorf("resizing the history: %w", err)
 	}
+	if err := s.resumeAfterBurst(s.Crash.Changes, false); err != nil || s.Crash.SmallDisk {
+		return err
+	}
+	return s.resumeAfterBurst(s.Crash.Changes/10, true) // a snapshot holds only the newest history
+}
+
+// resumeAfterBurst crashes after a burst. With snapshot, the servers cannot replay it from their logs.
+func (s *site) resumeAfterBurst(changes int, snapshot bool) error {
+	const prefix = "/crash/"
 	before, err := s.etcd.Put(s.ctx, prefix, "")
 	if err != nil {
 		return fmt.Errorf("writing before the burst: %w", err)
 	}
-	keys := make([]string, s.Crash.Changes)
+	keys := make([]string, changes)
 	for i := range keys {
 		keys[i] = fmt.Sprintf("%s%0*d", prefix, s.Crash.KeyBytes, i%s.Crash.Keys)
 	}
 	if err := s.createKeys(keys); err != nil {
 		return fmt.Errorf("writing the burst: %w", err)
+	}
+	if snapshot {
+		if err := s.forceSnapshots(); err != nil {
+			return fmt.Errorf("waiting for a snapshot of the burst: %w", err)
+		}
 	}
 	if err := s.crashWhenIdle(); err != nil {
 		return err
