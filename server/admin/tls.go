@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -30,9 +31,6 @@ func ListenMixed(addr string, s *server.Server, config *tls.Config) (*Listener, 
 	return listenTLS(addr, s, config, true)
 }
 
-// silentMax bounds the connections of a mixed port that have not sent their first byte.
-const silentMax = 64
-
 func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool) (*Listener, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -44,7 +42,8 @@ func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool
 	}
 	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
 	if plaintext {
-		l.run(tlsfiles.NewMixedListener(budget.LimitSockets(listener), config, silentMax))
+		// As on the plain port, only a timeout bounds idle connections. A limit would let them delay probes.
+		l.run(tlsfiles.NewMixedListener(budget.LimitSockets(listener), config, math.MaxInt32))
 		return l, nil
 	}
 	if config.ClientAuth >= tls.VerifyClientCertIfGiven {
