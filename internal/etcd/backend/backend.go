@@ -83,8 +83,10 @@ type CallKind int
 const (
 	// ShortCall waits for no other client.
 	ShortCall CallKind = iota
-	// LongCall is a stream, or waits for a lock.
+	// LongCall is a stream.
 	LongCall
+	// LockWait waits for a lock or a leadership.
+	LockWait
 	// Renewals is a stream of lease renewals. It is admitted when other streams no longer are.
 	Renewals
 	// Release is a short call that deletes keys or gives up a lease, a lock or a leadership.
@@ -113,8 +115,8 @@ type Client interface {
 	Quorum() QuorumState
 	// LockedOut reports whether the client is anonymous although logins are required.
 	LockedOut() bool
-	// ChargeCall takes the memory for a [LongCall] or [Renewals] until release or the end of the
-	// connection. It fails if there is none.
+	// ChargeCall takes the memory for a [LongCall], [LockWait] or [Renewals] until release or the end
+	// of the connection. It fails if there is none.
 	ChargeCall(CallKind) (release func(), err error)
 	// AwaitCall is like ChargeCall for the other kinds. If there is no memory, the call waits for up to
 	// [RequestTimeout] to take one of the semaphore slots, which its connection has paid for. It fails
@@ -161,6 +163,9 @@ type Stream interface {
 	// Start is like Add without a revision, for a request that arrived earlier. Requests that have
 	// arrived together share one barrier.
 	Start(span kv.Span, arrival Arrival) (*kv.Watch, znode.Zxid, error)
+	// ResumePoint returns the revision to announce for a watch that Start has begun after the given
+	// one. A client that resumes there, or one revision later, misses no event.
+	ResumePoint(w *kv.Watch, after znode.Zxid) znode.Zxid
 	// Resume is like Add, for a watch that may come from a stream that has failed. If the server is
 	// full it fails with [wire.CodeBusy] for a while, so that the client tries another.
 	Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)

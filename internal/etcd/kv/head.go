@@ -118,3 +118,35 @@ func (w *Watch) resumeAt(v *View, next znode.Zxid) znode.Zxid {
 	}
 	return min(revision, max(v.Header(), next+1))
 }
+
+// Replays reports whether w would get events for a revision if it resumed there, and whether any of them
+// needs a previous version. It knows only the revisions that the history has.
+func (w *Watch) Replays(v *View, revision znode.Zxid) (events, previous, known bool) {
+	if revision > v.Revision || !v.History.CoversKeys(w.interval.dir, revision-1) {
+		return false, false, false
+	}
+	for zxid, changes := range v.History.KeysSince(w.interval.dir, revision-1) {
+		if zxid > revision {
+			break
+		}
+		for c := range changes {
+			if c.Old == c.New || !w.interval.contains(c.Path) {
+				continue
+			}
+			if w.needsPrevious(Event{Revision: zxid, New: c.New}) {
+				return true, true, true
+			}
+			events = true
+		}
+	}
+	return events, false, true
+}
+
+// newestReadable returns the highest revision that a request may read at. The response that creates a
+// watch can name the revision after the header, which changed no key. Apply does not accept that one.
+func (v *View) newestReadable() znode.Zxid {
+	if v.History != nil && v.Head.Changed {
+		return min(v.Header()+1, v.Revision)
+	}
+	return v.Header()
+}
