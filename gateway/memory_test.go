@@ -58,6 +58,16 @@ func TestFullServerKeepsHoldsAndStreams(t *testing.T) {
 	})
 }
 
+func TestFullServerAdmitsLockWaits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		holder, waiter := s.open(t, "?ttl=5s"), s.open(t, "?ttl=10m")
+		s.ask(t, "POST /v1/locks/a", "", holder).field(t, "hold")
+		s.fillMemory(t, budget.Connect)
+		s.run(t, []step{{"POST /v1/locks/a?wait=30s", "", waiter, 200, `"hold"`}})
+	})
+}
+
 func TestFullServerAdmitsNewClientsThatDelete(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -167,6 +168,7 @@ func (r *request) beginWait() (*wait, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.caller.priority = max(r.caller.priority, budget.Contend)
 	pooled, release, err := r.gateway.clients.share(r.ctx, r.caller.withoutSession())
 	if err != nil {
 		return nil, err

@@ -36,6 +36,7 @@ var etcdCalls = [...]struct {
 }{
 	etcd.ShortCall: {12 << 10, budget.Burst},
 	etcd.LongCall:  {24 << 10, budget.Ordinary},
+	etcd.LockWait:  {24 << 10, budget.Contend},
 	etcd.Renewals:  {32 << 10, budget.Resume},
 	etcd.Release:   {12 << 10, budget.Repair},
 }
@@ -91,7 +92,7 @@ func (c *etcdClient) AwaitCall(ctx context.Context, kind etcd.CallKind, slots ch
 func (c *etcdClient) admitLease() error {
 	h := c.newHolder()
 	defer h.Close()
-	return c.chargeOrClose(h, etcdCalls[etcd.Renewals].bytes, budget.Ordinary)
+	return c.chargeOrClose(h, etcdCalls[etcd.Renewals].bytes, budget.Contend)
 }
 
 func (c *etcdClient) chargeOrClose(h *budget.Holder, bytes int, priority budget.Priority) error {

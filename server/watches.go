@@ -264,8 +264,9 @@ func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) 
 			if class.held != nil {
 				c.admittedWatches = max(c.admittedWatches, class.held(t))
 			}
-		case *watch.Full, *watch.GroupFull:
+		case *watch.Full, *watch.GroupFull, *budget.Full:
 			if c.fitsWatchHeadroom(t, class) {
+				class.priority = max(class.priority, budget.Contend)
 				terms.Exempt = true
 				err = f(t.Under(terms))
 			}

@@ -11,10 +11,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
-// At --max-watches or a namespace's watch limit, a client can still replace a watch that has fired,
-// and wait for its turn in a queue. The headroom for that is counted per client, from the most
-// watches that it was admitted with. A shared one would be used up by the watches that a leaking
-// client restores after a failover.
+// At --max-watches, a namespace's watch limit or the memory limit, a client can still replace a watch
+// that has fired, and wait for its turn in a queue. The headroom for that is counted per client, from
+// the most watches that it was admitted with. A shared one would be used up by the watches that a
+// leaking client restores after a failover.
 const (
 	// watchesPerContender covers a semaphore's waiter, which watches its own node, its
 	// predecessor, the permits and their total.

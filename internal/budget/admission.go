@@ -11,13 +11,16 @@ import (
 type Priority int
 
 const (
-	// Ordinary is a new watch, stream, cache or lease.
+	// Ordinary is a new watch, stream or cache.
 	Ordinary Priority = iota
 	// Burst is a short call, which soon returns its memory. It is also rejected before it would get
 	// queued responses evicted.
 	Burst
 	// Connect is a new connection, which may have come to delete something.
 	Connect
+	// Contend is what a connected client needs to get a lock: a lease, a wait, or a watch on the
+	// contender ahead. It lasts up to the point at which data is rejected.
+	Contend
 	// Restore is a watch or stream that the cluster has already accepted.
 	Restore
 	// Resume keeps a session, lease or lock alive. Restored watches cannot take its part.
@@ -31,7 +34,7 @@ const (
 
 // reserveParts is how far each priority may fill the reserve, in 128ths of the memory limit. With
 // the pool, that makes 79% of the limit; the collector starts to struggle at 80% of a small one.
-var reserveParts = [Always]int64{Ordinary: 0, Burst: 2, Connect: 3, Restore: 6, Resume: 7, Repair: 8}
+var reserveParts = [Always]int64{Ordinary: 0, Burst: 2, Connect: 3, Contend: 4, Restore: 6, Resume: 7, Repair: 8}
 
 // Parts of the memory limit, as divisors. The package documentation has the rules that use them.
 const (

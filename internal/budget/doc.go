@@ -32,8 +32,9 @@
 // With a limit of 1 GiB, each priority is rejected once data and clients take this much. The rest
 // of the limit is for garbage collection, requests and snapshots.
 //
-//	715 MiB   Ordinary   new watches, streams and etcd leases
+//	715 MiB   Ordinary   new watches and streams
 //	739 MiB   Connect    new connections
+//	747 MiB   Contend    lock waits and etcd leases
 //	763 MiB   Restore    the watches of sessions that fail over
 //	771 MiB   Resume     their connections
 //	779 MiB   Repair     connections that release, delete or renew

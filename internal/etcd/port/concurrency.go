@@ -24,6 +24,7 @@ var allowances = [...]struct {
 }{
 	backend.ShortCall: {16, 1024, budget.Connect},
 	backend.LongCall:  {2, 16, budget.Connect},
+	backend.LockWait:  {1, 16, budget.Connect},
 	backend.Renewals:  {1, 16, budget.Repair},
 	backend.Release:   {16, 1024, budget.Repair},
 }
@@ -31,7 +32,7 @@ var allowances = [...]struct {
 func kindOf(method string, streaming bool) backend.CallKind {
 	switch method {
 	case "Lock", "Campaign":
-		return backend.LongCall
+		return backend.LockWait
 	case "DeleteRange", "LeaseRevoke", "Unlock", "Resign":
 		return backend.Release
 	case "LeaseKeepAlive":

@@ -47,7 +47,7 @@ func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
 		for range 10 {
 			must(0, renew(ctx, e, lease))
 		}
-		c.wantError(errorOf(e.Grant(ctx, 600)), rpctypes.ErrTooManyRequests)
+		must(e.Grant(ctx, 600))
 		must(e.Delete(ctx, "a"))
 		cancel()
 		poll.Eventually(t, "the memory is free again", func() bool { return open(c.ctx) == nil })
@@ -92,7 +92,7 @@ func TestLockWaitersAreChargedButAllowUnlocking(t *testing.T) {
 		for range 20 {
 			leases = append(leases, int64(must(e.Grant(c.ctx, 600)).ID))
 		}
-		c.fillShare(8)
+		c.fillShare(backend.LockWait, 8)
 		results := make(chan error, len(leases))
 		for _, lease := range leases {
 			go func() {
@@ -111,14 +111,39 @@ func TestLockWaitersAreChargedButAllowUnlocking(t *testing.T) {
 	})
 }
 
-// fillShare leaves the latest connection's namespace memory for only that many streams.
-func (c *cluster) fillShare(streams int) {
+func TestFullServerAdmitsLocksOfConnectedClients(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, withMemory(256<<20))
+		e := c.etcd(0)
+		must(e.Put(c.ctx, "data", ""))
+		time.Sleep(time.Minute) // virtual; the watches of a new connection have priority anyway
+		c.fillMemory(budget.Connect)
+		var contenders errgroup.Group
+		for range 30 {
+			lease := must(e.Grant(c.ctx, 600)).ID
+			contenders.Go(func() error {
+				err := e.ActiveConnection().Invoke(c.ctx, "/v3lockpb.Lock/Lock", &campaignRequest{Name: []byte("l"), Lease: int64(lease)}, new(lockResponse))
+				if err != nil {
+					return err
+				}
+				time.Sleep(time.Second) // virtual
+				return errorOf(e.Revoke(c.ctx, lease))
+			})
+		}
+		if err := contenders.Wait(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// fillShare leaves the latest connection's namespace memory for only that many calls of a kind.
+func (c *cluster) fillShare(kind backend.CallKind, calls int) {
 	client := must(c.accepted.Load().(backend.Conn).Client("", budget.Connect))
 	var releases []func()
-	for release, err := client.ChargeCall(backend.LongCall); err == nil; release, err = client.ChargeCall(backend.LongCall) {
+	for release, err := client.ChargeCall(kind); err == nil; release, err = client.ChargeCall(kind) {
 		releases = append(releases, release)
 	}
-	for _, release := range releases[:streams] {
+	for _, release := range releases[:calls] {
 		release()
 	}
 }
@@ -263,7 +288,7 @@ func TestFullServerAdmitsConnectionsThatDelete(t *testing.T) {
 		for err == nil {
 			_, err = c.etcd(0).Put(c.ctx, "a", "")
 			if err == nil {
-				c.fillShare(0)
+				c.fillShare(backend.LongCall, 0)
 			}
 		}
 		c.wantError(err, "share of --memory-limit")

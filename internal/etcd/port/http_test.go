@@ -26,6 +26,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -114,7 +115,7 @@ func TestHTTP2LogsInWithCertificate(t *testing.T) {
 func TestHTTP2ChargesJSONStreams(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := startHTTP2(t, 1, withMemory(64<<20))
-		c.fillShare(100)
+		c.fillShare(backend.LongCall, 100)
 		for range httpStreamsMax {
 			r := must(c.post(c.ctx, "/v3/watch", `{"create_request":{"key":"YQ=="}}`))
 			defer r.Body.Close()

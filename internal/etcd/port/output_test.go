@@ -72,7 +72,7 @@ func (c *cluster) dial(l *link) *grpc.ClientConn {
 func startNearShare(t *testing.T, valueBytes int) *cluster {
 	c := start(t, 1, withMemory(64<<20))
 	must(c.etcd(0).Put(c.ctx, "e/k", strings.Repeat("x", valueBytes)))
-	c.fillShare(100)
+	c.fillShare(backend.LongCall, 100)
 	return c
 }
 
