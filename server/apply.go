@@ -90,6 +90,7 @@ func (r *replica) applyEntry(entry []byte) {
 	if header.Server == r.me && header.Boot == r.boot && commands > 0 {
 		waiters, r.meter.proposed = r.proposer.Claim(header.Number)
 	}
+	footprint := r.st.Tree().Footprint()
 	for i := range commands {
 		var w waiter
 		if i < len(waiters) {
@@ -130,6 +131,7 @@ func (r *replica) applyEntry(entry []byte) {
 			r.closeRevoked() // after the reply: clients may revoke their own credentials
 		}
 	}
+	r.headroom.applied(len(waiters) > 0, footprint, r.st.Tree().Footprint())
 	r.counters.Inc(metric.EntriesApplied)
 	r.counters.Add(metric.CommandsApplied, commands)
 }

@@ -134,10 +134,16 @@ func (c *caller) refreshMembership() {
 // shed is like throttle, and audits a rejection.
 func (c *caller) shed(req *wire.Request, size int) string {
 	reason := c.throttle(req, size)
-	if reason != "" && c.principal.Audit != nil {
-		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, req), wire.CodeThrottled, 0, nil, &znode.Error{})
+	if reason != "" {
+		c.auditRejection(req, wire.CodeThrottled)
 	}
 	return reason
+}
+
+func (c *caller) auditRejection(req *wire.Request, code wire.Code) {
+	if c.principal.Audit != nil {
+		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, req), code, 0, nil, &znode.Error{})
+	}
 }
 
 // throttle returns why a write of the given size must be rejected under overload, at a key share or

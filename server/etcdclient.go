@@ -228,6 +228,9 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	if full := c.shed(outline, len(body)); full != "" {
 		return nil, etcdError(wire.CodeThrottled, full)
 	}
+	if !c.opFitsObserver(op, root, outline) {
+		return nil, etcdError(wire.CodeNoSpace, observerFullDetail)
+	}
 	w := &etcdWrite{client: c, bytes: len(body), renews: op.Renews(), call: ctx, done: make(chan struct{})}
 	if w.renews {
 		c.owner.renewer.Do(c.owner.expectReturn)

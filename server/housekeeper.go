@@ -157,6 +157,7 @@ func (h *housekeeper) finishBatch(b *batch) {
 		h.drainAfterStall()
 	}
 	b.Commands.SetCapacity(h.resources.capacity())
+	h.replica.headroom.full.Store(h.resources.isFullObserver())
 	if b.Periodic&proposer.Beat != 0 {
 		b.Commands.Beat(h.lease.beat(h.now()), h.resources.blocksWrites())
 	}

@@ -84,6 +84,9 @@ func (c *nativeConn) serve(body []byte) bool {
 		if full := c.shed(req, len(body)); full != "" {
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")
 		}
+		if !c.writeFitsObserver(req, len(body)) {
+			return c.rejectWrite(req, wire.CodeNoSpace, observerFullDetail)
+		}
 		if c.needsSuperUser(req) {
 			return c.rejectQuotaRequest(req)
 		}

@@ -54,6 +54,7 @@ type replica struct {
 	reaper     reaper.Reaper
 	timekeeper timekeeper.Keeper
 	turns      turnScheduler
+	headroom   observerHeadroom
 	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 
 	registered chan struct{} // closed when the state has recorded this boot

@@ -59,6 +59,8 @@ func (r *resources) shortage() (reason string) {
 
 func (r *resources) low() bool { return r.lowDisk.Load() || r.full.Load() }
 
+func (r *resources) isFullObserver() bool { return r.low() && r.replica.isObserver() }
+
 // blocksWrites reports whether this server must stop the cluster from accepting more data. An
 // observer never does, because no quorum depends on it.
 func (r *resources) blocksWrites() bool { return !r.replica.isObserver() && r.low() }
@@ -68,7 +70,7 @@ func (r *resources) capacity() int64 {
 	switch {
 	case r.replica.level() < state.LevelStrict:
 		return 0
-	case r.replica.isObserver() && r.low():
+	case r.isFullObserver():
 		return 1
 	case r.limits.Load().MemoryLimit == 0:
 		return 0

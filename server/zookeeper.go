@@ -176,6 +176,10 @@ func (c *zookeeperConn) dispatch(a zookeeper.Action, p pending, bytes int) bool 
 			c.client.GiveBack()
 			return c.handleRejected(p, wire.CodeThrottled, full)
 		}
+		if !c.writeFitsObserver(req, bytes) {
+			c.client.GiveBack()
+			return c.handleRejected(p, wire.CodeNoSpace, observerFullDetail)
+		}
 		return c.handleWrite(p, a.Write)
 	case zookeeper.Authenticate:
 		return c.addAuth(a)
