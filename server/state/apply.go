@@ -122,7 +122,7 @@ func (s *State) Step() []Effect {
 			want, revision = 6, d.Uint()
 		}
 		slack := session.Clock(session.MaxStepMS)
-		if fields > want && s.level >= LevelProgress {
+		if fields > want && s.level >= levelSlack {
 			want, slack = 7, session.Clock(d.Int())
 		}
 		if revision != Revision {
@@ -222,7 +222,7 @@ func (s *State) txn(owner session.ID) znode.Txn {
 		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
 		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths, SkipsVersions: s.level >= LevelSkips,
 		SparesReleases: s.level >= LevelSwitch, SharesParents: s.level >= LevelBulkDeletes,
-		KeepsPlaces: s.level >= LevelProgress,
+		KeepsPlaces: s.level >= levelQueuePlaces,
 	}
 }
 
@@ -330,7 +330,7 @@ func (s *State) advance(from, to, slack session.Clock, mark Mark) {
 		count = s.EphemeralCount
 	}
 	var advanced session.Advanced
-	if s.level >= LevelProgress {
+	if s.level >= levelSlack {
 		advanced = s.sessions.AdvanceWithSlack(from, to, slack, count)
 	} else {
 		advanced = s.sessions.AdvanceWithin(from, to, count)

@@ -191,7 +191,7 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	if failed != nil {
 		return nil, failed
 	}
-	if len(s.changes) == 0 && s.level >= LevelProgress && s.Superseded(view.Keys, false) != nil { // it has only read
+	if len(s.changes) == 0 && s.level >= levelReadOnly && s.Superseded(view.Keys, false) != nil { // it has only read
 		return nil, txn.Veto.Veto(view.Keys)
 	}
 	if own := len(s.changes); own > 0 {

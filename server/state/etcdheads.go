@@ -96,9 +96,9 @@ func rootAround(path string) string {
 }
 
 // emptyRevision returns the head for a keyspace whose latest events the servers cannot keep. Since
-// [LevelProgress], that revision exists by the end of the command, so a watch can start there.
+// [levelWatchableHeads], that revision exists by the end of the command, so a watch can start there.
 func (s *State) emptyRevision() znode.Zxid {
-	if s.level >= LevelProgress && s.zxid > 0 { // a new cluster is at [kv.FirstRevision] already
+	if s.level >= levelWatchableHeads && s.zxid > 0 { // a new cluster is at [kv.FirstRevision] already
 		s.reserved = s.zxid + 1
 	}
 	return s.zxid + 1
@@ -149,7 +149,7 @@ func (s *State) advanceHeads(changes []znode.Change) {
 				head.Deleted = append(head.Deleted, c.Path)
 				deletedBytes += len(c.Path)
 			}
-			if s.level >= LevelProgress {
+			if s.level >= levelWatchableHeads {
 				changeBytes += keyspace.ChangeBytes(c.Old, c.New)
 			}
 			tooLarge := deletedBytes > headBytesMax || changeBytes > keyspace.HeadBytesMax

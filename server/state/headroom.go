@@ -38,5 +38,5 @@ func acquires(req *wire.Request) bool {
 // Acquisitions get about half of what lies between that refusal and the limit for releases.
 func (s *State) FitsKeyHeadroom(user string, req *wire.Request) bool {
 	a := s.account(user, heldKeys)
-	return s.level >= LevelProgress && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9
+	return s.level >= levelHeadroom && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9
 }

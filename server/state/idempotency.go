@@ -99,7 +99,7 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	if limit.bytes > 0 && s.keysExhausted(r.user, limit.account) {
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
 	}
-	if s.level >= LevelProgress && req.Idempotency.Operation != "" {
+	if s.level >= levelHeadroom && req.Idempotency.Operation != "" {
 		limit.bytes = 0 // the key does not retain the results, such as a claimed queue item
 	}
 	before := s.zxid

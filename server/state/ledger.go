@@ -188,7 +188,7 @@ func (s *State) reserveSpent(a account) bool {
 	if !s.sessions.LowDisk() {
 		return false
 	}
-	if s.level >= LevelProgress && acquires(&s.request) {
+	if s.level >= levelHeadroom && acquires(&s.request) {
 		return a.used >= fullClaimReserveBytes
 	}
 	return a.used >= fullReserveBytes

@@ -27,7 +27,7 @@ const (
 	LevelEtcd                         // etcd clients can write: see [Batch.Etcd]
 	LevelBreaks                       // guards and idempotency keys hold across a break in history: see breaks.go
 	LevelHeads                        // each etcd keyspace has its own revision: see etcdheads.go
-	LevelProgress                     // a watch can start at the revision of any etcd header: see etcdheads.go
+	LevelProgress                     // work that has begun can finish at a limit; the aliases below name its rules
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -54,6 +54,18 @@ const (
 	LevelBulkDeletes = LevelHeads // see [znode.Txn].SharesParents and [deletions.Record.AddMany]
 
 	LevelOffers = LevelHeads // see package consensus/internal/offers
+
+	levelHeadroom = LevelProgress // see [znode.Txn].Headroom and [State.FitsKeyHeadroom]
+
+	levelSlack = LevelProgress // see [Batch.AdvanceWithSlack]
+
+	levelQueuePlaces = LevelProgress // see [znode.Txn].KeepsPlaces
+
+	levelWatchableHeads = LevelProgress // a watch can start at any etcd header: see etcdheads.go
+
+	levelRevocations = LevelProgress // see mirroraccess.go
+
+	levelReadOnly = LevelProgress // a freeze is retryable, and superseded data unreadable: see readonly.go
 
 	LevelNewest = LevelProgress // the newest one that this release knows
 )
@@ -145,7 +157,7 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 	if from < LevelBreaks {
 		s.forgetDeletions("/")
 	}
-	if from < LevelProgress && to >= LevelHeads {
+	if from < levelWatchableHeads && to >= LevelHeads {
 		s.startHeads()
 	}
 	if from < LevelIdentity {

@@ -73,7 +73,7 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 		s.addCopier(&s.mirrors[i], by)
 	}
 	switch m := &s.mirrors[i]; {
-	case c.Action == wire.MirrorConfirm && s.level >= LevelProgress:
+	case c.Action == wire.MirrorConfirm && s.level >= levelRevocations:
 		return confirmRevocation(txn.Caller, m, c.Problem)
 	case c.Action == wire.MirrorPromote:
 		return s.promote(txn, m, c)
@@ -144,7 +144,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 			m.Successor, m.Access = old.Successor, old.Access
 		}
 		// The same pair, even after a restore, still shares its users and must not revive revoked ones.
-		if s.level >= LevelProgress && (old.Source.Related(m.Source) || old.Successor.Cluster.Related(m.Source)) {
+		if s.level >= levelRevocations && (old.Source.Related(m.Source) || old.Successor.Cluster.Related(m.Source)) {
 			m.Access, m.Revoked = old.Access, old.Revoked
 		}
 	}

@@ -36,7 +36,7 @@ func (s *State) claimAccess(by session.ID, m *wire.MirrorState) *znode.Error {
 
 // addCopier lets a mirror's session change users, in place of the oldest one if necessary.
 func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
-	if s.level < LevelProgress || m.Phase != wire.MirrorStandby || slices.Contains(m.Copiers, uint64(id)) {
+	if s.level < levelRevocations || m.Phase != wire.MirrorStandby || slices.Contains(m.Copiers, uint64(id)) {
 		return
 	}
 	m.Copiers = append(slices.Clip(m.Copiers), uint64(id))
@@ -46,7 +46,7 @@ func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
 // accessMirror returns the record that makes the cluster's users a copy of another's, or nil.
 func (s *State) accessMirror() *wire.MirrorState {
 	for i := range s.mirrors {
-		if m := &s.mirrors[i]; m.Access && m.Phase != wire.MirrorPromoted && s.level >= LevelProgress {
+		if m := &s.mirrors[i]; m.Access && m.Phase != wire.MirrorPromoted && s.level >= levelRevocations {
 			return m
 		}
 	}

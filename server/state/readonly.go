@@ -64,7 +64,7 @@ func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == acc
 func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.Error {
 	e := &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: detail}
 	switch {
-	case s.level < LevelProgress:
+	case s.level < levelReadOnly:
 	case m.Phase == wire.MirrorFrozen:
 		e.Code = znode.CodeThrottled
 	case m.Phase == wire.MirrorPromoting:
@@ -78,7 +78,7 @@ func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.E
 // promotionAdvice returns how to end a standby. Lower levels have recorded old, which suggests a
 // promotion, although that leaves a running source writable.
 func (s *State) promotionAdvice(old string) string {
-	if s.level < LevelProgress {
+	if s.level < levelReadOnly {
 		return old
 	}
 	return "cox mirror switch makes a standby writable"
@@ -99,7 +99,7 @@ func (s *State) Superseded(path string, below bool) *wire.MirrorState {
 // vetoSuperseded rejects a write whose reads, conditions or failure would reveal a superseded subtree.
 // Holders may still delete their nodes.
 func (s *State) vetoSuperseded(id session.ID, req *wire.Request) *znode.Error {
-	if s.level < LevelProgress || len(s.mirrors) == 0 {
+	if s.level < levelReadOnly || len(s.mirrors) == 0 {
 		return nil
 	}
 	index := 0

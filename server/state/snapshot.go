@@ -441,9 +441,9 @@ func (l *restorer) value(d *wire.Decoder) error {
 		l.state.heads.decode(d)
 	case section == sectionElection && l.state.level >= LevelHeads:
 		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
-	case section == sectionSlack && l.state.level >= LevelProgress:
+	case section == sectionSlack && l.state.level >= levelSlack:
 		want, l.extraSlack = 2, session.Clock(d.Int())
-	case section == sectionOverdraft && l.state.level >= LevelProgress:
+	case section == sectionOverdraft && l.state.level >= levelHeadroom:
 		want, l.overdrafts = overdraftFields, append(l.overdrafts, decodeOverdraft(d))
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {

@@ -192,7 +192,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 
 // limitSpace sets the limits on the growth of the tree.
 func (s *State) limitSpace(txn *znode.Txn) {
-	txn.Headroom = s.level >= LevelProgress
+	txn.Headroom = s.level >= levelHeadroom
 	if txn.Strict {
 		txn.Full, txn.Capacity = s.sessions.LowDisk(), s.capacity
 	}

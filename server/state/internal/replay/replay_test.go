@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -68,6 +69,7 @@ func since(first state.Level) (levels []state.Level) {
 }
 
 func TestReplay(t *testing.T) {
+	debug.SetGCPercent(400) // saves a quarter of the time
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
