@@ -19,9 +19,6 @@ const (
 	// wakeMin is the fewest waiters that are woken by a write. A departure from the line wakes one.
 	wakeMin = 2
 
-	// sequenceDigits is the width of sequence numbers below ten billion.
-	sequenceDigits = 10
-
 	// backoffFactor is how much each conflict lengthens the delay before a retry, up to backoffMax.
 	// That is enough for a few thousand writers with a round trip of a millisecond.
 	backoffFactor = 4

@@ -52,7 +52,7 @@ func sampleLine(ctx context.Context, c *client.Client, line, before string, leve
 			end, _ = strconv.ParseInt(own, 10, 64)
 		}
 		// Foreign contenders have unique prefixes, and longer numbers do not sort bytewise.
-		if len(digits) != sequenceDigits || end >= 1e10 || !strings.HasPrefix(page.Children[len(page.Children)/2].Name, prefix) {
+		if len(digits) != layout.SequenceDigits || end >= 1e10 || !strings.HasPrefix(page.Children[len(page.Children)/2].Name, prefix) {
 			limit = min(4*limit, linePageMax)
 			continue
 		}
@@ -107,5 +107,5 @@ func lastInRange(ctx context.Context, c *client.Client, line, prefix string, kno
 }
 
 func sequentialName(prefix string, n int64) string {
-	return fmt.Sprintf("%s%0*d", prefix, sequenceDigits, n)
+	return fmt.Sprintf("%s%0*d", prefix, layout.SequenceDigits, n)
 }

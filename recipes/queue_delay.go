@@ -14,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/writekey"
 )
@@ -28,8 +29,8 @@ import (
 //	500-0000000007-retry-0000000003              500-0000000007, returned after its third delivery
 const (
 	notDueName   = "not-due"
-	delayedInfix = "-0000000000-delayed-"
-	retryInfix   = "-retry-"
+	delayedInfix = "-0000000000" + layout.DelayedInfix
+	retryInfix   = layout.RetryInfix
 )
 
 // DelayMax is the longest delay of a queue item, about 34 years.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -45,7 +46,7 @@ func readFit(ctx context.Context, c *client.Client, semaphore string, limit int)
 	for i, request := range queue.Children {
 		n := permitsOf(request.Data)
 		// Longer numbers do not sort bytewise.
-		ordered := strings.HasPrefix(request.Name, waitPrefix) && len(request.Name) == len(waitPrefix)+sequenceDigits
+		ordered := strings.HasPrefix(request.Name, waitPrefix) && len(request.Name) == len(waitPrefix)+layout.SequenceDigits
 		if !ordered || isUnreadable(request) || n > spare {
 			return fit{requests: queue.Children[:i]}, nil
 		}

@@ -56,7 +56,7 @@ func (w connWatches) waitsFor(path string) bool {
 		path, parent,
 		nodepath.Join(path, layout.WaitersName), nodepath.Join(parent, layout.WaitersName),
 		nodepath.Join(path, layout.ConsumersName),
-		path + "-__lock__", // kazoo's semaphore
+		path + layout.KazooQueueSuffix,
 	}, w.queuedIn)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/layout"
 )
 
 // raisedCounterMax leaves room for all later writes and gaps: see [Record.hasHeadroom].
@@ -20,8 +21,8 @@ type Counters struct {
 // SequenceOf returns the number that a sequential create may have appended to the name at path. It ignores
 // numbers without two leading zeros, which are more likely timestamps or telephone numbers.
 func SequenceOf(path string) (sequence int64, ok bool) {
-	path = withoutDelay(path)
-	digits := path[max(len(path)-10, 0):]
+	path = layout.WithoutDelay(path)
+	digits := path[max(len(path)-layout.SequenceDigits, 0):]
 	n, err := strconv.ParseUint(digits, 10, 64)
 	return int64(n), err == nil && strings.HasPrefix(digits, "00")
 }

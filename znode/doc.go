@@ -122,7 +122,7 @@
 // # What it does not do
 //
 // It knows no sessions (an owner is a number) and no watches (it reports each
-// [Change]), has no access control yet (see [Record]), no encoding, and no time but
+// [Change]), and has no encoding, and no time but
 // that of a [Txn]. The caller assigns the zxids and asks for expired nodes. The tree
 // keeps no history.
 package znode

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -34,7 +35,7 @@ func deadlineOf(n *Node) deadline {
 		return deadline{}
 	}
 	d := deadline{Lane: n.Lane(), lastMS: last, at: n.at}
-	if isDeliverable(nodepath.Parent(n.at.path)) {
+	if layout.IsDeliverable(nodepath.Parent(n.at.path)) {
 		d.added = n.czxid
 	}
 	return d

@@ -66,9 +66,6 @@ const (
 	// the first child in it" of a slow client.
 	ContainerUnusedMS = 5 * 60 * 1000
 
-	// suffixDigits is the least width of a sequential suffix (rule M-4).
-	suffixDigits = 10
-
 	// maxSuffixDigits is the width of the largest 64-bit suffix. The prefix of
 	// a sequential create must leave this much room below the limit, so that
 	// whether a prefix is legal does not depend on the parent's counter.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -178,9 +179,9 @@ func clip(path string) string {
 // withSuffix returns prefix with n appended in at least ten digits (rules M-1, M-4).
 func withSuffix(prefix string, n int64) string {
 	digits := strconv.AppendInt(make([]byte, 0, maxSuffixDigits), n, 10)
-	b := make([]byte, 0, len(prefix)+max(suffixDigits, len(digits)))
+	b := make([]byte, 0, len(prefix)+max(layout.SequenceDigits, len(digits)))
 	b = append(b, prefix...)
-	for range suffixDigits - len(digits) {
+	for range layout.SequenceDigits - len(digits) {
 		b = append(b, '0')
 	}
 	return string(append(b, digits...))

@@ -15,44 +15,11 @@ import (
 // which would be a claim or a delay. A delayed item is always a new node, whose first child is its
 // only delay.
 
-const (
-	priorityDigits = 3
-	sequenceDigits = 10
-)
-
-// isQueueItem reports whether path has the form QUEUE/items/500-0000000007.
-func isQueueItem(path string) bool {
-	priority, sequence, _ := strings.Cut(nodepath.Name(path), "-")
-	return nodepath.Name(nodepath.Parent(path)) == layout.ItemsName &&
-		len(priority) == priorityDigits && len(sequence) >= sequenceDigits && isDigits(priority) && isDigits(sequence)
-}
-
-func isDigits(s string) bool { return strings.Trim(s, "0123456789") == "" }
-
-// withoutDelay removes what recipes.Queue appends to the name of a delayed item.
-func withoutDelay(path string) string {
-	name := nodepath.Name(path)
-	kept, _, _ := strings.Cut(name, "-delayed-")
-	kept, _, _ = strings.Cut(kept, "-retry-")
-	return path[:len(path)-len(name)+len(kept)]
-}
-
-// isDeliverable reports whether consumers take the node at path for an item. Other programs may
-// choose their own names, which only need a sequence number.
-func isDeliverable(path string) bool {
-	slash := strings.LastIndexByte(path, '/')
-	if !strings.HasSuffix(path[:slash], "/"+layout.ItemsName) {
-		return false
-	}
-	sequence := path[strings.LastIndexByte(path, '-')+1:]
-	return len(sequence) >= sequenceDigits && isDigits(sequence)
-}
-
 // hasBecomeDue reports whether n is a delayed item whose delay has ended, and that has not been
 // claimed since.
 func (n *Node) hasBecomeDue() bool {
 	path := n.at.path
-	return n.Created() == 1 && n.children() == 0 && isDeliverable(path) && withoutDelay(path) != path
+	return n.Created() == 1 && n.children() == 0 && layout.IsDeliverable(path) && layout.WithoutDelay(path) != path
 }
 
 // availableSince returns the transaction that first made the item n ready.
@@ -99,15 +66,15 @@ func newReadyItems() readyItems {
 
 func readyItemOf(n *Node) readyItem {
 	item := readyItem{queue: nodepath.Parent(n.at.path), priority: n.Name(), since: n.availableSince(), at: n.at}
-	if isQueueItem(withoutDelay(n.at.path)) {
-		item.priority = item.priority[:priorityDigits+len("-")]
+	if layout.IsPlainItem(layout.WithoutDelay(n.at.path)) {
+		item.priority = item.priority[:layout.PriorityDigits+len("-")]
 	}
 	return item
 }
 
 // move follows a node from version old to version next, either of which may be nil.
 func (r *readyItems) move(old, next *Node) {
-	if !isDeliverable(cmp.Or(old, next).at.path) {
+	if !layout.IsDeliverable(cmp.Or(old, next).at.path) {
 		return
 	}
 	if old != nil && old.children() == 0 {

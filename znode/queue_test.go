@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/layout"
 )
 
 // TestReadyItemsModel compares the index with a list to which items are appended when they become
@@ -56,7 +58,7 @@ func TestReadyItemsModel(t *testing.T) {
 				apply(Op{Kind: OpDeleteTree, Path: it.path})
 				list = slices.Delete(list, at, at+1)
 			case choice == 2:
-				retried := fmt.Sprintf("%s-retry-%010d", withoutDelay(it.path), step)
+				retried := fmt.Sprintf("%s-retry-%010d", layout.WithoutDelay(it.path), step)
 				apply(Op{Kind: OpDeleteTree, Path: it.path}, create(retried+"/not-due"))
 				it.path, it.child = retried, "/not-due"
 			default:

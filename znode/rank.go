@@ -138,14 +138,13 @@ func (tr *traits) marksHold(n *Node) bool {
 // recipe, and otherwise "". That lock counts as the result that will follow: a step must not start
 // unless it can be recorded, because released clients would repeat it.
 func (t *Tree) startsOnce() (lock string) {
-	const keyPrefix = "key-"
 	for _, s := range t.undo {
-		if s.old != nil || s.new.Kind() != Container || !strings.HasPrefix(s.new.Name(), keyPrefix) {
+		if s.old != nil || s.new.Kind() != Container || !strings.HasPrefix(s.new.Name(), layout.OnceKeyPrefix) {
 			continue
 		}
-		if root, ok := strings.CutSuffix(s.in.path, "/locks"); ok {
-			t.Children(root+"/results", "", func(name string, result *Node) bool {
-				if result.Kind() == TTL && strings.HasPrefix(name, keyPrefix) {
+		if root, ok := strings.CutSuffix(s.in.path, "/"+layout.OnceLocksName); ok {
+			t.Children(root+"/"+layout.OnceResultsName, "", func(name string, result *Node) bool {
+				if result.Kind() == TTL && strings.HasPrefix(name, layout.OnceKeyPrefix) {
 					lock = s.new.at.path
 				}
 				return false

@@ -1,5 +1,7 @@
 package znode
 
+import "github.com/coxswain-io/coxswain/internal/layout"
+
 // These values are part of feature level 9.
 const (
 	// releaseNodesMax bounds the nodes that one [Tree.Release] rewrites, to about 20 ms.
@@ -100,9 +102,9 @@ func (txn *Txn) skipsSequence(n *Node) bool {
 		return n.Created() > 0
 	}
 	if txn.SkipsVersions {
-		return !isQueueItem(withoutDelay(n.at.path))
+		return !layout.IsPlainItem(layout.WithoutDelay(n.at.path))
 	}
-	return !txn.Breaks || !isQueueItem(n.at.path)
+	return !txn.Breaks || !layout.IsPlainItem(n.at.path)
 }
 
 // RenumberTTLNodes gives every TTL node the zxid z, so that guards on its earlier zxids fail. It

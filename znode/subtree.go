@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
@@ -151,7 +152,7 @@ func checkFencesStayDistinct(op *Op, from []*place) *Error {
 	}
 	contended := map[string]bool{}
 	for _, p := range from {
-		if p.node.Kind() != Ephemeral || len(p.path)-len(strings.TrimRight(p.path, "0123456789")) < sequenceDigits {
+		if p.node.Kind() != Ephemeral || len(p.path)-len(strings.TrimRight(p.path, "0123456789")) < layout.SequenceDigits {
 			continue
 		}
 		queue := nodepath.Parent(p.path)

@@ -45,9 +45,6 @@ var markers = map[string]struct{ exclusive, shared string }{
 // hide it from released clients.
 const aliasID = "coxswain"
 
-// sequenceDigits is the minimum width of a sequence number.
-const sequenceDigits = 10
-
 // Contender is the parsed name of a node in a wait queue.
 type Contender struct {
 	Prefix   string
@@ -59,7 +56,7 @@ type Contender struct {
 // SplitSequence splits a node name before its sequence number, which is empty if there is none.
 func SplitSequence(name string) (prefix, sequence string) {
 	prefix = strings.TrimRight(name, "0123456789")
-	if len(name)-len(prefix) < sequenceDigits {
+	if len(name)-len(prefix) < SequenceDigits {
 		return name, ""
 	}
 	return prefix, name[len(prefix):]
@@ -125,7 +122,7 @@ func (c Contender) Alias(library string) string {
 	if prefix == "" || err != nil {
 		return ""
 	}
-	return fmt.Sprintf("%s%0*d", prefix, sequenceDigits, n+1)
+	return fmt.Sprintf("%s%0*d", prefix, SequenceDigits, n+1)
 }
 
 // IgnoredBy returns a library that contends among the sibling nodes names and, by default, ignores

@@ -16,6 +16,6 @@ func IsItem(path string) bool {
 	name := nodepath.Name(path)
 	priority, _, _ := strings.Cut(name, "-")
 	sequence := name[strings.LastIndexByte(name, '-')+1:]
-	return MayHoldItems(nodepath.Parent(path)) && len(priority) == 3 && len(sequence) >= 10 &&
-		strings.Trim(priority+sequence, "0123456789") == ""
+	return MayHoldItems(nodepath.Parent(path)) && len(priority) == PriorityDigits && len(sequence) >= SequenceDigits &&
+		isDigits(priority+sequence)
 }

@@ -15,12 +15,10 @@ const (
 	WaitersName   = "queue"     // of a semaphore
 	PermitsName   = "permits"   // likewise
 	PermitPrefix  = "permit-"   // a child of PermitsName
-	ItemsName     = "items"     // of a queue
 	ConsumersName = "consumers" // of a queue
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
 	ClaimName     = "claim"     // of a queue item
-	MarkName      = "held"      // of a lock with a lock-delay
-	DelayName     = "delay"     // likewise
+	DelayName     = "delay"     // of a lock with a lock-delay
 )
 
 // HTTPSessionPrefix starts the name that the gateway gives a session whose client chose none.

@@ -11,7 +11,7 @@ const VersionPrefix = "v-"
 
 // VersionName returns the name of a configuration's version, padded like a sequential node.
 func VersionName(number int64) string {
-	return fmt.Sprintf("%s%0*d", VersionPrefix, sequenceDigits, number)
+	return fmt.Sprintf("%s%0*d", VersionPrefix, SequenceDigits, number)
 }
 
 // ParseVersion reverses [VersionName]. It returns 0 for any other name.

@@ -43,10 +43,6 @@ const (
 	// notificationBytes estimates the size of an event without its path and data, in bytes.
 	notificationBytes = 64
 
-	// lineDigits is the usual length of a sequential node's numeric suffix. Longer numbers do not
-	// sort in name order.
-	lineDigits = 10
-
 	// chunkLen is the number of changes that the ring allocates at a time (14 KiB).
 	chunkLen = 256
 

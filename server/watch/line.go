@@ -3,6 +3,7 @@ package watch
 import (
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -14,7 +15,7 @@ import (
 func NextInLine(tree *znode.Tree, path string) (first *znode.Node) {
 	line, name := nodepath.Parent(path), nodepath.Name(path)
 	prefix := strings.TrimRight(name, "0123456789")
-	if len(name)-len(prefix) != lineDigits {
+	if len(name)-len(prefix) != layout.SequenceDigits {
 		return nil
 	}
 	tree.Children(line, "", func(next string, n *znode.Node) bool {

@@ -1,0 +1,60 @@
+package layout
+
+import (
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// This file is frozen. Apply depends on everything in it, so a change would make servers refuse their
+// own logs. Add nothing either: the tree must learn no further recipe.
+
+// SequenceDigits is the minimum width of a sequence number (rule M-4). Longer numbers do not sort in
+// name order.
+const SequenceDigits = 10
+
+// MarkName is the child that the holder of a lock with a lock-delay creates.
+const MarkName = "held"
+
+// A Once has the nodes PATH/locks/key-KEY and PATH/results/key-KEY.
+const (
+	OnceLocksName   = "locks"
+	OnceResultsName = "results"
+	OnceKeyPrefix   = "key-"
+)
+
+// A queue item is QUEUE/items/PRIORITY-SEQUENCE. If it was delayed, an infix and a number follow.
+const (
+	ItemsName      = "items"
+	PriorityDigits = 3
+	DelayedInfix   = "-delayed-"
+	RetryInfix     = "-retry-"
+)
+
+// IsPlainItem reports whether path has the form QUEUE/items/500-0000000007.
+func IsPlainItem(path string) bool {
+	priority, sequence, _ := strings.Cut(nodepath.Name(path), "-")
+	return nodepath.Name(nodepath.Parent(path)) == ItemsName &&
+		len(priority) == PriorityDigits && len(sequence) >= SequenceDigits && isDigits(priority) && isDigits(sequence)
+}
+
+func isDigits(s string) bool { return strings.Trim(s, "0123456789") == "" }
+
+// WithoutDelay removes what recipes.Queue appends to the name of a delayed item.
+func WithoutDelay(path string) string {
+	name := nodepath.Name(path)
+	kept, _, _ := strings.Cut(name, DelayedInfix)
+	kept, _, _ = strings.Cut(kept, RetryInfix)
+	return path[:len(path)-len(name)+len(kept)]
+}
+
+// IsDeliverable reports whether consumers take the node at path for an item. Other programs may
+// choose their own names, which only need a sequence number.
+func IsDeliverable(path string) bool {
+	slash := strings.LastIndexByte(path, '/')
+	if !strings.HasSuffix(path[:slash], "/"+ItemsName) {
+		return false
+	}
+	sequence := path[strings.LastIndexByte(path, '-')+1:]
+	return len(sequence) >= SequenceDigits && isDigits(sequence)
+}
