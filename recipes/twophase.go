@@ -47,8 +47,9 @@ import (
 // transaction.
 //
 // Begin and the decision cost one write each, Vote a read and a write, and Done two reads and a
-// write. Await uses one watch and wakes once; Decide wakes at most once per vote. At a watch limit
-// they poll once a second. Begin reserves the space for the decision.
+// write. Await uses one watch and wakes once; Decide reads the missing votes together, and wakes
+// about log n times for n participants. At a watch limit they poll once a second.
+// Begin reserves the space for the decision.
 //
 // A TwoPhase is stateless and safe for concurrent use. Unlike the recipe in ZooKeeper's
 // documentation, it includes recovery.
@@ -242,19 +243,51 @@ func (t *TwoPhase) awaitDecision(
 // decide aborts on a no vote and commits if all votes are yes. If a vote is missing, it waits for
 // that vote or for another process to decide.
 func (t *TwoPhase) decide(ctx context.Context, p transactionRecord, changed wakeup) error {
+	var unknown []string
 	var checks []client.Op
 	for _, participant := range p.Participants {
 		path := vote(p.path, participant)
-		text, err := t.awaitVote(ctx, path, changed)
-		switch {
-		case err != nil || text == "":
-			return err
-		case text != yesVote:
-			return ignoreConflict(t.writeDecision(ctx, p, Aborted))
-		}
+		unknown = append(unknown, path)
 		checks = append(checks, client.CheckOp(path, client.IfData([]byte(yesVote))))
 	}
+	for len(unknown) > 0 {
+		missing, refused, err := t.readVotes(ctx, unknown)
+		if err != nil {
+			return err
+		}
+		if refused {
+			return ignoreConflict(t.writeDecision(ctx, p, Aborted))
+		}
+		unknown = missing
+		if len(missing) > 0 {
+			// On average half of the others precede a random one, in whatever order they vote.
+			text, err := t.awaitVote(ctx, missing[rand.N(len(missing))], changed)
+			if err != nil || text == "" {
+				return err
+			}
+		}
+	}
 	return ignoreConflict(t.writeDecision(ctx, p, Committed, checks...))
+}
+
+// readVotes returns those of paths that have no vote, or reports that one is not yes.
+func (t *TwoPhase) readVotes(ctx context.Context, paths []string) (missing []string, refused bool, err error) {
+	reads := make([]client.ReadOp, len(paths))
+	for i, path := range paths {
+		reads[i] = client.GetOf(path)
+	}
+	votes, _, err := t.c.MultiRead(ctx, reads, local) // it follows a linearizable read
+	for i, v := range votes {
+		switch {
+		case v.Err != nil && !errors.Is(v.Err, client.ErrNoNode):
+			return nil, false, v.Err
+		case len(v.Data) == 0:
+			missing = append(missing, paths[i])
+		case string(v.Data) != yesVote:
+			return nil, true, nil
+		}
+	}
+	return missing, false, err
 }
 
 // awaitVote returns the vote of a participant; "" if the transaction has changed first.
