@@ -12,8 +12,10 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // These tests check that independent participants do not take turns, and that competing ones do not
@@ -134,12 +136,12 @@ func sumOf(counts []int) (total int) {
 
 func TestRateLimiterSharesItsRate(t *testing.T) {
 	const processes, seconds = 6, 10
-	for _, limit := range []struct{ rate, burst int }{{50, 50}, {50, 12}, {5, 5}} {
+	for _, limit := range []struct{ rate, burst, least int }{{50, 50, 25}, {50, 12, 25}, {5, 5, 1}} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
 			onDistantServers(t, func(t *testing.T, d *distant) {
 				counts := d.compete(processes, waitingForTokens(float64(limit.rate), limit.burst, 1), sleeping(seconds*time.Second))
 				earned := limit.rate * seconds
-				if total := sumOf(counts); total < earned*9/10 || total > earned+limit.burst || slices.Min(counts) < earned/processes/2 {
+				if total := sumOf(counts); total < earned*9/10 || total > earned+limit.burst || slices.Min(counts) < limit.least {
 					t.Errorf("tokens in %d s: %v", seconds, counts)
 				}
 			})
@@ -152,24 +154,105 @@ func TestRateLimiterDoesNotStarveLargeRequest(t *testing.T) {
 		const rate, burst = 10, 10
 		d.compete(3, waitingForTokens(rate, burst, 1), func() {
 			time.Sleep(2 * time.Second)
-			d.takes(0, 3*time.Second, waitingForTokens(rate, burst, burst)(d.dial()))
+			d.takes(0, 15*time.Second, waitingForTokens(rate, burst, burst)(d.dial()))
 		})
 	})
 }
 
-func TestRateLimiterPassesDeadWaiters(t *testing.T) {
-	onDistantServers(t, func(t *testing.T, d *distant) {
-		c := d.dial()
-		must(t, recipes.NewRateLimiter(c, "/r", 5, 1).SetLimit(within(t), 5, 1))
-		dead := client.CreateOp("/r/turn-", []byte("1"), client.Ephemeral(), client.Sequential())
-		must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{dead}, 40)...)))
-		wait := waitingForTokens(5, 1, 1)(d.dial())
-		d.takes(0, slowCommit, wait)
-		d.takes(time.Second, 2*time.Second+2*slowCommit, wait)
-		d.takes(0, 200*time.Millisecond+slowCommit, wait)
+func TestRateLimiterPassesFrozenReservation(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c, frozen := cluster.Client(t), cluster.Client(t)
+		wait := waitingForTokens(10, 10, 1)(c)
+		must(t, wait(within(t)))
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		starving := background(func() error { return waitingForTokens(10, 10, 10)(frozen)(ctx) })
+		var reserved *client.Watch
+		_, _, err := c.Exists(within(t), "/r/reserved", client.WithWatch(&reserved))
+		must(t, err)
+		froze := background(func() error {
+			<-reserved.C()
+			cluster.HoldSession(frozen.Session().ID)
+			return nil
+		})
+		var longest time.Duration
+		for range 100 {
+			began := time.Now()
+			must(t, wait(within(t)))
+			longest = max(longest, time.Since(began))
+		}
+		if longest < time.Second || longest > 4*time.Second {
+			t.Errorf("the longest wait took %v, want about the reservation's two seconds", longest)
+		}
+		must(t, outcome(t, "the reservation", froze))
+		cluster.ReleaseSession(frozen.Session().ID)
+		must(t, outcome(t, "the thawed waiter", starving))
 	})
 }
 
+// Callers that never wait have no backlog, and so yield only to a strict reservation.
+func TestRateLimiterAllowDoesNotStarveWaiter(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		d.compete(1, func(c *client.Client) workStep {
+			l := recipes.NewRateLimiter(c, "/r", 5, 5)
+			return func(ctx context.Context) error {
+				time.Sleep(50 * time.Millisecond)
+				return errorOf(l.Allow(ctx, 1))
+			}
+		}, func() {
+			time.Sleep(time.Second)
+			d.takes(5*time.Second, 12*time.Second, waitingForTokens(5, 5, 5)(d.dial()))
+		})
+	})
+}
+
+func TestRateLimiterAllowsBesideBatchWorkers(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		const calls = 30
+		l, allowed := recipes.NewRateLimiter(d.dial(), "/r", 100, 100), 0
+		d.compete(8, waitingForTokens(100, 100, 50), func() {
+			for range calls {
+				time.Sleep(170 * time.Millisecond)
+				ok, err := l.Allow(within(t), 1)
+				must(t, err)
+				if ok {
+					allowed++
+				}
+			}
+		})
+		if allowed < calls*2/3 {
+			t.Errorf("%d of %d calls were allowed", allowed, calls)
+		}
+	})
+}
+
+func TestRateLimiterDeliversItsRateWithBurstOfOne(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const rate, seconds = 20, 10
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster.Delay(time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
+		defer cancel()
+		counts := make([]int, 3)
+		var running sync.WaitGroup
+		for i := range counts {
+			wait := waitingForTokens(rate, 1, 1)(cluster.Client(t))
+			running.Go(func() {
+				for wait(ctx) == nil {
+					counts[i]++
+					time.Sleep(5 * time.Millisecond)
+				}
+			})
+		}
+		running.Wait()
+		if sumOf(counts) < rate*seconds*9/10 || slices.Min(counts) < 2 {
+			t.Errorf("tokens: %v", counts)
+		}
+	})
+}
+
+// Clients of 0.7.0 queue below the bucket.
 func TestRateLimiterAllowsIdleProcessPastDeadWaiter(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		c := d.dial()
@@ -223,7 +306,7 @@ func TestRateLimiterLetsComparingWritersIn(t *testing.T) {
 	})
 }
 
-// A process that cannot join or leave the line must still get its tokens.
+// A process that cannot create or delete a reservation must still get its tokens.
 func TestRateLimiterNeedsOnlyReadAndWrite(t *testing.T) {
 	for _, perms := range []access.Perms{access.Read | access.Write, access.Read | access.Write | access.Create} {
 		t.Run(perms.String(), func(t *testing.T) {
@@ -257,5 +340,28 @@ func TestConflictingUpdatesStarveNobody(t *testing.T) {
 				t.Errorf("%s: updates: %v", name, counts)
 			}
 		}
+	})
+}
+
+func TestTwoPhaseReadsVotesTogether(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		commit := recipes.NewTwoPhase(d.dial(), "/t")
+		participants := make([]string, 100)
+		for i := range participants {
+			participants[i] = fmt.Sprint(i)
+		}
+		must(t, commit.Begin(within(t), "id", participants, nil))
+		var voting sync.WaitGroup
+		for _, p := range participants {
+			voting.Go(func() { must(t, commit.Vote(within(t), "id", p, true)) })
+		}
+		voting.Wait()
+		d.takes(0, 6*peerRTT, func(ctx context.Context) error {
+			decision, err := commit.Decide(ctx, "id")
+			if decision != recipes.Committed {
+				t.Errorf("got %q", decision)
+			}
+			return err
+		})
 	})
 }

@@ -67,7 +67,9 @@ type bucket struct {
 func (b *bucket) observe(s bucketState, same bool, now time.Time) {
 	b.refill(now)
 	level := min(s.Tokens, float64(s.Burst))
-	if same && s.Limit == b.state.Limit {
+	// An edit by hand changes the limit without counting the change, and may reset Taken.
+	sameLimit := s.Limit == b.state.Limit && s.Rate == b.state.Rate && s.Burst == b.state.Burst
+	if same && sameLimit && s.Taken >= b.state.Taken {
 		level = max(level, b.level-float64(s.Taken-b.state.Taken))
 	}
 	b.state, b.level, b.at = s, level, now
@@ -98,8 +100,11 @@ func (b *bucket) take(n int) {
 }
 
 // timeUntil returns the time until n tokens are available, assuming none are taken.
-func (b *bucket) timeUntil(n int) time.Duration {
-	seconds := (float64(n) - b.level) / b.state.fillRate()
+func (b *bucket) timeUntil(n int) time.Duration { return b.state.timeToEarn(float64(n) - b.level) }
+
+// timeToEarn returns the time in which the given tokens are added.
+func (s bucketState) timeToEarn(tokens float64) time.Duration {
+	seconds := tokens / s.fillRate()
 	return time.Duration(min(math.Ceil(seconds*float64(time.Second)), math.MaxInt64/2))
 }
 

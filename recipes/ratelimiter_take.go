@@ -19,14 +19,16 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
 	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
 	isNew := l.bucket.at.IsZero()
-	infrequent := mayProbe && batch[0].began.After(l.bucket.at)
+	if batch[0].began.Sub(l.bucket.at) > bucketIdleMin || !batch[0].waits {
+		l.reserver.endWait() // otherwise the call continues a wait that timed out
+	}
 	var (
 		retry  = newBackoff()
 		looked bool // the bucket was read for this batch
 		fresh  bool // and that reading is not older than the requests
 		lost   int  // draws that came too late
 	)
-	if l.seen.children > 0 { // the line has probably changed
+	if l.seen.children > 0 && l.reserver.own == nil { // another process may have a reservation
 		l.known = false
 	}
 	for {
@@ -37,13 +39,8 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 			looked = true
 		}
 		l.bucket.refill(time.Now())
-		if infrequent && l.bucket.level >= float64(l.bucket.state.Burst) {
-			l.others.ahead = 0 // one call cannot find out whether the waiters are dead
-		}
-		total, pause := l.bucket.allot(batch, l.others.reserved(), lost >= drawsMax)
+		total, pause := l.bucket.allot(batch, min(l.reserver.toLeave(), l.bucket.state.Burst), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
-		waiter := slices.IndexFunc(batch, func(r *tokenRequest) bool { return r.waits && r.err == nil })
-		competes := lost > 0 || total == 0 && (l.overtaken || l.others.ahead > 0)
 		var err error
 		switch {
 		case total == 0 && rejects && !fresh:
@@ -53,16 +50,12 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		case total == 0 && mayProbe && l.bucket.level < float64(l.bucket.state.Burst) && (isNew || l.bucket.state.Taken != taken):
 			mayProbe = false
 			err = l.probe(ctx)
-		case waiter >= 0 && competes && l.others.mayJoin() && l.hasWaitedEnough(batch[waiter]):
-			l.others.join(ctx, l.node, batch[waiter].n)
-		case total == 0 && pause > 0 && lost > 0 && l.others.place == nil:
-			return pause + spread(batch, pause), nil
 		case total == 0:
-			return l.others.adjust(pause), nil
+			return l.prepareWait(ctx, batch, pause), nil
 		default:
 			draws := l.canDraw()
 			if err = l.take(ctx, total, draws); err == nil {
-				return pause, nil
+				return l.prepareWait(ctx, batch, pause), nil
 			}
 			fresh = true
 			switch {
@@ -83,28 +76,26 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	}
 }
 
-// look reads the bucket and its line from the connected server.
+// look reads the bucket and its reservation from the connected server.
 func (l *RateLimiter) look(ctx context.Context) error {
 	now, err := l.node.read(ctx, local)
 	if err == nil {
 		err = l.observe(now)
 	}
-	l.others.ahead = 0
-	if err != nil || now.children == 0 {
-		return err
-	}
-	return l.others.read(ctx, l.node, &l.bucket)
+	l.reserver.read(ctx, now)
+	return err
 }
 
 // canDraw reports whether the service can draw from the bucket. It cannot if the node is missing or
-// was formatted by hand.
+// was edited by hand, until one conditional write has repaired it.
 func (l *RateLimiter) canDraw() bool {
 	state, err := decodeBucket(l.seen.data)
 	agreed := err == nil && state.DrawsMS != 0 && state.DrawsMS <= l.seen.mtimeMS
-	return agreed && bytes.Equal(state.encode(), l.seen.data) && !time.Now().Before(l.compareUntil)
+	inRange := state.Tokens <= float64(state.Burst) && state.Taken >= 0
+	return agreed && inRange && bytes.Equal(state.encode(), l.seen.data) && !time.Now().Before(l.compareUntil)
 }
 
-// take takes n tokens and leaves the line. Unless it draws, any other write makes it conflict.
+// take takes n tokens and ends its reservation. Unless it draws, any other write makes it conflict.
 func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 	path, next := l.node.path, l.bucket.afterTaking(n).encode()
 	write := client.SetOp(path, next, client.IfMzxid(l.seen.mzxid))
@@ -113,52 +104,67 @@ func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 	} else if l.seen.mzxid == 0 {
 		write = client.CreateOp(path, next, client.Parents())
 	}
-	ops := append(l.others.leaveOps(), write)
-	began := time.Now()
+	ops := append(l.reserver.releaseOps(), write)
 	results, err := l.node.c.Multi(droppable(ctx), ops...)
-	l.latency = min(time.Since(began), tokenTurnMax) // an outage says nothing about the next write
-	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Index < len(ops)-1 && l.others.forget(err) {
+	if refused, ok := errors.AsType[*client.Error](err); ok && len(ops) > 1 && refused.Index == 0 &&
+		(isConflict(err) || errors.Is(err, client.ErrNoAuth)) {
+		l.reserver.released(err)
 		return l.take(ctx, n, draws)
 	}
 	if err != nil {
 		return err
 	}
-	l.others.place, l.others.ahead, l.others.unseen = nil, 0, 0
+	l.reserver.released(nil)
+	l.reserver.endWait()
+	l.reserver.other = reservation{} // the next call looks again if the bucket has a child
 	written := results[len(ops)-1]
 	if draws && !bytes.Equal(written.Data, next) {
-		expected := l.bucket.state.Taken + int64(n)
-		err = l.observe(contentOf(written.Data, written.Stat))
-		l.others.unseen = int(min(l.bucket.state.Taken-expected, int64(l.bucket.state.Burst/2)))
-		return err
+		return l.observe(contentOf(written.Data, written.Stat))
 	}
 	l.bucket.take(n)
-	l.seen, l.overtaken = contentOf(next, written.Stat), false
+	l.seen = contentOf(next, written.Stat)
 	return nil
 }
 
-// hasWaitedEnough reports whether r justifies a place in the line. A turn takes about two writes,
-// during which a small bucket overflows, so a slow process must not get one for every token.
-func (l *RateLimiter) hasWaitedEnough(r *tokenRequest) bool {
-	unused := 2*l.latency.Seconds() - float64(l.bucket.state.Burst-r.n)/l.bucket.state.Rate
-	return time.Since(r.began).Seconds() >= tokenPatience*unused
+// prepareWait returns when to look at the bucket again, if the first waiting request of batch
+// expects its tokens after pause. It reserves them if the process is starving.
+func (l *RateLimiter) prepareWait(ctx context.Context, batch []*tokenRequest, pause time.Duration) time.Duration {
+	first := slices.IndexFunc(batch, func(r *tokenRequest) bool { return !r.decided })
+	if first < 0 {
+		return 0
+	}
+	n, began := batch[first].n, time.Now()
+	l.reserver.wait(ctx, n, l.bucket.state)
+	if l.reserver.own != nil {
+		// Time is credited only from when the last taking was seen, so look several times.
+		look := l.bucket.state.timeToEarn(float64(n)) / reservationLooks
+		return max(min(pause, look, reservationRenewal)-time.Since(began), time.Millisecond)
+	}
+	// A winner pauses longer too, or it would win every race. The bucket must not overflow meanwhile.
+	var window time.Duration
+	if l.reserver.waitedBefore && time.Since(l.overtakenAt) < bucketPauseMax {
+		spare := float64(l.bucket.state.Burst-n) / 2
+		window = l.bucket.state.timeToEarn(min(spare, spreadRequests*float64(n)))
+	}
+	// Losers back off, or each of them would write for every token.
+	if l.overtakenAt.After(l.reserver.waitingSince) || l.reserver.toLeave() > 0 {
+		window = max(window, time.Since(batch[first].began)/2)
+	}
+	if window > 0 {
+		l.known = false
+	}
+	return pause + spread(batch, pause, window)
 }
 
-// spread returns a random addition to the pause of a process that has lost tokens outside the line.
-// Without it every waiter would write for every token. It adds at most half of the wait so far,
-// and leaves half of the time to a deadline.
-func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
-	var waited time.Duration
-	most := bucketPauseMax
+// spread returns a random addition to pause, within window. It leaves half of the time to a deadline.
+func spread(batch []*tokenRequest, pause, window time.Duration) time.Duration {
+	window = min(window, spreadMax)
 	for _, r := range batch {
-		if r.decided {
-			continue
-		}
-		waited = max(waited, time.Since(r.began))
-		if deadline, limited := r.ctx.Deadline(); limited {
-			most = min(most, time.Until(deadline)/2-pause)
+		if deadline, limited := r.ctx.Deadline(); limited && !r.decided {
+			window = min(window, time.Until(deadline)/2-pause)
 		}
 	}
-	return rand.N(max(min(waited/2, most), 1))
+	return rand.N(max(window, 1))
 }
 
 // probe rewrites the node without taking tokens. The new mtime shows how long the bucket was idle.
@@ -184,7 +190,7 @@ func (l *RateLimiter) observe(now content) error {
 		return err
 	}
 	if now.czxid == l.seen.czxid && state.Taken != l.bucket.state.Taken {
-		l.overtaken = true
+		l.overtakenAt = time.Now()
 	}
 	l.bucket.observe(state.credited(now.mtimeMS), now.czxid == l.seen.czxid, time.Now())
 	l.seen = now

@@ -280,3 +280,18 @@ func TestRateLimiterRefillsForShortLivedProcesses(t *testing.T) {
 		}
 	})
 }
+
+func TestRateLimiterObeysEditByHand(t *testing.T) {
+	c := dial(t)
+	for _, rest := range []string{`"tokens":999,"taken":1`, `"tokens":1e+30,"taken":1`, `"tokens":5,"taken":-100`} {
+		path := tree(t)
+		l := recipes.NewRateLimiter(c, path, 1000, 1000)
+		must(t, l.Wait(within(t), 1))
+		must(t, errorOf(c.Set(within(t), path, []byte(`{"rate":0.0001,"burst":5,"limit":0,"draws_ms":1,`+rest+`}`))))
+		for i := range 7 {
+			if ok, err := l.Allow(within(t), 1); ok != (i < 5) || err != nil {
+				t.Errorf("%s: call %d: %t, %v", rest, i, ok, err)
+			}
+		}
+	}
+}
