@@ -4,13 +4,15 @@
 //	conn, err := grpc.NewClient("coxswain:///web?tag=eu",
 //		grpc.WithResolvers(grpcresolver.New(recipes.NewRegistry(c, "/services"))),
 //		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"round_robin":{}}]}`),
+//		grpc.WithIdleTimeout(0),
 //		grpc.WithTransportCredentials(creds))
 //
 // The target names a service and any number of tags, all of which an instance must have. Without the
-// service config, gRPC sends all calls to one instance. With TLS, gRPC verifies certificates against
-// the service name unless grpc.WithAuthority is set.
+// service config, gRPC sends all calls to one random instance. With TLS, gRPC verifies certificates
+// against the service name unless grpc.WithAuthority is set.
 //
 // While the cluster is unreachable or the service is unreadable, the last known instances remain in
-// use. Set client.Config.Renew, or updates stop when the session expires. If no instance matches,
-// calls fail with Unavailable, or wait if they use grpc.WaitForReady.
+// use. Without grpc.WithIdleTimeout(0), gRPC forgets them after 30 minutes without a call. Set
+// client.Config.Renew, or updates stop when the session expires. If no instance matches, the resolver
+// logs a warning to slog.Default, and calls fail with Unavailable, or wait with grpc.WaitForReady.
 package grpcresolver

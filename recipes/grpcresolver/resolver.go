@@ -3,6 +3,8 @@ package grpcresolver
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"math/rand/v2"
 	"net/url"
 	"slices"
 	"sync"
@@ -111,8 +113,14 @@ func (w *watcher) publish(addresses []string) {
 	for _, address := range addresses {
 		state.Addresses = append(state.Addresses, resolver.Address{Addr: address})
 	}
+	// gRPC's default policy takes the first address, which must differ between clients.
+	rand.Shuffle(len(state.Addresses), func(i, j int) {
+		state.Addresses[i], state.Addresses[j] = state.Addresses[j], state.Addresses[i]
+	})
 	_ = w.conn.UpdateState(state) // an error asks to resolve again, which would give the same list
 	if len(addresses) == 0 {
+		// round_robin replaces the error with one that names no service.
+		slog.Warn("coxswain: gRPC target has no passing instance", "service", w.service, "tags", w.tags)
 		w.conn.ReportError(fmt.Errorf("service %q with tags %q: %w", w.service, w.tags, recipes.ErrNoInstance))
 	}
 }

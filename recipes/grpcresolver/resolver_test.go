@@ -2,6 +2,7 @@ package grpcresolver_test
 
 import (
 	"context"
+	"log"
 	"net"
 	"os/exec"
 	"strings"
@@ -149,4 +150,37 @@ func TestClientAndRecipesDoNotLinkGRPC(t *testing.T) {
 	if err != nil || strings.Contains(string(out), "google.golang.org/grpc") {
 		t.Errorf("error %v, dependencies:\n%s", err, out)
 	}
+}
+
+func TestDefaultPolicySpreadsConnections(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1)
+	c, a, b := cluster.Client(t), startBackend(t, cluster), startBackend(t, cluster)
+	for connections := 0; a.calls.Load() == 0 || b.calls.Load() == 0; connections++ {
+		if connections == 50 {
+			t.Fatal("all connections chose the same instance")
+		}
+		must(t, dial(t, c, "coxswain:///web")())
+	}
+}
+
+// serviceLog notes whether a log record has named the service "billing".
+type serviceLog struct{ named atomic.Bool }
+
+func (l *serviceLog) Write(record []byte) (int, error) {
+	if strings.Contains(string(record), "service=billing") {
+		l.named.Store(true)
+	}
+	return len(record), nil
+}
+
+func TestMissingServiceIsLogged(t *testing.T) {
+	var logged serviceLog
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	c := servertest.Start(t, 1).Client(t)
+	if dial(t, c, "coxswain:///billing", grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"round_robin":{}}]}`))() == nil {
+		t.Error("the call succeeded")
+	}
+	poll.Eventually(t, "a warning that names the service", logged.named.Load)
 }
