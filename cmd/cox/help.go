@@ -102,7 +102,8 @@ func summaries(verbs []*verb, width int) string {
 	}
 	b.WriteString(render.Reflow(`
 Options can come before or after a command's arguments. In the shell and in scripts, both "…" and
-'…' quote text and support the escapes \n, \t, \", \\, \xNN and \uNNNN. Scripts ignore lines that
+'…' quote text and support the escapes \n, \t, \", \\, \xNN and \uNNNN. cox warns if they change
+valid JSON. Scripts ignore lines that
 start with # and stop at the first failure.
 
 Exit status: 0 on success, 1 on failure, 2 on a usage error, and 128+N if interrupted by signal N.

@@ -111,12 +111,14 @@ func runMulti(c *call) error {
 // readOperations reads the operations from the arguments, or from the lines that follow.
 func (c *call) readOperations() ([]parse.Operation, error) {
 	if len(c.words) > 0 {
+		warnOfChangedJSON(c.out, parse.Texts(c.words)...)
 		return parse.Operations(c.words)
 	}
 	lines, err := c.linesToEnd()
 	if err != nil {
 		return nil, err
 	}
+	warnOfChangedJSON(c.out, lines...)
 	return parse.OperationLines(lines)
 }
 

@@ -31,8 +31,9 @@ func onceVerb() *verb {
 		timeoutPerRequest: true, group: "Coordination",
 		summary: "run a program once per key, such as a date, across all hosts",
 		details: `The first caller runs PROGRAM while the others wait. If it exits with status 0, cox records KEY, and
-all other callers exit with status 0 without running it. If it fails or its host dies, the next
-caller runs it, so it must be safe to repeat after a partial run. Different keys run independently.
+all other callers exit with status 0 without running it. If it fails, cox is interrupted or its host
+dies, the next caller runs it, so it must be safe to repeat after a partial run.
+Different keys run independently.
 
 A relative NAME is resolved under /once. KEY is any text, and counts as new once its record has
 expired. To run a key again sooner, delete its record under NAME/results. PROGRAM runs under a lock;
@@ -77,7 +78,7 @@ func runOnce(c *call) error {
 }
 
 func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, program *run.Program, path string, keep time.Duration) error {
-	// Once the program has started, neither --wait nor a signal may prevent its record.
+	// Neither --wait nor a later signal may prevent the record of a program that has finished.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(waiting))
 	defer cancel(nil)
 	endWait := context.AfterFunc(waiting, func() { cancel(context.Cause(waiting)) })
@@ -91,6 +92,10 @@ func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, progra
 		}
 		c.shell.printEvents()
 		exit, err = c.session(cl).Hold(path, h).Run(c.ctx, program, holdVariables(h))
+		if exit.Interrupted && exit.Err == nil {
+			c.out.Note("%s may not have finished, so the run is not recorded", c.Program[0])
+			err = context.Canceled
+		}
 		exited = err == nil
 		time.AfterFunc(c.timeout, func() { cancel(context.DeadlineExceeded) })
 		host, _ := os.Hostname() // only informative

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"syscall"
 	"testing"
 
@@ -31,7 +32,7 @@ func TestOnceIsTakenOverByOneWaiter(t *testing.T) {
 	}
 }
 
-func TestOnceRecordsSuccessAfterSignal(t *testing.T) {
+func TestOnceDoesNotRecordInterruptedRun(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
 	p := start(t, cluster, "once", "job", "today", "--", "sh", "-c", `trap "exit 0" TERM; echo 1; while :; do sleep 0.01; done`)
@@ -39,10 +40,10 @@ func TestOnceRecordsSuccessAfterSignal(t *testing.T) {
 	if err := p.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if status, _ := p.ended(); status != exitDone {
+	if status, _ := p.ended(); status != 128+int(syscall.SIGTERM) || !strings.Contains(p.stderr.String(), "not recorded") {
 		t.Errorf("exit status %d, %q", status, p.stderr.String())
 	}
-	if status, out := startShell(t, cluster, "cox once job today -- echo ran").ended(); status != exitDone || out != "" {
+	if status, out := startShell(t, cluster, "cox once job today -- echo ran").ended(); status != exitDone || out != "ran\n" {
 		t.Errorf("second call: exit status %d, %q", status, out)
 	}
 }

@@ -43,7 +43,7 @@ func queueVerb() *verb {
 		timeoutPerRequest: true, actions: []string{"put", "take", "cancel", "length", "list"}, group: "Coordination",
 		summary: "add to a work queue, or process its next item",
 		details: `take waits for an item and runs PROGRAM with it on standard input. If PROGRAM succeeds the item is
-removed; otherwise, or if cox dies, it returns to the queue. PROGRAM receives COXSWAIN_PATH,
+removed; otherwise, or if cox is interrupted or dies, it returns to the queue. PROGRAM receives COXSWAIN_PATH,
 COXSWAIN_ATTEMPT, and the claim in COXSWAIN_LOCK and COXSWAIN_FENCE. See help lock for how it is
 terminated. Without a program, take prints the item and then removes it.
 
@@ -238,7 +238,8 @@ func (c *call) takeItem(path string) error {
 			"COXSWAIN_LOCK=" + item.Path(), "COXSWAIN_FENCE=" + strconv.FormatUint(uint64(item.Fence()), 10),
 		})
 		if err = runErr; err == nil {
-			done, err = exit.Err == nil && c.ctx.Err() == nil, c.programExited(exit) // an interrupted program may exit with 0
+			done = exit.Err == nil && !exit.Interrupted
+			err = c.programExited(exit)
 		}
 	}
 	ctx, cancel = context.WithTimeout(context.Background(), max(c.timeout, closeMax))

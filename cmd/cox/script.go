@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 // runScript carries out the commands of standard input in one session and returns the exit status. Unless keepGoing is set, the first
@@ -46,7 +48,17 @@ func (s *shell) runLine(ctx context.Context, line string) error {
 	if err != nil {
 		return err
 	}
+	warnOfChangedJSON(s.out, line)
 	return s.execute(ctx, words)
+}
+
+// warnOfChangedJSON warns if the shell's escapes change a JSON value in one of lines. It does not
+// print the value, which may be a secret.
+func warnOfChangedJSON(out *render.Output, lines ...string) {
+	if slices.ContainsFunc(lines, parse.ChangesJSON) {
+		out.Note(`warning: backslash escapes, which also apply in '…', changed a JSON value; ` +
+			`to store it as typed, enclose it in "…" with a backslash before each " and backslash`)
+	}
 }
 
 // scriptLines are the lines of a script. A goroutine reads them, because a read from a pipe cannot be interrupted. If it waits for input

@@ -109,6 +109,7 @@ func (c *call) readTxnParts() (parts txnParts, err error) {
 		if err != nil {
 			return parts, err
 		}
+		warnOfChangedJSON(c.out, lines...)
 		split, err := splitParts(c, lines, func(line string) string { return line })
 		for i := range split {
 			if err == nil {
@@ -117,6 +118,7 @@ func (c *call) readTxnParts() (parts txnParts, err error) {
 		}
 		return parts, err
 	}
+	warnOfChangedJSON(c.out, parse.Texts(c.words)...)
 	split, err := splitParts(c, c.words, func(w parse.Word) string {
 		if w.Bare {
 			return w.Text

@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -57,7 +58,18 @@ func WithoutCox(words []Word) []Word {
 
 // Split splits a line at white space, as zkCli does: a quote is special only where a word begins, so that set /a {"x":1} needs no
 // further quotes. A backslash escapes inside "…" and inside '…'.
-func Split(line string) ([]Word, error) {
+func Split(line string) ([]Word, error) { return split(line, func(string) {}) }
+
+// ChangesJSON reports whether [Split] changes a quoted word of line that is valid JSON as typed.
+// Its backslashes were then probably meant for JSON.
+func ChangesJSON(line string) bool {
+	changes := false
+	_, err := split(line, func(typed string) { changes = changes || json.Valid([]byte(typed)) })
+	return changes && err == nil
+}
+
+// split calls escaped with the text between the quotes of each word that has an escape.
+func split(line string, escaped func(typed string)) ([]Word, error) {
 	if err := CheckUTF8(line); err != nil {
 		return nil, err
 	}
@@ -74,6 +86,9 @@ func Split(line string) ([]Word, error) {
 			}
 			if !endsWord(rest) {
 				return nil, fmt.Errorf("a space is missing after the closing %c", quote)
+			}
+			if typed := line[1 : len(line)-len(rest)-1]; typed != text {
+				escaped(typed)
 			}
 			words, line = append(words, Word{text, false}), rest
 			continue

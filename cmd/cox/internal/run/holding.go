@@ -124,7 +124,7 @@ func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit
 			r.signal(syscall.SIGKILL)
 		case err := <-r.done:
 			if h.err() == nil {
-				return Exit{err}, nil
+				return Exit{Err: err, Interrupted: passed || ctx.Err() != nil}, nil
 			}
 			r.signal(syscall.SIGKILL) // processes that it has left in its group
 			return Exit{}, h.lost(h.err())

@@ -62,6 +62,10 @@ func (e *StartError) Status() int {
 // Exit is how a program has ended.
 type Exit struct {
 	Err error // nil: with status 0
+
+	// Interrupted means that cox was asked to end meanwhile. Many programs then exit with status 0
+	// without having finished.
+	Interrupted bool
 }
 
 // Status returns the exit status. It is unknown if the program could not be waited for properly.

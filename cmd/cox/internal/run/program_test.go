@@ -114,13 +114,13 @@ func TestExitStatus(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		exit := Exit{<-process.done}
+		exit := Exit{Err: <-process.done}
 		process.finish()
 		if status, known := exit.Status(); status != want || !known {
 			t.Errorf("%s: status %d, %v; want %d", command, status, known, want)
 		}
 	}
-	if _, known := (Exit{errors.New("wait: no child processes")}).Status(); known {
+	if _, known := (Exit{Err: errors.New("wait: no child processes")}).Status(); known {
 		t.Error("the status of a program that was not waited for is known")
 	}
 }
