@@ -2,14 +2,13 @@
 
 import asyncio
 import itertools
-import math
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Generic, TypeVar
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakKeyDictionary
 
 from ._blocks import Block
 from ._callsites import CallSite, call_site
@@ -18,7 +17,7 @@ from ._owners import Owner, current_owner, pending_failures, running_owner, subm
 T = TypeVar("T")
 
 _made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
-_order = itertools.count()  # of requests and failures
+_order = itertools.count()  # of requests, failures and releases
 
 
 class Caller:
@@ -69,9 +68,9 @@ class Entries(Generic[T]):
 
     def __init__(self) -> None:
         self._all: list[Entry[T]] = []
-        # The owners whose last acquire has failed. No hold up to that order can be theirs.
-        self._failed: WeakKeyDictionary[Owner, float] = WeakKeyDictionary()
-        self._released: WeakSet[Owner] = WeakSet()  # they have released their last local acquire
+        # When an owner's last acquire failed, and when it released its last local one.
+        self._failed: WeakKeyDictionary[Owner, int] = WeakKeyDictionary()
+        self._released: WeakKeyDictionary[Owner, int] = WeakKeyDictionary()
 
     def values(self) -> list[T]:
         return [entry.value for entry in self._all[:]]
@@ -86,15 +85,15 @@ class Entries(Generic[T]):
     def attempt(self, caller: Caller, in_block: bool = True) -> Iterator[None]:
         """Surround an acquisition, so that a release can recognize its failure."""
         if caller.local_owner and not in_block:
-            self._released.discard(caller.local_owner)
+            self._released.pop(caller.local_owner, None)
         try:
             yield
         except BaseException as e:
             caller.end()
+            order = next(_order)
             if not in_block:
-                # After a direct try, the owner may wait in a function that it gives to a pool.
-                self._failed[caller.owner] = math.inf if caller.submitted else next(_order)
-            e.__dict__["_failed_to_acquire"] = id(self)
+                self._failed[caller.owner] = order
+            e.__dict__["_failed_to_acquire"] = {id(self): order}
             raise
 
     def reentered_by(self, caller: Caller) -> T | None:
@@ -153,24 +152,29 @@ class Entries(Generic[T]):
                 "to release for another, call the hold's release()"
             )
         if any(entry.caller.local_owner is owner for entry in acquired):
-            self._released.add(owner)
+            self._released[owner] = next(_order)
         return started[::-1] + own[::-1] if started else self._by_preference(acquired)
 
     def _is_stray(self, owner: Owner, acquired: list[Entry[T]]) -> bool:
-        """Report whether a release follows a failed acquire or another release."""
+        """Report whether a release follows a failed acquire or another release.
+
+        A hold that was requested after those may be the owner's, through a function that it gave to
+        a pool or task, so only earlier holds are protected.
+        """
         holds = any(entry.caller.owner is owner for entry in acquired)
         if owner.is_running:
-            return owner in self._released or (owner in self._failed and not holds)
-        if id(self) in pending_failures():  # threads that share a stored method also share its owner
-            return True
-        failed = all(entry.caller.order < self._failed.get(owner, 0) for entry in acquired)
-        return not holds and (failed or id(self) in submitted_failures())
+            since = self._released.get(owner)
+        elif _all_precede(acquired, pending_failures().get(id(self))):
+            return True  # threads that share a stored method also share its owner
+        else:
+            since = submitted_failures().get(id(self))
+        return not holds and any(_all_precede(acquired, order) for order in (since, self._failed.get(owner)))
 
     def release_value(self, value: T) -> None:
         """Remove the latest entry that acquire has made for value."""
         own = [entry for entry in self._all[::-1] if entry.value is value and not entry.in_block]
         if own and own[0].caller.local_owner is current_owner():
-            self._released.add(current_owner())
+            self._released[current_owner()] = next(_order)
         self.remove_first(own)
 
     def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:
@@ -179,7 +183,8 @@ class Entries(Generic[T]):
         # Threads may share a bound method, so a submitted call prefers the running thread's entries.
         own = [entry for entry in inherited if entry.caller.owner is owner or entry.caller.owner.is_running]
         own = own or [entry for entry in entries if entry.caller.owner is owner]
-        failed = id(self) in pending_failures()  # as in try: lock.acquire(), finally: lock.release()
+        # As in try: lock.acquire(), finally: lock.release()
+        failed = _all_precede(entries, pending_failures().get(id(self)))
         if not _has_several_values(entries):
             return (own or inherited)[::-1] + ([] if failed else entries)
         if not (own or failed):
@@ -202,6 +207,10 @@ class Entries(Generic[T]):
         raise RuntimeError(
             "cannot release what was not acquired, was already released, or belongs to a with block"
         )
+
+
+def _all_precede(entries: list[Entry[T]], order: int | None) -> bool:
+    return order is not None and all(entry.caller.order < order for entry in entries)
 
 
 def _has_several_values(entries: list[Entry[T]]) -> bool:

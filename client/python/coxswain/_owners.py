@@ -7,7 +7,7 @@ These rules apply to threads, pools, tasks, greenlets and atexit alike:
 - lock.release() ends the latest hold that the same function call, or else the same thread or task,
   got from acquire. Any other caller may end the object's only such hold. It raises RuntimeError if
   it would have to choose among other callers' holds, or if the caller's own acquire has failed or
-  been released.
+  been released since that hold was requested.
 - In pool.submit(lock.acquire) or asyncio.to_thread(lock.release), the caller is the submitter. A
   thread that calls a stored lock.acquire, as threading.Condition does, reenters its own hold.
 - A thread that holds a reentrant lock around asyncio.run admits one of its tasks at a time. Neither
@@ -62,18 +62,18 @@ def current_owner() -> Owner:
     return call.owner if call else running_owner()
 
 
-def pending_failures() -> list[object]:
-    """Identify the objects whose failure to acquire the running code is handling."""
+def pending_failures() -> dict[int, int]:
+    """Return the order of each failure to acquire that the running code is handling, by object ID."""
     error = sys.exception()
     # asyncio.wait_for and asyncio.timeout replace the cancellation with an error of their own.
-    errors = (error, error.__cause__) if error else ()
-    return [getattr(each, "_failed_to_acquire", None) for each in errors]
+    cause = error.__cause__ if error else None
+    return {**getattr(cause, "_failed_to_acquire", {}), **getattr(error, "_failed_to_acquire", {})}
 
 
-def submitted_failures() -> list[object]:
+def submitted_failures() -> dict[int, int]:
     """Like pending_failures, for the code that has submitted the current call."""
     call = _submitted.get()
-    return call.failures if call else []
+    return call.failures if call else {}
 
 
 class _Submittable:

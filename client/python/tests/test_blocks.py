@@ -3,12 +3,13 @@
 import asyncio
 import contextvars
 import functools
+import itertools
 import subprocess
 import sys
 import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AsyncExitStack, ExitStack, contextmanager
+from contextlib import AsyncExitStack, ExitStack, contextmanager, nullcontext, suppress
 from multiprocessing.pool import ThreadPool
 from pathlib import Path
 from unittest import mock
@@ -168,9 +169,12 @@ def test_submitted_release_prefers_the_permit_of_its_thread(client: Client) -> N
 def test_second_release_leaves_the_next_holder_alone(client: Client) -> None:
     lock = client.lock("twice")
     lock.acquire()
-    lock.release()
-    with ThreadPoolExecutor(1) as pool:
-        hold = pool.submit(lock.acquire).result()
+    with ThreadPoolExecutor(1) as pool, client.watch("/locks/twice", recursive=True) as changes:
+        waiter = pool.submit(lambda: lock.acquire())
+        while len(lock.contenders()) < 2:
+            next(changes)
+        lock.release()
+        hold = waiter.result()
     with pytest.raises(RuntimeError, match="already released"):
         lock.release()
     assert hold and hold.valid
@@ -247,6 +251,29 @@ async def test_submitted_release_follows_a_failed_try_and_a_wrapped_wait(client:
     await asyncio.to_thread(lambda: lock.acquire())
     await asyncio.to_thread(lock.release)
     assert not lock.locked()
+
+
+@pytest.mark.parametrize("failing", [True, False])
+def test_release_of_a_new_hold_is_never_refused(client: Client, failing: bool) -> None:
+    """Whatever went before, and through whichever thread each call is made."""
+    with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
+        ways: list[Callable[[Lock[Hold], str], object]] = [
+            lambda lock, method: getattr(lock, method)(),
+            lambda lock, method: a.submit(getattr(lock, method)).result(),
+            lambda lock, method: a.submit(lambda: getattr(lock, method)()).result(),
+            lambda lock, method: b.submit(lambda: getattr(lock, method)()).result(),
+        ]
+        for first, acquire, release in itertools.product(ways, repeat=3):
+            lock = client.lock("never-refused", timeout=0)
+            with suppress(WaitTimeout):
+                try:
+                    with client.lock("never-refused") if failing else nullcontext():
+                        first(lock, "acquire")
+                    first(lock, "release")
+                finally:  # while the failure is being handled
+                    acquire(lock, "acquire")
+                    release(lock, "release")
+            assert lock.contenders() == []
 
 
 def test_generator_releases_on_a_thread_that_has_released_before(client: Client) -> None:
