@@ -247,6 +247,10 @@ class _Registering(_Decorator):
     def __init__(self, client: "Client", inner: Registering) -> None:
         self._client, self._inner = client, inner
 
+    def __call__(self, func: F) -> F:
+        self._inner._unused.message = None
+        return super().__call__(func)
+
     def __enter__(self) -> Registration:
         block, caller, entries = adopt_block(self), Caller(), self._inner._entries
         with entries.attempt(caller):
@@ -519,7 +523,7 @@ def _close_dropped(client: aio.Client) -> None:
     """
 
     async def close_if_unused() -> bool:
-        if client._sessions.in_use:
+        if client._local_sessions.in_use:
             return False
         _open_clients.pop(client, None)
         await client.close()
@@ -542,6 +546,6 @@ def _end_sessions() -> None:
         return
     for client, runners in _open_clients.copy().items():
         if runner := runners.get(os.getpid()):
-            client._sessions.exiting = True  # not closed, because later exit handlers may use it
+            client._local_sessions.exiting = True  # not closed, because later exit handlers may use it
             with suppress(Closed):
-                runner.run(client._sessions.end_current())
+                runner.run(client._local_sessions.end_current())

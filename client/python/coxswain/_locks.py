@@ -12,6 +12,7 @@ from ._entries import Caller, Entries, Entry
 from ._errors import WaitTimeout
 from ._holds import Hold
 from ._session import Grant
+from ._unused import Unused
 from ._values import Claim
 from ._writes import enter_block, leave_block
 
@@ -35,6 +36,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
         self._contender, self._kind, self._timeout = contender, kind, timeout
         self._claims, self._reentrant = claims, reentrant
         self._entries: Entries[H] = Entries()
+        self._unused = Unused("nothing is held without a with block or acquire()", only_discarded=True)
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> Coroutine[Any, Any, H | None]:
         """Wait for the hold, and raise WaitTimeout after timeout seconds, by default the lock's.
@@ -54,6 +56,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
 
     async def contenders(self) -> list[Claim]:
         """List the holders and then the waiters, of all clients."""
+        self._unused.message = None
         return await self._claims()
 
     async def __aenter__(self) -> H:
@@ -126,6 +129,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
         return hold
 
     def _add(self, entry: Entry[H]) -> Entry[H]:
+        self._unused.message = None
         entry.value._remove_entry = self._remove_entry
         return self._entries.add(entry)
 

@@ -2,8 +2,9 @@
 
 import asyncio
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncContextDecorator
+from typing import Any, TypeVar
 
 from ._blocks import Block, adopt_block, block_exit
 from ._contender import RELEASE_WAIT
@@ -12,6 +13,7 @@ from ._errors import BadRequest, Closed, Error, NoAuth, NoNode, SessionExpired
 from ._session import Session, Sessions
 from ._state import log
 from ._transport import Request, node_resource, resource
+from ._unused import Unused
 from ._values import Json, stat_of
 from ._writes import write
 
@@ -22,6 +24,8 @@ def tag_list(tags: Sequence[str]) -> list[str]:
     if isinstance(tags, str):
         raise TypeError("tags must be a sequence of strings, not a string")
     return list(tags)
+
+F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
 
 
 class Registration:
@@ -173,6 +177,11 @@ class Registering(AsyncContextDecorator):
     def __init__(self, create: Callable[[], Registration]) -> None:
         self._create = create
         self._entries: Entries[Registration] = Entries()
+        self._unused = Unused("register() has registered nothing, because no with block entered it")
+
+    def __call__(self, func: F) -> F:
+        self._unused.message = None
+        return super().__call__(func)
 
     async def __aenter__(self) -> Registration:
         block, caller = adopt_block(self), Caller()
@@ -186,6 +195,7 @@ class Registering(AsyncContextDecorator):
     __aexit__ = block_exit(_end_block)
 
     async def _start(self) -> Registration:
+        self._unused.message = None
         registration = self._create()
         await registration._start()
         return registration

@@ -13,6 +13,8 @@ NATIVE_PORT, HTTP_PORT = 7181, 7184
 
 File = str | os.PathLike[str]
 
+test_servers: set[str] = set()  # the URLs of those that coxswain.testing is running
+
 
 class Options(TypedDict, total=False):
     """The keyword arguments of a client.
@@ -72,6 +74,7 @@ class Settings:
 
         ca = options.get("ca") or _variable("ca")
         cert, key = options.get("cert") or _variable("cert"), options.get("key") or _variable("key")
+        self._is_default = servers is None
         if servers is None:
             native = os.environ.get("COXSWAIN_SERVERS") or "127.0.0.1"
             servers = os.environ.get("COXSWAIN_HTTP_SERVERS") or native
@@ -92,6 +95,14 @@ class Settings:
         self._tls_files = ca, cert, key
         self._tls_contents: list[str | None] | None = None
         self.reload()
+
+    def check_isolated(self) -> None:
+        """Keep a test from reaching the developer's own cluster through the default servers."""
+        if test_servers and self._is_default and not test_servers.issuperset(self.urls):
+            raise RuntimeError(
+                f"a test server is running, but this client defaults to {self.urls[0]}; pass it an "
+                "address, or create it during a test that uses the coxswain_server fixture"
+            )
 
     def _urls(self, servers: str | Sequence[str], secure: bool) -> list[str]:
         addresses = servers.split(",") if isinstance(servers, str) else servers

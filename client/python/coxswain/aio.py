@@ -76,6 +76,11 @@ class Client:
 
     @property
     def _sessions(self) -> Sessions:
+        self._own.transport.settings.check_isolated()
+        return self._local_sessions
+
+    @property
+    def _local_sessions(self) -> Sessions:
         transport = self._own.transport
         if transport.inherited:
             _inherited.append(self._own)
@@ -109,9 +114,9 @@ class Client:
     async def close(self) -> None:
         """End the session, which releases everything that it holds. Waiting calls raise Closed."""
         try:
-            await self._sessions.close()
+            await self._local_sessions.close()
         finally:
-            await self._transport.close()
+            await self._local_sessions.transport.close()
 
     # Nodes
 

@@ -10,12 +10,16 @@ from . import Client, testing
 
 @pytest.fixture
 def coxswain_server(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """The HTTP address of an empty server. During the test, a Client without arguments connects to it."""
-    with testing.server() as address:
+    """The HTTP address of an empty server, which is the default of cox and of new clients during the test.
+
+    An earlier client that has the developer's default servers raises RuntimeError instead of using them.
+    """
+    with testing._server() as (address, native):
         for name in list(os.environ):
             if name.startswith(("COXSWAIN_", "COX_")) and name != "COXSWAIN_BINARY":
                 monkeypatch.delenv(name)
         monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", address)
+        monkeypatch.setenv("COXSWAIN_SERVERS", native)
         yield address
 
 

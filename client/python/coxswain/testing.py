@@ -7,9 +7,11 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from importlib import metadata
 from pathlib import Path
+
+from ._settings import test_servers
 
 START_TIMEOUT = 60.0
 START_ATTEMPTS = 3  # another process may take a free port first
@@ -20,7 +22,15 @@ def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
     """Run an empty server on loopback, and yield its HTTP address once it is ready.
 
     program defaults to COXSWAIN_BINARY, then to the coxswain-server wheel, and then to the coxswain on PATH.
+    Meanwhile, calls raise RuntimeError in a client that was given no address and defaults to another server.
     """
+    with _server(program) as (http, _):
+        yield http
+
+
+@contextmanager
+def _server(program: str | os.PathLike[str] | None = None) -> Iterator[tuple[str, str]]:
+    """Like server, but yield the HTTP and the native address."""
     name = program or os.environ.get("COXSWAIN_BINARY") or _packaged_program() or "coxswain"
     found = shutil.which(name)
     if found is None:
@@ -31,18 +41,20 @@ def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
     # The server reads every flag from such a variable, and a test must not join a real cluster.
     environment = {k: v for k, v in os.environ.items() if not k.startswith(("COXSWAIN_", "COX_"))}
     for _ in range(START_ATTEMPTS):
-        http, raft = _free_addresses()
+        http, native, raft = _free_addresses()
         with tempfile.TemporaryDirectory(prefix="coxswain-") as directory:
             data, log = ["--data-dir", str(Path(directory, "data"))], Path(directory, "log")
-            flags = f"--http-addr {http} --raft-addr {raft} --client-addr 127.0.0.1:0 --admin-addr off"
+            flags = f"--http-addr {http} --raft-addr {raft} --client-addr {native} --admin-addr off"
             command = [found, "serve", *data, *flags.split()]
             with log.open("wb") as output:
                 process = subprocess.Popen(command, env=environment, stdout=output, stderr=output)
             try:
                 if _await_ready(process, [found, "health", *data], environment):
-                    yield http
+                    test_servers.add(f"http://{http}")
+                    yield http, native
                     return
             finally:
+                test_servers.discard(f"http://{http}")
                 process.kill()
                 process.wait()
             reason = log.read_text(errors="replace")[-2000:]
@@ -63,8 +75,9 @@ def _packaged_program() -> str | None:
 
 
 def _free_addresses() -> list[str]:
-    with socket.create_server(("127.0.0.1", 0)) as a, socket.create_server(("127.0.0.1", 0)) as b:
-        return [f"127.0.0.1:{s.getsockname()[1]}" for s in (a, b)]
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
+        return [f"127.0.0.1:{s.getsockname()[1]}" for s in sockets]
 
 
 def _await_ready(process: "subprocess.Popen[bytes]", health: list[str], environment: dict[str, str]) -> bool:

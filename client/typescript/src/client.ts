@@ -61,24 +61,33 @@ type Work<H, T> = (hold: H) => T | Promise<T>;
  * The name of a lock, semaphore, election, queue or configuration is a path if it starts with a slash.
  */
 export class Client {
-  readonly #transport: Transport;
-  readonly #sessions: Sessions;
+  readonly #own: Sessions;
   readonly #reentry: Reentry;
   #closing?: Promise<void>;
 
   constructor(options: Options = {}) {
-    this.#transport = new Transport(new Settings(options));
-    this.#sessions = new Sessions(this.#transport);
-    this.#reentry = new Reentry(this.#transport.closed, this.#transport.settings.warn);
+    const transport = new Transport(new Settings(options));
+    this.#own = new Sessions(transport);
+    this.#reentry = new Reentry(transport.closed, transport.settings.warn);
+  }
+
+  /** Calls that send a request use this instead of #own. */
+  get #sessions(): Sessions {
+    this.#own.transport.settings.checkIsolated();
+    return this.#own;
+  }
+
+  get #transport(): Transport {
+    return this.#sessions.transport;
   }
 
   get state(): State {
-    return this.#transport.states.current;
+    return this.#own.transport.states.current;
   }
 
   /** Calls listener with each new state, until the returned function is called. */
   addListener(listener: (state: State) => void): () => void {
-    return this.#transport.states.listen(listener);
+    return this.#own.transport.states.listen(listener);
   }
 
   /**
@@ -86,9 +95,9 @@ export class Client {
    * except that a reentrant call rejects with a HoldLostError when its turn comes.
    */
   async close(): Promise<void> {
-    this.#closing ??= this.#sessions.close(); // a second call must not abort the first one's request
+    this.#closing ??= this.#own.close(); // a second call must not abort the first one's request
     await this.#closing;
-    this.#transport.close();
+    this.#own.transport.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

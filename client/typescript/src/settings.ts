@@ -57,6 +57,9 @@ function flag(name: string): boolean {
   throw new RangeError(`${name} must be 1, true, 0 or false, not ${JSON.stringify(process.env[name])}`);
 }
 
+/** The URLs of the servers that "coxswain/testing" is running. */
+export const testServers = new Set<string>();
+
 export class Settings {
   readonly urls: string[];
   readonly preferred: string[];
@@ -67,6 +70,7 @@ export class Settings {
   readonly warn: (message: string) => void;
   namespace?: string;
   #credentials: Credentials = { tls: {} };
+  readonly #isDefault: boolean;
   readonly #login: Options;
   readonly #tlsFiles: Credentials["tls"];
 
@@ -89,12 +93,19 @@ export class Settings {
     const servers = options.servers ?? (process.env.COXSWAIN_HTTP_SERVERS || native);
     const root = options.servers === undefined && /(?<![:/])\/[^,]*/.exec(native);
     if (root) this.#url("COXSWAIN_SERVERS" + root[0].trim()); // its namespace applies to either list
+    this.#isDefault = !options.servers;
     this.urls = this.#urls(servers);
     const preferred = this.#urls(options.preferred ?? []);
     this.preferred = this.urls.filter((url) => preferred.includes(url));
     this.relocate = options.relocate ?? (flag("COXSWAIN_RELOCATE") || this.preferred.length > 0);
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
     this.reload();
+  }
+
+  /** Keeps a test from reaching the developer's own cluster through the default servers. */
+  checkIsolated(): void {
+    if (testServers.size === 0 || !this.#isDefault || this.urls.every((url) => testServers.has(url))) return;
+    throw new Error(`a test server is running, but this client defaults to ${this.urls[0]}; pass it an address, or use server.client()`);
   }
 
   get credentials(): Credentials {

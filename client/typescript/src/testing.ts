@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { Client } from "./client.js";
-import type { Options } from "./settings.js";
+import { type Options, testServers } from "./settings.js";
 
 const startTimeout = 60_000;
 const startAttempts = 3; // another process may take a free port first
@@ -25,7 +25,8 @@ export interface TestServer extends AsyncDisposable {
 
 /**
  * Starts an empty server on loopback, and resolves once it is ready. `program` defaults to
- * COXSWAIN_BINARY, then to the installed server package, and then to the coxswain on PATH.
+ * COXSWAIN_BINARY, then to the installed server package, and then to the coxswain on PATH. While it runs,
+ * calls reject in a client that was given no address and defaults to another server.
  */
 export async function startServer(options: { program?: string } = {}): Promise<TestServer> {
   const program = options.program || process.env.COXSWAIN_BINARY || packagedProgram() || "coxswain";
@@ -83,6 +84,7 @@ class Server implements TestServer {
     this.#watchdog = startWatchdog(this.#child, this.#directory);
     this.#keepAlive("unref");
     running.add(this);
+    testServers.add(`http://${address}`);
   }
 
   #keepAlive(method: "ref" | "unref"): void {
@@ -127,6 +129,7 @@ class Server implements TestServer {
 
   remove(): void {
     running.delete(this);
+    testServers.delete(`http://${this.address}`);
     this.#child.kill("SIGKILL");
     this.#watchdog.kill("SIGKILL");
     rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 });

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
+import { Client } from "coxswain";
 import { startServer } from "coxswain/testing";
 
 test("test servers are separate, ignore the environment and close their clients", async (t) => {
@@ -43,3 +44,15 @@ for (const ending of ["finishes", "is killed"]) {
     await Promise.all([once(child, "exit"), once(socket.resume(), "close")]);
   });
 }
+
+test("a default client reaches only a test server while one runs", async (t) => {
+  await using server = await startServer();
+  t.after(() => delete process.env.COXSWAIN_HTTP_SERVERS);
+  process.env.COXSWAIN_HTTP_SERVERS = server.address.replace("127.0.0.1", "localhost"); // stands for another cluster
+  await using stray = new Client();
+  await assert.rejects(stray.put("/flag", "test"), /a test server is running/);
+  await assert.rejects(stray.lock("flag", () => {}), /a test server is running/);
+  process.env.COXSWAIN_HTTP_SERVERS = server.address;
+  await using directed = new Client();
+  assert.equal(await directed.incr("/flag"), 1);
+});

@@ -1,0 +1,58 @@
+"""Mistakes that would otherwise be silent."""
+
+import subprocess
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from conftest import Cluster
+
+from coxswain import Client, aio
+
+
+def test_earlier_default_client_cannot_reach_its_cluster(
+    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
+) -> None:
+    monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", cluster.addresses[0])
+    with Client() as earlier:
+        earlier.put("/flag", "real")
+        lock = earlier.lock("flag")
+        request.getfixturevalue("coxswain_server")
+        calls: list[Callable[[], object]] = [
+            lambda: earlier.put("/flag", "test"),
+            lambda: earlier.delete("/flag"),
+            lambda: earlier.enqueue("flag", ""),
+            lock.acquire,
+        ]
+        for call in calls:
+            with pytest.raises(RuntimeError, match="a test server is running"):
+                call()
+    subprocess.run(["cox", "put", "/flag", "test"], check=True)
+    with Client() as later:
+        assert later.get("/flag").text == "test"
+    assert client.get("/flag").text == "real"
+
+
+@pytest.mark.parametrize("method", ["register", "lock", "semaphore", "campaign", "take"])
+def test_call_without_with_warns(cluster: Cluster, client: Client, method: str) -> None:
+    args = ("unused", "127.0.0.1:80") if method == "register" else ("unused",)
+    for each in client, aio.Client(cluster.addresses):
+        with pytest.warns(RuntimeWarning, match="with block") as caught:
+            getattr(each, method)(*args)
+        assert [warning.filename for warning in caught] == [__file__]
+
+
+def test_correct_uses_do_not_warn(client: Client) -> None:
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", RuntimeWarning)
+        kept: dict[str, Any] = {}
+        for _ in range(2):
+            kept.setdefault("lock", client.lock("used"))
+        kept["decorated"] = client.register("used", "127.0.0.1:80")(lambda: None)
+        kept.clear()
+        client.lock("used").contenders()
+        client.lock("used").locked()
+        with client.lock("used"), client.register("used", "127.0.0.1:80"):
+            client.lock("used").acquire(blocking=False)
+    assert not caught
