@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
@@ -76,14 +77,14 @@ func NewOnce(c *client.Client, path string, remember time.Duration) *Once {
 // time fails immediately with [client.ErrBadArguments]. Do can also return [client.ErrTooLarge] or
 // an error from [Lock.Acquire] or [client.Client.Multi].
 func (o *Once) Do(ctx context.Context, key string, step Step) (result []byte, ran bool, err error) {
-	name := "key-" + url.PathEscape(key)
-	path := nodepath.Join(nodepath.Join(o.path, "results"), name)
+	name := layout.OnceKeyPrefix + url.PathEscape(key)
+	path := nodepath.Join(nodepath.Join(o.path, layout.OnceResultsName), name)
 	if o.remember < time.Millisecond || o.remember > rememberMax {
 		return nil, false, &Error{Op: "once", Path: path, Err: client.ErrBadArguments, Detail: fmt.Sprintf("result retention must be between 1ms and 34 years, not %v", o.remember)}
 	}
 	result, there, err := o.remembered(ctx, path)
 	if !there && err == nil {
-		result, ran, err = o.run(ctx, path, NewLock(o.c, nodepath.Join(nodepath.Join(o.path, "locks"), name)), step)
+		result, ran, err = o.run(ctx, path, NewLock(o.c, nodepath.Join(nodepath.Join(o.path, layout.OnceLocksName), name)), step)
 	}
 	return result, ran, failed("once", path, err)
 }

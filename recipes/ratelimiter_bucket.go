@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// bucketState is the data of a token bucket's node.
+// bucketState is the data of a token bucket's node. The order of its fields is a stored format,
+// because Apply cuts the JSON as text: what precedes Tokens must match, and Taken must follow it.
 type bucketState struct {
 	Rate  float64 `json:"rate"`  // tokens added per second
 	Burst int     `json:"burst"` // the most that the bucket holds
