@@ -19,6 +19,7 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 APIDIFF = golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
 ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.10.0
 AXE = axe-core@4.14.1
 RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
@@ -33,7 +34,7 @@ BUILD = $(GO) build $(TOOLEXEC) -ldflags='-s -w'
 TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
-.PHONY: help run demo test build binaries install clean ci ci-full download lint cross lint-scripts test-core test-long
+.PHONY: help run demo test build binaries install clean ci ci-full download lint vulnerabilities cross lint-scripts test-core test-long
 .PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-guarantees test-interfaces
 .PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile kubernetes release version tag
 
@@ -96,6 +97,9 @@ lint: ## gofmt, go vet and staticcheck
 	for module in . $(MODULES); do \
 		(cd $$module && $(GO) vet -tags $(TAGS) ./... && $(CURDIR)/bin/staticcheck -tags $(TAGS) ./...) || exit 1; done
 
+vulnerabilities: ## report known vulnerabilities in code that the programs call (needs the internet)
+	$(GO) run $(GOVULNCHECK) ./cmd/... ./client/... ./recipes/...
+
 cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
@@ -114,7 +118,7 @@ bin/_js/installed:
 
 lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules ## lint and type-check workflows and shell, Java, Python, JavaScript and TypeScript sources
 	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
-	shellcheck .ci/run deploy/clients deploy/licenses deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
+	shellcheck .ci/run deploy/clients deploy/licenses deploy/manual deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES) client/python
 	MYPYPATH=client/python bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $(PYTHON_SOURCES)

@@ -24,8 +24,7 @@ contents:
   - {src: changelog.gz, dst: /usr/share/doc/coxswain/changelog.gz, file_info: {mode: 0644}}
   - {src: changelog.Debian.gz, dst: /usr/share/doc/coxswain/changelog.Debian.gz, file_info: {mode: 0644}}
   - {src: man/*, dst: /usr/share/man/man1/, file_info: {mode: 0644}}
-  - {src: deploy, dst: /usr/share/doc/coxswain/deploy, file_info: {mode: 0644}}
-  - {src: docs/*, dst: /usr/share/doc/coxswain/docs/, file_info: {mode: 0644}}
+  - {src: ../manual, dst: /usr/share/doc/coxswain, file_info: {mode: 0644}}
   - {src: alerts.yml, dst: /usr/share/coxswain/alerts.yml, file_info: {mode: 0644}}
   - {src: completion/cox.bash, dst: /usr/share/bash-completion/completions/cox, file_info: {mode: 0644}}
   - {src: completion/cox.zsh, dst: /usr/share/zsh/vendor-completions/_cox, file_info: {mode: 0644}}

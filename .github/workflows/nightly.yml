@@ -1,0 +1,42 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  full:
+    runs-on: ubuntu-latest
+    container:
+      image: golang:1.26-bookworm
+      # The fault tests mount file systems and create network namespaces.
+      options: --init --privileged
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the compatibility checks build the released commits
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20 # the oldest that the client supports
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.2.0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make ci-full
+
+  vulnerabilities:
+    runs-on: ubuntu-latest
+    container: golang:1.26-bookworm
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make vulnerabilities
