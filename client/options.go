@@ -93,7 +93,7 @@ func Container() CreateOption { return shaped(shapeContainer) }
 
 // TTL creates a node that expires when it has no children and has not been set for d, at
 // millisecond resolution (M-9). The service's clock does not count downtime. Deletion is never
-// early but may be about three seconds late.
+// early. It is at most two seconds and six commits late, plus any election or write stall.
 func TTL(d time.Duration) CreateOption {
 	return createOption(func(o *createOptions) { o.shape, o.lifetime = o.shape|shapeTTL, d })
 }

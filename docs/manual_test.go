@@ -1,6 +1,6 @@
 // Package docs_test tests the manual: README.md and the pages in this directory.
 //
-// It runs each page's sh and console blocks in one shell, and compiles its go blocks. In expected
+// It runs each page's sh and console blocks in one shell, and its go blocks on a new server. In expected
 // output, "…" matches any text. Mark a block "sh not-run" to exclude it. Other packages run the
 // runbooks' blocks, so search the repository for a page's name before changing them.
 //

@@ -37,6 +37,28 @@ func TestCommands(t *testing.T) {
 	}
 }
 
+// TestInteractiveSessions types the commands of each cox block into one shell, on a new server.
+func TestInteractiveSessions(t *testing.T) {
+	for _, p := range manual(t) {
+		for _, b := range p.blocks {
+			if b.kind != "cox" {
+				continue
+			}
+			var typed, shown string
+			for line := range strings.Lines(b.text) {
+				if command, ok := strings.CutPrefix(line, "cox> "); ok {
+					typed += command
+				} else {
+					shown += line
+				}
+			}
+			t.Run(p.name, func(t *testing.T) {
+				runSteps(t, []step{{command: "cox <<'END'\n" + typed + "END\n", shown: shown, console: true}})
+			})
+		}
+	}
+}
+
 // step is one console command with the output that the page shows, or a whole sh block.
 type step struct {
 	command string
@@ -50,6 +72,8 @@ func stepsOf(p page) []step {
 		switch b.kind {
 		case "sh":
 			steps = append(steps, step{command: b.text})
+		case "go main.go", "go main_test.go":
+			steps = append(steps, step{command: fmt.Sprintf("cat >%s <<'END'\n%sEND\n", strings.TrimPrefix(b.kind, "go "), b.text)})
 		case "console":
 			for line := range strings.Lines(b.text) {
 				if command, ok := strings.CutPrefix(line, "$ "); ok {
@@ -96,12 +120,16 @@ func runSteps(t *testing.T, steps []step) {
 		}
 	}
 	addresses := newAddresses(t)
-	script := scriptHead
+	script := scriptHead + goEnvironment(t)
+	checkout, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
 	if !strings.Contains(fmt.Sprint(steps), "coxswain serve") {
 		script += implicitServer
 	}
 	for _, s := range steps {
-		command := addresses.own(s.command)
+		command := strings.ReplaceAll(addresses.own(s.command), "/path/to/coxswain", fmt.Sprintf("%q", checkout))
 		if s.console { // may fail: what it prints is judged
 			command = "set +e\n" + command
 		} else {
@@ -119,6 +147,18 @@ func runSteps(t *testing.T, steps []step) {
 	if len(outputs) != len(steps)+1 {
 		t.Errorf("the shell ended at:\n%s\nit printed:\n%s", steps[max(0, len(outputs)-1)].command, outputs[len(outputs)-1])
 	}
+}
+
+// goEnvironment lets the go command find its settings and caches, although a page has its own HOME.
+func goEnvironment(t *testing.T) (exports string) {
+	for _, name := range []string{"GOENV", "GOCACHE", "GOPATH"} {
+		value, err := exec.Command("go", "env", name).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		exports += fmt.Sprintf("export %s=%q\n", name, bytes.TrimSpace(value))
+	}
+	return exports
 }
 
 // runScript returns what the script prints. It ends all that the script has started.

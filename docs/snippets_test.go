@@ -1,96 +1,50 @@
 package docs_test
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 )
 
-const snippetHead = `package page
+var exampleFunction = regexp.MustCompile(`(?m)^func ([a-z]\w*)\(`)
 
-import (
-	"context"
-	"errors"
-	"fmt"
-	"os"
-	"strconv"
-	"testing"
-	"testing/synctest"
-	"time"
-
-	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/client/otelcoxswain"
-	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server/servertest"
-)
-
-var _, _, _, _, _ = errors.Is, fmt.Println, strconv.Itoa, time.Second, recipes.ErrHeld
-var _, _, _, _, _ = client.Dial, servertest.Start, access.Creator, os.Getenv, otelcoxswain.Observe
-var _, _ = testing.Short, synctest.Test
-`
-
-// importConfig locates the compiled imports of snippetHead, which go build would do for every page.
-var importConfig = sync.OnceValues(func() ([]byte, error) {
-	args := []string{"list", "-export", "-f", "packagefile {{.ImportPath}}={{.Export}}"}
-	for _, path := range regexp.MustCompile(`"(.+)"`).FindAllStringSubmatch(snippetHead, -1) {
-		args = append(args, path[1])
-	}
-	return exec.Command("go", args...).Output()
-})
-
-// TestGoCompiles: the Go code of each page is code of this version. Blocks that begin with func or type stand as they are, others are
-// the body of a function with a ctx. A whole program is one of the examples, which have tests of their own.
-func TestGoCompiles(t *testing.T) {
-	for _, p := range manual(t) {
-		source := ""
-		for i, b := range p.blocks {
+// TestGoExamples calls the functions of each page in order, on a new server, and runs its tests. A
+// whole program must equal one of the examples, which have their own tests. Any other block is
+// compiled as the body of a function; TestInteropREADME runs it.
+func TestGoExamples(t *testing.T) {
+	pages := manual(t)
+	source := readFile(t, "docs/testdata/snippets.go")
+	for i, p := range pages {
+		var functions []string
+		for _, b := range p.blocks {
 			switch {
 			case b.kind != "go":
 			case strings.HasPrefix(b.text, "// Command "):
-				name := strings.Fields(b.text)[2]
-				if program, err := os.ReadFile("examples/" + name + "/main.go"); err != nil || string(program) != b.text {
-					t.Errorf("%s: the program is not examples/%s/main.go: %v", p.name, name, err)
+				if file := "examples/" + strings.Fields(b.text)[2] + "/main.go"; readFile(t, file) != b.text {
+					t.Errorf("%s: the program differs from %s", p.name, file)
 				}
 			case strings.HasPrefix(b.text, "func ") || strings.HasPrefix(b.text, "type "):
 				source += b.text
+				for _, m := range exampleFunction.FindAllStringSubmatch(b.text, -1) {
+					functions = append(functions, m[1])
+				}
 			default:
-				source += fmt.Sprintf("func block%d(ctx context.Context) error {\n%s\nreturn nil\n}\n", i, b.text)
+				source += "func _(ctx context.Context) error {\n" + b.text + "}\n"
 			}
 		}
-		if source == "" {
-			continue
+		if functions != nil {
+			source += fmt.Sprintf("func TestPage%d(t *testing.T) { callAll(t, %s) }\n", i, strings.Join(functions, ", "))
 		}
-		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
-			compile(t, snippetHead+source)
-		})
 	}
-}
-
-func compile(t *testing.T, source string) {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "page.go")
+	file := filepath.Join(t.TempDir(), "snippets_test.go")
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	config, err := importConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	compiler := exec.Command("go", "tool", "compile", "-e", "-p", "page", "-importcfg", "/dev/stdin", "-o", file+".a", file)
-	compiler.Stdin = bytes.NewReader(config)
-	out, err := compiler.CombinedOutput()
-	for line := range strings.Lines(string(out)) {
-		// A snippet need not use all that it shows.
-		if err != nil && !strings.Contains(line, "declared and not used") {
-			t.Error(strings.TrimSpace(line))
-		}
+	if out, err := exec.Command("go", "test", "-vet=off", file).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 }

@@ -1,6 +1,5 @@
 // Package recipes implements distributed locks, leader election, queues, group membership, service
-// discovery and configuration on top of the exported API of package client. Each type documents its
-// node layout.
+// discovery and configuration on top of package client. Each type documents its node layout.
 //
 //	Lock, ReentrantLock     mutual exclusion
 //	NewMultiLock            several locks, all or none

@@ -6,7 +6,8 @@ const client = new Client();
 const work = () =>
   client.consume("jobs", async (job) => {
     // job.signal aborts if the job is reassigned.
-    const store = op.create(`/results/${job.text}`, job.text.toUpperCase(), { parents: true, ifAbsent: true });
+    const path = `/results/${encodeURIComponent(job.text)}`;
+    const store = op.create(path, job.text.toUpperCase(), { parents: true, ifAbsent: true });
     await job.ack(store, op.incr("/finished"));
   });
 await Promise.all(Array.from({ length: 8 }, work));

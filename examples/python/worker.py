@@ -5,7 +5,7 @@ from coxswain import aio, op
 
 
 async def handle(job: aio.Item) -> None:  # cancelled if the job is reassigned
-    store = op.create(f"/results/{job.text}", job.text.upper(), parents=True, if_absent=True)
+    store = op.create("/results/" + job.text.replace("/", "%2F"), job.text.upper(), parents=True, if_absent=True)
     await job.ack(store, op.incr("/finished"))
 
 

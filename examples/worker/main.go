@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log"
+	"net/url"
 	"os"
 	"os/signal"
 	"syscall"
@@ -54,7 +55,7 @@ func workOnce(ctx context.Context, jobs *recipes.Queue) error {
 
 	// One transaction removes the job, stores its result and counts it, so each job counts once. A
 	// name that is enqueued again keeps its first result.
-	store := client.CreateOp("/results/"+string(job.Data()), []byte(result), client.Parents(), client.IfAbsent())
+	store := client.CreateOp("/results/"+url.PathEscape(string(job.Data())), []byte(result), client.Parents(), client.IfAbsent())
 	counter := client.CreateOp("/finished", []byte("0"), client.IfAbsent())
 	_, err = job.Ack(ctx, store, counter, client.IncrOp("/finished", 1))
 	return err

@@ -72,7 +72,7 @@
 //  1. In level.go, append a constant, describe it in changes, and update [LevelNewest].
 //  2. Gate the new behavior on the state's level. Lower levels must produce identical bytes.
 //  3. Test both sides of the gate, record the level in package internal/replay, and run make upgrade.
-//  4. Document it in docs/upgrade.md and CHANGELOG.md.
+//  4. Document it in docs/older-releases.md and CHANGELOG.md.
 //
 // # Concurrency
 //
