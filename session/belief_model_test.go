@@ -51,3 +51,21 @@ func TestBeliefIsThatOfRememberingEverything(t *testing.T) {
 		}
 	}
 }
+
+// If a long silence overwrote old send times with new ones, a late response would extend the belief.
+func TestBeliefIgnoresForgottenAndUnsentRequests(t *testing.T) {
+	const last = 2 * marksMax
+	var b Belief
+	check(t, "welcome without an attempt", b.Welcomed(0, 1000), false)
+	b.Welcomed(b.Begin(0), 1000)
+	for request := uint64(1); request <= last; request++ {
+		b.Sent(request, Mono(100*request))
+	}
+	b.Answered(1, 1)
+	b.Answered(1, last+1)
+	check(t, "valid", b.Valid(1100), false)
+	b.Sent(last+1, 100*(last+1))
+	b.Answered(1, last)
+	until, _ := b.ValidUntil()
+	check(t, "valid until", until, 100*last+shortened(1000))
+}
