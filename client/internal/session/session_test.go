@@ -10,50 +10,6 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// harness is a session whose server is the test.
-type harness struct {
-	*Session
-	t   *testing.T
-	now time.Time
-}
-
-// connected returns a session that a server has just opened.
-func connected(t *testing.T) *harness {
-	t.Helper()
-	h := &harness{t: t, now: time.Now()}
-	h.Session = New(Config{Timeout: 10 * time.Second}, h.now)
-	h.connect()
-	return h
-}
-
-// connect lets a server welcome the session.
-func (h *harness) connect() {
-	h.t.Helper()
-	h.Hello(h.now)
-	err := h.Welcome(&wire.Welcome{
-		Version: wire.ProtocolVersion, Server: 1, SessionID: 7, TimeoutMS: 10_000, Limits: wire.DefaultLimits(), LastSeq: h.queue.acked,
-	}, h.now)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-}
-
-// call submits a request with a body of that many bytes.
-func (h *harness) call(kind wire.Kind, bytes int) *Call {
-	cl := &Call{Kind: kind, Body: make([]byte, bytes)}
-	h.Submit(cl, h.now)
-	return cl
-}
-
-// reply answers the oldest call in flight, and returns the calls that have ended since the last Clear.
-func (h *harness) reply() []*Call {
-	h.t.Helper()
-	if err := h.Step(&wire.ServerFrame{Kind: wire.Reply, Xid: h.queue.head().xid}, h.now); err != nil {
-		h.t.Fatal(err)
-	}
-	return h.ready.Calls
-}
-
 func TestBytesInFlightAreBounded(t *testing.T) {
 	h := connected(t)
 	const writes = 40
