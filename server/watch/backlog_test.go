@@ -136,3 +136,70 @@ func TestBacklogKeepsValuesOnlyForDataWatchers(t *testing.T) {
 		t.Errorf("the backlog leaks %+v", b)
 	}
 }
+
+func TestBacklogPausesOnlyOneWatcher(t *testing.T) {
+	s := newStage()
+	for _, w := range []string{"/a", "/b"} {
+		s.step(t, s.begin(t, w, wire.WatchSpec{ID: 1, Path: w}), 1, true)
+		check(t, "Add", s.table.Add(w, wire.WatchData, "/c"), nil)
+	}
+	b := &s.table.Backlog
+	b.Pause("/a")
+	s.happens("/a", "/b", "/c")
+	s.told(t, "/b1 1 DataChanged /b", "/b0 1 DataChanged /c")
+	_, due := b.Next()
+	check(t, "due while paused", due, false)
+	b.Resume("/a")
+	s.table.Take("/a", make([]Notification, 2))
+	check(t, "Add", s.table.Add("/a", wire.WatchData, "/c"), nil)
+	s.happens("/c")
+	s.told(t, "/a0 2 DataChanged /c")
+}
+
+func TestBacklogMeasuresEventsAndLag(t *testing.T) {
+	const valueBytes = 2 * notificationBytes
+	const eventBytes = postponedBytes + len("/") + valueBytes
+	tree, table := znode.NewTree(), NewTable[string]()
+	for _, w := range []string{"slow", "fast"} {
+		live(t, table, w, wire.WatchSpec{ID: 1, Path: "/", Mode: wire.Recursive, Options: wire.WithData})
+	}
+	check(t, "Add", table.Add("once", wire.WatchData, "/"), nil)
+	set := znode.Op{Kind: znode.OpSet, Path: "/", Data: make([]byte, valueBytes)}
+	_, changes, _ := tree.Apply(znode.Txn{Zxid: 1}, []znode.Op{set, set}, nil, nil)
+	b := &table.Backlog
+	b.Postpone = true
+	table.Fire(1, changes, nil)
+	check(t, "bytes", b.Bytes(), 2*eventBytes)
+	check(t, "weight", b.Weight(), 1+4*(1+valueBytes/notificationBytes))
+
+	taken := make([]Notification, 1)
+	table.Take("fast", taken)
+	check(t, "frame size", taken[0].Bytes(), notificationBytes+len("/")+valueBytes)
+	check(t, "laggards for one event", fmt.Sprint(b.Laggards(eventBytes)), "[slow]")
+	check(t, "laggards for more", len(b.Laggards(eventBytes+1)), 2)
+	table.Take("once", taken)
+	check(t, "data kept for a one-shot watch", len(taken[0].Subject.Data()), 0)
+
+	for range 100 {
+		live(t, table, "brief", wire.WatchSpec{ID: 1, Path: "/", Mode: wire.Recursive})
+		table.Drop("brief")
+	}
+	check(t, "removed watches are released", len(b.queues[&table.index.paths["/"].recursive].current) < 10, true)
+}
+
+func TestPostponedOneShotWatchCountsUntilTaken(t *testing.T) {
+	for _, kinds := range [][]wire.WatchKind{{wire.WatchData, wire.WatchChild}, {wire.WatchChild, wire.WatchData}} {
+		table := NewTable[int]()
+		table.Backlog.Postpone = true
+		triggers := map[wire.WatchKind]znode.Change{wire.WatchData: change(znode.DataChanged, "/a"), wire.WatchChild: change(znode.Created, "/a/b")}
+		for _, kind := range kinds {
+			check(t, "Add", table.Add(0, kind, "/a"), nil)
+			table.Fire(1, []znode.Change{triggers[kind]}, nil)
+		}
+		table.Take(0, make([]Notification, 1))
+		check(t, "watches", table.Len(), 1)
+		table.Drop(0)
+		n, _ := table.Take(0, make([]Notification, 1))
+		check(t, "events after Drop", n, 1)
+	}
+}

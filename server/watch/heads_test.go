@@ -76,3 +76,22 @@ func TestSaverFindsHeadsWhileRingEvicts(t *testing.T) {
 		}
 	}
 }
+
+func TestOversizedHeadIsDroppedWhole(t *testing.T) {
+	h := keyHistory{T: t, tree: znode.NewTree(), ring: NewRing(0, 0)}
+	var dir string
+	for range keyspace.HeadBytesMax/znode.MaxDataBytes + 1 {
+		dir = h.createKey("", znode.MaxDataBytes)
+	}
+	h.apply(znode.Op{Kind: znode.OpDeleteTree, Path: dir})
+	check(t, "covers the deletion", h.ring.CoversKeys(dir, h.zxid-1), false)
+}
+
+func TestHeadOutlivesOtherChangesToItsName(t *testing.T) {
+	h := keyHistory{T: t, tree: znode.NewTree(), ring: NewRing(0, 0)}
+	dir := h.createKey("team", 1)
+	h.apply(znode.Op{Kind: znode.OpSet, Path: "/namespaces/team"})
+	h.apply(znode.Op{Kind: znode.OpCreate, Path: "/team"})
+	h.apply(znode.Op{Kind: znode.OpDelete, Path: "/team"})
+	check(t, "covers the key", h.ring.CoversKeys(dir, 0), true)
+}

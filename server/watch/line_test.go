@@ -21,6 +21,9 @@ func TestWhoIsNextInLine(t *testing.T) {
 		"a longer number has left":  {"lock-10000000000", []string{"lock-9999999999"}, ""},
 		"a longer number is behind": {"lock-9999999998", []string{"lock-9999999999", "lock-99999999990"}, "lock-9999999999"},
 		"no line":                   {"a", []string{"b"}, ""},
+		"short numbers":             {"lock-7", []string{"lock-8"}, ""},
+		"a longer name is first":    {"lock-0000000007", []string{"lock-00000000080"}, ""},
+		"the name is reused":        {"lock-0000000007", []string{"lock-0000000007"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tree := znode.NewTree()

@@ -199,3 +199,16 @@ func TestResyncOfPersistent(t *testing.T) {
 	s.happens("/a")
 	s.told(t, "w1 10 DataChanged /a")
 }
+
+func TestStepScansBoundedNumberOfChanges(t *testing.T) {
+	s := newStage()
+	s.zxid = 1
+	s.ring.Append(1, slices.Repeat([]znode.Change{change(znode.Created, "/other")}, StepChangesMax+1), 0)
+	r := s.begin(t, "w", wire.WatchSpec{ID: 1, Path: "/a"})
+	s.step(t, r, 1, false)
+	s.step(t, r, 1, true)
+
+	r = s.begin(t, "w", wire.WatchSpec{ID: 2, Path: "/a"})
+	s.table.RemoveID("w", 2)
+	s.step(t, r, 1, true)
+}

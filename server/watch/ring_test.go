@@ -150,3 +150,20 @@ func TestRingExtensionIsBriefAndBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestRingReusesItsChunks(t *testing.T) {
+	r, deletion := NewRing(RingBytes, 0), change(znode.Deleted, "/a")
+	changes := slices.Repeat([]znode.Change{deletion}, chunkLen)
+	var zxid znode.Zxid
+	used := map[*[chunkLen]entry]bool{}
+	for range 10 {
+		zxid++
+		r.AppendWatched(zxid, changes, int64(zxid))
+		used[r.chunks[0]] = true
+	}
+	check(t, "chunks allocated", len(used), 2)
+	check(t, "chunks", len(r.chunks), 1)
+	check(t, "bytes", r.Bytes(), chunkLen*(entryBytes+versionBytes+placeBytes+int64(len("/a"))))
+	r.Append(zxid+1, slices.Concat(changes, sets(chunkLen)), int64(zxid))
+	check(t, "the spare chunk is used once", r.chunks[1] != r.chunks[2], true)
+}

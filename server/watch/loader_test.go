@@ -1,0 +1,91 @@
+package watch
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// savedValue encodes the start of a value that announces the given number of fields.
+func savedValue(fields int, numbers ...uint64) []byte {
+	b := wire.AppendArray(nil, fields)
+	for _, n := range numbers {
+		b = wire.AppendUint(b, n)
+	}
+	return b
+}
+
+func TestLoaderRejectsInvalidHistory(t *testing.T) {
+	node, none := appendVersion(nil, versionsOf("/a", 1)[0], true), appendVersion(nil, nil, true)
+	deletion := func(fields int, kind, zxid uint64) []byte {
+		return slices.Concat(savedValue(fields, kind, zxid, 0, 0), node, none)
+	}
+	rootBreak := func(fields int, kind uint64) []byte {
+		return wire.AppendUint(wire.AppendString(savedValue(fields, kind), "/"), 1)
+	}
+	const zxid, unknown = 5, 9
+	for name, values := range map[string][][]byte{
+		"break of another kind":    {rootBreak(3, unknown)},
+		"break of another length":  {rootBreak(4, savedBreak)},
+		"too many breaks":          {bytes.Repeat(rootBreak(3, savedBreak), breaksMax+1)},
+		"change of another kind":   {deletion(6, unknown, 1)},
+		"change of another length": {deletion(5, savedChange, 1)},
+		"future change":            {deletion(6, savedChange, zxid+1)},
+		"changes out of order":     {deletion(6, savedChange, 1), deletion(6, savedChange, 2)},
+		"change without nodes":     {savedValue(6, savedChange, 1, 0, 0), none, none},
+		"ACL change of a new node": {savedValue(6, savedChange, 1, 0, uint64(aclOnlyMark)), none, node},
+		"head of another kind":     {savedValue(4, unknown, 1), node, none},
+		"head of another length":   {savedValue(5, savedHead, 1), node, none},
+		"future head":              {savedValue(4, savedHead, zxid+1), node, none},
+		"head without nodes":       {savedValue(4, savedHead, 1), none, none},
+		"end of another kind":      {savedValue(2, unknown, 1)},
+		"end of another length":    {savedValue(4, savedEnd, 1)},
+	} {
+		loader, ring := NewLoader(znode.NewTree(), zxid, RingBytes, 0), NewRing(RingBytes, 0)
+		if _, err := loader.Add(slices.Concat(values...)); err == nil {
+			t.Errorf("%s was accepted", name)
+		}
+		ring.Load(loader)
+		check(t, name+": floor", ring.Floor(), zxid)
+	}
+}
+
+// An import changes the tree without a trace in the history.
+func TestLoaderCutsHistoryThatTheTreeDoesNotContinue(t *testing.T) {
+	for _, kind := range []znode.OpKind{znode.OpSet, znode.OpDelete} {
+		h := keyHistory{T: t, tree: znode.NewTree(), ring: NewRing(0, 0)}
+		dir := h.createKey("", 1)
+		h.ring.Resize(RingBytes)
+		other := h.createKey("team", 1)
+		h.createKey("", 1)
+		if _, _, err := h.tree.Apply(znode.Txn{Zxid: 3}, []znode.Op{{Kind: kind, Path: dir + "/k2"}}, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		saver, loader := h.ring.Save(3, 0), NewLoader(h.tree, 3, RingBytes, 0)
+		saver.IncludeHeads()
+		values, _ := saver.Append(nil, math.MaxInt)
+		_, err := loader.Add(values)
+		check(t, "Add", err, nil)
+		h.ring.Load(loader)
+		check(t, "floor", h.ring.Floor(), 3)
+		check(t, "covers the changed key", h.ring.CoversKeys(dir, 2), false)
+		check(t, "covers another keyspace", h.ring.CoversKeys(other, 1), true)
+	}
+}
+
+func TestSaverGivesUpAfterBreak(t *testing.T) {
+	h := keyHistory{T: t, tree: znode.NewTree(), ring: NewRing(RingBytes, 0)}
+	dir := h.createKey("", 10_000)
+	saver, loader := h.ring.Save(1, 0), NewLoader(h.tree, 1, RingBytes, 0)
+	h.ring.Break("/a", 1)
+	values, _ := saver.Append(nil, math.MaxInt)
+	check(t, "omits the data that the tree has", len(values) < 10_000, true)
+	_, err := loader.Add(values)
+	check(t, "Add", err, nil)
+	h.ring.Load(loader)
+	check(t, "covers the key", h.ring.CoversKeys(dir, 0), false)
+}
