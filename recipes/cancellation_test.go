@@ -82,31 +82,41 @@ func TestCancellationCoversEveryBlockingCall(t *testing.T) {
 			covered[receiver+"."+method] = true
 		}
 	}
-	for pkg, pattern := range map[string]string{"client": "../client/*.go", "recipes": "*.go"} {
-		files, err := filepath.Glob(pattern)
-		if err != nil || len(files) == 0 {
-			t.Fatalf("no source of %s: %v", pkg, err)
-		}
-		for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
-			file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, decl := range file.Decls {
-				f, ok := decl.(*ast.FuncDecl)
-				if !ok || !f.Name.IsExported() || !hasContext(f.Type.Params) || hasContext(f.Type.Results) {
-					continue // a function that derives a context does not block
-				}
-				receiver := pkg
-				if f.Recv != nil {
-					receiver, _, _ = strings.Cut(strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*"), "[")
-				}
-				if call := receiver + "." + f.Name.Name; !covered[call] {
-					t.Errorf("%s takes a context but is missing from blockingCalls", call)
-				}
+	for _, pkg := range []string{"client", "recipes"} {
+		for call := range blockingFunctions(t, pkg) {
+			if !covered[call] {
+				t.Errorf("%s takes a context but is missing from blockingCalls", call)
 			}
 		}
 	}
+}
+
+// blockingFunctions returns the exported functions of a top-level package that take a context, by
+// names such as Lock.Acquire and recipes.Tickets.
+func blockingFunctions(t *testing.T, pkg string) map[string]*ast.FuncType {
+	files, err := filepath.Glob(filepath.Join("..", pkg, "*.go"))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no source of %s: %v", pkg, err)
+	}
+	functions := map[string]*ast.FuncType{}
+	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range file.Decls {
+			f, ok := decl.(*ast.FuncDecl)
+			if !ok || !f.Name.IsExported() || !hasContext(f.Type.Params) || hasContext(f.Type.Results) {
+				continue // a function that derives a context does not block
+			}
+			receiver := pkg
+			if f.Recv != nil {
+				receiver, _, _ = strings.Cut(strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*"), "[")
+			}
+			functions[receiver+"."+f.Name.Name] = f.Type
+		}
+	}
+	return functions
 }
 
 func hasContext(fields *ast.FieldList) bool {

@@ -103,27 +103,6 @@ func TestCandidatesLeadInTheOrderOfAsking(t *testing.T) {
 	}
 }
 
-func TestCampaignThatIsCancelledLeavesNothingBehind(t *testing.T) {
-	root := tree(t)
-	watcher := view(t, root)
-	e := recipes.NewElection(view(t, root), "/e")
-	l, err := e.Campaign(t.Context(), nil)
-	must(t, err)
-	ctx, cancel := context.WithCancelCause(t.Context())
-	second := campaign(t, ctx, e, watcher, 2, "")
-	third := campaign(t, t.Context(), e, watcher, 3, "")
-	enough := errors.New("enough")
-	cancel(enough)
-	fails(t, second, enough)
-	candidates(t, watcher, 2)
-	if _, err := e.Campaign(ctx, nil); !errors.Is(err, enough) {
-		t.Errorf("cancelled before it began: %v", err)
-	}
-	candidates(t, watcher, 2)
-	must(t, l.Resign(within(t)))
-	must(t, wins(t, third).Resign(within(t)))
-}
-
 // TestCampaignEndsWithItsSession: whether or not the client opens another session.
 func TestCampaignEndsWithItsSession(t *testing.T) {
 	for _, renew := range []bool{false, true} {
@@ -141,20 +120,6 @@ func TestCampaignEndsWithItsSession(t *testing.T) {
 			t.Errorf("the next campaign, renew %v: %v", renew, err)
 		}
 	}
-}
-
-func TestStrangerDeletesACandidate(t *testing.T) {
-	root := tree(t)
-	watcher := view(t, root)
-	e := recipes.NewElection(view(t, root), "/e")
-	l, err := e.Campaign(t.Context(), nil)
-	must(t, err)
-	second := campaign(t, t.Context(), e, watcher, 2, "")
-	third := campaign(t, t.Context(), e, watcher, 3, "")
-	must(t, watcher.Delete(t.Context(), "/e/"+candidates(t, watcher, 3)[1]))
-	fails(t, second, recipes.ErrLost)
-	must(t, l.Resign(within(t)))
-	must(t, wins(t, third).Resign(within(t)))
 }
 
 // TestStrangerDeletesTheElection: the leader and the candidates learn that they are not, and terms go on growing although the

@@ -46,3 +46,15 @@ func TestSampleLineAgreesWithFullListing(t *testing.T) {
 		}
 	})
 }
+
+func TestSampleLineFindsEndOfLongRunBeforeGap(t *testing.T) {
+	c, line := dial(t), tree(t)
+	writer := client.CreateOp(line+"/lock-", nil, client.Sequential(), client.Parents())
+	must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{writer}, 200)...)))
+	for position := 200; position < 400; position += 11 {
+		got, err := recipes.SampleLine(within(t), c, line, fmt.Sprintf("read-%010d", position))
+		if err != nil || !slices.Contains(got, "lock-0000000199") {
+			t.Errorf("ahead of %d: got %v: %v", position, got, err)
+		}
+	}
+}

@@ -49,6 +49,7 @@ func TestLockDelayHoldsBackAfterALoss(t *testing.T) {
 			if !errors.Is(err, recipes.ErrHeld) {
 				t.Fatal(err)
 			}
+			time.Sleep(restTime)
 		}
 		if took := time.Since(begin); took < delay*7/8 {
 			t.Errorf("it was free after %v, want %v", took, delay)
@@ -147,4 +148,13 @@ func TestLocksAreReleasedWhenTheDiskIsLow(t *testing.T) {
 			t.Errorf("%d nodes are left", n)
 		}
 	})
+}
+
+func TestLockDelayAppliesToEveryPath(t *testing.T) {
+	ctx, c, delay := within(t), view(t, tree(t)), recipes.LockDelay(time.Hour)
+	must(t, c.Delete(ctx, acquire(t, recipes.NewLock(c, "/b", delay)).Path()))
+	for _, paths := range [][]string{{"/a", "/b"}, {"/b", "/c"}} {
+		wantError(t, paths[0], errorOf(recipes.NewMultiLock(c, paths, delay).TryAcquire(ctx)), recipes.ErrHeld)
+	}
+	must(t, errorOf(recipes.NewMultiLock(c, []string{"/a", "/c"}, delay).TryAcquire(ctx)))
 }

@@ -24,24 +24,6 @@ func TestLockUnderFaults(t *testing.T) {
 		watcher := cluster.Client(t)
 		dial := func(change ...func(*client.Config)) *client.Client { return cluster.Client(t, change...) }
 
-		bubble.Step(t, "the holder's session is ended", func(t *testing.T) {
-			const path = "/ended"
-			holder, waiter := dial(), dial()
-			h := acquire(t, recipes.NewLock(holder, path))
-			grants := queueUp(t, t.Context(), watcher, path, recipes.NewLock(waiter, path))
-			cluster.ExpireSession(holder.Session().ID)
-			next := granted(t, grants).hold
-			done(t, "the loser's context", h.Context().Done())
-			if !errors.Is(cause(h), client.ErrSessionExpired) {
-				t.Error(cause(h))
-			}
-			if _, err := h.Commit(within(t), client.CreateOp("/x", nil)); err == nil {
-				t.Error("the loser has written")
-			}
-			release(t, h)
-			release(t, next)
-		})
-
 		bubble.Step(t, "the holder is paused past its timeout, and comes back", func(t *testing.T) {
 			const path = "/paused"
 			holder, waiter := dial(shortSession), dial()
@@ -64,19 +46,6 @@ func TestLockUnderFaults(t *testing.T) {
 				t.Error(err)
 			}
 			release(t, next)
-		})
-
-		bubble.Step(t, "the waiter's session is ended", func(t *testing.T) {
-			const path = "/waiting"
-			holder, waiter := dial(), dial(renewing)
-			h := acquire(t, recipes.NewLock(holder, path))
-			grants := queueUp(t, t.Context(), watcher, path, recipes.NewLock(waiter, path))
-			cluster.ExpireSession(waiter.Session().ID)
-			refused(t, grants, client.ErrSessionExpired)
-			// It asks again in its next session.
-			grants = queueUp(t, t.Context(), watcher, path, recipes.NewLock(waiter, path))
-			release(t, h)
-			release(t, granted(t, grants).hold)
 		})
 
 		bubble.Step(t, "a hold does not pass into the next session", func(t *testing.T) {

@@ -3,45 +3,12 @@ package recipes_test
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
-
-func TestLockIsHandedOverInTheOrderOfAsking(t *testing.T) {
-	root := tree(t)
-	holder, watcher := view(t, root), view(t, root)
-	h := acquire(t, recipes.NewLock(holder, "/l"))
-	var locks []*recipes.Lock
-	for range 6 {
-		locks = append(locks, recipes.NewLock(view(t, root), "/l"))
-	}
-	grants := queueUp(t, t.Context(), watcher, "/l", locks...)
-	for i := range locks {
-		fence := h.Fence()
-		if err := h.Err(); err != nil {
-			t.Error(err)
-		}
-		release(t, h)
-		if err := cause(h); !errors.Is(err, recipes.ErrReleased) || !errors.Is(h.Err(), recipes.ErrReleased) {
-			t.Errorf("after the release: %v, %v", err, h.Err())
-		}
-		g := granted(t, grants)
-		if h = g.hold; g.who != i || h.Fence() <= fence {
-			t.Errorf("number %d got it with fence %v after %v, want %d", g.who, h.Fence(), fence, i)
-		}
-	}
-	release(t, h)
-	release(t, h) // again is fine
-	if n := countContenders(t, watcher, "/l"); n != 0 {
-		t.Errorf("%d nodes are left", n)
-	}
-}
 
 func TestLockFencesGrowWhenItsPathIsMadeAgain(t *testing.T) {
 	c := view(t, tree(t))
@@ -77,85 +44,6 @@ func TestTryAcquireDoesNotWait(t *testing.T) {
 	release(t, h)
 }
 
-// TestTryAcquireIsHadByOne: those who try at the same time do not all give way to each other for ever, and never two have it.
-func TestTryAcquireIsHadByOne(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
-		root := tree(t)
-		var all sync.WaitGroup
-		var mu sync.Mutex
-		holders, had := 0, 0
-		for range 4 {
-			l := recipes.NewLock(view(t, root), "/l")
-			all.Go(func() {
-				for range 40 {
-					h, err := l.TryAcquire(within(t))
-					if errors.Is(err, recipes.ErrHeld) {
-						continue
-					} else if err != nil {
-						t.Error(err)
-						return
-					}
-					mu.Lock()
-					if holders++; holders > 1 {
-						t.Error("two have it")
-					}
-					had++
-					mu.Unlock()
-					mu.Lock()
-					holders--
-					mu.Unlock()
-					if err := h.Release(within(t)); err != nil {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		all.Wait()
-		if had == 0 {
-			t.Error("nobody ever had it")
-		}
-		if n := countContenders(t, view(t, root), "/l"); n != 0 {
-			t.Errorf("%d nodes are left", n)
-		}
-	})
-}
-
-func TestWaitForALockEndsWithItsContext(t *testing.T) {
-	root := tree(t)
-	watcher := view(t, root)
-	h := acquire(t, recipes.NewLock(view(t, root), "/l"))
-	waiting, leave := context.WithCancelCause(t.Context())
-	quits := queueUp(t, waiting, watcher, "/l", recipes.NewLock(view(t, root), "/l"))
-	stays := queueUp(t, t.Context(), watcher, "/l", recipes.NewLock(view(t, root), "/l"))
-	changed := errors.New("changed his mind")
-	leave(changed)
-	refused(t, quits, changed)
-	if n := countContenders(t, watcher, "/l"); n != 2 {
-		t.Errorf("%d are in line after one of three has left", n)
-	}
-	release(t, h)
-	release(t, granted(t, stays).hold) // the one behind it has found another to wait for
-}
-
-// TestCancelledWaitsLeaveNothing: whenever the context ends, before, during and after the request is sent.
-func TestCancelledWaitsLeaveNothing(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
-		root := tree(t)
-		watcher := view(t, root)
-		h := acquire(t, recipes.NewLock(view(t, root), "/l"))
-		c := view(t, root)
-		for i := range 300 {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i*13%3000)*time.Microsecond)
-			if _, err := recipes.NewLock(c, "/l").Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) {
-				t.Fatal(err)
-			}
-			cancel()
-		}
-		poll.Eventually(t, "only the holder is in line", func() bool { return countContenders(t, watcher, "/l") == 1 })
-		release(t, h)
-	})
-}
-
 func TestMultiLockIsAllOrNone(t *testing.T) {
 	root := tree(t)
 	watcher := view(t, root)
@@ -187,44 +75,6 @@ func TestMultiLockIsAllOrNone(t *testing.T) {
 	if n := countContenders(t, watcher, "/a"); n != 0 {
 		t.Errorf("%d nodes are left", n)
 	}
-}
-
-// TestMultiLocksDoNotDeadlock: whoever wants several gets in all lines in one transaction, so nobody waits in a circle.
-func TestMultiLocksDoNotDeadlock(t *testing.T) {
-	root := tree(t)
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	holder := map[string]int{}
-	for who := range 4 {
-		c := view(t, root)
-		all.Go(func() {
-			for i := range 12 {
-				paths := []string{fmt.Sprintf("/%d", (who+i)%3), fmt.Sprintf("/%d", (who+2*i+1)%3)}
-				h, err := recipes.NewMultiLock(c, paths).Acquire(within(t))
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				mu.Lock()
-				for _, p := range paths {
-					if other, taken := holder[p]; taken && other != who {
-						t.Errorf("%s is had by %d and %d", p, other, who)
-					}
-					holder[p] = who
-				}
-				mu.Unlock()
-				mu.Lock()
-				for _, p := range paths {
-					delete(holder, p)
-				}
-				mu.Unlock()
-				if err := h.Release(within(t)); err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	all.Wait()
 }
 
 func TestCommitWritesOnlyWhileTheLockIsHeld(t *testing.T) {

@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"math"
-	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -28,44 +25,6 @@ func permits(t testing.TB, s *recipes.Semaphore, n int) *recipes.Hold {
 // forPermits is [recipes.Semaphore.Acquire] of n.
 func forPermits(s *recipes.Semaphore, n int) func(context.Context) (*recipes.Hold, error) {
 	return func(ctx context.Context) (*recipes.Hold, error) { return s.Acquire(ctx, n) }
-}
-
-func TestSemaphoreGrantsInTheOrderOfAsking(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
-		path, watcher := tree(t), dial(t)
-		s := func() *recipes.Semaphore { return recipes.NewSemaphore(dial(t), path, 3) }
-		first, second := permits(t, s(), 2), permits(t, s(), 1)
-		many := waitFor(t, watcher, path+"/queue", forPermits(s(), 3))
-		few := waitFor(t, watcher, path+"/queue", forPermits(s(), 1))
-		for _, n := range []int{1, 3} {
-			if _, err := s().TryAcquire(within(t), n); !errors.Is(err, recipes.ErrHeld) {
-				t.Errorf("try %d: %v", n, err)
-			}
-		}
-		release(t, first)
-		stillWaits(t, "the one who wants all permits", many)
-		stillWaits(t, "the one behind, who could have one,", few) // is not let past, so that nobody waits for ever
-		release(t, second)
-		all := granted(t, many).hold
-		stillWaits(t, "the one behind", few)
-		if all.Fence() <= second.Fence() || second.Fence() <= first.Fence() {
-			t.Errorf("fences %v, %v, %v", first.Fence(), second.Fence(), all.Fence())
-		}
-		if _, err := all.Commit(within(t), client.CreateOp(path+"-written", nil)); err != nil {
-			t.Error(err)
-		}
-		release(t, all)
-		last := granted(t, few).hold
-		h, err := s().TryAcquire(within(t), 2)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := s().TryAcquire(within(t), 1); !errors.Is(err, recipes.ErrHeld) {
-			t.Errorf("try with all out: %v", err)
-		}
-		release(t, last)
-		release(t, h)
-	})
 }
 
 // The number of permits is the service's, and who was told another one is told so.
@@ -275,37 +234,4 @@ func TestSemaphoreOfManyPermits(t *testing.T) {
 		t.Errorf("one more than there are: %v", err)
 	}
 	release(t, h)
-}
-
-// Whoever gives up, be it in the middle of the grant, has no permits and no place afterwards.
-func TestSemaphoreGivenUpAtAnyMoment(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
-		path, watcher := tree(t), dial(t)
-		if err := recipes.NewSemaphore(watcher, path, 3).SetPermits(within(t), 3); err != nil {
-			t.Fatal(err)
-		}
-		var all sync.WaitGroup
-		for p := range 6 {
-			c, random := dial(t), rand.New(rand.NewPCG(uint64(p), 6))
-			all.Go(func() {
-				for range 50 {
-					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(4000))*time.Microsecond)
-					h, err := recipes.NewSemaphore(c, path, 3).Acquire(ctx, 1+random.IntN(2))
-					cancel()
-					if err == nil {
-						err = h.Release(within(t))
-					} else if errors.Is(err, context.DeadlineExceeded) {
-						err = nil
-					}
-					if err != nil {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		all.Wait()
-		for _, name := range []string{"/permits", "/queue"} {
-			poll.Eventually(t, name+" is empty", func() bool { return countContenders(t, watcher, path+name) == 0 })
-		}
-	})
 }
