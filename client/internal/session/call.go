@@ -99,11 +99,6 @@ func (cl *Call) Again() {
 // write is retried for as long as the session lives.
 func (cl *Call) Numbered() bool { return cl.seq != 0 }
 
-// ofConnection reports whether the call is meaningful only on the connection it was sent on.
-func (cl *Call) ofConnection() bool {
-	return cl.Kind == wire.SetWatches || cl.Kind == wire.RemoveWatch || cl.Kind == wire.AddWatches
-}
-
 // request returns a call of the session's own, for which no caller waits.
 func request(r *wire.Request) *Call {
 	return &Call{Kind: r.Kind, Body: wire.AppendRequestBody(nil, r), abandoned: true}

@@ -221,15 +221,13 @@ func (s *Session) Disconnected(err error, now time.Time) {
 	}
 	s.link.end()
 	s.streams.interrupt()
+	// Drop the reads that no caller waits for, including the requests that set and remove watches.
 	s.queue.remove(func(cl *Call) bool {
-		switch {
-		case cl.ofConnection():
-			return true
-		case cl.abandoned && cl.seq == 0 && cl.query == nil:
+		unwanted := cl.abandoned && cl.seq == 0 && cl.query == nil
+		if unwanted {
 			s.disarm(cl)
-			return true
 		}
-		return false
+		return unwanted
 	})
 	s.admit()
 	s.state, s.err = Suspended, err
