@@ -241,10 +241,14 @@ func (t Ticket) Release(ctx context.Context, commit CommitFunc) error {
 }
 
 // Set replaces a lock's label or a candidate's value through commit. It fails with [ErrLost] if the
-// node no longer exists.
+// node no longer exists. A writer's new label must not start with "shared\n", which marks a
+// [WriteHold.Downgrade].
 func (t Ticket) Set(ctx context.Context, data []byte, commit CommitFunc) error {
 	if t.Purpose == PurposeSemaphore {
 		return failed("set", t.me.line, fmt.Errorf("%w: a semaphore's nodes have no label", client.ErrBadArguments))
+	}
+	if t.Purpose == PurposeLock && !t.Shared && bytes.HasPrefix(data, []byte(sharedMark)) {
+		return failed("set", t.me.line, fmt.Errorf("%w: a label that starts with %q would admit readers; choose another", client.ErrBadArguments, sharedMark))
 	}
 	_, err := commit(droppable(ctx), t.me.setOps(data)...)
 	if isConflict(err) {

@@ -210,3 +210,20 @@ func TestTicketWaitOutlivesTheSessionItWaitsThrough(t *testing.T) {
 		must(t, <-result)
 	})
 }
+
+func TestTicketLabelCannotDowngradeWriter(t *testing.T) {
+	ctx, c := within(t), view(t, tree(t))
+	a := applicant{ctx: ctx, c: c, paths: []string{"/l"}}
+	writer, err := joinLock(a)
+	must(t, err)
+	for label, want := range map[string]error{"shared": nil, "shared\nlabel": client.ErrBadArguments} {
+		wantError(t, "Set", writer.Set(ctx, []byte(label), c.Multi), want)
+		wantError(t, "TryRead", errorOf(a.rwLock().TryRead(ctx)), recipes.ErrHeld)
+	}
+	a.paths = []string{"/other"}
+	for _, join := range []func(applicant) (recipes.Ticket, error){joinReaders, joinElection} {
+		ticket, err := join(a)
+		must(t, err)
+		must(t, ticket.Set(ctx, []byte("shared\n"), c.Multi))
+	}
+}
