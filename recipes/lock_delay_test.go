@@ -3,6 +3,7 @@ package recipes_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -157,4 +158,17 @@ func TestLockDelayAppliesToEveryPath(t *testing.T) {
 		wantError(t, paths[0], errorOf(recipes.NewMultiLock(c, paths, delay).TryAcquire(ctx)), recipes.ErrHeld)
 	}
 	must(t, errorOf(recipes.NewMultiLock(c, []string{"/a", "/c"}, delay).TryAcquire(ctx)))
+}
+
+func TestWaiterThatGivesUpKeepsHoldersMark(t *testing.T) {
+	c := view(t, tree(t))
+	lock := recipes.NewLock(c, "/l", recipes.LockDelay(time.Hour))
+	h := acquire(t, lock)
+	ctx, cancel := context.WithCancel(t.Context())
+	grants := queueUp(t, ctx, c, "/l", lock)
+	cancel()
+	refused(t, grants, context.Canceled)
+	if mark, err := c.Get(within(t), "/l/held"); string(mark.Data) != fmt.Sprintf("%d", h.Fence()) {
+		t.Errorf("the mark is %q, want fence %d: %v", mark.Data, h.Fence(), err)
+	}
 }

@@ -74,6 +74,7 @@ func TestQueueRejectsForeignNames(t *testing.T) {
 	}
 	wantError(t, "Items", listing, client.ErrBadArguments)
 	wantError(t, "absent item", errorOf(q.RetryOps(ctx, "/q/items/500-0000000001/claim", time.Second)), recipes.ErrLost)
+	wantError(t, "longer delay", errorOf(q.PutAfterOps("", recipes.DelayMax+1, nil)), client.ErrBadArguments)
 	wantError(t, "longest delay", errorOf(q.PutAfter(ctx, recipes.DelayMax, nil)), nil)
 }
 

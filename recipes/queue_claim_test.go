@@ -1,0 +1,41 @@
+package recipes_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+func TestQueueLeavesEarlierItemsToEarlierTickets(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := dial(t, suspendable)
+		q := recipes.NewQueue(c, "/q")
+		put(t, q, "a")
+		put(t, q, "b")
+		s := newSuspension(t, firstWrite)
+		time.AfterFunc(restTime, func() {
+			_, _, err := c.Create(t.Context(), "/q/tickets/ticket-", nil, client.Sequential(), client.Parents())
+			wantError(t, "drawing a ticket", err, nil)
+			s.resume()
+		})
+		d, err := q.TryTake(s.ctx)
+		must(t, err)
+		if string(d.Data()) != "b" {
+			t.Errorf("took %q, which belongs to the other ticket", d.Data())
+		}
+		take(t, q, "a") // the other ticket's owner seems dead
+	})
+}
+
+func TestQueueRetryDoesNotUndoAnEdit(t *testing.T) {
+	ctx, c := within(t), view(t, tree(t))
+	q := recipes.NewQueue(c, "/q")
+	put(t, q, "a")
+	d := take(t, q, "a")
+	ops, err := q.RetryOps(ctx, d.Path(), time.Hour)
+	must(t, err)
+	must(t, errorOf(c.Set(ctx, d.ItemPath(), []byte("edited"))))
+	wantError(t, "the retry", errorOf(d.Commit(ctx, ops...)), client.ErrMismatch)
+}
