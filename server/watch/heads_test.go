@@ -85,6 +85,14 @@ func TestOversizedHeadIsDroppedWhole(t *testing.T) {
 	}
 	h.apply(znode.Op{Kind: znode.OpDeleteTree, Path: dir})
 	check(t, "covers the deletion", h.ring.CoversKeys(dir, h.zxid-1), false)
+
+	saver, loader := h.ring.Save(h.zxid, 0), NewLoader(h.tree, h.zxid, RingBytes, 0)
+	saver.IncludeHeads()
+	values, _ := saver.Append(nil, 1<<20)
+	_, err := loader.Add(values)
+	check(t, "Add", err, nil)
+	h.ring.Load(loader)
+	check(t, "covers it after a restart", h.ring.CoversKeys(dir, h.zxid-1), false)
 }
 
 func TestHeadOutlivesOtherChangesToItsName(t *testing.T) {

@@ -89,3 +89,31 @@ func TestSaverGivesUpAfterBreak(t *testing.T) {
 	h.ring.Load(loader)
 	check(t, "covers the key", h.ring.CoversKeys(dir, 0), false)
 }
+
+func TestSaverStopsAtItsCount(t *testing.T) {
+	h := keyHistory{T: t, tree: znode.NewTree(), ring: NewRing(RingBytes, 0)}
+	for range 5 {
+		h.createKey("", 1)
+	}
+	saver, loader := h.ring.Save(5, 0), NewLoader(h.tree, 5, RingBytes, 0)
+	saver.count = 2
+	values, _ := saver.Append(nil, math.MaxInt)
+	_, err := loader.Add(values)
+	check(t, "Add", err, nil)
+	check(t, "floor", loader.floor, 3)
+}
+
+func TestLoaderOverdrawsItsCapacityOnlyForHeads(t *testing.T) {
+	for capacity, want := range map[int64]bool{entryBytes - headsBytesMax: false, entryBytes - headsBytesMax + 1: true} {
+		h := keyHistory{T: t, tree: znode.NewTree(), ring: NewRing(RingBytes, 0)}
+		dir := h.createKey("", 1)
+		h.apply(znode.Op{Kind: znode.OpCreate, Path: "/skipped"})
+		h.apply(znode.Op{Kind: znode.OpCreate, Path: "/cut"})
+		values, _ := h.ring.Save(3, 0).Append(nil, math.MaxInt)
+		loader := NewLoader(h.tree, 3, capacity, 0)
+		_, err := loader.Add(values)
+		check(t, "Add", err, nil)
+		h.ring.Load(loader)
+		check(t, "covers the key", h.ring.CoversKeys(dir, 0), want)
+	}
+}
