@@ -133,7 +133,7 @@ func TestGrantInSuspectSessionIsConfirmed(t *testing.T) {
 		operator := cluster.Client(t)
 		for path, want := range map[string]error{"/kept": nil, "/replaced": recipes.ErrLost} {
 			var c *client.Client
-			stall := func(client.CallEnd) {
+			stall := func() {
 				id, node := c.Session().ID, path+"/lock-0000000000"
 				cluster.HoldSession(id)
 				if want != nil {
@@ -142,14 +142,7 @@ func TestGrantInSuspectSessionIsConfirmed(t *testing.T) {
 				<-c.SessionContext().Done()
 				time.AfterFunc(time.Millisecond, func() { cluster.ReleaseSession(id) })
 			}
-			c = cluster.Client(t, func(config *client.Config) {
-				config.Observe = func(_ context.Context, kind, _ string) (client.Trace, func(client.CallEnd)) {
-					if kind == "multi" {
-						return client.Trace{}, stall
-					}
-					return client.Trace{}, nil
-				}
-			})
+			c = cluster.Client(t, afterEachMulti(stall))
 			h, err := recipes.NewLock(c, path).Acquire(within(t))
 			wantError(t, path, err, want)
 			if err == nil {
@@ -177,6 +170,64 @@ func TestRefusedReleaseCanBeRetried(t *testing.T) {
 		release(t, h)
 		if n := countContenders(t, c, "/l"); n != 0 {
 			t.Fatalf("%d nodes are left", n)
+		}
+	}
+}
+
+func TestHolderDetectsReplacedNode(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		ctx, c := within(t), dial(t)
+		for _, f := range families {
+			held := f.occupy(t, c, tree(t))
+			must(t, errorOf(c.Multi(ctx, client.DeleteOp(held.path), client.CreateOp(held.path, nil, client.Ephemeral()))))
+			time.Sleep(restTime)
+			if !f.sessionless {
+				wantError(t, f.name+": Err", held.hold.Err(), recipes.ErrLost)
+			}
+			wantError(t, f.name+": Commit", errorOf(held.hold.Commit(ctx)), recipes.ErrLost)
+			must(t, held.release(ctx))
+			wantError(t, f.name+": the replacement", errorOf(c.Get(ctx, held.path)), nil)
+		}
+	})
+}
+
+func TestMultiLockDetectsNodeReplacedWhileItWaitsElsewhere(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		const node = "/a/lock-0000000000"
+		c := dial(t)
+		for _, replacement := range [][]client.Op{nil, {client.CreateOp(node, nil)}} {
+			h := acquire(t, recipes.NewLock(c, "/b"))
+			must(t, errorOf(c.Multi(t.Context(), client.CreateOp("/a", nil))))
+			grants := queueUp(t, t.Context(), c, "/b", recipes.NewMultiLock(c, []string{"/a", "/b"}))
+			time.Sleep(restTime)
+			must(t, errorOf(c.Multi(t.Context(), append([]client.Op{client.DeleteOp(node)}, replacement...)...)))
+			release(t, h)
+			refused(t, grants, recipes.ErrLost)
+			must(t, errorOf(c.DeleteTree(t.Context(), "/a")))
+		}
+	})
+}
+
+func TestGrantDoesNotPassIntoRenewedSession(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		var c *client.Client
+		c = dial(t, renewing, afterEachMulti(func() {
+			expired := c.Session().ID
+			wantError(t, "KillSession", dial(t).KillSession(t.Context(), expired), nil)
+			time.Sleep(time.Second) // the client opens another session
+		}))
+		wantError(t, "Acquire", errorOf(recipes.NewLock(c, "/l").Acquire(within(t))), client.ErrSessionExpired)
+	})
+}
+
+// afterEachMulti makes a client call f before Multi returns.
+func afterEachMulti(f func()) func(*client.Config) {
+	return func(config *client.Config) {
+		config.Observe = func(_ context.Context, kind, _ string) (client.Trace, func(client.CallEnd)) {
+			if kind != "multi" {
+				return client.Trace{}, nil
+			}
+			return client.Trace{}, func(client.CallEnd) { f() }
 		}
 	}
 }

@@ -58,3 +58,14 @@ func TestSampleLineFindsEndOfLongRunBeforeGap(t *testing.T) {
 		}
 	}
 }
+
+func TestSampleLineReadsTwoEndsOfBusyLine(t *testing.T) {
+	c, line := dial(t, suspendable), tree(t)
+	writer := client.CreateOp(line+"/lock-", nil, client.Sequential(), client.Parents())
+	must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{writer}, 200)...)))
+	s := newSuspension(t, firstWrite)
+	must(t, errorOf(recipes.SampleLine(s.ctx, c, line, "read-0000000220")))
+	if n := s.requests.Load(); n != 3 {
+		t.Errorf("%d requests, want one for each end and one for other prefixes", n)
+	}
+}

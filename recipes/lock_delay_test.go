@@ -106,6 +106,9 @@ func TestLockDelayOfALostPlace(t *testing.T) {
 		if err := recipes.Settle(within(t), l, path, stat); !errors.Is(err, recipes.ErrLost) {
 			t.Errorf("with %q: %v", mark, err)
 		}
+		if mark != "" { // it may belong to the next holder
+			must(t, errorOf(c.Get(within(t), mark)))
+		}
 		if _, err := c.DeleteTree(within(t), "/l"); err != nil {
 			t.Fatal(err)
 		}
@@ -171,4 +174,22 @@ func TestWaiterThatGivesUpKeepsHoldersMark(t *testing.T) {
 	if mark, err := c.Get(within(t), "/l/held"); string(mark.Data) != fmt.Sprintf("%d", h.Fence()) {
 		t.Errorf("the mark is %q, want fence %d: %v", mark.Data, h.Fence(), err)
 	}
+}
+
+func TestOvertakenTryStartsNoLockDelay(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := dial(t, suspendable)
+		lock := recipes.NewRWLock(c, "/l", recipes.LockDelay(time.Hour))
+		s, results := newSuspension(t, firstWrite), make(chan error)
+		go func() { results <- errorOf(lock.TryRead(s.ctx)) }()
+		go func() { results <- errorOf(lock.TryWrite(s.ctx)) }()
+		time.Sleep(restTime)
+		h := writing(t, lock)
+		s.resume()
+		for range 2 {
+			wantError(t, "overtaken", <-results, recipes.ErrHeld)
+		}
+		release(t, h.Hold)
+		must(t, errorOf(lock.TryWrite(t.Context())))
+	})
 }

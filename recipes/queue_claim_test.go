@@ -4,7 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -38,4 +40,22 @@ func TestQueueRetryDoesNotUndoAnEdit(t *testing.T) {
 	must(t, err)
 	must(t, errorOf(c.Set(ctx, d.ItemPath(), []byte("edited"))))
 	wantError(t, "the retry", errorOf(d.Commit(ctx, ops...)), client.ErrMismatch)
+}
+
+func TestQueueTakeWithoutTicketRetriesAfterCollision(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		q := recipes.NewQueue(cluster.Client(t, suspendable), "/q")
+		put(t, q, "a")
+		put(t, q, "b")
+		must(t, errorOf(root.Protected(access.Creator()).Multi(t.Context(), client.CreateOp("/q/tickets", nil))))
+		s := newSuspension(t, 6) // its claim
+		time.AfterFunc(restTime, func() {
+			wantError(t, "the rival", errorOf(q.TryTake(t.Context())), nil)
+			s.resume()
+		})
+		if d, err := q.TryTake(s.ctx); err != nil || string(d.Data()) != "b" {
+			t.Errorf("got %v: %v", d, err)
+		}
+	})
 }

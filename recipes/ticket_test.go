@@ -1,6 +1,7 @@
 package recipes_test
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // Random ticket operations must behave like a FIFO queue with one entry per session.
@@ -226,4 +229,48 @@ func TestTicketLabelCannotDowngradeWriter(t *testing.T) {
 		must(t, err)
 		must(t, ticket.Set(ctx, []byte("shared\n"), c.Multi))
 	}
+}
+
+func TestTicketKeepsNoWatchAfterWaiting(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		a := applicant{ctx: t.Context(), c: c, paths: []string{"/l"}}
+		first, err := joinLock(a)
+		must(t, err)
+		second, err := joinLock(a)
+		must(t, err)
+		time.AfterFunc(3*restTime, func() { wantError(t, "Release", first.Release(a.ctx, c.Multi), nil) })
+		for _, want := range []error{context.DeadlineExceeded, nil} {
+			ctx, cancel := context.WithTimeout(a.ctx, 2*restTime)
+			wantError(t, "Wait", second.Wait(ctx), want)
+			cancel()
+			must(t, c.Sync(a.ctx))
+			if n := cluster.Server(0).Status().Watches; n > 0 {
+				t.Errorf("%d watches are left after %v", n, want)
+			}
+		}
+	})
+}
+
+func TestTicketsOmitsNodeReplacedDuringTheListing(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		ctx, c, rival := within(t), dial(t, suspendable), dial(t)
+		node := acquire(t, recipes.NewLock(c, "/l")).Path()
+		s := newSuspension(t, 2) // its read of the listed node
+		time.AfterFunc(restTime, func() {
+			_, err := rival.Multi(ctx, client.DeleteOp(node), client.CreateOp(node, nil, client.Ephemeral()))
+			wantError(t, "replacing", err, nil)
+			s.resume()
+		})
+		if tickets, err := recipes.Tickets(s.ctx, c, "/l"); len(tickets) > 0 || err != nil {
+			t.Errorf("got %v: %v", tickets, err)
+		}
+	})
+}
+
+func TestFindTicketRejectsAnotherSessionsNode(t *testing.T) {
+	path := tree(t)
+	h := acquire(t, recipes.NewLock(dial(t), path))
+	wantError(t, "FindTicket", errorOf(recipes.FindTicket(within(t), dial(t), path, h.Path(), h.Fence())), recipes.ErrLost)
 }
