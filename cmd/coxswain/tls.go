@@ -44,7 +44,8 @@ Create a client certificate for the user alice:
 
 Existing files are never overwritten, and existing CAs are reused. Run init
 again to add a server, or to renew its certificates after moving the old
-files away.`,
+files away. Both commands need the CA keys in DIR: if you keep them offline,
+put them back first.`,
 		Subcommands: []*cli.Command{
 			{
 				Name: "init", Usage: "create the CAs and server certificates", ArgsUsage: "DIR",
@@ -137,6 +138,11 @@ func initTLS(c *cli.Context) error {
 		return err
 	}
 	in := func(name string) string { return filepath.Join(dir, name) }
+	for _, name := range []string{clientsCA + ".pem", raftCA + ".pem"} {
+		if files[name] != nil {
+			fmt.Fprintf(c.App.ErrWriter, "Created a new CA, %s. Existing servers and clients do not trust it.\n", in(name))
+		}
+	}
 	if c.IsSet("stateful-set") {
 		servers = nil // the chart sets these flags
 	}
@@ -146,7 +152,7 @@ func initTLS(c *cli.Context) error {
 			in(fmt.Sprintf("raft-%d.pem", s.id)), in(fmt.Sprintf("raft-%d.key", s.id)), in(raftCA+".pem"))
 	}
 	fmt.Fprintf(c.App.Writer, "Valid until %s. Keep %s and %s off the servers: they sign new certificates.\n",
-		time.Now().Add(certificateLifetime).Format(time.DateOnly), in(clientsCA+".key"), in(raftCA+".key"))
+		validUntil(clients, raft), in(clientsCA+".key"), in(raftCA+".key"))
 	return nil
 }
 
@@ -158,9 +164,9 @@ func newClientCertificate(c *cli.Context) error {
 	if user == "" || user[0] == '.' || strings.ContainsAny(user, "/\\\x00") {
 		return usageError{fmt.Errorf("invalid user name %q: it is used as a file name, so it cannot contain a slash or start with a dot", user)}
 	}
-	a, err := tlsfiles.LoadAuthority(filepath.Join(dir, clientsCA+".pem"), filepath.Join(dir, clientsCA+".key"))
+	a, err := loadAuthority(dir, clientsCA)
 	if err != nil {
-		return fmt.Errorf("%w; create the CA with coxswain tls init", err)
+		return err
 	}
 	files, name := tlsfiles.NewFiles{}, "client-"+user
 	if err := issue(a, files, name, tlsfiles.Certificate{Name: user, Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
@@ -169,15 +175,53 @@ func newClientCertificate(c *cli.Context) error {
 	if err := files.Write(dir); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.App.Writer, "User %s, valid until %s:\n  cox --ca %s --cert %s --key %s\n", user, time.Now().Add(certificateLifetime).Format(time.DateOnly),
+	fmt.Fprintf(c.App.Writer, "User %s, valid until %s:\n  cox --ca %s --cert %s --key %s\n", user, validUntil(a),
 		filepath.Join(dir, clientsCA+".pem"), filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key"))
 	return nil
 }
 
-// authority returns the authority of that name in dir, or a new one, whose files it adds.
+// validUntil describes the expiry of a new certificate, which cannot outlast its CA.
+func validUntil(authorities ...*tlsfiles.Authority) string {
+	expiry, reason := time.Now().Add(certificateLifetime), ""
+	for _, a := range authorities {
+		if a.Cert.NotAfter.Before(expiry) {
+			expiry, reason = a.Cert.NotAfter, ", when the CA expires"
+		}
+	}
+	return expiry.Format(time.DateOnly) + reason
+}
+
+// errNoAuthority means that both files of a CA are missing.
+var errNoAuthority = errors.New("use the directory in which coxswain tls init created the cluster's CA")
+
+// loadAuthority reads the named CA in dir. Its errors never suggest creating another, which would lock
+// out a running cluster's clients.
+func loadAuthority(dir, name string) (*tlsfiles.Authority, error) {
+	cert, key := filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key")
+	switch {
+	case missing(cert) && missing(key):
+		return nil, fmt.Errorf("%s and its key are missing; %w", cert, errNoAuthority)
+	case missing(key):
+		return nil, fmt.Errorf("the CA key %s is missing; put it back to sign certificates, and keep %s", key, cert)
+	case missing(cert):
+		return nil, fmt.Errorf("the CA certificate %s is missing; copy it back from a server, and keep %s", cert, key)
+	}
+	a, err := tlsfiles.LoadAuthority(cert, key)
+	if err == nil && time.Now().After(a.Cert.NotAfter) {
+		return nil, fmt.Errorf("the CA %s expired on %s; follow Rotating a CA in docs/security.md", cert, a.Cert.NotAfter.Format(time.DateOnly))
+	}
+	return a, err
+}
+
+func missing(file string) bool {
+	_, err := os.Lstat(file)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// authority returns the named CA in dir. If neither of its files exists, it adds a new CA to files.
 func authority(dir, name, subject string, files tlsfiles.NewFiles) (*tlsfiles.Authority, error) {
-	a, err := tlsfiles.LoadAuthority(filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key"))
-	if !errors.Is(err, fs.ErrNotExist) {
+	a, err := loadAuthority(dir, name)
+	if !errors.Is(err, errNoAuthority) {
 		return a, err
 	}
 	if a, err = tlsfiles.NewAuthority(subject, authorityLifetime); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/x509"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -100,5 +101,34 @@ func TestCertificatesAreNeverOverwritten(t *testing.T) {
 	}
 	if len(after) != len(before)+4 {
 		t.Errorf("%d files, then %d: a new server has four", len(before), len(after))
+	}
+}
+
+func TestRenewalNeverReplacesAnIncompleteCA(t *testing.T) {
+	for _, name := range []string{"ca.key", "ca.pem", "raft-ca.key", "raft-ca.pem"} {
+		dir := t.TempDir()
+		for i, want := range []int{2, 0} {
+			status, text := runText("tls", "init", dir, "--server", fmt.Sprint(i+1, "=localhost"))
+			if status != 0 || strings.Count(text, "Created a new CA") != want {
+				t.Fatalf("status %d, want %d new CAs: %s", status, want, text)
+			}
+		}
+		file := filepath.Join(dir, name)
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+		before := contents(t, dir)
+		commands := [][]string{{"tls", "init", dir, "--server", "3=localhost"}}
+		if !strings.HasPrefix(name, "raft") {
+			commands = append(commands, []string{"tls", "client", dir, "alice"})
+		}
+		for _, args := range commands {
+			if status, text := runText(args...); status != 1 || !strings.Contains(text, file+" is missing") {
+				t.Errorf("tls %s without %s: status %d: %s", args[1], name, status, text)
+			}
+		}
+		if !maps.Equal(before, contents(t, dir)) {
+			t.Errorf("without %s, the directory has changed", name)
+		}
 	}
 }
