@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"regexp"
+	"strconv"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
@@ -24,6 +26,33 @@ type importParent struct {
 	creates   int64 // the children that the import creates
 	named     int64 // the counter that follows its children's names
 	recorded  int64 // the counter in the file
+
+	prefix     string // of the latest child that matched paddedName
+	number     int64  // its number
+	inSequence bool   // two children with that prefix had consecutive numbers
+}
+
+var (
+	// Numbers with more digits could exceed what a counter can be raised to.
+	queueItemName = regexp.MustCompile(`/` + layout.ItemsName + `/\d{3}-(\d{10,14})(-(delayed|retry)-\d+)?$`)
+	paddedName    = regexp.MustCompile(`^(.*)0\d{9}$`)
+)
+
+// sequenceOf returns the sequence number in the path of the parent's next child. From 100 million, a
+// number might be a timestamp or telephone number, so it needs more evidence: it is that of a queue
+// item, or it has a leading zero and two siblings are consecutive.
+func (p *importParent) sequenceOf(path string) (sequence int64, ok bool) {
+	if m := queueItemName.FindStringSubmatch(path); m != nil {
+		sequence, err := strconv.ParseInt(m[1], 10, 64)
+		return sequence, err == nil
+	}
+	sequence, ok = znode.SequenceOf(path)
+	if m := paddedName.FindStringSubmatch(path); m != nil {
+		p.inSequence = m[1] == p.prefix && (p.inSequence || sequence == p.number+1)
+		p.prefix, p.number = m[1], sequence
+		return sequence, ok || p.inSequence
+	}
+	return sequence, ok
 }
 
 // planCounters takes note of a node of the file and its step, which is the next one unless it is unchanged.
@@ -32,7 +61,7 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	p.finishParents(step.path)
 	if n := len(p.parents); n > 0 && p.parents[n-1].path == nodepath.Parent(step.path) {
 		parent := &p.parents[n-1]
-		if sequence, ok := znode.SequenceOf(step.path); ok && p.file.Foreign == "" {
+		if sequence, ok := parent.sequenceOf(step.path); ok && p.file.Foreign == "" {
 			parent.named = max(parent.named, sequence+1)
 		}
 		if step.change == created {
