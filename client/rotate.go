@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/wire"
@@ -21,7 +22,7 @@ const (
 //
 // Only members of a namespace can extend a token; for others it keeps its expiry. The previous
 // secret stays valid for grace, but not past its original expiry or that of the new secret, and
-// cannot rotate again.
+// cannot rotate again. [Client.RotatedLifetime] reports how long the new secret will last.
 //
 // It can fail with [ErrNoAuth], [ErrBadArguments], or [ErrUnimplemented] below feature level 8. If
 // the rotation may still take effect, the new secret is returned with the error; keep both secrets.
@@ -41,4 +42,24 @@ func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace t
 		return NewSecret(token), err
 	}
 	return NewSecret(token), c.decoded(cl, op, "", wire.DecodeEmpty(cl.Result))
+}
+
+// RotatedLifetime returns how long the secret from [Client.RotateToken] would last: lifetime, or less
+// if the user cannot extend the token. Call it first, because a rotation without a grace period logs c
+// out. It returns zero if there is no such token, or the server's release is older than 0.8.0.
+func (c *Client) RotatedLifetime(ctx context.Context, name string, lifetime time.Duration) (time.Duration, error) {
+	info, err := c.access(ctx, "rotated lifetime", &wire.Request{Path: "/"})
+	if err != nil {
+		return 0, err
+	}
+	for _, token := range slices.Backward(info.Tokens) { // the newest secret is the last
+		switch {
+		case name != "" && name != token.Name:
+		case token.EndMS == 0:
+			return lifetime, nil
+		default:
+			return max(0, min(lifetime, time.Until(time.UnixMilli(token.EndMS)))), nil
+		}
+	}
+	return 0, nil
 }

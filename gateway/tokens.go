@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"net/http"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 )
@@ -19,7 +20,9 @@ var tokenRoutes = []route{{
 }}
 
 type tokenJSON struct {
-	Token string `json:"token"`
+	Token     string `json:"token"`
+	EndMS     int64  `json:"end_ms"`              // when it expires
+	Shortened bool   `json:"shortened,omitempty"` // that is earlier than requested
 }
 
 func postToken(r *request) error {
@@ -34,9 +37,14 @@ func postToken(r *request) error {
 	if !hasGrace {
 		grace = client.TokenGraceDefault
 	}
+	granted, err := r.client.RotatedLifetime(r.ctx, r.query.Get("name"), lifetime)
+	if err != nil {
+		return err
+	}
+	expiry := time.Now().Add(granted)
 	token, err := r.client.RotateToken(r.ctx, r.query.Get("name"), lifetime, grace)
 	if err != nil {
 		return err
 	}
-	return r.reply(http.StatusOK, tokenJSON{token.Reveal()})
+	return r.reply(http.StatusOK, tokenJSON{token.Reveal(), expiry.UnixMilli(), granted < lifetime})
 }

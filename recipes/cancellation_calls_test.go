@@ -79,8 +79,9 @@ var blockingCalls = []subject{
 		"DeleteTree": {"/node"}, "CopyTree": {"/node", "/new"}, "MoveTree": {"/node", "/new"}, "Multi": {someWrite},
 		"Txn": {client.If().Then(someWrite)}, "SetACL": {"/node", access.List{}}, "KillSession": {spareSession},
 		"Register": {"/registered", someData}, "ImportPart": {&wire.ImportPart{}, rejected{}},
-		"Mirror":      {wire.MirrorCommand{Action: wire.MirrorForget, Path: "/node"}, rejected{}},
-		"RotateToken": {"none", time.Hour, time.Minute, rejected{}},
+		"Mirror":          {wire.MirrorCommand{Action: wire.MirrorForget, Path: "/node"}, rejected{}},
+		"RotatedLifetime": {"none", time.Hour},
+		"RotateToken":     {"none", time.Hour, time.Minute, rejected{}},
 		"Once": {late(func(s *scene) any { return "key" + time.Now().Format(time.StampNano) }), someData, late(func(s *scene) any {
 			return func(ctx context.Context) error { _, err := s.c.Multi(ctx, someWrite); return err }
 		})},

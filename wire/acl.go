@@ -166,21 +166,52 @@ type AccessInfo struct {
 	// Only if no permission was requested.
 	Roles      []string
 	Namespaces []string // see [access.Caller.Namespaces]
+
+	// Tokens are those that the client can rotate. Earlier releases send none.
+	Tokens []TokenLimit
+}
+
+// TokenLimit is the latest expiry that a rotation can give a token.
+type TokenLimit struct {
+	Name  string
+	EndMS int64 // 0 if there is no limit
 }
 
 // AppendAccessReply appends an Access reply frame.
 func AppendAccessReply(dst []byte, xid Xid, zxid znode.Zxid, a *AccessInfo) []byte {
 	dst, mark := BeginReply(dst, xid, zxid)
 	var lists [][]string
-	if len(a.Roles)+len(a.Namespaces) > 0 {
+	if len(a.Roles)+len(a.Namespaces)+len(a.Tokens) > 0 {
 		lists = [][]string{a.Roles, a.Namespaces}
 	}
-	dst = AppendIdentity(AppendArray(dst, 4+len(lists)), &a.Identity)
+	fields := 4 + len(lists)
+	if len(a.Tokens) > 0 {
+		fields++
+	}
+	dst = AppendIdentity(AppendArray(dst, fields), &a.Identity)
 	dst = AppendString(AppendBool(AppendBool(dst, a.Required), a.Allowed), a.Why)
 	for _, names := range lists {
 		dst = AppendString(dst, strings.Join(names, " "))
 	}
+	if len(a.Tokens) > 0 {
+		dst = AppendArray(dst, len(a.Tokens))
+		for _, t := range a.Tokens {
+			dst = AppendInt(AppendString(AppendArray(dst, 2), t.Name), t.EndMS)
+		}
+	}
 	return EndFrame(dst, mark)
+}
+
+func (d *Decoder) tokenLimit() (t TokenLimit) {
+	f := d.Fields(2)
+	if f.Next() {
+		t.Name = d.String()
+	}
+	if f.Next() {
+		t.EndMS = d.Int()
+	}
+	f.End()
+	return t
 }
 
 // DecodeAccess decodes the result of an Access.
@@ -203,6 +234,13 @@ func DecodeAccess(result []byte) (a AccessInfo, err error) {
 		if f.Next() {
 			*names = slices.Collect(strings.FieldsSeq(d.String()))
 		}
+	}
+	if f.Next() {
+		tokens := d.Fields(0)
+		for tokens.Next() {
+			a.Tokens = append(a.Tokens, d.tokenLimit())
+		}
+		tokens.End()
 	}
 	f.End()
 	return a, d.End()

@@ -3,14 +3,19 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
+const extensionAdvice = "outside namespaces a rotation keeps the token's expiry; " +
+	"an administrator can issue another with cox user token USER --name NEW"
+
 type rotatedRecord struct {
 	Token string `json:"token"`
+	EndMS int64  `json:"end_ms,omitempty"` // absent if the server does not report it
 }
 
 func (r *rotatedRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token) }
@@ -32,12 +37,28 @@ func (c *call) rotateToken() error {
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	token, err := cl.RotateToken(ctx, c.Values["name"], cmp.Or(lifetime, client.TokenLifetimeDefault), grace)
+	lifetime = cmp.Or(lifetime, client.TokenLifetimeDefault)
+	granted, err := cl.RotatedLifetime(ctx, c.Values["name"], lifetime)
+	if err != nil {
+		return err
+	}
+	expiry := time.Now().Add(granted)
+	token, err := cl.RotateToken(ctx, c.Values["name"], lifetime, grace)
 	if token.Reveal() == "" {
 		return err
 	}
 	if err != nil {
 		err = fmt.Errorf("the printed secret may have replaced the previous one; keep both: %w", err)
 	}
-	return cmp.Or(c.print(&rotatedRecord{token.Reveal()}), err)
+	record := &rotatedRecord{Token: token.Reveal(), EndMS: expiry.UnixMilli()}
+	switch date := expiry.UTC().Format(time.RFC3339); granted {
+	case 0:
+		record.EndMS = 0
+		c.out.Note("this server does not report the expiry; %s", extensionAdvice)
+	case lifetime:
+		c.out.Note("the new secret expires at %s", date)
+	default:
+		c.out.Note("the new secret expires at %s, earlier than requested: %s", date, extensionAdvice)
+	}
+	return cmp.Or(c.print(record), err)
 }

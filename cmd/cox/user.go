@@ -38,7 +38,7 @@ A client certificate authenticates the user in its common name. New passwords ar
 before they are sent. With --namespace, only users whose roles lie within it can be changed.
 
 rotate prints a new secret for your own token. Unlike the rest, it needs no administrator rights.
-It extends the token only if you are a member of a namespace.
+It extends the token only if you are a member of a namespace, and reports the expiry on stderr.
 
   user add bob readers
   user role bob readers operators

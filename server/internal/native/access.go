@@ -63,6 +63,7 @@ func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 	if req.Want == 0 {
 		user, _ := table.User(caller.User)
 		info.Roles, info.Namespaces = user.Roles, caller.Namespaces()
+		info.Tokens = tokenLimits(table, user, caller.Credential)
 	} else {
 		var list access.List
 		if n := tree.Get(req.Path); n != nil {
@@ -71,4 +72,20 @@ func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 		info.Allowed, info.Why = caller.Explain(req.Want, req.Path, list)
 	}
 	r.out = wire.AppendAccessReply(r.out, r.xid, r.zxid, &info)
+}
+
+// tokenLimits returns the token that credential belongs to, or else all of the user's tokens.
+func tokenLimits(table *access.Table, user access.UserRecord, credential string) (limits []wire.TokenLimit) {
+	_, member := table.Home(user.Name)
+	for _, token := range user.Tokens {
+		limit := wire.TokenLimit{Name: token.Name}
+		if !member {
+			limit.EndMS = token.EndMS
+		}
+		if token.Credential() == credential {
+			return []wire.TokenLimit{limit}
+		}
+		limits = append(limits, limit)
+	}
+	return limits
 }
