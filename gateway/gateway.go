@@ -12,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/clientcerts"
 )
 
 // Server is the server of this process. [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods.
@@ -36,6 +37,11 @@ type administeredServer interface {
 // poolingServer exempts the gateway's own sessions from its callers' limits.
 type poolingServer interface {
 	ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
+}
+
+// trackingServer warns about client certificates and failed handshakes.
+type trackingServer interface {
+	ClientCertificates() *clientcerts.Tracker
 }
 
 // Gateway is an [http.Handler] for the data of a cluster.
@@ -176,6 +182,9 @@ func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
 		r := &request{Request: hr, w: w, gateway: g, route: to, began: began, body: body}
 		err := r.run()
 		if err == nil {
+			return
+		}
+		if clientcerts.CloseIfExpired(hr) { // during the request; the client must retry with its new certificate
 			return
 		}
 		began = r.began

@@ -15,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
@@ -44,6 +45,7 @@ type Listener struct {
 	answers [6]atomic.Uint64        // by the first digit of their status
 	addr    net.Addr
 	conns   connections
+	certs   clientcerts.HTTP
 	ended   chan struct{}
 	err     error // of serving; valid when ended is closed
 
@@ -95,6 +97,7 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 		Handler: l, ReadHeaderTimeout: headerTimeout, IdleTimeout: keepAlive, MaxHeaderBytes: headerBytesMax,
 		ErrorLog: log.New(io.Discard, "", 0), // anybody can cause any number of lines
 	}
+	l.certs.Install(&l.http, "HTTP")
 	enableHTTP2(&l.http)
 	budget.LiftOnShutdown(&l.http)
 	if config != nil {
@@ -117,6 +120,9 @@ func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 	g := newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8))
 	if s, ok := s.(inprocess.OrphanLister); ok {
 		g.clients.work.Go(func() { g.adoptOrphans(s) })
+	}
+	if s, ok := s.(trackingServer); ok {
+		l.certs.Report(s.ClientCertificates())
 	}
 	l.gateway.Store(g)
 }

@@ -66,6 +66,10 @@ type Report struct {
 	// Notices concern one team and not the cluster. They are separate from Problems, because scripts
 	// and older clients treat any problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`
+
+	// Credentials are the notices that name a user, by user. Only servers exchange them. A client
+	// receives those that it may see in Notices.
+	Credentials map[string][]Problem `json:"credentials,omitempty"`
 }
 
 // Marshal encodes a report for other servers.

@@ -40,6 +40,8 @@ const (
 	MigrationSplit       Code = "migration-split"        // ZooKeeper serves clients after the take-over
 	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
 
+	ClientCertificateExpires Code = "client-certificate-expires" // a certificate that clients use expires soon, or has expired
+
 	MemoryLow      Code = "memory-low"       // the server will soon reject new watches, connections or writes
 	ShareLow       Code = "share-low"        // a namespace has nearly used its share of the server's memory
 	FailoverAtRisk Code = "failover-at-risk" // the other servers lack the memory for this one's clients
@@ -59,7 +61,8 @@ const (
 var Codes = []Code{
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit,
 	RemovedMemberRunning, LeaderUnstable, DiskSlow,
-	MemberSilent, MemberBehind, NotReady, CertificateExpires, TokenExpires, AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
+	MemberSilent, MemberBehind, NotReady, CertificateExpires, ClientCertificateExpires, TokenExpires,
+	AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
 	MirrorSplit, SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete, RevocationPending,
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/problem"
@@ -30,6 +31,8 @@ type env struct {
 	counters metric.Counters
 	problems *problem.List
 	refusals *problem.Refusals
+
+	certificates *clientcerts.Tracker
 }
 
 // newEnv returns the environment for a validated configuration.
@@ -40,6 +43,7 @@ func newEnv(config Config) *env {
 		log:  *config.Log, counters: metric.NewCounters(), problems: problem.New(*config.Log),
 	}
 	e.refusals = problem.NewRefusals(e.problems, config.ID)
+	e.certificates = clientcerts.NewTracker(e.log, func() { e.counters.Inc(metric.TLSHandshakesFailed) })
 	e.limits.Store(config.limits())
 	return e
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/clientport"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
@@ -35,9 +34,7 @@ func (c *conn) handshake() bool {
 		return false
 	}
 	if failed, ok := errors.AsType[*clientport.HandshakeError](err); ok {
-		c.counters.Inc(metric.TLSHandshakesFailed)
 		c.goodbye(wire.CodeVersionMismatch, failed.Error())
-		c.log.Debug().Err(failed).Stringer("client", c.socket.RemoteAddr()).Msg("client TLS handshake failed")
 		return false
 	}
 	if err != nil && !c.checkExcess() { // even a client without a Hello learns of the limit
@@ -132,7 +129,7 @@ func (c *conn) reportHealth() {
 	if c.hello.Capabilities&wire.CanListWatchers != 0 {
 		report = map[string]clusterWatchers{"watchers": c.visibleWatchers(ctx)}
 	} else {
-		report = c.cluster.Cluster(ctx)
+		report = c.cluster.clusterFor(ctx, c.seesUser)
 	}
 	text, err := json.Marshal(report)
 	if err != nil {

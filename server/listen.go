@@ -14,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/clientport"
@@ -29,6 +30,7 @@ type listeners struct {
 	etcd                       net.Listener          // nil if disabled
 	tls                        *tlsfiles.Credentials // nil without TLS
 	zookeeperTLS               *tlsfiles.Credentials // nil unless the ZooKeeper ports have their own
+	certificates               *clientcerts.Tracker
 }
 
 // portPolicy holds the access settings that differ between ports.
@@ -43,8 +45,8 @@ func (p *portPolicy) isSuper(ids []access.ID) bool {
 	return slices.ContainsFunc(ids, func(id access.ID) bool { return slices.Contains(p.superUsers, id) })
 }
 
-func listen(config *Config) (l *listeners, err error) {
-	l = new(listeners)
+func listen(config *Config, certificates *clientcerts.Tracker) (l *listeners, err error) {
+	l = &listeners{certificates: certificates}
 	var secure *tls.Config
 	if config.ClientTLS.Cert != "" {
 		if l.tls, err = tlsfiles.Load(config.ClientTLS, "client port", *config.Log); err != nil {
@@ -52,7 +54,7 @@ func listen(config *Config) (l *listeners, err error) {
 		}
 		secure = l.tls.ServerConfig(config.ClientAuth(), nil)
 	}
-	if l.native, err = openPort(config, config.ClientAddr, secure); err != nil {
+	if l.native, err = l.open(config, "client", config.ClientAddr, secure); err != nil {
 		return nil, fmt.Errorf("client address %s: %w: %schoose another --client-addr", config.ClientAddr, err, inUseHint(err, "another server"))
 	}
 	if err = l.listenZooKeeper(config); err == nil && config.EtcdAddr != "" {
@@ -78,7 +80,7 @@ func (l *listeners) listenEtcd(config *Config) (err error) {
 			return c, err
 		}}
 	}
-	if l.etcd, err = openPort(config, config.EtcdAddr, secure); err != nil {
+	if l.etcd, err = l.open(config, "etcd", config.EtcdAddr, secure); err != nil {
 		return fmt.Errorf("etcd address %s: %w: %schoose another --etcd-addr", config.EtcdAddr, err, inUseHint(err, "an etcd"))
 	}
 	return nil
@@ -98,7 +100,7 @@ func (l *listeners) listenZooKeeper(config *Config) (err error) {
 		if addr == "" {
 			return nil, nil
 		}
-		listener, err := openPort(config, addr, secure)
+		listener, err := l.open(config, "ZooKeeper", addr, secure)
 		if err != nil {
 			return nil, fmt.Errorf("ZooKeeper address %s: %w: %schoose another %s", addr, err, inUseHint(err, "a ZooKeeper"), flag)
 		}
@@ -118,7 +120,7 @@ func inUseHint(err error, owner string) string {
 	return ""
 }
 
-func openPort(config *Config, addr string, secure *tls.Config) (net.Listener, error) {
+func (l *listeners) open(config *Config, port, addr string, secure *tls.Config) (net.Listener, error) {
 	listener, err := config.Listen("tcp", addr)
 	if err != nil {
 		return nil, err
@@ -127,7 +129,7 @@ func openPort(config *Config, addr string, secure *tls.Config) (net.Listener, er
 	if secure == nil {
 		return listener, nil
 	}
-	return clientport.Listen(listener, secure), nil
+	return clientport.ListenTracked(listener, secure, port, l.certificates), nil
 }
 
 func (l *listeners) close() {

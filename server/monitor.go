@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -30,7 +31,9 @@ type monitor struct {
 	mirrorsMu    sync.Mutex
 	notFollowing map[string]time.Time // since when, by standby root; guarded by mirrorsMu
 
-	expiringTokens map[string]bool // those that were logged; used only by run
+	issueDates        issueDates
+	loggedCredentials map[string]bool                             // by title; used only by run
+	namedCredentials  atomic.Pointer[map[string][]health.Problem] // see [health.Report]
 }
 
 func (m *monitor) run(ctx context.Context) {
@@ -40,7 +43,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkCapacity(now)
 		m.checkMemory(now)
 		m.checkCertificates(now)
-		m.checkTokens(now)
+		m.checkCredentials(now)
 		m.checkBackups(now)
 		m.refusals.Check(now)
 		m.checkLockMixes(now)
@@ -102,24 +105,27 @@ func (m *monitor) checkMemory(now time.Time) {
 	}, "the share-low warning has ended")
 }
 
+const rotateCAAdvice = "renewing the certificate under this CA does not help; follow Rotating a CA in docs/security.md"
+
 func (m *monitor) checkCertificates(now time.Time) {
 	var ends, warn time.Time
-	of := ""
+	of, isCA := "", false
 	for port, credentials := range map[string]*tlsfiles.Credentials{"client port": m.ports.tls, "ZooKeeper port": m.ports.zookeeperTLS, "raft port": m.raft.credentials()} {
 		if credentials == nil {
 			continue
 		}
 		if end, from := credentials.Ends(); ends.IsZero() || now.After(from) && (!now.After(warn) || end.Before(ends)) {
 			ends, warn, of = end, from, port+" ("+credentials.FirstToExpire()+")"
+			isCA = credentials.CAExpiresFirst()
 		}
 	}
-	verb := "expires"
-	if now.After(ends) {
-		verb = "expired"
+	do := fmt.Sprintf("renew it with coxswain tls init DIR --server %d=HOST in the CA's directory, or at your own CA, "+
+		"and replace its files; the server reloads them automatically", m.me)
+	if isCA {
+		do = rotateCAAdvice
 	}
 	m.problems.Set(now, of != "" && now.After(warn), health.Problem{
-		Code: health.CertificateExpires, Server: uint64(m.me), What: fmt.Sprintf("the certificate for the %s %s on %s", of, verb, ends.UTC().Format(time.DateTime)),
-		Do: "replace its files; the server reloads them automatically",
+		Code: health.CertificateExpires, Server: uint64(m.me), What: expiryText("the certificate for the "+of, ends, now), Do: do,
 	}, "the certificate was renewed")
 }
 

@@ -18,7 +18,12 @@ const overviewAge = time.Second
 // Cluster collects the health of all members. It needs no quorum and takes at most two seconds. The
 // result is cached for a second to limit the load on the members.
 func (s *Server) Cluster(ctx context.Context) health.Cluster {
-	return s.monitor.overview.get(ctx, s.monitor.pollCluster)
+	return s.clusterFor(ctx, func(string) bool { return false })
+}
+
+// clusterFor is like Cluster, and names the expiring credentials of visible users.
+func (s *Server) clusterFor(ctx context.Context, visible func(user string) bool) health.Cluster {
+	return nameCredentials(s.monitor.overview.get(ctx, s.monitor.pollCluster), visible)
 }
 
 type pollCache[T any] struct {
@@ -94,11 +99,15 @@ func (m *monitor) report() *health.Report {
 	if r.MemoryLimit > 0 {
 		r.SpareBytes = new(m.budget.Usage().RestoreRoom)
 	}
+	if named := m.namedCredentials.Load(); named != nil {
+		r.Credentials = *named
+	}
 	m.checkMirrors() // a new leader serves clients before its next periodic check
 	for _, p := range m.problems.Current() {
-		if p.Code == health.QuotaReached || p.Code == health.ShareLow || p.Code == health.TokenExpires {
+		switch p.Code {
+		case health.QuotaReached, health.ShareLow, health.TokenExpires, health.ClientCertificateExpires:
 			r.Notices = append(r.Notices, p)
-		} else {
+		default:
 			r.Problems = append(r.Problems, p)
 		}
 	}

@@ -62,7 +62,7 @@ func newServer(e *env, ports *listeners) *Server {
 	s.tenants = &tenants{replica: s.replica, watches: s.watches, requests: &s.meter.requests}
 	s.etcd.server = s
 	s.archive = s.newArchive()
-	s.monitor = &monitor{backend: &s.backend, ports: ports, archive: s.archive}
+	s.monitor = &monitor{backend: &s.backend, ports: ports, archive: s.archive, issueDates: issueDates{started: time.Now()}}
 	return s
 }
 
@@ -76,11 +76,12 @@ func Start(config Config) (*Server, error) {
 	if lowered != "" {
 		config.Log.Info().Msg(lowered)
 	}
-	ports, err := listen(&config)
+	e := newEnv(config)
+	ports, err := listen(&config, e.certificates)
 	if err != nil {
 		return nil, err
 	}
-	s := newServer(newEnv(config), ports)
+	s := newServer(e, ports)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.running, s.cancel = ctx, cancel
 	accept := sync.OnceFunc(func() {

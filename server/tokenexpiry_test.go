@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -62,5 +63,64 @@ func TestTokenInUseWarnsBeforeExpiry(t *testing.T) {
 		expectAfter(10*time.Second, true)
 		must(users.DeleteToken(t.Context(), "app", "service"))
 		expectAfter(2*time.Second, false)
+	})
+}
+
+func TestTokenWarningSurvivesChangesThatExtendNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
+		must(os.WriteFile(super, []byte("root:correct horse"), 0o600))
+		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		root := c.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("correct horse") })
+		users := admin.UsersOf(root)
+		issue := func(user string, lifetime time.Duration, roles ...string) client.Secret {
+			must(users.Put(ctx, user, roles...))
+			token, err := users.NewToken(ctx, user, "default", lifetime)
+			must(err)
+			return token
+		}
+		web, other, boss := issue("web", 100*time.Second), issue("other", time.Hour), issue("boss", time.Hour, "admin")
+		must(admin.Require(ctx, root, true))
+		expect := func(when string, token client.Secret, named bool) {
+			t.Helper()
+			time.Sleep(2 * time.Second) // virtual
+			cluster, err := client.Health(ctx, client.Config{Servers: c.Addrs(), DialContext: c.DialContext, Token: token})
+			must(err)
+			text, err := json.Marshal(cluster)
+			must(err)
+			if len(cluster.Notices) != 1 || strings.Contains(string(text), "cox user token web") != named {
+				t.Fatalf("%s: want one notice that names the user: %t; got %s", when, named, text)
+			}
+		}
+
+		time.Sleep(81 * time.Second)
+		holder := c.Client(t, func(c *client.Config) { c.Token = web })
+		expect("for the user", web, true)
+		expect("for another user", other, false)
+		public, err := json.Marshal([]any{c.Server(0).Cluster(ctx), c.Server(0).Status()})
+		if err != nil || strings.Contains(string(public), "web") {
+			t.Errorf("the admin port would show %s, %v", public, err)
+		}
+
+		if got, err := holder.RotatedLifetime(ctx, "", time.Hour); got.Round(5*time.Second) != 15*time.Second {
+			t.Errorf("a rotation would last %v, %v; want the remaining 15s", got, err)
+		}
+		_, err = holder.RotateToken(ctx, "", time.Hour, time.Hour)
+		must(err)
+		expect("after a rotation", boss, true)
+		must(users.Put(ctx, "web", "admin"))
+		expect("after a change of roles", boss, true)
+		c.Stop(0)
+		c.Run(0)
+		c.WaitReady(0)
+		_, err = holder.WhoAmI(ctx)
+		must(err)
+		expect("after a restart", boss, true)
 	})
 }

@@ -75,6 +75,8 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 		o.Printf("The cluster does not serve clients in this migration phase.\n")
 	case slices.ContainsFunc(a.Notices, func(p health.Problem) bool { return p.Code == health.QuotaReached }):
 		o.Printf("The servers are healthy, but some clients have reached a limit.\n")
+	case slices.ContainsFunc(a.Notices, needsRenewal):
+		o.Printf("The servers are healthy, but some clients need new credentials.\n")
 	default:
 		o.Printf("All is well.\n")
 	}
@@ -113,6 +115,10 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 			o.PrintSentence("server %d: %s", s.ID, s.Report.Timing.String())
 		}
 	}
+}
+
+func needsRenewal(p health.Problem) bool {
+	return p.Code == health.TokenExpires || p.Code == health.ClientCertificateExpires
 }
 
 func memoryText(r *health.Report) string {

@@ -65,13 +65,18 @@ func issuer(cert *x509.Certificate, candidates []*x509.Certificate) (best *x509.
 	return best
 }
 
-func (b *bundle) firstToExpire() *x509.Certificate { return slices.MinFunc(b.required, byExpiry) }
+func (b *bundle) firstToExpire() *x509.Certificate { return FirstToExpire(b.required) }
 
-// warnFrom returns when the first required certificate has 30 days left, or a fifth of its lifetime
+// FirstToExpire returns the first certificate of chain that has the earliest expiry.
+func FirstToExpire(chain []*x509.Certificate) *x509.Certificate {
+	return slices.MinFunc(chain, byExpiry)
+}
+
+// WarnFrom returns when the first certificate of chain has 30 days left, or a fifth of its lifetime
 // if that is less.
-func (b *bundle) warnFrom() time.Time {
+func WarnFrom(chain []*x509.Certificate) time.Time {
 	var times []time.Time
-	for _, cert := range b.required {
+	for _, cert := range chain {
 		times = append(times, cert.NotAfter.Add(-min(warnBefore, cert.NotAfter.Sub(cert.NotBefore)/5)))
 	}
 	return slices.MinFunc(times, time.Time.Compare)

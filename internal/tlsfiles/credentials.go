@@ -160,13 +160,19 @@ func (c *Credentials) NotAfter() time.Time { return c.current().firstToExpire().
 // Ends returns NotAfter and the time from which operators should be warned.
 func (c *Credentials) Ends() (end, warn time.Time) {
 	b := c.current()
-	return b.firstToExpire().NotAfter, b.warnFrom()
+	return b.firstToExpire().NotAfter, WarnFrom(b.required)
 }
 
 // FirstToExpire names the certificate that determines NotAfter.
 func (c *Credentials) FirstToExpire() string {
 	b := c.current()
 	return b.describe(b.firstToExpire())
+}
+
+// CAExpiresFirst reports whether a CA certificate determines NotAfter.
+func (c *Credentials) CAExpiresFirst() bool {
+	b := c.current()
+	return !b.firstToExpire().Equal(b.cert.Leaf)
 }
 
 // noteHost remembers by which of the certificate's names a client reached the server.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/clientcerts"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/znode"
@@ -33,6 +34,7 @@ type Listener struct {
 	http  http.Server
 	serve atomic.Value // of handler: the current one
 	addr  net.Addr
+	certs clientcerts.HTTP
 	ended chan struct{}
 	err   error // of Serve; valid when ended is closed
 }
@@ -66,6 +68,7 @@ func (l *Listener) Started(s *server.Server) { l.StartedWith(s, nil) }
 // StartedWith serves the state of s from now on, and below [ConsolePaths] the console, which decides itself whom it answers. A browser that asks
 // for no path is sent there.
 func (l *Listener) StartedWith(s *server.Server, console http.Handler) {
+	l.certs.Report(s.ClientCertificates())
 	mux := condition(s)
 	if console != nil {
 		for _, path := range ConsolePaths {
@@ -109,6 +112,7 @@ func newListener(addr net.Addr, h http.Handler) *Listener {
 
 // run serves the connections of listener until Close.
 func (l *Listener) run(listener net.Listener) {
+	l.certs.Install(&l.http, "admin")
 	go func() {
 		defer close(l.ended)
 		if err := l.http.Serve(listener); !errors.Is(err, http.ErrServerClosed) {

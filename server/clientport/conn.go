@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 )
 
@@ -20,24 +21,36 @@ const handshakeTimeout = 5 * time.Second
 // listener accepts TLS and plaintext.
 type listener struct {
 	net.Listener
-	config *tls.Config
+	config  *tls.Config
+	port    string
+	tracker *clientcerts.Tracker // may be nil
 }
 
 // Listen returns a listener whose connections are all a [*Conn].
-func Listen(l net.Listener, config *tls.Config) net.Listener { return listener{l, config} }
+func Listen(l net.Listener, config *tls.Config) net.Listener {
+	return ListenTracked(l, config, "", nil)
+}
 
-func (l listener) Accept() (net.Conn, error) {
+// ListenTracked is like [Listen], and reports the handshakes of the named port to tracker. It is for
+// the use of package server.
+func ListenTracked(l net.Listener, config *tls.Config, port string, tracker *clientcerts.Tracker) net.Listener {
+	return &listener{l, config, port, tracker}
+}
+
+func (l *listener) Accept() (net.Conn, error) {
 	socket, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: socket, config: l.config, err: net.ErrClosed}, nil
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Conn{Conn: socket, listener: l, lifetime: &lifetime{ctx, cancel}, err: net.ErrClosed}, nil
 }
 
 // Conn is the connection of a client. Deadlines and Close are those of the TCP connection below.
 type Conn struct {
 	net.Conn
-	config *tls.Config
+	listener *listener
+	lifetime *lifetime
 
 	begin  sync.Once
 	stream net.Conn  // what the client reads and writes
@@ -45,6 +58,18 @@ type Conn struct {
 	err    error     // why there is no stream
 
 	offersHTTP1 bool
+}
+
+// lifetime ends when a connection is closed. Conn refers to it by pointer to remain comparable.
+type lifetime struct {
+	ctx context.Context
+	end context.CancelFunc
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() error {
+	c.lifetime.end()
+	return c.Conn.Close()
 }
 
 // Read implements net.Conn.
@@ -70,12 +95,18 @@ func (c *Conn) open() {
 		c.stream, c.err = stream, err
 		return
 	}
-	secure := tls.Server(stream, c.config)
+	secure, tracker := tls.Server(stream, c.listener.config), c.listener.tracker
 	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), connKey{}, c), handshakeTimeout)
 	defer cancel()
 	if err := secure.HandshakeContext(ctx); err != nil {
 		c.err = &HandshakeError{err}
+		if tracker != nil {
+			tracker.Failed(c.listener.port, c.RemoteAddr(), err)
+		}
 		return
+	}
+	if tracker != nil {
+		context.AfterFunc(c.lifetime.ctx, tracker.Opened(c.RemoteAddr(), secure.ConnectionState().VerifiedChains))
 	}
 	c.stream, c.secure, c.err = secure, secure, nil
 }

@@ -17,6 +17,7 @@ type TokenUse struct {
 	User string
 	Hash [32]byte // see [access.Token]
 	Last time.Time
+	Name string // of the token
 }
 
 type tokenUses struct {
@@ -30,7 +31,7 @@ func (u *tokenUses) note(user string, token *access.Token, now time.Time) {
 	if u.byHash == nil {
 		u.byHash = map[[32]byte]TokenUse{}
 	}
-	u.byHash[token.Hash] = TokenUse{User: user, Hash: token.Hash, Last: now}
+	u.byHash[token.Hash] = TokenUse{User: user, Hash: token.Hash, Last: now, Name: token.Name}
 }
 
 // TokenUses returns the uses within [TokenUseFor], and forgets older ones.
